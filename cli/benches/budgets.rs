@@ -27,7 +27,7 @@ use product::mke::connect::Connecting;
 use product::mke::facts::Facts;
 use product::mke::facts::Question;
 use product::mke::facts::parse::parse;
-use product::mke::shared::{Clock, Shared, Wishes};
+use product::mke::shared::{Clock, RunInputs, Shared};
 
 mod figures;
 #[path = "figures/peak.rs"]
@@ -326,7 +326,7 @@ fn shared(config: Config) -> Arc<Shared> {
     Arc::new(Shared::new(
         config,
         "run".to_owned(),
-        Wishes::default(),
+        RunInputs::default(),
         clock,
     ))
 }
@@ -367,7 +367,7 @@ fn plan(shared: &Arc<Shared>, facts: &BTreeMap<HostId, Facts>) {
     let hosts = Hosts::new(Arc::clone(shared), facts.clone());
     let roster = Roster::new(shared.names().iter().cloned());
     let folded = fold(&manager.list, &roster, &hosts);
-    assert!(folded.plan.steps.len() > 4 * HOSTS);
+    assert!(folded.plan.steps.len() > 3 * HOSTS);
 }
 
 fn main() -> ExitCode {

@@ -142,7 +142,7 @@ fn hosts() -> Fleet {
 }
 
 fn hosts_of(count: u32, channel: &str) -> Fleet {
-    let fleet = userland::fleet(1, EPOCH);
+    let fleet = hosts::fleet(1, EPOCH);
     (0..count).for_each(|number| add(&fleet, number));
     fleet.add_archive();
     fleet.add_engine_repository("https://repos.mirantis.com", channel);
@@ -247,7 +247,7 @@ async fn apply(fleet: &Fleet, config: &str) -> Took {
     forget_peak();
     let (started, began) = (Instant::now(), fleet.elapsed());
     let words = ["launchpad", "apply", "-c", "-"].map(std::ffi::OsString::from);
-    let status = Box::pin(cli::run(world, words)).await;
+    let status = cli::run(world, words.into()).await;
     assert_eq!(status, 0, "the apply has failed");
     Took {
         real: started.elapsed(),
@@ -358,7 +358,7 @@ fn script() -> f64 {
     let samples: Vec<f64> = (0..101)
         .map(|_| {
             runtime.block_on(async {
-                let fleet = userland::fleet(1, EPOCH);
+                let fleet = hosts::fleet(1, EPOCH);
                 let id = fleet
                     .add_host(&HostSpec::new("h", address(0).into()))
                     .unwrap();

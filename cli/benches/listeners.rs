@@ -58,7 +58,7 @@ impl Fleet {
         // It says so once all hosts listen, and says nothing more.
         let is_open = said
             .lines()
-            .any(|line| line.unwrap().starts_with("Stop with"));
+            .any(|line| line.unwrap().contains("launchpad fleet down"));
         assert!(is_open, "the fleet does not listen");
         Self {
             process,

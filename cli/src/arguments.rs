@@ -32,34 +32,34 @@ mod validate;
 
 use clap::{Parser, Subcommand};
 
-pub use self::apply::{ApplyArguments, PlanArguments};
-pub use self::backup::{BackupArguments, BackupOptions};
-pub use self::bundle::BundleArguments;
-pub use self::check::{CheckCommand, CheckPortsArguments, CheckSshArguments};
-pub use self::client_config::{ClientConfigArguments, Ignored};
-pub use self::describe::{DescribeArguments, Report};
+pub(crate) use self::apply::{ApplyArguments, PlanArguments};
+pub(crate) use self::backup::{BackupArguments, BackupOptions};
+pub(crate) use self::bundle::BundleArguments;
+pub(crate) use self::check::{CheckCommand, CheckPortsArguments, CheckSshArguments};
+pub(crate) use self::client_config::ClientConfigArguments;
+pub(crate) use self::describe::{DescribeArguments, Report};
 #[cfg(feature = "fleet")]
-pub use self::fleet::{
-    FleetCommand, FleetDirectory, FleetDownArguments, FleetExecArguments, FleetInjectArguments,
-    FleetInspectArguments, FleetUpArguments,
+pub(crate) use self::fleet::{
+    FleetCommand, FleetDirectory, FleetExecArguments, FleetInjectArguments, FleetInspectArguments,
+    FleetUpArguments,
 };
 pub(crate) use self::help::{answer, command};
-pub use self::hosts::{DownloadArguments, ExecArguments, HostSelection, UploadArguments};
-pub use self::init::{ClusterKind, InitArguments};
-pub use self::migrate::MigrateArguments;
+pub(crate) use self::hosts::{DownloadArguments, ExecArguments, HostSelection, UploadArguments};
+pub(crate) use self::init::{ClusterKind, InitArguments};
+pub(crate) use self::migrate::MigrateArguments;
 pub(crate) use self::options::on;
-pub use self::options::{
+pub(crate) use self::options::{
     ClusterOptions, Common, NotifyOptions, OutputFormat, PlanPrinting, RunOptions,
 };
 #[cfg(feature = "fleet")]
-pub use self::rehearse::{Before, RehearseArguments, RehearsedCommand, StartingPoint};
-pub use self::releases::ReleaseOptions;
-pub use self::reset::ResetArguments;
-pub use self::runs::{ReportArguments, RunsArguments};
-pub use self::setup::{CompletionArguments, ManArguments, RegisterArguments};
-pub use self::support::SupportBundleArguments;
-pub use self::syntax::normalise;
-pub use self::validate::{ExplainArguments, ValidateArguments};
+pub(crate) use self::rehearse::{Before, RehearseArguments, RehearsedCommand, StartingPoint};
+pub(crate) use self::releases::ReleaseOptions;
+pub(crate) use self::reset::ResetArguments;
+pub(crate) use self::runs::{ReportArguments, RunsArguments};
+pub(crate) use self::setup::{CompletionArguments, ManArguments, RegisterArguments};
+pub(crate) use self::support::SupportBundleArguments;
+pub(crate) use self::syntax::normalise;
+pub(crate) use self::validate::{ExplainArguments, ValidateArguments};
 
 /// Mirantis Launchpad: install, upgrade and reset clusters of MCR, MKE and MSR
 #[derive(Debug, Parser)]
@@ -72,15 +72,15 @@ pub use self::validate::{ExplainArguments, ValidateArguments};
                   Documentation: https://docs.mirantis.com/mke/current/\n\
                   Problems: https://github.com/Mirantis/launchpad/issues"
 )]
-pub struct Arguments {
+pub(crate) struct Arguments {
     /// The command.
     #[command(subcommand)]
-    pub command: Command,
+    pub(crate) command: Command,
 }
 
 /// A command.
 #[derive(Debug, Subcommand)]
-pub enum Command {
+pub(crate) enum Command {
     /// Create a configuration from flags, an inventory, or questions
     #[command(after_help = "Example: launchpad init --hosts 10.0.0.11-10.0.0.15 --user ops")]
     Init(InitArguments),

@@ -11,7 +11,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use config::Config;
 use jiff::Timestamp;
-use product::mke::archive::{Backups, Draft, Kept, Shelf};
+use product::mke::backups::{Backups, Draft, Kept, Shelf};
 use rustix::fs::{Access, access, statvfs};
 use secrecy::{ExposeSecret as _, SecretString};
 use tempfile::NamedTempFile;

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use config::{Config, Connection};
+use config::{Config, Endpoint};
 use phase::{Emitter, Mode};
-use product::mke::connect::{Connecting, endpoint};
+use product::mke::connect::Connecting;
 use product::mke::shared::RegistryLogin;
 use rig::connection::Unprepared;
 use rig::redact::Redactor;
@@ -38,17 +38,16 @@ pub(crate) async fn prepare(
     options: &ClusterOptions,
     config: &Config,
     logins: &[RegistryLogin],
-    hosts: &[&Connection],
+    hosts: &[Endpoint],
 ) -> Result<(Ready, Vec<Unprepared>), CliError> {
     warn_of_few_files(world, hosts.len());
-    let endpoints: Vec<rig::Endpoint> = hosts.iter().copied().map(endpoint).collect();
     let connections = Arc::clone(&world.connections);
     let connect_options = ConnectOptions {
         ask: Arc::clone(&world.ask),
         allow_match_exec: on(options.allow_match_exec),
     };
     let opened = tokio::select! {
-        opened = connections.open(&endpoints, connect_options) => opened,
+        opened = connections.open(hosts, connect_options) => opened,
         Some(signal) = next_signal(&mut world.signals) => return Err(CliError::Interrupted(signal)),
     };
     for warning in &opened.warnings {

@@ -7,7 +7,7 @@
 //! | module | holds |
 //! |---|---|
 //! | [`world`] | everything outside of the program, as values |
-//! | [`arguments`] | what may be typed, in the syntax of older versions too |
+//! | `arguments` | what may be typed, in the syntax of older versions too |
 //! | `backups` | backups of MKE, and their keys |
 //! | `commands` | one file for each command |
 //! | `hosts` | commands on single hosts: which ones, how many at a time, what came of each |
@@ -15,18 +15,22 @@
 //! | `registries` | credentials of registries, from the environment |
 //! | `limited` | files and streams that may be too large |
 //! | `signals` | signals, and work that they interrupt |
-//! | `session` | one run over a cluster: load, open sinks, run, tell |
+//! | `configuration` | loads the configuration for a command |
+//! | `session` | assembles a run: connections, inputs, sinks, lock, signals |
+//! | `output` | data for standard output: plans, JSON |
 //! | `connecting` | what hosts are reached with: keys, secrets to hide |
 //! | `simulate` | simulated hosts: `rehearse`, and `fleet` |
 //! | `private` | files and directories for the user alone, written as a whole or not at all |
 //! | `notify` | telling a command of the user how a run has ended |
+//! | `reviewed` | the saved plan of `apply --plan` |
 //! | `confirm` | asking before each remote command |
 //! | `consent` | asking before MKE is upgraded |
 //! | [`error`] | what can go wrong before a run, and exit statuses |
 
-pub mod arguments;
+mod arguments;
 mod backups;
 mod commands;
+mod configuration;
 mod confirm;
 mod connecting;
 mod consent;
@@ -34,6 +38,7 @@ pub mod error;
 mod hosts;
 mod limited;
 mod notify;
+mod output;
 mod private;
 mod reading;
 mod registries;
@@ -49,6 +54,7 @@ use std::io::Write as _;
 
 use clap::FromArgMatches as _;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
+use futures_util::future::BoxFuture;
 
 use crate::arguments::{Arguments, CheckCommand, Command, normalise};
 use crate::error::CliError;
@@ -70,8 +76,12 @@ pub const COMMIT: &str = match option_env!("LAUNCHPAD_COMMIT") {
 };
 
 /// Runs one command line, program name included, and returns its exit status.
-pub async fn run(mut world: World, arguments: impl IntoIterator<Item = OsString>) -> u8 {
-    let arguments: Vec<OsString> = arguments.into_iter().collect();
+pub fn run(world: World, arguments: Vec<OsString>) -> BoxFuture<'static, u8> {
+    // Boxed here, the futures of all commands are compiled once, not again for each binary and test.
+    Box::pin(dispatch(world, arguments))
+}
+
+async fn dispatch(mut world: World, arguments: Vec<OsString>) -> u8 {
     let words: Option<Vec<&str>> = arguments.iter().map(|word| word.to_str()).collect();
     world.command_line = words.map(rig::shell::show);
     let parsed = arguments::command()

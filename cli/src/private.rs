@@ -263,6 +263,7 @@ pub(crate) fn write_whole(path: &Path, id: &str, content: &[u8]) -> Result<(), P
 }
 
 /// Writes a file for the user alone; one that is there goes first, with the rights that it had.
+#[cfg(feature = "fleet")]
 pub(crate) fn write_anew(path: &Path, content: &[u8]) -> Result<(), PrivateError> {
     match std::fs::remove_file(path) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => {

@@ -1,37 +1,29 @@
-//! One run over a cluster: load the configuration, open the sinks, run, tell.
+//! Assembles a run: connections, inputs, sinks, the lock and signals. Every command with phases starts its run here.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use config::{Code, Compatibility, Config, Connection, Diagnostic, Loaded, Reads};
+use config::{Config, Endpoint};
 use phase::failure::chain;
 use phase::{
-    Emitter, HostId, Limits, Manager, Mode, Options, Roster, RunReport, Stage, Stop, StopReason,
+    Emitter, Ending, Event, Limits, Manager, Mode, Options, Roster, RunReport, Stage, Stop,
+    StopReason,
 };
-use phase::{Ending, Event, PlannedStep};
 use product::mke::MkeDomain;
-use product::mke::archive::{Backups, Kept};
+use product::mke::backups::Kept;
 use product::mke::connect::Connecting;
 use product::mke::lock::HostLocks;
-use product::mke::offline_bundle::{Draft, OfflineBundle};
-use product::mke::server_certificates;
-use product::mke::shared::{Clock, Conduct, Shared, Wishes};
-use product::mke::support_bundle::SupportBundle;
-use product::mke::supported::{self, Purpose};
+use product::mke::shared::{Clock, Conduct, RunInputs, Shared};
+use product::mke::supported::Purpose;
 use report::fold::Titles;
-use report::plan::Detail;
 use report::{FinishReport, Output, RunDirectory, Sinks, SinksOptions, Style, Verbosity};
 
 use crate::VERSION;
-use crate::arguments::{
-    ClusterOptions, Common, OutputFormat, PlanPrinting, ReleaseOptions, RunOptions, on,
-};
+use crate::arguments::{ClusterOptions, Common, RunOptions, on};
+use crate::configuration::refuse_unsupported;
 use crate::connecting;
 use crate::consent::Question;
 use crate::error::{self, CliError};
-use crate::limited;
 use crate::notify::notify;
-use crate::reading;
 use crate::reviewed::Reviewed;
 use crate::signals::next_signal;
 use crate::world::World;
@@ -54,22 +46,10 @@ pub(crate) struct Request<'a> {
     pub(crate) purpose: Option<Purpose>,
     /// Whether a person is asked before something is upgraded, or nodes are removed.
     pub(crate) asks: bool,
-    /// The plan that somebody has reviewed: the run carries it out, or changes nothing.
+    /// The reviewed plan: the run carries it out, or changes nothing.
     pub(crate) reviewed: Option<Reviewed>,
-    /// The hosts that may be changed; all of them without.
-    pub(crate) only: Option<BTreeSet<HostId>>,
-    /// Whether every engine is upgraded to the newest of its channel.
-    pub(crate) forces_upgrade: bool,
-    /// Whether a registry is made of the replica that is left.
-    pub(crate) repairs_msr: bool,
-    /// Backups of MKE, for a command that can make any.
-    pub(crate) backups: Option<Backups>,
-    /// Where packages and images come from, if not from the internet.
-    pub(crate) bundle: Option<Arc<OfflineBundle>>,
-    /// The bundle that the run writes.
-    pub(crate) draft: Option<Arc<tokio::sync::Mutex<Draft>>>,
-    /// The support bundle that the run writes.
-    pub(crate) support: Option<Arc<SupportBundle>>,
+    /// The inputs that only this command has. [`run`] adds those that all commands share.
+    pub(crate) inputs: RunInputs,
     /// The command of `--notify`, which gets the result of the run.
     pub(crate) notify: Option<&'a str>,
 }
@@ -91,13 +71,7 @@ impl<'a> Request<'a> {
             purpose: None,
             asks: false,
             reviewed: None,
-            only: None,
-            forces_upgrade: false,
-            repairs_msr: false,
-            backups: None,
-            bundle: None,
-            draft: None,
-            support: None,
+            inputs: RunInputs::default(),
             notify: None,
         }
     }
@@ -113,98 +87,6 @@ pub(crate) struct Finished {
     pub(crate) titles: Titles,
     /// What to colour data with.
     pub(crate) style: Style,
-}
-
-/// Reads what a command needs of the configuration, and prints the warnings.
-pub(crate) async fn load(
-    world: &mut World,
-    options: &ClusterOptions,
-    reads: Reads,
-) -> Result<Config, CliError> {
-    let loaded = load_in_silence(world, options, reads).await?;
-    tell(world, &loaded);
-    Ok(loaded.config)
-}
-
-/// Reads what the user knows of releases, before the configuration is judged by it.
-pub(crate) fn read_compatibility(
-    world: &mut World,
-    options: &ReleaseOptions,
-) -> Result<(), CliError> {
-    let Some(path) = &options.compatibility else {
-        return Ok(());
-    };
-    let name = path.display().to_string();
-    let text = limited::read_file(&world.current_dir.join(path), config::LARGEST_DOCUMENT)
-        .map_err(|source| CliError::Local {
-            what: format!("cannot read `{name}`"),
-            source,
-        })?;
-    let loaded = Compatibility::load(config::Source { name, text });
-    world.compatibility = Some(loaded.map_err(CliError::Config)?);
-    Ok(())
-}
-
-/// Says in one line that there is something to know about the configuration: `validate` shows it.
-pub(crate) fn tell(world: &mut World, loaded: &Loaded) {
-    let count = |number, noun: &str| match number {
-        0 => None,
-        1 => Some(format!("1 {noun}")),
-        _ => Some(format!("{number} {noun}s")),
-    };
-    let parts = [
-        count(
-            loaded.unread_errors,
-            "error that this command does not need",
-        ),
-        count(loaded.warnings.len(), "warning"),
-    ];
-    let parts: Vec<String> = parts.into_iter().flatten().collect();
-    if !parts.is_empty() {
-        world.say(&format!(
-            "warning: the configuration has {}; run `{}`",
-            parts.join(" and "),
-            loaded.config.command_line("validate")
-        ));
-    }
-}
-
-/// Reads the configuration for a command that starts another one: that one prints the warnings.
-pub(crate) async fn load_in_silence(
-    world: &mut World,
-    options: &ClusterOptions,
-    reads: Reads,
-) -> Result<Loaded, CliError> {
-    let (source, origin) = reading::read(world, options.config.as_deref()).await?;
-    if origin == "-" {
-        // What came through a pipe is gone.
-        world.command_line = None;
-    }
-    config::load_for(source, world, reads).map_err(CliError::Config)
-}
-
-/// Refuses what has no phase yet, before anything is connected to.
-pub(crate) fn refuse_unsupported(config: &Config, purpose: Purpose) -> Result<(), CliError> {
-    let found = supported::not_yet_supported(config, purpose);
-    let mut diagnostics: Vec<Diagnostic> = found
-        .into_iter()
-        .map(|one| config.problem_at(Code::NotYet, &one.path, one.message))
-        .collect();
-    if purpose == Purpose::Install {
-        diagnostics.extend(wrong_keys(config));
-    }
-    match diagnostics.is_empty() {
-        true => Ok(()),
-        false => Err(CliError::Config(diagnostics.into())),
-    }
-}
-
-/// Returns an error for every private key that does not belong to its server certificate.
-pub(crate) fn wrong_keys(config: &Config) -> Vec<Diagnostic> {
-    let found = server_certificates::wrong_keys(config).into_iter();
-    found
-        .map(|one| config.problem_at(Code::WrongKey, &one.path, one.message))
-        .collect()
 }
 
 /// Runs the phases that `build` makes, and tells how it went.
@@ -230,10 +112,14 @@ pub(crate) async fn run(
         Some(Purpose::Install) => crate::registries::logins(&|name| world.var(name), &config)?,
         Some(Purpose::Removal) | None => Vec::new(),
     };
-    let connections: Vec<&Connection> = config.hosts.iter().map(|host| &host.connection).collect();
+    let connections: Vec<Endpoint> = config
+        .hosts
+        .iter()
+        .map(|host| host.connection.clone())
+        .collect();
     let prepared = connecting::prepare(world, request.cluster, &config, &logins, &connections);
     let (ready, _) = prepared.await?;
-    if let Some(backups) = &request.backups {
+    if let Some(backups) = &request.inputs.backups {
         ready.hide(&backups.shelf.passphrase());
     }
 
@@ -241,25 +127,19 @@ pub(crate) async fn run(
     let run_id = (world.run_id)();
     let clock = Arc::clone(&world.now);
     let debug = is_debug(world, request.common) || is_trace(world, request.common);
-    let wishes = Wishes {
+    let inputs = RunInputs {
         max_unavailable: request.run.and_then(|run| run.concurrency),
         drain_timeout: request.run.and_then(|run| run.drain_timeout),
         forces_drain: request.run.is_some_and(|run| run.force_drain),
-        forces_upgrade: request.forces_upgrade,
-        repairs_msr: request.repairs_msr,
         names_newer_engines: request.mode == Mode::Plan,
-        only: request.only.clone(),
         debug,
         logins,
         compatibility: config::World::compatibility(world).clone(),
-        backups: request.backups.clone(),
-        bundle: request.bundle.clone(),
-        draft: request.draft.clone(),
-        support: request.support.clone(),
+        ..request.inputs.clone()
     };
     let clock = Clock(Arc::new(move || clock().as_duration().as_secs_f64()));
     let cluster = config.name.clone();
-    let shared = Arc::new(Shared::new(config, run_id.clone(), wishes, clock));
+    let shared = Arc::new(Shared::new(config, run_id.clone(), inputs, clock));
     if let Some(reviewed) = &request.reviewed {
         reviewed.check(&Conduct::of(&shared))?;
     }
@@ -353,7 +233,7 @@ fn hand_over_password(world: &mut World, shared: &Shared) {
 
 /// Returns the backups that a run has kept.
 pub(crate) fn kept_backups(shared: &Shared) -> Vec<Kept> {
-    let backups = shared.wishes.backups.as_ref();
+    let backups = shared.inputs.backups.as_ref();
     backups.map_or_else(Vec::new, |backups| backups.shelf.kept())
 }
 
@@ -509,51 +389,6 @@ fn tell_log_error(world: &mut World, finished: &FinishReport) {
         let text = format!("warning: the run log is incomplete: {}", chain(error));
         world.say(&text);
     }
-}
-
-/// Prints a plan on stdout.
-pub(crate) fn print_plan(
-    world: &mut World,
-    finished: &Finished,
-    print: &PlanPrinting,
-) -> Result<(), CliError> {
-    let plan = &finished.report.plan;
-    let detail = match print.verbose {
-        true => Detail::Full,
-        false => Detail::Short,
-    };
-    let text = match print.output {
-        OutputFormat::Table => report::plan::text(plan, &finished.titles, finished.style, detail),
-        OutputFormat::Json => pretty(&report::plan::to_json(plan, &finished.titles)),
-    };
-    world.print(&text)?;
-    // These drain workers; a restart with new settings does not.
-    let drains = |step: &PlannedStep| {
-        step.phase.starts_with("upgrade-") && step.phase.ends_with("-on-workers")
-    };
-    if print.output == OutputFormat::Table && plan.steps.iter().any(drains) {
-        world.say(&format!("Workers: {}", Conduct::of(&finished.shared)));
-    }
-    let missing = finished.report.excluded.len();
-    if missing > 0 {
-        let hosts = match missing {
-            1 => "1 host is".to_owned(),
-            more => format!("{more} hosts are"),
-        };
-        world.say(&format!(
-            "warning: this plan is partial: {hosts} missing. The run itself stops before any change, \
-             unless you pass `--allow-unreachable {missing}`"
-        ));
-    }
-    Ok(())
-}
-
-/// Returns JSON as text with a line end.
-pub(crate) fn pretty(value: &serde_json::Value) -> String {
-    // A value of JSON always has a text.
-    let mut text = serde_json::to_string_pretty(value).unwrap_or_default();
-    text.push('\n');
-    text
 }
 
 /// Returns the exit status of a run.

@@ -71,9 +71,9 @@ impl Write for Stream {
 
 /// Keeps what a [`Stream`] is given.
 #[derive(Debug, Clone, Default)]
-pub struct Recording(Arc<Mutex<Vec<u8>>>);
+pub struct Capture(Arc<Mutex<Vec<u8>>>);
 
-impl Recording {
+impl Capture {
     /// Returns what was written so far.
     pub fn text(&self) -> String {
         let bytes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -81,7 +81,7 @@ impl Recording {
     }
 }
 
-impl Write for Recording {
+impl Write for Capture {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         kept.extend_from_slice(bytes);

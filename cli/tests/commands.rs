@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cli::simulate::rehearsal::{self, Setting};
-use cli::world::{Ask, Recording, Stream};
+use cli::world::{Ask, Capture, Stream};
 use fleet::build::HostSpec;
 use fleet::host::Sshd;
 use fleet::traffic::Kind;
@@ -139,7 +139,7 @@ async fn installed() -> Fleet {
 
 /// No hosts at all.
 fn nobody() -> Fleet {
-    userland::fleet(1, EPOCH)
+    hosts::fleet(1, EPOCH)
 }
 
 /// What came of a command.
@@ -238,7 +238,7 @@ async fn on_all(hosts: &Fleet, script: &str) -> String {
 /// Runs a command as on a machine of its own: with files, and without the marks of a rehearsal.
 async fn run_words(fleet: &Fleet, config: &str, words: &[&str], given: Given) -> Ran {
     let home = given.home.unwrap_or_else(|| tempfile::tempdir().unwrap());
-    let (stdout, stderr) = (Recording::default(), Recording::default());
+    let (stdout, stderr) = (Capture::default(), Capture::default());
     let directory = home.path().join("work");
     std::fs::create_dir_all(&directory).unwrap();
     std::fs::write(directory.join("launchpad.yaml"), config).unwrap();
@@ -261,7 +261,7 @@ async fn run_words(fleet: &Fleet, config: &str, words: &[&str], given: Given) ->
     }
     let words = std::iter::once("launchpad").chain(words.iter().copied());
     let words: Vec<OsString> = words.map(Into::into).collect();
-    let status = Box::pin(cli::run(world, words)).await;
+    let status = cli::run(world, words).await;
     Ran {
         status,
         stdout: stdout.text(),

@@ -1,8 +1,8 @@
-//! Real hosts as judges: rows that were run on hosts of the lab are run on the fleet, and what came
-//! of them is compared. What a row is, how it is run and where its recording comes from:
+//! Runs the commands that were recorded on lab hosts on simulated hosts, and compares the answers.
+//! The format of recordings, and how they are made:
 //! `sim/conformance/README.md`.
 //!
-//! `PARITY_DIFFERENCES=directory` writes what differs there.
+//! `CONFORMANCE_DIFFERENCES=directory` writes what differs there.
 
 #![cfg(feature = "fleet")]
 #![allow(
@@ -20,13 +20,13 @@ mod rpm;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use conformance::{Answer, Row, Rules, STATES, State, difference};
+use conformance::{Answer, Recording, Rules, STATES, State, difference};
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
 }
 
-/// Returns where rows and recordings are.
+/// Returns the root of the repository.
 fn data() -> PathBuf {
     root().join(conformance::DATA)
 }
@@ -35,7 +35,7 @@ fn rules() -> Rules {
     Rules::parse(&std::fs::read_to_string(data().join("normalise.md")).unwrap()).unwrap()
 }
 
-/// Rows that are not equal yet, each with the reason.
+/// Recordings that are not equal yet, each with the reason.
 fn unequal() -> BTreeSet<String> {
     let text = std::fs::read_to_string(data().join("unequal.txt")).unwrap();
     let lines = text
@@ -46,27 +46,27 @@ fn unequal() -> BTreeSet<String> {
         .collect()
 }
 
-/// A row, what the fleet answers to it, and how that differs from the recording.
+/// A recording, the answer of the simulated host, and the difference between the two.
 struct Judged {
-    row: Row,
+    recording: Recording,
     answer: Answer,
     difference: Option<String>,
 }
 
-/// Runs all rows of a state.
+/// Runs all recordings of a state.
 fn run(state: &str, rules: &Rules) -> Vec<Judged> {
     let state = State::named(state).unwrap();
-    let rows = Row::read_all(&root(), state).unwrap();
+    let recordings = Recording::read_all(&root(), state).unwrap();
     let runtime = cli::simulate::rehearsal::runtime().unwrap();
     runtime.block_on(async {
         let lab = lab::Lab::of(state).await;
         let mut judged = Vec::new();
-        for row in rows {
-            let answer = lab.run(&row).await;
-            let difference = difference(rules, &row, &answer)
-                .map(|lines| format!("# {} ({})\n{lines}", row.name, row.from));
+        for recording in recordings {
+            let answer = lab.run(&recording).await;
+            let difference = difference(rules, &recording, &answer)
+                .map(|lines| format!("# {} ({})\n{lines}", recording.name, recording.from));
             judged.push(Judged {
-                row,
+                recording,
                 answer,
                 difference,
             });
@@ -75,11 +75,11 @@ fn run(state: &str, rules: &Rules) -> Vec<Judged> {
     })
 }
 
-/// Returns the rows of a state that differ, and how.
+/// Returns the recordings of a state that differ, and how.
 fn differences(state: &str) -> Vec<(String, String)> {
     let judged = run(state, &rules()).into_iter();
     let differing = judged.filter_map(|one| {
-        let path = one.row.path();
+        let path = one.recording.path();
         one.difference.map(|difference| (path, difference))
     });
     differing.collect()
@@ -87,7 +87,7 @@ fn differences(state: &str) -> Vec<(String, String)> {
 
 fn judge(state: &str) {
     let found = differences(state);
-    if let Some(directory) = std::env::var_os("PARITY_DIFFERENCES") {
+    if let Some(directory) = std::env::var_os("CONFORMANCE_DIFFERENCES") {
         let directory = Path::new(&directory);
         std::fs::create_dir_all(directory).unwrap();
         let text: String = found
@@ -108,7 +108,7 @@ fn judge(state: &str) {
     let mended: Vec<&String> = listed.difference(&differing).collect();
     assert!(
         new.is_empty(),
-        "{} rows differ from the lab:\n{}",
+        "{} recordings differ from the lab:\n{}",
         new.len(),
         new.iter()
             .map(|(_, text)| text.as_str())
@@ -116,7 +116,7 @@ fn judge(state: &str) {
     );
     assert!(
         mended.is_empty(),
-        "these rows are equal now; take them off unequal.txt: {mended:?}"
+        "these recordings are equal now; take them off unequal.txt: {mended:?}"
     );
 }
 
@@ -160,26 +160,28 @@ fn hosts_with_uutils_answer_as_real_programs() {
     judge("uutils");
 }
 
-/// Several programs have answered there, so each row says which.
+/// Several programs have answered there, so each recording says which.
 #[test]
-fn rows_of_uutils_say_which_program_has_answered() {
-    let rows = Row::read_all(&root(), State::named("uutils").unwrap()).unwrap();
+fn recordings_of_uutils_say_which_program_has_answered() {
+    let recordings = Recording::read_all(&root(), State::named("uutils").unwrap()).unwrap();
 
-    for row in rows {
+    for recording in recordings {
         assert!(
-            row.of.ends_with(|end: char| end.is_ascii_digit()),
+            recording.of.ends_with(|end: char| end.is_ascii_digit()),
             "{}",
-            row.path()
+            recording.path()
         );
     }
 }
 
-/// A row that was taken away leaves no recording behind.
 #[test]
-fn every_recording_is_of_a_row() {
+fn every_recorded_answer_has_a_command() {
     for state in STATES {
-        let rows = Row::read_all(&root(), state).unwrap();
-        let wanted: BTreeSet<PathBuf> = rows.iter().map(|row| row.recording(&root())).collect();
+        let recordings = Recording::read_all(&root(), state).unwrap();
+        let wanted: BTreeSet<PathBuf> = recordings
+            .iter()
+            .map(|recording| recording.answer_file(&root()))
+            .collect();
 
         let entries = std::fs::read_dir(data().join("recorded").join(state.name)).unwrap();
         let found: BTreeSet<PathBuf> = entries.map(|entry| entry.unwrap().path()).collect();
@@ -206,10 +208,10 @@ fn a_changed_value_is_noticed() {
                     continue;
                 };
                 told += 1;
-                if difference(&rules, &one.row, &lie).is_some() {
+                if difference(&rules, &one.recording, &lie).is_some() {
                     noticed += 1;
                 } else {
-                    missed.push(one.row.name.clone());
+                    missed.push(one.recording.name.clone());
                 }
             }
         }
@@ -263,24 +265,24 @@ fn scripts_do_the_same_in_other_words() {
             let state = State::named(state).unwrap();
             let lab = lab::Lab::of(state).await;
             let mut answers = Vec::new();
-            let rows = Row::read_all(&root(), state).unwrap();
-            for (seed, mut row) in rows.into_iter().enumerate() {
-                if row.from != "hook" {
-                    row.script = userland::script::mutate(&row.script, seed as u64);
+            let recordings = Recording::read_all(&root(), state).unwrap();
+            for (seed, mut recording) in recordings.into_iter().enumerate() {
+                if recording.from != "hook" {
+                    recording.script = userland::script::mutate(&recording.script, seed as u64);
                 }
-                let answer = lab.run(&row).await;
-                answers.push((row.script, rules.apply_unordered(&answer.text())));
+                let answer = lab.run(&recording).await;
+                answers.push((recording.script, rules.apply_unordered(&answer.text())));
             }
             answers
         });
         for (one, (script, answer)) in plain.iter().zip(mutated) {
             // Numbers of lines are those of the text.
-            if one.row.from == "hook" || one.answer.stderr.contains("/bin/sh: ") {
+            if one.recording.from == "hook" || one.answer.stderr.contains("/bin/sh: ") {
                 continue;
             }
             compared += 1;
             let expected = rules.apply_unordered(&one.answer.text());
-            assert_eq!(answer, expected, "{}:\n{script}", one.row.path());
+            assert_eq!(answer, expected, "{}:\n{script}", one.recording.path());
         }
     }
     assert!(compared > 60, "only {compared} scripts were compared");

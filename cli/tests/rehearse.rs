@@ -82,6 +82,19 @@ fn an_install_is_rehearsed() {
 }
 
 #[test]
+fn every_name_of_docker_hub_is_simulated() {
+    for repository in ["docker.io/mirantis", "index.docker.io/mirantis", "mirantis"] {
+        let home = home("hostname");
+        let text = CONFIG.replace("HOOK", "hostname") + &format!("    imageRepo: {repository}\n");
+        std::fs::write(home.path().join("launchpad.yaml"), text).unwrap();
+
+        let (_, error, status) = rehearse(&home, &[]);
+
+        assert_eq!(status, 0, "{repository}: {error}");
+    }
+}
+
+#[test]
 fn workers_can_have_windows() {
     let home = home("hostname");
     let text = CONFIG.replace("HOOK", "hostname").replace(
@@ -195,6 +208,52 @@ fn equal_seeds_give_equal_rehearsals() {
     let second = rehearse(&home, &["--seed", "7"]);
 
     assert_eq!(without_real_time(&first.0), without_real_time(&second.0));
+}
+
+/// Returns a home with an upgrade of engines and MKE on three workers: `old.yaml` is the state before it.
+fn home_with_upgrade() -> TempDir {
+    let home = home("\"true\"");
+    let workers = "  - {role: worker, ssh: {address: 10.1.0.3, user: ops}}\n  \
+                   - {role: worker, ssh: {address: 10.1.0.4, user: ops}}\n  mcr:";
+    let new = CONFIG
+        .replace("HOOK", "hostname")
+        .replace("  mcr:", workers);
+    let old = new
+        .replace("stable-25.0", "stable-23.0")
+        .replace("3.8.8", "3.7.12");
+    std::fs::write(home.path().join("launchpad.yaml"), new).unwrap();
+    std::fs::write(home.path().join("old.yaml"), old).unwrap();
+    home
+}
+
+#[test]
+fn equal_seeds_upgrade_workers_in_the_same_order() {
+    let home = home_with_upgrade();
+    let upgrade = || {
+        let (out, error, status) = rehearse(&home, &["--from", "old.yaml", "--seed", "7"]);
+        assert_eq!(status, 0, "{error}");
+        without_real_time(&out)
+    };
+
+    let first = upgrade();
+
+    for _ in 0..3 {
+        assert_eq!(upgrade(), first);
+    }
+}
+
+#[test]
+fn a_worker_that_is_drained_twice_counts_once() {
+    let home = home_with_upgrade();
+
+    let (out, error, status) = rehearse(&home, &["--from", "old.yaml"]);
+
+    assert_eq!(status, 0, "{error}");
+    let drained = out.lines().find(|line| line.contains("drain the node:"));
+    let (_, hosts) = drained.unwrap().split_once(": ").unwrap();
+    let mut hosts: Vec<&str> = hosts.split(", ").collect();
+    hosts.sort_unstable();
+    assert_eq!(hosts, ["10.1.0.2", "10.1.0.3", "10.1.0.4"]);
 }
 
 #[test]

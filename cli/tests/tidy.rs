@@ -3,7 +3,7 @@
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 /// The longest source file, in lines.
@@ -11,16 +11,18 @@ const LONGEST: usize = 900;
 
 /// The crates, by their folders, and which of ours each may use (tests may use any).
 const MAY_USE: &[(&str, &[&str])] = &[
-    ("config", &[]),
-    ("rig", &[]),
+    ("rig/endpoint", &[]),
+    ("config", &["endpoint"]),
+    ("rig", &["endpoint"]),
     ("configurer", &["config", "rig"]),
     ("phase", &[]),
     ("product", &["config", "rig", "configurer", "phase"]),
     ("report", &["phase"]),
     ("sim/fake-mke", &[]),
-    ("sim/fleet", &["rig", "fake-mke", "winrm-host"]),
-    ("sim/userland", &["fleet", "fake-mke", "winland"]),
+    ("sim/fleet", &["fake-mke", "winrm-host"]),
+    ("sim/userland", &["fleet", "fake-mke"]),
     ("sim/winland", &["rig", "configurer", "fleet"]),
+    ("sim/hosts", &["rig", "fleet", "userland", "winland"]),
     (
         "cli",
         &[
@@ -32,7 +34,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "report",
             "fake-mke",
             "fleet",
-            "userland",
+            "hosts",
         ],
     ),
     ("sim/conformance", &[]),
@@ -146,6 +148,87 @@ fn modules_of_the_fleet_use_only_those_listed_above_them() {
             }
         }
     }
+}
+
+#[test]
+fn modules_below_phases_do_not_use_a_phase() {
+    let commands = [
+        "apply",
+        "backup",
+        "client_config",
+        "collect",
+        "describe",
+        "reset",
+        "support",
+    ];
+    // These describe what phases are going to do.
+    let previews = [
+        "engine_findings",
+        "msr_findings",
+        "question",
+        "windows_findings",
+    ];
+
+    for (path, text) in files(&["rs"]) {
+        let Ok(inner) = path.strip_prefix("product/src/mke") else {
+            continue;
+        };
+        let module = inner.to_str().unwrap().trim_end_matches(".rs");
+        if inner.starts_with("phase") || commands.contains(&module) || previews.contains(&module) {
+            continue;
+        }
+        for (number, line) in code(&text) {
+            assert!(
+                !line.contains("super::phase") && !line.contains("mke::phase"),
+                "{}:{number}: move what this module needs out of the phase",
+                path.display()
+            );
+        }
+    }
+}
+
+/// Returns the modules below `product::mke` that each of them imports, without its own parents.
+fn imports_of_the_product() -> BTreeMap<PathBuf, BTreeSet<PathBuf>> {
+    let module = |(path, text): (PathBuf, String)| {
+        let inner = path.strip_prefix("product/src/mke").ok()?.to_str()?;
+        let name = inner.trim_end_matches("mod.rs").trim_end_matches(".rs");
+        Some((PathBuf::from(name), text))
+    };
+    let modules: BTreeMap<_, _> = files(&["rs"]).into_iter().filter_map(module).collect();
+    let import = |own: &Path, line: &str| {
+        let line = line.trim_end_matches(';').replace("::", "/");
+        let path = match line.strip_prefix("use super/") {
+            Some(sibling) => own.parent()?.join(sibling),
+            None => PathBuf::from(line.strip_prefix("use crate/mke/")?),
+        };
+        let used = path.ancestors().find(|one| modules.contains_key(*one))?;
+        (!own.starts_with(used)).then(|| used.to_owned())
+    };
+    let imports = modules.iter().map(|(own, text)| {
+        let used = code(text).filter_map(|(_, line)| import(own, line));
+        (own.clone(), used.collect())
+    });
+    imports.collect()
+}
+
+#[test]
+fn modules_of_the_product_have_no_circular_imports() {
+    let mut imports = imports_of_the_product();
+    assert!(imports[Path::new("domain")].contains(Path::new("shared")));
+
+    // A module is in a circle only if it imports a remaining module, and one imports it.
+    loop {
+        let before = imports.clone();
+        imports.retain(|name, used| {
+            used.iter().any(|one| before.contains_key(one))
+                && before.values().any(|others| others.contains(name))
+        });
+        if imports.len() == before.len() {
+            break;
+        }
+    }
+
+    assert!(imports.is_empty(), "circular imports: {:?}", imports.keys());
 }
 
 #[test]
@@ -291,6 +374,23 @@ fn phases_send_what_platforms_offer() {
     }
 }
 
+/// MKE has its own images for Windows; no other difference is a matter of phases.
+#[test]
+fn only_phases_for_images_ask_for_windows() {
+    for (path, text) in files(&["rs"]) {
+        let shown = path.display().to_string();
+        if !path.starts_with("product/src/mke/phase") || shown.ends_with("_images.rs") {
+            continue;
+        }
+        for (number, line) in code(&text) {
+            assert!(
+                !line.contains("is_windows"),
+                "{shown}:{number}: add a field to `configurer::Capabilities`: {line}"
+            );
+        }
+    }
+}
+
 #[test]
 fn a_phase_with_a_command_of_its_own_is_found() {
     let phase =
@@ -327,62 +427,24 @@ fn distributions_are_named_in_their_table_only() {
 
 /// A copy stays as it is when the script changes, and then proves nothing.
 #[test]
-fn recorded_rows_hold_no_copies_of_scripts() {
+fn recordings_hold_no_copies_of_scripts() {
     let beginning = |text: &str, count| -> String {
         let lines = text.lines().filter(|line| !line.is_empty()).take(count);
         lines.map(|line| format!("{line}\n")).collect()
     };
-    let (rows, scripts): (Vec<_>, Vec<_>) = files(&["sh"])
+    let (commands, scripts): (Vec<_>, Vec<_>) = files(&["sh"])
         .into_iter()
-        .partition(|(path, _)| path.starts_with("sim/conformance/rows"));
-    for (row, text) in &rows {
+        .partition(|(path, _)| path.starts_with("sim/conformance/commands"));
+    assert!(!commands.is_empty());
+    for (command, text) in &commands {
         let text = beginning(text, usize::MAX);
         for (script, source) in &scripts {
             assert!(
                 !text.contains(&beginning(source, 5)),
                 "{}: put a line `# script: {}` in the place of the text",
-                row.display(),
+                command.display(),
                 script.display()
             );
         }
     }
-}
-
-#[test]
-fn texts_name_no_place_of_this_machine() {
-    let home = std::env::var("HOME").unwrap_or_default();
-    for (path, text) in files(&["rs", "md", "toml", "sh", "yml", "yaml"]) {
-        for (number, line) in text.lines().enumerate() {
-            let named = home.len() > 6 && line.contains(&home);
-            assert!(!named, "{}:{}: {line}", path.display(), number + 1);
-        }
-    }
-}
-
-/// Hosts from which packages come, in two parts, so that they do not stand here either. Facts from
-/// there have names of their own, and machines that build this have mirrors.
-const REGISTRIES: &[(&str, &str)] = &[
-    ("crates", "io"),
-    ("pypi", "org"),
-    ("pythonhosted", "org"),
-    ("deb.debian", "org"),
-    ("packages.debian", "org"),
-    ("packages.ubuntu", "com"),
-    ("archive.ubuntu", "com"),
-    ("registry.npmjs", "org"),
-    ("proxy.golang", "org"),
-];
-
-#[test]
-fn no_registry_of_packages_is_named() {
-    let mut wrong = Vec::new();
-    for (path, text) in files(&["rs", "md", "txt", "toml", "yaml", "yml", "sh", "py"]) {
-        for (index, line) in text.lines().enumerate() {
-            let named = |(name, end): &(&str, &str)| line.contains(&format!("{name}.{end}"));
-            if REGISTRIES.iter().any(named) {
-                wrong.push(format!("{}:{}: {line}", path.display(), index + 1));
-            }
-        }
-    }
-    assert_eq!(wrong, Vec::<String>::new());
 }

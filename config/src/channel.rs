@@ -3,41 +3,8 @@
 
 use std::cmp::Ordering;
 
-use serde_json::{Map, Value};
-
-use crate::code::Code;
-use crate::engine;
-use crate::mcr::Mcr;
-
-impl Mcr {
-    /// Compares an engine with those of the channel: less where the channel has newer ones only, equal
-    /// where it may be one of them. Nothing where one of both names no version.
-    pub fn compare(&self, engine: &str) -> Option<Ordering> {
-        compare(&self.channel, engine)
-    }
-
-    /// Returns the major version of the engines, if the name tells it.
-    pub fn major(&self) -> Option<u64> {
-        engine::major(&self.channel)
-    }
-
-    /// Returns what is wrong with settings that the engines of the channel do not know, each with what to do
-    /// about it: an engine does not start with them.
-    pub fn unknown_settings(&self, settings: &Map<String, Value>) -> Vec<(String, String)> {
-        let found = settings.iter().filter_map(|(key, value)| {
-            let (code, message, hint) = engine::misnamed(key, value, &self.channel, self.major())?;
-            (code != Code::WithoutEffect).then_some((message, hint))
-        });
-        found.collect()
-    }
-
-    /// Returns whether the channel has engines that are approved for FIPS.
-    pub fn is_fips(&self) -> bool {
-        is_fips(&self.channel)
-    }
-}
-
-fn compare(channel: &str, engine: &str) -> Option<Ordering> {
+/// Compares the version of an engine with the version in the name of a channel.
+pub(crate) fn compare(channel: &str, engine: &str) -> Option<Ordering> {
     let wanted: Vec<u64> = numbers(version_in(channel)?).collect();
     let engine: Vec<u64> = numbers(engine).take(wanted.len()).collect();
     let are_versions = !wanted.is_empty() && engine.len() == wanted.len();

@@ -3,11 +3,11 @@
 use std::fmt;
 use std::sync::Arc;
 
+use endpoint::Endpoint;
 use secrecy::SecretString;
 
 use crate::address;
 use crate::code::Code;
-use crate::connection::Connection;
 use crate::diagnostic::Diagnostic;
 use crate::flags::Flags;
 use crate::host::{Host, Role};
@@ -202,7 +202,7 @@ impl Config {
             // What a host has to evaluate first is not known here.
             .find(|name| address::check(name).is_ok());
         let first = self.managers().next().map(|host| &host.connection);
-        let host = san.or(first.map(Connection::address)).unwrap_or_default();
+        let host = san.or(first.map(Endpoint::address)).unwrap_or_default();
         url_of(host, self.mke.controller_port())
     }
 

@@ -1,161 +1,33 @@
-//! How a host is reached: one block of `ssh`, `openSSH`, `winRM` or `localhost`.
+//! Decodes how a host is reached: one block of `ssh`, `openSSH`, `winRM` or `localhost`.
 
-use std::collections::BTreeMap;
-use std::fmt;
 use std::path::PathBuf;
 
-use secrecy::SecretString;
+use endpoint::{Endpoint, OpenSshEndpoint, SshEndpoint, WinRmEndpoint, WinRmTls};
 
 use crate::address;
 use crate::code::Code;
 use crate::decode::{Fields, Value};
 use crate::schema;
 
-/// How a host is reached.
-#[derive(Debug, Clone)]
-pub enum Connection {
-    /// By SSH.
-    Ssh(Ssh),
-    /// By the OpenSSH client of this machine.
-    OpenSsh(OpenSsh),
-    /// By Windows Remote Management.
-    WinRm(WinRm),
-    /// It is this machine.
-    Localhost(Localhost),
-}
-
-/// An `ssh` block. What is not given is left to the SSH configuration of the user.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Ssh {
-    /// The name or address of the host.
-    pub address: String,
-    /// The port, if given.
-    pub port: Option<u16>,
-    /// The user, if given.
-    pub user: Option<String>,
-    /// The file of the private key, `~` expanded.
-    pub key_path: Option<PathBuf>,
-    /// The public key that the host has to show (deprecated).
-    pub host_key: Option<String>,
-    /// The host that the connection goes through.
-    pub bastion: Option<Box<Ssh>>,
-}
-
-/// An `openSSH` block.
-#[derive(Clone, PartialEq, Eq)]
-pub struct OpenSsh {
-    /// The name, address or alias of the host.
-    pub address: String,
-    /// The port, if given.
-    pub port: Option<u16>,
-    /// The user, if given.
-    pub user: Option<String>,
-    /// The file of the private key, `~` expanded.
-    pub key_path: Option<PathBuf>,
-    /// The file of the SSH configuration, `~` expanded.
-    pub config_path: Option<PathBuf>,
-    /// Options of the client with their values, nearly always one; booleans are `yes` and `no`.
-    pub options: BTreeMap<String, Vec<String>>,
-    /// Whether each command has a connection of its own.
-    pub disable_multiplexing: bool,
-}
-
-/// A `winRM` block.
-#[derive(Debug, Clone)]
-pub struct WinRm {
-    /// The name or address of the host.
-    pub address: String,
-    /// The user.
-    pub user: String,
-    /// The port.
-    pub port: u16,
-    /// The password.
-    pub password: Option<SecretString>,
-    /// Whether TLS is used.
-    pub use_https: bool,
-    /// Whether certificates are not checked.
-    pub insecure: bool,
-    /// Whether NTLM is used for the login.
-    pub use_ntlm: bool,
-    /// The file of the CA certificate.
-    pub ca_cert_path: Option<PathBuf>,
-    /// The file of the client certificate.
-    pub cert_path: Option<PathBuf>,
-    /// The file of the key of the client certificate.
-    pub key_path: Option<PathBuf>,
-    /// The name that the certificate of the host has to have.
-    pub tls_server_name: Option<String>,
-    /// The host that the connection goes through.
-    pub bastion: Option<Box<Ssh>>,
-}
-
-/// A `localhost` block.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Localhost {}
-
-impl Connection {
-    /// Returns the name or address; `127.0.0.1` for this machine.
-    pub fn address(&self) -> &str {
-        match self {
-            Self::Ssh(ssh) => &ssh.address,
-            Self::OpenSsh(open_ssh) => &open_ssh.address,
-            Self::WinRm(win_rm) => &win_rm.address,
-            Self::Localhost(_) => "127.0.0.1",
-        }
-    }
-
-    /// Returns the port, 22 where it is left to the SSH configuration of the user; `None` for this
-    /// machine.
-    pub fn port(&self) -> Option<u16> {
-        match self {
-            Self::Ssh(ssh) => Some(ssh.port.unwrap_or(22)),
-            Self::OpenSsh(open_ssh) => Some(open_ssh.port.unwrap_or(22)),
-            Self::WinRm(win_rm) => Some(win_rm.port),
-            Self::Localhost(_) => None,
-        }
-    }
-
-    /// Returns the hosts that the connection goes through, the one next to its end first.
-    pub fn bastions(&self) -> impl Iterator<Item = &Ssh> {
-        let last = match self {
-            Self::Ssh(ssh) => &ssh.bastion,
-            Self::WinRm(win_rm) => &win_rm.bastion,
-            Self::OpenSsh(_) | Self::Localhost(_) => &None,
-        };
-        std::iter::successors(last.as_deref(), |ssh| ssh.bastion.as_deref())
-    }
-
-    /// Returns what two equal hosts have in common: address, port, and the way there.
-    pub(crate) fn identity(&self) -> Vec<(String, u16)> {
-        let Some(port) = self.port() else {
-            return vec![("localhost".to_owned(), 0)];
-        };
-        let bastions = self
-            .bastions()
-            .map(|ssh| (ssh.address.as_str(), ssh.port.unwrap_or(22)));
-        std::iter::once((self.address(), port))
-            .chain(bastions)
-            .map(|(address, port)| (address::canonical(address), port))
-            .collect()
-    }
-}
-
-impl fmt::Debug for OpenSsh {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // Options may hold anything, a proxy command with a password too.
-        f.debug_struct("OpenSsh")
-            .field("address", &self.address)
-            .field("port", &self.port)
-            .field("user", &self.user)
-            .finish_non_exhaustive()
-    }
+/// Returns what identifies a host: its address and port, then those of its bastions.
+pub(crate) fn identity(endpoint: &Endpoint) -> Vec<(String, u16)> {
+    let Some(port) = endpoint.port() else {
+        return vec![("localhost".to_owned(), 0)];
+    };
+    let bastions = endpoint
+        .bastions()
+        .map(|ssh| (ssh.address.as_str(), ssh.port.unwrap_or(22)));
+    std::iter::once((endpoint.address(), port))
+        .chain(bastions)
+        .map(|(address, port)| (address::canonical(address), port))
+        .collect()
 }
 
 /// What to write where no connection is given.
 const HINT: &str = "add one of `ssh`, `openSSH`, `winRM` and `localhost`";
 
 /// Reads the connection of a host: exactly one block.
-pub(crate) fn connection(host: &mut Fields<'_>) -> Option<Connection> {
+pub(crate) fn connection(host: &mut Fields<'_>) -> Option<Endpoint> {
     let given = [
         host.take("ssh"),
         host.take("openSSH"),
@@ -164,23 +36,21 @@ pub(crate) fn connection(host: &mut Fields<'_>) -> Option<Connection> {
     ];
     let [ssh, open_ssh, win_rm, local] = given;
     let others = [&ssh, &open_ssh, &win_rm];
-    if !host.is_shared() && !has_way(host, others, local.as_ref()) {
+    if !host.is_shared() && !has_connection(host, others, local.as_ref()) {
         return None;
     }
     // All of them are read, for what is wrong in them.
-    let ssh = ssh
-        .and_then(|value| decode_ssh(&value))
-        .map(Connection::Ssh);
+    let ssh = ssh.and_then(|value| decode_ssh(&value)).map(Endpoint::Ssh);
     let open_ssh = open_ssh.and_then(|value| decode_open_ssh(&value));
     let win_rm = win_rm.and_then(|value| decode_win_rm(&value));
     let local = local.and_then(|value| decode_localhost(&value));
-    ssh.or(open_ssh.map(Connection::OpenSsh))
-        .or(win_rm.map(Connection::WinRm))
-        .or(local.map(Connection::Localhost))
+    ssh.or(open_ssh.map(Endpoint::OpenSsh))
+        .or(win_rm.map(Endpoint::WinRm))
+        .or(local)
 }
 
 /// Whether a host has a connection block; says so where it has none, or several.
-fn has_way<'v>(
+fn has_connection<'v>(
     host: &Fields<'_>,
     others: [&Option<Value<'v>>; 3],
     local: Option<&Value<'v>>,
@@ -227,7 +97,7 @@ fn is_disabled(block: &Value<'_>) -> bool {
     enabled.is_some_and(|(_, value)| value.is_scalar() && value.json() == false)
 }
 
-fn decode_localhost(block: &Value<'_>) -> Option<Localhost> {
+fn decode_localhost(block: &Value<'_>) -> Option<Endpoint> {
     if block.is_scalar() {
         let message = format!("expected a mapping, found {}", block.shown());
         let problem = block.wrong(Code::WrongType, message);
@@ -239,7 +109,7 @@ fn decode_localhost(block: &Value<'_>) -> Option<Localhost> {
         enabled.boolean()?;
     }
     fields.finish();
-    Some(Localhost {})
+    Some(Endpoint::Local)
 }
 
 /// Reads the address of a host.
@@ -291,7 +161,7 @@ fn key_path(fields: &mut Fields<'_>) -> Option<PathBuf> {
     Some(path)
 }
 
-fn decode_ssh(block: &Value<'_>) -> Option<Ssh> {
+fn decode_ssh(block: &Value<'_>) -> Option<SshEndpoint> {
     let mut fields = block.fields(&schema::SSH)?;
     let address = host_address(&mut fields);
     let port = fields.take("port").and_then(|value| value.port());
@@ -305,7 +175,7 @@ fn decode_ssh(block: &Value<'_>) -> Option<Ssh> {
     });
     let bastion = bastion(&mut fields);
     fields.finish();
-    Some(Ssh {
+    Some(SshEndpoint {
         address: address?,
         port,
         user,
@@ -316,14 +186,14 @@ fn decode_ssh(block: &Value<'_>) -> Option<Ssh> {
 }
 
 /// Returns nothing where the bastion is wrong: without it the host would be another one.
-fn bastion(fields: &mut Fields<'_>) -> Option<Option<Box<Ssh>>> {
+fn bastion(fields: &mut Fields<'_>) -> Option<Option<Box<SshEndpoint>>> {
     match fields.take("bastion") {
         Some(block) => decode_ssh(&block.whole()).map(|ssh| Some(Box::new(ssh))),
         None => Some(None),
     }
 }
 
-fn decode_open_ssh(block: &Value<'_>) -> Option<OpenSsh> {
+fn decode_open_ssh(block: &Value<'_>) -> Option<OpenSshEndpoint> {
     let mut fields = block.fields(&schema::OPEN_SSH)?;
     let address = fields.require("address", "set the name or address of the host");
     let address = address.and_then(|value| {
@@ -349,7 +219,7 @@ fn decode_open_ssh(block: &Value<'_>) -> Option<OpenSsh> {
     });
     let disable_multiplexing = fields.switch("disableMultiplexing");
     fields.finish();
-    Some(OpenSsh {
+    Some(OpenSshEndpoint {
         address: address?,
         port,
         user,
@@ -377,7 +247,7 @@ fn option_text(value: &Value<'_>) -> Option<String> {
     }
 }
 
-fn decode_win_rm(block: &Value<'_>) -> Option<WinRm> {
+fn decode_win_rm(block: &Value<'_>) -> Option<WinRmEndpoint> {
     let mut fields = block.fields(&schema::WIN_RM)?;
     let address = host_address(&mut fields);
     let user = fields.take("user").and_then(|value| {
@@ -405,9 +275,9 @@ fn decode_win_rm(block: &Value<'_>) -> Option<WinRm> {
             Some(path)
         })
     };
-    let (ca_cert_path, cert_path, key_path) =
+    let (ca_path, client_certificate, client_key) =
         (file("caCertPath"), file("certPath"), file("keyPath"));
-    let tls_server_name = fields.take("tlsServerName").and_then(|value| {
+    let server_name = fields.take("tlsServerName").and_then(|value| {
         let text = value.text().filter(|text| !text.is_empty())?;
         if let Err(error) = address::check(&text) {
             let message = format!("{} {error}", value.shown());
@@ -417,7 +287,7 @@ fn decode_win_rm(block: &Value<'_>) -> Option<WinRm> {
     });
     let bastion = bastion(&mut fields);
     fields.finish();
-    Some(WinRm {
+    Some(WinRmEndpoint {
         address: address?,
         user: user.unwrap_or_else(|| "Administrator".to_owned()),
         port: match port {
@@ -431,12 +301,14 @@ fn decode_win_rm(block: &Value<'_>) -> Option<WinRm> {
             !password.expose_secret().is_empty()
         }),
         use_https,
-        insecure,
         use_ntlm,
-        ca_cert_path,
-        cert_path,
-        key_path,
-        tls_server_name,
+        tls: WinRmTls {
+            insecure,
+            ca_path,
+            server_name,
+            client_certificate,
+            client_key,
+        },
         bastion: bastion?,
     })
 }

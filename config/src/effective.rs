@@ -2,13 +2,13 @@
 
 use std::path::Path;
 
+use endpoint::{Endpoint, OpenSshEndpoint, SshEndpoint, WinRmEndpoint};
 use secrecy::{ExposeSecret as _, SecretString};
 use serde_json::Value as Json;
 
 use crate::api;
 use crate::certificates::CertificateParts;
 use crate::config::{Config, Secrets};
-use crate::connection::{Connection, OpenSsh, Ssh, WinRm};
 use crate::flags::Flags;
 use crate::host::{Hooks, Host};
 use crate::mcr::Mcr;
@@ -145,7 +145,7 @@ fn path(path: &Path) -> Tree {
     plain(&path.display().to_string())
 }
 
-fn ssh(ssh: &Ssh) -> Tree {
+fn ssh(ssh: &SshEndpoint) -> Tree {
     let mut map = Map::default();
     map.put("address", plain(&ssh.address));
     map.some("port", ssh.port.map(number));
@@ -198,10 +198,10 @@ impl Writer<'_> {
         map.put("role", plain(&host.role.to_string()));
         map.some("name", host.name.as_deref().map(plain));
         match &host.connection {
-            Connection::Ssh(block) => map.put("ssh", ssh(block)),
-            Connection::OpenSsh(block) => map.put("openSSH", self.open_ssh(block)),
-            Connection::WinRm(block) => map.put("winRM", self.win_rm(block)),
-            Connection::Localhost(_) => {
+            Endpoint::Ssh(block) => map.put("ssh", ssh(block)),
+            Endpoint::OpenSsh(block) => map.put("openSSH", self.open_ssh(block)),
+            Endpoint::WinRm(block) => map.put("winRM", self.win_rm(block)),
+            Endpoint::Local => {
                 let mut local = Map::default();
                 local.put("enabled", switch(true));
                 map.put("localhost", local.done());
@@ -290,7 +290,7 @@ impl Writer<'_> {
         }
     }
 
-    fn open_ssh(&self, block: &OpenSsh) -> Tree {
+    fn open_ssh(&self, block: &OpenSshEndpoint) -> Tree {
         let mut map = Map::default();
         map.put("address", plain(&block.address));
         map.some("port", block.port.map(number));
@@ -317,7 +317,7 @@ impl Writer<'_> {
         map.done()
     }
 
-    fn win_rm(&self, block: &WinRm) -> Tree {
+    fn win_rm(&self, block: &WinRmEndpoint) -> Tree {
         let mut map = Map::default();
         map.put("address", plain(&block.address));
         map.put("user", plain(&block.user));
@@ -327,12 +327,15 @@ impl Writer<'_> {
             block.password.as_ref().map(|it| self.secret(it)),
         );
         map.put("useHTTPS", switch(block.use_https));
-        map.put("insecure", switch(block.insecure));
+        map.put("insecure", switch(block.tls.insecure));
         map.put("useNTLM", switch(block.use_ntlm));
-        map.some("caCertPath", block.ca_cert_path.as_deref().map(path));
-        map.some("certPath", block.cert_path.as_deref().map(path));
-        map.some("keyPath", block.key_path.as_deref().map(path));
-        map.some("tlsServerName", block.tls_server_name.as_deref().map(plain));
+        map.some("caCertPath", block.tls.ca_path.as_deref().map(path));
+        map.some(
+            "certPath",
+            block.tls.client_certificate.as_deref().map(path),
+        );
+        map.some("keyPath", block.tls.client_key.as_deref().map(path));
+        map.some("tlsServerName", block.tls.server_name.as_deref().map(plain));
         map.some("bastion", block.bastion.as_deref().map(ssh));
         map.done()
     }

@@ -5,9 +5,11 @@ use std::fmt;
 use std::path::PathBuf;
 use std::str::FromStr;
 
+use endpoint::Endpoint;
+
 use crate::address::{self, AddressError};
 use crate::code::Code;
-use crate::connection::{self, Connection};
+use crate::connection;
 use crate::decode::Value;
 use crate::engine;
 use crate::node;
@@ -85,7 +87,7 @@ pub struct Host {
     /// Its name, if it has one beside its address.
     pub name: Option<String>,
     /// How it is reached.
-    pub connection: Connection,
+    pub connection: Endpoint,
     /// The interface whose address the other nodes use.
     pub private_interface: Option<String>,
     /// Wanted keys of the engine's configuration file.
@@ -116,7 +118,7 @@ impl Host {
     /// [`Config::host_addresses`](crate::Config::host_addresses).
     pub(crate) fn plain_address(&self) -> &str {
         match &self.connection {
-            Connection::Localhost(_) => "localhost",
+            Endpoint::Local => "localhost",
             other => other.address(),
         }
     }
@@ -130,7 +132,7 @@ impl Host {
 
     pub(crate) fn address_with_way(&self) -> String {
         let mut name = self.address_with_port();
-        for (address, port) in self.connection.identity().into_iter().skip(1) {
+        for (address, port) in connection::identity(&self.connection).into_iter().skip(1) {
             name.push_str(&format!(" via {}:{port}", address::in_url(&address)));
         }
         name

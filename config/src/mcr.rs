@@ -1,13 +1,15 @@
 //! `spec.mcr`: the container runtime.
 
+use std::cmp::Ordering;
 use std::fmt;
 
 use secrecy::{ExposeSecret as _, SecretString};
+use serde_json::Map;
 
 use crate::code::Code;
 use crate::decode::Value;
 use crate::flags::Flags;
-use crate::schema;
+use crate::{channel, engine, schema};
 
 /// Settings of the container runtime.
 #[derive(Clone)]
@@ -49,6 +51,35 @@ impl fmt::Debug for Mcr {
 }
 
 impl Mcr {
+    /// Compares an engine with those of the channel: less if the channel has newer ones only, equal
+    /// if it may be one of them. Nothing if one of both names no version.
+    pub fn compare(&self, engine: &str) -> Option<Ordering> {
+        channel::compare(&self.channel, engine)
+    }
+
+    /// Returns the major version of the engines, if the name tells it.
+    pub fn major(&self) -> Option<u64> {
+        engine::major(&self.channel)
+    }
+
+    /// Returns what is wrong with settings that the engines of the channel do not know, each with what to do
+    /// about it: an engine does not start with them.
+    pub fn unknown_settings(
+        &self,
+        settings: &Map<String, serde_json::Value>,
+    ) -> Vec<(String, String)> {
+        let found = settings.iter().filter_map(|(key, value)| {
+            let (code, message, hint) = engine::misnamed(key, value, &self.channel, self.major())?;
+            (code != Code::WithoutEffect).then_some((message, hint))
+        });
+        found.collect()
+    }
+
+    /// Returns whether the channel has engines that are approved for FIPS.
+    pub fn is_fips(&self) -> bool {
+        channel::is_fips(&self.channel)
+    }
+
     /// Returns whether the configuration names another installer for Windows than the vendor's.
     pub fn has_own_installer(&self) -> bool {
         self.install_url_windows != INSTALL_URL_WINDOWS

@@ -118,8 +118,8 @@ const FOREIGN: &[(&[&str], &str)] = &[
 
 /// Returns what to do about an unknown key of a block that stands at a path.
 pub(crate) fn hint(block: &Block, path: &str, written: &str) -> Option<String> {
-    let low = letters(written);
-    let same_letters = block.keys.iter().find(|key| letters(key.name) == low);
+    let low: String = letters(written).collect();
+    let same_letters = block.keys.iter().find(|key| reads_as(key.name, &low));
     if let Some(key) = same_letters {
         return Some(format!("did you mean `{}`?", key.name));
     }
@@ -132,7 +132,7 @@ pub(crate) fn hint(block: &Block, path: &str, written: &str) -> Option<String> {
     if let Some((_, meant)) = foreign {
         return Some(elsewhere(path, written, &[resolved(meant, path)]));
     }
-    let same = best_places(block, path, |name| letters(name) == low);
+    let same = best_places(block, path, |name| reads_as(name, &low));
     if !same.is_empty() {
         return Some(elsewhere(path, written, &same));
     }
@@ -158,9 +158,9 @@ pub(crate) fn former(
     block: &Block,
     written: &str,
 ) -> Option<&'static (&'static str, &'static str)> {
-    let low = letters(written);
+    let low: String = letters(written).collect();
     let mut all = block.former.iter();
-    all.find(|(name, _)| *name == written || letters(name) == low)
+    all.find(|(name, _)| *name == written || reads_as(name, &low))
 }
 
 fn listed(names: &[&str]) -> String {
@@ -169,9 +169,14 @@ fn listed(names: &[&str]) -> String {
 }
 
 /// Returns a name without what people write in different ways.
-fn letters(name: &str) -> String {
+fn letters(name: &str) -> impl Iterator<Item = char> + '_ {
     let letters = name.chars().filter(|c| !matches!(c, '_' | '-' | ' '));
-    letters.flat_map(char::to_lowercase).collect()
+    letters.flat_map(char::to_lowercase)
+}
+
+/// Returns whether a name has these letters.
+fn reads_as(name: &str, low: &str) -> bool {
+    letters(name).eq(low.chars())
 }
 
 fn elsewhere(path: &str, written: &str, places: &[String]) -> String {
@@ -376,7 +381,7 @@ mod tests {
             let path = meant.split(':').next().unwrap_or_default();
             assert!(all.iter().any(|one| one == path), "{meant}");
             for name in *names {
-                assert_eq!(*name, letters(name), "{name} is never found");
+                assert!(reads_as(name, name), "{name} is never found");
             }
         }
     }

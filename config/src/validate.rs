@@ -2,10 +2,12 @@
 
 use std::collections::HashMap;
 
+use endpoint::Endpoint;
+
 use crate::address::{self, Network};
 use crate::code::Code;
 use crate::compatibility::Compatibility;
-use crate::connection::Connection;
+use crate::connection;
 use crate::engine;
 use crate::flags::Flags;
 use crate::host::{Host, Role};
@@ -115,8 +117,8 @@ impl Check<'_> {
     fn windows(&self, config: &PartialConfig) {
         for host in &config.hosts {
             let role = match (&host.connection, host.role) {
-                (Connection::WinRm(_), Role::Manager) => "manager",
-                (Connection::WinRm(_), Role::Msr) => "msr",
+                (Endpoint::WinRm(_), Role::Manager) => "manager",
+                (Endpoint::WinRm(_), Role::Msr) => "msr",
                 _ => continue,
             };
             let message = format!("a host with Windows cannot have the role `{role}`");
@@ -130,10 +132,10 @@ impl Check<'_> {
     /// Windows requests them in the middle of a TLS connection, which only OpenSSL allows.
     fn client_certificates(&self, config: &PartialConfig) {
         for host in &config.hosts {
-            let Connection::WinRm(win_rm) = &host.connection else {
+            let Endpoint::WinRm(win_rm) = &host.connection else {
                 continue;
             };
-            let key = match (&win_rm.cert_path, &win_rm.key_path) {
+            let key = match (&win_rm.tls.client_certificate, &win_rm.tls.client_key) {
                 (Some(_), _) => "certPath",
                 (None, Some(_)) => "keyPath",
                 (None, None) => continue,
@@ -160,7 +162,7 @@ impl Check<'_> {
     fn duplicates(&self, config: &PartialConfig) {
         let mut seen = HashMap::new();
         for host in &config.hosts {
-            let Some(first) = seen.insert(host.connection.identity(), host) else {
+            let Some(first) = seen.insert(connection::identity(&host.connection), host) else {
                 continue;
             };
             let message = format!(
@@ -172,7 +174,7 @@ impl Check<'_> {
             let problem = self.error(Code::DuplicateHost, &host.path(), message);
             self.problems
                 .add(problem.also(self.span(&first.path()), line));
-            seen.insert(host.connection.identity(), first);
+            seen.insert(connection::identity(&host.connection), first);
         }
     }
 

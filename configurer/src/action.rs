@@ -24,19 +24,8 @@ pub enum Action {
         /// Absolute paths.
         paths: Vec<String>,
     },
-    /// Run a command of a Windows host. It may end with a status that asks for a reboot.
+    /// Run a command. On Windows, it may end with a status that asks for a reboot.
     Run(Command),
-    /// Run a POSIX shell script.
-    Script {
-        /// What it does, as an imperative phrase.
-        title: &'static str,
-        /// The script.
-        text: String,
-        /// Its arguments.
-        arguments: Vec<String>,
-        /// How long it may take.
-        limit: Duration,
-    },
 }
 
 /// Why an action failed.
@@ -60,19 +49,19 @@ impl Action {
         }
     }
 
-    /// Returns a script with its arguments.
+    /// Returns a run of a POSIX shell script, as root. `title` is an imperative phrase.
     pub fn script(
         title: &'static str,
         text: impl Into<String>,
         arguments: &[&str],
         limit: Duration,
     ) -> Self {
-        Self::Script {
-            title,
-            text: text.into(),
-            arguments: arguments.iter().map(|one| (*one).to_owned()).collect(),
-            limit,
-        }
+        let command = Command::script(text.into(), Effect::Change)
+            .args(arguments.iter().copied())
+            .title(title)
+            .timeout(limit)
+            .elevated();
+        Self::Run(command)
     }
 
     /// Returns what it does, as an imperative phrase.
@@ -80,7 +69,6 @@ impl Action {
         match self {
             Self::Write { path, .. } => format!("write {path}"),
             Self::Remove { paths } => format!("remove {}", paths.join(", ")),
-            Self::Script { title, .. } => (*title).to_owned(),
             Self::Run(command) => command.to_string(),
         }
     }
@@ -142,19 +130,6 @@ pub async fn carry_out(host: &Host, action: &Action) -> Result<Next, ActionError
         Action::Remove { paths } => {
             let paths: Vec<&str> = paths.iter().map(String::as_str).collect();
             host.files().remove(&paths).await
-        }
-        Action::Script {
-            title,
-            text,
-            arguments,
-            limit,
-        } => {
-            let command = Command::script(text.clone(), Effect::Change)
-                .args(arguments.iter().map(String::as_str))
-                .title(*title)
-                .timeout(*limit)
-                .elevated();
-            host.run(command).await.map(drop)
         }
         Action::Run(command) => match run(host, command).await {
             Ok(next) => return Ok(next),

@@ -1,7 +1,8 @@
-//! Chooses the platform of a host.
+//! Chooses the platform of a host. No other place does.
 
 use rig::os::OsRelease;
 
+use crate::capabilities::{self, Capabilities};
 use crate::family::{Unsupported, select};
 use crate::linux::Linux;
 use crate::platform::Platform;
@@ -18,7 +19,15 @@ pub struct System<'a> {
     pub is_container: bool,
 }
 
-/// Returns the platform of a host: this is the only place that chooses one.
+/// Returns the capabilities of a host, by the `ID` in its os-release.
+pub fn capabilities(os_id: &str) -> &'static Capabilities {
+    match os_id {
+        windows::ID => &capabilities::WINDOWS,
+        _ => &capabilities::LINUX,
+    }
+}
+
+/// Returns the platform of a host.
 ///
 /// # Errors
 ///

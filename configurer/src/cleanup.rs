@@ -6,7 +6,8 @@ use rig::packages::Manager;
 
 use crate::action::Action;
 use crate::family::Selection;
-use crate::owned::{self, Owned};
+use crate::owned::Owned;
+use crate::paths;
 use crate::proxy;
 use crate::repository::{FORGET_RPM_KEYS, KEYRING, RPM_KEYS, path_of};
 
@@ -71,7 +72,7 @@ pub(crate) fn clean_up(files: &[String], record: Option<&Owned>) -> Vec<Action> 
     let mut actions = remove_files(files);
     let mut records: &[&str] = &[];
     match record {
-        Some(record) if record.is_empty() => records = &[owned::PATH],
+        Some(record) if record.is_empty() => records = &[paths::LINUX.record],
         Some(record) => actions.push(record.record()),
         None => {}
     }

@@ -7,12 +7,6 @@ use serde_json::{Map, Value};
 
 use crate::owned::{Owned, hash};
 
-/// Where the file is.
-pub const PATH: &str = "/etc/docker/daemon.json";
-
-/// Where an engine keeps its data unless it is told.
-pub const DATA_ROOT: &str = "/var/lib/docker";
-
 /// A configuration that says nothing. The file stays, so that a change of it can be told from the time of its
 /// last write until the engine has been restarted.
 const EMPTY: &str = "{}\n";
@@ -128,6 +122,8 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    const PATH: &str = crate::paths::LINUX.daemon_json;
 
     fn object(value: Value) -> Map<String, Value> {
         match value {

@@ -6,6 +6,7 @@
 //! | module | holds |
 //! |---|---|
 //! | [`mod@platform`] | the operations that phases need |
+//! | `capabilities` | what launchpad can do on each platform |
 //! | `choice` | which platform a host has |
 //! | `linux` | the same for Linux, with what follows below |
 //! | [`family`] | the table of systems, and how a host finds its row |
@@ -31,6 +32,7 @@
 //! | [`action`] | what to do on a host, and doing it |
 
 pub mod action;
+mod capabilities;
 pub mod channel;
 mod choice;
 pub mod cleanup;
@@ -56,6 +58,7 @@ pub mod sources;
 pub mod windows;
 
 pub use action::{Action, ActionError, Boot, Next, carry_out, run};
-pub use choice::{System, platform};
+pub use capabilities::Capabilities;
+pub use choice::{System, capabilities, platform};
 pub use owned::Owned;
 pub use platform::Platform;

@@ -191,12 +191,8 @@ mod tests {
         actions
             .iter()
             .map(|action| match action {
-                Action::Script {
-                    title,
-                    text,
-                    arguments,
-                    ..
-                } => {
+                Action::Run(command) => {
+                    let (text, arguments) = command.as_posix_script().unwrap();
                     let calls: Vec<&str> = text
                         .lines()
                         .map(str::trim)
@@ -207,7 +203,7 @@ mod tests {
                                 .any(|tool| line.contains(tool))
                         })
                         .collect();
-                    format!("{title} [{}] {}", arguments.join(" "), calls.join(" ; "))
+                    format!("{command} [{}] {}", arguments.join(" "), calls.join(" ; "))
                 }
                 other => other.what(),
             })

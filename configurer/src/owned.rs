@@ -13,9 +13,6 @@ use serde_json::Value;
 use crate::action::Action;
 use crate::paths::{self, Paths};
 
-/// Where the record is.
-pub const PATH: &str = "/var/lib/launchpad/owned.json";
-
 /// The format of the record that this version writes. A record without a format has the first.
 const FORMAT: u64 = 1;
 

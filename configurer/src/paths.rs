@@ -15,9 +15,9 @@ pub struct Paths {
 
 /// Those of Linux.
 pub const LINUX: Paths = Paths {
-    record: crate::owned::PATH,
-    daemon_json: crate::daemon_json::PATH,
-    data_root: crate::daemon_json::DATA_ROOT,
+    record: "/var/lib/launchpad/owned.json",
+    daemon_json: "/etc/docker/daemon.json",
+    data_root: "/var/lib/docker",
     environment: "/etc/environment",
 };
 

@@ -41,7 +41,7 @@ impl Recipe {
 
     /// Returns the name of the artefact: its kind and the hash of its inputs.
     pub(crate) fn id(self) -> Id {
-        let hash = hex(&self.digest.finalize()[..6]);
+        let hash = hex::encode(&self.digest.finalize()[..6]);
         Id {
             name: self.name,
             hash,
@@ -110,11 +110,6 @@ pub(crate) fn remove(path: &Path) -> Result<()> {
         Err(error) => Err(error),
     };
     removed.with_context(|| format!("cannot remove `{}`", path.display()))
-}
-
-/// Writes bytes as hexadecimal digits.
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 #[cfg(test)]

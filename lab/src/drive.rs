@@ -16,7 +16,7 @@ use crate::lab::{self, Flavour, Lab, Name, PREFIX};
 use crate::machine::{engine, tools};
 use crate::paths::Paths;
 use crate::recipe;
-use crate::rows::{self, Selection, Writes};
+use crate::recordings::{self, Selection, Writes};
 use crate::talk::Talk;
 
 /// The lab of real hosts: systemd, sshd, a package manager, a real container engine, in containers of this machine.
@@ -59,11 +59,11 @@ enum Command {
         #[arg(long)]
         launchpad: Option<PathBuf>,
     },
-    /// Run the rows of sim/conformance on fresh hosts and compare what came with their recordings
+    /// Run the commands of sim/conformance on fresh hosts and compare the answers with the recorded ones
     Conformance {
-        /// Beginnings of the paths of rows, as in `bare/03 manager`; all rows if none is named
-        rows: Vec<String>,
-        /// Write the recordings that differ anew
+        /// Path prefixes of recordings, as in `bare/03 manager` [default: all]
+        recordings: Vec<String>,
+        /// Replace the recorded answers that differ
         #[arg(long)]
         refresh: bool,
         /// Write equal ones anew, too
@@ -145,17 +145,17 @@ pub(crate) async fn run(arguments: Arguments, talk: Talk) -> Result<ExitCode> {
             Ok(report(talk, &outcomes))
         }
         Command::Conformance {
-            rows,
+            recordings,
             refresh,
             all,
             launchpad,
         } => {
             let writes = Writes::from_flags(refresh, all);
-            let selection = Selection::read(&paths.root, &rows)?;
+            let selection = Selection::read(&paths.root, &recordings)?;
             let launchpad = launchpad.unwrap_or_else(|| paths.launchpad());
             let work = async {
                 let (lab, _dir) = fresh(&paths, talk, false).await?;
-                rows::run(lab, &selection, writes, &launchpad).await
+                recordings::run(lab, &selection, writes, &launchpad).await
             };
             let report = until_signal(&paths, talk, work, After::Remove).await?;
             report.say(talk);
@@ -292,7 +292,7 @@ async fn tear_down(paths: &Paths, talk: Talk) -> Result<()> {
 }
 
 async fn status() -> Result<ExitCode> {
-    let rows = Cmd::new("docker")
+    let table = Cmd::new("docker")
         .args([
             "ps",
             "-a",
@@ -303,7 +303,7 @@ async fn status() -> Result<ExitCode> {
         .arg("table {{.Names}}\t{{.Status}}\t{{.Image}}")
         .run()
         .await?;
-    print!("{}", rows.stdout);
+    print!("{}", table.stdout);
     Ok(ExitCode::SUCCESS)
 }
 

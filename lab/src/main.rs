@@ -6,7 +6,7 @@
 //! | `recipe` | what a lab is made of, kept by a hash of its recipe |
 //! | `lab` | a running lab: services, hosts, inventories, runs of Launchpad, the watch for secrets |
 //! | `case` | test cases: what is proved, asserted from the hosts' side, and the faults that turn it red |
-//! | `rows` | commands and scripts whose answers the fleet has to give, too: compared with recordings, or recorded |
+//! | `recordings` | runs the commands of `sim/conformance`, and compares or records the answers |
 //! | `client` | client tests: other people's tools against a fleet that is up |
 //! | `drive` | the commands of this binary |
 
@@ -25,8 +25,8 @@ mod lab;
 mod machine;
 mod paths;
 mod recipe;
+mod recordings;
 mod registry;
-mod rows;
 mod talk;
 
 use std::process::ExitCode;

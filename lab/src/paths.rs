@@ -58,7 +58,7 @@ impl Paths {
 
     /// Returns the binary of Launchpad that the test cases run.
     pub(crate) fn launchpad(&self) -> PathBuf {
-        target(&self.root).join("release/launchpad")
+        target(&self.root).join("debug/launchpad")
     }
 
     /// Returns the directory of the fake MKE, built for the hosts.

@@ -10,7 +10,6 @@ use hyper::{Method, Request, Response, StatusCode, header};
 use serde_json::json;
 use sha2::{Digest, Sha256};
 
-use crate::cache::hex;
 use crate::https::{Connection, Trust};
 use crate::recipe::repository::gzip;
 
@@ -100,7 +99,7 @@ fn entry(kind: tar::EntryType, mode: u32, size: u64) -> tar::Header {
 }
 
 fn digest(bytes: &[u8]) -> String {
-    format!("sha256:{}", hex(&Sha256::digest(bytes)))
+    format!("sha256:{}", hex::encode(Sha256::digest(bytes)))
 }
 
 /// A connection to a registry.

@@ -7,7 +7,7 @@ use futures_util::stream::FuturesUnordered;
 
 use crate::domain::Domain;
 use crate::event::{Emitter, Event};
-use crate::limits::{Limits, Work};
+use crate::limits::{ConcurrencyClass, Limits};
 use crate::roster::{HostId, Roster};
 use crate::stop::Stop;
 
@@ -70,7 +70,7 @@ impl<D: Domain> Context<D> {
     pub async fn on_each_host<T, R, F>(
         &self,
         items: impl IntoIterator<Item = T>,
-        work: Work,
+        class: ConcurrencyClass,
         action: impl Fn(T) -> F,
     ) -> Vec<Option<R>>
     where
@@ -81,7 +81,7 @@ impl<D: Domain> Context<D> {
             .into_iter()
             .enumerate()
             .map(|(index, item)| async move {
-                let permits = self.limits.enter(work, &self.stop).await;
+                let permits = self.limits.enter(class, &self.stop).await;
                 let result = match permits {
                     Some(_held) => Some(action(item).await),
                     None => None,

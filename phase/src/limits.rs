@@ -8,7 +8,7 @@ use crate::stop::Stop;
 
 /// The kind of work that a phase does; each kind has its own bound.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
-pub enum Work {
+pub enum ConcurrencyClass {
     /// Waits for the host itself (its package manager, its engine): costs us nothing.
     #[default]
     Own,
@@ -61,12 +61,12 @@ impl Limits {
     }
 
     /// Waits for a place; `None` when the run is stopping and no new step may start.
-    pub async fn enter(&self, work: Work, stop: &Stop) -> Option<Permits> {
-        let kind = match work {
-            Work::Own => None,
-            Work::Look => Some(&self.look),
-            Work::Swarm => Some(&self.swarm),
-            Work::Pull => Some(&self.pull),
+    pub async fn enter(&self, class: ConcurrencyClass, stop: &Stop) -> Option<Permits> {
+        let kind = match class {
+            ConcurrencyClass::Own => None,
+            ConcurrencyClass::Look => Some(&self.look),
+            ConcurrencyClass::Swarm => Some(&self.swarm),
+            ConcurrencyClass::Pull => Some(&self.pull),
         };
         let permits = async {
             // One order everywhere, kind before host, so that two kinds cannot wait in a circle.
@@ -107,20 +107,20 @@ mod tests {
     async fn each_kind_of_work_has_its_own_bound() {
         let limits = Limits::new(None);
         let stop = Stop::new();
-        for (work, most) in [
-            (Work::Look, Limits::LOOK),
-            (Work::Swarm, Limits::SWARM),
-            (Work::Pull, 32),
+        for (class, most) in [
+            (ConcurrencyClass::Look, Limits::LOOK),
+            (ConcurrencyClass::Swarm, Limits::SWARM),
+            (ConcurrencyClass::Pull, 32),
         ] {
             let mut held = Vec::new();
             for _ in 0..most {
-                held.push(limits.enter(work, &stop).await);
+                held.push(limits.enter(class, &stop).await);
             }
 
-            let mut next = Box::pin(limits.enter(work, &stop));
-            assert!(futures_util::poll!(&mut next).is_pending(), "{work:?}");
+            let mut next = Box::pin(limits.enter(class, &stop));
+            assert!(futures_util::poll!(&mut next).is_pending(), "{class:?}");
             held.pop();
-            assert!(next.await.is_some(), "{work:?}");
+            assert!(next.await.is_some(), "{class:?}");
         }
     }
 }

@@ -333,7 +333,7 @@ impl<D: Domain> Manager<D> {
             if !phase.is_needed(&cx.shared, host, &facts) {
                 continue;
             }
-            let Some(_permits) = cx.limits.enter(phase.work(), &cx.stop).await else {
+            let Some(_permits) = cx.limits.enter(phase.class(), &cx.stop).await else {
                 return (host, Ok(None));
             };
             let cx = Context {

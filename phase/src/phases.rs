@@ -9,7 +9,7 @@ use crate::context::Context;
 use crate::domain::Domain;
 use crate::failure::Failure;
 use crate::hosts::{HostState, Hosts};
-use crate::limits::Work;
+use crate::limits::ConcurrencyClass;
 use crate::plan::{Plan, Prediction, Step};
 use crate::rollout::{Rollout, Scope};
 use crate::roster::HostId;
@@ -29,8 +29,8 @@ pub trait Observe<D: Domain>: Send + Sync + 'static {
     }
 
     /// The kind of work that it is.
-    fn work(&self) -> Work {
-        Work::Own
+    fn class(&self) -> ConcurrencyClass {
+        ConcurrencyClass::Own
     }
 
     /// Looks at one host.

@@ -5,9 +5,9 @@ use std::fmt;
 use std::str::FromStr;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use tokio::sync::watch;
+use tokio::sync::Notify;
 
-use crate::limits::Work;
+use crate::limits::ConcurrencyClass;
 use crate::roster::HostId;
 use crate::stop::Stop;
 
@@ -27,7 +27,7 @@ pub struct Rollout {
     /// The hosts that take part; all by default.
     pub hosts: Option<BTreeSet<HostId>>,
     /// The kind of work, which bounds how many hosts do it at the same time.
-    pub work: Work,
+    pub class: ConcurrencyClass,
     /// How many of the hosts may be unavailable at the same time. A host that is changed counts as
     /// unavailable from its first step to its last, and so does one that is down.
     pub max_unavailable: Option<Bound>,
@@ -102,7 +102,8 @@ impl FromStr for Bound {
 /// One window serves all phases, so that two of them cannot take twice as many hosts away.
 pub(crate) struct Window {
     unavailable: Mutex<BTreeMap<HostId, Unavailable>>,
-    changed: watch::Sender<()>,
+    /// Not a `watch` channel: that wakes hosts in a random order, and rehearsals could not be repeated.
+    changed: Notify,
 }
 
 /// Why a host is unavailable, and whether that can end.
@@ -134,7 +135,7 @@ impl Window {
         let lost = left.iter().map(|host| (*host, Unavailable::Lost));
         Self {
             unavailable: Mutex::new(down.chain(lost).collect()),
-            changed: watch::Sender::new(()),
+            changed: Notify::new(),
         }
     }
 
@@ -154,15 +155,15 @@ impl Window {
         most: usize,
         stop: &Stop,
     ) -> Entry {
-        let mut changes = self.changed.subscribe();
         loop {
+            let changed = self.changed.notified();
             if let Some(entry) = self.try_enter(host, index, rollout, most) {
                 return entry;
             }
             tokio::select! {
                 biased;
                 () = stop.stopping() => return Entry::Stopped,
-                _ = changes.changed() => {}
+                () = changed => {}
             }
         }
     }
@@ -195,7 +196,7 @@ impl Window {
     /// Notes that a host was changed and does its work.
     pub(crate) fn leave(&self, host: HostId) {
         if self.lock().remove(&host).is_some() {
-            self.changed.send_replace(());
+            self.changed.notify_waiters();
         }
     }
 
@@ -203,7 +204,7 @@ impl Window {
     pub(crate) fn reached(&self, host: HostId, index: usize) {
         if let Some(Unavailable::Down { at }) = self.lock().get_mut(&host) {
             *at = index;
-            self.changed.send_replace(());
+            self.changed.notify_waiters();
         }
     }
 
@@ -212,7 +213,7 @@ impl Window {
         let mut unavailable = self.lock();
         if is_down || unavailable.contains_key(&host) {
             unavailable.insert(host, Unavailable::Lost);
-            self.changed.send_replace(());
+            self.changed.notify_waiters();
         }
     }
 }

@@ -16,9 +16,9 @@ const QUIET: Duration = Duration::from_secs(2);
 /// How often a wait says at most what it has seen.
 const PAUSE: Duration = Duration::from_secs(10);
 
-/// How often to look, and for how long.
+/// How often to check a condition, and for how long.
 #[derive(Debug, Clone, Copy)]
-pub struct Patience {
+pub struct Polling {
     /// The pause after the first look.
     pub first: Duration,
     /// The longest pause between two looks; each is half as long again as the one before it.
@@ -27,7 +27,7 @@ pub struct Patience {
     pub deadline: Duration,
 }
 
-impl Patience {
+impl Polling {
     /// Looks after 0.25 s first and every 3 s at last, until `deadline` has passed.
     pub fn until(deadline: Duration) -> Self {
         Self {
@@ -55,27 +55,27 @@ pub enum Look<T> {
 /// `what` and the last status seen. A look that is still under way at the deadline is dropped.
 pub async fn wait_until<T, F>(
     what: &str,
-    patience: Patience,
+    polling: Polling,
     mut look: impl FnMut() -> F,
 ) -> Result<T, Failure>
 where
     F: Future<Output = Result<Look<T>, Failure>>,
 {
-    let end = Instant::now() + patience.deadline;
-    let mut pause = patience.first;
+    let end = Instant::now() + polling.deadline;
+    let mut pause = polling.first;
     let mut last = "no answer yet".to_owned();
     loop {
         match tokio::time::timeout_at(end, look()).await {
             Ok(Ok(Look::Done(value))) => return Ok(value),
             Ok(Ok(Look::NotYet(status))) => last = status,
             Ok(Err(failure)) => return Err(failure),
-            Err(_elapsed) => return Err(gave_up(what, patience.deadline, &last)),
+            Err(_elapsed) => return Err(gave_up(what, polling.deadline, &last)),
         }
         if Instant::now() + pause >= end {
-            return Err(gave_up(what, patience.deadline, &last));
+            return Err(gave_up(what, polling.deadline, &last));
         }
         tokio::time::sleep(pause).await;
-        pause = (pause + pause / 2).min(patience.longest);
+        pause = (pause + pause / 2).min(polling.longest);
     }
 }
 
@@ -90,7 +90,7 @@ impl<D: Domain> Context<D> {
         &self,
         host: HostId,
         what: &str,
-        patience: Patience,
+        polling: Polling,
         mut look: impl FnMut() -> F,
     ) -> Result<T, Failure>
     where
@@ -104,7 +104,7 @@ impl<D: Domain> Context<D> {
                 self.progress(host, format!("waiting: {status}"));
             }
         };
-        wait_until(what, patience, || {
+        wait_until(what, polling, || {
             let seen = look();
             async {
                 let seen = seen.await;

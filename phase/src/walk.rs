@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use futures_util::StreamExt;
 use futures_util::stream::{self, FuturesUnordered};
-use tokio::sync::watch;
+use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use crate::context::Context;
@@ -141,7 +141,7 @@ struct Place<D: Domain> {
     scope: OnceLock<Scope>,
     tally: Mutex<Tally>,
     together: Mutex<Together<D>>,
-    changed: watch::Sender<u64>,
+    changed: Notify,
 }
 
 /// Who has been where: a phase starts with its first host and finishes with its last.
@@ -192,7 +192,7 @@ impl<D: Domain> Place<D> {
                 arrived: States::new(),
                 stage: Stage::Waiting,
             }),
-            changed: watch::Sender::new(0),
+            changed: Notify::new(),
         }
     }
 }
@@ -258,13 +258,12 @@ impl<D: Domain> Walks<'_, D> {
         own: &mut Hosts<D>,
     ) -> Result<(), Left> {
         let place = &self.places[index];
-        let mut changes = place.changed.subscribe();
         if takes_part {
             lock(&place.together).arrived.append(&mut own.states);
         }
         let mut result = Ok(());
         loop {
-            changes.mark_unchanged();
+            let changed = place.changed.notified();
             match self.turn(cx, place, participants, host, own) {
                 Turn::Leave if result.is_ok() && cx.stop.is_stopping() => {
                     return Err(Left::Stopped);
@@ -274,7 +273,8 @@ impl<D: Domain> Walks<'_, D> {
                 Turn::Wait => {
                     let is_waiting = lock(&place.together).stage == Stage::Waiting;
                     tokio::select! {
-                        _ = changes.changed() => {}
+                        biased;
+                        () = changed => {}
                         () = cx.stop.stopping(), if is_waiting => {}
                     }
                 }
@@ -338,7 +338,7 @@ impl<D: Domain> Walks<'_, D> {
             together.arrived = hosts.states;
             together.stage = Stage::Over;
         }
-        place.changed.send_modify(|count| *count += 1);
+        place.changed.notify_waiters();
         result
     }
 
@@ -427,7 +427,7 @@ impl<D: Domain> Walks<'_, D> {
                 }
             }
         }
-        let permits = cx.limits.enter(rollout.work, &cx.stop).await;
+        let permits = cx.limits.enter(rollout.class, &cx.stop).await;
         permits.ok_or(Left::Stopped)
     }
 
@@ -650,7 +650,7 @@ impl<D: Domain> Walks<'_, D> {
         }
         // Phases that waited for this host look again: they begin without it, or end.
         for place in &self.places {
-            place.changed.send_modify(|count| *count += 1);
+            place.changed.notify_waiters();
         }
     }
 }

@@ -598,7 +598,7 @@ async fn a_connection_that_is_lost_each_time_fails_the_step() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_step_that_does_not_keep_its_promise_has_failed() {
+async fn a_step_that_misses_its_postcondition_has_failed() {
     let mut world = world(4, 3);
     world.shared.lies = vec![3];
 

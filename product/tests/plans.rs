@@ -1,7 +1,7 @@
 //! What `apply` and `reset` plan over facts as real hosts have printed them.
 //!
 //! The recordings are the output of the discovery script on hosts of the lab (Ubuntu 22.04, engine
-//! 20.10.24, the stand-in of MKE 3.8.8), taken as the login user over SSH.
+//! 20.10.24, fake MKE 3.8.8), taken as the login user over SSH.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "tests")]
 
@@ -22,7 +22,7 @@ use product::mke::installer::operation::{LABEL_OPERATION, LABEL_REQUEST, Operati
 use product::mke::installer::tool::MKE;
 use product::mke::phase::probe_sources::ProbeSources;
 use product::mke::question;
-use product::mke::shared::{Clock, Shared, Wishes};
+use product::mke::shared::{Clock, RunInputs, Shared};
 use product::mke::{Hosts, MkeDomain};
 use proptest::prelude::*;
 
@@ -151,7 +151,7 @@ impl Case {
         Arc::new(Shared::new(
             loaded.config,
             "run".to_owned(),
-            Wishes::default(),
+            RunInputs::default(),
             clock,
         ))
     }
@@ -849,7 +849,7 @@ fn facts_are_read_as_they_were_printed() {
     assert!(facts.engine_runs() && facts.swarm.is_manager && facts.swarm.is_leader);
     assert!(facts.engine_version().unwrap().starts_with("20.10.24"));
     assert_eq!(facts.mke.proxy_version.as_deref(), Some("3.8.8"));
-    assert_eq!(facts.mke.ping, Some(200));
+    assert_eq!((facts.mke.agents, facts.mke.ping), (1, Some(200)));
     assert!(facts.packages.contains_key("docker-ee"));
     assert!(facts.owned.packages.contains("docker-ee"));
     assert!(facts.listening.contains(&443));

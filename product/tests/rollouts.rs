@@ -23,7 +23,7 @@ use phase::{
 };
 use product::mke::MkeDomain;
 use product::mke::connect::Connecting;
-use product::mke::shared::{Clock, Shared, Wishes};
+use product::mke::shared::{Clock, RunInputs, Shared};
 use renew_engines::RenewEngines;
 
 const WORKERS: u8 = 6;
@@ -63,7 +63,7 @@ struct Cluster {
 
 impl Cluster {
     fn bare() -> Self {
-        let fleet = userland::fleet(1, Duration::from_secs(1_795_000_000));
+        let fleet = hosts::fleet(1, Duration::from_secs(1_795_000_000));
         fleet.add_archive();
         fleet.add_engine_repository("https://repos.mirantis.com", "stable-25.0");
         fleet.add_registry("docker.io");
@@ -101,7 +101,7 @@ impl Cluster {
     ) -> (RunReport<MkeDomain>, Vec<Event>) {
         let recorder = Arc::new(Recorder::default());
         let emitter = Emitter::new(vec![Arc::clone(&recorder) as Arc<dyn Sink>]);
-        let connector = Arc::new(self.fleet.connector());
+        let connector = Arc::new(hosts::connector(&self.fleet));
         let mut manager = phases(Connecting::new(connector, emitter.clone()));
         change(&mut manager);
         let source = Source {
@@ -113,7 +113,7 @@ impl Cluster {
         let clock = Clock(Arc::new(move || {
             (fleet.epoch() + fleet.elapsed()).as_secs_f64()
         }));
-        let shared = Shared::new(loaded.config, "run".to_owned(), Wishes::default(), clock);
+        let shared = Shared::new(loaded.config, "run".to_owned(), RunInputs::default(), clock);
         let stage = Stage {
             roster: Roster::new(shared.names().iter().cloned()),
             shared: Arc::new(shared),

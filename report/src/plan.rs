@@ -31,7 +31,7 @@ use phase::{Disruption, PlanReport, PlannedStep};
 use serde_json::{Value, json};
 
 use crate::fold::Titles;
-use crate::page::story::disturbed;
+use crate::page::history::disturbed;
 use crate::phrases::{count, name_hosts};
 use crate::printable::{fit, printable};
 use crate::style::{Style, Tone};

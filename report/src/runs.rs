@@ -10,8 +10,8 @@ use std::path::{Path, PathBuf};
 use jiff::{SignedDuration, Timestamp};
 use phase::{Ending, Envelope, Event};
 
+use crate::page::history::changes;
 use crate::page::read::lines;
-use crate::page::story::changes;
 
 /// A run whose directory is there.
 #[derive(Debug, Clone, PartialEq, Eq)]

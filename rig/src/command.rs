@@ -283,6 +283,14 @@ impl Command {
         self.effect
     }
 
+    /// Returns the text and the arguments, if this is a POSIX shell script.
+    pub fn as_posix_script(&self) -> Option<(&str, &[String])> {
+        match &self.body {
+            Body::Script { posix, .. } => Some((posix.as_deref()?, &self.arguments)),
+            Body::Program(_) | Body::Words(_) | Body::Raw(_) => None,
+        }
+    }
+
     /// Returns whether it is the user's text and begins with the docker command.
     pub fn is_users_docker(&self) -> bool {
         matches!(&self.body, Body::Raw(text) | Body::Words(text) if starts_with_docker(text))

@@ -4,17 +4,15 @@
 //! A connection knows nothing of quoting, privilege or files: it runs one command line, moves
 //! bytes, and says honestly how it ended. A lost connection is never an exit status.
 
-use std::collections::BTreeMap;
 use std::fmt;
-use std::path::PathBuf;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+pub use endpoint::{Endpoint, OpenSshEndpoint, SshEndpoint};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::watch;
 
 pub use crate::connect_error::ConnectError;
-use crate::protocol::winrm::WinRmEndpoint;
 
 /// A stream of bytes in both directions.
 pub trait ByteStream: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -251,77 +249,6 @@ pub trait Connection: Send + Sync {
 
     /// Closes the connection; what runs on it is ended.
     async fn close(&self);
-}
-
-/// Where a host is, and how to get there.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Endpoint {
-    /// SSH, spoken by launchpad itself.
-    Ssh(SshEndpoint),
-    /// The machine that launchpad runs on.
-    Local,
-    /// SSH, spoken by the system's `ssh`.
-    OpenSsh(OpenSshEndpoint),
-    /// Windows Remote Management.
-    WinRm(WinRmEndpoint),
-}
-
-/// A host that is reached over SSH.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub struct SshEndpoint {
-    /// Address or alias, as it stands in the configuration.
-    pub address: String,
-    /// Port; `None` where the configuration leaves it to ssh_config, or 22.
-    pub port: Option<u16>,
-    /// Login user; `None` where the configuration leaves it to ssh_config, or root.
-    pub user: Option<String>,
-    /// File of the private key; no other key is offered then.
-    pub key_path: Option<PathBuf>,
-    /// The only host key that is accepted (`ssh-ed25519 AAAA…`).
-    pub host_key: Option<String>,
-    /// The host to go through.
-    pub bastion: Option<Box<SshEndpoint>>,
-}
-
-/// A host that is reached by the system's `ssh`. What is not given is left to ssh_config.
-#[derive(Clone, PartialEq, Eq)]
-pub struct OpenSshEndpoint {
-    /// Name, address, or alias of ssh_config.
-    pub address: String,
-    /// Port.
-    pub port: Option<u16>,
-    /// Login user.
-    pub user: Option<String>,
-    /// File of the private key.
-    pub key_path: Option<PathBuf>,
-    /// The ssh_config that is read, in place of the usual ones.
-    pub config_path: Option<PathBuf>,
-    /// Options (`ssh -o`) with their values, nearly always one; they win over ssh_config.
-    pub options: BTreeMap<String, Vec<String>>,
-    /// Whether each command gets a connection of its own.
-    pub disable_multiplexing: bool,
-}
-
-impl fmt::Debug for OpenSshEndpoint {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // Options may hold anything, a proxy command with a password too.
-        f.debug_struct("OpenSshEndpoint")
-            .field("address", &self.address)
-            .field("port", &self.port)
-            .field("user", &self.user)
-            .finish_non_exhaustive()
-    }
-}
-
-impl fmt::Display for Endpoint {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Ssh(ssh) => f.write_str(&ssh.address),
-            Self::Local => f.write_str("localhost"),
-            Self::OpenSsh(open_ssh) => f.write_str(&open_ssh.address),
-            Self::WinRm(win_rm) => f.write_str(&win_rm.address),
-        }
-    }
 }
 
 /// Why one of the hosts to prepare cannot be connected to.

@@ -11,7 +11,7 @@ use zeroize::Zeroizing;
 use crate::command::{Command, Dialect, Effect};
 use crate::connection::{Connection, ConnectionError, ExitStatus, Process};
 use crate::error::CommandError;
-use crate::observer::{Observation, Observer, OutputStream, printable};
+use crate::observer::{Observation, Observer, OutputStream, pieces, printable};
 use crate::privilege::Privilege;
 use crate::redact::Redactor;
 
@@ -99,11 +99,9 @@ impl Exchange<'_> {
             std::future::pending::<()>().await;
         };
         let show_line = |output: OutputStream, line: &[u8]| {
-            if show {
-                let text = String::from_utf8_lossy(line);
-                let line = printable(&redactor.apply(&text));
-                observer.observe(Observation::OutputLine { id, output, line });
-            }
+            let text = String::from_utf8_lossy(line);
+            let line = printable(&redactor.apply(&text));
+            observer.observe(Observation::OutputLine { id, output, line });
         };
         let process_id = &mut self.remote.process_id;
         let read_stdout = async {
@@ -119,7 +117,9 @@ impl Exchange<'_> {
                     break;
                 }
                 take(chunk);
-                lines.take(chunk, |line| show_line(OutputStream::Stdout, line));
+                if show {
+                    lines.take(chunk, |line| show_line(OutputStream::Stdout, line));
+                }
                 let length = chunk.len();
                 reader.consume(length);
             }
@@ -137,11 +137,13 @@ impl Exchange<'_> {
                     break;
                 }
                 tail.take(&buffer[..length]);
-                lines.take(&buffer[..length], |line| {
-                    if line != mark.as_bytes() {
-                        show_line(OutputStream::Stderr, line);
-                    }
-                });
+                if show {
+                    lines.take(&buffer[..length], |line| {
+                        if line != mark.as_bytes() {
+                            show_line(OutputStream::Stderr, line);
+                        }
+                    });
+                }
             }
             lines.finish(|line| show_line(OutputStream::Stderr, line));
             Ok::<_, std::io::Error>(tail.text())
@@ -294,7 +296,7 @@ struct LinePieces {
 
 impl LinePieces {
     fn take(&mut self, bytes: &[u8], mut line: impl FnMut(&[u8])) {
-        for piece in bytes.split_inclusive(|byte| *byte == b'\n') {
+        for piece in pieces(bytes) {
             let complete = piece.strip_suffix(b"\n");
             let room = (64_usize << 10).saturating_sub(self.rest.len());
             let kept = complete.unwrap_or(piece);

@@ -4,12 +4,7 @@ use sha2::{Digest as _, Sha256};
 
 /// Returns the SHA-256 of a content, in hexadecimal digits.
 pub fn sha256(content: impl AsRef<[u8]>) -> String {
-    hex(&Sha256::digest(content))
-}
-
-/// Returns bytes as hexadecimal digits.
-pub fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(Sha256::digest(content))
 }
 
 #[cfg(test)]
@@ -21,6 +16,5 @@ mod tests {
         let empty = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
 
         assert_eq!(sha256(""), empty);
-        assert_eq!(hex(&[0, 10, 255]), "000aff");
     }
 }

@@ -1,4 +1,7 @@
 //! The handle of one host: runs commands on it, whatever kind of connection leads there.
+//!
+//! Methods that run commands return boxed futures. As `async fn`, their deeply nested state would be part of the future
+//! of every caller, and the compiler would check and generate it again in each crate.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -6,6 +9,7 @@ use std::sync::{Arc, Mutex as StdMutex, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use secrecy::SecretString;
 use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
@@ -19,7 +23,7 @@ use crate::connection::{
 use crate::error::CommandError;
 use crate::exchange::{Exchange, LINE_PIECE, Remote, Talked, mark};
 use crate::limits::{LARGEST_OUTPUT, SESSIONS, SharedLimits};
-use crate::observer::{Observation, Observer, printable};
+use crate::observer::{Observation, Observer, pieces, printable};
 use crate::privilege::{DETECT, NoPrivilege, Privilege};
 use crate::redact::Redactor;
 use crate::retry::Backoff;
@@ -157,34 +161,38 @@ impl Host {
         self.connection().await.map(drop)
     }
 
-    pub(crate) async fn connection(&self) -> Result<Arc<dyn Connection>, Arc<ConnectError>> {
-        let mut slot = self.inner.connection.lock().await;
-        if let Some(connection) = slot.as_ref().filter(|connection| connection.is_open()) {
-            return Ok(Arc::clone(connection));
-        }
-        let started = Instant::now();
-        let options = &self.inner.options;
-        let connection = options
-            .backoff
-            .retry(
-                || self.inner.connector.connect(&self.inner.endpoint),
-                ConnectError::is_transient,
-                |attempt, delay, error| {
-                    options.observer.observe(Observation::Retrying {
-                        what: "connect",
-                        attempt,
-                        delay,
-                        error: error.to_string(),
-                    });
-                },
-            )
-            .await
-            .map_err(Arc::new)?;
-        options.observer.observe(Observation::Connected {
-            duration: started.elapsed(),
-        });
-        *slot = Some(Arc::clone(&connection));
-        Ok(connection)
+    pub(crate) fn connection(
+        &self,
+    ) -> BoxFuture<'_, Result<Arc<dyn Connection>, Arc<ConnectError>>> {
+        Box::pin(async move {
+            let mut slot = self.inner.connection.lock().await;
+            if let Some(connection) = slot.as_ref().filter(|connection| connection.is_open()) {
+                return Ok(Arc::clone(connection));
+            }
+            let started = Instant::now();
+            let options = &self.inner.options;
+            let connection = options
+                .backoff
+                .retry(
+                    || self.inner.connector.connect(&self.inner.endpoint),
+                    ConnectError::is_transient,
+                    |attempt, delay, error| {
+                        options.observer.observe(Observation::Retrying {
+                            what: "connect",
+                            attempt,
+                            delay,
+                            error: error.to_string(),
+                        });
+                    },
+                )
+                .await
+                .map_err(Arc::new)?;
+            options.observer.observe(Observation::Connected {
+                duration: started.elapsed(),
+            });
+            *slot = Some(Arc::clone(&connection));
+            Ok(connection)
+        })
     }
 
     /// Returns how its connection was made; empty if it has none.
@@ -275,7 +283,7 @@ impl Host {
         let found = match known {
             Some(found) => found,
             None => {
-                let output = Box::pin(self.run(detect_privilege())).await?;
+                let output = self.run(detect_privilege()).await?;
                 let found = Privilege::detected(&output.stdout_text());
                 self.adopt_privilege(found.clone());
                 found
@@ -292,16 +300,18 @@ impl Host {
     /// # Errors
     ///
     /// Fails where it ends with a status other than 0, and wherever [`Host::run_unchecked`] does.
-    pub async fn run(&self, command: Command) -> Result<Output, CommandError> {
-        let shown = self.shown(&command);
-        let output = self.run_unchecked(command).await?;
-        if output.status.success() {
-            return Ok(output);
-        }
-        Err(CommandError::Exited {
-            command: shown,
-            status: output.status,
-            stderr: output.stderr,
+    pub fn run(&self, command: Command) -> BoxFuture<'_, Result<Output, CommandError>> {
+        Box::pin(async move {
+            let shown = self.shown(&command);
+            let output = self.run_unchecked(command).await?;
+            if output.status.success() {
+                return Ok(output);
+            }
+            Err(CommandError::Exited {
+                command: shown,
+                status: output.status,
+                stderr: output.stderr,
+            })
         })
     }
 
@@ -310,31 +320,33 @@ impl Host {
     /// # Errors
     ///
     /// Fails where the command cannot be sent, does not end in time, or ends unseen.
-    pub async fn run_unchecked(&self, command: Command) -> Result<Output, CommandError> {
-        if command.effect() != Effect::Read {
-            return self.run_once(command).await;
-        }
-        let mut attempt = 1;
-        loop {
-            let asked = self.run_once(command.clone()).await;
-            // Looking once more does no harm; connecting has a patience of its own.
-            let again = attempt < READS
+    pub fn run_unchecked(&self, command: Command) -> BoxFuture<'_, Result<Output, CommandError>> {
+        Box::pin(async move {
+            if command.effect() != Effect::Read {
+                return self.run_once(command).await;
+            }
+            let mut attempt = 1;
+            loop {
+                let asked = self.run_once(command.clone()).await;
+                // Looking once more does no harm; connecting has a patience of its own.
+                let again = attempt < READS
                 && asked.as_ref().is_err_and(|error| {
                     matches!(error, CommandError::Connection { source, .. } if source.is_lost())
                 });
-            match asked {
-                Err(error) if again => {
-                    self.inner.options.observer.observe(Observation::Retrying {
-                        what: "look again",
-                        attempt,
-                        delay: Duration::ZERO,
-                        error: error.to_string(),
-                    });
-                    attempt += 1;
+                match asked {
+                    Err(error) if again => {
+                        self.inner.options.observer.observe(Observation::Retrying {
+                            what: "look again",
+                            attempt,
+                            delay: Duration::ZERO,
+                            error: error.to_string(),
+                        });
+                        attempt += 1;
+                    }
+                    asked => return asked,
                 }
-                asked => return asked,
             }
-        }
+        })
     }
 
     async fn run_once(&self, command: Command) -> Result<Output, CommandError> {
@@ -367,34 +379,36 @@ impl Host {
     /// # Errors
     ///
     /// Fails where the command cannot be sent, does not end in time, or ends unseen.
-    pub async fn stream(
-        &self,
+    pub fn stream<'a>(
+        &'a self,
         command: Command,
-        sink: &mut (dyn FnMut(&str) + Send),
-    ) -> Result<Streamed, CommandError> {
-        let mut rest: Vec<u8> = Vec::new();
-        let redactor = self.inner.options.redactor.clone();
-        let hand_on = |line: &[u8], sink: &mut (dyn FnMut(&str) + Send)| {
-            let text = String::from_utf8_lossy(line);
-            sink(&printable(&redactor.apply(&text)));
-        };
-        let mut take = |bytes: &[u8]| {
-            for piece in bytes.split_inclusive(|byte| *byte == b'\n') {
-                rest.extend_from_slice(piece);
-                if piece.ends_with(b"\n") || rest.len() >= LINE_PIECE {
-                    let line = rest.strip_suffix(b"\n").unwrap_or(&rest);
-                    hand_on(line, sink);
-                    rest.clear();
+        sink: &'a mut (dyn FnMut(&str) + Send),
+    ) -> BoxFuture<'a, Result<Streamed, CommandError>> {
+        Box::pin(async move {
+            let mut rest: Vec<u8> = Vec::new();
+            let redactor = self.inner.options.redactor.clone();
+            let hand_on = |line: &[u8], sink: &mut (dyn FnMut(&str) + Send)| {
+                let text = String::from_utf8_lossy(line);
+                sink(&printable(&redactor.apply(&text)));
+            };
+            let mut take = |bytes: &[u8]| {
+                for piece in pieces(bytes) {
+                    rest.extend_from_slice(piece);
+                    if piece.ends_with(b"\n") || rest.len() >= LINE_PIECE {
+                        let line = rest.strip_suffix(b"\n").unwrap_or(&rest);
+                        hand_on(line, sink);
+                        rest.clear();
+                    }
                 }
+            };
+            let result = self.carry_out(command, &mut take).await;
+            if !rest.is_empty() {
+                hand_on(&rest, sink);
             }
-        };
-        let result = self.carry_out(command, &mut take).await;
-        if !rest.is_empty() {
-            hand_on(&rest, sink);
-        }
-        result.map(|talked| Streamed {
-            status: talked.status,
-            stderr: talked.stderr,
+            result.map(|talked| Streamed {
+                status: talked.status,
+                stderr: talked.stderr,
+            })
         })
     }
 
@@ -404,22 +418,24 @@ impl Host {
     /// # Errors
     ///
     /// Fails where the command cannot be started.
-    pub async fn attach(
+    pub fn attach(
         &self,
         command: Command,
         with_input: bool,
-    ) -> Result<Attached, CommandError> {
-        let ready = self.ready(command).await?;
-        let dialect = self.dialect().await?;
-        let attached = self.attach_in(dialect, &ready, with_input).await;
-        let heard = Heard::of(&attached);
-        match self.learn(dialect, heard).await {
-            true => {
-                self.attach_in(Dialect::PowerShell, &ready, with_input)
-                    .await
+    ) -> BoxFuture<'_, Result<Attached, CommandError>> {
+        Box::pin(async move {
+            let ready = self.ready(command).await?;
+            let dialect = self.dialect().await?;
+            let attached = self.attach_in(dialect, &ready, with_input).await;
+            let heard = Heard::of(&attached);
+            match self.learn(dialect, heard).await {
+                true => {
+                    self.attach_in(Dialect::PowerShell, &ready, with_input)
+                        .await
+                }
+                false => attached,
             }
-            false => attached,
-        }
+        })
     }
 
     async fn attach_in(

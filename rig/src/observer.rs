@@ -73,6 +73,16 @@ impl Observer for Unobserved {
     fn observe(&self, _: Observation) {}
 }
 
+/// Cuts bytes behind each line feed.
+pub fn pieces(mut bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
+    std::iter::from_fn(move || {
+        let end = memchr::memchr(b'\n', bytes).map_or(bytes.len(), |at| at + 1);
+        let (piece, rest) = bytes.split_at(end);
+        bytes = rest;
+        (!piece.is_empty()).then_some(piece)
+    })
+}
+
 /// Returns a line fit for a screen: no escape sequences, no control characters but tabs.
 pub fn printable(line: &str) -> String {
     // Nearly every line: nothing to take off.
@@ -102,7 +112,16 @@ pub fn printable(line: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::printable;
+    use super::{pieces, printable};
+
+    #[test]
+    fn cuts_behind_line_feeds() {
+        let cut = |text: &'static str| pieces(text.as_bytes()).collect::<Vec<_>>();
+
+        assert_eq!(cut("a\n\nb"), [&b"a\n"[..], b"\n", b"b"]);
+        assert_eq!(cut("a\n"), [b"a\n"]);
+        assert!(cut("").is_empty());
+    }
 
     #[test]
     fn takes_escapes_off() {

@@ -19,7 +19,6 @@ use crate::attached::Attached;
 use crate::command::{Command, Effect};
 use crate::error::CommandError;
 use crate::files::{Files, Written};
-use crate::hash::hex;
 use crate::windows;
 
 /// How much of a file is read at a time.
@@ -266,9 +265,9 @@ impl Files<'_> {
             }
         };
         let status = ending.wait().await.map_err(failed)?;
-        let promised = head.trim_end().split_once(' ');
-        let promised = promised.filter(|_| status.success());
-        let Some((sent, mode)) = promised else {
+        let announced = head.trim_end().split_once(' ');
+        let announced = announced.filter(|_| status.success());
+        let Some((sent, mode)) = announced else {
             return Err(failed(CommandError::Exited {
                 command: shown,
                 status,
@@ -382,7 +381,7 @@ async fn copy(
     }
     target.flush().await?;
     Ok(Fingerprint {
-        sha256: hex(&sum.finalize()),
+        sha256: hex::encode(sum.finalize()),
         size,
     })
 }

@@ -11,119 +11,119 @@ use super::{
 
 /// Arguments of `apply`.
 #[derive(Debug, Clone, Args)]
-pub struct ApplyArguments {
+pub(crate) struct ApplyArguments {
     /// Configuration file, as with `--config`
     #[arg(value_name = "PATH", conflicts_with = "config")]
-    pub path: Option<String>,
+    pub(crate) path: Option<String>,
     /// Do not ask before upgrades and removals of nodes
     #[arg(long, short = 'y')]
-    pub yes: bool,
+    pub(crate) yes: bool,
     /// Show what would change, without changing anything; exits with 3 if there is something to change
     #[arg(long)]
-    pub dry_run: bool,
+    pub(crate) dry_run: bool,
     /// Carry out the plan in this file, written by `plan --out`; stop if the cluster has changed since
     #[arg(long, value_name = "FILE", conflicts_with = "dry_run")]
-    pub plan: Option<PathBuf>,
+    pub(crate) plan: Option<PathBuf>,
     /// Install from this file, written by `bundle`, instead of the internet
     #[arg(long, value_name = "FILE")]
-    pub bundle: Option<PathBuf>,
+    pub(crate) bundle: Option<PathBuf>,
     /// Change only these hosts of an installed cluster; the others are checked all the same
     #[arg(long, value_name = "HOST", value_delimiter = ',')]
-    pub only: Vec<String>,
+    pub(crate) only: Vec<String>,
     /// Upgrade every engine to the newest release of its channel
     #[arg(long, num_args = 0..=1, require_equals = true,
         default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
-    pub force_upgrade: Option<bool>,
+    pub(crate) force_upgrade: Option<bool>,
     /// If most replicas of MSR are lost for good, rebuild the registry from one that is left
     #[arg(long)]
-    pub repair_msr: bool,
+    pub(crate) repair_msr: bool,
     /// Upgrade MKE without a backup
     #[arg(long)]
-    pub no_backup: bool,
+    pub(crate) no_backup: bool,
     /// How the plan is printed.
     #[command(flatten)]
-    pub print: PlanPrinting,
+    pub(crate) print: PlanPrinting,
     /// Options of releases.
     #[command(flatten)]
-    pub releases: ReleaseOptions,
+    pub(crate) releases: ReleaseOptions,
     /// Where backups go.
     #[command(flatten)]
-    pub backup: BackupOptions,
+    pub(crate) backup: BackupOptions,
     /// The notification at the end.
     #[command(flatten)]
-    pub notify: NotifyOptions,
+    pub(crate) notify: NotifyOptions,
     /// Options of the run.
     #[command(flatten)]
-    pub run: RunOptions,
+    pub(crate) run: RunOptions,
     /// Options of the cluster.
     #[command(flatten)]
-    pub cluster: ClusterOptions,
+    pub(crate) cluster: ClusterOptions,
     /// Common options.
     #[command(flatten)]
-    pub common: Common,
+    pub(crate) common: Common,
     /// Accepted for older scripts: what would be refused cannot be done yet either
     #[arg(long, short = 'f', hide = true, num_args = 0..=1, require_equals = true,
         default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
-    pub force: Option<bool>,
+    pub(crate) force: Option<bool>,
     /// Leave what a failed phase has made
     #[arg(long, hide = true, num_args = 0..=1, require_equals = true,
         default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
-    pub disable_cleanup: Option<bool>,
+    pub(crate) disable_cleanup: Option<bool>,
     /// Accepted for older scripts: there is no logo
     #[arg(long, hide = true, num_args = 0..=1, require_equals = true,
         default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
-    pub disable_logo: Option<bool>,
+    pub(crate) disable_logo: Option<bool>,
 }
 
 /// Arguments of `plan`.
 #[derive(Debug, Clone, Args)]
-pub struct PlanArguments {
+pub(crate) struct PlanArguments {
     /// Configuration file, as with `--config`
     #[arg(value_name = "PATH", conflicts_with = "config")]
-    pub path: Option<String>,
+    pub(crate) path: Option<String>,
     /// Write the plan to a file, for `apply --plan`
     #[arg(long, value_name = "FILE")]
-    pub out: Option<PathBuf>,
+    pub(crate) out: Option<PathBuf>,
     /// Save the state of the hosts, without secrets, for `rehearse --from`
     #[arg(long, value_name = "FILE")]
-    pub facts: Option<PathBuf>,
+    pub(crate) facts: Option<PathBuf>,
     /// Show the upgrades that lead from the installed release of MKE to this one, with the engines that they need
     #[arg(long = "path", value_name = "VERSION", value_parser = release)]
-    pub upgrade_path: Option<Version>,
+    pub(crate) upgrade_path: Option<Version>,
     /// Plan an installation from this file, written by `bundle`
     #[arg(long, value_name = "FILE")]
-    pub bundle: Option<PathBuf>,
+    pub(crate) bundle: Option<PathBuf>,
     /// Plan for only these hosts, as `apply --only` would change them
     #[arg(long, value_name = "HOST", value_delimiter = ',')]
-    pub only: Vec<String>,
+    pub(crate) only: Vec<String>,
     /// Upgrade every engine to the newest release of its channel
     #[arg(long, num_args = 0..=1, require_equals = true,
         default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
-    pub force_upgrade: Option<bool>,
+    pub(crate) force_upgrade: Option<bool>,
     /// If most replicas of MSR are lost for good, rebuild the registry from one that is left
     #[arg(long)]
-    pub repair_msr: bool,
+    pub(crate) repair_msr: bool,
     /// Plan an upgrade of MKE without a backup
     #[arg(long)]
-    pub no_backup: bool,
+    pub(crate) no_backup: bool,
     /// How the plan is printed.
     #[command(flatten)]
-    pub print: PlanPrinting,
+    pub(crate) print: PlanPrinting,
     /// Options of releases.
     #[command(flatten)]
-    pub releases: ReleaseOptions,
+    pub(crate) releases: ReleaseOptions,
     /// Where backups go.
     #[command(flatten)]
-    pub backup: BackupOptions,
+    pub(crate) backup: BackupOptions,
     /// Options of the run.
     #[command(flatten)]
-    pub run: RunOptions,
+    pub(crate) run: RunOptions,
     /// Options of the cluster.
     #[command(flatten)]
-    pub cluster: ClusterOptions,
+    pub(crate) cluster: ClusterOptions,
     /// Common options.
     #[command(flatten)]
-    pub common: Common,
+    pub(crate) common: Common,
 }
 
 /// Reads the version of one release.

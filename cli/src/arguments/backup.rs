@@ -9,31 +9,31 @@ use super::{ClusterOptions, Common, NotifyOptions};
 /// Where backups go, and how they are encrypted.
 #[derive(Debug, Clone, Default, Args)]
 #[command(next_help_heading = "Backup options")]
-pub struct BackupOptions {
+pub(crate) struct BackupOptions {
     /// Directory for backups of MKE [default: ~/.mirantis-launchpad/cluster/NAME/backups]
     #[arg(long, value_name = "DIR")]
-    pub backup_dir: Option<PathBuf>,
+    pub(crate) backup_dir: Option<PathBuf>,
     /// File with the passphrase of backups [default: `$MKE_BACKUP_PASSPHRASE`, or a generated key]
     #[arg(long, value_name = "FILE")]
-    pub passphrase_file: Option<PathBuf>,
+    pub(crate) passphrase_file: Option<PathBuf>,
 }
 
 /// Arguments of `backup`.
 #[derive(Debug, Clone, Args)]
-pub struct BackupArguments {
+pub(crate) struct BackupArguments {
     /// Configuration file, as with `--config`
     #[arg(value_name = "PATH", conflicts_with = "config")]
-    pub path: Option<String>,
+    pub(crate) path: Option<String>,
     /// Options of the backup.
     #[command(flatten)]
-    pub backup: BackupOptions,
+    pub(crate) backup: BackupOptions,
     /// The notification at the end.
     #[command(flatten)]
-    pub notify: NotifyOptions,
+    pub(crate) notify: NotifyOptions,
     /// Options of the cluster.
     #[command(flatten)]
-    pub cluster: ClusterOptions,
+    pub(crate) cluster: ClusterOptions,
     /// Common options.
     #[command(flatten)]
-    pub common: Common,
+    pub(crate) common: Common,
 }

@@ -8,22 +8,22 @@ use super::{ClusterOptions, Common};
 
 /// Arguments of `bundle`.
 #[derive(Debug, Clone, Args)]
-pub struct BundleArguments {
+pub(crate) struct BundleArguments {
     /// Configuration file, as with `--config`
     #[arg(value_name = "PATH", conflicts_with = "config")]
-    pub path: Option<String>,
+    pub(crate) path: Option<String>,
     /// Host with internet access (`[USER@]HOST[:PORT]`) that downloads the packages for its operating system; repeat
     /// it for each system of the cluster. The first Linux host with an engine also pulls the images, and the first one of
     /// each Windows release those for Windows
     #[arg(long = "from", value_name = "HOST", required = true)]
-    pub from: Vec<String>,
+    pub(crate) from: Vec<String>,
     /// File to write [default: NAME-bundle.tar]
     #[arg(long, value_name = "FILE")]
-    pub out: Option<PathBuf>,
+    pub(crate) out: Option<PathBuf>,
     /// Options of the cluster.
     #[command(flatten)]
-    pub cluster: ClusterOptions,
+    pub(crate) cluster: ClusterOptions,
     /// Common options.
     #[command(flatten)]
-    pub common: Common,
+    pub(crate) common: Common,
 }

@@ -9,7 +9,7 @@ use super::{ClusterOptions, Common, HostSelection, OutputFormat};
 
 /// What is looked at.
 #[derive(Debug, Clone, Subcommand)]
-pub enum CheckCommand {
+pub(crate) enum CheckCommand {
     /// Test the connection to each host, the login, and the requirements of an installation
     Ssh(CheckSshArguments),
     /// Test the ports that swarm and MKE need between the hosts
@@ -18,27 +18,27 @@ pub enum CheckCommand {
 
 /// Arguments of `check ports`.
 #[derive(Debug, Clone, Args)]
-pub struct CheckPortsArguments {
+pub(crate) struct CheckPortsArguments {
     /// Configuration file, as with `--config`
     #[arg(value_name = "PATH", conflicts_with = "config")]
-    pub path: Option<String>,
+    pub(crate) path: Option<String>,
     /// Output format
     #[arg(long, value_enum, default_value = "table", value_name = "FORMAT")]
-    pub output: OutputFormat,
+    pub(crate) output: OutputFormat,
     /// Options of the cluster.
     #[command(flatten)]
-    pub cluster: ClusterOptions,
+    pub(crate) cluster: ClusterOptions,
     /// Common options.
     #[command(flatten)]
-    pub common: Common,
+    pub(crate) common: Common,
 }
 
 /// Arguments of `check ssh`.
 #[derive(Debug, Clone, Args)]
-pub struct CheckSshArguments {
+pub(crate) struct CheckSshArguments {
     /// Configuration file, as with `--config`
     #[arg(value_name = "PATH", conflicts_with = "config")]
-    pub path: Option<String>,
+    pub(crate) path: Option<String>,
     /// Address of a host; repeat it or use commas for more [default: all hosts]
     #[arg(
         long = "target",
@@ -47,31 +47,31 @@ pub struct CheckSshArguments {
         value_delimiter = ',',
         help_heading = "Hosts"
     )]
-    pub targets: Vec<String>,
+    pub(crate) targets: Vec<String>,
     /// Hosts with a role: `manager`, `worker` or `msr`
     #[arg(long, short = 'r', value_name = "ROLE", help_heading = "Hosts")]
-    pub role: Option<String>,
+    pub(crate) role: Option<String>,
     /// Hosts with an operating system: `linux`, `windows`, or an ID of os-release such as `ubuntu`
     #[arg(long, short = 'o', value_name = "OS", help_heading = "Hosts")]
-    pub os: Option<String>,
+    pub(crate) os: Option<String>,
     /// Maximum time for each host (`90s`, `2m`; 0 for no limit)
     #[arg(long, default_value = "90s", value_name = "TIME", value_parser = duration,
         help_heading = "Hosts")]
-    pub timeout: Duration,
+    pub(crate) timeout: Duration,
     /// Output format
     #[arg(long, value_enum, default_value = "table", value_name = "FORMAT")]
-    pub output: OutputFormat,
+    pub(crate) output: OutputFormat,
     /// Options of the cluster.
     #[command(flatten)]
-    pub cluster: ClusterOptions,
+    pub(crate) cluster: ClusterOptions,
     /// Common options.
     #[command(flatten)]
-    pub common: Common,
+    pub(crate) common: Common,
 }
 
 impl CheckSshArguments {
     /// Returns which hosts are meant, as other commands say it.
-    pub fn selection(&self) -> HostSelection {
+    pub(crate) fn selection(&self) -> HostSelection {
         HostSelection {
             targets: self.targets.clone(),
             role: self.role.clone(),
@@ -85,7 +85,7 @@ impl CheckSshArguments {
     }
 
     /// Returns how long a host may take; nothing where it is not limited.
-    pub fn limit(&self) -> Option<Duration> {
+    pub(crate) fn limit(&self) -> Option<Duration> {
         Some(self.timeout).filter(|limit| !limit.is_zero())
     }
 }

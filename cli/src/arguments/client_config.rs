@@ -8,33 +8,33 @@ use super::{ClusterOptions, Common, OutputFormat};
 
 /// Arguments of `client-config`.
 #[derive(Debug, Clone, Args)]
-pub struct ClientConfigArguments {
+pub(crate) struct ClientConfigArguments {
     /// Configuration file, as with `--config`
     #[arg(value_name = "CONFIG", conflicts_with = "config")]
-    pub path: Option<String>,
+    pub(crate) path: Option<String>,
     /// Merge the access into a kubeconfig [default: the first of `$KUBECONFIG`, or ~/.kube/config]
     #[arg(long, value_name = "PATH", num_args = 0..=1, require_equals = true)]
-    pub merge: Option<Option<PathBuf>>,
+    pub(crate) merge: Option<Option<PathBuf>>,
     /// Output format
     #[arg(long, value_enum, default_value = "table", value_name = "FORMAT")]
-    pub output: OutputFormat,
+    pub(crate) output: OutputFormat,
     /// Options of the cluster.
     #[command(flatten)]
-    pub cluster: ClusterOptions,
+    pub(crate) cluster: ClusterOptions,
     /// Common options.
     #[command(flatten)]
-    pub common: Common,
+    pub(crate) common: Common,
     /// Accepted for older scripts: the user is that of the configuration
     #[arg(long, hide = true, value_name = "NAME", value_parser = ignored)]
-    pub username: Option<Ignored>,
+    pub(crate) username: Option<Ignored>,
     /// Accepted for older scripts: the password is that of the configuration
     #[arg(long, alias = "Password", hide = true, value_name = "PASSWORD", value_parser = ignored)]
-    pub password: Option<Ignored>,
+    pub(crate) password: Option<Ignored>,
 }
 
 /// A value that is not kept.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Ignored;
+pub(crate) struct Ignored;
 
 #[expect(
     clippy::unnecessary_wraps,

@@ -6,30 +6,30 @@ use super::{ClusterOptions, Common, OutputFormat};
 
 /// Arguments of `describe`.
 #[derive(Debug, Clone, Args)]
-pub struct DescribeArguments {
+pub(crate) struct DescribeArguments {
     /// What to show
     #[arg(value_enum, value_name = "REPORT")]
-    pub report: Report,
+    pub(crate) report: Report,
     /// Configuration file, as with `--config`
     #[arg(value_name = "PATH", conflicts_with = "config")]
-    pub path: Option<String>,
+    pub(crate) path: Option<String>,
     /// With `config`: show secrets
     #[arg(long)]
-    pub show_secrets: bool,
+    pub(crate) show_secrets: bool,
     /// Output format; for `config`, `table` is YAML
     #[arg(long, value_enum, default_value = "table", value_name = "FORMAT")]
-    pub output: OutputFormat,
+    pub(crate) output: OutputFormat,
     /// Options of the cluster.
     #[command(flatten)]
-    pub cluster: ClusterOptions,
+    pub(crate) cluster: ClusterOptions,
     /// Common options.
     #[command(flatten)]
-    pub common: Common,
+    pub(crate) common: Common,
 }
 
 /// A report of `describe`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum Report {
+pub(crate) enum Report {
     /// One line for each host
     Hosts,
     /// Version, address and health of MKE

@@ -9,7 +9,7 @@ use super::{ClusterOptions, Common, OutputFormat, StartingPoint};
 
 /// What is done with a simulated fleet.
 #[derive(Debug, Clone, Subcommand)]
-pub enum FleetCommand {
+pub(crate) enum FleetCommand {
     /// Start SSH servers for simulated hosts that match the configuration
     Up(FleetUpArguments),
     /// Run a command as root on a host, without SSH
@@ -24,101 +24,101 @@ pub enum FleetCommand {
 
 /// Where a fleet keeps its files.
 #[derive(Debug, Clone, Args)]
-pub struct FleetDirectory {
+pub(crate) struct FleetDirectory {
     /// Directory of the fleet [default: ~/.mirantis-launchpad/fleet]
     #[arg(long, value_name = "PATH")]
-    pub directory: Option<PathBuf>,
+    pub(crate) directory: Option<PathBuf>,
 }
 
 /// Arguments of `fleet up`.
 #[derive(Debug, Clone, Args)]
-pub struct FleetUpArguments {
+pub(crate) struct FleetUpArguments {
     /// Configuration file, as with `--config`
     #[arg(value_name = "PATH", conflicts_with = "config")]
-    pub path: Option<String>,
+    pub(crate) path: Option<String>,
     /// Where its files are.
     #[command(flatten)]
-    pub directory: FleetDirectory,
+    pub(crate) directory: FleetDirectory,
     /// What the hosts are like, and what goes wrong on them, as YAML
     #[arg(long, value_name = "PATH")]
-    pub scenario: Option<PathBuf>,
+    pub(crate) scenario: Option<PathBuf>,
     /// Seed of everything random: equal seeds give equal hosts and keys
     #[arg(long, value_name = "N")]
-    pub seed: Option<u64>,
+    pub(crate) seed: Option<u64>,
     /// Speed of time on the hosts: `real`, `scaled=N` or `instant`
     #[arg(long, default_value = "real", value_name = "PACE", value_parser = pace)]
-    pub time: fleet::listener::Pace,
+    pub(crate) time: fleet::listener::Pace,
     /// State of the hosts at the start
     #[arg(long, value_enum, default_value = "bare", value_name = "STATE")]
-    pub from: StartingPoint,
+    pub(crate) from: StartingPoint,
     /// Give all hosts this address, with one port each; by default, each host has an address of its own
     #[arg(long, value_name = "ADDRESS")]
-    pub bind: Option<IpAddr>,
+    pub(crate) bind: Option<IpAddr>,
     /// First port to try if each host has an address of its own
     #[arg(long, default_value_t = 2222, value_name = "PORT")]
-    pub port: u16,
+    pub(crate) port: u16,
     /// Maximum number of connections
     #[arg(long, default_value_t = 4096, value_name = "N")]
-    pub connections: usize,
+    pub(crate) connections: usize,
     /// Options of the cluster.
     #[command(flatten)]
-    pub cluster: ClusterOptions,
+    pub(crate) cluster: ClusterOptions,
     /// Common options.
     #[command(flatten)]
-    pub common: Common,
+    pub(crate) common: Common,
 }
 
 /// Arguments of `fleet exec`.
 #[derive(Debug, Clone, Args)]
-pub struct FleetExecArguments {
+pub(crate) struct FleetExecArguments {
     /// Where its files are.
     #[command(flatten)]
-    pub directory: FleetDirectory,
+    pub(crate) directory: FleetDirectory,
     /// Name or address of the host
     #[arg(value_name = "HOST")]
-    pub host: String,
+    pub(crate) host: String,
     /// Command with its arguments
     #[arg(last = true, required = true, value_name = "COMMAND")]
-    pub command: Vec<String>,
+    pub(crate) command: Vec<String>,
 }
 
 /// Arguments of `fleet inject`.
 #[derive(Debug, Clone, Args)]
-pub struct FleetInjectArguments {
+pub(crate) struct FleetInjectArguments {
     /// Where its files are.
     #[command(flatten)]
-    pub directory: FleetDirectory,
+    pub(crate) directory: FleetDirectory,
     /// Name or address of the host
     #[arg(value_name = "HOST")]
-    pub host: String,
+    pub(crate) host: String,
     /// Fault, as `do` of an event in a scenario: `reboot`, `cut`, `access`, …
     #[arg(value_name = "FAULT")]
-    pub fault: String,
+    pub(crate) fault: String,
     /// Other keys of the event, such as `for=30s` or `trouble=filtered`
     #[arg(value_name = "KEY=VALUE")]
-    pub keys: Vec<String>,
+    pub(crate) keys: Vec<String>,
 }
 
 /// Arguments of `fleet inspect`.
 #[derive(Debug, Clone, Args)]
-pub struct FleetInspectArguments {
+pub(crate) struct FleetInspectArguments {
     /// Where its files are.
     #[command(flatten)]
-    pub directory: FleetDirectory,
+    pub(crate) directory: FleetDirectory,
     /// Name or address of a host [default: all]
     #[arg(value_name = "HOST")]
-    pub host: Option<String>,
+    pub(crate) host: Option<String>,
     /// Output format
     #[arg(long, value_enum, default_value = "table", value_name = "FORMAT")]
-    pub output: OutputFormat,
+    pub(crate) output: OutputFormat,
 }
 
 /// Arguments of `fleet down`.
 #[derive(Debug, Clone, Args)]
-pub struct FleetDownArguments {
+pub(crate) struct FleetDownArguments {
     /// Where its files are.
     #[command(flatten)]
-    pub directory: FleetDirectory,
+    pub(crate) directory: FleetDirectory,
 }
 
 fn pace(text: &str) -> Result<fleet::listener::Pace, String> {

@@ -15,7 +15,7 @@ const PARALLEL: u16 = 64;
 /// Which hosts are meant, and how many at a time.
 #[derive(Debug, Clone, Default, Args)]
 #[command(next_help_heading = "Hosts")]
-pub struct HostSelection {
+pub(crate) struct HostSelection {
     /// Name or address of a host (`db1`, `10.0.0.1:2222`, `[fd00::1]:22`, `localhost`); repeat it or use commas for more
     #[arg(
         long = "target",
@@ -23,37 +23,37 @@ pub struct HostSelection {
         value_name = "HOST",
         value_delimiter = ','
     )]
-    pub targets: Vec<String>,
+    pub(crate) targets: Vec<String>,
     /// Hosts with a role: `manager`, `worker` or `msr`
     #[arg(long, short = 'r', value_name = "ROLE")]
-    pub role: Option<String>,
+    pub(crate) role: Option<String>,
     /// Hosts with an operating system: `linux`, `windows`, or an ID of os-release such as `ubuntu`
     #[arg(long, short = 'o', value_name = "OS")]
-    pub os: Option<String>,
+    pub(crate) os: Option<String>,
     /// Only the first matching host
     #[arg(long, short = 'f', num_args = 0..=1, require_equals = true,
         default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
-    pub first: Option<bool>,
+    pub(crate) first: Option<bool>,
     /// Use all matching hosts
     #[arg(long, short = 'A', num_args = 0..=1, require_equals = true,
         default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
-    pub all: Option<bool>,
+    pub(crate) all: Option<bool>,
     /// Use up to 64 (or `=N`) hosts in parallel, and continue if one fails; by default, one host at a time,
     /// up to the first that fails
     #[arg(long, short = 'p', num_args = 0..=1, require_equals = true,
         default_missing_value = "true", value_name = "N", value_parser = parallel)]
-    pub parallel: Option<u16>,
+    pub(crate) parallel: Option<u16>,
     /// Maximum time for each host (`90s`, `30m`), connecting included
     #[arg(long, value_name = "TIME", value_parser = duration)]
-    pub timeout: Option<Duration>,
+    pub(crate) timeout: Option<Duration>,
     /// Run as root
     #[arg(long, short = 's')]
-    pub sudo: bool,
+    pub(crate) sudo: bool,
 }
 
 impl HostSelection {
     /// Returns the time-out of a host, where there is one.
-    pub fn limit(&self) -> Option<Duration> {
+    pub(crate) fn limit(&self) -> Option<Duration> {
         self.timeout.filter(|limit| !limit.is_zero())
     }
 }
@@ -73,79 +73,79 @@ fn parallel(text: &str) -> Result<u16, String> {
 
 /// Arguments of `exec`.
 #[derive(Debug, Clone, Args)]
-pub struct ExecArguments {
+pub(crate) struct ExecArguments {
     /// Connect this terminal to the command, for editors, shells and questions
     #[arg(long, short = 'i', num_args = 0..=1, require_equals = true,
         default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
-    pub interactive: Option<bool>,
+    pub(crate) interactive: Option<bool>,
     /// Pass standard input to the command; every host gets all of it
     #[arg(long)]
-    pub stdin: bool,
+    pub(crate) stdin: bool,
     /// Output format; `json` prints one object per host and line
     #[arg(long, value_enum, default_value = "table", value_name = "FORMAT")]
-    pub output: OutputFormat,
+    pub(crate) output: OutputFormat,
     /// Command with its arguments; for pipes and variables of the host, use `sh -c '…'`. Without a command, a
     /// shell is opened on one host
     #[arg(trailing_var_arg = true, value_name = "COMMAND")]
-    pub command: Vec<OsString>,
+    pub(crate) command: Vec<OsString>,
     /// Which hosts.
     #[command(flatten)]
-    pub hosts: HostSelection,
+    pub(crate) hosts: HostSelection,
     /// Options of the cluster.
     #[command(flatten)]
-    pub cluster: ClusterOptions,
+    pub(crate) cluster: ClusterOptions,
     /// Common options.
     #[command(flatten)]
-    pub common: Common,
+    pub(crate) common: Common,
 }
 
 /// Arguments of `upload`.
 #[derive(Debug, Clone, Args)]
-pub struct UploadArguments {
+pub(crate) struct UploadArguments {
     /// Octal mode of the file on the host [default: that of the local file]
     #[arg(long, value_name = "MODE", value_parser = mode)]
-    pub mode: Option<String>,
+    pub(crate) mode: Option<String>,
     /// Output format; `json` prints one object per host and line
     #[arg(long, value_enum, default_value = "table", value_name = "FORMAT")]
-    pub output: OutputFormat,
+    pub(crate) output: OutputFormat,
     /// Local file
     #[arg(value_name = "FILE")]
-    pub source: PathBuf,
+    pub(crate) source: PathBuf,
     /// Path on the hosts; a directory if it ends with `/`
     #[arg(value_name = "PATH")]
-    pub target: String,
+    pub(crate) target: String,
     /// Which hosts.
     #[command(flatten)]
-    pub hosts: HostSelection,
+    pub(crate) hosts: HostSelection,
     /// Options of the cluster.
     #[command(flatten)]
-    pub cluster: ClusterOptions,
+    pub(crate) cluster: ClusterOptions,
     /// Common options.
     #[command(flatten)]
-    pub common: Common,
+    pub(crate) common: Common,
 }
 
 /// Arguments of `download`.
 #[derive(Debug, Clone, Args)]
-pub struct DownloadArguments {
+pub(crate) struct DownloadArguments {
     /// Output format; `json` prints one object per host and line
     #[arg(long, value_enum, default_value = "table", value_name = "FORMAT")]
-    pub output: OutputFormat,
+    pub(crate) output: OutputFormat,
     /// Path on the hosts
     #[arg(value_name = "PATH")]
-    pub source: String,
+    pub(crate) source: String,
     /// Local file or directory; with several hosts, a directory that gets one directory per host
     #[arg(value_name = "FILE")]
-    pub target: PathBuf,
+    pub(crate) target: PathBuf,
     /// Which hosts.
     #[command(flatten)]
-    pub hosts: HostSelection,
+    pub(crate) hosts: HostSelection,
     /// Options of the cluster.
     #[command(flatten)]
-    pub cluster: ClusterOptions,
+    pub(crate) cluster: ClusterOptions,
     /// Common options.
     #[command(flatten)]
-    pub common: Common,
+    pub(crate) common: Common,
 }
 
 /// Reads an octal mode: `644`, `0644`.

@@ -8,7 +8,7 @@ use super::Common;
 
 /// Arguments of `init`.
 #[derive(Debug, Clone, Args)]
-pub struct InitArguments {
+pub(crate) struct InitArguments {
     /// Products to install
     #[arg(
         long,
@@ -17,20 +17,20 @@ pub struct InitArguments {
         value_name = "KIND",
         help_heading = "Cluster"
     )]
-    pub kind: Option<ClusterKind>,
+    pub(crate) kind: Option<ClusterKind>,
     /// Name of the cluster
     #[arg(long, value_name = "NAME", help_heading = "Cluster")]
-    pub name: Option<String>,
+    pub(crate) name: Option<String>,
     /// Version of MKE
     #[arg(long, value_name = "VERSION", help_heading = "Cluster")]
-    pub mke_version: Option<String>,
+    pub(crate) mke_version: Option<String>,
     /// Channel of the container runtime [default: the one that fits the version of MKE]
     #[arg(long, value_name = "CHANNEL", help_heading = "Cluster")]
-    pub channel: Option<String>,
+    pub(crate) channel: Option<String>,
     /// Hosts: `10.0.0.11`, `10.0.0.11-10.0.0.15`, `node[01-05].example.com`, `ops@10.0.0.1:2222`; repeat it or
     /// use commas for more
     #[arg(long, value_name = "HOSTS", help_heading = "Hosts")]
-    pub hosts: Vec<String>,
+    pub(crate) hosts: Vec<String>,
     /// File with one host per line, or an Ansible inventory (INI, YAML, or the JSON of `ansible-inventory --list`)
     #[arg(
         long,
@@ -38,33 +38,33 @@ pub struct InitArguments {
         conflicts_with = "hosts",
         help_heading = "Hosts"
     )]
-    pub inventory: Option<PathBuf>,
+    pub(crate) inventory: Option<PathBuf>,
     /// Number of managers; must be odd [default: 1, 3 or 5, depending on the number of hosts]
     #[arg(long, value_name = "N", help_heading = "Hosts")]
-    pub managers: Option<usize>,
+    pub(crate) managers: Option<usize>,
     /// Number of hosts for MSR [default: 1 with `--kind mke+msr`]
     #[arg(long, value_name = "N", help_heading = "Hosts")]
-    pub msr_hosts: Option<usize>,
+    pub(crate) msr_hosts: Option<usize>,
     /// Login user of the hosts
     #[arg(long, value_name = "NAME", help_heading = "Hosts")]
-    pub user: Option<String>,
+    pub(crate) user: Option<String>,
     /// Private key for the hosts
     #[arg(long, value_name = "FILE", help_heading = "Hosts")]
-    pub key: Option<String>,
+    pub(crate) key: Option<String>,
     /// Write to this file, which must not exist yet [default: launchpad.yaml on a terminal, else standard output]
     #[arg(long, value_name = "FILE")]
-    pub output: Option<PathBuf>,
+    pub(crate) output: Option<PathBuf>,
     /// Replace the file if it exists
     #[arg(long, short = 'f', requires = "output")]
-    pub force: bool,
+    pub(crate) force: bool,
     /// Common options.
     #[command(flatten)]
-    pub common: Common,
+    pub(crate) common: Common,
 }
 
 /// What is installed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum ClusterKind {
+pub(crate) enum ClusterKind {
     /// MKE.
     #[value(name = "mke")]
     Mke,

@@ -8,90 +8,90 @@ use phase::Bound;
 /// Options that every command has. Variables of the environment stand in for those that are not given.
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Common options")]
-pub struct Common {
+pub(crate) struct Common {
     /// Show remote commands, and run the vendor's installers with `--debug` [env: DEBUG]
     #[arg(long, short = 'd', num_args = 0..=1, require_equals = true,
         default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
-    pub debug: Option<bool>,
+    pub(crate) debug: Option<bool>,
     /// Show remote commands, their output and every fact [env: TRACE]
     #[arg(long, alias = "dd", num_args = 0..=1, require_equals = true,
         default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
-    pub trace: Option<bool>,
+    pub(crate) trace: Option<bool>,
     /// Accepted for older scripts; there is no telemetry
     #[arg(long, hide = true, num_args = 0..=1, require_equals = true,
         default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
-    pub disable_telemetry: Option<bool>,
+    pub(crate) disable_telemetry: Option<bool>,
     /// Accepted for older scripts; no license has to be accepted
     #[arg(long, short = 'a', hide = true, num_args = 0..=1, require_equals = true,
         default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
-    pub accept_license: Option<bool>,
+    pub(crate) accept_license: Option<bool>,
     /// Accepted for older scripts; launchpad never checks for newer versions
     #[arg(long, short = 'u', hide = true, num_args = 0..=1, require_equals = true,
         default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
-    pub disable_upgrade_check: Option<bool>,
+    pub(crate) disable_upgrade_check: Option<bool>,
 }
 
 /// Options of commands that work on a cluster.
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Cluster options")]
-pub struct ClusterOptions {
+pub(crate) struct ClusterOptions {
     /// Configuration file; `-` reads standard input [default: launchpad.yaml]
     #[arg(long, short = 'c', value_name = "PATH")]
-    pub config: Option<String>,
+    pub(crate) config: Option<String>,
     /// Ask before each remote command
     #[arg(long, num_args = 0..=1, require_equals = true,
         default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
-    pub confirm: Option<bool>,
+    pub(crate) confirm: Option<bool>,
     /// Show secrets in logs and messages
     #[arg(long, num_args = 0..=1, require_equals = true,
         default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
-    pub disable_redact: Option<bool>,
+    pub(crate) disable_redact: Option<bool>,
     /// Run the commands of `Match exec` blocks in ssh_config; by default, such blocks do not match
     #[arg(long, num_args = 0..=1, require_equals = true,
         default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
-    pub allow_match_exec: Option<bool>,
+    pub(crate) allow_match_exec: Option<bool>,
 }
 
 /// How a run goes about its work.
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Run options")]
-pub struct RunOptions {
+pub(crate) struct RunOptions {
     /// Maximum number of workers (`5` or `10%`) that are unavailable at the same time, those that are down
     /// included [default: `spec.update.maxUnavailable`, or 10%, at least 1 and at most 5]
     #[arg(long, value_name = "N|%", value_parser = concurrency)]
-    pub concurrency: Option<Bound>,
+    pub(crate) concurrency: Option<Bound>,
     /// Maximum time to drain a worker before an upgrade [default: `spec.update.drainTimeout`, or 10m]
     #[arg(long, value_name = "TIME", value_parser = some_time)]
-    pub drain_timeout: Option<Duration>,
+    pub(crate) drain_timeout: Option<Duration>,
     /// Upgrade workers that could not be drained in time, and stop what still runs on them
     #[arg(long)]
-    pub force_drain: bool,
+    pub(crate) force_drain: bool,
     /// Maximum number of hosts to process in parallel [default: all]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
-    pub parallel_hosts: Option<u16>,
+    pub(crate) parallel_hosts: Option<u16>,
     /// Continue without up to this many workers (`3` or `10%`) that fail or cannot be reached; the exit
     /// status is 1 then [default: `spec.update.maxFailures`, or 0]
     #[arg(long, value_name = "N|%")]
-    pub allow_unreachable: Option<Bound>,
+    pub(crate) allow_unreachable: Option<Bound>,
     /// Stop after this time (`90s`, `30m`, `1h30m`; 0 for no limit)
     #[arg(long, value_name = "TIME", value_parser = duration)]
-    pub timeout: Option<Duration>,
+    pub(crate) timeout: Option<Duration>,
     /// Take over the lock of a run that has died
     #[arg(long)]
-    pub break_lock: bool,
+    pub(crate) break_lock: bool,
 }
 
 /// The notification at the end of a run.
 #[derive(Debug, Clone, Default, Args)]
-pub struct NotifyOptions {
+pub(crate) struct NotifyOptions {
     /// Run this shell command at the end, also after a failure or Ctrl-C; `$LAUNCHPAD_MESSAGE` has the outcome
     #[arg(long, value_name = "COMMAND")]
-    pub notify: Option<String>,
+    pub(crate) notify: Option<String>,
 }
 
 /// How data is printed on stdout.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum OutputFormat {
+pub(crate) enum OutputFormat {
     /// For people.
     Table,
     /// For programs.
@@ -100,13 +100,13 @@ pub enum OutputFormat {
 
 /// How a plan is printed.
 #[derive(Debug, Clone, Args)]
-pub struct PlanPrinting {
+pub(crate) struct PlanPrinting {
     /// Output format of the plan
     #[arg(long, value_enum, default_value = "table", value_name = "FORMAT")]
-    pub output: OutputFormat,
+    pub(crate) output: OutputFormat,
     /// Show every host, step and fact in the plan
     #[arg(long, short = 'v')]
-    pub verbose: bool,
+    pub(crate) verbose: bool,
 }
 
 /// Returns whether a flag was given, and not as `--flag=false`.

@@ -8,53 +8,53 @@ use super::{ClusterOptions, Common, ReleaseOptions, RunOptions};
 
 /// Arguments of `rehearse`.
 #[derive(Debug, Clone, Args)]
-pub struct RehearseArguments {
+pub(crate) struct RehearseArguments {
     /// Configuration file, as with `--config`
     #[arg(value_name = "PATH", conflicts_with = "config")]
-    pub path: Option<String>,
+    pub(crate) path: Option<String>,
     /// What the hosts are before the command: `bare`, `installed` (as the configuration says), the path of
     /// another configuration, or of a file of `plan --facts` [default: bare; installed for a reset]
     #[arg(long, value_name = "STATE|PATH", value_parser = before)]
-    pub from: Option<Before>,
+    pub(crate) from: Option<Before>,
     /// The command to rehearse
     #[arg(long, value_enum, default_value = "apply", value_name = "COMMAND")]
-    pub command: RehearsedCommand,
+    pub(crate) command: RehearsedCommand,
     /// What the hosts are like, and what goes wrong on them, as YAML
     #[arg(long, value_name = "PATH")]
-    pub scenario: Option<PathBuf>,
+    pub(crate) scenario: Option<PathBuf>,
     /// Seed of everything random: equal seeds give equal rehearsals
     #[arg(long, value_name = "N")]
-    pub seed: Option<u64>,
+    pub(crate) seed: Option<u64>,
     /// Show every command that is sent to hosts
     #[arg(long)]
-    pub commands: bool,
+    pub(crate) commands: bool,
     /// Fail if a hook needs something that is not simulated; by default, it succeeds without effect
     #[arg(long)]
-    pub strict: bool,
+    pub(crate) strict: bool,
     /// Upgrade every engine to the newest release of its channel
     #[arg(long, num_args = 0..=1, require_equals = true,
         default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
-    pub force_upgrade: Option<bool>,
+    pub(crate) force_upgrade: Option<bool>,
     /// If most replicas of MSR are lost for good, rebuild the registry from one that is left
     #[arg(long)]
-    pub repair_msr: bool,
+    pub(crate) repair_msr: bool,
     /// Options of releases.
     #[command(flatten)]
-    pub releases: ReleaseOptions,
+    pub(crate) releases: ReleaseOptions,
     /// Options of the run.
     #[command(flatten)]
-    pub run: RunOptions,
+    pub(crate) run: RunOptions,
     /// Options of the cluster.
     #[command(flatten)]
-    pub cluster: ClusterOptions,
+    pub(crate) cluster: ClusterOptions,
     /// Common options.
     #[command(flatten)]
-    pub common: Common,
+    pub(crate) common: Common,
 }
 
 /// What simulated hosts are before a command that is rehearsed.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Before {
+pub(crate) enum Before {
     /// As the configuration says, or bare.
     State(StartingPoint),
     /// A cluster as another configuration says.
@@ -73,7 +73,7 @@ fn before(text: &str) -> Result<Before, String> {
 
 /// What simulated hosts are at the start.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum StartingPoint {
+pub(crate) enum StartingPoint {
     /// An operating system and nothing else
     #[value(alias = "fresh")]
     Bare,
@@ -83,7 +83,7 @@ pub enum StartingPoint {
 
 /// A command that can be rehearsed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum RehearsedCommand {
+pub(crate) enum RehearsedCommand {
     /// `launchpad apply`
     Apply,
     /// `launchpad reset`

@@ -6,8 +6,8 @@ use clap::Args;
 
 /// Flags of commands that judge releases.
 #[derive(Debug, Clone, Default, Args)]
-pub struct ReleaseOptions {
+pub(crate) struct ReleaseOptions {
     /// YAML file with releases that this launchpad does not know, and the upgrades between them
     #[arg(long, value_name = "FILE")]
-    pub compatibility: Option<PathBuf>,
+    pub(crate) compatibility: Option<PathBuf>,
 }

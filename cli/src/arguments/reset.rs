@@ -6,30 +6,30 @@ use super::{ClusterOptions, Common, NotifyOptions, PlanPrinting, RunOptions};
 
 /// Arguments of `reset`.
 #[derive(Debug, Clone, Args)]
-pub struct ResetArguments {
+pub(crate) struct ResetArguments {
     /// Configuration file, as with `--config`
     #[arg(value_name = "PATH", conflicts_with = "config")]
-    pub path: Option<String>,
+    pub(crate) path: Option<String>,
     /// Do not ask for confirmation
     #[arg(long, short = 'f', num_args = 0..=1, require_equals = true,
         default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
-    pub force: Option<bool>,
+    pub(crate) force: Option<bool>,
     /// Show what would be removed, without removing anything; exits with 3 if there is something to remove
     #[arg(long)]
-    pub dry_run: bool,
+    pub(crate) dry_run: bool,
     /// How the plan is printed.
     #[command(flatten)]
-    pub print: PlanPrinting,
+    pub(crate) print: PlanPrinting,
     /// The notification at the end.
     #[command(flatten)]
-    pub notify: NotifyOptions,
+    pub(crate) notify: NotifyOptions,
     /// Options of the run.
     #[command(flatten)]
-    pub run: RunOptions,
+    pub(crate) run: RunOptions,
     /// Options of the cluster.
     #[command(flatten)]
-    pub cluster: ClusterOptions,
+    pub(crate) cluster: ClusterOptions,
     /// Common options.
     #[command(flatten)]
-    pub common: Common,
+    pub(crate) common: Common,
 }

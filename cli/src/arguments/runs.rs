@@ -12,25 +12,25 @@ const KEPT: &str = "30d";
 
 /// Arguments of `runs`.
 #[derive(Debug, Clone, Args)]
-pub struct RunsArguments {
+pub(crate) struct RunsArguments {
     /// Show also runs that change no host: plans, reports, rehearsals
     #[arg(long)]
-    pub all: bool,
+    pub(crate) all: bool,
     /// Show only runs on this cluster
     #[arg(long, value_name = "NAME")]
-    pub cluster: Option<String>,
+    pub(crate) cluster: Option<String>,
     /// Remove the directories of old runs, after a question
     #[arg(long)]
-    pub prune: bool,
+    pub(crate) prune: bool,
     /// With --prune: remove runs that started longer ago than this (`30d`, `12h`) [default: 30d, or any age with --keep]
     #[arg(long, value_name = "TIME", value_parser = age, requires = "prune")]
-    pub older_than: Option<Duration>,
+    pub(crate) older_than: Option<Duration>,
     /// With --prune: keep the newest N runs of each cluster, and as many that change no host
     #[arg(long, value_name = "N", requires = "prune")]
-    pub keep: Option<usize>,
+    pub(crate) keep: Option<usize>,
     /// With --prune: do not ask for confirmation
     #[arg(long, short = 'y', requires = "prune")]
-    pub yes: bool,
+    pub(crate) yes: bool,
     /// How runs are printed
     #[arg(
         long,
@@ -39,18 +39,18 @@ pub struct RunsArguments {
         value_name = "FORMAT",
         conflicts_with = "prune"
     )]
-    pub output: OutputFormat,
+    pub(crate) output: OutputFormat,
     /// Short for --output json
     #[arg(long, conflicts_with_all = ["output", "prune"])]
-    pub json: bool,
+    pub(crate) json: bool,
     /// Common flags.
     #[command(flatten)]
-    pub common: Common,
+    pub(crate) common: Common,
 }
 
 impl RunsArguments {
     /// Returns the age from which on runs are removed.
-    pub fn least_age(&self) -> Duration {
+    pub(crate) fn least_age(&self) -> Duration {
         match (self.older_than, self.keep) {
             (Some(age), _) => age,
             (None, Some(_)) => Duration::ZERO,
@@ -61,20 +61,20 @@ impl RunsArguments {
 
 /// Arguments of `report`.
 #[derive(Debug, Clone, Args)]
-pub struct ReportArguments {
+pub(crate) struct ReportArguments {
     /// The run: its id or the start of it, its directory, or an `events.jsonl`
     /// [default: the newest that can change a host]
     #[arg(value_name = "RUN")]
-    pub run: Option<String>,
+    pub(crate) run: Option<String>,
     /// Choose only among runs on this cluster
     #[arg(long, value_name = "NAME")]
-    pub cluster: Option<String>,
+    pub(crate) cluster: Option<String>,
     /// The file to write; `-` is standard output [default: `report.html` in the directory of the run]
     #[arg(long, value_name = "FILE")]
-    pub output: Option<PathBuf>,
+    pub(crate) output: Option<PathBuf>,
     /// Common flags.
     #[command(flatten)]
-    pub common: Common,
+    pub(crate) common: Common,
 }
 
 /// Reads a time that may be given in days.

@@ -8,36 +8,36 @@ use super::Common;
 
 /// Arguments of `register`.
 #[derive(Debug, Clone, Args)]
-pub struct RegisterArguments {
+pub(crate) struct RegisterArguments {
     /// Your name
     #[arg(long, short = 'n')]
-    pub name: Option<String>,
+    pub(crate) name: Option<String>,
     /// Your company
     #[arg(long, short = 'c')]
-    pub company: Option<String>,
+    pub(crate) company: Option<String>,
     /// Your address
     #[arg(long, short = 'e')]
-    pub email: Option<String>,
+    pub(crate) email: Option<String>,
     /// What older scripts write behind `-a`
     #[arg(hide = true)]
-    pub accepted: Vec<String>,
+    pub(crate) accepted: Vec<String>,
     /// Common options.
     #[command(flatten)]
-    pub common: Common,
+    pub(crate) common: Common,
 }
 
 /// Arguments of `completion`.
 #[derive(Debug, Clone, Args)]
-pub struct CompletionArguments {
+pub(crate) struct CompletionArguments {
     /// `bash`, `zsh` or `fish`, or the path of one [env: SHELL]
     #[arg(long, short = 's', value_name = "SHELL")]
-    pub shell: Option<String>,
+    pub(crate) shell: Option<String>,
 }
 
 /// Arguments of `man`.
 #[derive(Debug, Clone, Args)]
-pub struct ManArguments {
+pub(crate) struct ManArguments {
     /// The directory that the pages go into
     #[arg(value_name = "DIRECTORY")]
-    pub directory: PathBuf,
+    pub(crate) directory: PathBuf,
 }

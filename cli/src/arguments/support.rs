@@ -8,20 +8,20 @@ use super::{ClusterOptions, Common};
 
 /// Arguments of `support-bundle`.
 #[derive(Debug, Clone, Args)]
-pub struct SupportBundleArguments {
+pub(crate) struct SupportBundleArguments {
     /// Configuration file, as with `--config`
     #[arg(value_name = "PATH", conflicts_with = "config")]
-    pub path: Option<String>,
+    pub(crate) path: Option<String>,
     /// The file to write [default: `launchpad-support-NAME-TIME.tar.gz` in the current directory]
     #[arg(long, value_name = "FILE")]
-    pub output: Option<PathBuf>,
+    pub(crate) output: Option<PathBuf>,
     /// How many lines of each log to collect
     #[arg(long, value_name = "N", default_value_t = 1000, value_parser = clap::value_parser!(u32).range(1..=100_000))]
-    pub lines: u32,
+    pub(crate) lines: u32,
     /// Options of the cluster.
     #[command(flatten)]
-    pub cluster: ClusterOptions,
+    pub(crate) cluster: ClusterOptions,
     /// Common options.
     #[command(flatten)]
-    pub common: Common,
+    pub(crate) common: Common,
 }

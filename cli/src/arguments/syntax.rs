@@ -64,7 +64,7 @@ const EXEC_VALUES: &[&str] = &[
 ];
 
 /// Brings arguments in the syntax of older versions into today's.
-pub fn normalise(arguments: impl IntoIterator<Item = OsString>) -> Vec<OsString> {
+pub(crate) fn normalise(arguments: impl IntoIterator<Item = OsString>) -> Vec<OsString> {
     let mut arguments: Vec<OsString> = arguments.into_iter().collect();
     if arguments.get(1).is_some_and(|word| word == "h") {
         arguments[1] = "help".into();
@@ -122,7 +122,8 @@ mod tests {
     use clap::Parser as _;
 
     use super::*;
-    use crate::arguments::{Command, Ignored};
+    use crate::arguments::Command;
+    use crate::arguments::client_config::Ignored;
 
     fn parse(line: &str) -> Result<Arguments, clap::Error> {
         let words = line.split(' ').map(OsString::from);

@@ -6,27 +6,27 @@ use super::{Common, OutputFormat, ReleaseOptions};
 
 /// Arguments of `validate`.
 #[derive(Debug, Clone, Args)]
-pub struct ValidateArguments {
+pub(crate) struct ValidateArguments {
     /// Configuration files; `-` reads standard input [default: launchpad.yaml]
     #[arg(long, short = 'c', value_name = "PATH", num_args = 1..)]
-    pub config: Vec<String>,
+    pub(crate) config: Vec<String>,
     /// Configuration files, as with `--config`
     #[arg(value_name = "PATH", conflicts_with = "config")]
-    pub files: Vec<String>,
+    pub(crate) files: Vec<String>,
     /// Options of releases.
     #[command(flatten)]
-    pub releases: ReleaseOptions,
+    pub(crate) releases: ReleaseOptions,
     /// Output format: a text on stderr, or JSON on stdout
     #[arg(long, value_enum, default_value = "table", value_name = "FORMAT")]
-    pub output: OutputFormat,
+    pub(crate) output: OutputFormat,
     /// Common options.
     #[command(flatten)]
-    pub common: Common,
+    pub(crate) common: Common,
 }
 
 impl ValidateArguments {
     /// Returns the configurations, however they were given.
-    pub fn paths(&self) -> Vec<&str> {
+    pub(crate) fn paths(&self) -> Vec<&str> {
         let all = self.config.iter().chain(&self.files);
         all.map(String::as_str).collect()
     }
@@ -34,11 +34,11 @@ impl ValidateArguments {
 
 /// Arguments of `explain`.
 #[derive(Debug, Clone, Args)]
-pub struct ExplainArguments {
+pub(crate) struct ExplainArguments {
     /// Code of a problem, such as `LP-C0012` [default: list all codes]
     #[arg(value_name = "CODE")]
-    pub code: Option<String>,
+    pub(crate) code: Option<String>,
     /// Common options.
     #[command(flatten)]
-    pub common: Common,
+    pub(crate) common: Common,
 }

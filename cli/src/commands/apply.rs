@@ -3,20 +3,23 @@
 use config::Reads;
 use phase::{Ending, Mode};
 use product::mke::apply::apply;
+use product::mke::shared::RunInputs;
 use product::mke::supported::Purpose;
 
 use crate::arguments::{ApplyArguments, on};
 use crate::backups::{Prompt, prepare};
 use crate::commands::bundle;
+use crate::configuration;
 use crate::error::CliError;
 use crate::hosts::selection;
+use crate::output;
 use crate::reviewed::Reviewed;
 use crate::session::{self, Request};
 use crate::world::World;
 
 pub(crate) async fn run(world: &mut World, arguments: &ApplyArguments) -> Result<u8, CliError> {
-    session::read_compatibility(world, &arguments.releases)?;
-    let config = session::load(world, &arguments.cluster, Reads::Everything).await?;
+    configuration::read_compatibility(world, &arguments.releases)?;
+    let config = configuration::load(world, &arguments.cluster, Reads::Everything).await?;
     let backups = match arguments.no_backup {
         true => None,
         false => Some(prepare(world, &config, &arguments.backup, Prompt::Never).await?),
@@ -36,17 +39,20 @@ pub(crate) async fn run(world: &mut World, arguments: &ApplyArguments) -> Result
         purpose: Some(Purpose::Install),
         asks: !arguments.yes,
         reviewed,
-        only: selection::chosen(&config, &arguments.only)?,
-        forces_upgrade: on(arguments.force_upgrade),
-        repairs_msr: arguments.repair_msr,
-        backups,
-        bundle,
         notify: arguments.notify.notify.as_deref(),
+        inputs: RunInputs {
+            only: selection::chosen(&config, &arguments.only)?,
+            forces_upgrade: on(arguments.force_upgrade),
+            repairs_msr: arguments.repair_msr,
+            backups,
+            bundle,
+            ..RunInputs::default()
+        },
         ..Request::observing("apply", &arguments.common, &arguments.cluster)
     };
     let finished = session::run(world, &request, config, apply).await?;
     match finished.report.ending {
-        Ending::Planned => session::print_plan(world, &finished, &arguments.print)?,
+        Ending::Planned => output::print_plan(world, &finished, &arguments.print)?,
         Ending::Done | Ending::Partial => {
             let config = &finished.shared.config;
             world.say(&format!("  MKE: {}", config.mke_url()));

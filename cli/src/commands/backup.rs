@@ -3,21 +3,26 @@
 use config::Reads;
 use phase::Mode;
 use product::mke::backup::backup;
+use product::mke::shared::RunInputs;
 
 use crate::arguments::BackupArguments;
 use crate::backups::{Prompt, prepare};
+use crate::configuration;
 use crate::error::CliError;
 use crate::session::{self, Request};
 use crate::world::World;
 
 pub(crate) async fn run(world: &mut World, arguments: &BackupArguments) -> Result<u8, CliError> {
-    let config = session::load(world, &arguments.cluster, Reads::Cluster).await?;
+    let config = configuration::load(world, &arguments.cluster, Reads::Cluster).await?;
     let backups = prepare(world, &config, &arguments.backup, Prompt::Allowed).await?;
     let request = Request {
         mode: Mode::Run,
         clean_up: true,
-        backups: Some(backups),
         notify: arguments.notify.notify.as_deref(),
+        inputs: RunInputs {
+            backups: Some(backups),
+            ..RunInputs::default()
+        },
         ..Request::observing("backup", &arguments.common, &arguments.cluster)
     };
     let finished = session::run(world, &request, config, backup).await?;

@@ -3,14 +3,16 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use config::{Config, Connection, Host, Localhost, Reads, Role, Ssh};
+use config::{Config, Endpoint, Host, Reads, Role, SshEndpoint};
 use phase::{Ending, Mode};
 use product::mke::collect::collect;
 use product::mke::offline_bundle::{Draft, OfflineBundle};
+use product::mke::shared::RunInputs;
 use product::mke::supported::Purpose;
 use tokio::sync::Mutex;
 
 use crate::arguments::BundleArguments;
+use crate::configuration;
 use crate::error::CliError;
 use crate::hosts::selection::split_target;
 use crate::private::beside;
@@ -19,7 +21,7 @@ use crate::signals::interruptible;
 use crate::world::World;
 
 pub(crate) async fn run(world: &mut World, arguments: &BundleArguments) -> Result<u8, CliError> {
-    let mut config = session::load(world, &arguments.cluster, Reads::Supplies).await?;
+    let mut config = configuration::load(world, &arguments.cluster, Reads::Supplies).await?;
     let collectors = arguments.from.iter().enumerate();
     let collectors = collectors.map(|(index, target)| collector(&config, index, target));
     let collectors = collectors.collect::<Result<Vec<Host>, CliError>>()?;
@@ -40,7 +42,10 @@ pub(crate) async fn run(world: &mut World, arguments: &BundleArguments) -> Resul
     let request = Request {
         mode: Mode::Run,
         purpose: Some(Purpose::Install),
-        draft: Some(Arc::clone(&draft)),
+        inputs: RunInputs {
+            draft: Some(Arc::clone(&draft)),
+            ..RunInputs::default()
+        },
         ..Request::observing("bundle", &arguments.common, &arguments.cluster)
     };
     let finished = session::run(world, &request, config, collect).await?;
@@ -75,7 +80,7 @@ fn collector(config: &Config, index: usize, target: &str) -> Result<Host, CliErr
         });
     }
     let connection = match target {
-        "localhost" => Connection::Localhost(Localhost {}),
+        "localhost" => Endpoint::Local,
         _ => {
             let (user, rest) = match target.rsplit_once('@') {
                 Some((user, rest)) => (Some(user.to_owned()), rest),
@@ -85,7 +90,7 @@ fn collector(config: &Config, index: usize, target: &str) -> Result<Host, CliErr
             if address.is_empty() {
                 return Err(CliError::Usage(format!("`{target}` names no host")));
             }
-            Connection::Ssh(Ssh {
+            Endpoint::Ssh(SshEndpoint {
                 address: address.to_owned(),
                 port,
                 user,

@@ -5,7 +5,8 @@ use std::time::SystemTime;
 
 use config::{Code, Config, Reads, Role};
 use jiff::Timestamp;
-use product::mke::client_config::{ClientBundle, KUBE_YML, client_config};
+use product::mke::client_bundle::{ClientBundle, KUBE_YML};
+use product::mke::client_config::client_config;
 use product::mke::kubeconfig::{self, Access, CurrentContext};
 use product::mke::login::Credentials;
 use report::directory::bundle_directory;
@@ -13,7 +14,9 @@ use secrecy::ExposeSecret as _;
 use serde_json::{Value, json};
 
 use crate::arguments::{ClientConfigArguments, OutputFormat};
+use crate::configuration;
 use crate::error::{self, CliError};
+use crate::output;
 use crate::private::{self, Staging};
 use crate::session::{self, Request};
 use crate::world::World;
@@ -32,7 +35,7 @@ pub(crate) async fn run(
         // Scripts of older releases write it on the command line.
         world.command_line = None;
     }
-    let mut config = session::load(world, &arguments.cluster, Reads::Login).await?;
+    let mut config = configuration::load(world, &arguments.cluster, Reads::Login).await?;
     let user = credentials(&config)?;
     let Some(home) = world.home.clone() else {
         return Err(CliError::Usage(
@@ -84,7 +87,7 @@ pub(crate) async fn run(
     };
     world.print(&match arguments.output {
         OutputFormat::Table => result.text(),
-        OutputFormat::Json => session::pretty(&result.json()),
+        OutputFormat::Json => output::pretty(&result.json()),
     })?;
     Ok(error::DONE)
 }

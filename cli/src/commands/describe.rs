@@ -9,7 +9,9 @@ use report::Table;
 use report::errors;
 
 use crate::arguments::{DescribeArguments, OutputFormat, Report, on};
+use crate::configuration;
 use crate::error::{self, CliError};
+use crate::output;
 use crate::session::{self, Request};
 use crate::world::World;
 
@@ -24,7 +26,7 @@ pub(crate) async fn run(world: &mut World, arguments: &DescribeArguments) -> Res
         Report::Config => Reads::Shown,
         Report::Hosts | Report::Mke | Report::Msr => Reads::Cluster,
     };
-    let config = session::load(world, &arguments.cluster, reads).await?;
+    let config = configuration::load(world, &arguments.cluster, reads).await?;
     match arguments.report {
         Report::Config => {
             let secrets = if is_shown {
@@ -85,7 +87,7 @@ pub(crate) async fn run(world: &mut World, arguments: &DescribeArguments) -> Res
 
 fn json(value: &impl serde::Serialize) -> String {
     // Rows are structs of texts and numbers, which always have a JSON form.
-    session::pretty(&serde_json::to_value(value).unwrap_or_default())
+    output::pretty(&serde_json::to_value(value).unwrap_or_default())
 }
 
 fn hosts_table(rows: &[HostRow]) -> Table {

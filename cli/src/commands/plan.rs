@@ -5,6 +5,7 @@ use phase::{Ending, Mode};
 use product::mke::apply::apply;
 use product::mke::describe::describe;
 use product::mke::hops::{HopRow, hops};
+use product::mke::shared::RunInputs;
 use product::mke::snapshot::Snapshot;
 use product::mke::supported::Purpose;
 use report::Table;
@@ -12,18 +13,20 @@ use report::Table;
 use crate::arguments::{OutputFormat, PlanArguments, on};
 use crate::backups::{Prompt, prepare};
 use crate::commands::bundle;
+use crate::configuration;
 use crate::error::CliError;
 use crate::hosts::selection;
+use crate::output;
 use crate::reviewed::{self, Reviewed};
 use crate::session::{self, Request};
 use crate::world::World;
 
 pub(crate) async fn run(world: &mut World, arguments: &PlanArguments) -> Result<u8, CliError> {
-    session::read_compatibility(world, &arguments.releases)?;
+    configuration::read_compatibility(world, &arguments.releases)?;
     if let Some(to) = &arguments.upgrade_path {
         return path(world, arguments, to).await;
     }
-    let config = session::load(world, &arguments.cluster, Reads::Everything).await?;
+    let config = configuration::load(world, &arguments.cluster, Reads::Everything).await?;
     let backups = match arguments.no_backup {
         true => None,
         false => Some(prepare(world, &config, &arguments.backup, Prompt::Never).await?),
@@ -34,11 +37,14 @@ pub(crate) async fn run(world: &mut World, arguments: &PlanArguments) -> Result<
         mode: Mode::Plan,
         clean_up: true,
         purpose: Some(Purpose::Install),
-        only: selection::chosen(&config, &arguments.only)?,
-        forces_upgrade: on(arguments.force_upgrade),
-        repairs_msr: arguments.repair_msr,
-        backups,
-        bundle,
+        inputs: RunInputs {
+            only: selection::chosen(&config, &arguments.only)?,
+            forces_upgrade: on(arguments.force_upgrade),
+            repairs_msr: arguments.repair_msr,
+            backups,
+            bundle,
+            ..RunInputs::default()
+        },
         ..Request::observing("plan", &arguments.common, &arguments.cluster)
     };
     let finished = session::run(world, &request, config, apply).await?;
@@ -46,7 +52,7 @@ pub(crate) async fn run(world: &mut World, arguments: &PlanArguments) -> Result<
         reviewed::write(world, path, &Snapshot::of(&finished.report.hosts))?;
     }
     if finished.report.ending == Ending::Planned {
-        session::print_plan(world, &finished, &arguments.print)?;
+        output::print_plan(world, &finished, &arguments.print)?;
         if let Some(path) = &arguments.out {
             let plan = finished.report.plan.clone();
             reviewed::write(world, path, &Reviewed::new(&finished.shared, plan))?;
@@ -57,7 +63,7 @@ pub(crate) async fn run(world: &mut World, arguments: &PlanArguments) -> Result<
 
 /// Shows the upgrades that lead from the installed release of MKE to another one.
 async fn path(world: &mut World, arguments: &PlanArguments, to: &Version) -> Result<u8, CliError> {
-    let config = session::load(world, &arguments.cluster, Reads::Cluster).await?;
+    let config = configuration::load(world, &arguments.cluster, Reads::Cluster).await?;
     let request = Request::observing("plan", &arguments.common, &arguments.cluster);
     let finished = session::run(world, &request, config, describe).await?;
     let hosts = &finished.report.hosts;
@@ -69,7 +75,7 @@ async fn path(world: &mut World, arguments: &PlanArguments, to: &Version) -> Res
         OutputFormat::Json => {
             let rows = rows.iter().map(serde_json::to_value);
             // Rows are structs of texts, which always have a JSON form.
-            session::pretty(&rows.filter_map(Result::ok).collect())
+            output::pretty(&rows.filter_map(Result::ok).collect())
         }
         OutputFormat::Table if rows.is_empty() => format!("MKE {to} is installed\n"),
         OutputFormat::Table => table(&rows),

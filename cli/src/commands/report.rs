@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::BufReader;
 use std::path::{Path, PathBuf};
 
-use report::page::{Circumstances, Story, events, html};
+use report::page::{Circumstances, History, events, html};
 use report::runs::{KeptRun, is_in_progress};
 
 use super::runs::all;
@@ -40,8 +40,8 @@ pub(crate) fn page(path: &Path) -> Result<String, CliError> {
         source,
     };
     let file = File::open(path).map_err(unreadable)?;
-    let mut story = Story::default();
-    let understood = events(BufReader::new(file), |envelope| story.apply(envelope));
+    let mut history = History::default();
+    let understood = events(BufReader::new(file), |envelope| history.apply(envelope));
     let understood = understood.map_err(unreadable)?;
     if understood.events == 0 {
         return Err(CliError::Usage(format!(
@@ -50,10 +50,10 @@ pub(crate) fn page(path: &Path) -> Result<String, CliError> {
         )));
     }
     let circumstances = Circumstances {
-        is_running: story.fold.ended.is_none() && is_in_progress(path),
+        is_running: history.fold.ended.is_none() && is_in_progress(path),
         unread: understood.others,
     };
-    Ok(html(&story, circumstances))
+    Ok(html(&history, circumstances))
 }
 
 /// Returns the events of the run that is meant.

@@ -8,14 +8,16 @@ use product::mke::reset::{kept, reset};
 use product::mke::supported::Purpose;
 
 use crate::arguments::{ResetArguments, on};
+use crate::configuration;
 use crate::error::CliError;
+use crate::output;
 use crate::session::{self, Finished, Request};
 use crate::signals::interruptible;
 use crate::world::World;
 
 pub(crate) async fn run(world: &mut World, arguments: &ResetArguments) -> Result<u8, CliError> {
-    let config = session::load(world, &arguments.cluster, Reads::Removal).await?;
-    session::refuse_unsupported(&config, Purpose::Removal)?;
+    let config = configuration::load(world, &arguments.cluster, Reads::Removal).await?;
+    configuration::refuse_unsupported(&config, Purpose::Removal)?;
     if !arguments.dry_run && !on(arguments.force) {
         confirm(world, &config).await?;
     }
@@ -33,7 +35,7 @@ pub(crate) async fn run(world: &mut World, arguments: &ResetArguments) -> Result
     };
     let finished = session::run(world, &request, config, reset).await?;
     match finished.report.ending {
-        Ending::Planned => session::print_plan(world, &finished, &arguments.print)?,
+        Ending::Planned => output::print_plan(world, &finished, &arguments.print)?,
         Ending::Done | Ending::Partial => tell_rest(world, &finished),
         Ending::Failed | Ending::Interrupted | Ending::Panicked => {}
     }

@@ -12,7 +12,7 @@ use serde_json::json;
 
 use crate::arguments::{OutputFormat, RunsArguments};
 use crate::error::{self, CliError};
-use crate::session;
+use crate::output;
 use crate::signals::interruptible;
 use crate::world::World;
 
@@ -36,7 +36,7 @@ pub(crate) async fn run(world: &mut World, arguments: &RunsArguments) -> Result<
     let hidden = hidden - runs.len();
     if arguments.json || arguments.output == OutputFormat::Json {
         let rows: serde_json::Value = runs.iter().map(data).collect();
-        world.print(&session::pretty(&rows))?;
+        world.print(&output::pretty(&rows))?;
         return Ok(error::DONE);
     }
     if !runs.is_empty() {

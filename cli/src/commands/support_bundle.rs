@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use config::{Config, Reads, Secrets};
 use phase::Ending;
+use product::mke::shared::RunInputs;
 use product::mke::snapshot::Snapshot;
 use product::mke::support::support;
 use product::mke::support_bundle::{SupportBundle, directory_of};
@@ -15,8 +16,10 @@ use rig::redact::Redactor;
 
 use super::{report as reports, runs};
 use crate::arguments::SupportBundleArguments;
+use crate::configuration;
 use crate::connecting::redactor;
 use crate::error::{self, CliError};
+use crate::output;
 use crate::private::beside;
 use crate::session::{self, Finished, Request};
 use crate::world::World;
@@ -31,7 +34,7 @@ pub(crate) async fn run(
     world: &mut World,
     arguments: &SupportBundleArguments,
 ) -> Result<u8, CliError> {
-    let config = session::load(world, &arguments.cluster, Reads::Cluster).await?;
+    let config = configuration::load(world, &arguments.cluster, Reads::Cluster).await?;
     let now = (world.now)();
     let name = format!(
         "launchpad-support-{}-{}",
@@ -54,7 +57,10 @@ pub(crate) async fn run(
     add_configuration(&bundle, &config);
     add_runs(&bundle, world, &config.name, &redactor);
     let request = Request {
-        support: Some(Arc::clone(&bundle)),
+        inputs: RunInputs {
+            support: Some(Arc::clone(&bundle)),
+            ..RunInputs::default()
+        },
         ..Request::observing("support-bundle", &arguments.common, &arguments.cluster)
     };
     let finished = session::run(world, &request, config, support).await?;
@@ -127,5 +133,5 @@ fn add_hosts(bundle: &SupportBundle, finished: &Finished) {
     }
     // Facts are structs of texts and numbers, which always have a JSON form.
     let facts = serde_json::to_value(Snapshot::of(&report.hosts)).unwrap_or_default();
-    bundle.add("facts.json", session::pretty(&facts).as_bytes());
+    bundle.add("facts.json", output::pretty(&facts).as_bytes());
 }

@@ -1,13 +1,13 @@
 //! `launchpad validate`: what is wrong with configurations, without connecting to anything.
 
-use config::{Code, Config, Connection, Diagnostic, Diagnostics, Severity};
+use config::{Code, Config, Diagnostic, Diagnostics, Endpoint, Severity};
 use product::mke::supported::{Purpose, not_yet_supported};
 use serde_json::json;
 
 use crate::arguments::{OutputFormat, ValidateArguments};
 use crate::error::{self, CliError};
 use crate::world::World;
-use crate::{reading, session};
+use crate::{configuration, output, reading};
 
 /// A configuration that was looked at.
 struct Checked {
@@ -16,7 +16,7 @@ struct Checked {
 }
 
 pub(crate) async fn run(world: &mut World, arguments: &ValidateArguments) -> Result<u8, CliError> {
-    session::read_compatibility(world, &arguments.releases)?;
+    configuration::read_compatibility(world, &arguments.releases)?;
     let paths = arguments.paths();
     if paths.iter().filter(|path| **path == "-").count() > 1 {
         let message = "standard input can be read only once: pass `-` once";
@@ -32,7 +32,7 @@ pub(crate) async fn run(world: &mut World, arguments: &ValidateArguments) -> Res
     match arguments.output {
         OutputFormat::Json => {
             let files: Vec<_> = checked.iter().map(Checked::json).collect();
-            world.print(&session::pretty(&files.into()))?;
+            world.print(&output::pretty(&files.into()))?;
         }
         OutputFormat::Table => {
             let texts: Vec<String> = checked.iter().map(Checked::text).collect();
@@ -81,7 +81,7 @@ async fn check(world: &mut World, path: Option<&str>) -> Result<Checked, CliErro
                 .cloned()
                 .chain(missing_keys(&loaded.config, world))
                 .chain(not_yet)
-                .chain(session::wrong_keys(&loaded.config))
+                .chain(configuration::wrong_keys(&loaded.config))
                 .collect::<Vec<_>>()
                 .into()
         }
@@ -96,10 +96,10 @@ fn missing_keys(config: &Config, world: &World) -> Vec<Diagnostic> {
     let mut keys = Vec::new();
     for host in &config.hosts {
         let (block, key) = match &host.connection {
-            Connection::Ssh(ssh) => ("ssh", &ssh.key_path),
-            Connection::OpenSsh(open_ssh) => ("openSSH", &open_ssh.key_path),
-            Connection::WinRm(_) => ("winRM", &None),
-            Connection::Localhost(_) => continue,
+            Endpoint::Ssh(ssh) => ("ssh", &ssh.key_path),
+            Endpoint::OpenSsh(open_ssh) => ("openSSH", &open_ssh.key_path),
+            Endpoint::WinRm(_) => ("winRM", &None),
+            Endpoint::Local => continue,
         };
         let mut place = format!("{}.{block}", host.path());
         keys.extend(key.as_ref().map(|key| (format!("{place}.keyPath"), key)));

@@ -7,7 +7,7 @@ use std::time::Duration;
 use config::{Config, Reads};
 use futures_util::StreamExt as _;
 use phase::{Emitter, Envelope, Event, Failure, HostId, Mode, Sink};
-use product::mke::connect::{Connecting, Way};
+use product::mke::connect::{Connecting, HostAccess};
 use rig::command::{Command, Effect};
 use rig::os::OsRelease;
 use rig::{ConnectError, Dialect, Host};
@@ -15,6 +15,7 @@ use rig::{ConnectError, Dialect, Host};
 use super::selection::{self, Reach, SelectedHost};
 use super::writer::Writer;
 use crate::arguments::{ClusterOptions, Common, HostSelection};
+use crate::configuration;
 use crate::connecting;
 use crate::error::CliError;
 use crate::session;
@@ -29,8 +30,8 @@ const ASKING: Duration = Duration::from_secs(30);
 const OS: &str = "cat /etc/os-release 2>/dev/null || cat /usr/lib/os-release";
 
 impl SelectedHost {
-    fn way(&self) -> Way<'_> {
-        Way {
+    fn access(&self) -> HostAccess<'_> {
+        HostAccess {
             connection: &self.connection,
             sudo_override: self.sudo_override,
             sudo_docker: self.sudo_docker,
@@ -68,8 +69,8 @@ impl Hosts {
         chosen: &[SelectedHost],
         writer: &Writer,
     ) -> Result<(Self, BTreeMap<String, Arc<ConnectError>>), CliError> {
-        let connections: Vec<&config::Connection> =
-            chosen.iter().map(|one| &one.connection).collect();
+        let connections: Vec<config::Endpoint> =
+            chosen.iter().map(|one| one.connection.clone()).collect();
         let prepared = connecting::prepare(world, cluster, config, &[], &connections);
         let (ready, unprepared) = prepared.await?;
         let unprepared = unprepared.into_iter().filter_map(|one| {
@@ -98,15 +99,15 @@ impl Hosts {
     /// Makes the handle of a host that is not connected to yet; `number` tells it from others.
     pub(crate) fn handle(&self, number: usize, chosen: &SelectedHost) -> Host {
         self.connecting
-            .handle(HostId(number), &chosen.name, &chosen.way())
+            .handle(HostId(number), &chosen.name, &chosen.access())
     }
 
     /// Connects to a host; `number` tells it from others.
     pub(crate) async fn open(&self, number: usize, chosen: &SelectedHost) -> Result<Host, Failure> {
-        let way = chosen.way();
+        let access = chosen.access();
         let opened = self
             .connecting
-            .open_way(HostId(number), &chosen.name, &way)
+            .open_with(HostId(number), &chosen.name, &access)
             .await;
         opened.map_err(|failure| failure.on_host(&chosen.name))
     }
@@ -146,7 +147,7 @@ pub(crate) async fn chosen(
     reach: Reach,
     writer: &Writer,
 ) -> Result<(Hosts, Vec<SelectedHost>), CliError> {
-    let config = session::load(world, cluster, Reads::Hosts).await?;
+    let config = configuration::load(world, cluster, Reads::Hosts).await?;
     let mut chosen = selection::candidates(&config, hosts)?;
     if hosts.os.is_none() {
         chosen = selection::settle(chosen, hosts, reach)?;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use config::{Config, Connection, Host, Localhost, Role, UnknownRole};
+use config::{Config, Endpoint, Host, Role, UnknownRole};
 use phase::HostId;
 
 use crate::arguments::{HostSelection, on};
@@ -22,7 +22,7 @@ pub(crate) struct SelectedHost {
     /// What it is for; nothing where it is this machine, and not of the configuration.
     pub(crate) role: Option<Role>,
     /// How it is reached.
-    pub(crate) connection: Connection,
+    pub(crate) connection: Endpoint,
     /// Whether sudo is used without asking whether it is needed.
     pub(crate) sudo_override: bool,
     /// Whether docker commands are run through sudo.
@@ -47,14 +47,14 @@ impl SelectedHost {
             name: "localhost".to_owned(),
             address: "localhost".to_owned(),
             role: None,
-            connection: Connection::Localhost(Localhost {}),
+            connection: Endpoint::Local,
             sudo_override: false,
             sudo_docker: false,
         }
     }
 
     fn is_this_machine(&self) -> bool {
-        matches!(self.connection, Connection::Localhost(_))
+        matches!(self.connection, Endpoint::Local)
     }
 }
 

@@ -8,7 +8,7 @@ use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::sync::Arc;
 use std::time::Duration;
 
-use config::{Config, Connection, Secrets};
+use config::{Config, Endpoint, Secrets};
 use fleet::listener::{Bind, KeyKind, Listeners, Opening, Pace, Simulation};
 use fleet::scenario::Scenario;
 use fleet::{Fleet, HostId};
@@ -25,8 +25,9 @@ use crate::arguments::{
     FleetUpArguments, OutputFormat, StartingPoint,
 };
 use crate::commands::exec::input::Input;
+use crate::configuration;
 use crate::error::{self, CliError};
-use crate::session;
+use crate::output;
 use crate::signals::next_signal;
 use crate::simulate::listeners::control::{Call, Frame, Request};
 use crate::simulate::listeners::{Files, Identity, Steered, write};
@@ -84,10 +85,10 @@ fn down(files: &Files) -> String {
 async fn up(world: &mut World, arguments: &FleetUpArguments) -> Result<u8, CliError> {
     let files = files(world, &arguments.directory)?;
     let (loaded, _) = rehearse::configuration(world, &arguments.cluster).await?;
-    session::tell(world, &loaded);
+    configuration::print_warning_count(world, &loaded);
     let mut config = loaded.config;
     let bind = arguments.bind.map_or(Bind::EachItsOwn, Bind::All);
-    name_doors(&mut config, bind);
+    name_listeners(&mut config, bind);
     let scenario = rehearse::scenario(world, arguments.scenario.as_deref())?;
     let listener = take_directory(&files).await?;
     let simulation = Simulation::start(arguments.time)
@@ -110,7 +111,7 @@ async fn up(world: &mut World, arguments: &FleetUpArguments) -> Result<u8, CliEr
         authorized.map_err(|error| CliError::Prepare(error.to_string()))?;
     }
     for host in &mut config.hosts {
-        if let Connection::WinRm(win_rm) = &mut host.connection {
+        if let Endpoint::WinRm(win_rm) = &mut host.connection {
             let password = win_rm.password.get_or_insert_with(|| PASSWORD.into());
             let place = built.world(|world| world.host_at(&win_rm.address));
             let set = place.map(|place| built.set_password(place, password.expose_secret()));
@@ -159,7 +160,7 @@ async fn up(world: &mut World, arguments: &FleetUpArguments) -> Result<u8, CliEr
 
 /// Names the listeners of the managers before other names of MKE: its certificates are good for them, and
 /// the first name, by which clients reach it, is one that they reach.
-fn name_doors(config: &mut Config, bind: Bind) {
+fn name_listeners(config: &mut Config, bind: Bind) {
     let managers = config.hosts.iter().enumerate();
     let managers = managers.filter(|(_, host)| host.role == config::Role::Manager);
     let (inside, mut names): (Vec<String>, Vec<String>) = managers
@@ -473,7 +474,7 @@ async fn inspect(world: &mut World, arguments: &FleetInspectArguments) -> Result
     let told: Value = serde_json::from_slice(&answered.told)
         .map_err(|error| local("cannot read the answer of the fleet")(error.into()))?;
     let text = match arguments.output {
-        OutputFormat::Json => session::pretty(&told),
+        OutputFormat::Json => output::pretty(&told),
         OutputFormat::Table => tables(&told, arguments.host.is_some()),
     };
     world.print(&text)?;

@@ -13,10 +13,10 @@ use tokio::sync::mpsc::unbounded_channel;
 use crate::arguments::{
     Before, ClusterOptions, RehearseArguments, RehearsedCommand, StartingPoint, on,
 };
+use crate::configuration;
 use crate::error::{self, CliError};
 use crate::limited::read_file;
 use crate::reading;
-use crate::session;
 use crate::simulate::rehearsal::{self, Place, Problem, Setting, Summary, Tape, Watch, copied};
 use crate::world::{Stream, World};
 
@@ -55,7 +55,7 @@ enum Start {
 }
 
 pub(crate) async fn run(world: &mut World, arguments: &RehearseArguments) -> Result<u8, CliError> {
-    session::read_compatibility(world, &arguments.releases)?;
+    configuration::read_compatibility(world, &arguments.releases)?;
     // The command that is rehearsed prints the warnings.
     let (Loaded { config, .. }, text) = configuration(world, &arguments.cluster).await?;
     let mut scenario = scenario(world, arguments.scenario.as_deref())?;
@@ -160,7 +160,7 @@ async fn start(world: &mut World, arguments: &RehearseArguments) -> Result<Start
         config: Some(path.clone()),
         ..arguments.cluster.clone()
     };
-    let loaded = session::load_in_silence(world, &cluster, Reads::Everything).await?;
+    let loaded = configuration::load_quietly(world, &cluster, Reads::Everything).await?;
     Ok(Start::Like(path, Box::new(loaded.config)))
 }
 
@@ -221,7 +221,7 @@ pub(super) async fn configuration(
             }
         }
         _ => {
-            let loaded = session::load_in_silence(world, cluster, Reads::Everything).await?;
+            let loaded = configuration::load_quietly(world, cluster, Reads::Everything).await?;
             return Ok((loaded, None));
         }
     };
@@ -430,7 +430,7 @@ async fn rehearse(job: Job) -> Result<(u8, Summary), CliError> {
     );
     world.listeners.push(Arc::new(tape.clone()));
     let words: Vec<std::ffi::OsString> = job.words.iter().map(Into::into).collect();
-    let status = Box::pin(crate::run(world, words)).await;
+    let status = crate::run(world, words).await;
     let mut summary = rehearsal::summarise(&fleet, &tape, &watch, started.elapsed());
     let come = scenario.events.iter();
     let come = come.filter(|event| event.has_come(&fleet, start));

@@ -26,7 +26,7 @@ fn config(workers: &[u8]) -> String {
 }
 
 fn hosts() -> Fleet {
-    let fleet = userland::fleet(1, EPOCH);
+    let fleet = hosts::fleet(1, EPOCH);
     for (name, last) in [("m1", 1), ("m2", 2), ("w1", 11), ("w2", 12), ("w3", 13)] {
         let spec = HostSpec::new(name, [10, 77, 1, last].into());
         fleet.add_host(&spec).unwrap();
@@ -292,7 +292,7 @@ async fn overlapping_networks_stop_a_new_cluster_and_not_an_old_one() {
 
 /// Managers first, then workers.
 fn many(seed: u64, managers: usize, workers: usize) -> (Fleet, String) {
-    let fleet = userland::fleet(seed, EPOCH);
+    let fleet = hosts::fleet(seed, EPOCH);
     let mut hosts = String::new();
     for number in 1..=managers + workers {
         let last = u8::try_from(number).unwrap();

@@ -50,7 +50,7 @@ async fn init_on(
     answers: &[&'static str],
     is_terminal: bool,
 ) -> Held {
-    let (stdout, stderr) = (Recording::default(), Recording::default());
+    let (stdout, stderr) = (Capture::default(), Capture::default());
     let work = home.path().join("work");
     std::fs::create_dir_all(&work).unwrap();
     let setting = Setting {
@@ -76,7 +76,7 @@ async fn init_on(
     }
     let words = std::iter::once("launchpad").chain(line.split(' '));
     let words: Vec<OsString> = words.map(Into::into).collect();
-    let status = Box::pin(cli::run(world, words)).await;
+    let status = cli::run(world, words).await;
     let asked = asked.lock().unwrap().clone();
     Held {
         status,
@@ -303,8 +303,8 @@ async fn a_signal_ends_the_interview_and_leaves_nothing() {
         home: Some(home.path().to_owned()),
         current_dir: home.path().join("work"),
         config: None,
-        stdout: Stream::in_memory(Recording::default()),
-        stderr: Stream::in_memory(Recording::default()),
+        stdout: Stream::in_memory(Capture::default()),
+        stderr: Stream::in_memory(Capture::default()),
         seed: 1,
         signals: Some(signals),
     };
@@ -313,7 +313,7 @@ async fn a_signal_ends_the_interview_and_leaves_nothing() {
     world.ask = Arc::new(Silent(Mutex::new(waits)));
     let words = ["launchpad", "init", "--output", "x.yaml"].map(OsString::from);
 
-    let status = Box::pin(cli::run(world, words)).await;
+    let status = cli::run(world, words.into()).await;
     drop(answer);
 
     assert_eq!(status, 130);

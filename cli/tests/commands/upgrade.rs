@@ -327,7 +327,7 @@ async fn nodes_that_a_killed_run_has_left_out_of_service_come_back_first() {
     let config = config.replace("stable-20.10", "stable-25.0");
 
     let line = "apply --concurrency 2 --drain-timeout 2h";
-    let killed = tokio::time::timeout(Duration::from_secs(3600), run(&hosts, &config, line)).await;
+    let killed = tokio::time::timeout(Duration::from_secs(900), run(&hosts, &config, line)).await;
     assert!(killed.is_err());
     assert_ne!(on_manager(&hosts, ALL_ACTIVE).await, 0);
     let plan = run(&hosts, &config, "plan").await;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cli::simulate::rehearsal::{self, Setting};
-use cli::world::{Recording, Stream};
+use cli::world::{Capture, Stream};
 use fleet::build::HostSpec;
 use fleet::files::{Credentials, Mount};
 use fleet::host::Init;
@@ -14,7 +14,7 @@ use rig::connection::SshEndpoint;
 use rig::{Connector as _, Endpoint, ExitStatus};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
-use conformance::{Answer, Row, State, System};
+use conformance::{Answer, Recording, State, System};
 
 /// The time at which the recordings were made.
 const EPOCH: Duration = Duration::from_secs(1_795_641_600);
@@ -50,7 +50,7 @@ pub(crate) struct Lab {
 impl Lab {
     /// Returns hosts in a state.
     pub(crate) async fn of(state: &State) -> Self {
-        let fleet = userland::fleet(7, EPOCH);
+        let fleet = hosts::fleet(7, EPOCH);
         if matches!(state.system, System::Rocky | System::Sles) {
             crate::rpm::add(&fleet, state, EPOCH - Duration::from_secs(86_400));
             return Self { fleet };
@@ -85,11 +85,11 @@ impl Lab {
         Self { fleet }
     }
 
-    /// Runs a row as launchpad would.
-    pub(crate) async fn run(&self, row: &Row) -> Answer {
+    /// Runs a command as launchpad would.
+    pub(crate) async fn run(&self, recording: &Recording) -> Answer {
         let mut words = Vec::new();
-        for word in row.words() {
-            let value = match word.question(row) {
+        for word in recording.words() {
+            let value = match word.question(recording) {
                 None => PASSWORD.to_owned(),
                 Some((host, command)) => {
                     let said = self.ask(host, &format!("sudo -n {command}")).await;
@@ -98,7 +98,7 @@ impl Lab {
             };
             words.push((word, value));
         }
-        self.ask(&row.host, &row.program(&words)).await
+        self.ask(&recording.host, &recording.program(&words)).await
     }
 
     async fn ask(&self, host: &str, program: &str) -> Answer {
@@ -111,7 +111,10 @@ impl Lab {
             host_key: None,
             bastion: None,
         });
-        let connection = self.fleet.connector().connect(&endpoint).await.unwrap();
+        let connection = hosts::connector(&self.fleet)
+            .connect(&endpoint)
+            .await
+            .unwrap();
         let process = connection.exec("exec /bin/sh -s").await.unwrap();
         let rig::connection::Process {
             mut stdin,
@@ -244,7 +247,7 @@ fn add_outside(fleet: &Fleet) {
 }
 
 async fn install(fleet: &Fleet) {
-    let seen = Recording::default();
+    let seen = Capture::default();
     let setting = Setting {
         environment: std::collections::BTreeMap::new(),
         home: None,

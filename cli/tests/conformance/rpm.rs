@@ -1,4 +1,4 @@
-//! Hosts with rpm, as those that the rows of `el9` and `sles15` were recorded on.
+//! Hosts with rpm, like those on which `el9` and `sles15` were recorded.
 
 use std::collections::BTreeMap;
 use std::path::Path;

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use cli::simulate::rehearsal::{self, Setting};
-use cli::world::{Recording, Stream};
+use cli::world::{Capture, Stream};
 use fleet::build::HostSpec;
 use fleet::host::Init;
 use fleet::{Fleet, HostId};
@@ -114,7 +114,7 @@ impl Cluster {
 
     /// Returns four bare hosts of these kinds.
     pub(crate) fn with(seed: u64, order: &[usize], machines: [Machine; 4]) -> Self {
-        let fleet = userland::fleet(seed, EPOCH);
+        let fleet = hosts::fleet(seed, EPOCH);
         for ((name, last), machine) in HOSTS.into_iter().zip(machines) {
             let mut spec = HostSpec::new(name, [10, 0, 0, last].into());
             match machine {
@@ -236,7 +236,7 @@ impl Cluster {
         words: &[&str],
         signals: Option<UnboundedReceiver<i32>>,
     ) -> Result<Ran, String> {
-        let printed = Recording::default();
+        let printed = Capture::default();
         let told = Tape::default();
         let setting = Setting {
             environment: BTreeMap::new(),
@@ -254,7 +254,7 @@ impl Cluster {
         line.extend(words);
         line.extend(["-c", "-"]);
         let line: Vec<std::ffi::OsString> = line.iter().map(Into::into).collect();
-        let running = Box::pin(cli::run(world, line));
+        let running = cli::run(world, line);
         let limit = Duration::from_secs(6 * 3600);
         let status = tokio::time::timeout(limit, running).await;
         let printed = printed.text();

@@ -1,6 +1,6 @@
 //! A document with every key there is.
 
-use config::{Code, Connection, HookPair, ReplicaIds, Role, Secrets, Ssh};
+use config::{Code, Endpoint, HookPair, ReplicaIds, Role, Secrets, SshEndpoint};
 use secrecy::{ExposeSecret as _, SecretString};
 use serde_json::json;
 
@@ -33,12 +33,12 @@ fn reads_every_key_of_a_host() {
         (manager.role, manager.address()),
         (Role::Manager, "10.1.0.11")
     );
-    let Connection::Ssh(ssh) = &manager.connection else {
+    let Endpoint::Ssh(ssh) = &manager.connection else {
         panic!("{manager:?}")
     };
     assert_eq!(ssh.key_path.as_deref(), Some("/home/me/.ssh/ops".as_ref()));
     assert_eq!((ssh.port, ssh.user.as_deref()), (Some(22), Some("ops")));
-    let bastion = Ssh {
+    let bastion = SshEndpoint {
         address: "jump.example.net".to_owned(),
         port: None,
         user: Some("ops".to_owned()),
@@ -73,15 +73,15 @@ fn reads_every_key_of_a_host() {
 fn reads_every_kind_of_connection() {
     let config = machine().config(COMPLETE);
 
-    let Connection::WinRm(win_rm) = &config.hosts[1].connection else {
+    let Endpoint::WinRm(win_rm) = &config.hosts[1].connection else {
         panic!()
     };
     assert_eq!(shown(win_rm.password.as_ref()), "w: #1");
     assert_eq!(
-        (win_rm.port, win_rm.use_https, win_rm.insecure),
+        (win_rm.port, win_rm.use_https, win_rm.tls.insecure),
         (5986, true, true)
     );
-    let Connection::OpenSsh(open_ssh) = &config.hosts[2].connection else {
+    let Endpoint::OpenSsh(open_ssh) = &config.hosts[2].connection else {
         panic!()
     };
     assert_eq!(open_ssh.options["StrictHostKeyChecking"], ["yes"]);
@@ -91,10 +91,7 @@ fn reads_every_kind_of_connection() {
         ["aes128-gcm@openssh.com", "aes256-ctr"]
     );
     assert!(open_ssh.disable_multiplexing);
-    assert!(matches!(
-        config.hosts[3].connection,
-        Connection::Localhost(_)
-    ));
+    assert!(matches!(config.hosts[3].connection, Endpoint::Local));
     assert_eq!(config.host_names()[3], "localhost");
     assert_eq!(config.hosts[3].path(), "spec.hosts[3]");
 }

@@ -1,6 +1,6 @@
 //! `spec.hostDefaults`: settings that are written once for several hosts.
 
-use config::{Connection, Reads, Secrets, Source, load_for};
+use config::{Endpoint, Reads, Secrets, Source, load_for};
 use serde_json::json;
 
 use crate::fake::{Machine, told};
@@ -36,7 +36,7 @@ fn a_host_gets_what_it_does_not_set_and_its_role_wins_over_all() {
         .hosts
         .iter()
         .map(|host| match &host.connection {
-            Connection::Ssh(ssh) => (ssh.port.unwrap(), ssh.user.as_deref().unwrap()),
+            Endpoint::Ssh(ssh) => (ssh.port.unwrap(), ssh.user.as_deref().unwrap()),
             other => panic!("{other:?}"),
         })
         .collect();
@@ -65,11 +65,8 @@ fn settings_of_a_connection_make_none() {
 
     let config = machine().config(&document(defaults, &[MANAGER, here, other]));
 
-    assert!(matches!(
-        config.hosts[1].connection,
-        Connection::Localhost(_)
-    ));
-    let Connection::OpenSsh(open_ssh) = &config.hosts[2].connection else {
+    assert!(matches!(config.hosts[1].connection, Endpoint::Local));
+    let Endpoint::OpenSsh(open_ssh) = &config.hosts[2].connection else {
         panic!("{:?}", config.hosts[2])
     };
     assert_eq!(open_ssh.user.as_deref(), Some("ada"));

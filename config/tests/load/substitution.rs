@@ -1,6 +1,6 @@
 //! Variables of the environment, from the document to the value: every form, every kind of field.
 
-use config::{Code, Connection, Diagnostics, ReplicaIds, Role};
+use config::{Code, Diagnostics, Endpoint, ReplicaIds, Role};
 use secrecy::ExposeSecret as _;
 use serde_json::json;
 
@@ -175,7 +175,7 @@ fn a_value_becomes_what_its_field_wants() {
     let host = &config.hosts[0];
     assert_eq!(host.role, Role::Manager);
     assert!(host.sudodocker && !host.sudooverride && config.mcr.prune);
-    assert!(matches!(&host.connection, Connection::Ssh(ssh) if ssh.port == Some(2222)));
+    assert!(matches!(&host.connection, Endpoint::Ssh(ssh) if ssh.port == Some(2222)));
     assert_eq!(
         serde_json::to_value(&host.mcr_config).unwrap(),
         json!({"mtu": 2222, "debug": true, "runtimes": {"name": "a-2222", "list": [3]}})

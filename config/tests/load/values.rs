@@ -126,7 +126,7 @@ fn anchors_and_merge_keys_share_blocks() {
         (environment(1), environment(2)),
         ("A=1 B=3".to_owned(), "A=1 B=2".to_owned())
     );
-    let config::Connection::Ssh(ssh) = &config.hosts[2].connection else {
+    let config::Endpoint::Ssh(ssh) = &config.hosts[2].connection else {
         panic!()
     };
     assert_eq!(
@@ -183,7 +183,7 @@ fn variables_become_values_and_nothing_else() {
     assert_eq!(config.hosts[0].environment["A"], "null");
     assert_eq!(config.hosts[0].environment["B"], "a $TRICK $1");
     assert!(config.hosts[0].sudodocker && config.hosts[0].private_interface.is_none());
-    let config::Connection::Ssh(ssh) = &config.hosts[0].connection else {
+    let config::Endpoint::Ssh(ssh) = &config.hosts[0].connection else {
         panic!()
     };
     assert_eq!(ssh.port, Some(2222));
@@ -373,7 +373,7 @@ fn windows_remote_management_has_its_defaults() {
         let host = format!("  - {{role: worker, winRM: {block}}}\n  mcr:");
         let text = document("", "", "", "").replacen("  mcr:", &host, 1);
         match Machine::default().config(&text).hosts.remove(1).connection {
-            config::Connection::WinRm(win_rm) => win_rm,
+            config::Endpoint::WinRm(win_rm) => win_rm,
             other => panic!("{other:?}"),
         }
     };

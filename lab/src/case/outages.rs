@@ -12,7 +12,7 @@ use super::{Scene, converged, smoke};
 use crate::command::Cmd;
 use crate::lab::inventory::{Ignored, ignored};
 use crate::lab::services::MKE_VERSIONS;
-use crate::lab::slow::SlowWay;
+use crate::lab::slow::SlowLink;
 use crate::lab::{Config, Flavour, Host, cluster};
 use crate::paths::write;
 
@@ -200,7 +200,7 @@ async fn slow_way(scene: &mut Scene) -> Result<()> {
         .config()
         .with_host(&worker, "mcrConfig", json!({ "debug": true }));
     let path = scene.save(&config)?;
-    let way = SlowWay::lay(&hosts, SLOW.0, SLOW.1).await?;
+    let way = SlowLink::lay(&hosts, SLOW.0, SLOW.1).await?;
     let file = scene.lab.home().join(".ssh/config");
     write(&file, way.ssh_config())?;
     let done = over(scene, &path, &worker).await;

@@ -23,8 +23,8 @@ const CHAIN: &str = "LAUNCHPAD-LAB-LOSS";
 /// How much may be on its way at the same time, in pieces of up to 16 KiB.
 const ON_THE_WAY: usize = 64;
 
-/// Relays to hosts, until it is dropped; the loss until [`SlowWay::close`].
-pub(crate) struct SlowWay {
+/// Relays to hosts, until it is dropped; the loss until [`SlowLink::close`].
+pub(crate) struct SlowLink {
     relays: Vec<Relay>,
     carried: Arc<AtomicU64>,
 }
@@ -35,7 +35,7 @@ struct Relay {
     task: JoinHandle<()>,
 }
 
-impl SlowWay {
+impl SlowLink {
     /// Lays a way to each host: every byte takes `delay`, in both directions, and of all packets some per cent are
     /// lost.
     pub(crate) async fn lay(hosts: &[Host], delay: Duration, loss_per_cent: u8) -> Result<Self> {
@@ -123,7 +123,7 @@ impl SlowWay {
     }
 }
 
-impl Drop for SlowWay {
+impl Drop for SlowLink {
     fn drop(&mut self) {
         for relay in &self.relays {
             relay.task.abort();

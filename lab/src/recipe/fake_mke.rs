@@ -25,7 +25,6 @@ pub(crate) async fn ensure(paths: &Paths, talk: Talk) -> Result<PathBuf> {
         .args([
             "build",
             "--quiet",
-            "--release",
             "-p",
             "ucp",
             "--target",
@@ -42,7 +41,7 @@ pub(crate) async fn ensure(paths: &Paths, talk: Talk) -> Result<PathBuf> {
     if built.took > Duration::from_secs(5) {
         talk.say("the fake MKE is built");
     }
-    let binary = target.join(TARGET).join("release/ucp");
+    let binary = target.join(TARGET).join("debug/ucp");
     if !binary.is_file() {
         bail!("cargo built no `{}`", binary.display());
     }

@@ -1,5 +1,5 @@
 //! The repositories of the hosts with rpm: those of the distributions, and the product's. The product's are
-//! there twice: with the real engines, and with what the rows of `sim/conformance` were recorded with.
+//! there twice: with the real engines, and with the packages that the recordings of `sim/conformance` use.
 
 use std::path::{Path, PathBuf};
 
@@ -24,7 +24,7 @@ const CHANNELS: [&str; 2] = [OLD_CHANNEL, NEW_CHANNEL];
 /// A distribution with rpm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Distribution {
-    /// What its packages are marked with, and what the state of its rows is called.
+    /// What its packages are marked with, and what the state of its recordings is called.
     pub(crate) mark: &'static str,
     /// Its name in the addresses of the product's repositories, and what follows it.
     vendor: &'static str,

@@ -10,48 +10,39 @@ use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE;
 use bytes::Bytes;
 use fake_mke::engine::{Login, Refusal};
-use http_body_util::{BodyExt, Full};
-use hyper::client::conn::http1::handshake;
+use http_body_util::Full;
 use hyper::{Method, Request, header};
-use hyper_util::rt::TokioIo;
 use serde_json::{Value, json};
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::UnixStream;
 
+use crate::http::{Answer, exchange, request};
 use crate::mke::Mke;
 
 /// How long an answer may take: managers without a quorum need 20 s to say so.
 const LIMIT: Duration = Duration::from_secs(30);
 
 /// How long an answer is waited for behind its limit: a process that was paused, and held with it,
-/// wakes up behind every limit with the answer at its door.
+/// wakes up behind every limit with the answer already waiting.
 const GRACE: Duration = Duration::from_millis(500);
 
 /// The engine of this node, or that of a manager behind the API of MKE.
 #[derive(Debug, Clone)]
 pub(crate) struct Engine {
-    way: Way,
+    route: Route,
     limit: Duration,
 }
 
 #[derive(Debug, Clone)]
-enum Way {
+enum Route {
     Socket(PathBuf),
     Mke(Arc<Mke>),
-}
-
-/// An answer, whatever its status.
-#[derive(Debug)]
-pub(crate) struct Answer {
-    pub(crate) status: u16,
-    pub(crate) body: Bytes,
 }
 
 impl Engine {
     /// Names the socket of an engine.
     pub(crate) fn at(socket: impl AsRef<Path>) -> Self {
         Self {
-            way: Way::Socket(socket.as_ref().to_owned()),
+            route: Route::Socket(socket.as_ref().to_owned()),
             limit: LIMIT,
         }
     }
@@ -59,7 +50,7 @@ impl Engine {
     /// Names the engine of the manager that a session is with.
     pub(crate) fn behind(mke: Mke) -> Self {
         Self {
-            way: Way::Mke(Arc::new(mke)),
+            route: Route::Mke(Arc::new(mke)),
             limit: LIMIT,
         }
     }
@@ -92,15 +83,15 @@ impl Engine {
     }
 
     async fn exchange(&self, request: Request<Full<Bytes>>) -> Result<Answer, Refusal> {
-        match &self.way {
-            Way::Socket(socket) => {
+        match &self.route {
+            Route::Socket(socket) => {
                 let stream = UnixStream::connect(socket).await.map_err(|error| {
                     let socket = socket.display();
                     Refusal::unanswered(format!("unable to reach the engine at {socket}: {error}"))
                 })?;
                 exchange(stream, request).await
             }
-            Way::Mke(mke) => exchange(mke.dial().await?, mke.sign(request)?).await,
+            Route::Mke(mke) => exchange(mke.dial().await?, mke.sign(request)?).await,
         }
     }
 
@@ -161,58 +152,6 @@ impl Engine {
             .find_map(|line| line.get("error")?.as_str().map(str::to_owned));
         error.map_or(Ok(()), |error| Err(Refusal::unanswered(&error)))
     }
-}
-
-/// Sends a request over a stream of its own.
-pub(crate) async fn exchange(
-    stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
-    request: Request<Full<Bytes>>,
-) -> Result<Answer, Refusal> {
-    let broken =
-        |error: hyper::Error| Refusal::unanswered(format!("the engine's answer broke: {error}"));
-    let (mut sender, connection) = handshake(TokioIo::new(stream)).await.map_err(broken)?;
-    // It ends with its sender; what goes wrong in it shows in the answer.
-    let connection = tokio::spawn(connection);
-    let answer = sender.send_request(request).await.map_err(broken)?;
-    let status = answer.status().as_u16();
-    let body = answer.into_body().collect().await.map_err(broken)?;
-    connection.abort();
-    Ok(Answer {
-        status,
-        body: body.to_bytes(),
-    })
-}
-
-impl Answer {
-    /// Returns the answer unless it is a refusal.
-    fn good(self) -> Result<Self, Refusal> {
-        if self.status < 400 {
-            return Ok(self);
-        }
-        let message = serde_json::from_slice::<Value>(&self.body)
-            .ok()
-            .and_then(|body| body.get("message")?.as_str().map(str::to_owned));
-        let text = String::from_utf8_lossy(&self.body).trim().to_owned();
-        Err(Refusal {
-            status: Some(self.status),
-            message: message.unwrap_or(text),
-        })
-    }
-}
-
-pub(crate) fn request(
-    method: Method,
-    path: &str,
-    body: Option<&Value>,
-) -> Result<Request<Full<Bytes>>, Refusal> {
-    let body = body.map(Value::to_string).unwrap_or_default();
-    Request::builder()
-        .method(method)
-        .uri(path)
-        .header(header::HOST, "docker")
-        .header(header::CONTENT_TYPE, "application/json")
-        .body(Full::new(Bytes::from(body)))
-        .map_err(|error| Refusal::unanswered(format!("the request for {path} is odd: {error}")))
 }
 
 /// Makes a text fit for a query.

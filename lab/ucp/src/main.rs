@@ -8,6 +8,7 @@
 //! | `world` | what the process finds around it |
 //! | `drive` | the loop between a machine and the engine |
 //! | `engine` | a client of the engine's API |
+//! | `http` | one request to an engine, and its answer |
 //! | `view` | looking at the engine |
 //! | `act` | what is done to it, and to the process's own files |
 //! | `tarball` | the one file of an archive |
@@ -21,6 +22,7 @@ mod act;
 mod certificate;
 mod drive;
 mod engine;
+mod http;
 mod mke;
 mod print;
 mod replica;
@@ -91,7 +93,7 @@ async fn run(command: Command, environment: fake_mke::Environment) -> u8 {
 fn is_role(operation: Operation) -> bool {
     match operation {
         Operation::Agent | Operation::Controller | Operation::Proxy => true,
-        Operation::Msr(task) => matches!(task, Task::Door | Task::Part),
+        Operation::Msr(task) => matches!(task, Task::Serve | Task::Part),
         Operation::Install
         | Operation::Upgrade
         | Operation::UpgradeChecks

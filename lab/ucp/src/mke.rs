@@ -20,7 +20,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
-use crate::engine::{exchange, request};
+use crate::http::{exchange, request};
 
 /// The version of the engine's API that is spoken by default.
 const API: &str = "1.41";

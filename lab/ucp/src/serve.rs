@@ -129,7 +129,7 @@ impl Server {
                 .await
                 .map(Told::Swarm),
             Question::Engine(path) => {
-                let request = crate::engine::request(Method::GET, path, None);
+                let request = crate::http::request(Method::GET, path, None);
                 match request {
                     Ok(request) => self.engine.send(request).await.map(|answer| Told::Engine {
                         status: answer.status,
@@ -172,7 +172,7 @@ impl Server {
         let path: String = std::iter::once(request.path.clone()).chain(query).collect();
         let method = Method::from_bytes(request.method.as_bytes())
             .map_err(|error| Refusal::unanswered(error.to_string()))?;
-        let mut forwarded = crate::engine::request(method, &path, None)?;
+        let mut forwarded = crate::http::request(method, &path, None)?;
         *forwarded.body_mut() = Full::new(Bytes::from(request.body.clone()));
         let answer = self.engine.send(forwarded).await?;
         Ok(Told::Engine {

@@ -1,16 +1,13 @@
 //! Backups of MKE: streamed from a manager to the machine of the operator, never onto the disk of a host.
 
-use std::collections::BTreeSet;
-use std::fmt;
 use std::io;
-use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use phase::{Context, Failure, HostId};
 use rig::command::{Command, Effect};
-use secrecy::SecretString;
 
+use super::backups::{Draft, Kept, Shelf};
 use super::domain::MkeDomain;
 use super::receive::{Subject, Taker, receive};
 
@@ -19,74 +16,8 @@ const BACK_UP: &str = include_str!("scripts/back_up_mke.sh");
 /// How long the vendor's tool may print nothing: it copies databases first.
 const SILENCE: Duration = Duration::from_secs(20 * 60);
 
-/// Where backups are kept.
-#[async_trait]
-pub trait Shelf: Send + Sync {
-    /// Returns the passphrase of the backups of this run.
-    fn passphrase(&self) -> SecretString;
-
-    /// Begins a backup of a release of MKE on a cluster, by the id of its swarm.
-    ///
-    /// # Errors
-    ///
-    /// Fails if it cannot be written.
-    async fn open(&self, cluster: &str, version: &str) -> io::Result<Box<dyn Draft>>;
-
-    /// Returns the backups that were kept in this run.
-    fn kept(&self) -> Vec<Kept>;
-}
-
-/// A backup that is being written. Dropped before it is kept, it leaves nothing behind.
-#[async_trait]
-pub trait Draft: Send {
-    /// Appends bytes.
-    ///
-    /// # Errors
-    ///
-    /// Fails if they cannot be written.
-    async fn write(&mut self, piece: &[u8]) -> io::Result<()>;
-
-    /// Puts the whole backup in its place.
-    ///
-    /// # Errors
-    ///
-    /// Fails if that is not possible.
-    async fn keep(self: Box<Self>) -> io::Result<Kept>;
-}
-
-/// A backup in its place.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Kept {
-    /// The release of MKE.
-    pub version: String,
-    /// Its file.
-    pub file: String,
-    /// The file with its passphrase, if that was generated.
-    pub key_file: Option<String>,
-}
-
-/// What a run knows of backups.
-#[derive(Clone)]
-pub struct Backups {
-    /// Where they are kept.
-    pub shelf: Arc<dyn Shelf>,
-    /// Fresh backups: the id of the swarm and the release of MKE.
-    pub fresh: BTreeSet<(String, String)>,
-    /// Why none can be kept, with what to do about it.
-    pub obstacle: Option<(String, String)>,
-}
-
-impl fmt::Debug for Backups {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Backups")
-            .field("fresh", &self.fresh)
-            .field("obstacle", &self.obstacle)
-            .finish_non_exhaustive()
-    }
-}
-
 /// Streams a backup of MKE from a manager to its shelf.
-pub(in crate::mke) async fn take(
+pub(super) async fn take(
     cx: &Context<MkeDomain>,
     host: HostId,
     image: &str,

@@ -9,7 +9,7 @@ use super::api::Api;
 use super::domain::{Hosts, MkeDomain};
 use super::installer;
 use super::installer::tool::MKE;
-use super::phase::pull_mke_images::pull;
+use super::pull::pull;
 
 /// How long the installer's own image may take to come.
 const PULL: Duration = Duration::from_secs(30 * 60);

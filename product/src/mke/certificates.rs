@@ -7,7 +7,7 @@ use rig::{Command, Effect};
 use secrecy::SecretString;
 
 use super::failure::explain;
-use super::shared::LinuxHost;
+use super::linux_host::LinuxHost;
 
 /// Makes the volume if it is not there and writes one of its files atomically; the content comes
 /// on stdin. $1 name of the file. Prints its hash as it is on the disk.

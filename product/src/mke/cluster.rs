@@ -3,15 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use config::{Role, Version};
-use phase::{HostId, Known, States};
+use phase::{Domain, HostId, HostState, Known, States};
 use serde::Serialize;
 
-use super::domain::MkeDomain;
 use super::facts::{EngineState, Facts, Node, Notes};
-use super::images::gets_images;
-use super::installer::operation::{LABEL_OPERATION, LABEL_VERSION};
+use super::installer::operation::{LABEL_OPERATION, LABEL_VERSION, UPGRADE_OPERATION};
 use super::installer::tool::MKE;
-use super::phase::upgrade_mke;
 use super::shared::Shared;
 
 /// What is known about the cluster.
@@ -74,6 +71,13 @@ impl Cluster {
         }
     }
 
+    /// Returns the installed version of MKE if it is older than the configured one.
+    pub fn outdated_mke(&self, shared: &Shared) -> Option<&str> {
+        let installed = self.mke_version()?;
+        let version = Version::parse(installed).ok()?;
+        (version < shared.config.mke.version).then_some(installed)
+    }
+
     /// Returns whether there is a swarm.
     pub fn has_swarm(&self) -> bool {
         self.swarm_id.is_some()
@@ -81,7 +85,10 @@ impl Cluster {
 }
 
 /// Derives what is known of the cluster from its hosts.
-pub fn summarise(shared: &Shared, hosts: &States<MkeDomain>) -> Cluster {
+pub fn summarise<D>(shared: &Shared, hosts: &States<D>) -> Cluster
+where
+    D: Domain<Facts = Facts, Notes = Notes>,
+{
     let managers: Vec<_> = shared
         .managers()
         .into_iter()
@@ -110,11 +117,11 @@ pub fn summarise(shared: &Shared, hosts: &States<MkeDomain>) -> Cluster {
         .find(|found| found.label(LABEL_OPERATION) == "install");
     let has_upgrade_under_way = installers
         .into_iter()
-        .any(|found| found.label(LABEL_OPERATION) == upgrade_mke::OPERATION);
+        .any(|found| found.label(LABEL_OPERATION) == UPGRADE_OPERATION);
     let joins = |(&id, host): (&HostId, _)| {
-        let host: &phase::HostState<MkeDomain> = host;
+        let host: &HostState<D> = host;
         let is_new = !host.facts.swarm.is_member() && shared.may_change(id);
-        is_new && gets_images(shared, id, &host.facts)
+        is_new && shared.gets_images(id, &host.facts)
     };
     Cluster {
         leader: leader
@@ -140,7 +147,7 @@ pub fn summarise(shared: &Shared, hosts: &States<MkeDomain>) -> Cluster {
             .filter(|(id, host)| shared.role(**id) == Role::Worker && host.facts.has_replica())
             .map(|(id, _)| *id)
             .collect(),
-        collectors: match shared.wishes.draft {
+        collectors: match shared.inputs.draft {
             Some(_) => collectors(hosts.iter().map(|(id, host)| (*id, &host.facts))),
             None => BTreeSet::new(),
         },
@@ -150,7 +157,7 @@ pub fn summarise(shared: &Shared, hosts: &States<MkeDomain>) -> Cluster {
 
 /// Returns the images that the installer has listed on one of the managers.
 fn listed(
-    managers: &[(HostId, &phase::HostState<MkeDomain>)],
+    managers: &[(HostId, &HostState<impl Domain<Notes = Notes>>)],
     of: impl Fn(&Notes) -> &Vec<String>,
 ) -> Vec<String> {
     let mut lists = managers.iter().map(|(_, host)| of(&host.notes));

@@ -5,10 +5,8 @@ use std::sync::Arc;
 
 use configurer::proxy;
 use phase::{Emitter, Event, Failure, HostId};
-use rig::connection::{OpenSshEndpoint, SshEndpoint};
 use rig::limits::SharedLimits;
 use rig::observer::{Observation, Observer, OutputStream};
-use rig::protocol::winrm::{Password, WinRmEndpoint, WinRmTls};
 use rig::redact::Redactor;
 use rig::retry::Backoff;
 use rig::{Confirm, Connector, Endpoint, Host, HostOptions};
@@ -33,9 +31,9 @@ pub struct Connecting {
 
 /// How a host is reached and treated.
 #[derive(Debug, Clone, Copy)]
-pub struct Way<'a> {
+pub struct HostAccess<'a> {
     /// Its connection.
-    pub connection: &'a config::Connection,
+    pub connection: &'a Endpoint,
     /// Whether sudo is used without asking whether it is needed.
     pub sudo_override: bool,
     /// Whether docker commands of the user are run through sudo.
@@ -71,13 +69,13 @@ impl Connecting {
         name: &str,
         config: &config::Host,
     ) -> Result<Host, Failure> {
-        let way = Way {
+        let access = HostAccess {
             connection: &config.connection,
             sudo_override: config.sudooverride,
             sudo_docker: config.sudodocker,
             environment: Some(&config.environment),
         };
-        self.open_way(id, name, &way).await
+        self.open_with(id, name, &access).await
     }
 
     /// Makes the handle of a host that need not be one of the configuration, and connects.
@@ -85,9 +83,14 @@ impl Connecting {
     /// # Errors
     ///
     /// As [`Connecting::open`].
-    pub async fn open_way(&self, id: HostId, name: &str, way: &Way<'_>) -> Result<Host, Failure> {
-        let host = self.handle(id, name, way);
-        let address = way.connection.address();
+    pub async fn open_with(
+        &self,
+        id: HostId,
+        name: &str,
+        access: &HostAccess<'_>,
+    ) -> Result<Host, Failure> {
+        let host = self.handle(id, name, access);
+        let address = access.connection.address();
         host.connect()
             .await
             .map_err(|error| unreachable(&error).reached_at(name, address))?;
@@ -95,7 +98,7 @@ impl Connecting {
     }
 
     /// Makes the handle of a host; it is connected to when it is first needed.
-    pub fn handle(&self, id: HostId, name: &str, way: &Way<'_>) -> Host {
+    pub fn handle(&self, id: HostId, name: &str, access: &HostAccess<'_>) -> Host {
         let observer = EventObserver {
             emitter: self.emitter.clone(),
             host: name.to_owned(),
@@ -103,9 +106,12 @@ impl Connecting {
         };
         let options = HostOptions {
             name: name.to_owned(),
-            sudo_override: way.sudo_override,
-            sudo_docker: way.sudo_docker,
-            environment: way.environment.map(proxy::for_commands).unwrap_or_default(),
+            sudo_override: access.sudo_override,
+            sudo_docker: access.sudo_docker,
+            environment: access
+                .environment
+                .map(proxy::for_commands)
+                .unwrap_or_default(),
             dry_run: self.dry_run,
             confirm: self.confirm.clone(),
             observer: Arc::new(observer),
@@ -115,7 +121,7 @@ impl Connecting {
         };
         Host::new(
             Arc::clone(&self.connector),
-            endpoint(way.connection),
+            access.connection.clone(),
             options,
         )
     }
@@ -127,62 +133,6 @@ pub fn unreachable(error: &rig::ConnectError) -> Failure {
         .caused_by(error)
         .unreachable();
     error.hint().into_iter().fold(failure, Failure::hint)
-}
-
-/// Returns where a host is, as the connections know it.
-pub fn endpoint(connection: &config::Connection) -> Endpoint {
-    match connection {
-        config::Connection::Ssh(ssh) => Endpoint::Ssh(ssh_endpoint(ssh)),
-        config::Connection::Localhost(_) => Endpoint::Local,
-        config::Connection::OpenSsh(open_ssh) => Endpoint::OpenSsh(open_ssh_endpoint(open_ssh)),
-        config::Connection::WinRm(win_rm) => Endpoint::WinRm(win_rm_endpoint(win_rm)),
-    }
-}
-
-fn ssh_endpoint(ssh: &config::Ssh) -> SshEndpoint {
-    SshEndpoint {
-        address: ssh.address.clone(),
-        port: ssh.port,
-        user: ssh.user.clone(),
-        key_path: ssh.key_path.clone(),
-        host_key: ssh.host_key.clone(),
-        bastion: ssh
-            .bastion
-            .as_deref()
-            .map(|bastion| Box::new(ssh_endpoint(bastion))),
-    }
-}
-
-fn open_ssh_endpoint(open_ssh: &config::OpenSsh) -> OpenSshEndpoint {
-    OpenSshEndpoint {
-        address: open_ssh.address.clone(),
-        port: open_ssh.port,
-        user: open_ssh.user.clone(),
-        key_path: open_ssh.key_path.clone(),
-        config_path: open_ssh.config_path.clone(),
-        options: open_ssh.options.clone(),
-        disable_multiplexing: open_ssh.disable_multiplexing,
-    }
-}
-
-fn win_rm_endpoint(win_rm: &config::WinRm) -> WinRmEndpoint {
-    WinRmEndpoint {
-        address: win_rm.address.clone(),
-        port: win_rm.port,
-        user: win_rm.user.clone(),
-        password: win_rm.password.clone().map(Password),
-        use_ntlm: win_rm.use_ntlm,
-        tls: win_rm.use_https.then(|| WinRmTls {
-            insecure: win_rm.insecure,
-            ca_path: win_rm.ca_cert_path.clone(),
-            server_name: win_rm.tls_server_name.clone(),
-            client_certificate: win_rm.cert_path.clone(),
-        }),
-        bastion: win_rm
-            .bastion
-            .as_deref()
-            .map(|bastion| Box::new(ssh_endpoint(bastion))),
-    }
 }
 
 /// Hands the observations of one host to the event stream.

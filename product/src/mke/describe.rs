@@ -9,8 +9,8 @@ use super::cluster::Mke;
 use super::connect::Connecting;
 use super::domain::{Hosts, MkeDomain};
 use super::facts::EngineState;
+use super::host_findings::privilege;
 use super::phase::gather_facts::Use;
-use super::phase::validate_hosts::privilege;
 use super::{msr, strangers, swarm};
 
 /// Returns the phases of `describe`: they only look.

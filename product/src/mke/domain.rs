@@ -7,10 +7,10 @@ use config::Role;
 use phase::{Context, Domain, Failure, HostId, States};
 
 use super::cluster::{self, Cluster};
+use super::discovery::{gather, read_membership, tell_versions};
 use super::facts::{Facts, Notes};
-use super::phase::gather_facts::{gather, tell_versions};
+use super::retry::retry;
 use super::shared::Shared;
-use super::swarm::{persist, read_membership};
 
 /// The product: MCR, MKE and MSR.
 pub struct MkeDomain;
@@ -72,7 +72,7 @@ impl Domain for MkeDomain {
                     read_membership(handle, platform, &mut facts).await?;
                     Ok(facts)
                 };
-                *facts = persist(cx, host, "read the swarm membership", read).await?;
+                *facts = retry(cx, host, "read the swarm membership", read).await?;
                 Ok(())
             }
             Aspect::Everything => {
@@ -84,7 +84,7 @@ impl Domain for MkeDomain {
                 let image_files = Arc::clone(&facts.image_files);
                 let msr_members = std::mem::take(&mut facts.msr_members);
                 let msr_certificate = facts.msr_certificate.take();
-                let seen = gather(cx, host).await?;
+                let seen = gather(&cx.shared, host).await?;
                 tell_versions(cx, host, facts, &seen);
                 *facts = Facts {
                     unreachable_sources,

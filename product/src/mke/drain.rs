@@ -4,14 +4,15 @@ use std::fmt;
 use std::time::Duration;
 
 use config::DrainPolicy;
-use phase::{Context, Disruption, Failure, HostId, Look, Patience, Step};
+use phase::{Context, Disruption, Failure, HostId, Look, Polling, Step};
 use rig::{Command, Effect};
 use serde::Serialize;
 
 use super::domain::{Hosts, MkeDomain};
 use super::kubernetes::{Kubernetes, KubernetesError};
-use super::nodes::{self, Change};
-use super::swarm::insist;
+use super::node_changes::Change;
+use super::nodes;
+use super::swarm::run_with_retry;
 
 /// Prints the tasks that still run on a node.
 const TASKS: &str = include_str!("scripts/read_running_tasks.sh");
@@ -156,8 +157,8 @@ impl Node {
             Reach::Pods => Change::Mark,
         };
         nodes::change(cx, host, &self.id, &manager, &change).await?;
-        let patience = Patience::until(cx.shared.drain_timeout());
-        let emptied = cx.wait_until(host, "the node to be empty", patience, || async {
+        let polling = Polling::until(cx.shared.drain_timeout());
+        let emptied = cx.wait_until(host, "the node to be empty", polling, || async {
             let tasks = match reach {
                 Reach::Everything => self.running_tasks(cx).await?,
                 Reach::Pods => Some(Vec::new()),
@@ -223,7 +224,7 @@ impl Node {
             return Ok(());
         };
         let what = "the node to be ready in Kubernetes";
-        cx.wait_until(host, what, Patience::until(READY), || async {
+        cx.wait_until(host, what, Polling::until(READY), || async {
             Ok(match kubernetes.bring_back(&self.name()).await {
                 Ok(true) => Look::Done(()),
                 Ok(false) => Look::NotYet("its kubelet has not reported it yet".to_owned()),
@@ -246,7 +247,7 @@ impl Node {
             .timeout(Duration::from_secs(60))
             .docker();
         let failed = "cannot read the tasks of the node";
-        let output = insist(cx, self.leader, failed, command).await?;
+        let output = run_with_retry(cx, self.leader, failed, command).await?;
         let text = output.stdout_text();
         let is_down = text.trim() == "down";
         Ok((!is_down).then(|| text.lines().map(str::to_owned).collect()))

@@ -6,16 +6,16 @@ use std::time::Duration;
 
 use config::{Role, Version};
 use configurer::Platform;
-use phase::{Context, Failure, HostId, Look, Patience, Rollout, Scope};
+use phase::{Context, Failure, HostId, Look, Polling, Rollout, Scope};
 use rig::Host;
 
 use super::actions::follow;
 use super::cluster::Cluster;
+use super::discovery::read_membership;
 use super::domain::MkeDomain;
 use super::facts::{Facts, Swarm};
 use super::failure::explain;
 use super::shared::Shared;
-use super::swarm::read_membership;
 
 /// How long an engine may take to answer, and its node to be back in the swarm.
 const START: Duration = Duration::from_secs(300);
@@ -40,16 +40,16 @@ pub(super) fn disturbed(shared: &Shared, cluster: &Cluster, role: Role) -> Scope
 }
 
 /// Restarts an engine that is still the former one: packages do so themselves, but not those of every system.
-/// Waits until it is back in its swarm; returns its membership. `promised` is the version that it should have.
+/// Waits until it is back in its swarm; returns its membership. `expected` is the version that it should have.
 ///
 /// # Errors
 ///
-/// Fails where the engine does not start, or is still older than promised, or than those of the channel.
+/// Fails where the engine does not start, or is still older than expected, or than those of the channel.
 pub(super) async fn renew(
     cx: &Context<MkeDomain>,
     id: HostId,
     platform: &dyn Platform,
-    promised: Option<&str>,
+    expected: Option<&str>,
 ) -> Result<Swarm, Failure> {
     let host = cx.shared.host(id)?;
     let (installed, running) = versions(host, platform).await?;
@@ -60,8 +60,8 @@ pub(super) async fn renew(
     }
     let mcr = &cx.shared.config.mcr;
     let parse = |text: &str| Version::parse(text).ok();
-    let is_older = match (parse(&installed), promised.and_then(parse)) {
-        (Some(installed), Some(promised)) => installed.release() < promised,
+    let is_older = match (parse(&installed), expected.and_then(parse)) {
+        (Some(installed), Some(expected)) => installed.release() < expected,
         _ => false,
     };
     if is_older || mcr.compare(&installed) == Some(Ordering::Less) {
@@ -90,7 +90,7 @@ pub(super) async fn come_back(
 ) -> Result<Swarm, Failure> {
     let host = cx.shared.host(id)?;
     let what = "the engine to answer";
-    cx.wait_until(id, what, Patience::until(START), || async {
+    cx.wait_until(id, what, Polling::until(START), || async {
         let mut facts = Facts::default();
         Ok(match read_membership(host, platform, &mut facts).await {
             Ok(()) if facts.swarm.state == "pending" && has_quorum => {

@@ -45,7 +45,7 @@ pub(super) fn findings(hosts: &Hosts) -> Vec<Finding> {
 /// first then.
 fn too_new(hosts: &Hosts) -> Option<Finding> {
     let shared = &hosts.shared;
-    let compatibility = &shared.wishes.compatibility;
+    let compatibility = &shared.inputs.compatibility;
     let installed = Version::parse(hosts.cluster.mke_version()?).ok()?;
     let wanted = &shared.config.mke.version;
     hosts.facts().find_map(|(id, facts)| {
@@ -101,7 +101,7 @@ fn newer(hosts: &Hosts) -> Option<Finding> {
         1 => "1 host has an older one".to_owned(),
         many => format!("{many} hosts have older ones"),
     };
-    shared.wishes.names_newer_engines.then(|| {
+    shared.inputs.names_newer_engines.then(|| {
         Finding::warning(
             None,
             format!("the channel `{channel}` has MCR {newest}, and {hosts}"),
@@ -116,7 +116,7 @@ fn pods(hosts: &Hosts) -> Option<Finding> {
     let is_drained = |(id, facts): (HostId, &Facts)| {
         !shared.is_manager(id) && outdated(shared, id, facts).is_some()
     };
-    let is_new = upgrade_mke::outdated(shared, &hosts.cluster).is_some()
+    let is_new = hosts.cluster.outdated_mke(shared).is_some()
         && upgrade_mke::releases_workers(shared)
         && !shared.workers().is_empty();
     let is_needed =

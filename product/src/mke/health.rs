@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use phase::{Context, Event, Failure, HostId, Look, Patience};
+use phase::{Context, Event, Failure, HostId, Look, Polling};
 use rig::command::{Command, Effect};
 
 use super::cluster::Mke;
@@ -90,12 +90,12 @@ pub(super) async fn observed<T>(
 ) -> T {
     let port = Some(cx.shared.config.mke.controller_port());
     let told = Told::default();
-    let patience = Patience {
+    let polling = Polling {
         first: WATCH,
         longest: WATCH,
         deadline: WATCH_LIMIT,
     };
-    let watch = phase::wait_until("the end of the work", patience, || async {
+    let watch = phase::wait_until("the end of the work", polling, || async {
         // Whoever does the work judges it: here, a manager that cannot be asked is only not asked.
         let _ = round(cx, managers, port, &told).await;
         Ok(Look::<()>::NotYet(String::new()))
@@ -156,13 +156,13 @@ async fn wait(
     good_rounds: u32,
 ) -> Result<(), Failure> {
     let (good, wanted) = (AtomicU32::new(0), AtomicU32::new(good_rounds));
-    let patience = Patience {
+    let polling = Polling {
         first: Duration::from_millis(250),
         longest: Duration::from_secs(2),
         deadline: GATE,
     };
     let told = Told::default();
-    cx.wait_until(disturbed, "healthy managers", patience, || async {
+    cx.wait_until(disturbed, "healthy managers", polling, || async {
         match round(cx, managers, mke_port, &told).await? {
             None => {
                 let times = good.fetch_add(1, Ordering::Relaxed) + 1;

@@ -34,7 +34,7 @@ pub fn hops(hosts: &Hosts, to: &Version) -> Result<Vec<HopRow>, Finding> {
         let hint = "see the image of the container `ucp-proxy` on the managers";
         Finding::error(hosts.cluster.leader, error.to_string(), hint)
     })?;
-    let compatibility = &hosts.shared.wishes.compatibility;
+    let compatibility = &hosts.shared.inputs.compatibility;
     let hops = compatibility.path(&from, to);
     let hops = hops.map_err(|error| Finding::error(None, error.to_string(), error.hint()))?;
     let row = |hop: config::Hop| HopRow {
@@ -53,7 +53,7 @@ pub(in crate::mke) fn outdated<'h>(
     hosts: &'h Hosts,
     mke: &'h Version,
 ) -> impl Iterator<Item = (HostId, Version, Version)> + 'h {
-    let compatibility = &hosts.shared.wishes.compatibility;
+    let compatibility = &hosts.shared.inputs.compatibility;
     hosts.facts().filter_map(move |(id, facts)| {
         let engine = Version::parse(facts.engine_version()?).ok()?;
         match compatibility.fits(mke, &engine) {

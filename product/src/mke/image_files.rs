@@ -1,12 +1,22 @@
 //! Archives of images in a directory of this machine, as `docker save` writes them, and which images they hold.
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Read, Seek};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
 
 use flate2::read::MultiGzDecoder;
 use rig::transfer::Part;
 use serde::Deserialize;
+use tokio::sync::OnceCell;
+
+/// What was found in a directory, once one host needs to know.
+pub(super) type ImageFiles = Arc<OnceCell<Arc<Vec<ImageFile>>>>;
+
+/// How long a host may take to receive and load one archive.
+pub(super) const LOAD_LIMIT: Duration = Duration::from_secs(6 * 60 * 60);
 
 /// The list of images in an archive.
 const LIST: &str = "manifest.json";
@@ -176,6 +186,16 @@ fn list_in<R: Read>(entries: tar::Entries<'_, R>) -> io::Result<Option<Vec<u8>>>
 pub fn plain_name(name: &str) -> &str {
     let name = name.strip_prefix("docker.io/").unwrap_or(name);
     name.strip_prefix("library/").unwrap_or(name)
+}
+
+/// Reads lines of `<name> sha256:<id>`.
+pub(super) fn names_and_ids(text: &str) -> BTreeMap<String, String> {
+    let lines = text.lines().filter_map(|line| line.split_once(' '));
+    let images = lines.map(|(name, id)| {
+        let id = id.trim().trim_start_matches("sha256:");
+        (plain_name(name).to_owned(), id.to_owned())
+    });
+    images.collect()
 }
 
 #[cfg(test)]

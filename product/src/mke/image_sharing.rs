@@ -16,31 +16,19 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use configurer::image_copies::is_plain;
 use phase::{Failure, HostId};
+use rig::Host;
 use rig::transfer::Part;
-use tokio::sync::watch;
+use tokio::sync::Notify;
 
+pub(super) use self::turns::Route;
 use self::turns::Turns;
-pub(super) use self::turns::Way;
-use super::facts::Facts;
 use super::image_files::ImageFile;
-use super::ports::free_between_hosts;
-use super::shared::Shared;
 
 /// Where a host can serve images.
 #[derive(Debug, Clone)]
 pub(super) struct Source {
-    address: String,
-    ports: Vec<u16>,
-}
-
-impl Source {
-    /// Returns that of a host.
-    pub(super) fn new(shared: &Shared, id: HostId, facts: &Facts) -> Self {
-        Self {
-            address: shared.advertise_address(id, facts),
-            ports: free_between_hosts(shared, id, facts),
-        }
-    }
+    pub(super) address: String,
+    pub(super) ports: Vec<u16>,
 }
 
 /// Who has which archive in this run, and who copies from whom.
@@ -48,7 +36,7 @@ impl Source {
 pub(super) struct Sharing {
     turns: Mutex<Turns>,
     sources: Mutex<BTreeMap<HostId, Source>>,
-    changed: watch::Sender<()>,
+    changed: Notify,
 }
 
 impl Sharing {
@@ -71,21 +59,18 @@ impl Sharing {
         if is_source {
             self.sources().insert(host, source.clone());
         }
-        let mut changes = self.changed.subscribe();
         loop {
-            let way = self.turns().next(host, file, is_source);
-            match way {
-                Way::Done => return None,
-                Way::Wait => {
-                    // The sender lives in self.
-                    let _ = changes.changed().await;
-                }
-                Way::Upload | Way::Copy(_) => {
+            let changed = self.changed.notified();
+            let route = self.turns().next(host, file, is_source);
+            match route {
+                Route::Done => return None,
+                Route::Wait => changed.await,
+                Route::Upload | Route::Copy(_) => {
                     return Some(Turn {
                         sharing: self,
                         host,
                         file: file.to_owned(),
-                        way,
+                        route,
                         is_loaded: false,
                     });
                 }
@@ -93,11 +78,14 @@ impl Sharing {
         }
     }
 
-    /// Takes a host off the sources, and waits until nobody copies from it: what comes next needs its ports.
+    /// Takes a host off the sources, and waits until no host copies from it: what comes next needs its ports.
     pub(super) async fn leave(&self, host: HostId) {
-        let mut changes = self.changed.subscribe();
-        while self.turns().leave(host) {
-            let _ = changes.changed().await;
+        loop {
+            let changed = self.changed.notified();
+            if !self.turns().leave(host) {
+                return;
+            }
+            changed.await;
         }
     }
 
@@ -108,14 +96,14 @@ impl Sharing {
     /// Fails if the hosts do not reach each other, if one of them lacks OpenSSH, and if the stream is cut off.
     pub(super) async fn copy(
         &self,
-        shared: &Shared,
         from: HostId,
-        to: HostId,
+        server: &Host,
+        client: &Host,
         file: &ImageFile,
     ) -> Result<BTreeMap<String, String>, Failure> {
         let source = self.sources().get(&from).cloned();
         let source = source.ok_or_else(|| Failure::new("the other host serves no images"))?;
-        copy::copy(shared.host(from)?, &source, shared.host(to)?, file).await
+        copy::copy(server, &source, client, file).await
     }
 }
 
@@ -125,7 +113,7 @@ pub(super) struct Turn<'s> {
     host: HostId,
     file: Part,
     /// From where.
-    pub(super) way: Way,
+    pub(super) route: Route,
     is_loaded: bool,
 }
 
@@ -139,9 +127,9 @@ impl Turn<'_> {
 impl Drop for Turn<'_> {
     fn drop(&mut self) {
         let mut turns = self.sharing.turns();
-        turns.end(self.host, &self.file, self.way, self.is_loaded);
+        turns.end(self.host, &self.file, self.route, self.is_loaded);
         drop(turns);
-        self.sharing.changed.send_replace(());
+        self.sharing.changed.notify_waiters();
     }
 }
 

@@ -2,32 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use config::{Role, Version};
+use config::Role;
 use phase::HostId;
 
 use super::cluster::Mke;
 use super::domain::Hosts;
 use super::facts::Facts;
 use super::msr;
-use super::phase::{upgrade_mke, upgrade_msr};
 use super::shared::Shared;
-
-/// Returns whether launchpad pulls the images of MKE to a host.
-///
-/// With the vendor's repositories MKE itself pulls on workers that join; from a custom repository the
-/// images have to be there under the names that MKE knows them by. For an upgrade they have to be there
-/// in any case: MKE would pull them when the worker is empty already.
-pub fn gets_images(shared: &Shared, id: HostId, facts: &Facts) -> bool {
-    match shared.role(id) {
-        Role::Manager => true,
-        // Those for Windows are large, and a kubelet there waits for them in vain.
-        Role::Worker | Role::Msr => {
-            facts.is_windows()
-                || shared.config.mke.has_custom_repo()
-                || has_other_release(shared, facts)
-        }
-    }
-}
 
 /// Returns which of the images of MKE a host gets. A worker runs few of them: with the vendor's repositories, it gets
 /// those that it has in another release.
@@ -53,31 +35,24 @@ pub fn needs_images(hosts: &Hosts, id: HostId) -> bool {
     let comes = match &cluster.mke {
         Mke::Absent => cluster.install_under_way.is_none(),
         Mke::Installed(_) => {
-            !host.facts.swarm.is_member() || upgrade_mke::outdated(shared, cluster).is_some()
+            !host.facts.swarm.is_member() || cluster.outdated_mke(shared).is_some()
         }
         Mke::Unknown | Mke::Partial => false,
     };
-    !host.notes.images_pulled && gets_images(shared, id, &host.facts) && comes
-}
-
-/// Returns whether a host runs another release of MKE than the one that is wanted.
-pub fn has_other_release(shared: &Shared, facts: &Facts) -> bool {
-    let installed = facts.mke.proxy_version.as_deref();
-    let installed = installed.and_then(|version| Version::parse(version).ok());
-    installed.is_some_and(|version| version != shared.config.mke.version)
+    !host.notes.images_pulled && shared.gets_images(id, &host.facts) && comes
 }
 
 /// Returns whether a host will run a release that it does not run now.
 pub fn needs_new_images(shared: &Shared, id: HostId, facts: &Facts) -> bool {
     !facts.swarm.is_member()
-        || has_other_release(shared, facts)
+        || shared.has_other_release(facts)
         || needs_msr_images(shared, id, facts)
 }
 
 /// Returns whether a host will run a version of MSR that it does not run now.
 pub fn needs_msr_images(shared: &Shared, id: HostId, facts: &Facts) -> bool {
     let is_one = shared.role(id) == Role::Msr && msr::wanted(shared).is_some();
-    is_one && (!facts.has_replica() || upgrade_msr::is_outdated(shared, facts.msr.as_ref()))
+    is_one && (!facts.has_replica() || msr::is_outdated(shared, facts.msr.as_ref()))
 }
 
 /// Returns whether a host has the images of the release that is wanted, or gets them from this machine: then it needs

@@ -7,7 +7,7 @@ use rig::{Command, CommandError, Effect};
 use secrecy::SecretString;
 
 use super::failure::explain_or;
-use super::shared::LinuxHost;
+use super::linux_host::LinuxHost;
 
 /// The name that the installer looks for.
 pub(super) const NAME: &str = "com.docker.ucp.config";

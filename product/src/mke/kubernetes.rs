@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use hyper::Method;
 use phase::failure::chain;
-use phase::{Context, Failure, HostId, Look, Patience};
+use phase::{Context, Failure, HostId, Look, Polling};
 use secrecy::{ExposeSecret, SecretString};
 use serde_json::{Value, json};
 
@@ -12,8 +12,8 @@ use super::api::{Answer, Api, ApiError};
 use super::ca;
 use super::cluster::Mke;
 use super::domain::{Hosts, MkeDomain};
+use super::linux_host::LinuxHost;
 use super::login::{Credentials, log_in};
-use super::shared::LinuxHost;
 
 /// How long one request may take.
 const REQUEST: Duration = Duration::from_secs(30);
@@ -51,8 +51,8 @@ impl Kubernetes {
         }
         let manager = cx.shared.manager(leader)?;
         let api = ca::client(cx, leader, hosts).await?;
-        let (patience, what) = (Patience::until(ANSWER), "MKE's administrator to log in");
-        let token = cx.wait_until(leader, what, patience, || async {
+        let (polling, what) = (Polling::until(ANSWER), "MKE's administrator to log in");
+        let token = cx.wait_until(leader, what, polling, || async {
             match log_in(&api, &manager, credentials, REQUEST).await {
                 Ok(token) => Ok(Look::Done(token)),
                 Err(error) if error.is_final() => {

@@ -15,13 +15,14 @@ use rig::retry::Backoff;
 use rig::{CommandError, Output};
 
 use super::failure::explain;
-use super::shared::{LinuxHost, Shared};
+use super::linux_host::LinuxHost;
+use super::shared::Shared;
 
 /// Takes the lock. $1 record, $2 id of the run in it, $3 `break` or `keep`, $4 seconds after which a lock
 /// is stale. Prints `ours <last run>` or `held <age> <record>`.
 const ACQUIRE: &str = include_str!("scripts/acquire_lock.sh");
 
-/// Gives a sign of life. $1 run id. Prints `kept` or `lost`.
+/// Sends a heartbeat. $1 run id. Prints `kept` or `lost`.
 const RENEW: &str = include_str!("scripts/renew_lock.sh");
 
 /// How long a manager may take to renew the lock, a connection that is made again included. The

@@ -2,23 +2,29 @@
 //!
 //! | module | holds |
 //! |---|---|
-//! | [`apply`] [`reset`] [`describe`] [`backup`] | the phases of each command, in their order |
+//! | [`apply`] [`reset`] [`describe`] [`backup`] [`client_config`] | the phases of each command, in their order |
 //! | [`supported`] | what a configuration asks for that has no phase yet |
 //! | [`server_certificates`] | whether private keys belong to their certificates |
-//! | [`shared`] | what every phase may look at: configuration, hosts, wishes |
+//! | [`shared`] | what every phase may look at: configuration, hosts, inputs |
 //! | [`facts`] | what is known of one host, and the script that finds it out |
+//! | [`discovery`] | runs that script |
+//! | [`host_findings`] | checks of a single host that several commands share |
 //! | [`cluster`] | what is known of the cluster, derived from its hosts |
+//! | `domain` | MKE as the phase manager sees it |
+//! | [`ports`] | whether hosts reach the ports of each other |
 //! | [`phase`] | one file for each phase |
 //! | [`actions`] | carries out what `configurer` has decided |
 //! | `reboot` | reboots Windows hosts whose installers need that |
 //! | `windows_findings` | whether the cluster can have workers with Windows |
 //! | [`installer`] | installers of vendors: detached, followed, joined again |
-//! | [`archive`] | backups of MKE, on their way to the operator's machine |
+//! | [`backups`] | where backups of MKE are kept |
+//! | `archive` | streams a backup from a manager to that place |
 //! | [`api`] | MKE's HTTPS API, reached through a host |
 //! | `ca` | the CA of the controllers' certificates |
 //! | [`login`] | a session as the administrator |
-//! | [`client_config`] | client bundles: from any manager that answers |
-//! | [`bundle`] | their archives, in which nothing is believed |
+//! | [`client_bundle`] | client bundles |
+//! | `client_bundle_download` | downloads one from any manager that answers |
+//! | [`bundle`] | reads the zip archive of a client bundle |
 //! | [`kubeconfig`] | kubeconfig files: named after the cluster, merged into others |
 //! | [`health`] | gates between disruptive steps |
 //! | [`hops`] | the upgrades that lead to another release of MKE |
@@ -29,7 +35,10 @@
 //! | `certificates` | the user's server certificate, on the managers |
 //! | `selection` | what a run that may change some hosts only cannot do |
 //! | `remains` | what is left of MKE, and how it goes |
-//! | `nodes` | changes of nodes: labels, availability; many in one command |
+//! | `node_changes` | labels and availability of nodes; many changes in one command |
+//! | `nodes` | changes, demotes and removes nodes |
+//! | `retry` | retries operations of the swarm |
+//! | [`linux_host`] | a host that is known to run Linux |
 //! | `msr` | where replicas of MSR are, how its installer is called, whether they are well |
 //! | [`msr_certificate`] | the certificate that replicas of MSR serve, and the configured one |
 //! | `msr_findings` | whether MSR can become what the configuration says |
@@ -39,9 +48,11 @@
 //! | `kubernetes` | what draining a node needs of Kubernetes |
 //! | `drain` | takes nodes out of service, and lets them come back |
 //! | [`images`] | which images a host needs |
+//! | `pull` | pulls images from a registry |
 //! | `upload` | sends files to commands on hosts |
 //! | `receive` | takes what a host sends: backups, packages, images |
-//! | [`collect`] | the phases of `bundle`, and what they have in common |
+//! | [`collect`] | the phases of `bundle` |
+//! | `bundle_member` | adds an archive from a host to the bundle |
 //! | [`offline_bundle`] | the file that `bundle` writes and `apply` reads |
 //! | [`support`] | the phases of `support-bundle` |
 //! | [`support_bundle`] | the file that it writes |
@@ -56,16 +67,21 @@
 pub mod actions;
 pub mod api;
 pub mod apply;
-pub mod archive;
+mod archive;
 pub mod backup;
+pub mod backups;
 pub mod bundle;
+mod bundle_member;
 mod ca;
 mod certificates;
+pub mod client_bundle;
+mod client_bundle_download;
 pub mod client_config;
 pub mod cluster;
 pub mod collect;
 pub mod connect;
 pub mod describe;
+pub mod discovery;
 mod domain;
 mod drain;
 mod engine;
@@ -74,6 +90,7 @@ pub mod facts;
 pub mod failure;
 pub mod health;
 pub mod hops;
+pub mod host_findings;
 pub mod image_files;
 mod image_sharing;
 pub mod images;
@@ -81,22 +98,26 @@ pub mod installer;
 mod installer_config;
 pub mod kubeconfig;
 mod kubernetes;
+pub mod linux_host;
 pub mod lock;
 pub mod login;
 mod msr;
 pub mod msr_certificate;
 mod msr_findings;
+mod node_changes;
 mod nodes;
 mod offers;
 pub mod offline_bundle;
 pub mod phase;
 pub mod ports;
+mod pull;
 pub mod question;
 mod reboot;
 mod receive;
 mod refused_setting;
 mod remains;
 pub mod reset;
+mod retry;
 mod selection;
 pub mod server_certificates;
 pub mod shared;

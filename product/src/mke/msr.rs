@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use config::{Flags, Msr, ReplicaIds, Role};
-use phase::{Context, Failure, HostId, Known, Look, Patience};
+use config::{Flags, Msr, ReplicaIds, Role, Version};
+use phase::{Context, Failure, HostId, Known, Look, Polling};
 use rig::Command;
 use rig::shell::quote;
 use secrecy::{ExposeSecret as _, SecretString};
@@ -18,7 +18,8 @@ use super::facts::{Facts, MsrOnHost, MsrTrouble};
 use super::installer;
 use super::installer::operation::{Operation, Secret};
 use super::installer::tool::MSR;
-use super::shared::{LinuxHost, Shared};
+use super::linux_host::LinuxHost;
+use super::shared::Shared;
 
 /// How long an operation may take: the vendor's tool goes through the replicas one after the other.
 const OPERATION: Duration = Duration::from_secs(4 * 60 * 60);
@@ -209,7 +210,7 @@ pub(super) fn operation(
         false => "--ucp-ca",
     };
     flags.extend(msr.install_flags.only(&[trust]).shell_words());
-    if shared.wishes.debug && !flags.iter().any(|flag| flag.starts_with("--debug")) {
+    if shared.inputs.debug && !flags.iter().any(|flag| flag.starts_with("--debug")) {
         flags.push("--debug".to_owned());
     }
     Some(Operation {
@@ -415,8 +416,8 @@ pub(super) async fn wait(
     all: &[(HostId, u16)],
 ) -> Result<BTreeMap<String, bool>, Failure> {
     cx.progress(id, "waiting until all replicas of MSR are healthy");
-    let patience = Patience::until(GATE);
-    let gate = cx.wait_until(id, "healthy replicas of MSR", patience, || async {
+    let polling = Polling::until(GATE);
+    let gate = cx.wait_until(id, "healthy replicas of MSR", polling, || async {
         let answers = all
             .iter()
             .map(|(id, port)| async { (*id, ask(cx, *id, *port).await) });
@@ -471,9 +472,9 @@ pub(super) async fn gate_after_restart(
     }
     let port = port(&cx.shared, msr);
     let host = cx.shared.host(id)?;
-    let patience = Patience::until(GATE);
+    let polling = Polling::until(GATE);
     let what = "the replica of MSR to serve";
-    cx.wait_until(id, what, patience, || async {
+    cx.wait_until(id, what, polling, || async {
         let ping = Command::read("curl")
             .args(["-fksS", "--noproxy", "*", "-m", "15", "-o", "/dev/null"])
             .arg(format!("https://127.0.0.1:{port}/_ping"))
@@ -484,6 +485,13 @@ pub(super) async fn gate_after_restart(
         })
     })
     .await
+}
+
+/// Returns whether a host has a replica that is older than the version that is wanted.
+pub(super) fn is_outdated(shared: &Shared, found: Option<&MsrOnHost>) -> bool {
+    let installed = found.and_then(|found| Version::parse(found.version.as_deref()?).ok());
+    let wanted = wanted(shared).map(|msr| &msr.version);
+    installed.is_some_and(|installed| wanted.is_some_and(|wanted| installed < *wanted))
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use phase::{Context, Failure, Finding, HostId, Look, Patience};
+use phase::{Context, Failure, Finding, HostId, Look, Polling};
 use rig::Host;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
@@ -85,7 +85,7 @@ pub(super) async fn wait(
 ) -> Result<(), Failure> {
     let all = with_replica(hosts);
     let what = "MSR to serve the new certificate";
-    cx.wait_until(id, what, Patience::until(CHANGED), || async {
+    cx.wait_until(id, what, Polling::until(CHANGED), || async {
         let trouble = trouble(cx, &all, wanted).await?;
         Ok(trouble.map_or(Look::Done(()), Look::NotYet))
     })

@@ -7,7 +7,7 @@ use phase::Finding;
 
 use super::domain::Hosts;
 use super::facts::MsrTrouble;
-use super::phase::{reconfigure_msr, remove_msr_replicas, upgrade_msr};
+use super::phase::{reconfigure_msr, remove_msr_replicas};
 use super::{msr, msr_certificate};
 
 /// Returns every problem.
@@ -32,7 +32,7 @@ pub(super) fn findings(hosts: &Hosts) -> Vec<Finding> {
 /// Whether the version runs on the MKE and the engines that the hosts will have.
 fn fit(hosts: &Hosts) -> Vec<Finding> {
     let shared = &hosts.shared;
-    let compatibility = &shared.wishes.compatibility;
+    let compatibility = &shared.inputs.compatibility;
     let Some(msr) = msr::wanted(shared) else {
         return Vec::new();
     };
@@ -121,7 +121,7 @@ fn version(hosts: &Hosts) -> Vec<Finding> {
 fn password(hosts: &Hosts) -> Option<Finding> {
     let shared = &hosts.shared;
     let lacks_one = |(_, msr): (_, Option<&super::facts::MsrOnHost>)| {
-        msr.is_none_or(|found| found.replica.is_none()) || upgrade_msr::is_outdated(shared, msr)
+        msr.is_none_or(|found| found.replica.is_none()) || msr::is_outdated(shared, msr)
     };
     // An install of MKE can make one up.
     let will_be_known = hosts.cluster.mke_version().is_none();
@@ -139,7 +139,7 @@ fn password(hosts: &Hosts) -> Option<Finding> {
 /// Replicas that do not serve: nothing may be done to the others then.
 fn health(hosts: &Hosts) -> Vec<Finding> {
     let has_lost_most = msr::has_lost_most(hosts);
-    if has_lost_most && hosts.shared.wishes.repairs_msr {
+    if has_lost_most && hosts.shared.inputs.repairs_msr {
         return Vec::new();
     }
     let finding = |(id, trouble): (phase::HostId, &MsrTrouble)| {
@@ -184,7 +184,7 @@ fn parity(hosts: &Hosts) -> Option<Finding> {
 
 /// The vendor's tool upgrades and reconfigures all replicas or none.
 fn change_of_all(hosts: &Hosts) -> Option<Finding> {
-    let is_outdated = |(_, msr)| upgrade_msr::is_outdated(&hosts.shared, msr);
+    let is_outdated = |(_, msr)| msr::is_outdated(&hosts.shared, msr);
     let change = match msr::hosts_of_msr(hosts).any(is_outdated) {
         true => "upgraded",
         false if reconfigure_msr::is_needed(hosts) => "reconfigured",

@@ -1,132 +1,21 @@
-//! Changes of nodes. Those that are made at the same time go to the leader in one command: where 30
-//! nodes are labelled, 30 starts of the docker command cost a busy manager half a minute.
+//! Changes, demotes and removes nodes of the swarm, with retries.
 
-use std::collections::BTreeMap;
-use std::fmt::Write as _;
-use std::mem;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use phase::{Context, Failure, HostId, Look, Patience};
+use phase::{Context, Failure, HostId, Look, Polling};
 use rig::{Command, Effect};
-use serde::Deserialize;
-use serde_json::{Map, Value};
-use tokio::sync::oneshot;
+use serde_json::Value;
 
 use super::domain::MkeDomain;
-use super::failure::explain;
-use super::shared::LinuxHost;
-use super::swarm::{insist, persist};
-
-/// $1.. ids of nodes. Prints an object for each.
-const READ: &str = include_str!("scripts/read_nodes.sh");
-
-/// Changes the nodes of stdin, and prints how that went.
-const UPDATE: &str = include_str!("scripts/update_nodes.sh");
+use super::linux_host::LinuxHost;
+use super::node_changes::{Change, read_nodes};
+use super::retry::retry;
+use super::swarm::run_with_retry;
 
 const REMOVE: &str = include_str!("scripts/remove_node.sh");
 
 /// How long a manager may take to give up its place: the leader tries every 5 s.
 const DEMOTION: Duration = Duration::from_secs(120);
-
-const FAILED: &str = "cannot change the node";
-
-/// Label of a node that launchpad has taken out of service, and lets come back.
-pub(super) const LABEL_DRAINED: &str = "com.mirantis.launchpad.drained";
-
-/// Label of workers that keep their release of MKE while the managers are upgraded.
-pub(super) const LABEL_HELD: &str = "com.docker.ucp.upgrade-hold";
-
-/// A change of what the swarm knows of a node. Everything else stays as it is.
-#[derive(Debug, Clone)]
-pub(super) enum Change {
-    /// Sets labels.
-    Label(BTreeMap<String, String>),
-    /// Takes the node out of service and marks it, at once. One that an administrator has taken out stays
-    /// his: it gets no mark.
-    Drain,
-    /// Marks a node that is to lose its pods only, unless an administrator has taken it out of service.
-    Mark,
-    /// Lets a marked node take work again, and takes the mark away.
-    Return,
-    /// Lets MKE upgrade a worker that was held back.
-    Release,
-    /// Makes a worker of a manager.
-    Demote,
-}
-
-impl Change {
-    /// Makes the change in what a manager has told of a node; returns whether there was one to make.
-    fn make(&self, spec: &mut Map<String, Value>) -> bool {
-        let before = spec.clone();
-        let labels = spec.entry("Labels").or_insert(Value::Null);
-        if !labels.is_object() {
-            *labels = Value::Object(Map::new());
-        }
-        let is_marked = labels.get(LABEL_DRAINED).is_some();
-        match self {
-            Self::Label(wanted) => {
-                for (key, value) in wanted {
-                    labels[key] = Value::from(value.as_str());
-                }
-            }
-            Self::Drain if before.get("Availability") == Some(&Value::from("active")) => {
-                labels[LABEL_DRAINED] = Value::from("true");
-                spec.insert("Availability".to_owned(), Value::from("drain"));
-            }
-            Self::Mark if before.get("Availability") == Some(&Value::from("active")) => {
-                labels[LABEL_DRAINED] = Value::from("true");
-            }
-            Self::Release => {
-                labels
-                    .as_object_mut()
-                    .map(|labels| labels.remove(LABEL_HELD));
-            }
-            Self::Return if is_marked => {
-                labels
-                    .as_object_mut()
-                    .map(|labels| labels.remove(LABEL_DRAINED));
-                spec.insert("Availability".to_owned(), Value::from("active"));
-            }
-            Self::Demote => {
-                spec.insert("Role".to_owned(), Value::from("worker"));
-            }
-            Self::Drain | Self::Mark | Self::Return => return false,
-        }
-        *spec != before
-    }
-}
-
-/// Nodes that are to be changed.
-#[derive(Default)]
-pub(super) struct Waiting {
-    jobs: Mutex<Vec<Job>>,
-    /// Held by who sends a command.
-    turn: tokio::sync::Mutex<()>,
-}
-
-struct Job {
-    node: String,
-    change: Change,
-    answer: oneshot::Sender<Result<(), Failure>>,
-}
-
-/// A node, as `GET /nodes/{id}` tells of it.
-#[derive(Deserialize)]
-#[serde(rename_all = "PascalCase")]
-struct Node {
-    #[serde(rename = "ID")]
-    id: String,
-    version: Version,
-    /// All that can be set; sent back whole.
-    spec: Map<String, Value>,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "PascalCase")]
-struct Version {
-    index: u64,
-}
 
 /// Changes the node of a host.
 ///
@@ -140,58 +29,8 @@ pub(super) async fn change(
     leader: &LinuxHost,
     change: &Change,
 ) -> Result<(), Failure> {
-    let waiting = &cx.shared.nodes;
-    let attempt = || waiting.change(leader, node, change);
-    persist(cx, id, "change the node", attempt).await
-}
-
-impl Waiting {
-    /// Puts a node into the queue, and sends the queue if nobody does.
-    async fn change(&self, leader: &LinuxHost, node: &str, change: &Change) -> Result<(), Failure> {
-        loop {
-            let (answer, mut answered) = oneshot::channel();
-            self.jobs().push(Job {
-                node: node.to_owned(),
-                change: change.clone(),
-                answer,
-            });
-            let answer = tokio::select! {
-                biased;
-                answer = &mut answered => answer,
-                _turn = self.turn.lock() => {
-                    let jobs = mem::take(&mut *self.jobs());
-                    send(leader, jobs).await;
-                    answered.await
-                }
-            };
-            // There is none where another host had sent this node, and was interrupted.
-            if let Ok(answer) = answer {
-                return answer;
-            }
-        }
-    }
-
-    fn jobs(&self) -> MutexGuard<'_, Vec<Job>> {
-        self.jobs.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-/// Changes nodes, and tells who waits how that went.
-async fn send(leader: &LinuxHost, jobs: Vec<Job>) {
-    if jobs.is_empty() {
-        return;
-    }
-    let mut results = update(leader, &jobs).await;
-    for job in jobs {
-        let result = match &mut results {
-            Ok(results) => results
-                .remove(&job.node)
-                .unwrap_or_else(|| Err(refused("it ended without an answer"))),
-            Err(failure) => Err(failure.clone()),
-        };
-        // Who has stopped waiting needs no answer.
-        let _ = job.answer.send(result);
-    }
+    let attempt = || cx.shared.nodes.change(leader, node, change);
+    retry(cx, id, "change the node", attempt).await
 }
 
 /// Waits until a node that was demoted is no manager any more: its place in the raft is given up later than
@@ -206,13 +45,9 @@ pub(super) async fn wait_for_demotion(
     node: &str,
 ) -> Result<(), Failure> {
     let what = "the demotion of the manager";
-    cx.wait_until(leader, what, Patience::until(DEMOTION), || async {
-        let command = Command::script(READ, Effect::Read)
-            .arg(node)
-            .title("read nodes of the swarm")
-            .timeout(Duration::from_secs(60))
-            .docker();
-        let read = insist(cx, leader, "cannot read the node", command).await?;
+    cx.wait_until(leader, what, Polling::until(DEMOTION), || async {
+        let command = read_nodes([node], Duration::from_secs(60));
+        let read = run_with_retry(cx, leader, "cannot read the node", command).await?;
         let seen: Value = serde_json::from_str(&read.stdout_text()).unwrap_or_default();
         Ok(match seen.get("ManagerStatus") {
             Some(_) => Look::NotYet("it is still a manager".to_owned()),
@@ -237,133 +72,6 @@ pub(super) async fn remove(
         .title("remove a node from the swarm")
         .timeout(Duration::from_secs(60))
         .docker();
-    let removed = insist(cx, leader, "cannot remove the node", command).await;
+    let removed = run_with_retry(cx, leader, "cannot remove the node", command).await;
     removed.map(drop)
-}
-
-type Results = BTreeMap<String, Result<(), Failure>>;
-
-/// Reads nodes, and writes them back as they are to be: a manager refuses those that somebody else has
-/// changed in between.
-async fn update(leader: &LinuxHost, jobs: &[Job]) -> Result<Results, Failure> {
-    let nodes = jobs.iter().map(|job| job.node.as_str());
-    // Some 20 ms each; seconds where many nodes join at the same time and disks are busy.
-    let limit = Duration::from_secs(60 + 5 * jobs.len() as u64);
-    let command = Command::script(READ, Effect::Read)
-        .args(nodes)
-        .title("read nodes of the swarm")
-        .timeout(limit)
-        .docker();
-    let read = leader.run(command).await;
-    let read = read.map_err(|error| explain(FAILED, &error))?;
-    let (request, mut results) = requests(jobs, &read.stdout_text());
-    if request.is_empty() {
-        return Ok(results);
-    }
-    let command = Command::script(UPDATE, Effect::Change)
-        .stdin(request)
-        .title("change nodes of the swarm")
-        .timeout(limit)
-        .docker();
-    let written = leader.run(command).await;
-    let written = written.map_err(|error| explain(FAILED, &error))?;
-    for line in written.stdout_text().lines() {
-        let (node, answer) = line.split_once(' ').unwrap_or((line, ""));
-        let result = match answer.trim_end().strip_suffix(" 200") {
-            Some(_) => Ok(()),
-            None => Err(refused(answer)),
-        };
-        results.insert(node.to_owned(), result);
-    }
-    Ok(results)
-}
-
-/// Returns what the leader is asked for, a line for each node that changes, and how it went for the others:
-/// those that are well already, and those that it did not tell of.
-fn requests(jobs: &[Job], read: &str) -> (String, Results) {
-    let mut request = String::new();
-    let mut results = Results::new();
-    for (job, line) in jobs.iter().zip(read.lines()) {
-        let Ok(mut node) = serde_json::from_str::<Node>(line) else {
-            results.insert(job.node.clone(), Err(refused(line)));
-            continue;
-        };
-        if !job.change.make(&mut node.spec) {
-            results.insert(job.node.clone(), Ok(()));
-            continue;
-        }
-        let (id, version, spec) = (&node.id, node.version.index, Value::Object(node.spec));
-        let _ = writeln!(request, "{id} {version} {spec}");
-    }
-    (request, results)
-}
-
-/// Explains an answer that is not the one hoped for: `{"message":"…"} 500`.
-fn refused(answer: &str) -> Failure {
-    let mut objects = serde_json::Deserializer::from_str(answer).into_iter::<Value>();
-    let object = objects.next().and_then(Result::ok).unwrap_or_default();
-    let said = object["message"].as_str().unwrap_or(answer.trim());
-    let mut failure = Failure::new(FAILED);
-    failure.causes.push(format!("the leader answered: {said}"));
-    failure
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn job(node: &str) -> Job {
-        Job {
-            node: node.to_owned(),
-            change: Change::Label(BTreeMap::from([("a".to_owned(), "b c".to_owned())])),
-            answer: oneshot::channel().0,
-        }
-    }
-
-    #[test]
-    fn a_node_keeps_what_is_not_changed() {
-        let read = r#"{"ID":"x1","Version":{"Index":7},"Spec":{"Name":"n","Labels":{"z":"1"},"Role":"worker"}}
-{"message":"node x2 not found"}
-{"ID":"x3","Version":{"Index":8},"Spec":{"Labels":null,"Availability":"drain"}}
-"#;
-
-        let (request, results) = requests(&[job("x1"), job("x2"), job("x3"), job("x4")], read);
-
-        assert_eq!(
-            request,
-            r#"x1 7 {"Labels":{"a":"b c","z":"1"},"Name":"n","Role":"worker"}
-x3 8 {"Availability":"drain","Labels":{"a":"b c"}}
-"#
-        );
-        assert_eq!(results.len(), 1);
-        let failure = results["x2"].as_ref().unwrap_err();
-        assert_eq!(failure.causes, ["the leader answered: node x2 not found"]);
-    }
-
-    #[test]
-    fn only_nodes_that_launchpad_has_drained_come_back() {
-        let made = |change: Change, spec: &str| {
-            let mut spec: Map<String, Value> = serde_json::from_str(spec).unwrap();
-            let is_changed = change.make(&mut spec);
-            is_changed.then(|| Value::Object(spec).to_string())
-        };
-        let marked = r#"{"Availability":"drain","Labels":{"a":"b","com.mirantis.launchpad.drained":"true"}}"#;
-        let active = r#"{"Availability":"active","Labels":{"a":"b"}}"#;
-
-        assert_eq!(made(Change::Drain, active).unwrap(), marked);
-        assert_eq!(made(Change::Return, marked).unwrap(), active);
-        let without_pods = marked.replace("drain\"", "active\"");
-        assert_eq!(made(Change::Mark, active).unwrap(), without_pods);
-        assert_eq!(made(Change::Return, &without_pods).unwrap(), active);
-        for (change, spec) in [
-            (Change::Drain, r#"{"Availability":"drain","Labels":{}}"#),
-            (Change::Drain, r#"{"Availability":"pause","Labels":{}}"#),
-            (Change::Drain, marked),
-            (Change::Mark, r#"{"Availability":"drain","Labels":{}}"#),
-            (Change::Return, r#"{"Availability":"drain","Labels":{}}"#),
-            (Change::Return, active),
-        ] {
-            assert_eq!(made(change.clone(), spec), None, "{change:?} {spec}");
-        }
-    }
 }

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use configurer::Platform;
 use configurer::channel::Offer;
-use phase::{Context, Failure, HostId};
+use configurer::repository::EngineSource;
+use phase::Failure;
+use rig::Host;
 
-use super::domain::MkeDomain;
-use super::facts::Facts;
 use super::failure::explain;
 
 /// How many hosts may fail to reach a server before no other one asks it.
@@ -30,7 +31,7 @@ struct Asked {
 pub(super) enum Interest {
     /// An engine is installed from it.
     Needed,
-    /// Somebody may like to know: a site without internet does not wait for long.
+    /// The plan only mentions newer engines, so the timeout is short: the site may be offline.
     News,
 }
 
@@ -42,13 +43,13 @@ impl Offers {
     /// Fails where a host does not carry out the command.
     pub(super) async fn of(
         &self,
-        cx: &Context<MkeDomain>,
-        id: HostId,
-        facts: &Facts,
+        host: &Host,
+        platform: &dyn Platform,
+        source: &EngineSource<'_>,
+        environment: &BTreeMap<String, String>,
         interest: Interest,
     ) -> Result<Offer, Failure> {
-        let platform = facts.platform()?;
-        let repository = platform.repository(&cx.shared.engine_source());
+        let repository = platform.repository(source);
         let list = repository.list_urls.first().cloned().unwrap_or_default();
         let asked = {
             let mut lists = self.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -61,8 +62,8 @@ impl Offers {
         };
         if asked.offer.is_none() && asked.tries < tries {
             asked.tries += 1;
-            let command = platform.read_channel(&repository, patience, &cx.shared.environment(id));
-            let output = cx.shared.host(id)?.run(command).await;
+            let command = platform.read_channel(&repository, patience, environment);
+            let output = host.run(command).await;
             let output = output
                 .map_err(|error| explain("cannot read the versions in the channel", &error))?;
             asked.offer = repository.offer(&output.stdout_text());

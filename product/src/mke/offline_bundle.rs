@@ -124,10 +124,6 @@ impl fmt::Display for Supply {
     }
 }
 
-fn hex(digest: &[u8]) -> String {
-    digest.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
 fn header(name: &str, size: u64) -> io::Result<tar::Header> {
     let mut header = tar::Header::new_gnu();
     header.set_path(name)?;
@@ -203,7 +199,7 @@ impl Draft {
         self.contents.push(Content {
             file,
             size: self.size,
-            sha256: hex(&sum.finalize()),
+            sha256: hex::encode(sum.finalize()),
             supply,
         });
         Ok(())
@@ -422,7 +418,7 @@ fn members(path: &Path) -> io::Result<(Vec<Member>, Option<Vec<u8>>)> {
             false => None,
         };
         io::copy(&mut summed, &mut io::sink())?;
-        let sha256 = hex(&summed.sum.finalize());
+        let sha256 = hex::encode(summed.sum.finalize());
         let images = images.map(|images| ImageFile {
             part: Part {
                 path: path.to_owned(),

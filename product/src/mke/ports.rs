@@ -18,13 +18,12 @@ use std::time::Duration;
 
 use config::{Config, Role};
 use configurer::ports::{Firewall, Port};
-use phase::{Failure, Finding, HostId};
+use phase::{Failure, HostId};
 use rig::{Command, Host};
 
 pub use self::judge::{Closed, Untested};
 use self::routes::routes;
 use super::facts::Facts;
-use super::phase::validate_hosts::{pod_interfaces, ports_in_use, privilege};
 use super::shared::Shared;
 
 /// After this time hosts end a test themselves, whatever has become of us.
@@ -211,19 +210,6 @@ impl Party {
         self.peer.is_tested = false;
         self
     }
-}
-
-/// Returns what is wrong with a host before its ports are tested, each with a word for programs.
-pub fn troubles(shared: &Shared, id: HostId, facts: &Facts) -> Vec<(&'static str, Finding)> {
-    let found = [
-        ("no-root", privilege(id, facts)),
-        ("port-in-use", ports_in_use(shared, id, facts)),
-        ("pod-interfaces", pod_interfaces(shared, id, facts)),
-    ];
-    let found = found.into_iter();
-    found
-        .flat_map(|(class, found)| found.into_iter().map(move |one| (class, one)))
-        .collect()
 }
 
 /// What a test has found.

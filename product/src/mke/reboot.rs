@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use config::Connection;
+use config::Endpoint;
 use configurer::{Boot, windows};
-use phase::{Context, Failure, HostId, Look, Patience};
+use phase::{Context, Failure, HostId, Look, Polling};
 
 use super::domain::MkeDomain;
 use super::failure::explain;
@@ -23,10 +23,7 @@ pub(super) async fn reboot(
     booted: Boot,
     has_begun: bool,
 ) -> Result<(), Failure> {
-    if matches!(
-        cx.shared.host_config(id).connection,
-        Connection::Localhost(_)
-    ) {
+    if matches!(cx.shared.host_config(id).connection, Endpoint::Local) {
         let failure = Failure::new("the host needs a reboot, and it runs launchpad");
         return Err(failure.hint("reboot it, then run the same command again"));
     }
@@ -39,7 +36,7 @@ pub(super) async fn reboot(
     // What is left of the connection does not outlive the reboot.
     host.close().await;
     let what = "the host to be back after its reboot";
-    cx.wait_until(id, what, Patience::until(BACK), || async {
+    cx.wait_until(id, what, Polling::until(BACK), || async {
         let asked = host.run(windows::read_boot()).await;
         Ok(
             match asked.map(|output| Boot::read(&output.stdout_text())) {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use configurer::daemon_json;
+use configurer::paths::LINUX;
 use phase::Failure;
 use serde_json::{Map, Value};
 
@@ -39,14 +39,14 @@ pub(super) fn hinted(
     let lines = failure.command.iter().flat_map(|one| &one.stderr_tail);
     let said: Vec<&str> = lines.map(String::as_str).collect();
     let said = said.join("\n");
-    match complaint(&said) {
+    match error_message(&said) {
         Some(_) => failure.hint(next_move(text, place, configured, &said)),
         None => failure,
     }
 }
 
 /// Returns the last line in which an engine says why it does not start; a journal has others, too.
-fn complaint(said: &str) -> Option<&str> {
+fn error_message(said: &str) -> Option<&str> {
     let mut lines = said.lines().filter(|line| {
         line.contains("unable to configure") || line.contains("failed to start daemon")
     });
@@ -56,9 +56,9 @@ fn complaint(said: &str) -> Option<&str> {
 /// Returns the setting that an engine speaks of: by its name, by its value, or by its name in words
 /// (`invalid max concurrent downloads: -1`).
 fn named<'s>(settings: &'s Map<String, Value>, said: &str) -> Option<&'s str> {
-    let said = complaint(said)?;
+    let said = error_message(said)?;
     // The path of the file has words of its own.
-    let said = said.replace(daemon_json::PATH, "");
+    let said = said.replace(LINUX.daemon_json, "");
     let said = said.replace(configurer::paths::WINDOWS.daemon_json, "");
     let words: Vec<&str> = said
         .split(|c: char| !c.is_ascii_alphanumeric() && c != '-')
@@ -139,7 +139,7 @@ mod tests {
                  /etc/docker/daemon.json: {said}\nsystemd[1]: docker.service: Failed\n"
             );
 
-            let hint = next_move(&text.to_string(), daemon_json::PATH, &configured, &said);
+            let hint = next_move(&text.to_string(), LINUX.daemon_json, &configured, &said);
 
             assert!(hint.contains(key), "{said}: {hint}");
         }

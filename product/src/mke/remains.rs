@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use phase::{Context, Failure, HostId, Work};
+use phase::{ConcurrencyClass, Context, Failure, HostId};
 use rig::{Command, Effect};
 
 use super::domain::{Hosts, MkeDomain};
 use super::facts::Facts;
 use super::failure::explain;
-use super::shared::LinuxHost;
+use super::linux_host::LinuxHost;
 
 /// Removes the services of MKE and its uninstaller, or swarm would make their containers again.
 const REMOVE_SERVICES: &str = include_str!("scripts/remove_mke_services.sh");
@@ -31,7 +31,7 @@ pub(super) async fn remove(
     let running = hosts.facts().filter(|(_, facts)| facts.engine_runs());
     let running: Vec<HostId> = running.map(|(id, _)| id).collect();
     let results = cx
-        .on_each_host(running, Work::Own, |id| async move {
+        .on_each_host(running, ConcurrencyClass::Own, |id| async move {
             let platform = hosts[id].facts.platform()?;
             let host = cx.shared.host(id)?;
             host.run(platform.remove_mke())

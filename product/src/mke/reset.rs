@@ -9,6 +9,7 @@ use phase::{Check, Finding, Manager};
 use super::apply::{closing, observe};
 use super::connect::Connecting;
 use super::domain::{Hosts, MkeDomain};
+use super::host_findings::privilege;
 use super::phase::clean_up_hosts::CleanUpHosts;
 use super::phase::gather_facts::Use;
 use super::phase::leave_swarm::LeaveSwarm;
@@ -18,7 +19,7 @@ use super::phase::uninstall_mcr::UninstallMcr;
 use super::phase::uninstall_mke::UninstallMke;
 use super::phase::uninstall_msr::UninstallMsr;
 use super::phase::validate_facts::{Purpose, one_swarm};
-use super::phase::validate_hosts::{file_systems, package_database, privilege, system};
+use super::phase::validate_hosts::{file_systems, package_database, system};
 use super::strangers;
 
 /// Returns the phases of `reset`.

@@ -4,12 +4,11 @@ use phase::Finding;
 
 use super::cluster::Mke;
 use super::domain::Hosts;
-use super::phase::upgrade_mke;
 
 /// Returns why hosts cannot be changed alone: what is to be done first concerns the whole cluster.
 pub(super) fn findings(hosts: &Hosts) -> Vec<Finding> {
     let (shared, cluster) = (&hosts.shared, &hosts.cluster);
-    if shared.wishes.only.is_none() {
+    if shared.inputs.only.is_none() {
         return Vec::new();
     }
     let whole = shared.config.command_line("apply");
@@ -27,7 +26,7 @@ pub(super) fn findings(hosts: &Hosts) -> Vec<Finding> {
             "no manager can say whether MKE is installed".to_owned(),
             format!("bring the managers back first: `{whole}`"),
         ),
-        Mke::Installed(_) => match upgrade_mke::outdated(shared, cluster) {
+        Mke::Installed(_) => match cluster.outdated_mke(shared) {
             None => return Vec::new(),
             Some(from) => (
                 format!(

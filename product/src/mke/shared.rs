@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::IpAddr;
-use std::ops::Deref;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use config::{Compatibility, Config, DrainPolicy, Engines, Flags, Role, Share};
+use config::{Compatibility, Config, DrainPolicy, Engines, Flags, Role, Share, Version};
+use configurer::channel::Offer;
 pub use configurer::docker::RegistryLogin;
 use configurer::repository::{EngineSource, Installer};
 use phase::{Bound, Failure, HostId};
@@ -19,16 +19,17 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::sync::OnceCell;
 
-use super::archive::Backups;
-use super::client_config::{ClientBundle, Fetched};
+use super::backups::Backups;
+use super::client_bundle::{ClientBundle, Fetched};
 use super::facts::Facts;
+use super::image_files::ImageFiles;
 use super::image_sharing::Sharing;
 use super::installer::operation::LABEL_OPERATION;
 use super::installer::tool::{MKE, MSR};
-use super::nodes::Waiting;
-use super::offers::Offers;
+use super::linux_host::LinuxHost;
+use super::node_changes::NodeQueue;
+use super::offers::{Interest, Offers};
 use super::offline_bundle::{Draft, OfflineBundle};
-use super::phase::read_images::ImageFiles;
 use super::support_bundle::SupportBundle;
 
 /// The port of the swarm's control plane.
@@ -36,7 +37,7 @@ pub const SWARM_PORT: u16 = 2377;
 
 /// What the user asked for on the command line and in the environment.
 #[derive(Debug, Clone)]
-pub struct Wishes {
+pub struct RunInputs {
     /// `--concurrency`: how many workers may be unavailable at the same time.
     pub max_unavailable: Option<Bound>,
     /// `--drain-timeout`: how long a worker may take to be empty.
@@ -67,7 +68,7 @@ pub struct Wishes {
     pub support: Option<Arc<SupportBundle>>,
 }
 
-impl Default for Wishes {
+impl Default for RunInputs {
     fn default() -> Self {
         Self {
             max_unavailable: None,
@@ -115,7 +116,7 @@ impl Conduct {
             drain_seconds: shared.drain_timeout().as_secs(),
             drain_policy: policy.to_owned(),
             only: shared
-                .wishes
+                .inputs
                 .only
                 .iter()
                 .flatten()
@@ -155,20 +156,6 @@ impl Clock {
     }
 }
 
-/// A connected host that has Linux, for what runs there only: scripts for a POSIX shell.
-///
-/// [`Shared::manager`] makes it: MKE has its managers on Linux and nowhere else.
-#[derive(Clone)]
-pub struct LinuxHost(Host);
-
-impl Deref for LinuxHost {
-    type Target = Host;
-
-    fn deref(&self) -> &Host {
-        &self.0
-    }
-}
-
 /// What every phase of a run shares.
 pub struct Shared {
     /// The configuration.
@@ -176,7 +163,7 @@ pub struct Shared {
     /// Name of this run, unique.
     pub run_id: String,
     /// What the user asked for.
-    pub wishes: Wishes,
+    pub inputs: RunInputs,
     /// The wall clock of this machine.
     pub clock: Clock,
     names: Vec<String>,
@@ -197,13 +184,13 @@ pub struct Shared {
     /// Held while MKE makes a new certificate for a manager.
     pub(super) certificate_turn: tokio::sync::Mutex<()>,
     /// Nodes that are to be changed.
-    pub(super) nodes: Waiting,
+    pub(super) nodes: NodeQueue,
     /// The archives of images in directories of this machine, as far as they were opened.
     pub(super) image_files: Mutex<BTreeMap<PathBuf, ImageFiles>>,
     /// Which hosts have the images of those archives, and give them to others.
     pub(super) image_sharing: Sharing,
     /// What channels have, as far as this run has asked.
-    pub(super) offers: Offers,
+    offers: Offers,
     /// The vendor's installer for Windows hosts, without its content.
     installer: Installer,
 }
@@ -230,7 +217,7 @@ pub struct JoinTokens {
 
 impl Shared {
     /// Makes the shared state of a run; no host is connected yet.
-    pub fn new(config: Config, run_id: String, wishes: Wishes, clock: Clock) -> Self {
+    pub fn new(config: Config, run_id: String, inputs: RunInputs, clock: Clock) -> Self {
         let hosts = config.hosts.iter().map(|_| OnceCell::new()).collect();
         let names = config.host_names();
         let url = Some(config.mcr.install_url_windows.clone());
@@ -243,7 +230,7 @@ impl Shared {
             installer,
             config,
             run_id,
-            wishes,
+            inputs,
             clock,
             names,
             hosts,
@@ -254,7 +241,7 @@ impl Shared {
             cluster_ca: OnceCell::new(),
             client_bundle: OnceCell::new(),
             certificate_turn: tokio::sync::Mutex::default(),
-            nodes: Waiting::default(),
+            nodes: NodeQueue::default(),
             offers: Offers::default(),
             image_files: Mutex::default(),
             image_sharing: Sharing::default(),
@@ -268,14 +255,14 @@ impl Shared {
 
     /// Returns whether this run may change a host.
     pub fn may_change(&self, id: HostId) -> bool {
-        let only = self.wishes.only.as_ref();
+        let only = self.inputs.only.as_ref();
         only.is_none_or(|only| only.contains(&id))
     }
 
     /// Returns whether nodes are removed that are not in the configuration. Where only some hosts may be changed,
     /// others do not go either.
     pub fn prunes(&self) -> bool {
-        self.config.cluster.prune && self.wishes.only.is_none()
+        self.config.cluster.prune && self.inputs.only.is_none()
     }
 
     /// Returns the names of all hosts in configuration order.
@@ -333,6 +320,30 @@ impl Shared {
         MKE.image(&self.config.mke.image_repo, &self.config.mke.version)
     }
 
+    /// Returns whether launchpad pulls the images of MKE to a host.
+    ///
+    /// With the vendor's repositories MKE itself pulls on workers that join; from a custom repository the
+    /// images have to be there under the names that MKE knows them by. For an upgrade they have to be there
+    /// in any case: MKE would pull them when the worker is empty already.
+    pub fn gets_images(&self, id: HostId, facts: &Facts) -> bool {
+        match self.role(id) {
+            Role::Manager => true,
+            // Those for Windows are large, and a kubelet there waits for them in vain.
+            Role::Worker | Role::Msr => {
+                facts.is_windows()
+                    || self.config.mke.has_custom_repo()
+                    || self.has_other_release(facts)
+            }
+        }
+    }
+
+    /// Returns whether a host runs another release of MKE than the one that is wanted.
+    pub fn has_other_release(&self, facts: &Facts) -> bool {
+        let installed = facts.mke.proxy_version.as_deref();
+        let installed = installed.and_then(|version| Version::parse(version).ok());
+        installed.is_some_and(|version| version != self.config.mke.version)
+    }
+
     /// Returns a hash of the flags that only an install reads; names of the cluster are left out,
     /// as they can be changed later.
     pub fn install_flags_digest(&self) -> String {
@@ -385,6 +396,20 @@ impl Shared {
         }
     }
 
+    /// Returns what the channel has for a host. Hosts with the same list of packages share one answer.
+    pub(super) async fn offer(
+        &self,
+        id: HostId,
+        facts: &Facts,
+        interest: Interest,
+    ) -> Result<Offer, Failure> {
+        let (platform, host) = (facts.platform()?, self.host(id)?);
+        let (source, environment) = (self.engine_source(), self.environment(id));
+        self.offers
+            .of(host, &*platform, &source, &environment, interest)
+            .await
+    }
+
     /// Returns the installer for Windows hosts, with its content if this machine has it.
     ///
     /// # Errors
@@ -412,7 +437,7 @@ impl Shared {
         let configured = configured.and_then(serde_json::Value::as_str);
         configured
             .filter(|path| path.starts_with('/') || path.get(1..2) == Some(":"))
-            .unwrap_or(configurer::daemon_json::DATA_ROOT)
+            .unwrap_or(configurer::paths::LINUX.data_root)
     }
 
     /// Returns the configuration of a host.
@@ -463,19 +488,19 @@ impl Shared {
         });
         let tenth = self.plain_workers().len() / 10;
         let careful = Bound::Hosts(tenth.clamp(1, 5));
-        let wanted = self.wishes.max_unavailable.or(configured);
+        let wanted = self.inputs.max_unavailable.or(configured);
         wanted.unwrap_or(careful)
     }
 
     /// Returns how long a worker may take to be empty.
     pub fn drain_timeout(&self) -> Duration {
         let configured = self.config.update.drain_timeout;
-        self.wishes.drain_timeout.unwrap_or(configured)
+        self.inputs.drain_timeout.unwrap_or(configured)
     }
 
     /// Returns what happens to a worker that is not empty by then.
     pub fn drain_policy(&self) -> DrainPolicy {
-        match self.wishes.forces_drain {
+        match self.inputs.forces_drain {
             true => DrainPolicy::Force,
             false => self.config.update.drain_policy,
         }
@@ -483,7 +508,7 @@ impl Shared {
 
     /// Returns whether every engine is upgraded to the newest of its channel.
     pub fn wants_newest_engines(&self) -> bool {
-        self.wishes.forces_upgrade || self.config.update.mcr == Engines::Newest
+        self.inputs.forces_upgrade || self.config.update.mcr == Engines::Newest
     }
 
     /// Returns the hosts of MSR in configuration order.
@@ -527,10 +552,9 @@ impl Shared {
     ///
     /// Fails for a host that was never connected, or that the configuration has as something else.
     pub fn manager(&self, id: HostId) -> Result<LinuxHost, Failure> {
-        match self.is_manager(id) {
-            true => Ok(LinuxHost(self.host(id)?.clone())),
-            false => Err(Failure::new("the host is not a manager")),
-        }
+        let host = LinuxHost::of(self.host(id)?, self.role(id));
+        host.filter(|_| self.is_manager(id))
+            .ok_or_else(|| Failure::new("the host is not a manager"))
     }
 
     /// Returns the handle of a connected host of MSR, which runs on Linux only.
@@ -539,10 +563,9 @@ impl Shared {
     ///
     /// Fails for a host that was never connected, or that the configuration has as something else.
     pub fn registry(&self, id: HostId) -> Result<LinuxHost, Failure> {
-        match self.role(id) {
-            Role::Msr => Ok(LinuxHost(self.host(id)?.clone())),
-            Role::Manager | Role::Worker => Err(Failure::new("the host is not a host of MSR")),
-        }
+        let host = LinuxHost::of(self.host(id)?, self.role(id));
+        host.filter(|_| self.role(id) == Role::Msr)
+            .ok_or_else(|| Failure::new("the host is not a host of MSR"))
     }
 
     /// Keeps the password that the installer has made up. It says so once.

@@ -4,33 +4,20 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use configurer::Platform;
-use phase::{Context, Event, Failure, Finding, HostId, Look, Patience};
-use rig::retry::Backoff;
-use rig::{Command, CommandError, Effect, Host, Output};
+use phase::{Context, Failure, Finding, HostId, Look, Polling};
+use rig::{Command, CommandError, Effect, Output};
 use secrecy::{ExposeSecret, SecretString};
 
+use super::discovery::read_membership;
 use super::domain::{Hosts, MkeDomain};
 use super::facts::{Facts, Swarm};
 use super::failure::{explain, explain_or};
-use super::shared::{JoinTokens, LinuxHost};
+use super::linux_host::LinuxHost;
+use super::retry::retry;
+use super::shared::JoinTokens;
 
 /// How long a node may take to join. Where 30 hosts join at the same time, some need a minute.
 const JOIN: Duration = Duration::from_secs(300);
-
-/// What managers say while they are busy with each other, or with the same object, and what the docker
-/// command says while an engine restarts.
-///
-/// `update out of sequence`: somebody else has changed the object since it was read. The docker
-/// command does not try again.
-const PASSING: &[&str] = &[
-    "update out of sequence",
-    "does not have a leader",
-    "context deadline exceeded",
-    "code = Unavailable",
-    "code = DeadlineExceeded",
-    "Cannot connect to the Docker daemon",
-    "error during connect",
-];
 
 /// Label of the nodes that launchpad takes care of.
 pub const LABEL_MANAGED: &str = "com.mirantis.launchpad.managed";
@@ -48,13 +35,12 @@ const INIT_LIMIT: Duration = Duration::from_secs(120);
 /// Prints both join tokens, managers' first.
 const TOKENS: &str = include_str!("scripts/read_join_tokens.sh");
 
-/// Runs a command of an engine that does no harm if it runs twice: again where it fails for a reason that
-/// will pass. `failed` says what could not be done.
+/// Runs an idempotent command of an engine, and retries temporary failures. `failed` says what could not be done.
 ///
 /// # Errors
 ///
 /// The last error.
-pub async fn insist(
+pub async fn run_with_retry(
     cx: &Context<MkeDomain>,
     host: HostId,
     failed: &str,
@@ -66,52 +52,7 @@ pub async fn insist(
         let output = handle.run(command.clone()).await;
         output.map_err(|error| explain(failed, &error))
     };
-    persist(cx, host, &what, attempt).await
-}
-
-/// Does what does no harm if it is done twice: again while managers refuse it for a reason that will pass,
-/// while an engine restarts, or where the connection is lost; for up to a minute. The events name `host`.
-///
-/// # Errors
-///
-/// The last error.
-pub(super) async fn persist<T, F>(
-    cx: &Context<MkeDomain>,
-    host: HostId,
-    what: &str,
-    attempt: impl FnMut() -> F,
-) -> Result<T, Failure>
-where
-    F: Future<Output = Result<T, Failure>>,
-{
-    let backoff = Backoff {
-        first: Duration::from_millis(100),
-        longest: Duration::from_secs(3),
-        deadline: Duration::from_secs(60),
-        // Rehearsals are repeatable.
-        seed: Some(host.0 as u64),
-    };
-    let is_passing = |line: &String| PASSING.iter().any(|words| line.contains(words));
-    let will_pass = |failure: &Failure| failure.unreachable || said(failure).any(is_passing);
-    let note = |attempt, delay: Duration, failure: &Failure| {
-        cx.emit(Event::Retrying {
-            host: cx.roster.name(host).to_owned(),
-            what: what.to_owned(),
-            attempt,
-            delay_ms: u64::try_from(delay.as_millis()).unwrap_or(u64::MAX),
-            error: said(failure)
-                .next_back()
-                .unwrap_or(&failure.message)
-                .clone(),
-        });
-    };
-    backoff.retry(attempt, will_pass, note).await
-}
-
-/// Returns what led to a failure, line by line, the last words of the command at the end.
-fn said(failure: &Failure) -> impl DoubleEndedIterator<Item = &String> {
-    let stderr = failure.command.iter().flat_map(|one| &one.stderr_tail);
-    failure.causes.iter().chain(stderr)
+    retry(cx, host, &what, attempt).await
 }
 
 /// Returns the address pool to give to a new swarm, where the default one overlaps with the network of pods.
@@ -170,7 +111,7 @@ pub async fn join_tokens(cx: &Context<MkeDomain>, leader: HostId) -> Result<&Joi
                 .sensitive_output()
                 .docker();
             let failed = "cannot read the join tokens of the swarm";
-            let output = insist(cx, leader, failed, command).await?;
+            let output = run_with_retry(cx, leader, failed, command).await?;
             let text = output.stdout_text();
             let mut lines = text
                 .lines()
@@ -237,7 +178,7 @@ pub async fn join(
     let joined = cx.wait_until(
         id,
         "the node to join the swarm",
-        Patience::until(JOIN),
+        Polling::until(JOIN),
         || async {
             let mut facts = Facts::default();
             read_membership(host, platform, &mut facts).await?;
@@ -277,11 +218,11 @@ pub async fn leave(
     id: HostId,
     platform: &dyn Platform,
 ) -> Result<(), Failure> {
-    let left = insist(cx, id, "cannot leave the swarm", platform.leave_swarm()).await;
+    let left = run_with_retry(cx, id, "cannot leave the swarm", platform.leave_swarm()).await;
     left.map(drop)
 }
 
-/// Complains of a swarm without a leader, or whose managers do not answer at all.
+/// Reports a swarm without a leader, or whose managers do not answer at all.
 pub(super) fn without_leader(hosts: &Hosts) -> Option<Finding> {
     let managers = hosts.shared.managers();
     let known = || managers.iter().filter_map(|id| hosts.facts_of(*id));
@@ -305,47 +246,4 @@ pub(super) fn without_leader(hosts: &Hosts) -> Option<Finding> {
     let verb = if answering == 1 { "answers" } else { "answer" };
     let message = format!("the swarm has no leader: {answering} of {all} managers {verb}");
     Some(Finding::error(None, message, hint))
-}
-
-/// Writes down that a host is in no swarm.
-pub fn forget_swarm(facts: &mut Facts) {
-    facts.nodes.clear();
-    facts.swarm = Swarm {
-        state: "inactive".to_owned(),
-        ..Swarm::default()
-    };
-}
-
-/// Reads the membership of the local node into its facts.
-///
-/// # Errors
-///
-/// Fails where the engine does not answer.
-pub async fn read_membership(
-    host: &Host,
-    platform: &dyn Platform,
-    facts: &mut Facts,
-) -> Result<(), Failure> {
-    let output = host
-        .run(platform.membership())
-        .await
-        .map_err(|error| explain("cannot read the swarm membership", &error))?;
-    let text = output.stdout_text();
-    let words: Vec<&str> = text.trim().splitn(5, ' ').collect();
-    let known = |index: usize| {
-        words
-            .get(index)
-            .filter(|word| !word.is_empty())
-            .map(|word| phase::Known::Is((*word).to_owned()))
-    };
-    if words.first() == Some(&"inactive") {
-        forget_swarm(facts);
-        return Ok(());
-    }
-    facts.swarm.state = words.first().copied().unwrap_or_default().to_owned();
-    facts.swarm.node_id = known(1);
-    facts.swarm.cluster_id = known(2);
-    facts.swarm.is_manager = words.get(3) == Some(&"true");
-    facts.swarm.error = words.get(4).map(|error| (*error).to_owned());
-    Ok(())
 }

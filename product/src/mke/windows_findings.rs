@@ -16,7 +16,7 @@ pub(super) fn findings(hosts: &Hosts) -> Vec<Finding> {
     let roles = windows.iter().filter_map(|(id, _)| role(hosts, *id));
     let mut found: Vec<Finding> = roles.collect();
     let is_needed = |(id, facts): &(HostId, &Facts)| needs_engine(&hosts.shared, *id, facts);
-    if hosts.shared.wishes.bundle.is_none() && windows.iter().any(is_needed) {
+    if hosts.shared.inputs.bundle.is_none() && windows.iter().any(is_needed) {
         found.extend(installer(&hosts.shared));
     }
     found.extend(data_plane(hosts, &windows));

@@ -10,7 +10,7 @@ use phase::{
 };
 use product::mke::cluster::Cluster;
 use product::mke::shared::Shared;
-use product::mke::swarm::insist;
+use product::mke::swarm::run_with_retry;
 use product::mke::{Aspect, Hosts, MkeDomain};
 use rig::Command;
 use serde::Serialize;
@@ -101,7 +101,7 @@ impl Phase<MkeDomain> for RenewEngines {
             Renew::Restart => (step.host, facts.platform()?.restart_engine()),
             Renew::Activate => (leader, set_availability(node, "active")),
         };
-        let done = insist(cx, host, "cannot renew the engine", command).await;
+        let done = run_with_retry(cx, host, "cannot renew the engine", command).await;
         done.map(drop)
     }
 }

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use phase::Disruption;
 
 use super::alike::alike;
+use super::history::{Component, History, Work, disturbed};
 use super::markup::Markup;
-use super::story::{Component, Story, Work, disturbed};
 use crate::elapsed::Elapsed;
 use crate::phrases::{count, name_hosts};
 
@@ -14,20 +14,20 @@ use crate::phrases::{count, name_hosts};
 const MOST_ROWS: usize = 200;
 
 /// Writes what was disturbed, and which versions there are.
-pub(super) fn write(page: &mut Markup, story: &Story) {
-    write_disturbance(page, story);
-    write_versions(page, story);
-    write_slowest(page, story);
+pub(super) fn write(page: &mut Markup, history: &History) {
+    write_disturbance(page, history);
+    write_versions(page, history);
+    write_slowest(page, history);
 }
 
-fn write_disturbance(page: &mut Markup, story: &Story) {
-    if story.work.is_empty() {
+fn write_disturbance(page: &mut Markup, history: &History) {
+    if history.work.is_empty() {
         return;
     }
     page.tags("<section>\n<h2>What was disturbed</h2>\n");
-    page.tags("<p>").text(&availability(story)).tags("</p>\n");
+    page.tags("<p>").text(&availability(history)).tags("</p>\n");
     let disturbing = |work: &&Work| work.step.disruption > Disruption::Live;
-    let groups = alike(story.work.iter().filter(disturbing), |work| {
+    let groups = alike(history.work.iter().filter(disturbing), |work| {
         let step = &work.step;
         (&step.host, &step.what, (&step.phase, step.disruption))
     });
@@ -37,7 +37,7 @@ fn write_disturbance(page: &mut Markup, story: &Story) {
     }
     page.table(&["What", "Effect", "Hosts", "When, from the start", "Longest"]);
     for group in groups.iter().take(MOST_ROWS) {
-        let end = |work: &&Work| work.to_ms.unwrap_or(story.duration_ms());
+        let end = |work: &&Work| work.to_ms.unwrap_or(history.duration_ms());
         let from = group
             .members
             .iter()
@@ -64,13 +64,13 @@ fn write_disturbance(page: &mut Markup, story: &Story) {
         ]);
     }
     page.tags("</tbody></table>\n");
-    if !story.absences.is_empty() {
+    if !history.absences.is_empty() {
         page.tags("<h3>Managers that did not answer</h3>\n");
         page.table(&["Manager", "What the health check saw", "From", "For"]);
-        for one in story.absences.iter().take(MOST_ROWS) {
+        for one in history.absences.iter().take(MOST_ROWS) {
             let lasted = one
                 .to_ms
-                .unwrap_or(story.duration_ms())
+                .unwrap_or(history.duration_ms())
                 .saturating_sub(one.from_ms);
             page.row(&[
                 &one.host,
@@ -85,8 +85,8 @@ fn write_disturbance(page: &mut Markup, story: &Story) {
 }
 
 /// Returns when MKE's API did not answer, as the health checks have seen it.
-fn availability(story: &Story) -> String {
-    let outages = story.outages();
+fn availability(history: &History) -> String {
+    let outages = history.outages();
     if !outages.is_empty() {
         let all: Vec<String> = outages
             .iter()
@@ -94,15 +94,15 @@ fn availability(story: &Story) -> String {
             .collect();
         return format!("MKE's API answered on no manager for {}.", all.join(", "));
     }
-    match story.answers_since() {
+    match history.answers_since() {
         Some(0) => "At each health check, MKE's API answered on at least one manager.".to_owned(),
         Some(since) => format!("MKE's API answers since {}.", Elapsed(since)),
         None => "No health check of MKE's API was due in this run.".to_owned(),
     }
 }
 
-fn write_versions(page: &mut Markup, story: &Story) {
-    let rows = story.versions();
+fn write_versions(page: &mut Markup, history: &History) {
+    let rows = history.versions();
     if rows.is_empty() {
         return;
     }
@@ -134,14 +134,14 @@ fn write_versions(page: &mut Markup, story: &Story) {
     page.tags("</tbody></table>\n</section>\n");
 }
 
-fn write_slowest(page: &mut Markup, story: &Story) {
+fn write_slowest(page: &mut Markup, history: &History) {
     const SHOWN: usize = 10;
     let took = |work: &Work| {
         work.to_ms
-            .unwrap_or(story.duration_ms())
+            .unwrap_or(history.duration_ms())
             .saturating_sub(work.from_ms)
     };
-    let mut slowest: Vec<&Work> = story
+    let mut slowest: Vec<&Work> = history
         .work
         .iter()
         .filter(|work| took(work) >= 1000)
@@ -159,22 +159,22 @@ fn write_slowest(page: &mut Markup, story: &Story) {
             &took,
             &step.host,
             &step.what,
-            story.fold.titles.of(&step.phase),
+            history.fold.titles.of(&step.phase),
         ]);
     }
     page.tags("</tbody></table>\n</section>\n");
 }
 
 /// Writes the plan; nothing if none was made.
-pub(super) fn write_plan(page: &mut Markup, story: &Story) {
-    let Some(plan) = story.plan.as_ref() else {
+pub(super) fn write_plan(page: &mut Markup, history: &History) {
+    let Some(plan) = history.plan.as_ref() else {
         return;
     };
     page.tags("<section>\n<h2>The plan</h2>\n");
     if plan.steps.is_empty() {
         page.tags("<p>Nothing had to be changed.</p>\n");
     } else {
-        page.tags(if story.work.is_empty() {
+        page.tags(if history.work.is_empty() {
             "<details open>"
         } else {
             "<details>"
@@ -197,7 +197,7 @@ pub(super) fn write_plan(page: &mut Markup, story: &Story) {
                 .map(|step| step.host.as_str())
                 .collect();
             page.row(&[
-                story.fold.titles.of(&step.phase),
+                history.fold.titles.of(&step.phase),
                 &group.what,
                 &hosts_text(&hosts),
                 &step.why,
@@ -214,7 +214,7 @@ pub(super) fn write_plan(page: &mut Markup, story: &Story) {
         );
         page.table(&["Phase", "Why"]);
         for skipped in &plan.skipped {
-            page.row(&[story.fold.titles.of(&skipped.phase), &skipped.reason]);
+            page.row(&[history.fold.titles.of(&skipped.phase), &skipped.reason]);
         }
         page.tags("</tbody></table>\n</details>\n");
     }

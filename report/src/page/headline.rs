@@ -3,8 +3,8 @@
 use phase::Ending;
 
 use super::Circumstances;
+use super::history::{History, changes};
 use super::markup::Markup;
-use super::story::{Story, changes};
 use crate::elapsed::Elapsed;
 use crate::phrases::{count, counted_hosts};
 
@@ -17,15 +17,15 @@ enum Mood {
 }
 
 /// Returns the title of the page.
-pub(super) fn title(story: &Story, circumstances: Circumstances) -> String {
-    let (_, verdict) = verdict(story, circumstances);
-    format!("{}: {verdict}", subject(story))
+pub(super) fn title(history: &History, circumstances: Circumstances) -> String {
+    let (_, verdict) = verdict(history, circumstances);
+    format!("{}: {verdict}", subject(history))
 }
 
 /// Writes the top of the page.
-pub(super) fn write(page: &mut Markup, story: &Story, circumstances: Circumstances) {
-    let (mood, verdict) = verdict(story, circumstances);
-    page.tags("<header>\n").element("p", &subject(story));
+pub(super) fn write(page: &mut Markup, history: &History, circumstances: Circumstances) {
+    let (mood, verdict) = verdict(history, circumstances);
+    page.tags("<header>\n").element("p", &subject(history));
     page.tags("<h1><span class=\"badge ").tags(match mood {
         Mood::Good => "good\">",
         Mood::Neutral => "neutral\">",
@@ -33,12 +33,12 @@ pub(super) fn write(page: &mut Markup, story: &Story, circumstances: Circumstanc
     });
     page.text(&verdict)
         .tags("</span> ")
-        .text(&outcome(story))
+        .text(&outcome(history))
         .tags("</h1>\n");
     page.tags("<p class=\"next\">")
-        .prose(&next(story, circumstances))
+        .prose(&next(history, circumstances))
         .tags("</p>\n<dl>");
-    for (name, value) in facts(story, circumstances) {
+    for (name, value) in facts(history, circumstances) {
         page.tags("<div><dt>")
             .tags(name)
             .tags("</dt><dd>")
@@ -48,15 +48,15 @@ pub(super) fn write(page: &mut Markup, story: &Story, circumstances: Circumstanc
     page.tags("</dl>\n</header>\n");
 }
 
-fn subject(story: &Story) -> String {
-    match &story.fold.run {
+fn subject(history: &History) -> String {
+    match &history.fold.run {
         Some(run) => format!("launchpad {} on cluster {}", run.command, run.cluster),
         None => "a run of launchpad".to_owned(),
     }
 }
 
-fn verdict(story: &Story, circumstances: Circumstances) -> (Mood, String) {
-    let (mood, text) = match story.fold.ended.as_ref().map(|ended| ended.ending) {
+fn verdict(history: &History, circumstances: Circumstances) -> (Mood, String) {
+    let (mood, text) = match history.fold.ended.as_ref().map(|ended| ended.ending) {
         Some(Ending::Done) => (Mood::Good, "Done"),
         Some(Ending::Planned) => (Mood::Neutral, "Planned"),
         Some(Ending::Partial) => (Mood::Bad, "Done in part"),
@@ -69,38 +69,38 @@ fn verdict(story: &Story, circumstances: Circumstances) -> (Mood, String) {
     (mood, text.to_owned())
 }
 
-fn outcome(story: &Story) -> String {
-    let took = Elapsed(story.duration_ms());
-    let all = story.fold.run.as_ref().map_or(0, |run| run.hosts.len());
-    let changed = match story.changed_hosts().len() {
+fn outcome(history: &History) -> String {
+    let took = Elapsed(history.duration_ms());
+    let all = history.fold.run.as_ref().map_or(0, |run| run.hosts.len());
+    let changed = match history.changed_hosts().len() {
         0 => "nothing was changed".to_owned(),
         changed if changed == all => format!("{} changed", count(all, "host")),
         changed => format!("{changed} of {} changed", count(all, "host")),
     };
-    match story.fold.ended.as_ref().map(|ended| ended.ending) {
+    match history.fold.ended.as_ref().map(|ended| ended.ending) {
         Some(Ending::Done | Ending::Planned) => format!("in {took}: {changed}"),
         _ => format!("after {took}: {changed}"),
     }
 }
 
 /// Returns what the reader has to do now.
-fn next(story: &Story, circumstances: Circumstances) -> String {
-    let command = story
+fn next(history: &History, circumstances: Circumstances) -> String {
+    let command = history
         .fold
         .run
         .as_ref()
         .map_or("apply", |run| run.command.as_str());
     let again =
         format!("run `launchpad {command}` again: it continues from where this run stopped.");
-    let excluded: Vec<&str> = story
+    let excluded: Vec<&str> = history
         .fold
         .excluded
         .iter()
         .map(|(host, _)| host.as_str())
         .collect();
-    match story.fold.ended.as_ref().map(|ended| ended.ending) {
+    match history.fold.ended.as_ref().map(|ended| ended.ending) {
         Some(Ending::Done) => "Nothing is left to do.".to_owned(),
-        Some(Ending::Planned) => match story
+        Some(Ending::Planned) => match history
             .plan
             .as_ref()
             .is_some_and(phase::PlanReport::has_changes)
@@ -120,7 +120,7 @@ fn next(story: &Story, circumstances: Circumstances) -> String {
         }
         None if circumstances.is_running => "This page shows the run up to now.".to_owned(),
         Some(Ending::Interrupted) | None => {
-            let left = unfinished(story);
+            let left = unfinished(history);
             match left.is_empty() {
                 true => format!("To finish, {again}"),
                 false => format!(
@@ -133,29 +133,29 @@ fn next(story: &Story, circumstances: Circumstances) -> String {
 }
 
 /// Returns the hosts with a step that did not end.
-fn unfinished(story: &Story) -> Vec<&str> {
-    let open = story.work.iter().filter(|work| work.ok.is_none());
+fn unfinished(history: &History) -> Vec<&str> {
+    let open = history.work.iter().filter(|work| work.ok.is_none());
     let mut hosts: Vec<&str> = open.map(|work| work.step.host.as_str()).collect();
     hosts.sort_unstable();
     hosts.dedup();
     hosts
 }
 
-fn facts(story: &Story, circumstances: Circumstances) -> Vec<(&'static str, String)> {
+fn facts(history: &History, circumstances: Circumstances) -> Vec<(&'static str, String)> {
     let mut facts = Vec::new();
-    if let Some(started) = story.fold.started_at() {
+    if let Some(started) = history.fold.started_at() {
         facts.push((
             "Started",
             started.strftime("%Y-%m-%d %H:%M:%S UTC").to_string(),
         ));
     }
-    facts.push(("Duration", Elapsed(story.duration_ms()).to_string()));
-    facts.push(("Steps", steps(story)));
-    let away: u64 = story.outages().iter().map(|(from, to)| to - from).sum();
+    facts.push(("Duration", Elapsed(history.duration_ms()).to_string()));
+    facts.push(("Steps", steps(history)));
+    let away: u64 = history.outages().iter().map(|(from, to)| to - from).sum();
     if away > 0 {
         facts.push(("MKE API away", Elapsed(away).to_string()));
     }
-    if let Some(run) = &story.fold.run {
+    if let Some(run) = &history.fold.run {
         facts.push(("Run", run.id.clone()));
         facts.push(("launchpad", run.version.clone()));
     }
@@ -170,17 +170,17 @@ fn facts(story: &Story, circumstances: Circumstances) -> Vec<(&'static str, Stri
 }
 
 /// Returns how many of the planned steps are done.
-fn steps(story: &Story) -> String {
-    let done = story
+fn steps(history: &History) -> String {
+    let done = history
         .work
         .iter()
         .filter(|work| work.ok == Some(true))
         .count();
-    let planned = story.plan.as_ref().map_or(0, |plan| plan.steps.len());
-    let changing = story.plan.as_ref().map_or(0, |plan| {
+    let planned = history.plan.as_ref().map_or(0, |plan| plan.steps.len());
+    let changing = history.plan.as_ref().map_or(0, |plan| {
         plan.steps.iter().filter(|step| changes(step)).count()
     });
-    match story.fold.ended.as_ref().map(|ended| ended.ending) {
+    match history.fold.ended.as_ref().map(|ended| ended.ending) {
         Some(Ending::Done) => format!("{done} done"),
         Some(Ending::Planned) => format!("{changing} planned"),
         _ => format!("{done} of {} done", planned.max(done)),

@@ -3,8 +3,8 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use super::history::{Component, History, changes};
 use super::markup::Markup;
-use super::story::{Component, Story, changes};
 use crate::elapsed::Elapsed;
 use crate::phrases::count;
 
@@ -44,8 +44,8 @@ struct Row {
 }
 
 /// Writes the table of hosts.
-pub(super) fn write(page: &mut Markup, story: &Story) {
-    let rows = rows(story);
+pub(super) fn write(page: &mut Markup, history: &History) {
+    let rows = rows(history);
     if rows.is_empty() {
         return;
     }
@@ -78,7 +78,7 @@ pub(super) fn write(page: &mut Markup, story: &Story) {
             .tags("\">")
             .text(&Elapsed(row.busy_ms).to_string());
         page.tags("</td><td>")
-            .text(&engine(story, host))
+            .text(&engine(history, host))
             .tags("</td></tr>\n");
     }
     page.tags("</tbody></table>\n</details>\n</section>\n");
@@ -96,15 +96,15 @@ fn summary(rows: &[(&str, Row)]) -> String {
     format!("{}: {}", count(rows.len(), "host"), parts.join(", "))
 }
 
-fn rows(story: &Story) -> Vec<(&str, Row)> {
+fn rows(history: &History) -> Vec<(&str, Row)> {
     let mut rows: BTreeMap<&str, Row> = BTreeMap::new();
-    let listed = story.fold.run.iter().flat_map(|run| &run.hosts);
+    let listed = history.fold.run.iter().flat_map(|run| &run.hosts);
     rows.extend(listed.map(|host| (host.as_str(), Row::default())));
     let mut note = |host, fate: Fate| {
         let row: &mut Row = rows.entry(host).or_default();
         row.fate = row.fate.min(fate);
     };
-    for work in &story.work {
+    for work in &history.work {
         match work.ok {
             Some(true) if changes(&work.step) => note(&work.step.host, Fate::Changed),
             Some(true) => {}
@@ -112,7 +112,7 @@ fn rows(story: &Story) -> Vec<(&str, Row)> {
             None => note(&work.step.host, Fate::Unfinished),
         }
     }
-    for host in story
+    for host in history
         .fold
         .failures
         .iter()
@@ -120,12 +120,12 @@ fn rows(story: &Story) -> Vec<(&str, Row)> {
     {
         note(host, Fate::Failed);
     }
-    for (host, _) in &story.fold.excluded {
+    for (host, _) in &history.fold.excluded {
         note(host, Fate::Excluded);
     }
-    for work in &story.work {
+    for work in &history.work {
         if let Some(row) = rows.get_mut(work.step.host.as_str()) {
-            let end = work.to_ms.unwrap_or(story.duration_ms());
+            let end = work.to_ms.unwrap_or(history.duration_ms());
             row.steps += 1;
             row.busy_ms += end.saturating_sub(work.from_ms);
         }
@@ -135,8 +135,8 @@ fn rows(story: &Story) -> Vec<(&str, Row)> {
     rows
 }
 
-fn engine(story: &Story, host: &str) -> String {
-    let Some(change) = story.version(Component::Engine, host) else {
+fn engine(history: &History, host: &str) -> String {
+    let Some(change) = history.version(Component::Engine, host) else {
         return String::new();
     };
     match (&change.before, &change.after) {

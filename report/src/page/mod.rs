@@ -1,12 +1,12 @@
 //! One self-contained HTML page about a run.
 //!
-//! [`html`] is pure: a [`Story`] in, a page out. The page loads nothing, needs no script to be read, and its security
+//! [`html`] is pure: a [`History`] in, a page out. The page loads nothing, needs no script to be read, and its security
 //! policy allows only the style and the script that are part of it.
 //!
 //! | module | holds |
 //! |---|---|
 //! | [`read`] | reads the events of a run, as far as they can be read |
-//! | [`story`] | what the page tells, worked out from the events |
+//! | [`history`] | what the page tells, worked out from the events |
 //! | `markup` | writes HTML: text stays text |
 //! | `headline` | the answer: did it work, what changed, how long, what is left |
 //! | `problems` | failures, hosts that were excluded, warnings |
@@ -18,19 +18,19 @@
 mod alike;
 mod effects;
 mod headline;
+pub mod history;
 mod hosts;
 mod markup;
 mod problems;
 pub mod read;
-pub mod story;
 mod timeline;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use sha2::{Digest as _, Sha256};
 
+pub use self::history::History;
 pub use self::read::{Understood, events};
-pub use self::story::Story;
 
 use self::markup::Markup;
 
@@ -47,9 +47,9 @@ pub struct Circumstances {
 }
 
 /// Returns the page about a run.
-pub fn html(story: &Story, circumstances: Circumstances) -> String {
+pub fn html(history: &History, circumstances: Circumstances) -> String {
     let mut page = Markup::default();
-    let title = headline::title(story, circumstances);
+    let title = headline::title(history, circumstances);
     page.tags("<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n");
     page.tags("<meta http-equiv=\"Content-Security-Policy\" content=\"");
     page.text(&format!(
@@ -63,15 +63,15 @@ pub fn html(story: &Story, circumstances: Circumstances) -> String {
     page.tags("\n<style>")
         .tags(STYLE)
         .tags("</style>\n</head>\n<body>\n");
-    headline::write(&mut page, story, circumstances);
+    headline::write(&mut page, history, circumstances);
     page.tags("<main>\n");
-    problems::write(&mut page, story);
-    timeline::write(&mut page, story);
-    problems::write_left(&mut page, story);
-    effects::write(&mut page, story);
-    hosts::write(&mut page, story);
-    problems::write_warnings(&mut page, story);
-    effects::write_plan(&mut page, story);
+    problems::write(&mut page, history);
+    timeline::write(&mut page, history);
+    problems::write_left(&mut page, history);
+    effects::write(&mut page, history);
+    hosts::write(&mut page, history);
+    problems::write_warnings(&mut page, history);
+    effects::write_plan(&mut page, history);
     page.tags("</main>\n<script>")
         .tags(SCRIPT)
         .tags("</script>\n</body>\n</html>\n");

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use phase::{Ending, Failure};
 
 use super::effects::hosts_text;
+use super::history::{History, Warned};
 use super::markup::Markup;
-use super::story::{Story, Warned};
 use crate::errors::{Group, group};
 use crate::phrases::{count, name_hosts};
 
@@ -14,14 +14,14 @@ use crate::phrases::{count, name_hosts};
 const MOST: usize = 50;
 
 /// Writes the failures; nothing if there are none.
-pub(super) fn write(page: &mut Markup, story: &Story) {
-    let excluded: Vec<Failure> = story
+pub(super) fn write(page: &mut Markup, history: &History) {
+    let excluded: Vec<Failure> = history
         .fold
         .excluded
         .iter()
         .map(|(host, failure)| failure.clone().on_host(host))
         .collect();
-    let failures = group(&story.fold.failures);
+    let failures = group(&history.fold.failures);
     let left_out = group(&excluded);
     if failures.is_empty() && left_out.is_empty() {
         return;
@@ -31,7 +31,7 @@ pub(super) fn write(page: &mut Markup, story: &Story) {
     let all = all.chain(left_out.iter().map(|one| (one, "excluded")));
     let more = (failures.len() + left_out.len()).saturating_sub(MOST);
     for (group, kind) in all.take(MOST) {
-        write_group(page, story, group, kind);
+        write_group(page, history, group, kind);
     }
     if more > 0 {
         page.element("p", &format!("{more} more are in the log of the run."));
@@ -39,7 +39,7 @@ pub(super) fn write(page: &mut Markup, story: &Story) {
     page.tags("</section>\n");
 }
 
-fn write_group(page: &mut Markup, story: &Story, group: &Group<'_>, kind: &'static str) {
+fn write_group(page: &mut Markup, history: &History, group: &Group<'_>, kind: &'static str) {
     let failure = group.failure;
     page.tags("<article class=\"problem\">\n<h3>")
         .prose(&failure.message);
@@ -53,7 +53,7 @@ fn write_group(page: &mut Markup, story: &Story, group: &Group<'_>, kind: &'stat
         entry(page, label, &name_hosts(&group.hosts));
     }
     if let Some(phase) = &failure.phase {
-        entry(page, "Phase", story.fold.titles.of(phase));
+        entry(page, "Phase", history.fold.titles.of(phase));
     }
     for cause in &failure.causes {
         entry(page, "Cause", cause);
@@ -71,7 +71,7 @@ fn write_group(page: &mut Markup, story: &Story, group: &Group<'_>, kind: &'stat
         page.tags("</dd></div>");
     }
     page.tags("</dl>\n");
-    write_output(page, story, group);
+    write_output(page, history, group);
     page.tags("</article>\n");
 }
 
@@ -84,7 +84,7 @@ fn entry(page: &mut Markup, name: &'static str, value: &str) {
 }
 
 /// Writes the last output of the first host: what the failure carries, else what the command printed.
-fn write_output(page: &mut Markup, story: &Story, group: &Group<'_>) {
+fn write_output(page: &mut Markup, history: &History, group: &Group<'_>) {
     let of_failure = group
         .failure
         .command
@@ -93,7 +93,7 @@ fn write_output(page: &mut Markup, story: &Story, group: &Group<'_>) {
     let mut lines: Vec<&str> = of_failure.map(String::as_str).collect();
     let host = group.hosts.first().copied().unwrap_or_default();
     if lines.is_empty() {
-        let tail = story.tails.get(host);
+        let tail = history.tails.get(host);
         lines.extend(tail.iter().flat_map(|tail| &tail.lines).map(String::as_str));
     }
     if lines.is_empty() {
@@ -111,16 +111,16 @@ fn write_output(page: &mut Markup, story: &Story, group: &Group<'_>) {
 }
 
 /// Writes which steps of the plan were not carried out; nothing if the run has done or only planned them.
-pub(super) fn write_left(page: &mut Markup, story: &Story) {
-    let ending = story.fold.ended.as_ref().map(|ended| ended.ending);
-    let Some(plan) = story.plan.as_ref() else {
+pub(super) fn write_left(page: &mut Markup, history: &History) {
+    let ending = history.fold.ended.as_ref().map(|ended| ended.ending);
+    let Some(plan) = history.plan.as_ref() else {
         return;
     };
     if matches!(ending, Some(Ending::Done | Ending::Planned)) {
         return;
     }
     let mut done: BTreeMap<(&str, &str), usize> = BTreeMap::new();
-    for work in story.work.iter().filter(|work| work.ok == Some(true)) {
+    for work in history.work.iter().filter(|work| work.ok == Some(true)) {
         *done.entry((&work.step.phase, &work.step.host)).or_default() += 1;
     }
     let mut phases: Vec<&str> = Vec::new();
@@ -147,14 +147,18 @@ pub(super) fn write_left(page: &mut Markup, story: &Story) {
     for phase in phases {
         let (steps, hosts) = &left[phase];
         let hosts = hosts_text(hosts);
-        page.row(&[story.fold.titles.of(phase), &count(*steps, "step"), &hosts]);
+        page.row(&[
+            history.fold.titles.of(phase),
+            &count(*steps, "step"),
+            &hosts,
+        ]);
     }
     page.tags("</tbody></table>\n</section>\n");
 }
 
 /// Writes the warnings; nothing if there are none.
-pub(super) fn write_warnings(page: &mut Markup, story: &Story) {
-    if story.warnings.is_empty() {
+pub(super) fn write_warnings(page: &mut Markup, history: &History) {
+    if history.warnings.is_empty() {
         return;
     }
     page.tags("<section>\n<h2>Warnings</h2>\n<ul>\n");
@@ -162,7 +166,7 @@ pub(super) fn write_warnings(page: &mut Markup, story: &Story) {
         message,
         hint,
         hosts,
-    } in &story.warnings
+    } in &history.warnings
     {
         page.tags("<li>");
         if !hosts.is_empty() {

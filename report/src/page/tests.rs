@@ -8,17 +8,17 @@ use super::*;
 /// A run as an earlier release has written it: an upgrade of the engine of one host, and a failure on another.
 const RUN: &str = include_str!("run.jsonl");
 
-fn story(text: &str) -> (Story, Understood) {
-    let mut story = Story::default();
-    let understood = events(text.as_bytes(), |envelope| story.apply(envelope)).unwrap();
-    (story, understood)
+fn history(text: &str) -> (History, Understood) {
+    let mut history = History::default();
+    let understood = events(text.as_bytes(), |envelope| history.apply(envelope)).unwrap();
+    (history, understood)
 }
 
 fn page(text: &str) -> String {
-    let (story, understood) = story(text);
+    let (history, understood) = history(text);
     let unread = understood.others;
     html(
-        &story,
+        &history,
         Circumstances {
             is_running: false,
             unread,
@@ -73,7 +73,7 @@ fn a_stream_that_is_cut_off_anywhere_gives_a_page() {
 fn what_is_not_understood_is_counted_and_left_out() {
     let more = "{\"index\":90,\"at_ms\":1,\"event\":\"of-a-later-release\"}\nno json\n\n\u{0}\n";
 
-    let (_, understood) = story(&format!("{RUN}{more}"));
+    let (_, understood) = history(&format!("{RUN}{more}"));
 
     assert_eq!(understood.others, 3);
     assert_eq!(understood.events, RUN.lines().count() as u64);

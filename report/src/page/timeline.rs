@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::alike::{Alike, alike};
+use super::history::{History, Work};
 use super::markup::Markup;
-use super::story::{Story, Work};
 use crate::elapsed::Elapsed;
 use crate::phrases::count;
 
@@ -45,8 +45,8 @@ struct Bar {
 }
 
 /// Writes the timeline.
-pub(super) fn write(page: &mut Markup, story: &Story) {
-    let axis = Axis::new(story);
+pub(super) fn write(page: &mut Markup, history: &History) {
+    let axis = Axis::new(history);
     page.tags("<section class=\"timeline\">\n<h2>Timeline</h2>\n");
     page.tags("<div class=\"row axis\" aria-hidden=\"true\"><span></span><span></span><svg>");
     for mark in axis.marks() {
@@ -56,10 +56,10 @@ pub(super) fn write(page: &mut Markup, story: &Story) {
         page.text(&mark_text(mark)).tags("</text>");
     }
     page.tags("</svg></div>\n");
-    write_reading(page, story, &axis);
+    write_reading(page, history, &axis);
     let mut phases: Vec<&str> = Vec::new();
     let mut by_phase: BTreeMap<&str, Vec<&Work>> = BTreeMap::new();
-    for work in &story.work {
+    for work in &history.work {
         let steps = by_phase.entry(&work.step.phase).or_insert_with(|| {
             phases.push(&work.step.phase);
             Vec::new()
@@ -67,14 +67,14 @@ pub(super) fn write(page: &mut Markup, story: &Story) {
         steps.push(work);
     }
     for phase in phases {
-        write_phase(page, story, &axis, phase, &by_phase[phase]);
+        write_phase(page, history, &axis, phase, &by_phase[phase]);
     }
     let away = |(from, to): (u64, u64)| Bar {
         from,
         to,
         look: Look::Away,
     };
-    let outages: Vec<Bar> = story.outages().into_iter().map(away).collect();
+    let outages: Vec<Bar> = history.outages().into_iter().map(away).collect();
     if !outages.is_empty() {
         page.tags("<div class=\"row\">");
         write_row(
@@ -90,24 +90,24 @@ pub(super) fn write(page: &mut Markup, story: &Story) {
 }
 
 /// Writes the row of what comes before the first step: connecting, gathering facts, checks.
-fn write_reading(page: &mut Markup, story: &Story, axis: &Axis<'_>) {
-    let with_steps: BTreeSet<&str> = story
+fn write_reading(page: &mut Markup, history: &History, axis: &Axis<'_>) {
+    let with_steps: BTreeSet<&str> = history
         .work
         .iter()
         .map(|work| work.step.phase.as_str())
         .collect();
     let reading = || {
-        let phases = story.phases.iter();
+        let phases = history.phases.iter();
         phases.filter(|phase| phase.from_ms.is_some() && !with_steps.contains(phase.id.as_str()))
     };
     let Some(from) = reading().filter_map(|phase| phase.from_ms).min() else {
         return;
     };
-    let first = story.work.iter().map(|work| work.from_ms).min();
-    let end = first.unwrap_or(story.duration_ms());
+    let first = history.work.iter().map(|work| work.from_ms).min();
+    let end = first.unwrap_or(history.duration_ms());
     let to = reading().map(|phase| phase.to_ms.unwrap_or(end)).max();
     let failed = reading().any(|phase| {
-        let mut failures = story.fold.failures.iter();
+        let mut failures = history.fold.failures.iter();
         failures.any(|failure| failure.phase.as_deref() == Some(&phase.id))
     });
     let look = if failed { Look::Bad } else { Look::Reading };
@@ -117,12 +117,18 @@ fn write_reading(page: &mut Markup, story: &Story, axis: &Axis<'_>) {
     write_row(page, axis, "Read the hosts, check, and plan", "", &[bar]);
     page.tags("</summary><p class=\"inner\">");
     let titles: Vec<&str> = reading()
-        .map(|phase| story.fold.titles.of(&phase.id))
+        .map(|phase| history.fold.titles.of(&phase.id))
         .collect();
     page.text(&titles.join(", ")).tags("</p></details>\n");
 }
 
-fn write_phase(page: &mut Markup, story: &Story, axis: &Axis<'_>, phase: &str, steps: &[&Work]) {
+fn write_phase(
+    page: &mut Markup,
+    history: &History,
+    axis: &Axis<'_>,
+    phase: &str,
+    steps: &[&Work],
+) {
     let bar = axis.bar_of(steps);
     let hosts: BTreeSet<&str> = steps.iter().map(|work| work.step.host.as_str()).collect();
     let failed: BTreeSet<&str> = steps
@@ -140,7 +146,7 @@ fn write_phase(page: &mut Markup, story: &Story, axis: &Axis<'_>, phase: &str, s
         Look::Good | Look::Reading | Look::Away => "<details><summary class=\"row\">",
         Look::Bad | Look::Open => "<details open><summary class=\"row\">",
     });
-    write_row(page, axis, story.fold.titles.of(phase), &about, &[bar]);
+    write_row(page, axis, history.fold.titles.of(phase), &about, &[bar]);
     page.tags("</summary>\n<div class=\"inner\">\n");
     if steps.len() <= FEW {
         steps.iter().for_each(|work| write_step(page, axis, work));
@@ -258,14 +264,14 @@ fn write_row(page: &mut Markup, axis: &Axis<'_>, name: &str, about: &str, bars: 
 
 /// The time of a run.
 struct Axis<'a> {
-    story: &'a Story,
+    history: &'a History,
     end: u64,
 }
 
 impl<'a> Axis<'a> {
-    fn new(story: &'a Story) -> Self {
-        let end = story.duration_ms().max(1);
-        Self { story, end }
+    fn new(history: &'a History) -> Self {
+        let end = history.duration_ms().max(1);
+        Self { history, end }
     }
 
     #[expect(clippy::cast_precision_loss, reason = "it is the place of a bar")]
@@ -284,7 +290,7 @@ impl<'a> Axis<'a> {
     }
 
     fn took(&self, work: &Work) -> u64 {
-        let end = work.to_ms.unwrap_or(self.story.duration_ms());
+        let end = work.to_ms.unwrap_or(self.history.duration_ms());
         end.saturating_sub(work.from_ms)
     }
 
@@ -307,7 +313,7 @@ impl<'a> Axis<'a> {
         let from = steps.iter().map(|work| work.from_ms).min().unwrap_or(0);
         let ends = steps
             .iter()
-            .map(|work| work.to_ms.unwrap_or(self.story.duration_ms()));
+            .map(|work| work.to_ms.unwrap_or(self.history.duration_ms()));
         let to = ends.max().unwrap_or(from);
         Bar { from, to, look }
     }

@@ -79,7 +79,7 @@ impl Host {
             let _ = stdin.shutdown().await;
             io::Result::Ok(())
         };
-        let (was_sent, printed, complaints) = tokio::join!(send, words(stdout), words(stderr));
+        let (was_sent, printed, errors) = tokio::join!(send, words(stdout), words(stderr));
         if let Err(error) = was_sent {
             ending.end().await;
             return Err(local(error));
@@ -90,7 +90,7 @@ impl Host {
             false => Err(failed(CommandError::Exited {
                 command: title.to_owned(),
                 status,
-                stderr: complaints,
+                stderr: errors,
             })),
         }
     }

@@ -55,7 +55,7 @@ fn server_with_authority() -> (Server, PathBuf) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_certificate_beside_its_key_opens_the_door() {
+async fn a_certificate_beside_its_key_is_accepted() {
     let (server, authority) = server_with_authority();
     for (index, (kind, arguments)) in [
         ("ed25519", &[][..]),
@@ -100,7 +100,7 @@ async fn a_certificate_file_goes_with_a_key_of_the_agent() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_certificate_of_the_agent_opens_the_door() {
+async fn a_certificate_of_the_agent_is_accepted() {
     let (server, authority) = server_with_authority();
     let socket = server.path("agent");
     let _agent = AgentOfOpenSsh::start(&socket);
@@ -258,7 +258,7 @@ impl AskPassphrase for Knows {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_old_encrypted_key_opens_the_door() {
+async fn an_old_encrypted_key_is_accepted() {
     let server = Server::start();
     let key = server.path("old");
     keygen(&key, "rsa", &["-b", "2048", "-m", "PEM"]);

@@ -16,7 +16,7 @@ use secrecy::SecretString;
 use crate::server::{Server, connect, failed, keygen};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn keys_of_all_kinds_open_the_door() {
+async fn keys_of_all_kinds_are_accepted() {
     let server = Server::start();
     let kinds: [(&str, &[&str]); 6] = [
         ("ed25519", &[]),

@@ -185,6 +185,14 @@ pub(crate) fn runs(line: &str) -> bool {
     !found.unwrap().stdout.is_empty()
 }
 
+/// Ends the processes with this command line: a host goes on with what a lost connection has begun.
+pub(crate) fn end(line: &str) {
+    std::process::Command::new("pkill")
+        .args(["-f", "-x", line])
+        .status()
+        .unwrap();
+}
+
 /// Waits until a process has this command line.
 pub(crate) async fn started(line: &str) {
     let started = Instant::now();
@@ -222,6 +230,7 @@ async fn a_lost_connection_is_no_success_and_the_next_command_connects_anew() {
     started(&mark).await;
 
     server.kill_sessions("-KILL");
+    end(&mark);
 
     let error = running.await.unwrap().unwrap_err();
     assert!(error.is_connection_lost(), "{error}");
@@ -249,6 +258,7 @@ async fn a_command_that_only_looks_is_sent_again_where_its_answer_was_lost() {
     started(&mark).await;
 
     server.kill_sessions("-KILL");
+    end(&mark);
 
     assert_eq!(running.await.unwrap(), "again\n");
 }

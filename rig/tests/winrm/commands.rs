@@ -53,10 +53,7 @@ async fn input_and_output_arrive_as_they_are() {
 
     assert!(copied.stdout == input);
     assert_eq!(copied.status, ExitStatus::Code(0));
-    let expected: String = Sha256::digest(&input)
-        .iter()
-        .map(|byte| format!("{byte:02x}"))
-        .collect();
+    let expected = hex::encode(Sha256::digest(&input));
     assert_eq!(
         String::from_utf8(digest.stdout).unwrap(),
         format!("1000000 {expected}")

@@ -17,7 +17,7 @@ async fn start(certificate: Certificate) -> Peer {
 
 fn with_tls(peer: &Peer, tls: WinRmTls) -> WinRmEndpoint {
     WinRmEndpoint {
-        tls: Some(tls),
+        tls,
         ..peer.endpoint()
     }
 }

@@ -1,6 +1,6 @@
 //! Logins: with the password, with NTLM, and refused ones, which must not lock an account.
 
-use rig::protocol::winrm::{Password, WinRmError};
+use rig::protocol::winrm::WinRmError;
 use rig::{ConnectError, Connector as _, Endpoint};
 use secrecy::SecretString;
 
@@ -60,7 +60,7 @@ async fn a_wrong_password_is_sent_once_for_all_hosts() {
     let connector = connector();
     let tries = peers.iter().map(|peer| {
         let mut endpoint = peer.endpoint();
-        endpoint.password = Some(Password(SecretString::from("wrong")));
+        endpoint.password = Some(SecretString::from("wrong"));
         failure(&connector, endpoint)
     });
 

@@ -8,7 +8,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use async_trait::async_trait;
 use rig::protocol::ssh::{SshConnector, SshOptions};
 use rig::protocol::winrm::{
-    Network, Password, WinRmConnector, WinRmEndpoint, WinRmOptions, WinRmTimeouts, WinRmTls,
+    Network, WinRmConnector, WinRmEndpoint, WinRmOptions, WinRmTimeouts, WinRmTls,
 };
 use rig::{ConnectError, Connection, Connector as _, Endpoint};
 use secrecy::SecretString;
@@ -125,9 +125,10 @@ impl Peer {
             address: "127.0.0.1".to_owned(),
             port: self.port,
             user: USER.to_owned(),
-            password: Some(Password(SecretString::from(PASSWORD))),
+            password: Some(SecretString::from(PASSWORD)),
             use_ntlm: true,
-            tls: self.is_https.then(WinRmTls::default),
+            use_https: self.is_https,
+            tls: WinRmTls::default(),
             bastion: None,
         }
     }

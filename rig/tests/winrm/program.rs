@@ -67,11 +67,7 @@ async fn run(line: String, mut streams: Streams) -> u32 {
                 hash.update(&piece[..read]);
                 length += read;
             }
-            let digest: String = hash
-                .finalize()
-                .iter()
-                .map(|byte| format!("{byte:02x}"))
-                .collect();
+            let digest = hex::encode(hash.finalize());
             say(stdout, &format!("{length} {digest}")).await;
         }
         "say" => say(stdout, rest).await,

@@ -1,6 +1,6 @@
-//! What came of a row, as a recording.
+//! The answer of a host, and its form in a file.
 
-/// What came of a row.
+/// The exit status and the output of a command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Answer {
     /// The exit status; 255 where a signal has ended the shell.
@@ -12,7 +12,7 @@ pub struct Answer {
 }
 
 impl Answer {
-    /// Returns it in the form of a recording.
+    /// Returns the text in which it is recorded.
     pub fn text(&self) -> String {
         format!(
             "status: {}\n--- stdout\n{}--- stderr\n{}",

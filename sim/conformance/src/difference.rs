@@ -2,14 +2,14 @@
 
 use std::fmt::Write as _;
 
-use crate::{Answer, Row, Rules};
+use crate::{Answer, Recording, Rules};
 
-/// Returns how an answer differs from the row's recording: lines that are missing begin with `-`,
+/// Returns how an answer differs from the recorded one: missing lines begin with `-`,
 /// lines that are too many with `+`. Nothing where it is the same answer.
-pub fn difference(rules: &Rules, row: &Row, answer: &Answer) -> Option<String> {
-    let recorded = row.recorded.as_deref().unwrap_or_default();
-    let expected = rules.apply_to(row, recorded);
-    let got = rules.apply_to(row, &answer.text());
+pub fn difference(rules: &Rules, recording: &Recording, answer: &Answer) -> Option<String> {
+    let recorded = recording.recorded.as_deref().unwrap_or_default();
+    let expected = rules.apply_to(recording, recorded);
+    let got = rules.apply_to(recording, &answer.text());
     (expected != got).then(|| changed_lines(&expected, &got))
 }
 
@@ -60,10 +60,10 @@ mod tests {
     use super::*;
     use crate::State;
 
-    fn row(recorded: Option<&str>) -> Row {
-        let mut row = Row::parse(State::named("bare").unwrap(), "01-some", "true\n");
-        row.recorded = recorded.map(str::to_owned);
-        row
+    fn recording(recorded: Option<&str>) -> Recording {
+        let mut recording = Recording::parse(State::named("bare").unwrap(), "01-some", "true\n");
+        recording.recorded = recorded.map(str::to_owned);
+        recording
     }
 
     fn answer(stdout: &str) -> Answer {
@@ -77,17 +77,17 @@ mod tests {
     #[test]
     fn what_the_rules_take_away_is_no_difference() {
         let rules = Rules::parse("find \\d+ s\nput N s\n").unwrap();
-        let row = row(Some("status: 0\n--- stdout\nin 3 s\n--- stderr\n"));
+        let recording = recording(Some("status: 0\n--- stdout\nin 3 s\n--- stderr\n"));
 
-        assert_eq!(difference(&rules, &row, &answer("in 5 s\n")), None);
+        assert_eq!(difference(&rules, &recording, &answer("in 5 s\n")), None);
     }
 
     #[test]
     fn lines_of_one_side_only_are_shown() {
         let rules = Rules::parse("find x\nput\n").unwrap();
-        let row = row(Some("status: 0\n--- stdout\none\ntwo\n--- stderr\n"));
+        let recording = recording(Some("status: 0\n--- stdout\none\ntwo\n--- stderr\n"));
 
-        let shown = difference(&rules, &row, &answer("one\nthree\t\n")).unwrap();
+        let shown = difference(&rules, &recording, &answer("one\nthree\t\n")).unwrap();
 
         assert_eq!(shown, "- two\n+ three\\t\n");
     }
@@ -96,7 +96,7 @@ mod tests {
     fn an_answer_that_was_never_recorded_differs() {
         let rules = Rules::parse("find x\nput\n").unwrap();
 
-        let shown = difference(&rules, &row(None), &answer("one\n")).unwrap();
+        let shown = difference(&rules, &recording(None), &answer("one\n")).unwrap();
 
         assert!(shown.contains("+ one\n"), "{shown}");
     }

@@ -4,9 +4,9 @@
 use anyhow::{Context, Result, bail};
 use regex::{Captures, Regex};
 
-use crate::row::Row;
+use crate::recording::Recording;
 
-/// Rows whose lines come in an order that nobody promises.
+/// Recordings whose lines have no defined order.
 const UNORDERED: &[&str] = &["probe-sources", "pull-unknown"];
 
 /// The rules, in their order.
@@ -47,9 +47,9 @@ impl Rules {
         })
     }
 
-    /// Applies them to a recording or an answer of a row.
-    pub fn apply_to(&self, row: &Row, text: &str) -> String {
-        if UNORDERED.iter().any(|name| row.name.contains(name)) {
+    /// Applies them to an answer to the command of `recording`.
+    pub fn apply_to(&self, recording: &Recording, text: &str) -> String {
+        if UNORDERED.iter().any(|name| recording.name.contains(name)) {
             self.apply_unordered(text)
         } else {
             self.apply(text)
@@ -65,7 +65,7 @@ impl Rules {
         sort_ports(&self.sort_remote_managers(&text))
     }
 
-    /// Applies them where nobody promises an order of lines.
+    /// Applies them to text whose lines have no defined order.
     pub fn apply_unordered(&self, text: &str) -> String {
         let text = self.apply(text);
         let mut lines: Vec<&str> = text.lines().collect();

@@ -1,4 +1,4 @@
-//! What hosts are when rows are run on them.
+//! What hosts are when commands are run on them.
 
 /// The system of the hosts of a state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -15,24 +15,24 @@ pub enum System {
     Uutils,
 }
 
-/// A set of hosts, and how rows are run on it.
+/// A set of hosts, and how commands are run on it.
 #[derive(Debug, PartialEq, Eq)]
 pub struct State {
-    /// The directory of its rows and recordings.
+    /// The directory of its commands and recorded answers.
     pub name: &'static str,
     /// Their system.
     pub system: System,
     /// The hosts; those of states with the same ones follow each other on them.
     pub hosts: &'static [&'static str],
-    /// The host of a row that names none.
+    /// The host of a command that names none.
     pub host: &'static str,
     /// Whether launchpad has made a cluster of the hosts.
     pub is_installed: bool,
-    /// Whether a row sees what those before it have done.
+    /// Whether a command sees what those before it have done.
     pub is_ordered: bool,
 }
 
-/// All states, in the order in which their rows are run.
+/// All states, in the order in which their commands are run.
 pub const STATES: &[State] = &[
     State {
         name: "bare",
@@ -106,7 +106,7 @@ impl State {
         STATES.iter().find(|state| state.name == name)
     }
 
-    /// Says whether its rows are run on the hosts of the state before it.
+    /// Says whether its commands are run on the hosts of the state before it.
     #[must_use]
     pub fn follows(&self, before: &Self) -> bool {
         (self.hosts, self.system) == (before.hosts, before.system)

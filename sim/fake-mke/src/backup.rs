@@ -11,14 +11,14 @@ use crate::bundle::Entry;
 use crate::command::Seed;
 use crate::engine::{Identity, Payload, View};
 use crate::log::timestamp;
-use crate::password::{derive, hex, mac};
+use crate::password::{derive, mac};
 use crate::state::ClusterState;
 
 /// How the names of the configs begin that hold a record each. The real one has a database for them.
 pub const RECORDS: &str = "ucp-backup-";
 
 /// For how long a backup is recent. The documentation does not say how old one may be.
-const RECENT: Duration = Duration::from_secs(24 * 3600);
+pub const RECENT: Duration = Duration::from_secs(24 * 3600);
 
 /// For how long a backup may go on; one that takes longer was ended.
 const LONGEST: Duration = Duration::from_secs(3600);
@@ -103,7 +103,7 @@ impl Record {
 
 /// Makes an id up, in the form of a UUID.
 pub(crate) fn id(seed: Seed, purpose: &str) -> String {
-    let digits = hex(&derive(seed, purpose)[..16]);
+    let digits = hex::encode(&derive(seed, purpose)[..16]);
     let parts = [0..8, 8..12, 12..16, 16..20, 20..32].map(|part| &digits[part]);
     parts.join("-")
 }
@@ -197,48 +197,4 @@ pub(crate) fn seal(archive: &str, passphrase: &str) -> String {
         .collect();
     let text = BASE64_STANDARD.encode(sealed);
     format!("-----BEGIN PGP MESSAGE-----\n\n{text}\n-----END PGP MESSAGE-----\n")
-}
-
-#[cfg(test)]
-pub(crate) fn example(completed: Duration) -> Record {
-    Record {
-        id: "b1".to_owned(),
-        encrypted: false,
-        file_name: String::new(),
-        log_file_name: String::new(),
-        backup_path: String::new(),
-        backup_state: Progress::Success,
-        node_location: "m1".to_owned(),
-        short_error: String::new(),
-        created_at: timestamp(completed.as_secs()),
-        completed_at: timestamp(completed.as_secs()),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_record_has_the_fields_of_the_api() {
-        let record = serde_json::to_value(example(Duration::ZERO)).unwrap();
-
-        assert_eq!(record["backupState"], "SUCCESS");
-        assert_eq!(record["nodeLocation"], "m1");
-        assert_eq!(record["completed_at"], "1970-01-01T00:00:00Z");
-    }
-
-    #[test]
-    fn only_a_good_backup_of_the_last_day_is_recent() {
-        let made = Duration::from_secs(1_795_000_000);
-        let record = example(made);
-        let failed = Record {
-            backup_state: Progress::Failed,
-            ..record.clone()
-        };
-
-        assert!(record.is_recent(made + RECENT));
-        assert!(!record.is_recent(made + RECENT + Duration::from_secs(1)));
-        assert!(!failed.is_recent(made));
-    }
 }

@@ -237,81 +237,13 @@ impl fmt::Debug for Environment {
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    const KNOWN: &[Flag] = &[
-        Flag::switch("debug").short("D"),
-        Flag::one("id").variable("ID"),
-        Flag::many("san"),
-    ];
-
-    fn parse(arguments: &[&str]) -> Result<Flags, Misuse> {
-        parse_in(arguments, &[])
-    }
-
-    fn parse_in(arguments: &[&str], environment: &[(&str, &str)]) -> Result<Flags, Misuse> {
-        let arguments: Vec<String> = arguments.iter().map(ToString::to_string).collect();
-        Flags::parse(KNOWN, &arguments, &environment.iter().copied().collect())
-    }
-
-    #[test]
-    fn a_value_follows_an_equals_sign_or_is_the_next_argument() {
-        for arguments in [&["--id=x y"][..], &["--id", "x y"], &["-id", "x y"]] {
-            assert_eq!(parse(arguments).unwrap().value("id"), Some("x y"));
-        }
-        assert_eq!(parse(&["--id", "--x"]).unwrap().value("id"), Some("--x"));
-        assert_eq!(parse(&["--id=a=b"]).unwrap().value("id"), Some("a=b"));
-    }
-
-    #[test]
-    fn a_switch_is_on_unless_it_is_told_otherwise() {
-        assert!(parse(&["-D"]).unwrap().has("debug"));
-        assert!(parse(&["--debug=1"]).unwrap().has("debug"));
-        assert!(!parse(&["--debug=false"]).unwrap().has("debug"));
-        assert!(!parse(&[]).unwrap().has("debug"));
-    }
-
-    #[test]
-    fn many_values_come_one_by_one_and_in_lists() {
-        let flags = parse(&["--san", "a", "--san=b, c,"]).unwrap();
-
-        assert_eq!(flags.list("san"), ["a", "b", "c"]);
-    }
-
-    #[test]
-    fn mistakes_are_told_as_go_tells_them() {
-        for (arguments, message) in [
-            (&["--nope"][..], "flag provided but not defined: -nope"),
-            (&["--id"], "flag needs an argument: -id"),
-            (
-                &["--debug=maybe"],
-                "invalid boolean value \"maybe\" for -debug: parse error",
-            ),
-            (&["--=x"], "bad flag syntax: --=x"),
-            (&["word"], "unexpected argument behind the flags"),
-            (&["-"], "unexpected argument behind the flags"),
-        ] {
-            assert_eq!(parse(arguments), Err(Misuse(message.to_owned())));
-        }
-    }
-
-    #[test]
-    fn the_environment_speaks_where_the_arguments_do_not() {
-        let environment = [("ID", "from environment")];
-
-        let flags = parse_in(&[], &environment).unwrap();
-        assert_eq!(flags.value("id"), Some("from environment"));
-        let flags = parse_in(&["--id=x"], &environment).unwrap();
-        assert_eq!(flags.value("id"), Some("x"));
-        assert!(!parse_in(&[], &[("ID", "")]).unwrap().has("id"));
-    }
-
-    #[test]
-    fn values_are_not_printed() {
-        let flags = parse(&["--id=secret"]).unwrap();
-
-        assert_eq!(format!("{flags:?}"), r#"{"id"}"#);
-    }
-}
+/// The faults; see the front page of the crate.
+pub(crate) const FAULTS: &[Flag] = &[
+    Flag::one("sim-at").variable("UCP_SIM_AT"),
+    Flag::one("sim-fail").variable("UCP_SIM_FAIL"),
+    Flag::one("sim-exit").variable("UCP_SIM_EXIT"),
+    Flag::switch("sim-die").variable("UCP_SIM_DIE"),
+    Flag::switch("sim-hold").variable("UCP_SIM_HOLD"),
+    Flag::one("sim-slow").variable("UCP_SIM_SLOW"),
+    Flag::switch("sim-long-line").variable("UCP_SIM_LONG_LINE"),
+];

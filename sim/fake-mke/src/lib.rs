@@ -19,7 +19,7 @@
 //! | [`command`] | what can be run, and with which flags |
 //! | [`flags`] | the parser of the bootstrapper's command line |
 //! | [`machine`] | the machine, driven step by step |
-//! | [`desk`] | what passes between it and its adapter |
+//! | [`mailbox`] | what passes between it and its adapter |
 //! | `stage` | what an operation works with |
 //! | [`engine`] | the view of an engine, and what can be asked of one |
 //! | `operation` | one file per operation: install, upgrade, uninstall-ucp, … |
@@ -61,7 +61,6 @@ pub mod bundle;
 pub mod certificate;
 pub mod command;
 pub mod controller;
-pub mod desk;
 pub mod engine;
 pub mod fault;
 pub mod flags;
@@ -70,6 +69,7 @@ pub mod image;
 pub mod kubernetes;
 pub mod log;
 pub mod machine;
+pub mod mailbox;
 pub mod msr;
 mod operation;
 pub mod password;
@@ -78,6 +78,6 @@ pub mod state;
 pub mod wire;
 
 pub use command::{Command, World};
-pub use desk::{Input, Next};
 pub use flags::Environment;
 pub use machine::{Machine, Step};
+pub use mailbox::{Input, Next};

@@ -47,15 +47,16 @@ impl PasswordHash {
     }
 }
 
-/// The first block of PBKDF2, which is all of it for a hash of this length.
-fn stretch(password: &str, salt: &str, rounds: u32) -> [u8; 32] {
-    let mut block = mac(
-        password.as_bytes(),
-        &[salt.as_bytes(), &1_u32.to_be_bytes()],
-    );
+/// Returns the first block of PBKDF2, which is all of it for a hash of this length.
+pub fn stretch(password: &str, salt: &str, rounds: u32) -> [u8; 32] {
+    let Ok(keyed) = Hmac::new_from_slice(password.as_bytes()) else {
+        // Never: HMAC takes keys of every length.
+        return [0; 32];
+    };
+    let mut block = finish(keyed.clone(), &[salt.as_bytes(), &1_u32.to_be_bytes()]);
     let mut sum = block;
     for _ in 1..rounds {
-        block = mac(password.as_bytes(), &[&block]);
+        block = finish(keyed.clone(), &[&block]);
         for (one, other) in sum.iter_mut().zip(block) {
             *one ^= other;
         }
@@ -65,14 +66,13 @@ fn stretch(password: &str, salt: &str, rounds: u32) -> [u8; 32] {
 
 /// Returns HMAC-SHA-256 of some parts under a key.
 pub(crate) fn mac(key: &[u8], parts: &[&[u8]]) -> [u8; 32] {
-    let Ok(mut mac) = Hmac::<Sha256>::new_from_slice(key) else {
-        // Never: HMAC takes keys of every length.
-        return [0; 32];
-    };
-    for part in parts {
-        mac.update(part);
-    }
-    mac.finalize().into_bytes().into()
+    // HMAC takes keys of every length.
+    Hmac::new_from_slice(key).map_or([0; 32], |keyed| finish(keyed, parts))
+}
+
+fn finish(mut keyed: Hmac<Sha256>, parts: &[&[u8]]) -> [u8; 32] {
+    parts.iter().for_each(|part| keyed.update(part));
+    keyed.finalize().into_bytes().into()
 }
 
 /// Compares without telling by its time where two values differ.
@@ -99,59 +99,4 @@ pub fn make_up(seed: Seed) -> String {
         .filter(char::is_ascii_alphanumeric)
         .take(32)
         .collect()
-}
-
-/// Returns bytes as hexadecimal digits.
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_hash_is_that_of_pbkdf2() {
-        // The second vector of RFC 7914, section 11, is for 80000 rounds of a longer output; this
-        // is `hashlib.pbkdf2_hmac("sha256", b"password", b"salt", 2)`.
-        assert_eq!(
-            hex(&stretch("password", "salt", 2)),
-            "ae4d0c95af6b46d32d0adff928f06dd02a303f8ef3c251dfd6e2d85a95474c43"
-        );
-    }
-
-    #[test]
-    fn only_the_password_fits() {
-        let hash = PasswordHash::of("orca'9 \"$x", Seed([1; 32]));
-
-        assert!(hash.fits("orca'9 \"$x"));
-        assert!(!hash.fits("orca'9 \"$"));
-        assert!(!hash.fits(""));
-    }
-
-    #[test]
-    fn equal_passwords_have_different_hashes() {
-        let of = |seed| PasswordHash::of("password", Seed([seed; 32]));
-
-        assert_ne!(of(1), of(2));
-        assert_eq!(of(1), of(1));
-    }
-
-    #[test]
-    fn the_password_is_not_in_what_is_kept() {
-        let hash = PasswordHash::of("orcaorcaorca", Seed([1; 32]));
-
-        let kept = serde_json::to_string(&hash).unwrap();
-        let inside = BASE64_STANDARD.encode("orcaorcaorca");
-
-        assert!(!kept.contains("orca") && !kept.contains(&inside), "{kept}");
-    }
-
-    #[test]
-    fn a_made_up_password_is_long_and_plain() {
-        let password = make_up(Seed([3; 32]));
-
-        assert_eq!(password.len(), 32);
-        assert_ne!(password, make_up(Seed([4; 32])));
-    }
 }

@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use crate::command::{Seed, World};
-use crate::desk::{Desk, out_of_turn};
 use crate::engine::{Action, Login, Part, Refusal, Reply, View};
 use crate::fault::{Faults, Point, RELEASE};
 use crate::flags::Flags;
 use crate::image::Release;
 use crate::log::{Level, Line};
+use crate::mailbox::{Mailbox, out_of_turn};
 
 /// How often a held operation looks whether it is released.
 const HELD: Duration = Duration::from_millis(200);
@@ -37,7 +37,7 @@ impl Stop {
 
 /// What an operation works with.
 pub(crate) struct Stage {
-    pub(crate) desk: Desk,
+    pub(crate) mailbox: Mailbox,
     pub(crate) flags: Flags,
     pub(crate) release: Release,
     pub(crate) world: World,
@@ -75,35 +75,35 @@ impl Stage {
     }
 
     async fn is_released(&self) -> bool {
-        let seen = self.desk.look(HELD, &[Part::Volumes]).await;
+        let seen = self.mailbox.look(HELD, &[Part::Volumes]).await;
         seen.is_ok_and(|view| view.volumes.iter().any(|name| name == RELEASE))
     }
 
     /// Prints a log line.
     pub(crate) fn say(&self, level: Level, message: impl Into<String>) {
-        self.desk.print(Line::log(level, message));
+        self.mailbox.print(Line::log(level, message));
     }
 
     /// Prints data.
     pub(crate) fn data(&self, text: impl Into<String>) {
-        self.desk.print(Line::Plain(text.into()));
+        self.mailbox.print(Line::Plain(text.into()));
     }
 
     /// Does nothing for some time.
     pub(crate) async fn rest(&self, time: Duration) {
         // Nothing is looked at, so nothing can be refused.
-        let _ = self.desk.look(time, &[]).await;
+        let _ = self.mailbox.look(time, &[]).await;
     }
 
     /// Looks at the engine at once.
     pub(crate) async fn look(&self, parts: &[Part]) -> Result<View, Stop> {
-        let seen = self.desk.look(Duration::ZERO, parts).await;
+        let seen = self.mailbox.look(Duration::ZERO, parts).await;
         seen.map_err(|refusal| Stop::cannot("ask the engine", &refusal))
     }
 
     /// Has something done; `what` completes "unable to".
     pub(crate) async fn act(&self, what: &str, action: Action) -> Result<Reply, Stop> {
-        let done = self.desk.act(action).await;
+        let done = self.mailbox.act(action).await;
         done.map_err(|refusal| Stop::cannot(what, &refusal))
     }
 

@@ -143,18 +143,3 @@ fn pack(entries: &[Entry]) -> zip::result::ZipResult<Vec<u8>> {
     }
     Ok(writer.finish()?.into_inner())
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_client_is_told_when_to_try_again() {
-        let answer = Answer {
-            retry_after: Some(10),
-            ..Answer::text(429, "later")
-        };
-
-        assert_eq!(response(answer).headers()["retry-after"], "10");
-    }
-}

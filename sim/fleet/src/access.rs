@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::accounts;
 use crate::files::Mount;
-use crate::host::{Host, LoginShell, Sshd, SudoWish};
+use crate::host::{Host, LoginShell, Sshd, SudoRequirement};
 
 /// What is the matter with the way to a host, or with its login.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
@@ -85,8 +85,8 @@ pub(crate) fn set(host: &mut Host, trouble: Trouble, is_there: bool) {
         return;
     }
     match trouble {
-        Trouble::SudoPassword => host.sudo_wish = is_there.then_some(SudoWish::Password),
-        Trouble::Requiretty => host.sudo_wish = is_there.then_some(SudoWish::Terminal),
+        Trouble::SudoPassword => host.sudo_requires = is_there.then_some(SudoRequirement::Password),
+        Trouble::Requiretty => host.sudo_requires = is_there.then_some(SudoRequirement::Terminal),
         Trouble::ShellGreets => host.login_shell = shell(is_there, LoginShell::Greets),
         Trouble::ShellEnds => host.login_shell = shell(is_there, LoginShell::Ends),
         Trouble::OneSession => host.max_sessions = if is_there { 1 } else { 10 },

@@ -8,7 +8,7 @@ use crate::wakers::Wakers;
 
 /// A connection that can be cut; shared by all that hangs on it.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Cut(Arc<CutState>);
+pub struct Cut(Arc<CutState>);
 
 #[derive(Debug, Default)]
 struct CutState {
@@ -27,19 +27,19 @@ impl Cut {
     }
 
     /// Cuts it.
-    pub(crate) fn cut(&self) {
+    pub fn cut(&self) {
         self.0.is_cut.store(true, Ordering::Relaxed);
         let mut wakers = std::mem::take(&mut *self.wakers());
         wakers.wake();
     }
 
     /// Returns whether it is cut.
-    pub(crate) fn is_cut(&self) -> bool {
+    pub fn is_cut(&self) -> bool {
         self.0.is_cut.load(Ordering::Relaxed)
     }
 
     /// Returns whether it is cut; wakes the task when it will be.
-    pub(crate) fn poll(&self, context: &Context<'_>) -> bool {
+    pub fn poll(&self, context: &Context<'_>) -> bool {
         if self.is_cut() {
             return true;
         }
@@ -48,7 +48,7 @@ impl Cut {
     }
 
     /// Waits until it is cut.
-    pub(crate) async fn happens(&self) {
+    pub async fn happens(&self) {
         std::future::poll_fn(|context| {
             if self.poll(context) {
                 Poll::Ready(())

@@ -74,7 +74,7 @@ pub enum Blow {
     SiteBadSignature(String),
     /// Two hosts do not reach each other, for so long; for ever without.
     Part(HostId, HostId, Option<Duration>),
-    /// The next run of the bootstrapper fails: flags of the stand-in (`UCP_SIM_…`).
+    /// The next run of the bootstrapper fails: flags of the fake MKE (`UCP_SIM_…`).
     Bootstrapper(BTreeMap<String, String>),
     /// Somebody else begins a run at the same time: he takes the lock of the cluster.
     SecondOperator(Duration),

@@ -189,7 +189,8 @@ impl Fleet {
         }
     }
 
-    pub(crate) fn count(&self, host: HostId, change: impl FnOnce(&mut Traffic)) {
+    /// Counts something that goes to or comes from a host.
+    pub fn count(&self, host: HostId, change: impl FnOnce(&mut Traffic)) {
         self.world(|world| change(world.traffic.entry(host).or_default()));
     }
 

@@ -73,7 +73,7 @@ pub enum LoginShell {
 
 /// What sudo wants of everybody, whatever the rules say.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum SudoWish {
+pub enum SudoRequirement {
     /// A password.
     Password,
     /// A terminal (`requiretty`).
@@ -147,7 +147,7 @@ pub struct Host {
     /// What its login shell does first.
     pub login_shell: LoginShell,
     /// What its sudo wants, besides its rules.
-    pub sudo_wish: Option<SudoWish>,
+    pub sudo_requires: Option<SudoRequirement>,
     /// How many sessions its SSH server allows on one connection (`MaxSessions`).
     pub max_sessions: u64,
     /// What the API of MKE answers here in place of the truth, by path.
@@ -198,7 +198,7 @@ impl Host {
             power: Power::On,
             sshd: Sshd::Up,
             login_shell: LoginShell::Plain,
-            sudo_wish: None,
+            sudo_requires: None,
             max_sessions: 10,
             api_answers: BTreeMap::new(),
             forwards: true,

@@ -27,7 +27,7 @@
 //! | [`port`] | ports: sockets of programs, and what a firewall keeps out |
 //! | [`pipe`], [`terminal`], [`stream`] | byte streams between processes |
 //! | [`network`], [`web`] | interfaces, links and sites; addresses and requests of HTTP |
-//! | `cut`, [`traffic`] | what breaks a connection; what hosts were sent |
+//! | [`cut`], [`traffic`] | what breaks a connection; what hosts were sent |
 //! | [`windows`] | what only Windows hosts have |
 //! | [`profile`] | operating systems as data |
 //! | [`engine`] | what container engines, registries and swarms consist of |
@@ -55,7 +55,7 @@ pub mod access;
 pub mod accounts;
 pub mod build;
 pub mod connection;
-mod cut;
+pub mod cut;
 pub mod daemon;
 pub mod date;
 pub mod dial;

@@ -50,7 +50,7 @@ impl Default for Link {
 
 impl Link {
     /// Returns what two links, one behind the other, are together.
-    pub(crate) fn then(self, next: Self) -> Self {
+    pub fn then(self, next: Self) -> Self {
         Self {
             latency: self.latency + next.latency,
             jitter: self.jitter + next.jitter,

@@ -384,24 +384,3 @@ pub fn in_order(mut names: Vec<String>, depends: &BTreeMap<String, Depends>) -> 
     }
     names
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn services_come_behind_what_they_depend_on() {
-        let names = ["own", "ssh", "cron", "bootlogs", "upper"];
-        let depends = BTreeMap::from([
-            ("own".to_owned(), Depends::read("after cron\n")),
-            (
-                "upper".to_owned(),
-                Depends::read("need own\nkeyword -stop\n"),
-            ),
-        ]);
-
-        let sorted = in_order(names.map(str::to_owned).to_vec(), &depends);
-
-        assert_eq!(sorted, ["ssh", "cron", "own", "upper", "bootlogs"]);
-    }
-}

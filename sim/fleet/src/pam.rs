@@ -55,7 +55,8 @@ fn longest_line(host: &Host) -> usize {
     }
 }
 
-fn read(text: &str, longest: usize) -> Vec<Pair> {
+/// Returns the variables of a text. Of a longer line, what follows `longest` bytes counts as the next line.
+pub fn read(text: &str, longest: usize) -> Vec<Pair> {
     let mut found: Vec<Pair> = Vec::new();
     for line in whole_lines(text, longest) {
         let line = line.trim_start_matches([' ', '\t', '\n']);
@@ -110,41 +111,4 @@ fn unquoted(value: &str) -> String {
         return value.to_owned();
     };
     rest.strip_suffix(['"', '\'']).unwrap_or(rest).to_owned()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn value(text: &str, longest: usize) -> Option<String> {
-        let found = read(text, longest);
-        let mut found = found.into_iter().filter(|(name, _)| name == "A");
-        found.next().map(|(_, value)| value)
-    }
-
-    #[test]
-    fn lines_mean_what_they_mean_to_the_module() {
-        for (text, expected) in [
-            ("A=1\n", Some("1")),
-            (" export A=1 2\n", Some("1 2")),
-            ("A=\"x'y\"\n", Some("x'y")),
-            ("A=x\"y\"\n", Some("x\"y\"")),
-            ("A=\"x#y\"\n", Some("x")),
-            ("A=http://u:p#w@proxy:3128\n", Some("http://u:p")),
-            ("A=1\nA=2\n", Some("2")),
-            ("A=1\nA\n", None),
-            ("A=1\\\nB=2\n", Some("1B=2")),
-            ("A-B=1\n#A=2\n", None),
-        ] {
-            assert_eq!(value(text, 8191).as_deref(), expected, "{text}");
-        }
-    }
-
-    #[test]
-    fn lines_that_are_too_long_are_cut() {
-        let text = format!("A={}\n", "1,".repeat(600));
-
-        assert_eq!(value(&text, 1023).unwrap().len(), 1021);
-        assert_eq!(value(&text, 8191).unwrap().len(), 1200);
-    }
 }

@@ -12,10 +12,10 @@ use crate::files::{Content, Errno};
 use crate::wakers::Wakers;
 
 /// How many bytes a pipe holds, as on Linux.
-pub(crate) const CAPACITY: usize = 64 << 10;
+pub const CAPACITY: usize = 64 << 10;
 
 /// Is told when a process begins to wait for input from outside of the fleet, and when it no longer does.
-pub(crate) trait Awaited: Debug + Send + Sync {
+pub trait Awaited: Debug + Send + Sync {
     /// Takes note of it.
     fn set(&self, is_awaited: bool);
 }

@@ -104,6 +104,15 @@ pub enum Ended {
 }
 
 impl Ended {
+    /// Returns its status; `None` if a signal ended it.
+    pub fn code(self) -> Option<u32> {
+        match self {
+            Self::Code(code) => Some(u32::from(code)),
+            Self::Long(code) => Some(code),
+            Self::Signal(_) => None,
+        }
+    }
+
     /// Returns the status that a shell sees.
     pub fn status(self) -> u8 {
         match self {

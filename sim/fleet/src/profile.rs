@@ -89,6 +89,8 @@ pub struct Profile {
     pub packages: Packages,
     /// Its units.
     pub systemd: Systemd,
+    /// The incorrect lines and paths of its data. A test checks that there are none.
+    pub bad: Vec<String>,
 }
 
 impl Profile {
@@ -104,6 +106,7 @@ impl Profile {
             files: Files::new(),
             packages: Packages::default(),
             systemd: Systemd::default(),
+            bad: Vec::new(),
         };
         profile.kernel.release = profile.kernel.release.replace("x86_64", machine);
         if release.family == Family::Windows {
@@ -157,7 +160,6 @@ struct Reader<'a> {
     users: BTreeMap<String, u32>,
     groups: BTreeMap<String, u32>,
     facts: BTreeMap<&'static str, (&'static str, Paths)>,
-    bad: Vec<String>,
     has_debian: bool,
     machine: String,
 }
@@ -170,7 +172,6 @@ impl<'a> Reader<'a> {
             users: BTreeMap::new(),
             groups: BTreeMap::new(),
             facts: package_facts(PACKAGES),
-            bad: Vec::new(),
             has_debian: true,
             machine: "x86_64".to_owned(),
         }
@@ -209,7 +210,7 @@ impl<'a> Reader<'a> {
                 text.push('\n');
             }
             if self.take(line, text).is_none() {
-                self.bad.push(line.to_owned());
+                self.profile.bad.push(line.to_owned());
             }
         }
     }
@@ -350,7 +351,7 @@ impl<'a> Reader<'a> {
             let path = format!("{directory}/{name}");
             let removed = self.profile.files.remove_tree(&path, &root, self.now);
             if removed.is_err() {
-                self.bad.push(path);
+                self.profile.bad.push(path);
             }
         }
     }
@@ -381,7 +382,7 @@ impl<'a> Reader<'a> {
         let root = Credentials::root();
         let written = self.profile.files.write(path, text, mode, &root, self.now);
         if written.is_err() {
-            self.bad.push(path.to_owned());
+            self.profile.bad.push(path.to_owned());
         }
     }
 
@@ -422,59 +423,5 @@ impl<'a> Reader<'a> {
         for (path, device) in DEVICES {
             self.add(path, Kind::Device(device), 0o666, 0, 0);
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    use crate::profile::release::names;
-
-    #[test]
-    fn every_line_of_the_data_makes_sense() {
-        let mut profile = Profile::read(DEFAULT, "x86_64", Duration::ZERO).unwrap();
-        profile.files = Files::new();
-        let mut reader = Reader::new(&mut profile, Duration::ZERO);
-
-        reader.read(UBUNTU_22_04);
-        reader.add_kernel();
-        reader.read(UBUNTU_26_04);
-        reader.read(EL);
-        reader.read(SLES);
-
-        assert_eq!(reader.bad, Vec::<String>::new());
-    }
-
-    #[test]
-    fn profiles_differ_in_their_release() {
-        for name in names().filter(|name| !name.starts_with("windows")) {
-            let profile = Profile::read(name, "x86_64", Duration::ZERO).unwrap();
-            let text = profile.files.text("/etc/os-release").unwrap();
-            let id = name.split('-').next().unwrap();
-
-            assert!(text.contains(&format!("ID={id}")) || text.contains(&format!("ID=\"{id}\"")));
-            assert!(profile.files.exists("/bin/sh"), "{name}");
-            assert!(profile.packages.get("curl").is_some(), "{name}");
-            let unit = match profile.family {
-                Family::Debian => "ssh.service",
-                _ => "sshd.service",
-            };
-            assert!(profile.systemd.is_active(unit), "{name}");
-            let has = |path: &str| profile.files.exists(path);
-            let managers = (
-                has("/usr/bin/apt-get"),
-                has("/usr/bin/dnf"),
-                has("/usr/bin/zypper"),
-            );
-            let expected = match profile.family {
-                Family::Debian => (true, false, false),
-                Family::El => (false, true, false),
-                Family::Sles => (false, false, true),
-                Family::Windows => (false, false, false),
-            };
-            assert_eq!(managers, expected, "{name}");
-        }
-        assert!(Profile::read("windows", "x86_64", Duration::ZERO).is_none());
     }
 }

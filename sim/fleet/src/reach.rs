@@ -59,9 +59,9 @@ impl Reach {
             Sshd::Filtered => Reception::Vanishes,
             Sshd::Resets => Reception::Reset,
             Sshd::Silent => Reception::Silence,
-            Sshd::Up => Reception::Welcome(Manner::Plain),
-            Sshd::Rejects => Reception::Welcome(Manner::KnowsNobody),
-            Sshd::OtherKey => Reception::Welcome(Manner::OtherKey),
+            Sshd::Up => Reception::Welcome(Behaviour::Plain),
+            Sshd::Rejects => Reception::Welcome(Behaviour::KnowsNobody),
+            Sshd::OtherKey => Reception::Welcome(Behaviour::OtherKey),
         }
     }
 }
@@ -70,7 +70,7 @@ impl Reach {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Reception {
     /// The server talks to him.
-    Welcome(Manner),
+    Welcome(Behaviour),
     /// Nothing listens.
     Refused,
     /// His packets vanish.
@@ -83,7 +83,7 @@ pub(crate) enum Reception {
 
 /// How a server behaves that talks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Manner {
+pub(crate) enum Behaviour {
     /// As it should.
     Plain,
     /// It knows none of the keys.

@@ -181,12 +181,7 @@ fn line_of(path: &str, node: &Node) -> String {
         Kind::Directory(_) => "directory".to_owned(),
         Kind::File(_) if ONLY_THERE.contains(&path) => "file".to_owned(),
         Kind::File(Content::Bytes(bytes)) => {
-            let sum = Sha256::digest(bytes);
-            let sum: String = sum
-                .iter()
-                .take(6)
-                .map(|byte| format!("{byte:02x}"))
-                .collect();
+            let sum = hex::encode(&Sha256::digest(bytes)[..6]);
             format!("file of {} bytes, {sum}", bytes.len())
         }
         Kind::File(Content::Large { size, seed }) => format!("file of {size} bytes, seed {seed}"),

@@ -18,6 +18,11 @@ use crate::terminal::Terminal;
 /// How much is read from a file at a time.
 const PIECE: usize = 64 << 10;
 
+/// A byte stream in both directions.
+pub(crate) trait ByteStream: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> ByteStream for T {}
+
 /// Makes a pipe.
 pub fn pipe() -> (Writer, Reader) {
     watched_pipe(None)
@@ -353,45 +358,5 @@ impl AsyncWrite for Writer {
             ..Self::closed()
         };
         Poll::Ready(Ok(()))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test]
-    async fn a_reader_sees_the_end_when_the_last_writer_is_gone() {
-        let (writer, reader) = pipe();
-        let other = writer.clone();
-        writer.write(b"ab").await.unwrap();
-        drop(writer);
-        other.write(b"c").await.unwrap();
-        drop(other);
-
-        assert_eq!(reader.read_to_end().await.unwrap(), b"abc");
-    }
-
-    #[tokio::test]
-    async fn a_writer_waits_for_room_and_is_refused_without_a_reader() {
-        let (writer, reader) = pipe();
-        let many = vec![b'x'; pipe::CAPACITY * 3];
-        let write = tokio::spawn(async move { writer.write(&many).await });
-
-        assert_eq!(reader.read(10).await.unwrap().len(), 10);
-        drop(reader);
-
-        assert_eq!(write.await.unwrap(), Err(WriteError::Broken));
-    }
-
-    #[tokio::test]
-    async fn a_line_is_taken_and_no_more() {
-        let (writer, reader) = pipe();
-        writer.write(b"a\nb").await.unwrap();
-        drop(writer);
-
-        assert_eq!(reader.read_line().await.unwrap(), b"a\n");
-        assert_eq!(reader.read_line().await.unwrap(), b"b");
-        assert_eq!(reader.read_line().await.unwrap(), b"");
     }
 }

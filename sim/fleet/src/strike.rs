@@ -69,7 +69,7 @@ impl Fleet {
         receiver
     }
 
-    /// Lets the next bootstrappers go wrong: flags of the stand-in (`UCP_SIM_…`).
+    /// Lets the next bootstrappers go wrong: flags of the fake MKE (`UCP_SIM_…`).
     pub fn set_bootstrapper_faults(&self, variables: BTreeMap<String, String>) {
         self.world(|world| world.engines.faults = variables);
     }
@@ -372,7 +372,7 @@ impl Fleet {
         });
     }
 
-    /// Another operator holds the lock of the cluster on a host, and shows signs of life.
+    /// Another operator holds the lock of the cluster on a host, and sends heartbeats.
     async fn take_lock(&self, host: HostId, time: Duration) {
         let root = Credentials::root();
         let end = self.elapsed() + time;

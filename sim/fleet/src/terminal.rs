@@ -249,7 +249,7 @@ impl State {
 
 impl Terminal {
     /// Makes the terminal of a session. `deliver` gets the signals that its keys are.
-    pub(crate) fn new(
+    pub fn new(
         deliver: Deliver,
         name: String,
         size: Size,
@@ -292,7 +292,7 @@ impl Terminal {
     }
 
     /// Takes what somebody has typed.
-    pub(crate) fn type_in(&self, bytes: &[u8]) {
+    pub fn type_in(&self, bytes: &[u8]) {
         for byte in bytes {
             if let Some(signal) = self.change(|state| state.take(*byte)) {
                 (self.deliver)(signal);
@@ -355,11 +355,12 @@ impl Terminal {
     }
 
     /// Returns what is left to be shown.
-    pub(crate) fn rest(&self) -> Bytes {
+    pub fn rest(&self) -> Bytes {
         self.change(|state| state.output.split().freeze())
     }
 
-    pub(crate) fn poll_read(&self, context: &Context<'_>, most: usize) -> Poll<io::Result<Bytes>> {
+    /// Returns up to `most` bytes of what can be read; an empty piece is the end of the input.
+    pub fn poll_read(&self, context: &Context<'_>, most: usize) -> Poll<io::Result<Bytes>> {
         let mut state = self.state();
         if state.is_hung_up {
             return Poll::Ready(Ok(Bytes::new()));
@@ -389,75 +390,5 @@ impl Sink for Terminal {
         let length = bytes.len().min(CAPACITY);
         self.change(|state| state.show(&bytes[..length]));
         Poll::Ready(Ok(length))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Types, and returns what is shown and what can be read.
-    fn typed(change: impl FnOnce(&mut Modes), bytes: &[u8]) -> (String, Vec<String>) {
-        let mut state = State::default();
-        change(&mut state.modes);
-        for byte in bytes {
-            state.take(*byte);
-        }
-        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-        let pieces = state.input.iter().map(|piece| text(piece)).collect();
-        (text(&state.output), pieces)
-    }
-
-    fn pieces(all: &[&str]) -> Vec<String> {
-        all.iter().map(|piece| (*piece).to_owned()).collect()
-    }
-
-    #[test]
-    fn a_line_is_edited_before_it_is_handed_on() {
-        let (shown, read) = typed(|_| {}, b"ax\x7fb c d\x17e\r");
-
-        assert_eq!(read, pieces(&["ab c e\n"]));
-        assert_eq!(shown, "ax\x08 \x08b c d\x08 \x08e\r\n");
-    }
-
-    #[test]
-    fn the_key_for_the_end_hands_on_what_there_is() {
-        let (_, read) = typed(|_| {}, b"ab\x04\x04");
-
-        assert_eq!(read, pieces(&["ab", ""]));
-    }
-
-    #[test]
-    fn a_whole_line_is_taken_back_and_a_wide_character_at_once() {
-        let (_, read) = typed(|_| {}, "abc\u{15}ü\u{7f}d\n".as_bytes());
-
-        assert_eq!(read, pieces(&["d\n"]));
-    }
-
-    #[test]
-    fn the_key_for_an_interrupt_is_a_signal_and_takes_the_line_with_it() {
-        let mut state = State::default();
-        for byte in b"abc" {
-            assert_eq!(state.take(*byte), None);
-        }
-
-        assert_eq!(state.take(3), Some(Signal::INT));
-        assert_eq!(&state.output[..], b"abc^C");
-        assert!(state.line.is_empty());
-    }
-
-    #[test]
-    fn without_lines_every_key_is_handed_on_as_it_comes() {
-        let raw = |modes: &mut Modes| {
-            modes.icanon = false;
-            modes.isig = false;
-            modes.icrnl = false;
-            modes.echo = false;
-        };
-
-        assert_eq!(
-            typed(raw, b"a\x03\r"),
-            (String::new(), pieces(&["a\x03\r"]))
-        );
     }
 }

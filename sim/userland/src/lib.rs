@@ -2,7 +2,7 @@
 //! tools call.
 //!
 //! Commands are parsed and run, never recognised by their text. What a program does not know fails loudly
-//! with its own error, and is listed ([`Fleet::not_simulated`]).
+//! with its own error, and is listed ([`Fleet::not_simulated`]). What runs on Windows hosts is the crate `winland`.
 
 mod program;
 pub mod script;
@@ -24,11 +24,6 @@ use program::coreutils::{self, Coreutils};
 /// What it takes to make a process and to load a program.
 const START: Duration = Duration::from_millis(1);
 
-/// Makes a fleet without hosts, for which `epoch` is the time since 1970 at its start.
-pub fn fleet(seed: u64, epoch: Duration) -> Fleet {
-    Fleet::new(seed, epoch, &Programs)
-}
-
 /// Returns the names of all programs.
 pub fn programs() -> impl Iterator<Item = &'static str> {
     program::names()
@@ -36,9 +31,9 @@ pub fn programs() -> impl Iterator<Item = &'static str> {
 
 /// The shell and the programs of this crate.
 #[derive(Debug)]
-struct Programs;
+pub struct Posix;
 
-impl Userland for Programs {
+impl Userland for Posix {
     fn run(
         &self,
         launch: Launch,
@@ -54,7 +49,7 @@ impl Userland for Programs {
             match fleet.host(host, |host| host.init) {
                 Init::Systemd => program::systemctl::boot(fleet, host).await,
                 Init::OpenRc => program::openrc::boot(fleet, host).await,
-                Init::Windows => winland::service::boot(fleet, host).await,
+                Init::Windows => {}
             }
         })
     }
@@ -64,20 +59,13 @@ impl Userland for Programs {
             match fleet.host(host, |host| host.init) {
                 Init::Systemd => program::systemctl::kill_engine(fleet, host).await,
                 Init::OpenRc => program::openrc::kill_engine(fleet, host),
-                Init::Windows => {
-                    fleet::daemon::seam::kill(fleet, host);
-                    let engine = fleet::windows::ENGINE_SERVICE;
-                    winland::service::set_running(fleet, host, engine, false);
-                }
+                Init::Windows => {}
             }
         })
     }
 }
 
 async fn run(launch: Launch, image: &str, pid: Pid, control: Arc<Control>) -> (Ended, Duration) {
-    if let Some(ended) = winland::run(launch.clone(), image, pid).await {
-        return ended;
-    }
     let (coreutils, program) = Coreutils::of(image);
     let mut arguments = launch.arguments.into_iter();
     let mut invocation = Invocation {

@@ -32,16 +32,18 @@ use fleet::process::{Ended, Pid};
 
 use call::Call;
 
-/// Runs what a file of a Windows host holds as a program; `None` if that is a program of other hosts, too.
-pub async fn run(launch: Launch, image: &str, pid: Pid) -> Option<(Ended, Duration)> {
-    if !image.ends_with(".exe") {
-        return None;
-    }
+/// Returns whether what a file holds is a program of Windows.
+pub fn is_program(image: &str) -> bool {
+    image.ends_with(".exe")
+}
+
+/// Runs what a file of a Windows host holds.
+pub async fn run(launch: Launch, image: &str, pid: Pid) -> (Ended, Duration) {
     let mut call = Call::new(launch, pid);
     let status = shell::start(&mut call, image).await;
     let ended = match u8::try_from(status) {
         Ok(status) => Ended::Code(status),
         Err(_large) => Ended::Long(status),
     };
-    Some((ended, Duration::ZERO))
+    (ended, Duration::ZERO)
 }

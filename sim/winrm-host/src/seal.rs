@@ -55,14 +55,14 @@ pub(crate) fn hmac_md5(key: &[u8], parts: &[&[u8]]) -> [u8; 16] {
 }
 
 /// What one side sends.
-struct Way {
+struct Direction {
     signing: [u8; 16],
     sealing: [u8; 16],
     cipher: Rc4,
     count: u32,
 }
 
-impl Way {
+impl Direction {
     fn new(session: &[u8], name: &str) -> Self {
         let key = |what: &str| -> [u8; 16] {
             let constant = format!("session key to {name} {what} key magic constant\0");
@@ -94,16 +94,16 @@ impl Way {
 
 /// The keys of a connection that is logged in.
 pub(crate) struct Keys {
-    from_client: Way,
-    to_client: Way,
+    from_client: Direction,
+    to_client: Direction,
 }
 
 impl Keys {
     /// Returns the keys of a session.
     pub(crate) fn new(session: &[u8]) -> Self {
         Self {
-            from_client: Way::new(session, "client-to-server"),
-            to_client: Way::new(session, "server-to-client"),
+            from_client: Direction::new(session, "client-to-server"),
+            to_client: Direction::new(session, "server-to-client"),
         }
     }
 

@@ -20,6 +20,7 @@ use rig::observer::OutputStream;
 
 use self::on_host::Checked;
 use crate::arguments::{CheckSshArguments, OutputFormat};
+use crate::configuration;
 use crate::error::{self, CliError};
 use crate::hosts::outcome::{Ended, Outcome};
 use crate::hosts::parallel::{self, Pace};
@@ -35,7 +36,7 @@ pub(super) const AT_ONCE: usize = 64;
 pub(crate) async fn run(world: &mut World, arguments: &CheckSshArguments) -> Result<u8, CliError> {
     let writer = Writer::new(world);
     let (common, cluster) = (&arguments.common, &arguments.cluster);
-    let config = session::load(world, cluster, Reads::Hosts).await?;
+    let config = configuration::load(world, cluster, Reads::Hosts).await?;
     let mut chosen = selection::candidates(&config, &arguments.selection())?;
     let prepared = Hosts::prepare_some(world, common, cluster, &config, &chosen, &writer);
     let (hosts, unprepared) = prepared.await?;

@@ -8,9 +8,9 @@ use config::Reads;
 use phase::{Failure, HostId};
 use product::mke::connect::unreachable;
 use product::mke::facts::Facts;
-use product::mke::phase::gather_facts::look;
 use product::mke::ports::{self, Closed, Party, Tested, Untested};
-use product::mke::shared::{Clock, Shared, Wishes};
+use product::mke::shared::{Clock, RunInputs, Shared};
+use product::mke::{discovery, host_findings};
 use report::phrases::name_hosts;
 use rig::observer::OutputStream;
 use rig::{ConnectError, Host};
@@ -20,6 +20,7 @@ use super::AT_ONCE;
 use super::judge::{Finding, Severity};
 use super::show;
 use crate::arguments::{CheckPortsArguments, HostSelection, OutputFormat};
+use crate::configuration;
 use crate::error::{self, CliError};
 use crate::hosts::outcome::{Ended, Outcome};
 use crate::hosts::parallel::{self, Pace};
@@ -68,7 +69,7 @@ pub(crate) async fn run(
 ) -> Result<u8, CliError> {
     let writer = Writer::new(world);
     let (common, cluster) = (&arguments.common, &arguments.cluster);
-    let config = session::load(world, cluster, Reads::Shown).await?;
+    let config = configuration::load(world, cluster, Reads::Shown).await?;
     let chosen = selection::candidates(&config, &HostSelection::default())?;
     let prepared = Hosts::prepare_some(world, common, cluster, &config, &chosen, &writer);
     let (hosts, unprepared) = prepared.await?;
@@ -80,7 +81,7 @@ pub(crate) async fn run(
     let now = Arc::clone(&world.now);
     let clock = Clock(Arc::new(move || now().as_duration().as_secs_f64()));
     let run_id = (world.run_id)();
-    let shared = Shared::new(config, run_id, Wishes::default(), clock);
+    let shared = Shared::new(config, run_id, RunInputs::default(), clock);
     let seen: Vec<Mutex<Option<Result<Facts, Finding>>>> =
         chosen.iter().map(|_| Mutex::default()).collect();
     let work = |number: usize, stop: phase::Stop| {
@@ -142,7 +143,7 @@ async fn gather(
         return Err(Finding::problem(error.class(), failure));
     }
     shared.connected(id, host);
-    let facts = look(shared, id).await;
+    let facts = discovery::gather(shared, id).await;
     facts.map_err(|failure| Finding::problem("no-facts", failure))
 }
 
@@ -160,7 +161,7 @@ fn prepare(
         match facts {
             Some(Ok(facts)) => {
                 checked.address = Some(shared.advertise_address(id, &facts));
-                let troubles = ports::troubles(shared, id, &facts);
+                let troubles = host_findings::troubles(shared, id, &facts);
                 let found = troubles.into_iter().map(|(class, trouble)| {
                     let mut failure = Failure::new(trouble.message);
                     failure.hint = trouble.hint;

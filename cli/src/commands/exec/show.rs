@@ -154,7 +154,7 @@ impl Output<'_> {
     /// Returns the lines that are whole now, as one piece: others never come in between.
     fn lines(&mut self, bytes: &[u8]) -> Vec<u8> {
         let mut lines = Vec::with_capacity(bytes.len() + self.prefix.len());
-        for piece in bytes.split_inclusive(|byte| *byte == b'\n') {
+        for piece in rig::observer::pieces(bytes) {
             let complete = piece.strip_suffix(b"\n");
             self.rest.extend_from_slice(complete.unwrap_or(piece));
             if complete.is_some() || self.rest.len() >= LONGEST {

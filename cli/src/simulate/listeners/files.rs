@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use config::{Config, Connection, Secrets, Ssh, WinRm};
+use config::{Config, Endpoint, Secrets, SshEndpoint, WinRmEndpoint, WinRmTls};
 use fleet::listener::{KeyKind, Listeners, Opened, key_of};
 use fleet::{Fleet, HostId};
 
@@ -274,7 +274,7 @@ fn own_word(identity: &Identity) -> String {
 /// Returns the configuration with the addresses, ports and keys of the listeners.
 fn launchpad(files: &Files, config: &Config, fleet: &Fleet, listeners: &Listeners) -> String {
     let mut config = config.clone();
-    let outside = |ssh: &mut Ssh| {
+    let outside = |ssh: &mut SshEndpoint| {
         let host = fleet.world(|world| world.host_at(&ssh.address));
         let listener = host.and_then(|host| listener_of(listeners, host));
         if let Some(listener) = listener {
@@ -286,8 +286,8 @@ fn launchpad(files: &Files, config: &Config, fleet: &Fleet, listeners: &Listener
     };
     for host in &mut config.hosts {
         let mut ssh = match &host.connection {
-            Connection::Ssh(ssh) => ssh.clone(),
-            Connection::OpenSsh(ssh) => Ssh {
+            Endpoint::Ssh(ssh) => ssh.clone(),
+            Endpoint::OpenSsh(ssh) => SshEndpoint {
                 address: ssh.address.clone(),
                 port: ssh.port,
                 user: ssh.user.clone(),
@@ -295,7 +295,7 @@ fn launchpad(files: &Files, config: &Config, fleet: &Fleet, listeners: &Listener
                 host_key: None,
                 bastion: None,
             },
-            Connection::Localhost(_) => Ssh {
+            Endpoint::Local => SshEndpoint {
                 address: "localhost".to_owned(),
                 port: None,
                 user: Some("root".to_owned()),
@@ -303,8 +303,8 @@ fn launchpad(files: &Files, config: &Config, fleet: &Fleet, listeners: &Listener
                 host_key: None,
                 bastion: None,
             },
-            Connection::WinRm(win_rm) => {
-                host.connection = Connection::WinRm(win_rm_outside(win_rm, fleet, listeners));
+            Endpoint::WinRm(win_rm) => {
+                host.connection = Endpoint::WinRm(win_rm_outside(win_rm, fleet, listeners));
                 continue;
             }
         };
@@ -320,7 +320,7 @@ fn launchpad(files: &Files, config: &Config, fleet: &Fleet, listeners: &Listener
                 None => break,
             }
         }
-        host.connection = Connection::Ssh(ssh);
+        host.connection = Endpoint::Ssh(ssh);
     }
     let text = config.to_yaml(Secrets::Shown);
     let first = config::SIMULATED;
@@ -330,17 +330,14 @@ fn launchpad(files: &Files, config: &Config, fleet: &Fleet, listeners: &Listener
 }
 
 /// Returns the way to a host with Windows at its listener, which is set up as a fresh one.
-fn win_rm_outside(win_rm: &WinRm, fleet: &Fleet, listeners: &Listeners) -> WinRm {
+fn win_rm_outside(win_rm: &WinRmEndpoint, fleet: &Fleet, listeners: &Listeners) -> WinRmEndpoint {
     let host = fleet.world(|world| world.host_at(&win_rm.address));
     let listener = host.and_then(|host| listener_of(listeners, host));
     let address = listener.and_then(|listener| listener.win_rm);
-    let mut outside = WinRm {
+    let mut outside = WinRmEndpoint {
         use_https: false,
         use_ntlm: true,
-        ca_cert_path: None,
-        cert_path: None,
-        key_path: None,
-        tls_server_name: None,
+        tls: WinRmTls::default(),
         bastion: None,
         ..win_rm.clone()
     };

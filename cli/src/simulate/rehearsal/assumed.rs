@@ -1,6 +1,6 @@
 //! What a rehearsal takes for granted: a summary never vouches for what nobody has looked at.
 
-use config::{Compatibility, Config, Connection, Host};
+use config::{Compatibility, Config, Endpoint, Host};
 use fleet::scenario::{HostTraits, Scenario};
 
 use super::build::balanced_names;
@@ -81,7 +81,7 @@ fn systems(config: &Config, scenario: &Scenario, system: System) -> Option<Strin
         traits.is_some_and(|traits: &HostTraits| traits.os.is_some())
     };
     let is_of_system = |host: &&Host| {
-        let is_windows = matches!(host.connection, Connection::WinRm(_));
+        let is_windows = matches!(host.connection, Endpoint::WinRm(_));
         is_windows == (system == System::Windows)
     };
     let hosts = config.hosts.iter().filter(is_of_system);

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
-use config::{Config, Connection, Host, Role};
+use config::{Config, Endpoint, Host, Role};
 use fleet::Fleet;
 use fleet::build::{BuildError, HostSpec};
 use fleet::scenario::{Entry, HostTraits, Position, Scenario};
@@ -43,7 +43,7 @@ pub fn fleet_of(
     seed: u64,
     epoch: Duration,
 ) -> Result<Fleet, Vec<Problem>> {
-    let fleet = userland::fleet(seed, epoch);
+    let fleet = hosts::fleet(seed, epoch);
     let mut problems = Vec::new();
     let hosts = hosts_of(before, config);
     // Names that hosts were given are those of no others.
@@ -138,10 +138,10 @@ fn spec_of(
     taken: &mut BTreeSet<String>,
 ) -> Result<HostSpec, Problem> {
     let (user, address) = match &host.connection {
-        Connection::Ssh(ssh) => (ssh.user.clone(), ssh.address.clone()),
-        Connection::OpenSsh(ssh) => (ssh.user.clone(), ssh.address.clone()),
-        Connection::Localhost(_) => (Some("root".to_owned()), "localhost".to_owned()),
-        Connection::WinRm(win_rm) => {
+        Endpoint::Ssh(ssh) => (ssh.user.clone(), ssh.address.clone()),
+        Endpoint::OpenSsh(ssh) => (ssh.user.clone(), ssh.address.clone()),
+        Endpoint::Local => (Some("root".to_owned()), "localhost".to_owned()),
+        Endpoint::WinRm(win_rm) => {
             // `DOMAIN\user` and `user@domain` are one of the host there.
             let user = win_rm.user.rsplit('\\').next().unwrap_or_default();
             let user = user.split('@').next().unwrap_or_default();
@@ -172,7 +172,7 @@ fn spec_of(
         let private = Ipv4Addr::from(u32::from(Ipv4Addr::new(172, 20, 0, 0)) + number);
         spec.addresses.push((interface.clone(), private.into(), 16));
     }
-    if matches!(host.connection, Connection::WinRm(_)) {
+    if matches!(host.connection, Endpoint::WinRm(_)) {
         WINDOWS.clone_into(&mut spec.profile);
     }
     let given = host.name.as_deref().unwrap_or(&name);
@@ -259,11 +259,9 @@ fn add_names(config: &Config, fleet: &Fleet) {
 fn add_outside(config: &Config, fleet: &Fleet) {
     fleet.add_engine_repository(&config.mcr.repo_url, &config.mcr.channel);
     fleet.add_engine_channels(&config.mcr.repo_url);
-    let of_msr = config.msr.iter().map(|msr| &msr.image_repo);
-    for repository in std::iter::once(&config.mke.image_repo).chain(of_msr) {
-        let first = repository.split('/').next().unwrap_or_default();
-        let is_host = first.contains(['.', ':']) || first == "localhost";
-        fleet.add_registry(if is_host { first } else { "docker.io" });
+    let of_msr = config.msr.iter().map(config::Msr::registry);
+    for registry in std::iter::once(config.mke.registry()).chain(of_msr) {
+        fleet.add_registry(registry.unwrap_or("docker.io"));
     }
     for (name, value) in config.hosts.iter().flat_map(|host| &host.environment) {
         let name = name.to_ascii_lowercase();

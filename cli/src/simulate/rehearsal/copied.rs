@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use config::{Compatibility, Config, Connection, Fit, Hooks, Host, Role, Version};
+use config::{Compatibility, Config, Endpoint, Fit, Hooks, Host, Role, Version};
 use fleet::Fleet;
 use fleet::profile::release;
 use fleet::scenario::{HostTraits, Scenario};
@@ -127,10 +127,10 @@ fn host_of(node: &HostSnapshot, config: &Config) -> Option<Host> {
         .find(|host| host.address() == node.address);
     let mut host = known.or(config.hosts.first())?.clone();
     match &mut host.connection {
-        Connection::Ssh(ssh) => ssh.address.clone_from(&node.address),
-        Connection::OpenSsh(ssh) => ssh.address.clone_from(&node.address),
-        Connection::Localhost(_) => {}
-        Connection::WinRm(win_rm) => win_rm.address.clone_from(&node.address),
+        Endpoint::Ssh(ssh) => ssh.address.clone_from(&node.address),
+        Endpoint::OpenSsh(ssh) => ssh.address.clone_from(&node.address),
+        Endpoint::Local => {}
+        Endpoint::WinRm(win_rm) => win_rm.address.clone_from(&node.address),
     }
     let is_manager = node.node.as_ref().is_some_and(|node| node.is_manager);
     host.role = if is_manager {

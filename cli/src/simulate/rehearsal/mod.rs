@@ -29,9 +29,7 @@ pub use summary::{Summary, Tape, summarise};
 pub use watch::{Outage, Watch};
 
 use crate::error;
-use crate::world::{
-    Ask, ConnectOptions, Connections, NoTerminal, Opened, Recording, Stream, World,
-};
+use crate::world::{Ask, Capture, ConnectOptions, Connections, NoTerminal, Opened, Stream, World};
 
 /// The configuration of the built-in example.
 pub const EXAMPLE: &str = include_str!("example.yaml");
@@ -111,7 +109,7 @@ pub fn world(fleet: &Fleet, setting: Setting) -> World {
 /// Runs one command line on a fleet.
 pub async fn run(fleet: &Fleet, setting: Setting, words: &[&str]) -> u8 {
     let arguments: Vec<OsString> = words.iter().map(OsString::from).collect();
-    Box::pin(crate::run(world(fleet, setting), arguments)).await
+    crate::run(world(fleet, setting), arguments).await
 }
 
 /// For how long a cluster has been there when somebody starts from an installed one. Right after a
@@ -125,7 +123,7 @@ const AGE: Duration = Duration::from_secs(600);
 ///
 /// Fails with what went wrong first, as the installation says it.
 pub(crate) async fn install(fleet: &Fleet, setting: Setting, words: &[&str]) -> Result<(), String> {
-    let said = Recording::default();
+    let said = Capture::default();
     let setting = Setting {
         stdout: Stream::in_memory(io::sink()),
         stderr: Stream::in_memory(said.clone()),
@@ -181,7 +179,7 @@ struct FleetConnections(Fleet);
 impl Connections for FleetConnections {
     async fn open(&self, _: &[Endpoint], _: ConnectOptions) -> Opened {
         Opened {
-            connector: Arc::new(self.0.connector()),
+            connector: Arc::new(hosts::connector(&self.0)),
             unprepared: Vec::new(),
             warnings: Vec::new(),
         }

@@ -397,6 +397,8 @@ impl Summary {
                 .iter_mut()
                 .find(|(disruption, what, _)| *disruption == step.disruption && *what == step.what);
             match known {
+                // An upgrade drains a worker twice: for its engine, and for MKE.
+                Some((.., hosts)) if hosts.contains(&step.host.as_str()) => {}
                 Some((.., hosts)) => hosts.push(&step.host),
                 None => grouped.push((step.disruption, &step.what, vec![&step.host])),
             }

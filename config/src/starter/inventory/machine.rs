@@ -41,13 +41,13 @@ pub(super) fn machines(groups: &Groups) -> Result<Inventory, StarterError> {
     let mut notes = Notes::default();
     for one in &taken {
         match one.connection() {
-            Ok(way) => machines.add(one.host(way, &mut notes)?),
+            Ok(protocol) => machines.add(one.host(protocol, &mut notes)?),
             Err(other) => notes.skip(one.named, format!("connection \"{}\"", short(&other))),
         }
     }
     for one in &others {
         // Another name of a machine that is taken is not left out.
-        let host = one.host(Way::Ssh, &mut Notes::default());
+        let host = one.host(Protocol::Ssh, &mut Notes::default());
         if !host.is_ok_and(|host| machines.has(&host)) {
             notes.skip(one.named, groups_of(one.named));
         }
@@ -81,7 +81,7 @@ fn groups_of(named: &Named) -> String {
 
 /// How launchpad reaches a host.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Way {
+enum Protocol {
     Ssh,
     Local,
 }
@@ -95,25 +95,25 @@ struct Known<'g> {
 
 impl Known<'_> {
     /// Returns how the host is reached, or the connection that launchpad does not have.
-    fn connection(&self) -> Result<Way, String> {
+    fn connection(&self) -> Result<Protocol, String> {
         let Some(name) = self.variables.get("ansible_connection") else {
-            return Ok(Way::Ssh);
+            return Ok(Protocol::Ssh);
         };
         // Plugins of collections have their name in front: `ansible.netcommon.libssh`.
         match name.rsplit('.').next().unwrap_or_default() {
-            "local" => Ok(Way::Local),
+            "local" => Ok(Protocol::Local),
             // A template is one of Ansible's ways to choose between kinds of SSH.
-            plugin if SSH.contains(&plugin) || name.contains("{{") => Ok(Way::Ssh),
+            plugin if SSH.contains(&plugin) || name.contains("{{") => Ok(Protocol::Ssh),
             _ => Err(name.clone()),
         }
     }
 
-    fn host(&self, way: Way, notes: &mut Notes) -> Result<ListedHost, StarterError> {
+    fn host(&self, protocol: Protocol, notes: &mut Notes) -> Result<ListedHost, StarterError> {
         let place = |why: String| wrong(self.named.line, why);
         let address = self
             .value(&["ansible_host", "ansible_ssh_host"])
             .map_err(|text| place(format!("the address `{}` is a template", short(&text))))?;
-        let is_local = way == Way::Local;
+        let is_local = protocol == Protocol::Local;
         let host = match address {
             Some(address) => hosts::host(&address),
             None if is_local => Ok(ListedHost::default()),
@@ -141,7 +141,7 @@ impl Known<'_> {
         })
     }
 
-    /// Says that a way through another host is not taken over.
+    /// Notes that a jump host in the SSH options is not imported.
     fn note_bastion(&self, notes: &mut Notes) {
         let is_behind = |name: &&&str| {
             let options = self.variables.get(**name);

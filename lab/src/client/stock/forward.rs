@@ -7,7 +7,6 @@ use anyhow::{Context, Result};
 use sha2::{Digest, Sha256};
 
 use super::super::{Bench, ensure_same, ensure_so};
-use crate::cache::hex;
 use crate::command::Cmd;
 use crate::paths::write_mode;
 
@@ -150,7 +149,7 @@ pub(super) async fn registry(bench: &Bench) -> Result<()> {
 
     let tags: serde_json::Value = serde_json::from_str(&tags.stdout)?;
     ensure_same("the tags", &tags["tags"], &serde_json::json!(["latest"]))?;
-    let digests = [config, manifest].map(|text| hex(&Sha256::digest(text)));
+    let digests = [config, manifest].map(|text| hex::encode(Sha256::digest(text)));
     let expected = format!("sha256:{} alpine@sha256:{}\n", digests[0], digests[1]);
     ensure_same("what a host has pulled", pulled, expected)?;
     ensure_same("a tag that there is not", nothing.code(), 22)

@@ -244,11 +244,11 @@ case $text in
   *'"/dtr-nginx-'*)
     replica=yes
     # The port that the replica was installed with may not be the one of the configuration.
-    door=${text#*'"/dtr-nginx-'}
-    door=${door%%'"Id":"'*}
-    case $door in
+    nginx=${text#*'"/dtr-nginx-'}
+    nginx=${nginx%%'"Id":"'*}
+    case $nginx in
       *'"PrivatePort":443,"PublicPort":'*)
-        replica_port=${door#*'"PrivatePort":443,"PublicPort":'}
+        replica_port=${nginx#*'"PrivatePort":443,"PublicPort":'}
         replica_port=${replica_port%%[!0-9]*}
         ;;
     esac

@@ -322,12 +322,23 @@ impl ContainerSeen {
         first.map_or("", |name| name.trim_start_matches('/'))
     }
 
+    fn is_running(&self) -> bool {
+        self.state == "running"
+    }
+
+    /// Returns whether it is a task of the services that keep MKE on each node.
+    fn is_agent(&self) -> bool {
+        ["ucp-agent", "ucp-worker-agent"]
+            .iter()
+            .any(|service| self.name().starts_with(service))
+    }
+
     fn installer(&self) -> InstallerContainer {
         let status = self.status.strip_prefix("Exited (");
         let status = status.and_then(|rest| rest.split(')').next()?.parse().ok());
         InstallerContainer {
             id: self.id.clone(),
-            running: self.state == "running",
+            running: self.is_running(),
             exit_code: status.unwrap_or(0),
             labels: self.labels.clone().unwrap_or_default(),
         }
@@ -350,9 +361,9 @@ fn mke(answers: &Answers, containers: &[ContainerSeen], swarm: &Answers, ping: &
     // Workers with Windows have an agent only, whose name depends on how MKE was upgraded.
     let is_proxy =
         |one: &ContainerSeen| one.name() == "ucp-proxy" || one.image.contains("/ucp-agent-win:");
-    let proxy = containers
-        .iter()
-        .find(|one| is_proxy(one) && one.state == "running");
+    let mut running = containers.iter().filter(|one| one.is_running());
+    let agents = running.clone().filter(|one| one.is_agent()).count();
+    let proxy = running.find(|one| is_proxy(one));
     // A list shows the id of an image whose tag was moved; the container itself keeps the name.
     let inspected: Option<Value> = answers.get("/containers/ucp-proxy/json").pop();
     let named = inspected
@@ -374,6 +385,7 @@ fn mke(answers: &Answers, containers: &[ContainerSeen], swarm: &Answers, ping: &
     services.sort();
     MkeOnHost {
         proxy_version: proxy.map(|one| tag(named.unwrap_or(&one.image))),
+        agents,
         containers: names,
         services,
         ping: ping
@@ -393,8 +405,8 @@ fn msr(containers: &[ContainerSeen], ping: &Part) -> MsrOnHost {
     let label = |name: &str| store?.labels.as_ref()?.get(name).cloned();
     let named = store.and_then(|one| one.name().rsplit('-').next());
     let replica = label("com.docker.dtr.replica").or(named.map(str::to_owned));
-    let door = own.clone().find(|one| one.name().starts_with("dtr-nginx-"));
-    let mut ports = door.into_iter().flat_map(|one| &one.ports);
+    let nginx = own.clone().find(|one| one.name().starts_with("dtr-nginx-"));
+    let mut ports = nginx.into_iter().flat_map(|one| &one.ports);
     let port = ports.find(|port| port.private_port == 443 && port.public_port != 0);
     MsrOnHost {
         replica: replica.map(Known::Is),

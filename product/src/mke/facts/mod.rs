@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use configurer::paths::{self, Paths};
+use configurer::paths::Paths;
 use configurer::ports::Firewall;
 use configurer::{Platform, System, daemon_json};
 use phase::{Failure, Known};
@@ -423,6 +423,9 @@ pub struct Node {
 pub struct MkeOnHost {
     /// Version of the running proxy container: the tag of its image.
     pub proxy_version: Option<String>,
+    /// How many agents of MKE run: two while one release takes over from another.
+    #[serde(skip)]
+    pub agents: usize,
     /// Names of the containers of MKE, and of one that Kubernetes runs, if there is any.
     pub containers: Vec<String>,
     /// Names of the swarm services that begin with `ucp-`; managers only.
@@ -493,7 +496,7 @@ impl InstallerContainer {
 /// The run lock as discovery saw it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LockSeen {
-    /// Seconds since the holder's last sign of life, by the clock of this host.
+    /// Seconds since the holder's last heartbeat, by the clock of this host.
     pub age_seconds: u64,
     /// The record.
     pub record: phase::lock::LockRecord,
@@ -507,6 +510,15 @@ fn installer_of_mke<S: Serializer>(
 }
 
 impl Facts {
+    /// Records that the host is in no swarm.
+    pub fn forget_swarm(&mut self) {
+        self.nodes.clear();
+        self.swarm = Swarm {
+            state: "inactive".to_owned(),
+            ..Swarm::default()
+        };
+    }
+
     /// Returns the id of the replica of MSR, if it is known.
     pub fn replica_id(&self) -> Option<&String> {
         self.msr.as_ref()?.replica.as_ref()?.get()
@@ -539,17 +551,20 @@ impl Facts {
         known.unwrap_or_else(|| self.paths().data_root.to_owned())
     }
 
-    /// Returns whether the host has Windows.
+    /// Returns what launchpad can do on the platform of the host.
+    pub fn capabilities(&self) -> &'static configurer::Capabilities {
+        configurer::capabilities(&self.os.id)
+    }
+
+    /// Returns whether the host has Windows, for which MKE has its own images and requirements. For all other
+    /// differences, use [`Facts::platform`] or [`Facts::capabilities`].
     pub fn is_windows(&self) -> bool {
         self.os.id == configurer::windows::ID
     }
 
     /// Returns where files are on the host.
     pub fn paths(&self) -> &'static Paths {
-        match self.is_windows() {
-            true => &paths::WINDOWS,
-            false => &paths::LINUX,
-        }
+        self.capabilities().paths
     }
 
     /// Returns whether commands can become root.

@@ -18,9 +18,7 @@ use tokio::time::timeout;
 
 use super::Source;
 use crate::mke::failure::{explain_briefly, last_lines};
-use crate::mke::image_files::ImageFile;
-use crate::mke::phase::read_images::names_and_ids;
-use crate::mke::phase::upload_images::LIMIT;
+use crate::mke::image_files::{ImageFile, LOAD_LIMIT, names_and_ids};
 
 /// How long a host may take to listen, and to stop.
 const PROMPT: Duration = Duration::from_secs(20);
@@ -42,7 +40,7 @@ pub(super) async fn copy(
     let keys = served_by(&server, &copier);
     let port = serving.listen(keys.expose_secret(), &source.ports).await?;
     let command = copy_images(&source.address, port, &server, &copier);
-    let copied = timeout(LIMIT, to.run(command)).await;
+    let copied = timeout(LOAD_LIMIT, to.run(command)).await;
     serving.end().await;
     match copied {
         Ok(Ok(_)) => {}

@@ -14,7 +14,7 @@ const HOPELESS: usize = 4;
 
 /// From where a host gets an archive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::mke) enum Way {
+pub(in crate::mke) enum Route {
     /// It has loaded it.
     Done,
     /// From this machine.
@@ -51,13 +51,13 @@ impl Turns {
     /// Decides from where a host gets an archive; `is_able` says whether it can serve others then.
     ///
     /// An upload or a copy has begun with that, until [`Self::end`] is told.
-    pub(super) fn next(&mut self, host: HostId, file: &Part, is_able: bool) -> Way {
+    pub(super) fn next(&mut self, host: HostId, file: &Part, is_able: bool) -> Route {
         if is_able {
             self.able.insert(host);
         }
         let archive = self.archives.entry(file.to_owned()).or_default();
         if archive.loaded.contains(&host) {
-            return Way::Done;
+            return Route::Done;
         }
         let nobody = BTreeSet::new();
         let failed = archive.failed.get(&host).unwrap_or(&nobody);
@@ -69,31 +69,31 @@ impl Turns {
             match busy.min() {
                 Some((serving, source)) if serving < MOST => {
                     self.serving.insert(source, serving + 1);
-                    return Way::Copy(source);
+                    return Route::Copy(source);
                 }
-                Some(_) => return Way::Wait,
+                Some(_) => return Route::Wait,
                 // A host that has failed does not wait for one that it may not reach, either.
                 None if failed.is_empty() && archive.uploading.iter().any(|one| serves(&one)) => {
-                    return Way::Wait;
+                    return Route::Wait;
                 }
                 None => {}
             }
         }
         archive.uploading.insert(host);
-        Way::Upload
+        Route::Upload
     }
 
     /// Notes that an upload or a copy has ended.
-    pub(super) fn end(&mut self, host: HostId, file: &Part, way: Way, is_loaded: bool) {
+    pub(super) fn end(&mut self, host: HostId, file: &Part, route: Route, is_loaded: bool) {
         let archive = self.archives.entry(file.to_owned()).or_default();
         if is_loaded {
             archive.loaded.insert(host);
         }
-        match way {
-            Way::Upload => {
+        match route {
+            Route::Upload => {
                 archive.uploading.remove(&host);
             }
-            Way::Copy(source) => {
+            Route::Copy(source) => {
                 if let Some(serving) = self.serving.get_mut(&source) {
                     *serving -= 1;
                 }
@@ -104,7 +104,7 @@ impl Turns {
                     archive.failed.entry(host).or_default().insert(source);
                 }
             }
-            Way::Done | Way::Wait => {}
+            Route::Done | Route::Wait => {}
         }
     }
 
@@ -129,19 +129,19 @@ mod tests {
         }
     }
 
-    fn next(turns: &mut Turns, host: usize) -> Way {
+    fn next(turns: &mut Turns, host: usize) -> Route {
         turns.next(HostId(host), &archive(), true)
     }
 
-    fn end(turns: &mut Turns, host: usize, way: Way, is_loaded: bool) {
-        turns.end(HostId(host), &archive(), way, is_loaded);
+    fn end(turns: &mut Turns, host: usize, route: Route, is_loaded: bool) {
+        turns.end(HostId(host), &archive(), route, is_loaded);
     }
 
     /// Returns the turns of a run in which one host has the archive.
     fn with_a_source() -> Turns {
         let mut turns = Turns::default();
-        let way = next(&mut turns, 0);
-        end(&mut turns, 0, way, true);
+        let route = next(&mut turns, 0);
+        end(&mut turns, 0, route, true);
         turns
     }
 
@@ -153,39 +153,39 @@ mod tests {
         let meanwhile = next(&mut turns, 1);
         end(&mut turns, 0, first, true);
 
-        assert_eq!((first, meanwhile), (Way::Upload, Way::Wait));
-        assert_eq!(next(&mut turns, 0), Way::Done);
-        assert_eq!(next(&mut turns, 1), Way::Copy(HostId(0)));
+        assert_eq!((first, meanwhile), (Route::Upload, Route::Wait));
+        assert_eq!(next(&mut turns, 0), Route::Done);
+        assert_eq!(next(&mut turns, 1), Route::Copy(HostId(0)));
     }
 
     #[test]
     fn the_next_host_gets_an_upload_if_the_first_one_fails() {
         let mut turns = Turns::default();
-        let way = next(&mut turns, 0);
+        let route = next(&mut turns, 0);
 
-        end(&mut turns, 0, way, false);
+        end(&mut turns, 0, route, false);
 
-        assert_eq!(next(&mut turns, 1), Way::Upload);
+        assert_eq!(next(&mut turns, 1), Route::Upload);
     }
 
     #[test]
     fn a_source_serves_four_hosts_at_a_time() {
         let mut turns = with_a_source();
 
-        let ways: Vec<Way> = (1..=5).map(|host| next(&mut turns, host)).collect();
+        let ways: Vec<Route> = (1..=5).map(|host| next(&mut turns, host)).collect();
         end(&mut turns, 1, ways[0], true);
 
-        assert_eq!(ways[..4], [Way::Copy(HostId(0)); 4]);
-        assert_eq!(ways[4], Way::Wait);
+        assert_eq!(ways[..4], [Route::Copy(HostId(0)); 4]);
+        assert_eq!(ways[4], Route::Wait);
         // The one that has just copied has nothing to do.
-        assert_eq!(next(&mut turns, 5), Way::Copy(HostId(1)));
+        assert_eq!(next(&mut turns, 5), Route::Copy(HostId(1)));
     }
 
     #[test]
     fn a_host_that_cannot_copy_gets_an_upload() {
         let mut turns = with_a_source();
-        let way = next(&mut turns, 1);
-        end(&mut turns, 1, way, true);
+        let route = next(&mut turns, 1);
+        end(&mut turns, 1, route, true);
 
         let first = next(&mut turns, 2);
         end(&mut turns, 2, first, false);
@@ -194,22 +194,22 @@ mod tests {
 
         assert_eq!(
             (first, second),
-            (Way::Copy(HostId(0)), Way::Copy(HostId(1)))
+            (Route::Copy(HostId(0)), Route::Copy(HostId(1)))
         );
-        assert_eq!(next(&mut turns, 2), Way::Upload);
+        assert_eq!(next(&mut turns, 2), Route::Upload);
     }
 
     #[test]
     fn hosts_that_do_not_reach_each_other_get_uploads_at_the_same_time() {
         let mut turns = with_a_source();
-        let ways: Vec<Way> = (1..=4).map(|host| next(&mut turns, host)).collect();
+        let ways: Vec<Route> = (1..=4).map(|host| next(&mut turns, host)).collect();
 
-        for (host, way) in (1..).zip(ways) {
-            end(&mut turns, host, way, false);
+        for (host, route) in (1..).zip(ways) {
+            end(&mut turns, host, route, false);
         }
 
-        let ways: Vec<Way> = (1..=20).map(|host| next(&mut turns, host)).collect();
-        assert_eq!(ways, [Way::Upload; 20]);
+        let ways: Vec<Route> = (1..=20).map(|host| next(&mut turns, host)).collect();
+        assert_eq!(ways, [Route::Upload; 20]);
     }
 
     #[test]
@@ -219,19 +219,19 @@ mod tests {
 
         let ways = [0, 1].map(|host| turns.next(HostId(host), file, false));
 
-        assert_eq!(ways, [Way::Upload; 2]);
+        assert_eq!(ways, [Route::Upload; 2]);
     }
 
     #[test]
     fn a_host_that_joins_is_no_source_any_more() {
         let mut turns = with_a_source();
-        let way = next(&mut turns, 1);
+        let route = next(&mut turns, 1);
 
         assert!(turns.leave(HostId(0)));
-        end(&mut turns, 1, way, true);
+        end(&mut turns, 1, route, true);
 
         assert!(!turns.leave(HostId(0)));
-        assert_eq!(next(&mut turns, 2), Way::Copy(HostId(1)));
+        assert_eq!(next(&mut turns, 2), Route::Copy(HostId(1)));
     }
 
     proptest! {
@@ -244,17 +244,17 @@ mod tests {
             let mut turns = Turns::default();
             let file = &archive();
             let mut waiting: BTreeSet<usize> = (0..hosts).collect();
-            let mut under_way: Vec<(usize, Way)> = Vec::new();
+            let mut under_way: Vec<(usize, Route)> = Vec::new();
             // When chance is used up, everything succeeds.
             let mut fates = fates.into_iter();
 
             while !waiting.is_empty() || !under_way.is_empty() {
                 for host in waiting.clone() {
                     match turns.next(HostId(host), file, !unable.contains(&host)) {
-                        Way::Wait => {}
-                        way => {
+                        Route::Wait => {}
+                        route => {
                             waiting.remove(&host);
-                            under_way.push((host, way));
+                            under_way.push((host, route));
                         }
                     }
                 }
@@ -264,8 +264,8 @@ mod tests {
                     Some((index, succeeds)) => (index.index(under_way.len()), succeeds),
                     None => (0, true),
                 };
-                let (host, way) = under_way.swap_remove(place);
-                turns.end(HostId(host), file, way, succeeds);
+                let (host, route) = under_way.swap_remove(place);
+                turns.end(HostId(host), file, route, succeeds);
                 if !succeeds {
                     waiting.insert(host);
                 }

@@ -17,7 +17,7 @@ pub mod tool;
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use phase::{Context, Failure, HostId, Look, Patience, wait_until};
+use phase::{Context, Failure, HostId, Look, Polling, wait_until};
 use rig::Host;
 use rig::command::{Command, Effect};
 use rig::redact::REDACTED;
@@ -26,11 +26,11 @@ use secrecy::SecretString;
 use self::log::{Level, parse_line};
 use self::operation::{Found, LABEL_OPERATION, LABEL_VERSION, Operation};
 use self::tool::Tool;
+use super::discovery::gather;
 use super::domain::MkeDomain;
 use super::facts::{Facts, InstallerContainer};
 use super::failure::explain;
-use super::phase::gather_facts::gather;
-use super::swarm::insist;
+use super::swarm::run_with_retry;
 
 /// How many lines of the log a failure shows.
 const TAIL: usize = 20;
@@ -69,7 +69,7 @@ pub async fn run(
             Ok(()) => {}
             // It was started, and the connection was lost before the answer came.
             Err(failure) if says(&failure, "is already in use by container") => {
-                *facts = gather(cx, host_id).await?;
+                *facts = gather(&cx.shared, host_id).await?;
                 found = operation.compare(facts.installers.get(name));
             }
             Err(failure) => return Err(failure),
@@ -245,8 +245,8 @@ async fn follow(
     let mut transcript = Transcript::default();
     let what = format!("the end of `{}`", operation.name);
     let transcript_cell = tokio::sync::Mutex::new(&mut transcript);
-    let patience = Patience::until(operation.deadline);
-    let status = wait_until(&what, patience, || async {
+    let polling = Polling::until(operation.deadline);
+    let status = wait_until(&what, polling, || async {
         let mut transcript = transcript_cell.lock().await;
         let seen_before = transcript.lines;
         let mut line_number = 0;
@@ -308,7 +308,7 @@ async fn remove(cx: &Context<MkeDomain>, host: HostId, tool: &Tool) -> Result<()
         .timeout(Duration::from_secs(60))
         .docker();
     let failed = format!("cannot remove the container of {tool}");
-    match insist(cx, host, &failed, command).await {
+    match run_with_retry(cx, host, &failed, command).await {
         // Removed, and the answer was lost.
         Err(failure) if says(&failure, "No such container") => Ok(()),
         removed => removed.map(drop),

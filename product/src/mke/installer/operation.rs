@@ -18,6 +18,9 @@ pub const LABEL_VERSION: &str = "com.mirantis.launchpad.version";
 /// Label: a hash of what was asked, without its secrets.
 pub const LABEL_REQUEST: &str = "com.mirantis.launchpad.request";
 
+/// The name of the operation that upgrades a product.
+pub const UPGRADE_OPERATION: &str = "upgrade";
+
 /// The flag by which an upgrade begins without a recent backup.
 pub const FORCE_BACKUP: &str = "--force-recent-backup";
 

@@ -53,7 +53,7 @@ impl Phase<MkeDomain> for AuthenticateDocker {
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<LogIn> {
-        let logins = &hosts.shared.wishes.logins;
+        let logins = &hosts.shared.inputs.logins;
         if logins.is_empty() {
             return Plan::skip("no registry credentials are given");
         }
@@ -84,7 +84,7 @@ impl Phase<MkeDomain> for AuthenticateDocker {
     ) -> Result<(), Failure> {
         let host = cx.shared.host(step.host)?;
         let platform = hosts[step.host].facts.platform()?;
-        let logins = cx.shared.wishes.logins.iter();
+        let logins = cx.shared.inputs.logins.iter();
         let is_due = |login: &&RegistryLogin| {
             let registries = &step.change.registries;
             registries.iter().any(|registry| registry == name(login))

@@ -6,10 +6,10 @@ use async_trait::async_trait;
 use phase::{Check, Context, Disruption, Failure, Finding, Known, Phase, Plan, Scope, Step};
 use serde::Serialize;
 
-use crate::mke::archive::{Backups, take};
+use crate::mke::archive::take;
+use crate::mke::backups::Backups;
 use crate::mke::cluster::Cluster;
 use crate::mke::domain::{Hosts, MkeDomain};
-use crate::mke::phase::upgrade_mke;
 use crate::mke::shared::Shared;
 
 /// Backs MKE up.
@@ -48,10 +48,10 @@ fn id_of(cluster: &Cluster) -> &str {
 impl Occasion {
     /// Returns the release to back up and where the backup goes, if one is due.
     fn due<'a>(self, shared: &'a Shared, cluster: &'a Cluster) -> Option<(&'a str, &'a Backups)> {
-        let backups = shared.wishes.backups.as_ref()?;
+        let backups = shared.inputs.backups.as_ref()?;
         let version = match self {
             Self::Request => cluster.mke_version()?,
-            Self::Upgrade => upgrade_mke::outdated(shared, cluster).filter(|version| {
+            Self::Upgrade => cluster.outdated_mke(shared).filter(|version| {
                 let of_now = (id_of(cluster).to_owned(), (*version).to_owned());
                 !backups.fresh.contains(&of_now)
             })?,
@@ -105,7 +105,7 @@ impl Phase<MkeDomain> for BackUpMke {
         step: &Step<&BackUp>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
-        let backups = cx.shared.wishes.backups.as_ref();
+        let backups = cx.shared.inputs.backups.as_ref();
         let backups = backups.ok_or_else(|| Failure::new("backups are switched off"))?;
         let BackUp { version, image } = step.change;
         let selinux = hosts[step.host].facts.selinux_enforcing;

@@ -6,10 +6,9 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use phase::{
-    Context, Disruption, Event, Failure, HostId, Look, Patience, Phase, Plan, Scope, Step,
-};
+use phase::{Context, Disruption, Event, Failure, HostId, Look, Phase, Plan, Polling, Scope, Step};
 use serde::Serialize;
+use tokio::time::Instant;
 
 use crate::mke::cluster::Cluster;
 use crate::mke::domain::{Hosts, MkeDomain};
@@ -19,6 +18,10 @@ use crate::mke::shared::Shared;
 
 /// How long closed ports are tested again: a network that was away for a moment is no firewall.
 const AGAIN: Duration = Duration::from_secs(30);
+
+/// The timeout of all repetitions. A test that is cut off leaves its ports open for some seconds, where the next run
+/// finds them, so the last one gets time to end.
+const LIMIT: Duration = Duration::from_secs(300);
 
 /// Tests the ports between hosts.
 pub struct CheckPorts;
@@ -46,8 +49,7 @@ impl fmt::Display for TestPorts {
 }
 
 fn is_new(facts: &Facts) -> bool {
-    // The ports of Windows hosts are not tested: the installer of the engine opens them there.
-    !facts.swarm.is_member() && !facts.is_silent() && !facts.is_windows()
+    !facts.swarm.is_member() && !facts.is_silent() && facts.capabilities().tests_ports
 }
 
 #[async_trait]
@@ -151,6 +153,7 @@ async fn stays_closed(
     }
     let left = Mutex::new(closed);
     let lock = || left.lock().unwrap_or_else(PoisonError::into_inner);
+    let end = Instant::now() + AGAIN;
     let look = || async {
         let tested: BTreeSet<HostId> = lock().iter().map(|closed| closed.host).collect();
         let found = test(&cx.shared, parties(cx, hosts, &tested)?).await;
@@ -160,11 +163,12 @@ async fn stays_closed(
             failure.on_host(cx.roster.name(closed.host)).to_string()
         });
         *lock() = closed;
+        let first = first.filter(|_| Instant::now() < end);
         Ok(first.map_or(Look::Done(()), Look::NotYet))
     };
     // What is closed is told, not that the time is over.
     let _ = cx
-        .wait_until(leader, "open ports", Patience::until(AGAIN), look)
+        .wait_until(leader, "open ports", Polling::until(LIMIT), look)
         .await;
     left.into_inner().unwrap_or_else(PoisonError::into_inner)
 }

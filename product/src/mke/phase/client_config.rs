@@ -5,7 +5,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use phase::{Context, Failure, HostId, Observe};
 
-use crate::mke::client_config::fetch;
+use crate::mke::client_bundle_download::fetch;
 use crate::mke::connect::Connecting;
 use crate::mke::domain::MkeDomain;
 use crate::mke::facts::Facts;

@@ -10,8 +10,8 @@ use phase::{Check, Context, Disruption, Failure, Finding, HostId, Phase, Plan, S
 use rig::Host;
 use serde::Serialize;
 
+use crate::mke::bundle_member::add;
 use crate::mke::cluster::Cluster;
-use crate::mke::collect::add;
 use crate::mke::domain::{Hosts, MkeDomain};
 use crate::mke::facts::{EngineState, Facts};
 use crate::mke::failure::explain;
@@ -20,7 +20,7 @@ use crate::mke::installer;
 use crate::mke::installer::tool::{MKE, MSR, Tool};
 use crate::mke::offline_bundle::Supply;
 use crate::mke::phase::authenticate_docker::log_in;
-use crate::mke::phase::pull_mke_images::{self, pull};
+use crate::mke::pull::{self, pull};
 use crate::mke::shared::Shared;
 
 /// How long all images of a product may take.
@@ -99,7 +99,7 @@ impl Phase<MkeDomain> for CollectImages {
 
     /// Noted before the first login: whatever comes of it, its directory has to go at the end.
     fn predict(&self, step: &Step<&Collect>, hosts: &mut Hosts) {
-        hosts[step.host].notes.logged_in = !hosts.shared.wishes.logins.is_empty();
+        hosts[step.host].notes.logged_in = !hosts.shared.inputs.logins.is_empty();
     }
 
     async fn run(
@@ -110,7 +110,7 @@ impl Phase<MkeDomain> for CollectImages {
     ) -> Result<(), Failure> {
         let host = cx.shared.host(step.host)?;
         let platform = hosts[step.host].facts.platform()?;
-        let logins: Vec<_> = cx.shared.wishes.logins.iter().collect();
+        let logins: Vec<_> = cx.shared.inputs.logins.iter().collect();
         log_in(host, &*platform, &cx.shared.run_id, &logins).await?;
         let before = names(host).await?;
         // The installers, which list the images, run on Linux only.
@@ -200,7 +200,7 @@ fn mke_pairs(shared: &Shared, listed: &[String]) -> Vec<(String, String)> {
 }
 
 fn has_login(shared: &Shared) -> bool {
-    !shared.wishes.logins.is_empty()
+    !shared.inputs.logins.is_empty()
 }
 
 /// Asks the installer of a product which images it needs.
@@ -237,7 +237,7 @@ async fn take(
     cx.progress(id, format!("pulling {} images", images.len()));
     let login_of = has_login(&cx.shared).then_some(cx.shared.run_id.as_str());
     let pull = platform.pull(login_of, &images).timeout(LIMIT);
-    pull_mke_images::run(host, tool, pull).await?;
+    pull::run(host, tool, pull).await?;
     let renamed = pairs.iter().filter(|(image, name)| image != name);
     let renamed: Vec<(String, String)> = renamed.cloned().collect();
     if !renamed.is_empty() {

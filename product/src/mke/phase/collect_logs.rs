@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use configurer::diagnostics::{Part, Parts};
 use phase::failure::chain;
-use phase::{Context, Failure, HostId, Observe, Work};
+use phase::{ConcurrencyClass, Context, Failure, HostId, Observe};
 
 use crate::mke::domain::MkeDomain;
 use crate::mke::facts::Facts;
@@ -22,8 +22,8 @@ impl Observe<MkeDomain> for CollectLogs {
         "Collect logs"
     }
 
-    fn work(&self) -> Work {
-        Work::Look
+    fn class(&self) -> ConcurrencyClass {
+        ConcurrencyClass::Look
     }
 
     async fn observe(
@@ -32,7 +32,7 @@ impl Observe<MkeDomain> for CollectLogs {
         id: HostId,
         facts: &mut Facts,
     ) -> Result<(), Failure> {
-        let Some(bundle) = &cx.shared.wishes.support else {
+        let Some(bundle) = &cx.shared.inputs.support else {
             return Ok(());
         };
         let directory = directory_of(cx.roster.name(id));

@@ -6,8 +6,8 @@ use async_trait::async_trait;
 use phase::{Check, Context, Disruption, Failure, Finding, Phase, Plan, Rollout, Scope, Step};
 use serde::Serialize;
 
+use crate::mke::bundle_member::add;
 use crate::mke::cluster::Cluster;
-use crate::mke::collect::add;
 use crate::mke::domain::{Hosts, MkeDomain};
 use crate::mke::failure::explain;
 use crate::mke::offers::Interest;
@@ -76,8 +76,7 @@ impl Phase<MkeDomain> for CollectPackages {
     ) -> Result<(), Failure> {
         let facts = &hosts[step.host].facts;
         let platform = facts.platform()?;
-        let offers = &cx.shared.offers;
-        let offer = offers.of(cx, step.host, facts, Interest::Needed).await?;
+        let offer = cx.shared.offer(step.host, facts, Interest::Needed).await?;
         let Collect { channel, system } = step.change;
         if let Some(address) = offer.missing {
             let address = config::without_password(&address);
@@ -130,9 +129,10 @@ impl Check<MkeDomain> for CollectPackages {
 
     fn check(&self, hosts: &Hosts) -> Vec<Finding> {
         let source = hosts.shared.engine_source();
-        // Only hosts with Windows run the vendor's installer.
-        let has_windows = hosts.facts().any(|(_, facts)| facts.is_windows());
-        let installer = has_windows.then(|| windows_findings::installer(&hosts.shared));
+        let needs_installer = hosts
+            .facts()
+            .any(|(_, facts)| facts.capabilities().uses_installer);
+        let installer = needs_installer.then(|| windows_findings::installer(&hosts.shared));
         let found = hosts.facts().filter_map(|(id, facts)| {
             let platform = match facts.platform() {
                 Ok(platform) => platform,

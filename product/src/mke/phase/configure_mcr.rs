@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use async_trait::async_trait;
+use configurer::paths::LINUX;
 use configurer::{Owned, Platform, daemon_json};
 use phase::{Context, Disruption, Failure, HostId, Phase, Plan, Step};
 use secrecy::{ExposeSecret, SecretString};
@@ -123,7 +124,7 @@ fn unfit_for_service(facts: &Facts, text: &str) -> Option<(String, &'static str)
     let key = flags.find(|key| settings.contains_key(*key))?;
     let message = format!(
         "the engine would not start: `{key}` would be in {}, and docker.service has it as a flag",
-        daemon_json::PATH
+        LINUX.daemon_json
     );
     let hint = "remove it, or first give docker.service a drop-in whose `ExecStart` lacks the flag";
     Some((message, hint))

@@ -4,15 +4,11 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use phase::{Context, Event, Failure, HostId, Look, Observe, Patience, Work};
-use rig::privilege::Privilege;
-use serde_json::json;
+use phase::{ConcurrencyClass, Context, Failure, HostId, Look, Observe, Polling};
 
+use crate::mke::discovery::{gather, tell, tell_versions};
 use crate::mke::domain::MkeDomain;
-use crate::mke::facts::parse::parse;
-use crate::mke::facts::{Discovery, Facts, Question};
-use crate::mke::failure::explain;
-use crate::mke::shared::Shared;
+use crate::mke::facts::Facts;
 
 /// Gathers facts.
 pub struct GatherFacts(pub Use);
@@ -71,8 +67,8 @@ impl Observe<MkeDomain> for GatherFacts {
         "Gather facts"
     }
 
-    fn work(&self) -> Work {
-        Work::Look
+    fn class(&self) -> ConcurrencyClass {
+        ConcurrencyClass::Look
     }
 
     async fn observe(
@@ -81,7 +77,7 @@ impl Observe<MkeDomain> for GatherFacts {
         id: HostId,
         facts: &mut Facts,
     ) -> Result<(), Failure> {
-        *facts = gather(cx, id).await?;
+        *facts = gather(&cx.shared, id).await?;
         // Facts of a swarm that elects a leader are of no use: it has one after 20 s at most.
         let waits = match self.0 {
             Use::Run => OF_RUN,
@@ -100,41 +96,6 @@ impl Observe<MkeDomain> for GatherFacts {
     }
 }
 
-fn tell(cx: &Context<MkeDomain>, id: HostId, fact: &str, value: serde_json::Value) {
-    cx.emit(Event::FactGathered {
-        host: Some(cx.roster.name(id).to_owned()),
-        fact: fact.to_owned(),
-        value,
-    });
-}
-
-/// Tells which software a host has, as far as that is not known yet.
-pub(in crate::mke) fn tell_versions(
-    cx: &Context<MkeDomain>,
-    id: HostId,
-    known: &Facts,
-    facts: &Facts,
-) {
-    // That of a host without an engine is told, too.
-    if known.hostname.is_empty() || known.engine.version != facts.engine.version {
-        let engine = serde_json::to_value(&facts.engine).unwrap_or_default();
-        tell(cx, id, "engine", engine);
-    }
-    let msr = |facts: &Facts| facts.msr.as_ref().and_then(|msr| msr.version.clone());
-    for (name, before, now) in [
-        (
-            "mke",
-            known.mke.proxy_version.clone(),
-            facts.mke.proxy_version.clone(),
-        ),
-        ("msr", msr(known), msr(facts)),
-    ] {
-        if before != now {
-            tell(cx, id, name, json!({ "version": now }));
-        }
-    }
-}
-
 /// Gathers the facts again until they lack this no more, or the time is over: without a quorum there is
 /// no leader, and then whoever reads the facts says so.
 async fn wait_for(
@@ -146,9 +107,9 @@ async fn wait_for(
 ) {
     let last = Mutex::new(None);
     let keep = |seen| *last.lock().unwrap_or_else(PoisonError::into_inner) = Some(seen);
-    let patience = Patience::until(limit);
-    let settled = cx.wait_until(id, "the election of a leader", patience, || async {
-        let seen = gather(cx, id).await?;
+    let polling = Polling::until(limit);
+    let settled = cx.wait_until(id, "the election of a leader", polling, || async {
+        let seen = gather(&cx.shared, id).await?;
         let look = match lack.is_in(&seen) {
             true => Look::NotYet(lack.what().to_owned()),
             false => Look::Done(()),
@@ -160,62 +121,4 @@ async fn wait_for(
     if let Some(seen) = last.into_inner().unwrap_or_else(PoisonError::into_inner) {
         *facts = seen;
     }
-}
-
-/// Sends the discovery script to a host and reads its answer.
-///
-/// # Errors
-///
-/// Fails where the host does not answer in time, or not as a host with a shell would.
-pub async fn gather(cx: &Context<MkeDomain>, id: HostId) -> Result<Facts, Failure> {
-    look(&cx.shared, id).await
-}
-
-/// The same outside of a run of phases.
-///
-/// # Errors
-///
-/// Fails where the host does not answer in time, or not as a host with a shell would.
-pub async fn look(shared: &Shared, id: HostId) -> Result<Facts, Failure> {
-    let host = shared.host(id)?;
-    let config = shared.host_config(id);
-    let mark = format!("launchpad-{}", shared.run_id);
-    let discovery = Discovery {
-        mark: &mark,
-        takes_sudo: config.sudooverride,
-        controller_port: shared.config.mke.controller_port(),
-        replica_port: shared.replica_port(),
-        data_root: shared.data_root(id),
-    };
-    let asked_at = shared.clock.now();
-    let output = host
-        .run(discovery.command())
-        .await
-        .map_err(|error| explain("cannot gather the facts", &error))?;
-    let answered_at = shared.clock.now();
-    let wanted = shared.environment(id);
-    let variables: Vec<String> = wanted.keys().cloned().collect();
-    let question = Question {
-        mark: &mark,
-        variables: &variables,
-        private_interface: config.private_interface.as_deref(),
-        address: config.address(),
-        now: f64::midpoint(asked_at, answered_at),
-        doubt: (answered_at - asked_at).abs() / 2.0,
-    };
-    let facts = parse(&output.stdout_text(), &question).map_err(|error| {
-        Failure::new("cannot read the facts")
-            .caused_by(&error)
-            .hint("run `launchpad check hosts` for this host: it shows what the login finds")
-    })?;
-    let found = Privilege::parse(&facts.privilege);
-    host.adopt_privilege(found.ok_or_else(|| facts.no_privilege.clone().unwrap_or_default()));
-    if let Ok(platform) = facts.platform() {
-        let environment = facts.texts.environment.as_deref();
-        let outdated = platform.outdated_proxies(environment, &wanted, &facts.owned);
-        host.unset(outdated);
-    }
-    shared.note_lock(id, &facts);
-    shared.note_installer(&facts);
-    Ok(facts)
 }

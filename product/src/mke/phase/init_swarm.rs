@@ -7,6 +7,7 @@ use phase::{Context, Disruption, Failure, Known, Phase, Plan, Scope, Step};
 use serde::Serialize;
 
 use crate::mke::cluster::Cluster;
+use crate::mke::discovery::read_membership;
 use crate::mke::domain::{Aspect, Hosts, MkeDomain};
 use crate::mke::shared::Shared;
 use crate::mke::swarm;
@@ -125,12 +126,12 @@ impl Phase<MkeDomain> for InitSwarm {
         let host = cx.shared.host(step.host)?;
         let facts = &mut hosts[step.host].facts;
         let platform = facts.platform()?;
-        swarm::read_membership(host, &*platform, facts).await?;
+        read_membership(host, &*platform, facts).await?;
         if !facts.swarm.is_member() {
             return Ok(false);
         }
         swarm::leave(cx, step.host, &*platform).await?;
-        swarm::forget_swarm(facts);
+        facts.forget_swarm();
         Ok(true)
     }
 }

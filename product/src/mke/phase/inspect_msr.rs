@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use config::Role;
-use phase::{Context, Failure, HostId, Look, Observe, Patience};
+use phase::{Context, Failure, HostId, Look, Observe, Polling};
 
 use crate::mke::domain::MkeDomain;
 use crate::mke::facts::{Certificate, Facts, MsrTrouble};
@@ -71,7 +71,7 @@ async fn members(
     last: &Mutex<Option<MsrTrouble>>,
 ) -> Result<BTreeMap<String, bool>, Failure> {
     let what = "MSR to answer";
-    let known = cx.wait_until(id, what, Patience::until(limit), || async {
+    let known = cx.wait_until(id, what, Polling::until(limit), || async {
         let trouble = match msr::ask(cx, id, port).await? {
             Health::Known(members) => match msr::trouble(&members) {
                 Some(lost) if cx.shared.is_msr_changing() => MsrTrouble::Silent(lost),

@@ -71,7 +71,7 @@ fn needed(shared: &Shared, facts: &Facts) -> Vec<String> {
         return Vec::new();
     };
     let mut missing = platform.missing_packages(Needed::ForEngine, &facts.packages);
-    if shared.wishes.bundle.is_some() {
+    if shared.inputs.bundle.is_some() {
         missing.extend(platform.missing_packages(Needed::ForRepository, &facts.packages));
     }
     missing.into_iter().map(str::to_owned).collect()
@@ -91,7 +91,7 @@ pub(super) fn change(shared: &Shared, facts: &Facts) -> Option<(InstallEngine, S
     let mcr = &shared.config.mcr;
     let change = InstallEngine {
         channel: mcr.channel.clone(),
-        repository: match shared.wishes.bundle {
+        repository: match shared.inputs.bundle {
             Some(_) => "the bundle".to_owned(),
             None => config::without_password(&mcr.repo_url),
         },
@@ -103,7 +103,7 @@ pub(super) fn change(shared: &Shared, facts: &Facts) -> Option<(InstallEngine, S
 
 /// Writes down that the host knows the repository of the channel.
 pub(super) fn predict_repository(shared: &Shared, facts: &mut Facts) {
-    if shared.wishes.bundle.is_some() {
+    if shared.inputs.bundle.is_some() {
         return;
     }
     // Hosts without a platform are refused before anything is changed.
@@ -127,7 +127,7 @@ pub(super) async fn install(
     let platform = facts.platform()?;
     let config = &cx.shared.config.mcr;
     let mut owned = facts.owned.clone();
-    let actions = if let Some(bundle) = &cx.shared.wishes.bundle {
+    let actions = if let Some(bundle) = &cx.shared.inputs.bundle {
         let system = platform.support().system;
         let found = bundle.packages(&system, &config.channel);
         let (packages, _) =
@@ -157,7 +157,7 @@ pub(super) async fn install(
 pub(super) async fn repository(shared: &Shared, facts: &Facts) -> Result<Repository, Failure> {
     let mut source = shared.engine_source();
     let installer;
-    if facts.is_windows() {
+    if facts.capabilities().uses_installer {
         installer = shared.installer().await?;
         source.installer = &installer;
     }
@@ -179,8 +179,7 @@ impl Phase<MkeDomain> for InstallMcr {
     fn plan(&self, hosts: &Hosts) -> Plan<InstallEngine> {
         Plan::for_each(hosts, "every host has an engine", |id, host| {
             let (change, why) = change(&hosts.shared, &host.facts)?;
-            let disruption = match host.facts.is_windows() {
-                // The installer switches on a feature of the system, which a bare host has after a reboot.
+            let disruption = match host.facts.capabilities().install_reboots {
                 true => Disruption::Reboot,
                 false => Disruption::Live,
             };

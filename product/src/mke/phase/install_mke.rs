@@ -4,19 +4,19 @@ use std::fmt;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use phase::{Context, Disruption, Failure, Look, Patience, Phase, Plan, Scope, Step};
+use phase::{Context, Disruption, Failure, Look, Phase, Plan, Polling, Scope, Step};
 use secrecy::{ExposeSecret, SecretString};
 use serde::Serialize;
 
 use crate::mke::actions::carry_out;
 use crate::mke::ca::cluster_ca;
 use crate::mke::cluster::{Cluster, Mke};
+use crate::mke::discovery::gather;
 use crate::mke::domain::{Hosts, MkeDomain};
 use crate::mke::facts::Facts;
 use crate::mke::installer;
 use crate::mke::installer::operation::{Found, Operation, Secret, take_secrets};
 use crate::mke::installer::tool::MKE;
-use crate::mke::phase::gather_facts::gather;
 use crate::mke::shared::Shared;
 use crate::mke::{installer_config, remains};
 
@@ -61,7 +61,7 @@ pub fn operation(shared: &Shared) -> Operation {
     let mut given = shared.install_flags();
     let mut secrets = take_secrets(&mut given);
     let mut flags = given.shell_words();
-    if shared.wishes.debug && !mke.install_flags.has("--debug") {
+    if shared.inputs.debug && !mke.install_flags.has("--debug") {
         flags.push("--debug".to_owned());
     }
     if mke.config_data.is_some() && !mke.install_flags.has("--existing-config") {
@@ -223,8 +223,8 @@ impl Phase<MkeDomain> for InstallMke {
 async fn settle(cx: &Context<MkeDomain>, step: &Step<&Install>) -> Result<Facts, Failure> {
     let wanted = &step.change.version;
     let what = format!("MKE {wanted} to run on the leader");
-    cx.wait_until(step.host, &what, Patience::until(SETTLE), || async {
-        let facts = gather(cx, step.host).await?;
+    cx.wait_until(step.host, &what, Polling::until(SETTLE), || async {
+        let facts = gather(&cx.shared, step.host).await?;
         Ok(match &facts.mke.proxy_version {
             Some(version) if version == wanted && !facts.mke.services.is_empty() => {
                 Look::Done(facts)

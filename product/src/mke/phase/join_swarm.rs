@@ -5,7 +5,9 @@ use std::fmt;
 
 use async_trait::async_trait;
 use config::Role;
-use phase::{Context, Disruption, Failure, Known, Phase, Plan, Rollout, Scope, Step, Work};
+use phase::{
+    ConcurrencyClass, Context, Disruption, Failure, Known, Phase, Plan, Rollout, Scope, Step,
+};
 use serde::Serialize;
 
 use crate::mke::cluster::Cluster;
@@ -72,7 +74,7 @@ impl Phase<MkeDomain> for JoinSwarm {
             Role::Manager => Scope::Together(shared.managers()),
             Role::Worker | Role::Msr => Scope::EachHost(Rollout {
                 hosts: Some(shared.workers()),
-                work: Work::Swarm,
+                class: ConcurrencyClass::Swarm,
                 ..Rollout::default()
             }),
         }

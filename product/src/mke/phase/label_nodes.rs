@@ -6,13 +6,16 @@ use std::fmt;
 use async_trait::async_trait;
 use config::Role;
 use phase::plan::Prediction;
-use phase::{Context, Disruption, Failure, HostId, Phase, Plan, Rollout, Scope, Step, Work};
+use phase::{
+    ConcurrencyClass, Context, Disruption, Failure, HostId, Phase, Plan, Rollout, Scope, Step,
+};
 use serde::Serialize;
 
 use crate::mke::cluster::Cluster;
 use crate::mke::domain::{Hosts, MkeDomain};
 use crate::mke::health;
-use crate::mke::nodes::{self, Change};
+use crate::mke::node_changes::Change;
+use crate::mke::nodes;
 use crate::mke::shared::Shared;
 use crate::mke::swarm::{LABEL_MANAGED, LABEL_MSR, LABEL_SANS};
 
@@ -93,7 +96,7 @@ impl Phase<MkeDomain> for LabelNodes {
 
     fn scope(&self, _: &Shared, _: &Cluster) -> Scope {
         Scope::EachHost(Rollout {
-            work: Work::Swarm,
+            class: ConcurrencyClass::Swarm,
             ..Rollout::default()
         })
     }

@@ -4,7 +4,7 @@ use std::fmt;
 
 use async_trait::async_trait;
 use config::Role;
-use phase::{Context, Disruption, Failure, Phase, Plan, Rollout, Scope, Step, Work};
+use phase::{ConcurrencyClass, Context, Disruption, Failure, Phase, Plan, Rollout, Scope, Step};
 use serde::Serialize;
 
 use crate::mke::cluster::Cluster;
@@ -12,7 +12,7 @@ use crate::mke::domain::{Aspect, Hosts, MkeDomain};
 use crate::mke::facts::{EngineState, Facts};
 use crate::mke::shared::Shared;
 use crate::mke::strangers::strangers;
-use crate::mke::swarm::{forget_swarm, leave};
+use crate::mke::swarm::leave;
 
 /// Takes the hosts with one role out of the swarm; managers once the workers have left.
 pub struct LeaveSwarm(pub Role);
@@ -57,7 +57,7 @@ impl Phase<MkeDomain> for LeaveSwarm {
             Role::Manager => Scope::Together(shared.ids().collect()),
             Role::Worker | Role::Msr => Scope::EachHost(Rollout {
                 hosts: Some(shared.workers()),
-                work: Work::Swarm,
+                class: ConcurrencyClass::Swarm,
                 ..Rollout::default()
             }),
         }
@@ -83,7 +83,7 @@ impl Phase<MkeDomain> for LeaveSwarm {
         let lost = lost.filter(|node| node.state != "down");
         let lost = lost.map(|node| format!("`{}` ({})", node.hostname, node.address));
         hosts[step.host].notes.lost_nodes = lost.collect();
-        forget_swarm(&mut hosts[step.host].facts);
+        hosts[step.host].facts.forget_swarm();
     }
 
     fn changes(&self) -> Option<Aspect> {

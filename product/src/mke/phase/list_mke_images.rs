@@ -12,8 +12,7 @@ use crate::mke::domain::{Hosts, MkeDomain};
 use crate::mke::images::parse_listing;
 use crate::mke::installer;
 use crate::mke::installer::tool::MKE;
-use crate::mke::phase::pull_mke_images::pull;
-use crate::mke::phase::upgrade_mke;
+use crate::mke::pull::pull;
 use crate::mke::shared::Shared;
 
 /// How long the installer's own image may take to come.
@@ -55,7 +54,7 @@ impl Phase<MkeDomain> for ListMkeImages {
         let cluster = &hosts.cluster;
         let install = cluster.mke == Mke::Absent && cluster.install_under_way.is_none();
         let join = matches!(cluster.mke, Mke::Installed(_)) && cluster.hosts_to_join;
-        let upgrade = upgrade_mke::outdated(&hosts.shared, cluster).is_some();
+        let upgrade = cluster.outdated_mke(&hosts.shared).is_some();
         let why = match (install, upgrade, join) {
             (true, _, _) => "MKE is not installed",
             (false, true, _) => "MKE will be upgraded",

@@ -93,7 +93,7 @@ fn decide(shared: &Shared, id: HostId, facts: &Facts) -> Prepare {
     };
     let packages = match (&facts.engine.state, &platform) {
         // From a bundle, all packages come with the engine.
-        (EngineState::Absent, Some(platform)) if shared.wishes.bundle.is_none() => {
+        (EngineState::Absent, Some(platform)) if shared.inputs.bundle.is_none() => {
             let missing = platform.missing_packages(Needed::ForRepository, &facts.packages);
             missing.into_iter().map(str::to_owned).collect()
         }

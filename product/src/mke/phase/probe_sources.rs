@@ -12,7 +12,7 @@ use phase::{Context, Failure, HostId, Observe};
 use crate::mke::domain::MkeDomain;
 use crate::mke::facts::{EngineState, Facts};
 use crate::mke::failure::explain;
-use crate::mke::images::{gets_images, has_other_release, has_release};
+use crate::mke::images::has_release;
 use crate::mke::offers::Interest;
 use crate::mke::phase::upgrade_mcr::{is_upgraded, outdated};
 use crate::mke::shared::Shared;
@@ -30,16 +30,16 @@ fn sources(shared: &Shared, id: HostId, facts: &Facts) -> (Sources, BTreeMap<Str
         return Default::default();
     };
     let mut names = BTreeMap::new();
-    let bundle = &shared.wishes.bundle;
+    let bundle = &shared.inputs.bundle;
     if needs_engine(shared, id, facts) && bundle.is_none() {
         let repository = platform.repository(&shared.engine_source());
         let shown = config::without_password(&repository.first_url);
         names.insert(repository.first_url, shown);
     }
     let mke = &shared.config.mke;
-    let is_outdated = has_other_release(shared, facts);
+    let is_outdated = shared.has_other_release(facts);
     let pulls = (!facts.swarm.is_member() || is_outdated)
-        && gets_images(shared, id, facts)
+        && shared.gets_images(id, facts)
         && !has_release(shared, facts);
     // An engine that is told to use a mirror or a proxy of its own goes another way than curl.
     let goes_another_way = ["registry-mirrors", "proxies", "insecure-registries"]
@@ -71,7 +71,7 @@ fn interest(shared: &Shared, id: HostId, facts: &Facts) -> Option<Interest> {
     }
     match shared.wants_newest_engines() {
         true => Some(Interest::Needed),
-        false => shared.wishes.names_newer_engines.then_some(Interest::News),
+        false => shared.inputs.names_newer_engines.then_some(Interest::News),
     }
 }
 
@@ -114,14 +114,15 @@ impl Observe<MkeDomain> for ProbeSources {
         facts: &mut Facts,
     ) -> Result<(), Failure> {
         let (sources, names) = sources(&cx.shared, id, facts);
-        let is_bundled = cx.shared.wishes.bundle.is_some();
-        if facts.is_windows() && !is_bundled && needs_engine(&cx.shared, id, facts) {
+        let is_bundled = cx.shared.inputs.bundle.is_some();
+        if facts.capabilities().uses_installer && !is_bundled && needs_engine(&cx.shared, id, facts)
+        {
             // A file that is not there is told before anything is changed.
             cx.shared.installer().await?;
         }
         let known = &*facts;
         let bundled = || {
-            let bundle = cx.shared.wishes.bundle.as_ref()?;
+            let bundle = cx.shared.inputs.bundle.as_ref()?;
             let system = known.platform().ok()?.support().system;
             let (_, engine) = bundle.packages(&system, &cx.shared.config.mcr.channel)?;
             Some(Offer {
@@ -134,7 +135,7 @@ impl Observe<MkeDomain> for ProbeSources {
                 return Ok(bundled().unwrap_or_default());
             }
             match interest(&cx.shared, id, known) {
-                Some(interest) => cx.shared.offers.of(cx, id, known, interest).await,
+                Some(interest) => cx.shared.offer(id, known, interest).await,
                 None => Ok(Offer::default()),
             }
         };

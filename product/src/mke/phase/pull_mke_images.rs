@@ -4,24 +4,20 @@ use std::fmt;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use configurer::docker;
-use phase::limits::Work;
+use phase::limits::ConcurrencyClass;
 use phase::{Context, Disruption, Failure, HostState, Phase, Plan, Rollout, Scope, Step};
-use rig::{Command, Host};
 use serde::Serialize;
 
 use crate::mke::cluster::Cluster;
 use crate::mke::domain::{Hosts, MkeDomain};
-use crate::mke::failure::{explain, explain_or};
+use crate::mke::failure::explain;
 use crate::mke::images::{in_repository, needed, needs_images, vendor_name};
-use crate::mke::installer::tool::{MKE, Tool};
+use crate::mke::installer::tool::MKE;
+use crate::mke::pull;
 use crate::mke::shared::Shared;
 
 /// How long all images of one host may take.
 const LIMIT: Duration = Duration::from_secs(2 * 60 * 60);
-
-/// What engines say of a registry that limits the rate.
-const LIMITED: &str = "toomanyrequests";
 
 /// Pulls images.
 pub struct PullMkeImages;
@@ -59,7 +55,7 @@ impl Phase<MkeDomain> for PullMkeImages {
 
     fn scope(&self, _: &Shared, _: &Cluster) -> Scope {
         Scope::EachHost(Rollout {
-            work: Work::Pull,
+            class: ConcurrencyClass::Pull,
             ..Rollout::default()
         })
     }
@@ -107,7 +103,7 @@ impl Phase<MkeDomain> for PullMkeImages {
         let platform = facts.platform()?;
         let login_of = notes.logged_in.then_some(cx.shared.run_id.as_str());
         let pull = platform.pull(login_of, &images).timeout(LIMIT);
-        run(host, &MKE, pull).await?;
+        pull::run(host, &MKE, pull).await?;
         if custom {
             let listed = listed.iter().map(|image| vendor_name(image));
             let names: Vec<(String, String)> = images.into_iter().zip(listed).collect();
@@ -117,43 +113,4 @@ impl Phase<MkeDomain> for PullMkeImages {
         }
         Ok(())
     }
-}
-
-/// Pulls images of a product that are not there to a host with Linux, with this run's login where it has one.
-///
-/// # Errors
-///
-/// Fails where an image cannot be pulled, naming it and what the registry said.
-pub async fn pull(
-    shared: &Shared,
-    host: &Host,
-    tool: &Tool,
-    logged_in: bool,
-    images: &[String],
-    limit: Duration,
-) -> Result<(), Failure> {
-    let login_of = logged_in.then_some(shared.run_id.as_str());
-    run(host, tool, docker::pull(login_of, images).timeout(limit)).await
-}
-
-/// Runs a command that pulls images of a product.
-///
-/// # Errors
-///
-/// Fails as [`pull`] does.
-pub(in crate::mke) async fn run(host: &Host, tool: &Tool, pull: Command) -> Result<(), Failure> {
-    let (product, key) = (tool.product, tool.product.to_lowercase());
-    host.run(pull).await.map(drop).map_err(|error| {
-        let said = error.exited().map_or("", |(_, _, stderr)| stderr);
-        let otherwise = match said.contains(LIMITED) {
-            true => format!(
-                "log in (`REGISTRY_USERNAME`, `REGISTRY_PASSWORD`), pull from a registry of your own \
-                 (`spec.{key}.imageRepo`), or run again later"
-            ),
-            false => format!(
-                "check `spec.{key}.version` and `spec.{key}.imageRepo`, and the registry's credentials"
-            ),
-        };
-        explain_or(&format!("cannot pull the images of {product}"), &error, otherwise)
-    })
 }

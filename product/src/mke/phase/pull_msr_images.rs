@@ -16,7 +16,7 @@ use crate::mke::installer;
 use crate::mke::installer::operation::Operation;
 use crate::mke::installer::tool::MSR;
 use crate::mke::msr;
-use crate::mke::phase::pull_mke_images;
+use crate::mke::pull;
 use crate::mke::shared::Shared;
 
 /// How long all images of one host may take.
@@ -144,5 +144,5 @@ async fn pull(
         .platform()?
         .pull(login_of, images)
         .timeout(LIMIT);
-    pull_mke_images::run(cx.shared.host(id)?, &MSR, command).await
+    pull::run(cx.shared.host(id)?, &MSR, command).await
 }

@@ -1,23 +1,18 @@
 //! Looks which images a host that needs some has, and which it may get from this machine.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::{Arc, PoisonError};
 
 use async_trait::async_trait;
 use configurer::docker;
 use phase::{Context, Failure, HostId, Observe};
-use tokio::sync::OnceCell;
 
 use crate::mke::domain::MkeDomain;
 use crate::mke::facts::{EngineState, Facts};
 use crate::mke::failure::explain;
-use crate::mke::image_files::{self, ImageFile, SavedImage, plain_name};
-use crate::mke::images::{gets_images, needs_new_images};
+use crate::mke::image_files::{self, ImageFile, SavedImage, names_and_ids};
+use crate::mke::images::needs_new_images;
 use crate::mke::shared::Shared;
-
-/// What was found in a directory, once one host needs to know.
-pub(in crate::mke) type ImageFiles = Arc<OnceCell<Arc<Vec<ImageFile>>>>;
 
 /// Reads which images there are.
 pub struct ReadImages;
@@ -34,7 +29,7 @@ impl Observe<MkeDomain> for ReadImages {
 
     fn is_needed(&self, shared: &Shared, id: HostId, facts: &Facts) -> bool {
         let may_have_some =
-            facts.engine.state == EngineState::Running && gets_images(shared, id, facts);
+            facts.engine.state == EngineState::Running && shared.gets_images(id, facts);
         match needs_new_images(shared, id, facts) {
             true => has_files(shared, id) || may_have_some,
             // A node that has just joined does not run MKE yet, and cannot tell the release.
@@ -59,7 +54,7 @@ impl Observe<MkeDomain> for ReadImages {
             let files = Arc::make_mut(&mut facts.image_files);
             files.retain(|file| file.images.iter().any(is_for_windows));
         }
-        if let Some(bundle) = &cx.shared.wishes.bundle
+        if let Some(bundle) = &cx.shared.inputs.bundle
             && let Ok(platform) = facts.platform()
         {
             let machine = platform.support().machine;
@@ -77,17 +72,7 @@ impl Observe<MkeDomain> for ReadImages {
 
 /// Returns whether there may be images for a host on this machine.
 fn has_files(shared: &Shared, id: HostId) -> bool {
-    shared.host_config(id).image_dir.is_some() || shared.wishes.bundle.is_some()
-}
-
-/// Reads lines of `<name> sha256:<id>`.
-pub(in crate::mke) fn names_and_ids(text: &str) -> BTreeMap<String, String> {
-    let lines = text.lines().filter_map(|line| line.split_once(' '));
-    let images = lines.map(|(name, id)| {
-        let id = id.trim().trim_start_matches("sha256:");
-        (plain_name(name).to_owned(), id.to_owned())
-    });
-    images.collect()
+    shared.host_config(id).image_dir.is_some() || shared.inputs.bundle.is_some()
 }
 
 /// Opens the archives of a directory, once for all hosts.

@@ -47,7 +47,7 @@ impl Phase<MkeDomain> for RepairMsr {
     }
 
     fn scope(&self, shared: &Shared, cluster: &Cluster) -> Scope {
-        Scope::Together(match shared.wishes.repairs_msr {
+        Scope::Together(match shared.inputs.repairs_msr {
             true => msr::participants(shared, cluster),
             false => Vec::new(),
         })

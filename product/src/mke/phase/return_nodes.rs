@@ -10,7 +10,7 @@ use serde::Serialize;
 use crate::mke::cluster::Cluster;
 use crate::mke::domain::{Aspect, Hosts, MkeDomain};
 use crate::mke::drain;
-use crate::mke::nodes::LABEL_DRAINED;
+use crate::mke::node_changes::LABEL_DRAINED;
 use crate::mke::shared::Shared;
 
 /// Returns nodes.

@@ -105,7 +105,7 @@ impl Phase<MkeDomain> for RunHooks {
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
         let id = step.host;
-        let is_windows = hosts[id].facts.is_windows();
+        let is_restricted = hosts[id].facts.capabilities().restricts_engine_socket;
         let host = cx.shared.host(id)?;
         let commands = self.commands(cx.shared.host_config(id));
         for (index, text) in commands.iter().enumerate() {
@@ -120,7 +120,7 @@ impl Phase<MkeDomain> for RunHooks {
                 .title(format!("hook {number} of {}", commands.len()))
                 .timeout(LIMIT);
             let command =
-                match !is_windows && command.is_users_docker() && !may_use_engine(host).await? {
+                match is_restricted && command.is_users_docker() && !may_use_engine(host).await? {
                     true => command.elevated(),
                     false => command,
                 };

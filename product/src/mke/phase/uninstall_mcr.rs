@@ -119,7 +119,7 @@ impl Phase<MkeDomain> for UninstallMcr {
             containerd: change.containerd,
             data: facts.engine_data(),
             // A Windows host has kept it where launchpad has installed the engine.
-            installer: match facts.is_windows() {
+            installer: match facts.capabilities().uses_installer {
                 true => cx.shared.installer().await.unwrap_or_default(),
                 false => Installer::default(),
             },

@@ -17,7 +17,7 @@ use crate::mke::engine;
 use crate::mke::facts::Facts;
 use crate::mke::health;
 use crate::mke::msr;
-use crate::mke::nodes::LABEL_DRAINED;
+use crate::mke::node_changes::LABEL_DRAINED;
 use crate::mke::phase::install_mcr;
 use crate::mke::shared::Shared;
 

@@ -6,9 +6,8 @@ use std::fmt;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use config::Version;
 use phase::{
-    Context, Disruption, Domain as _, Failure, HostId, Known, Look, Patience, Phase, Plan, Scope,
+    Context, Disruption, Domain as _, Failure, HostId, Known, Look, Phase, Plan, Polling, Scope,
     Step,
 };
 use secrecy::SecretString;
@@ -19,14 +18,15 @@ use crate::mke::domain::{Aspect, Hosts, MkeDomain};
 use crate::mke::facts::Facts;
 use crate::mke::health;
 use crate::mke::installer;
-use crate::mke::installer::operation::{FORCE_BACKUP, Operation, Secret, take_secrets};
+use crate::mke::installer::operation::{
+    FORCE_BACKUP, Operation, Secret, UPGRADE_OPERATION, take_secrets,
+};
 use crate::mke::installer::tool::MKE;
-use crate::mke::nodes::{self, Change, LABEL_HELD};
+use crate::mke::node_changes::{Change, LABEL_HELD};
+use crate::mke::nodes;
 use crate::mke::shared::Shared;
 use crate::mke::strangers::{about, unlisted};
 
-/// The name by which the installer knows the operation.
-pub(in crate::mke) const OPERATION: &str = "upgrade";
 /// How long the upgrade of all nodes may take.
 const UPGRADE: Duration = Duration::from_secs(6 * 60 * 60);
 /// How long the managers may take to run the new release once the installer has ended.
@@ -60,13 +60,6 @@ impl fmt::Display for Upgrade {
     }
 }
 
-/// Returns the release that is installed, if it is older than the one that is wanted.
-pub(in crate::mke) fn outdated<'c>(shared: &Shared, cluster: &'c Cluster) -> Option<&'c str> {
-    let installed = cluster.mke_version()?;
-    let version = Version::parse(installed).ok()?;
-    (version < shared.config.mke.version).then_some(installed)
-}
-
 /// Returns whether launchpad lets workers be upgraded, a few at a time. With the flag, that is up to the user.
 pub(in crate::mke) fn releases_workers(shared: &Shared) -> bool {
     !shared.config.mke.upgrade_flags.has(MANUAL)
@@ -79,14 +72,14 @@ pub(in crate::mke) fn operation(shared: &Shared, cluster: &Cluster) -> Operation
     let mut own = given.clone();
     let secrets = take_secrets(&mut own);
     let mut flags = own.shell_words();
-    if shared.wishes.debug && !given.has("--debug") {
+    if shared.inputs.debug && !given.has("--debug") {
         flags.push("--debug".to_owned());
     }
     let id = cluster.swarm_id.as_ref().and_then(Known::get);
     if let Some(id) = id.filter(|_| !given.has("--id")) {
         flags.push(format!("--id={id}"));
     }
-    if shared.wishes.backups.is_none() && !given.has(FORCE_BACKUP) {
+    if shared.inputs.backups.is_none() && !given.has(FORCE_BACKUP) {
         flags.push(FORCE_BACKUP.to_owned());
     }
     if mke.has_custom_repo() && !given.has("--pull") {
@@ -101,7 +94,7 @@ pub(in crate::mke) fn operation(shared: &Shared, cluster: &Cluster) -> Operation
     let password = password.map(|password| Secret::Variable("UCP_ADMIN_PASSWORD", password));
     Operation {
         tool: &MKE,
-        name: OPERATION,
+        name: UPGRADE_OPERATION,
         image: shared.mke_installer(),
         version: mke.version.to_string(),
         flags,
@@ -138,7 +131,7 @@ impl Phase<MkeDomain> for UpgradeMke {
     }
 
     fn scope(&self, shared: &Shared, cluster: &Cluster) -> Scope {
-        Scope::Together(match outdated(shared, cluster) {
+        Scope::Together(match cluster.outdated_mke(shared) {
             Some(_) => shared.ids().collect(),
             None => cluster.leader.into_iter().collect(),
         })
@@ -146,7 +139,7 @@ impl Phase<MkeDomain> for UpgradeMke {
 
     fn plan(&self, hosts: &Hosts) -> Plan<Upgrade> {
         let (shared, cluster) = (&hosts.shared, &hosts.cluster);
-        let (Some(from), Some(leader)) = (outdated(shared, cluster), cluster.leader) else {
+        let (Some(from), Some(leader)) = (cluster.outdated_mke(shared), cluster.leader) else {
             return Plan::skip(match &cluster.mke {
                 Mke::Installed(version) => format!("MKE {version} is already installed"),
                 Mke::Absent | Mke::Unknown | Mke::Partial => "MKE is not installed".to_owned(),
@@ -267,8 +260,8 @@ async fn settle(
     let Upgrade { from, to, .. } = step.change;
     let known = &*hosts;
     let what = format!("MKE {to} to run on every manager");
-    let patience = Patience::until(SETTLE);
-    let seen = cx.wait_until(step.host, &what, patience, || async {
+    let polling = Polling::until(SETTLE);
+    let seen = cx.wait_until(step.host, &what, polling, || async {
         let seen = match look(cx, known).await {
             Ok(seen) => seen,
             Err(failure) if failure.unreachable => return Ok(Look::NotYet(failure.to_string())),

@@ -6,16 +6,17 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use config::Role;
-use phase::{Context, Domain as _, Failure, HostId, Look, Patience, Phase, Plan, Scope, Step};
+use phase::{Context, Domain as _, Failure, HostId, Look, Phase, Plan, Polling, Scope, Step};
 use serde::Serialize;
 
 use crate::mke::cluster::Cluster;
 use crate::mke::domain::{Aspect, Hosts, MkeDomain};
 use crate::mke::drain::{Reach, Visit};
 use crate::mke::engine;
-use crate::mke::facts::Facts;
+use crate::mke::facts::{Facts, MkeOnHost};
 use crate::mke::msr;
-use crate::mke::nodes::{self, Change, LABEL_HELD};
+use crate::mke::node_changes::{Change, LABEL_HELD};
+use crate::mke::nodes;
 use crate::mke::phase::upgrade_mke;
 use crate::mke::shared::Shared;
 
@@ -144,20 +145,46 @@ async fn release(
     let node = facts.node_id().unwrap_or_default();
     nodes::change(cx, id, node, &manager, &Change::Release).await?;
     let what = format!("MKE {} to run on the worker", change.to);
-    let upgraded = cx.wait_until(id, &what, Patience::until(UPGRADE), || async {
+    let upgraded = cx.wait_until(id, &what, Polling::until(UPGRADE), || async {
         let mut seen = facts.clone();
-        Ok(
-            match MkeDomain::observe(cx, id, Aspect::Everything, &mut seen).await {
-                Ok(()) if seen.mke.proxy_version.as_deref() == Some(&change.to) => Look::Done(()),
-                Ok(()) => Look::NotYet(match &seen.mke.proxy_version {
-                    Some(version) => format!("it runs MKE {version}"),
-                    None => "the containers of MKE are being replaced".to_owned(),
-                }),
-                Err(failure) => Look::NotYet(failure.to_string()),
-            },
-        )
+        let looked = MkeDomain::observe(cx, id, Aspect::Everything, &mut seen).await;
+        Ok(match looked {
+            Ok(()) => is_upgraded(&seen.mke, &change.to),
+            Err(failure) => Look::NotYet(failure.to_string()),
+        })
     });
     upgraded.await.map_err(|failure| {
         failure.hint("see `docker ps -a` on the worker, then run the same command again")
     })
+}
+
+/// Judges whether a worker runs a release for good: its old agent ends a moment after the new one has begun, and may put
+/// the old containers back until then.
+fn is_upgraded(seen: &MkeOnHost, to: &str) -> Look<()> {
+    match seen.proxy_version.as_deref() {
+        Some(version) if version != to => Look::NotYet(format!("it runs MKE {version}")),
+        Some(_) if seen.agents > 1 => Look::NotYet("the old agent of MKE still runs".to_owned()),
+        Some(_) => Look::Done(()),
+        None => Look::NotYet("the containers of MKE are being replaced".to_owned()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_worker_is_upgraded_once_its_old_agent_has_ended() {
+        let seen = |proxy: Option<&str>, agents| MkeOnHost {
+            proxy_version: proxy.map(str::to_owned),
+            agents,
+            ..MkeOnHost::default()
+        };
+        let is_done = |seen: MkeOnHost| matches!(is_upgraded(&seen, "3.8.9"), Look::Done(()));
+
+        assert!(is_done(seen(Some("3.8.9"), 1)));
+        assert!(!is_done(seen(Some("3.8.9"), 2)));
+        assert!(!is_done(seen(Some("3.8.8"), 1)));
+        assert!(!is_done(seen(None, 1)));
+    }
 }

@@ -9,7 +9,6 @@ use serde::Serialize;
 
 use crate::mke::cluster::Cluster;
 use crate::mke::domain::{Aspect, Hosts, MkeDomain};
-use crate::mke::facts::MsrOnHost;
 use crate::mke::installer::tool::MSR;
 use crate::mke::msr;
 use crate::mke::shared::Shared;
@@ -30,13 +29,6 @@ impl fmt::Display for Upgrade {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "upgrade MSR {} → {}", self.from, self.to)
     }
-}
-
-/// Returns whether a host has a replica that is older than the version that is wanted.
-pub(in crate::mke) fn is_outdated(shared: &Shared, found: Option<&MsrOnHost>) -> bool {
-    let installed = found.and_then(|found| Version::parse(found.version.as_deref()?).ok());
-    let wanted = msr::wanted(shared).map(|msr| &msr.version);
-    installed.is_some_and(|installed| wanted.is_some_and(|wanted| installed < *wanted))
 }
 
 #[async_trait]
@@ -62,7 +54,7 @@ impl Phase<MkeDomain> for UpgradeMsr {
         let Some((leader, _)) = msr::existing(hosts) else {
             return Plan::skip("MSR is not installed");
         };
-        let old = msr::hosts_of_msr(hosts).filter(|(_, msr)| is_outdated(&hosts.shared, *msr));
+        let old = msr::hosts_of_msr(hosts).filter(|(_, msr)| msr::is_outdated(&hosts.shared, *msr));
         let old = old.filter_map(|(_, msr)| msr?.version.as_deref());
         let Some(from) = old.min_by_key(|version| Version::parse(version).ok()) else {
             return Plan::skip(format!("MSR {} is already installed", msr.version));

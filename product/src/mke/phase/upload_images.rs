@@ -3,7 +3,6 @@
 
 use std::fmt;
 use std::path::PathBuf;
-use std::time::Duration;
 
 use async_trait::async_trait;
 use configurer::docker;
@@ -15,15 +14,12 @@ use tokio::time::Instant;
 use crate::mke::cluster::Cluster;
 use crate::mke::domain::{Hosts, MkeDomain};
 use crate::mke::facts::Facts;
-use crate::mke::image_files::{ImageFile, SavedImage};
-use crate::mke::image_sharing::{Source, Way, is_shareable};
+use crate::mke::image_files::{ImageFile, LOAD_LIMIT, SavedImage};
+use crate::mke::image_sharing::{Route, Source, is_shareable};
 use crate::mke::images::needs_new_images;
-use crate::mke::phase::upgrade_mke;
+use crate::mke::ports::free_between_hosts;
 use crate::mke::shared::Shared;
 use crate::mke::upload::{Sent, megabytes, upload};
-
-/// How long one archive may take.
-pub(in crate::mke) const LIMIT: Duration = Duration::from_secs(6 * 60 * 60);
 
 /// Uploads images.
 pub struct UploadImages;
@@ -77,7 +73,7 @@ fn change(hosts: &Hosts, id: HostId, facts: &Facts) -> Option<LoadImages> {
     let (shared, cluster) = (&hosts.shared, &hosts.cluster);
     // An engine that has just started does not run MKE yet, and cannot tell the release.
     let is_upgraded = facts.mke.proxy_version.is_none()
-        && (cluster.holds_workers || upgrade_mke::outdated(shared, cluster).is_some());
+        && (cluster.holds_workers || cluster.outdated_mke(shared).is_some());
     if !is_upgraded && !needs_new_images(shared, id, facts) {
         return None;
     }
@@ -135,8 +131,7 @@ impl Phase<MkeDomain> for UploadImages {
         let facts = &hosts[step.host].facts;
         let is_wanted = |file: &&ImageFile| step.change.parts.contains(&file.part);
         for file in facts.image_files.iter().filter(is_wanted) {
-            // Hosts copy images by programs of Linux.
-            match is_shareable(file) && !facts.is_windows() {
+            match is_shareable(file) && facts.capabilities().shares_images {
                 true => get(cx, step.host, facts, file, &sent).await?,
                 false => load(cx, step.host, &file.part, &sent).await?,
             }
@@ -154,7 +149,10 @@ async fn get(
     sent: &Sent,
 ) -> Result<(), Failure> {
     let sharing = &cx.shared.image_sharing;
-    let source = Source::new(&cx.shared, id, facts);
+    let source = Source {
+        address: cx.shared.advertise_address(id, facts),
+        ports: free_between_hosts(&cx.shared, id, facts),
+    };
     loop {
         let turn = tokio::select! {
             biased;
@@ -167,7 +165,7 @@ async fn get(
             sent.spare(file.part.size);
             return Ok(());
         };
-        let Way::Copy(from) = turn.way else {
+        let Route::Copy(from) = turn.route else {
             load(cx, id, &file.part, sent).await?;
             turn.loaded();
             return Ok(());
@@ -198,7 +196,11 @@ async fn copy(
     let (name, source) = (file.part.path.display(), cx.roster.name(from));
     cx.progress(to, format!("copies `{name}` ({size} MB) from {source}"));
     let shared = &cx.shared;
-    let images = shared.image_sharing.copy(shared, from, to, file).await?;
+    let (server, client) = (shared.host(from)?, shared.host(to)?);
+    let images = shared
+        .image_sharing
+        .copy(from, server, client, file)
+        .await?;
     let facts = Facts {
         images,
         ..facts.clone()
@@ -222,7 +224,7 @@ async fn load(
     let title = format!("docker load of `{}`", part.path.display());
     let failed = "cannot load images from this machine";
     let loading = upload(cx, id, docker::load_images(), &title, part, sent, failed);
-    let loaded = tokio::time::timeout(LIMIT, loading).await;
+    let loaded = tokio::time::timeout(LOAD_LIMIT, loading).await;
     loaded.unwrap_or_else(|_| {
         Err(Failure::new(format!(
             "{title} did not finish within 6 hours"

@@ -4,7 +4,7 @@ use phase::{Check, Finding, HostId};
 
 use crate::mke::domain::{Hosts, MkeDomain};
 use crate::mke::facts::Facts;
-use crate::mke::images::{gets_images, has_release, needs_msr_images, needs_new_images};
+use crate::mke::images::{has_release, needs_msr_images, needs_new_images};
 use crate::mke::msr;
 use crate::mke::offline_bundle::OfflineBundle;
 use crate::mke::phase::probe_sources::needs_engine;
@@ -24,7 +24,7 @@ impl Check<MkeDomain> for ValidateBundle {
 
     fn check(&self, hosts: &Hosts) -> Vec<Finding> {
         let shared = &hosts.shared;
-        let Some(bundle) = &shared.wishes.bundle else {
+        let Some(bundle) = &shared.inputs.bundle else {
             return Vec::new();
         };
         let found = hosts.facts().flat_map(|(id, facts)| {
@@ -69,7 +69,7 @@ fn images(shared: &Shared, bundle: &OfflineBundle, id: HostId, facts: &Facts) ->
     let mut wanted = Vec::new();
     // A registry of the site may have them.
     let comes_from_outside = !mke.has_custom_repo() && !has_release(shared, facts);
-    if comes_from_outside && gets_images(shared, id, facts) && needs_new_images(shared, id, facts) {
+    if comes_from_outside && shared.gets_images(id, facts) && needs_new_images(shared, id, facts) {
         wanted.push(("mke", mke.version.to_string()));
     }
     let msr = msr::wanted(shared).filter(|_| needs_msr_images(shared, id, facts));

@@ -254,7 +254,7 @@ fn mke_version(hosts: &Hosts) -> Vec<Finding> {
             "see the image of the container `ucp-proxy` on the managers",
         )];
     };
-    let hops = match shared.wishes.compatibility.path(&installed, wanted) {
+    let hops = match shared.inputs.compatibility.path(&installed, wanted) {
         Ok(hops) => hops,
         Err(error) => return vec![Finding::error(None, error.to_string(), error.hint())],
     };
@@ -294,7 +294,7 @@ fn upgrade(hosts: &Hosts) -> Vec<Finding> {
         let old: Vec<_> = hops::outdated(hosts, &mke.version).collect();
         let (upgraded, stay): (Vec<_>, Vec<_>) =
             old.into_iter().partition(|one| is_upgraded(one.0));
-        let misfit = shared.config.misfit(&shared.wishes.compatibility);
+        let misfit = shared.config.misfit(&shared.inputs.compatibility);
         let misfit = misfit.filter(|misfit| misfit.is_refused && !upgraded.is_empty());
         found.extend(misfit.map(|misfit| Finding::error(None, misfit.message, misfit.hint)));
         found.extend(stay.into_iter().map(|(id, engine, least)| {
@@ -341,7 +341,7 @@ fn newer_engine(hosts: &Hosts, id: HostId, least: &Version) -> String {
 
 /// Workers that wait for the user.
 fn held_back(hosts: &Hosts) -> Option<Finding> {
-    let is_upgraded = upgrade_mke::outdated(&hosts.shared, &hosts.cluster).is_none();
+    let is_upgraded = hosts.cluster.outdated_mke(&hosts.shared).is_none();
     let (message, hint) = upgrade_mke::held_back(hosts).filter(|_| is_upgraded)?;
     Some(Finding::warning(None, message, hint))
 }
@@ -448,7 +448,7 @@ fn foreign_engine(hosts: &Hosts) -> Vec<Finding> {
 /// A channel without packages for a host: the package manager would find out after the host was changed.
 fn missing_channel(hosts: &Hosts) -> Vec<Finding> {
     let channel = &hosts.shared.config.mcr.channel;
-    let compatibility = &hosts.shared.wishes.compatibility;
+    let compatibility = &hosts.shared.inputs.compatibility;
     hosts
         .facts()
         .filter_map(|(id, facts)| {
@@ -492,7 +492,7 @@ fn without_repositories(hosts: &Hosts) -> Vec<Finding> {
 /// An engine that the installer of MKE refuses: it would find out after all hosts were changed.
 fn old_engine(hosts: &Hosts) -> Option<Finding> {
     let shared = &hosts.shared;
-    let misfit = shared.config.misfit(&shared.wishes.compatibility)?;
+    let misfit = shared.config.misfit(&shared.inputs.compatibility)?;
     let is_installed = hosts.cluster.mke != Mke::Absent;
     (misfit.is_refused && !is_installed).then(|| Finding::error(None, misfit.message, misfit.hint))
 }

@@ -11,8 +11,8 @@ use rig::access::{self, Place, Trouble};
 use crate::mke::cluster::Mke;
 use crate::mke::domain::{Hosts, MkeDomain};
 use crate::mke::facts::{EngineState, Facts};
+use crate::mke::host_findings::{pod_interfaces, ports_in_use, privilege};
 use crate::mke::phase::configure_mcr;
-use crate::mke::ports::taken;
 use crate::mke::shared::Shared;
 use crate::mke::swarm;
 
@@ -85,19 +85,6 @@ pub(in crate::mke) fn system(id: HostId, facts: &Facts) -> Option<Finding> {
             failure.hint.unwrap_or_default(),
         )),
     }
-}
-
-pub(in crate::mke) fn privilege(id: HostId, facts: &Facts) -> Vec<Finding> {
-    if facts.has_root() {
-        return Vec::new();
-    }
-    let refusal = facts.no_privilege.clone().unwrap_or_default();
-    let message = match refusal.is_windows {
-        true => format!("`{}` {}", facts.login, refusal.said()),
-        false => format!("`{}` is not root, and {}", facts.login, refusal.said()),
-    };
-    let hint = refusal.hint().replace("USER", &facts.login);
-    vec![Finding::error(id, message, hint)]
 }
 
 /// File systems that nothing can be written to, each once.
@@ -174,10 +161,10 @@ fn kubernetes_name(id: HostId, facts: &Facts) -> Option<Finding> {
             "the host name `{}` is not valid for a node: {why}",
             facts.hostname
         ),
-        match facts.is_windows() {
-            true => "give the host another name (`Rename-Computer -Restart -NewName …`)",
-            false => "give the host another name (`hostnamectl set-hostname`)",
-        },
+        format!(
+            "give the host another name (`{}`)",
+            facts.capabilities().rename_command
+        ),
     ))
 }
 
@@ -257,36 +244,6 @@ fn resources(shared: &Shared, id: HostId, facts: &Facts) -> Vec<Finding> {
     found
 }
 
-/// Ports that somebody else listens on, where neither swarm nor MKE is there yet.
-pub(in crate::mke) fn ports_in_use(shared: &Shared, id: HostId, facts: &Facts) -> Vec<Finding> {
-    let is_taken_by_us =
-        facts.swarm.is_member() || !facts.mke.containers.is_empty() || !facts.installers.is_empty();
-    // An engine that hangs holds the ports of its swarm, and does not say so.
-    if is_taken_by_us || facts.is_silent() {
-        return Vec::new();
-    }
-    let wanted = taken(&shared.config, shared.role(id));
-    let in_use: Vec<String> = wanted
-        .into_iter()
-        .filter(|port| facts.listening.contains(port))
-        .map(|port| port.to_string())
-        .collect();
-    if in_use.is_empty() {
-        return Vec::new();
-    }
-    vec![Finding::error(
-        id,
-        format!(
-            "something listens on ports that MKE needs: {}",
-            in_use.join(", ")
-        ),
-        match facts.is_windows() {
-            true => "see `netstat -abno` on the host, and stop what listens there",
-            false => "see `ss -ltnp` on the host, and stop what listens there",
-        },
-    )]
-}
-
 /// Only a test shows which ports are open.
 fn firewall(id: HostId, facts: &Facts) -> Option<Finding> {
     let firewall = facts.firewall?;
@@ -295,22 +252,6 @@ fn firewall(id: HostId, facts: &Facts) -> Option<Finding> {
         format!("{firewall} runs on the host, and may close ports that MKE needs"),
         "`launchpad check ports` shows which ones are closed, and the commands that open them",
     ))
-}
-
-/// NetworkManager changes routes of interfaces that Calico has made.
-pub(in crate::mke) fn pod_interfaces(shared: &Shared, id: HostId, facts: &Facts) -> Vec<Finding> {
-    let flags = &shared.config.mke.install_flags;
-    let has_calico = !flags.has("--swarm-only") && !flags.has("--unmanaged-cni");
-    if !facts.manages_pod_interfaces || !has_calico {
-        return Vec::new();
-    }
-    vec![Finding::warning(
-        id,
-        "NetworkManager manages the network interfaces of pods, which can disconnect pods",
-        "run as root: printf '[keyfile]\\nunmanaged-devices=interface-name:cali*;interface-name:tunl*;\
-         interface-name:vxlan.calico\\n' >/etc/NetworkManager/conf.d/calico.conf && systemctl reload \
-         NetworkManager",
-    )]
 }
 
 fn sources(id: HostId, facts: &Facts) -> Vec<Finding> {

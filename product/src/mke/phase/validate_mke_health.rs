@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use phase::failure::chain;
-use phase::{Context, Disruption, Failure, HostId, Look, Patience, Phase, Plan, Scope, Step};
+use phase::{Context, Disruption, Failure, HostId, Look, Phase, Plan, Polling, Scope, Step};
 use secrecy::ExposeSecret;
 use serde::{Deserialize, Serialize};
 
@@ -106,11 +106,11 @@ impl Phase<MkeDomain> for ValidateMkeHealth {
         let api = ca::client(cx, step.host, hosts).await?;
         let managers: Vec<HostId> = hosts.ids().collect();
         let what = "MKE to answer on every manager";
-        let patience = Patience {
+        let polling = Polling {
             longest: EVERY,
-            ..Patience::until(step.change.limit)
+            ..Polling::until(step.change.limit)
         };
-        cx.wait_until(step.host, what, patience, || async {
+        cx.wait_until(step.host, what, polling, || async {
             Ok(match ping_all(cx, &api, &managers).await? {
                 None => Look::Done(()),
                 Some(trouble) => Look::NotYet(trouble),
@@ -195,7 +195,7 @@ async fn nodes_ready(
     cx.wait_until(
         step.host,
         "every node to be ready",
-        Patience::until(deadline),
+        Polling::until(deadline),
         || async {
             let token = match log_in(api, host, credentials, REQUEST).await {
                 Ok(token) => token,

@@ -26,6 +26,8 @@ const BEGIN: Duration = Duration::from_secs(30);
 const DIAL: Duration = Duration::from_secs(30);
 /// How much longer it may take for every 64 that do not.
 const SILENCE: Duration = Duration::from_secs(6);
+/// How long a host may take to report datagrams after all of them were sent.
+const ARRIVAL: Duration = Duration::from_secs(3);
 /// How long a host may take to close its ports.
 const END: Duration = Duration::from_secs(15);
 /// How many bytes are read of what a host says: two lines for each port of a thousand hosts.
@@ -58,7 +60,9 @@ pub(super) async fn test(
 ) -> Vec<Heard> {
     let mut dials: Vec<Vec<&Route>> = peers.iter().map(|_| Vec::new()).collect();
     let mut wanted: Vec<BTreeSet<Port>> = peers.iter().map(|_| BTreeSet::new()).collect();
+    let mut incoming: Vec<Vec<&Route>> = peers.iter().map(|_| Vec::new()).collect();
     for route in routes {
+        incoming[route.to].push(route);
         dials[route.from].push(route);
         wanted[route.to].extend(route.ports.iter().map(|(port, _)| *port));
     }
@@ -94,7 +98,16 @@ pub(super) async fn test(
     });
     // It is the hosts that work now, and who waits for a time limit is not to be waited for.
     let dialled = in_order(dialled, usize::MAX).await;
-    let ended = dialled
+    let received = dialled.into_iter().map(|(place, mut session)| {
+        let incoming = std::mem::take(&mut incoming[place]);
+        async move {
+            session.receive(incoming, peers).await;
+            (place, session)
+        }
+        .boxed()
+    });
+    let received = in_order(received, usize::MAX).await;
+    let ended = received
         .into_iter()
         .map(|(place, session)| async move { (place, session.end().await) }.boxed());
     let heard = in_order(ended, AT_ONCE).await;
@@ -232,6 +245,25 @@ impl Session {
         while let Some(said) = self.hear(deadline).await {
             if said == Said::Dialled {
                 return;
+            }
+        }
+    }
+
+    /// Waits until the host has reported the datagrams of all routes to it, or has had the time to. Its listener
+    /// starts a program for the first datagram, and closing the port earlier would lose them all.
+    async fn receive(&mut self, incoming: Vec<&Route>, peers: &[Peer]) {
+        let deadline = Instant::now() + ARRIVAL;
+        for route in incoming {
+            let sender = peers[route.from].id.0;
+            for (port, _) in &route.ports {
+                if port.protocol != Protocol::Udp || !self.heard.listened.contains(port) {
+                    continue;
+                }
+                while !self.heard.came.contains(&(port.number, sender)) {
+                    if !self.drain(deadline).await {
+                        return;
+                    }
+                }
             }
         }
     }

@@ -405,7 +405,7 @@ mod tests {
     }
 
     #[test]
-    fn settings_know_the_host_its_names_and_its_door() {
+    fn settings_know_the_host_its_names_and_its_port() {
         let settings = Settings::parse(
             "user ops\nhostname fd00::1\nport 2222\nproxyjump a@gate:22,second\n\
              connecttimeout 4\nconnectionattempts 3\nsetenv A=b c\nsetenv B=d\n\

@@ -385,8 +385,8 @@ pub(super) fn option_error(text: &str) -> Option<ConnectError> {
         };
         let path = path.trim_end_matches(':');
         let reason = rest[digits..].trim_start_matches([':', ' ']).to_owned();
-        let is_complaint = !path.contains(' ') || path.starts_with('/');
-        if !is_complaint || reason.is_empty() || is_only_a_remark(&reason) {
+        let is_error = !path.contains(' ') || path.starts_with('/');
+        if !is_error || reason.is_empty() || is_only_a_remark(&reason) {
             continue;
         }
         return Some(if path == "command-line" {

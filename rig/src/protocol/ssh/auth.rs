@@ -16,7 +16,7 @@ use super::config::Methods;
 use super::handshake::Client;
 use super::offers::{Credential, Offer, Signer};
 use super::passwords::{AskPassword, PasswordQuestion, Passwords};
-use super::signing::Pen;
+use super::signing::SigningKey;
 use crate::connection::ConnectError;
 use crate::observer::printable;
 
@@ -297,7 +297,7 @@ impl Attempt<'_> {
                 return Answer::Skipped(why.to_owned());
             }
         }
-        let Some(mut pen) = Pen::new(&credential.signer, self.agent.as_mut()) else {
+        let Some(mut signing_key) = SigningKey::new(&credential.signer, self.agent.as_mut()) else {
             return Answer::Skipped("the agent is gone".to_owned());
         };
         let user = self.login.user;
@@ -312,14 +312,14 @@ impl Attempt<'_> {
             (Some(certificate), _) => {
                 let certificate = (**certificate).clone();
                 self.handle
-                    .authenticate_certificate_with(user, certificate, hash, &mut pen)
+                    .authenticate_certificate_with(user, certificate, hash, &mut signing_key)
                     .await
                     .map_err(|error| error.to_string())
             }
             (None, Signer::Agent(_)) => {
-                let key = pen.public_key();
+                let key = signing_key.public_key();
                 self.handle
-                    .authenticate_publickey_with(user, key, hash, &mut pen)
+                    .authenticate_publickey_with(user, key, hash, &mut signing_key)
                     .await
                     .map_err(|error| error.to_string())
             }

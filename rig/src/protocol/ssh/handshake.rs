@@ -99,7 +99,7 @@ pub(super) struct Greeted {
 }
 
 /// How a connection is to be set up.
-pub(super) struct Manners<'a> {
+pub(super) struct HandshakeOptions<'a> {
     pub(super) target: &'a str,
     pub(super) algorithms: &'a Algorithms,
     /// How long the handshake may take.
@@ -118,17 +118,17 @@ pub(super) struct Manners<'a> {
 pub(super) async fn greet(
     stream: Box<dyn ByteStream>,
     check: HostKeyCheck,
-    manners: &Manners<'_>,
+    options: &HandshakeOptions<'_>,
 ) -> Result<Greeted, ConnectError> {
     let heard = Heard::default();
     let listening = heard.clone();
     let stream = InspectReader::new(stream, move |bytes: &[u8]| listening.add(bytes));
-    let (wire, cut) = Wire::new(stream, manners.patience);
+    let (wire, cut) = Wire::new(stream, options.patience);
     let shared = Arc::new(Shared::default());
     let config = client::Config {
-        preferred: manners.algorithms.preferred(check.kinds()),
-        keepalive_interval: manners.keep_alive,
-        keepalive_max: manners.missed as usize,
+        preferred: options.algorithms.preferred(check.kinds()),
+        keepalive_interval: options.keep_alive,
+        keepalive_max: options.missed as usize,
         channel_buffer_size: CHANNEL_MESSAGES,
         ..client::Config::default()
     };
@@ -137,11 +137,11 @@ pub(super) async fn greet(
         check,
         accepted: Arc::clone(&accepted),
         shared: Arc::clone(&shared),
-        is_beyond: manners.is_beyond,
+        is_beyond: options.is_beyond,
     };
     let speaking = client::connect_stream(Arc::new(config), wire, client);
-    let target = manners.target.to_owned();
-    let limit = manners.limit;
+    let target = options.target.to_owned();
+    let limit = options.limit;
     match tokio::time::timeout(limit, speaking).await {
         Ok(Ok(handle)) => Ok(Greeted {
             handle,

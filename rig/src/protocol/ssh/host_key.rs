@@ -11,19 +11,8 @@ use super::algorithms::KnownKinds;
 use super::host_certificate;
 use super::known_hosts::{self, KnownHosts, Marker, Recorded, fingerprint};
 use super::revoked;
+use super::strictness::Strictness;
 use crate::connection::ConnectError;
-
-/// What to do with keys that are not known.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(super) enum Strictness {
-    /// Record new ones.
-    #[default]
-    AcceptNew,
-    /// Accept new ones only where somebody recorded them.
-    Known,
-    /// Accept new ones, whatever else is recorded; a changed one is still refused.
-    Off,
-}
 
 /// A key that was accepted, and why.
 #[derive(Debug, Clone, PartialEq, Eq)]

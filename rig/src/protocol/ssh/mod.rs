@@ -6,7 +6,7 @@
 //!
 //! | module | holds |
 //! |---|---|
-//! | `config`, `pattern`, `algorithms` | ssh_config |
+//! | `config`, `pattern`, `algorithms`, `strictness` | ssh_config |
 //! | `known_hosts`, `host_key`, `host_certificate`, `revoked` | whether a host is the one it was |
 //! | `keys`, `legacy_pem`, `passwords` | key files, passphrases, passwords |
 //! | `offers`, `signing`, `auth` | which keys are offered, logging in |
@@ -38,6 +38,7 @@ mod proxy_command;
 mod revoked;
 mod route;
 mod signing;
+mod strictness;
 mod wire;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
@@ -60,7 +61,7 @@ use self::auth::{Agent, Login, PasswordSource};
 use self::bastion::Bastions;
 use self::config::{AgentChoice, Asker, Document, HostConfig, Reader, ThisMachine};
 use self::connection::SshConnection;
-use self::handshake::Manners;
+use self::handshake::HandshakeOptions;
 use self::hop::{Hop, NamedIn};
 use self::host_key::{CheckOptions, HostKeyCheck};
 use self::keys::KeyFiles;
@@ -536,7 +537,7 @@ impl Inner {
         let alive = config.server_alive;
         let interval = alive.interval.unwrap_or(timeouts.keep_alive);
         let missed = alive.count_max.unwrap_or(3);
-        let manners = Manners {
+        let handshake_options = HandshakeOptions {
             target: &target,
             algorithms: &resolved.algorithms,
             limit: timeouts.handshake,
@@ -546,7 +547,7 @@ impl Inner {
             patience: timeouts.keep_alive.max(interval) * (missed.min(100) + 1),
             is_beyond,
         };
-        let mut greeted = handshake::greet(stream, check, &manners).await?;
+        let mut greeted = handshake::greet(stream, check, &handshake_options).await?;
         let passwords = self.options.passwords.as_deref();
         let login = Login {
             user: &config.user,

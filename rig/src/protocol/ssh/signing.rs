@@ -29,7 +29,7 @@ pub(super) enum SignError {
 ///
 /// A certificate may come from a file and its key from the agent; so what is to be signed with is
 /// not taken from what was offered.
-pub(super) enum Pen<'a> {
+pub(super) enum SigningKey<'a> {
     Key(&'a PrivateKey),
     Agent {
         identity: &'a AgentIdentity,
@@ -37,7 +37,7 @@ pub(super) enum Pen<'a> {
     },
 }
 
-impl<'a> Pen<'a> {
+impl<'a> SigningKey<'a> {
     /// Returns what signs for a credential; nothing where the agent is gone.
     pub(super) fn new(
         signer: &'a Signer,
@@ -60,7 +60,7 @@ impl<'a> Pen<'a> {
     }
 }
 
-impl russh::Signer for Pen<'_> {
+impl russh::Signer for SigningKey<'_> {
     type Error = SignError;
 
     async fn auth_sign(

@@ -9,11 +9,11 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex as StdMutex, PoisonError};
 use std::time::Duration;
 
+use secrecy::{ExposeSecret as _, SecretString};
 use tokio::sync::{Mutex, OwnedMutexGuard};
 use tokio::time::Instant;
 
 use super::WinRmError;
-use super::endpoint::Password;
 
 /// The pause before a host is asked again that has refused what was accepted before.
 const PAUSE: Duration = Duration::from_secs(15);
@@ -30,7 +30,7 @@ pub(super) struct Accounts {
 
 struct Known {
     user: String,
-    password: Password,
+    password: SecretString,
     verdict: Arc<Mutex<Verdict>>,
 }
 
@@ -67,7 +67,7 @@ impl Accounts {
     pub(super) async fn turn(
         &self,
         user: &str,
-        password: &Password,
+        password: &SecretString,
         target: &str,
     ) -> Result<Turn, WinRmError> {
         let account = self.account(user, password);
@@ -97,12 +97,14 @@ impl Accounts {
         })
     }
 
-    fn account(&self, user: &str, password: &Password) -> Arc<Mutex<Verdict>> {
+    fn account(&self, user: &str, password: &SecretString) -> Arc<Mutex<Verdict>> {
         // Windows takes the names of users in any case.
         let user = user.to_lowercase();
         let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut all = known.iter();
-        if let Some(one) = all.find(|one| one.user == user && one.password == *password) {
+        let is_same = |one: &&Known| {
+            one.user == user && one.password.expose_secret() == password.expose_secret()
+        };
+        if let Some(one) = known.iter().find(is_same) {
             return Arc::clone(&one.verdict);
         }
         let verdict = Arc::new(Mutex::new(Verdict::Unknown));
@@ -152,13 +154,11 @@ impl Turn {
 
 #[cfg(test)]
 mod tests {
-    use futures_util::poll;
-    use secrecy::SecretString;
-
     use super::*;
+    use futures_util::poll;
 
-    fn password(text: &str) -> Password {
-        Password(SecretString::from(text))
+    fn password(text: &str) -> SecretString {
+        SecretString::from(text)
     }
 
     #[tokio::test]

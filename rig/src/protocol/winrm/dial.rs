@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use endpoint::WinRmEndpoint;
 use http_body_util::Empty;
 use hyper::header::{HOST, HeaderValue, PROXY_AUTHORIZATION};
 use hyper::{Method, Request, Uri};
@@ -16,7 +17,6 @@ use tokio::net::TcpStream;
 use tokio::time::Instant;
 
 use super::WinRmError;
-use super::endpoint::WinRmEndpoint;
 use crate::connection::{ByteStream, ConnectError};
 use crate::protocol::ssh::SshConnector;
 use crate::protocol::target;
@@ -77,7 +77,7 @@ impl Dialer for Network {
         if let Some(bastion) = &to.bastion {
             return self.ssh.dial_through(bastion, &to.address, to.port).await;
         }
-        let is_https = to.tls.is_some();
+        let is_https = to.use_https;
         let dialing = async {
             let Some(proxy) = self.proxy_for(&target, is_https) else {
                 return Ok(Box::new(connect(&to.address, to.port, is_https).await?) as _);

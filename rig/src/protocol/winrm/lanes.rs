@@ -6,10 +6,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, UNIX_EPOCH};
 
+use endpoint::WinRmEndpoint;
+use secrecy::SecretString;
 use tokio::time::Instant;
 use zeroize::Zeroizing;
 
-use super::endpoint::{Password, WinRmEndpoint};
 use super::lane::{Lane, Refusal};
 use super::ntlm::{Account, Binding, Nonces};
 use super::soap::{Envelopes, Request};
@@ -25,7 +26,7 @@ const KEPT: Duration = Duration::from_secs(60);
 pub(super) struct Lanes {
     shared: Arc<Shared>,
     pub(super) endpoint: WinRmEndpoint,
-    password: Password,
+    password: SecretString,
     pub(super) target: String,
     envelopes: Envelopes,
     idle: Mutex<Vec<(Lane, Instant)>>,
@@ -34,13 +35,13 @@ pub(super) struct Lanes {
 }
 
 impl Lanes {
-    pub(super) fn new(shared: Arc<Shared>, endpoint: &WinRmEndpoint, password: &Password) -> Self {
+    pub(super) fn new(
+        shared: Arc<Shared>,
+        endpoint: &WinRmEndpoint,
+        password: &SecretString,
+    ) -> Self {
         let target = target(&endpoint.address, endpoint.port);
-        let scheme = if endpoint.tls.is_some() {
-            "https"
-        } else {
-            "http"
-        };
+        let scheme = if endpoint.use_https { "https" } else { "http" };
         Self {
             shared,
             endpoint: endpoint.clone(),
@@ -141,7 +142,7 @@ impl Lanes {
         let securing = tokio::time::timeout(limit, self.secure(stream)).await;
         let (mut lane, channel) = securing.map_err(|_elapsed| late("the TLS handshake"))??;
         if !self.endpoint.use_ntlm {
-            lane.use_basic(&self.endpoint.user, &self.password.0);
+            lane.use_basic(&self.endpoint.user, &self.password);
             return Ok(lane);
         }
         let (user, password) = (&self.endpoint.user, &self.password);
@@ -150,7 +151,7 @@ impl Lanes {
             .accounts
             .turn(user, password, &self.target)
             .await?;
-        let account = Account::parse(user, password.0.clone());
+        let account = Account::parse(user, password.clone());
         let service = format!("HTTP/{}", self.endpoint.address);
         let binding = Binding {
             service: &service,
@@ -173,10 +174,11 @@ impl Lanes {
         stream: Box<dyn ByteStream>,
     ) -> Result<(Lane, Option<[u8; 16]>), WinRmError> {
         let broken = |refusal: Refusal| self.explain(refusal);
-        let Some(tls) = &self.endpoint.tls else {
+        if !self.endpoint.use_https {
             let lane = Lane::open(stream, &self.target, true).await;
             return Ok((lane.map_err(broken)?, None));
-        };
+        }
+        let tls = &self.endpoint.tls;
         let expected = Expected {
             target: &self.target,
             address: &self.endpoint.address,

@@ -5,7 +5,6 @@
 //!
 //! | module | holds |
 //! |---|---|
-//! | `endpoint` | where a host is, and how it is logged in to |
 //! | `error` | why it cannot be reached, and what an administrator does then |
 //! | `ntlm` | logins without sending the password, and their keys |
 //! | `frame` | encrypted messages in HTTP |
@@ -22,7 +21,6 @@ mod accounts;
 mod clixml;
 mod connection;
 mod dial;
-mod endpoint;
 mod error;
 mod frame;
 mod lane;
@@ -38,9 +36,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use secrecy::SecretString;
 
 pub use dial::{Dialer, Network};
-pub use endpoint::{Password, WinRmEndpoint, WinRmTls};
+pub use endpoint::{WinRmEndpoint, WinRmTls};
 pub use error::WinRmError;
 pub use ntlm::ChallengeError;
 
@@ -158,13 +157,13 @@ impl WinRmConnector {
     }
 
     /// Returns the password of a host, where it can be connected to as it is described.
-    fn check(&self, endpoint: &WinRmEndpoint) -> Result<Password, WinRmError> {
+    fn check(&self, endpoint: &WinRmEndpoint) -> Result<SecretString, WinRmError> {
         let target = || target(&endpoint.address, endpoint.port);
-        if let Some(tls) = &endpoint.tls {
-            if tls.client_certificate.is_some() && endpoint.password.is_none() {
+        if endpoint.use_https {
+            if endpoint.tls.client_certificate.is_some() && endpoint.password.is_none() {
                 return Err(WinRmError::ClientCertificate { target: target() });
             }
-            self.shared.trust.settings(tls)?;
+            self.shared.trust.settings(&endpoint.tls)?;
         }
         endpoint
             .password

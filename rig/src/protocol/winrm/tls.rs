@@ -5,6 +5,7 @@ use std::io;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use endpoint::WinRmTls;
 use md5::{Digest as _, Md5};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{WebPkiServerVerifier, verify_server_name};
@@ -22,7 +23,6 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
 use super::WinRmError;
-use super::endpoint::WinRmTls;
 use crate::connection::ByteStream;
 
 /// The settings of TLS, read once for all hosts that have the same.

@@ -14,7 +14,7 @@ use crate::attached::{expect_a_terminal_to_change_its_size, expect_keys_to_be_si
 use crate::channels::{
     expect_a_writer_to_end, expect_many_processes, expect_unread_output_to_stop_nobody,
 };
-use crate::host::{printed, runs, script, started, upload};
+use crate::host::{end, printed, runs, script, started, upload};
 use crate::server::Server;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -207,6 +207,7 @@ async fn a_lost_connection_is_no_status_and_the_next_command_connects_anew() {
     started(&mark).await;
 
     server.kill_sessions("-KILL");
+    end(&mark);
 
     let error = timeout(SOON, running).await.unwrap().unwrap().unwrap_err();
     assert!(error.is_connection_lost(), "{error}");

@@ -16,12 +16,12 @@ use crate::http::Answer;
 const STABLE: u32 = 22;
 
 /// What a client asks for.
-struct Wish {
+struct DeleteOptions {
     grace: Option<Duration>,
     is_dry_run: bool,
 }
 
-impl Wish {
+impl DeleteOptions {
     /// Reads the options of a deletion, and the parameters of its address.
     fn read(options: &Value, query: &Query) -> Self {
         let seconds = options["gracePeriodSeconds"].as_u64();
@@ -49,9 +49,9 @@ impl Kubernetes {
         if !self.pods.contains_key(&key) {
             return Err(Failure::not_found("pods", name));
         }
-        let wish = Wish::read(&options(body)?, query);
-        if !wish.is_dry_run {
-            self.end(&key, wish.grace);
+        let deletion = DeleteOptions::read(&options(body)?, query);
+        if !deletion.is_dry_run {
+            self.end(&key, deletion.grace);
         }
         let document = self.pods.get(&key).and_then(|pod| self.pod_document(pod));
         self.reconcile();
@@ -83,9 +83,9 @@ impl Kubernetes {
             }
             self.judge(pod)?;
         }
-        let wish = Wish::read(&eviction["deleteOptions"], query);
-        if !wish.is_dry_run {
-            self.end(&key, wish.grace);
+        let deletion = DeleteOptions::read(&eviction["deleteOptions"], query);
+        if !deletion.is_dry_run {
+            self.end(&key, deletion.grace);
             self.reconcile();
         }
         Ok(success(201))

@@ -53,9 +53,6 @@ pub(crate) mod store;
 mod version;
 mod workload;
 
-#[cfg(test)]
-mod tests;
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 

@@ -10,22 +10,3 @@ pub(super) fn minor(release: &str) -> u32 {
     let known = MINORS.iter().rev().find(|(mke, _)| *mke <= of_mke);
     known.unwrap_or(&MINORS[0]).1
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_release_has_the_kubernetes_of_its_minor_version() {
-        for (release, wanted) in [
-            ("3.2.0", 18),
-            ("3.4.1", 18),
-            ("3.5.5", 21),
-            ("3.8.8", 31),
-            ("3.9.0-rc1", 34),
-            ("latest", 34),
-        ] {
-            assert_eq!(minor(release), wanted, "{release}");
-        }
-    }
-}

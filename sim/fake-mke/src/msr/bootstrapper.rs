@@ -5,11 +5,11 @@ use super::cluster::{Cluster, needs, release};
 use super::members::{Member, Settings};
 use super::node;
 use super::task::Task;
-use crate::desk::{End, Next};
 use crate::engine::{Action, Identity};
 use crate::fault::Point;
 use crate::log::Level;
-use crate::password::{derive, hex};
+use crate::mailbox::{End, Next};
+use crate::password::derive;
 use crate::stage::{Stage, Stop, identity_of};
 use crate::wire;
 
@@ -24,7 +24,7 @@ pub(crate) async fn run(stage: &Stage, task: Task) -> Result<End, Stop> {
         Task::Repair => repair(stage).await?,
         Task::Reconfigure => reconfigure(stage).await?,
         Task::Node => node::run(stage).await?,
-        Task::Door => return Ok(Next::Answer),
+        Task::Serve => return Ok(Next::Answer),
         Task::Part => return Ok(Next::Idle),
     }
     stage.pass(Point::Finished).await?;
@@ -94,7 +94,7 @@ async fn add(stage: &Stage, task: Task) -> Result<(), Stop> {
             )));
         }
         Some(given) => given.to_owned(),
-        None => hex(&derive(stage.seed(), "replica")[..6]),
+        None => hex::encode(&derive(stage.seed(), "replica")[..6]),
     };
     if cluster.members.0.contains_key(&id) {
         return Err(Stop::Fatal(format!("Replica ID {id} is already in use")));

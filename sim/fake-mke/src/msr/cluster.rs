@@ -77,7 +77,7 @@ impl<'s> Cluster<'s> {
         };
         stage.say(Level::Info, "Validating UCP cert");
         stage.say(Level::Info, "Connecting to UCP");
-        let connected = stage.desk.act(Action::Connect(connect)).await;
+        let connected = stage.mailbox.act(Action::Connect(connect)).await;
         let access = match connected.map_err(|refusal| trouble(&refusal.message))? {
             Reply::Access(access) => access,
             Reply::Done | Reply::File(_) | Reply::Identity(_) => Vec::new(),
@@ -128,7 +128,7 @@ impl<'s> Cluster<'s> {
     /// Makes the network of all replicas.
     pub(super) async fn make_network(&self) -> Result<(), Stop> {
         let create = Action::CreateNetwork(NETWORK.to_owned());
-        match self.stage.desk.act(create).await {
+        match self.stage.mailbox.act(create).await {
             // It is there already.
             Err(refusal) if refusal.status != Some(409) => {
                 Err(Stop::cannot("create the network dtr-ol", &refusal))
@@ -158,10 +158,11 @@ impl<'s> Cluster<'s> {
         stage.act("remove phase 2", remove()).await?;
         let create = Action::CreateService(service);
         stage.act("start phase 2", create).await?;
-        let start = stage.desk.now();
+        let start = stage.mailbox.now();
         let ended = loop {
             let parts = [Part::Tasks(PHASE_2), Part::Nodes];
-            let View { tasks, nodes, .. } = stage.desk.look(POLL, &parts).await.unwrap_or_default();
+            let View { tasks, nodes, .. } =
+                stage.mailbox.look(POLL, &parts).await.unwrap_or_default();
             if tasks.iter().any(|task| task.state == "complete") {
                 break Ok(());
             }
@@ -170,7 +171,7 @@ impl<'s> Cluster<'s> {
                 break Err(task.exit_code);
             }
             let is_down = |one: &Node| one.id == node.id && one.state == "down";
-            if nodes.iter().any(is_down) || stage.desk.now().saturating_sub(start) > NODE {
+            if nodes.iter().any(is_down) || stage.mailbox.now().saturating_sub(start) > NODE {
                 break Err(0);
             }
         };

@@ -54,7 +54,7 @@ async fn check_ports(stage: &Stage) -> Result<(), Stop> {
         removes_itself: false,
     };
     let remove = || Action::RemoveContainer(spec.name.clone());
-    let ran = stage.desk.act(Action::RunContainer(spec.clone())).await;
+    let ran = stage.mailbox.act(Action::RunContainer(spec.clone())).await;
     stage.act("remove a container", remove()).await?;
     ran.map(drop).map_err(|refusal| {
         stage.say(Level::Error, refusal.to_string());
@@ -83,7 +83,7 @@ fn container(stage: &Stage, name: &str, id: &str) -> ContainerSpec {
     let release = release(stage);
     let image = PARTS.iter().find(|(part, _)| *part == name);
     let image = release.named(image.map_or(name, |(_, image)| image));
-    let is_door = name == "dtr-nginx";
+    let is_nginx = name == "dtr-nginx";
     let volume = VOLUMES.iter().find(|volume| name.starts_with(**volume));
     let volume = volume.copied().unwrap_or("dtr-ca");
     let labels = [(VERSION, release.tag.as_str()), (REPLICA, id)];
@@ -97,13 +97,13 @@ fn container(stage: &Stage, name: &str, id: &str) -> ContainerSpec {
     let own = own.map(|(name, value)| (name.to_owned(), value.to_owned()));
     ContainerSpec {
         name: format!("{name}-{id}"),
-        environment: own.into_iter().chain(access.filter(|_| is_door)).collect(),
+        environment: own.into_iter().chain(access.filter(|_| is_nginx)).collect(),
         image,
-        arguments: vec![if is_door { "serve" } else { "part" }.to_owned()],
+        arguments: vec![if is_nginx { "serve" } else { "part" }.to_owned()],
         labels: BTreeMap::from(labels),
         volumes: vec![(format!("{volume}-{id}"), "/data".to_owned())],
         network: Some(NETWORK.to_owned()),
-        ports: if is_door { ports(stage) } else { Vec::new() },
+        ports: if is_nginx { ports(stage) } else { Vec::new() },
         uses_host_network: false,
         removes_itself: false,
     }

@@ -1,7 +1,6 @@
 //! What can be run: operations of the bootstrapper, and roles of its own containers.
 
-use crate::command::FAULTS;
-use crate::flags::Flag;
+use crate::flags::{FAULTS, Flag};
 
 /// An operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -25,7 +24,7 @@ pub enum Task {
     /// Role: sets up or removes a replica on its node.
     Node,
     /// Role: answers for a replica.
-    Door,
+    Serve,
     /// Role: is there.
     Part,
 }
@@ -41,7 +40,7 @@ pub const TASKS: &[(&str, Task)] = &[
     ("reconfigure", Task::Reconfigure),
     ("images", Task::Images),
     ("phase2", Task::Node),
-    ("serve", Task::Door),
+    ("serve", Task::Serve),
     ("part", Task::Part),
 ];
 
@@ -63,7 +62,7 @@ impl Task {
             Self::Repair => &[MKE, REPAIR, EXISTING],
             Self::Reconfigure => &[MKE, SETTINGS, RECONFIGURE, CACHE, PORTS, EXISTING],
             Self::Node => &[PORTS, NODE],
-            Self::Images | Self::Door | Self::Part => &[],
+            Self::Images | Self::Serve | Self::Part => &[],
         };
         [COMMON, FAULTS]
             .iter()

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::serving;
-use crate::desk::End;
 use crate::engine::{Action, ContainerSpec, Node, Part, Service, View};
 use crate::image::{Component, Release, is_same};
 use crate::log::Level;
+use crate::mailbox::End;
 use crate::stage::{Stage, Stop};
 use crate::state::{
     AGENT_SERVICE, ClusterState, NAMES_LABEL, NODE_CERTS, NODE_CERTS_PATH, SERVER_CERTS,
@@ -41,7 +41,7 @@ pub(super) async fn run(stage: &Stage) -> Result<End, Stop> {
 async fn round(stage: &Stage, pause: Duration, certified: &mut Vec<String>) -> Result<(), Stop> {
     let cannot_ask = |refusal| Stop::cannot("ask the engine", &refusal);
     let seen = stage
-        .desk
+        .mailbox
         .look(pause, &[Part::Swarm, Part::Containers])
         .await;
     let view = seen.map_err(cannot_ask)?;
@@ -233,7 +233,7 @@ async fn carry_out(stage: &Stage, action: Action) -> Result<(), Stop> {
         format!("running {} as {}", spec.image, spec.name),
     );
     let run = Action::RunContainer(spec.clone());
-    match stage.desk.act(run.clone()).await {
+    match stage.mailbox.act(run.clone()).await {
         Ok(_) => Ok(()),
         Err(refusal) if refusal.is_missing() => {
             let image = spec.image;
@@ -242,177 +242,5 @@ async fn carry_out(stage: &Stage, action: Action) -> Result<(), Stop> {
             stage.act(&what, run).await.map(drop)
         }
         Err(refusal) => Err(Stop::cannot(&what, &refusal)),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::super::rehearsal::{Rehearsal, container};
-    use super::*;
-    use crate::state::POD;
-
-    fn names(engine: &Rehearsal) -> Vec<(&str, &str)> {
-        let containers = engine.view.containers.iter();
-        let of_mke = containers.filter(|one| !one.name.starts_with(POD));
-        of_mke
-            .map(|one| (one.name.as_str(), one.image.as_str()))
-            .collect()
-    }
-
-    fn installed() -> Rehearsal {
-        let mut engine = Rehearsal::manager();
-        engine.run("install", &[]);
-        engine.has_agents = false;
-        engine.view.containers.clear();
-        engine
-    }
-
-    #[test]
-    fn a_worker_has_a_proxy() {
-        let mut engine = Rehearsal::worker();
-
-        engine.rounds("agent", 2);
-
-        assert_eq!(names(&engine), [("ucp-proxy", "mirantis/ucp-proxy:3.8.8")]);
-        let again = engine.rounds("agent", 3);
-        assert_eq!(again.actions, []);
-        assert!(
-            engine
-                .view
-                .container("k8s_POD_calico-node_kube-system_0")
-                .is_some()
-        );
-    }
-
-    #[test]
-    fn a_worker_with_windows_has_pods_only() {
-        let mut engine = Rehearsal::worker();
-        engine.image = "mirantis/ucp-agent-win:3.8.8".to_owned();
-
-        engine.rounds("agent", 2);
-
-        let found: Vec<&str> = engine
-            .view
-            .containers
-            .iter()
-            .map(|one| one.name.as_str())
-            .collect();
-        assert_eq!(found, ["k8s_POD_calico-node_kube-system_0"]);
-        assert_eq!(engine.rounds("agent", 3).actions, []);
-    }
-
-    #[test]
-    fn a_manager_has_a_controller_too() {
-        let mut engine = installed();
-
-        engine.rounds("agent", 2);
-
-        assert_eq!(
-            names(&engine),
-            [
-                ("ucp-controller", "mirantis/ucp-controller:3.8.8"),
-                ("ucp-proxy", "mirantis/ucp-proxy:3.8.8")
-            ]
-        );
-        assert_eq!(engine.rounds("agent", 3).actions, []);
-    }
-
-    #[test]
-    fn a_manager_adds_its_own_name_to_those_of_its_certificate() {
-        let mut engine = installed();
-        let label = NAMES_LABEL.to_owned();
-        engine.view.labels.insert(label, "mke.lab".to_owned());
-
-        engine.rounds("agent", 2);
-
-        assert_eq!(engine.view.labels[NAMES_LABEL], "mke.lab,m1");
-        assert_eq!(engine.rounds("agent", 3).actions, []);
-    }
-
-    #[test]
-    fn another_name_restarts_the_controller_once() {
-        let mut engine = installed();
-        engine.rounds("agent", 2);
-        let id = engine.view.configs[0].id.clone();
-        engine.run("serve", &[("UCP_STATE", &id)]);
-        assert_eq!(engine.rounds("agent", 3).actions, []);
-        let names = "lb.lab,m1".to_owned();
-        engine.view.labels.insert(NAMES_LABEL.to_owned(), names);
-
-        let run = engine.rounds("agent", 3);
-
-        let restart = Action::RestartContainer("ucp-controller".to_owned());
-        assert_eq!(run.actions, [restart]);
-        engine.run("serve", &[("UCP_STATE", &id)]);
-        assert_eq!(engine.rounds("agent", 3).actions, []);
-    }
-
-    #[test]
-    fn a_manager_without_a_state_gets_nothing() {
-        let mut engine = Rehearsal::manager();
-
-        assert_eq!(engine.rounds("agent", 3).actions, []);
-    }
-
-    #[test]
-    fn another_version_another_state_and_a_dead_container_are_replaced() {
-        let mut engine = installed();
-        engine.rounds("agent", 2);
-        engine.image = "mirantis/ucp-agent:3.8.9".to_owned();
-        engine.rounds("agent", 2);
-        assert!(names(&engine).contains(&("ucp-proxy", "mirantis/ucp-proxy:3.8.9")));
-
-        engine.view.configs[0].id = "another".to_owned();
-        let run = engine.rounds("agent", 2);
-        assert_eq!(run.actions.len(), 2, "{run:?}");
-
-        engine.view.containers[0].state = "exited".to_owned();
-        let run = engine.rounds("agent", 2);
-        assert_eq!(run.actions.len(), 2, "{run:?}");
-    }
-
-    #[test]
-    fn a_manager_that_became_a_worker_loses_its_controller() {
-        let mut engine = installed();
-        engine.rounds("agent", 2);
-        engine.view.swarm.is_manager = false;
-
-        engine.rounds("agent", 2);
-
-        assert_eq!(names(&engine), [("ucp-proxy", "mirantis/ucp-proxy:3.8.8")]);
-    }
-
-    #[test]
-    fn an_image_that_is_not_there_is_pulled() {
-        let mut engine = Rehearsal::worker();
-        engine.needs_images = true;
-
-        engine.rounds("agent", 2);
-
-        assert!(engine.view.has_image("mirantis/ucp-proxy:3.8.8"));
-        assert_eq!(names(&engine).len(), 1);
-    }
-
-    #[test]
-    fn what_fails_is_tried_again() {
-        let mut engine = Rehearsal::worker();
-        engine.refuses = 3;
-
-        let run = engine.rounds("agent", 6);
-
-        assert_eq!(names(&engine).len(), 1, "{run:?}");
-    }
-
-    #[test]
-    fn others_containers_are_left_alone() {
-        let mut engine = Rehearsal::worker();
-        engine
-            .view
-            .containers
-            .push(container("ucp-of-somebody", "x"));
-
-        engine.rounds("agent", 2);
-
-        assert_eq!(names(&engine).len(), 2);
     }
 }

@@ -101,7 +101,7 @@ async fn make(stage: &Stage, state: &ClusterState, view: &View) -> Result<(), St
         None => archive,
     };
     let Some(file) = stage.flags.value("file") else {
-        stage.desk.print(Line::Raw(archive));
+        stage.mailbox.print(Line::Raw(archive));
         return Ok(());
     };
     write(stage, file, archive).await?;
@@ -120,75 +120,4 @@ async fn write(stage: &Stage, file: &str, content: String) -> Result<(), Stop> {
     let content = Payload(content.into_bytes());
     let write = Action::WriteFile { path, content };
     stage.act(&what, write).await.map(drop)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::super::rehearsal::Rehearsal;
-    use super::*;
-
-    fn installed() -> Rehearsal {
-        let mut engine = Rehearsal::manager();
-        engine.run("install", &[]);
-        let id = engine.view.configs[0].id.clone();
-        engine.run("serve", &[("UCP_STATE", &id)]);
-        engine
-    }
-
-    fn record(engine: &Rehearsal) -> Record {
-        Record::all(&engine.view).remove(0)
-    }
-
-    #[test]
-    fn an_archive_is_printed() {
-        let mut engine = installed();
-
-        let run = engine.run("backup --no-passphrase", &[]);
-
-        assert_eq!(run.status, 0, "{run:?}");
-        let archive = run.data().concat();
-        assert_eq!(archive.len() % 512, 0);
-        assert_eq!(archive.matches("\0ustar\0").count(), 27);
-        assert!(archive.contains("./ucp-controller-server-certs/key.pem\0"));
-        assert_eq!(record(&engine).backup_state, Progress::Success);
-    }
-
-    #[test]
-    fn a_file_is_written_with_a_passphrase() {
-        let mut engine = installed();
-        let line = "backup --file mybackup.tar --passphrase secret12chars";
-
-        let run = engine.run(&format!("{line} --include-logs=false"), &[]);
-
-        assert_eq!((run.status, run.data()), (0, vec![]));
-        let sealed = &engine.files["/backup/mybackup.tar"];
-        assert!(sealed.starts_with("-----BEGIN PGP MESSAGE-----\n"));
-        assert!(!engine.files.contains_key("/backup/backup.log"));
-        assert!(record(&engine).encrypted);
-        assert!(!run.everything().contains("secret12chars"));
-
-        engine.run(line, &[]);
-        assert!(engine.files.contains_key("/backup/backup.log"));
-    }
-
-    #[test]
-    fn what_cannot_be_backed_up_is_refused() {
-        let mut engine = installed();
-
-        let run = engine.run("backup", &[]);
-        assert!(run.fatal().contains("--no-passphrase"), "{run:?}");
-
-        let bare = Rehearsal::manager().run("backup --no-passphrase", &[]);
-        assert!(bare.fatal().contains("not installed"), "{bare:?}");
-
-        let mut other = backup::example(engine.view.time);
-        other.backup_state = Progress::InProgress;
-        engine.view.configs.push(crate::engine::Config {
-            name: other.config(),
-            data: other.payload(),
-            ..crate::engine::Config::default()
-        });
-        let run = engine.run("backup --no-passphrase", &[]);
-        assert!(run.fatal().contains("another backup"), "{run:?}");
-    }
 }

@@ -45,69 +45,8 @@ async fn read(stage: &Stage, directory: &str, name: &str) -> Option<String> {
         container: "ucp-controller".to_owned(),
         path: format!("{directory}/{name}"),
     };
-    match stage.desk.act(read).await {
+    match stage.mailbox.act(read).await {
         Ok(Reply::File(content)) => String::from_utf8(content.0).ok(),
         Ok(Reply::Done | Reply::Identity(_) | Reply::Access(_)) | Err(_) => None,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::super::rehearsal::Rehearsal;
-
-    fn installed(line: &str) -> Rehearsal {
-        let mut engine = Rehearsal::manager();
-        engine
-            .view
-            .volumes
-            .push("ucp-controller-server-certs".to_owned());
-        assert_eq!(engine.run(line, &[]).status, 0);
-        engine
-            .files
-            .insert("/certs/ca.pem".to_owned(), "USER CA\n".to_owned());
-        engine
-            .files
-            .insert("/certs/cert.pem".to_owned(), "USER CERT\n".to_owned());
-        engine
-            .files
-            .insert("/node/cert.pem".to_owned(), "NODE CERT\n".to_owned());
-        engine
-    }
-
-    #[test]
-    fn prints_the_authority_of_the_cluster() {
-        let mut engine = installed("install");
-
-        assert_eq!(engine.run("dump-certs --ca", &[]).data(), ["CLUSTER CA"]);
-        assert_eq!(
-            engine.run("dump-certs", &[]).data(),
-            ["CLUSTER CA", "NODE CERT"]
-        );
-        assert_eq!(
-            engine.run("dump-certs --cluster --ca", &[]).data(),
-            ["CLUSTER CA"]
-        );
-    }
-
-    #[test]
-    fn prints_what_the_user_has_brought() {
-        let mut engine = installed("install --external-server-cert");
-
-        assert_eq!(engine.run("dump-certs --ca", &[]).data(), ["USER CA"]);
-        assert_eq!(
-            engine.run("dump-certs", &[]).data(),
-            ["USER CA", "USER CERT"]
-        );
-        assert_eq!(
-            engine.run("dump-certs --cluster --ca", &[]).data(),
-            ["CLUSTER CA"]
-        );
-    }
-
-    #[test]
-    fn a_swarm_without_mke_has_none() {
-        let run = Rehearsal::manager().run("dump-certs --ca", &[]);
-
-        assert!(run.fatal().contains("not installed"), "{run:?}");
     }
 }

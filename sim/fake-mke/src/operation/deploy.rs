@@ -63,16 +63,16 @@ pub(super) async fn wait_for_node(stage: &Stage, release: &Release) -> Result<()
         Level::Info,
         "Waiting for the controller of this node to come up",
     );
-    let start = stage.desk.now();
+    let start = stage.mailbox.now();
     loop {
-        let last = match stage.desk.look(POLL, &[Part::Containers]).await {
+        let last = match stage.mailbox.look(POLL, &[Part::Containers]).await {
             Ok(view) => match missing(&view, release) {
                 None => return Ok(()),
                 Some(missing) => missing,
             },
             Err(refusal) => refusal.to_string(),
         };
-        if stage.desk.now().saturating_sub(start) > NODE {
+        if stage.mailbox.now().saturating_sub(start) > NODE {
             return Err(Stop::Fatal(format!("timed out waiting for MKE: {last}")));
         }
     }

@@ -20,31 +20,29 @@ mod deploy;
 mod identity;
 mod install;
 mod listing;
-#[cfg(test)]
-pub(crate) mod rehearsal;
 mod serving;
 mod uninstall;
 mod upgrade;
 
 use crate::command::{Command, Operation, World};
-use crate::desk::{Desk, End, Next};
 use crate::fault::{Faults, Point};
 use crate::image::Release;
 use crate::log::{Level, Line};
+use crate::mailbox::{End, Mailbox, Next};
 use crate::msr;
 use crate::stage::{Stage, Stop};
 
 /// Runs an operation to its end.
-pub(crate) async fn run(desk: Desk, command: Command, world: World) -> End {
+pub(crate) async fn run(mailbox: Mailbox, command: Command, world: World) -> End {
     let faults = match Faults::parse(&command.flags) {
         Ok(faults) => faults,
         Err(problem) => {
-            desk.print(Line::log(Level::Fatal, problem));
+            mailbox.print(Line::log(Level::Fatal, problem));
             return Next::Exit(1);
         }
     };
     let stage = Stage {
-        desk,
+        mailbox,
         flags: command.flags,
         release: Release::of(&world.image),
         world,

@@ -9,10 +9,10 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::controller::Site;
-use crate::desk::{End, Next};
 use crate::engine::{Action, Identity, Part, Payload, Reply, View};
 use crate::image::Component;
 use crate::log::Level;
+use crate::mailbox::{End, Next};
 use crate::stage::{Stage, Stop, identity_of};
 use crate::state::{ClusterState, NAMES_LABEL, NODE_CERTS_PATH, SERVER_CERTS_PATH};
 
@@ -43,7 +43,7 @@ pub(super) async fn run(stage: &Stage) -> Result<End, Stop> {
         None => find_state(stage).await,
     };
     let parts = [Part::Swarm, Part::Labels];
-    let seen = stage.desk.look(Duration::ZERO, &parts).await;
+    let seen = stage.mailbox.look(Duration::ZERO, &parts).await;
     let identity = match (kept, seen) {
         (Some(kept), Ok(view)) if kept.names == names(&state, &view) => kept.identity,
         (Some(kept), Err(_)) => kept.identity,
@@ -81,14 +81,14 @@ pub(super) async fn kept_by_controller(stage: &Stage) -> Option<Kept> {
         container: Component::Controller.name().to_owned(),
         path: format!("{NODE_CERTS_PATH}/controller.json"),
     };
-    let Ok(Reply::File(content)) = stage.desk.act(read).await else {
+    let Ok(Reply::File(content)) = stage.mailbox.act(read).await else {
         return None;
     };
     serde_json::from_slice(&content.0).ok()
 }
 
 async fn read(stage: &Stage, path: &str) -> Option<String> {
-    match stage.desk.act(Action::ReadFile(path.to_owned())).await {
+    match stage.mailbox.act(Action::ReadFile(path.to_owned())).await {
         Ok(Reply::File(content)) => String::from_utf8(content.0).ok(),
         Ok(Reply::Done | Reply::Identity(_) | Reply::Access(_)) | Err(_) => None,
     }
@@ -97,7 +97,7 @@ async fn read(stage: &Stage, path: &str) -> Option<String> {
 async fn find_state(stage: &Stage) -> (String, ClusterState) {
     let mut pause = Duration::ZERO;
     loop {
-        match stage.desk.look(pause, &[Part::Configs]).await {
+        match stage.mailbox.look(pause, &[Part::Configs]).await {
             Ok(view) => match ClusterState::of(&view) {
                 Some(found) => return found,
                 None => stage.say(Level::Warning, "this swarm is no cluster of MKE"),
@@ -181,108 +181,5 @@ async fn external(stage: &Stage, state: &ClusterState) -> Option<(Identity, Stri
             );
             None
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::super::rehearsal::{Rehearsal, Run};
-    use super::NAMES_LABEL;
-
-    fn installed(line: &str) -> Rehearsal {
-        let mut engine = Rehearsal::manager();
-        engine
-            .view
-            .volumes
-            .push("ucp-controller-server-certs".to_owned());
-        engine.run(line, &[]);
-        engine
-    }
-
-    fn serve(engine: &mut Rehearsal) -> Run {
-        let id = engine.view.configs[0].id.clone();
-        engine.run("serve", &[("UCP_STATE", &id)])
-    }
-
-    #[test]
-    fn serves_with_a_certificate_for_the_node() {
-        let mut engine = installed("install --san mke.lab");
-
-        let site = serve(&mut engine).site.unwrap();
-
-        assert_eq!(site.ca, "CLUSTER CA\n");
-        assert_eq!(
-            site.server.certificate,
-            "ucp-controller for 10.0.0.1,127.0.0.1,localhost,m1,mke.lab"
-        );
-        assert_eq!(engine.files["/node/cert.pem"], site.server.certificate);
-    }
-
-    #[test]
-    fn a_name_of_the_label_needs_another_certificate() {
-        let mut engine = installed("install --san mke.lab");
-        serve(&mut engine);
-        let names = "mke.lab, lb.lab".to_owned();
-        engine.view.labels.insert(NAMES_LABEL.to_owned(), names);
-
-        let site = serve(&mut engine).site.unwrap();
-
-        assert_eq!(
-            site.server.certificate,
-            "ucp-controller for 10.0.0.1,127.0.0.1,lb.lab,localhost,m1,mke.lab"
-        );
-    }
-
-    #[test]
-    fn comes_up_with_the_same_certificate_without_the_other_managers() {
-        let mut engine = installed("install");
-        let first = serve(&mut engine).site.unwrap();
-        engine.refuses = usize::MAX;
-
-        let run = serve(&mut engine);
-
-        assert_eq!(run.site.unwrap().server, first.server);
-    }
-
-    #[test]
-    fn another_cluster_needs_another_certificate() {
-        let mut engine = installed("install");
-        serve(&mut engine);
-        engine.view.configs[0].id = "another".to_owned();
-
-        let run = serve(&mut engine);
-
-        assert!(!run.actions.is_empty(), "{run:?}");
-    }
-
-    #[test]
-    fn waits_for_the_state() {
-        let mut engine = installed("install");
-        engine.refuses = 3;
-
-        let run = serve(&mut engine);
-
-        assert!(run.site.is_some());
-        assert!(run.took.as_secs() >= 2, "{:?}", run.took);
-    }
-
-    #[test]
-    fn the_certificate_of_the_user_comes_first() {
-        let mut engine = installed("install --external-server-cert");
-        for name in ["ca", "cert", "key"] {
-            let content = format!("USER {name}");
-            engine.files.insert(format!("/certs/{name}.pem"), content);
-        }
-
-        let site = serve(&mut engine).site.unwrap();
-        assert_eq!(
-            (site.server.certificate.as_str(), site.ca.as_str()),
-            ("USER cert", "USER ca")
-        );
-
-        engine.files.remove("/certs/key.pem");
-        let run = serve(&mut engine);
-        assert!(run.says("lacks a file"), "{run:?}");
-        assert_eq!(run.site.unwrap().ca, "CLUSTER CA\n");
     }
 }

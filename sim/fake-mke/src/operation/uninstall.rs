@@ -58,21 +58,21 @@ fn service(stage: &Stage) -> ServiceSpec {
 
 async fn wait_for_nodes(stage: &Stage) -> Result<(), Stop> {
     let parts = [Part::Nodes, Part::Tasks(UNINSTALL_SERVICE)];
-    let start = stage.desk.now();
+    let start = stage.mailbox.now();
     let mut said = usize::MAX;
     loop {
-        if let Ok(view) = stage.desk.look(POLL, &parts).await {
+        if let Ok(view) = stage.mailbox.look(POLL, &parts).await {
             let waiting = waiting(&view);
             if waiting == 0 && !view.nodes.is_empty() {
                 return Ok(());
             }
             if waiting != said {
                 let line = Line::log(Level::Info, "Waiting for nodes");
-                stage.desk.print(line.with("left", waiting.to_string()));
+                stage.mailbox.print(line.with("left", waiting.to_string()));
                 said = waiting;
             }
         }
-        if stage.desk.now().saturating_sub(start) > ALL_NODES {
+        if stage.mailbox.now().saturating_sub(start) > ALL_NODES {
             return Err(Stop::Fatal(
                 "Uninstalling UCP took too long. Remove the service ucp-uninstall-agent and let \
                  every node leave the swarm by force"
@@ -115,7 +115,7 @@ async fn remove_configs(stage: &Stage, view: &View) -> Result<(), Stop> {
 pub(super) async fn clear_node(stage: &Stage) -> Result<(), Stop> {
     loop {
         let parts = [Part::Containers, Part::Volumes];
-        let view = match stage.desk.look(POLL, &parts).await {
+        let view = match stage.mailbox.look(POLL, &parts).await {
             Ok(view) => view,
             Err(refusal) => {
                 stage.say(Level::Error, refusal.to_string());
@@ -138,7 +138,7 @@ pub(super) async fn clear_node(stage: &Stage) -> Result<(), Stop> {
         }
         for action in removals {
             // An agent that is just being stopped may hold on to it: it is looked for again.
-            if let Err(refusal) = stage.desk.act(action).await {
+            if let Err(refusal) = stage.mailbox.act(action).await {
                 stage.say(Level::Warning, refusal.to_string());
             }
         }
@@ -155,103 +155,4 @@ fn is_ours(container: &Container) -> bool {
         let rest = container.name.strip_prefix(component.name());
         rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::super::rehearsal::{Rehearsal, container};
-    use super::*;
-    use crate::engine::{Config, Node};
-
-    const LINE: &str = "uninstall-ucp --id cluster1";
-
-    fn installed() -> Rehearsal {
-        let mut engine = Rehearsal::manager();
-        assert_eq!(engine.run("install", &[]).status, 0);
-        engine
-    }
-
-    #[test]
-    fn removes_services_and_state() {
-        let mut engine = installed();
-
-        let run = engine.run(LINE, &[]);
-
-        assert_eq!(run.status, 0, "{run:?}");
-        assert_eq!(engine.view.services, []);
-        assert_eq!(engine.view.config(STATE), None);
-        assert!(run.says("has been removed"));
-    }
-
-    #[test]
-    fn the_configuration_of_the_user_goes_only_when_asked() {
-        for (line, is_left) in [
-            (LINE.to_owned(), true),
-            (format!("{LINE} --purge-config"), false),
-        ] {
-            let mut engine = installed();
-            engine.view.configs.push(Config {
-                name: USER_CONFIG.to_owned(),
-                ..Config::default()
-            });
-
-            engine.run(&line, &[]);
-
-            assert_eq!(engine.view.config(USER_CONFIG).is_some(), is_left, "{line}");
-        }
-    }
-
-    #[test]
-    fn a_node_that_is_down_makes_it_take_too_long() {
-        let mut engine = installed();
-        engine.view.nodes.push(Node {
-            id: "lost".to_owned(),
-            state: "down".to_owned(),
-            ..Node::default()
-        });
-
-        let run = engine.run(LINE, &[]);
-
-        assert_eq!(run.status, 1);
-        assert!(run.fatal().contains("Uninstalling UCP took too long"));
-        assert!((120..130).contains(&run.took.as_secs()), "{:?}", run.took);
-        assert!(engine.view.service(UNINSTALL_SERVICE).is_some());
-    }
-
-    #[test]
-    fn the_id_has_to_be_that_of_the_cluster() {
-        let mut engine = installed();
-
-        let run = engine.run("uninstall-ucp --id other", &[]);
-
-        assert_eq!((run.status, run.actions), (1, vec![]));
-    }
-
-    #[test]
-    fn a_node_is_cleared_until_nothing_is_left() {
-        let mut engine = Rehearsal::worker();
-        let names = [
-            "ucp",
-            "ucp-proxy",
-            "ucp-agent.n1.t1",
-            "ucp-uninstall-agent.n1.t2",
-        ];
-        engine.view.containers = names.map(|name| container(name, "x")).to_vec();
-        engine.view.volumes = vec![
-            NODE_CERTS.to_owned(),
-            "ucp-controller-server-certs".to_owned(),
-        ];
-
-        let run = engine.run("uninstall-agent", &[]);
-
-        assert_eq!(run.status, 0);
-        let left: Vec<&str> = engine
-            .view
-            .containers
-            .iter()
-            .map(|container| container.name.as_str())
-            .collect();
-        assert_eq!(left, ["ucp", "ucp-uninstall-agent.n1.t2"]);
-        assert_eq!(engine.view.volumes, ["ucp-controller-server-certs"]);
-    }
 }

@@ -93,6 +93,14 @@ pub(crate) async fn run_login(fleet: &Fleet, host: HostId, login: Login) -> Ende
     launch.finish().await
 }
 
+impl Fleet {
+    /// Runs a script as root on a host, without a connection; returns its exit status.
+    pub async fn run_script(&self, host: HostId, script: &str) -> u8 {
+        let words = ["/bin/sh", "-c", script].map(str::to_owned);
+        run_as_root(self, host, &words).await
+    }
+}
+
 /// Runs a command as root, as the service manager does; returns its exit status.
 pub async fn run_as_root(fleet: &Fleet, host: HostId, words: &[String]) -> u8 {
     let Some(path) = words.first() else {

@@ -2,8 +2,6 @@
 
 use std::time::Duration;
 
-use rig::connection::ExitStatus;
-
 use super::login::{Asked, Login, run_login};
 use crate::cut::Cut;
 use crate::environment::Environment;
@@ -54,7 +52,7 @@ pub(crate) struct Session {
 
 impl Session {
     /// Runs it; returns how it ended, none where nobody will know.
-    pub(crate) async fn run(self, streams: Streams) -> Option<ExitStatus> {
+    pub(crate) async fn run(self, streams: Streams) -> Option<Ended> {
         let Streams {
             stdin,
             stdout,
@@ -85,20 +83,15 @@ impl Session {
             }
             _ => self.login(stdin, stdout.clone(), stderr.clone()).await,
         };
-        let status = match ended {
-            Ended::Code(code) => ExitStatus::Code(u32::from(code)),
-            Ended::Long(code) => ExitStatus::Code(code),
-            Ended::Signal(signal) => ExitStatus::Signal(signal.name().to_owned()),
-        };
         self.fleet
-            .command_ended(self.host, self.number, status.code());
+            .command_ended(self.host, self.number, ended.code());
         self.fleet.after_audit(self.host, self.number, before);
         if self.verdict == Some(Verdict::LoseAfter) {
             self.cut.cut();
             return None;
         }
         drop((stdout, stderr));
-        Some(status)
+        Some(ended)
     }
 
     async fn login(&self, stdin: Reader, stdout: Writer, stderr: Writer) -> Ended {

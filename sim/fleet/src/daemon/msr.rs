@@ -85,12 +85,12 @@ pub(crate) fn answer(
     request: &Request,
     now: Duration,
 ) -> Option<Answer> {
-    let door = door(world, host, port)?.clone();
+    let nginx = nginx(world, host, port)?.clone();
     let members = members(world, host);
     let members = members.0.iter();
     let status = Status {
-        replica: door.spec.labels.get(REPLICA).cloned().unwrap_or_default(),
-        is_starting: health(&door, now) != "healthy",
+        replica: nginx.spec.labels.get(REPLICA).cloned().unwrap_or_default(),
+        is_starting: health(&nginx, now) != "healthy",
         members: members
             .map(|(id, member)| (id.clone(), is_alive(world, host, member)))
             .collect(),
@@ -101,7 +101,7 @@ pub(crate) fn answer(
 }
 
 /// Returns the container that answers for a replica on a port of its host.
-fn door(world: &World, host: HostId, port: u16) -> Option<&Container> {
+fn nginx(world: &World, host: HostId, port: u16) -> Option<&Container> {
     let port = port.to_string();
     containers(world, host, "dtr-nginx-").find(|one| {
         let mut ports = one.spec.ports.iter();
@@ -111,7 +111,7 @@ fn door(world: &World, host: HostId, port: u16) -> Option<&Container> {
 
 /// Returns the settings that the replica behind a port was started with.
 fn settings(world: &World, host: HostId, port: u16) -> Option<Settings> {
-    let replica = door(world, host, port)?.spec.labels.get(REPLICA)?;
+    let replica = nginx(world, host, port)?.spec.labels.get(REPLICA)?;
     let member = members(world, host).0.remove(replica)?;
     Some(member.settings)
 }

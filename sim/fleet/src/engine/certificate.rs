@@ -28,7 +28,7 @@ fn cannot(error: &rcgen::Error) -> Refusal {
 /// # Errors
 ///
 /// Fails where the crypto library does.
-pub(crate) fn authority(rng: &mut impl Rng, name: &str) -> Result<Identity, Refusal> {
+pub fn authority(rng: &mut impl Rng, name: &str) -> Result<Identity, Refusal> {
     let made = key(rng).and_then(|key| certificate::authority(name, &key));
     made.map_err(|error| cannot(&error))
 }
@@ -38,7 +38,7 @@ pub(crate) fn authority(rng: &mut impl Rng, name: &str) -> Result<Identity, Refu
 /// # Errors
 ///
 /// Fails where a name cannot be in a certificate, or the authority has no key.
-pub(crate) fn issue(
+pub fn issue(
     rng: &mut impl Rng,
     authority: &Identity,
     authority_name: &str,
@@ -48,25 +48,4 @@ pub(crate) fn issue(
     let issuer = (authority, authority_name);
     let made = key(rng).and_then(|key| certificate::issue(issuer, &key, common_name, names));
     made.map_err(|error| cannot(&error))
-}
-
-#[cfg(test)]
-mod tests {
-    use rand::SeedableRng as _;
-    use rand::rngs::SmallRng;
-
-    use super::*;
-
-    #[test]
-    fn equal_seeds_make_equal_certificates() {
-        let make = || {
-            let mut rng = SmallRng::seed_from_u64(7);
-            let authority = authority(&mut rng, AUTHORITY).unwrap();
-            let names = vec!["10.0.0.1".to_owned(), "mke.lab".to_owned()];
-            let server = issue(&mut rng, &authority, AUTHORITY, "ucp-controller", &names).unwrap();
-            (authority, server)
-        };
-
-        assert_eq!(make(), make());
-    }
 }

@@ -316,21 +316,3 @@ pub fn health(container: &Container, now: Duration) -> &'static str {
         (true, ..) => "unhealthy",
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn policies_are_read() {
-        for (text, wanted) in [
-            ("no", Some(Restart::No)),
-            ("unless-stopped", Some(Restart::UnlessStopped)),
-            ("on-failure:3", Some(Restart::OnFailure(3))),
-            ("sometimes", None),
-            ("always:3", None),
-        ] {
-            assert_eq!(Restart::parse(text), wanted, "{text}");
-        }
-    }
-}

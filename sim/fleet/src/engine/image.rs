@@ -34,15 +34,15 @@ pub struct Image {
     /// The arguments of that, unless others are given.
     pub command: Vec<String>,
     /// The environment.
-    pub(crate) environment: Vec<String>,
+    pub environment: Vec<String>,
     /// Labels.
     pub(crate) labels: BTreeMap<String, String>,
     /// When it was made, since 1970.
     pub created: Duration,
     /// What its containers do.
-    pub(crate) behaviour: Behaviour,
+    pub behaviour: Behaviour,
     /// The system whose programs it has; none where it has only what it runs.
-    pub(crate) system: Option<System>,
+    pub system: Option<System>,
     /// What describes it, where somebody else has made it.
     pub(crate) description: Option<Vec<u8>>,
 }
@@ -62,7 +62,7 @@ pub struct Layer {
 
 /// What the containers of an image do.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Behaviour {
+pub enum Behaviour {
     /// They are MKE.
     Mke,
     /// They are the bootstrapper of MSR.
@@ -77,7 +77,7 @@ pub(crate) enum Behaviour {
 
 impl Image {
     /// Makes an image.
-    pub(crate) fn new(name: &str, tag: &str, megabytes: u64, behaviour: Behaviour) -> Self {
+    pub fn new(name: &str, tag: &str, megabytes: u64, behaviour: Behaviour) -> Self {
         let layer = |what: &str, share: u64| {
             let text = format!("{what} of {name}:{tag}");
             Layer {
@@ -367,7 +367,7 @@ impl Images {
     }
 
     /// Adds an image that was pulled: by its digest, it gets no name.
-    pub(crate) fn pulled(&mut self, image: &Arc<Image>, reference: &Reference) {
+    pub fn pulled(&mut self, image: &Arc<Image>, reference: &Reference) {
         if let Some(name) = reference.tagged().filter(|_| reference.digest.is_none()) {
             self.tag(image, &name);
         }
@@ -410,7 +410,7 @@ impl Images {
 }
 
 /// Returns the digest of some bytes, `sha256:…`.
-pub(crate) fn digest(bytes: &[u8]) -> String {
+pub fn digest(bytes: &[u8]) -> String {
     format!("sha256:{}", names::sha256(bytes))
 }
 
@@ -460,72 +460,4 @@ pub(crate) fn manifest(image: &Image) -> Vec<u8> {
         "layers": image.layers.iter().map(of_layer).collect::<Vec<_>>(),
     });
     manifest.to_string().into_bytes()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::engine::names;
-
-    #[test]
-    fn names_are_taken_apart() {
-        for (text, domain, path, shown) in [
-            ("alpine", "docker.io", "library/alpine", "alpine:latest"),
-            (
-                "mirantis/ucp:3.8.8",
-                "docker.io",
-                "mirantis/ucp",
-                "mirantis/ucp:3.8.8",
-            ),
-            (
-                "docker.io/mirantis/ucp:1",
-                "docker.io",
-                "mirantis/ucp",
-                "mirantis/ucp:1",
-            ),
-            (
-                "registry.lab:5000/a/ucp",
-                "registry.lab:5000",
-                "a/ucp",
-                "registry.lab:5000/a/ucp:latest",
-            ),
-            ("localhost/x:1", "localhost", "x", "localhost/x:1"),
-        ] {
-            let reference = Reference::parse(text).unwrap();
-
-            assert_eq!((&*reference.domain, &*reference.path), (domain, path));
-            assert_eq!(reference.to_string(), shown);
-        }
-        assert_eq!(
-            Reference::parse("a b"),
-            Err("invalid reference format".to_owned())
-        );
-        assert_eq!(
-            Reference::parse("Foo"),
-            Err(
-                "invalid reference format: repository name (library/Foo) must be lowercase"
-                    .to_owned()
-            )
-        );
-    }
-
-    #[test]
-    fn an_image_is_found_by_name_and_by_the_beginning_of_its_id() {
-        let mut images = Images::default();
-        let image = Arc::new(Image::new("mirantis/ucp", "3.8.8", 40, Behaviour::Mke));
-        let reference = Reference::parse("docker.io/mirantis/ucp:3.8.8").unwrap();
-        images.pulled(&image, &reference);
-
-        for name in ["mirantis/ucp:3.8.8", &image.id, &names::short(&image.id)] {
-            assert!(images.find(name).is_some(), "{name}");
-        }
-        assert!(images.find("mirantis/ucp").is_none());
-        assert!(
-            images
-                .find(&format!("mirantis/ucp@{}", image.digest))
-                .is_some()
-        );
-        assert!(images.missing_layers(&image).is_empty());
-        assert!(images.untag(&image.id, "docker.io/mirantis/ucp:3.8.8"));
-    }
 }

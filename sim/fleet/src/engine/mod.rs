@@ -4,7 +4,7 @@
 //! | module | holds |
 //! |---|---|
 //! | [`build`] | versions, and what engines say of themselves |
-//! | `certificate` | authorities and certificates |
+//! | [`certificate`] | authorities and certificates |
 //! | [`container`] | containers, their states and logs |
 //! | [`events`] | what an engine has told of its objects |
 //! | [`image`] | images and their names |
@@ -15,14 +15,14 @@
 //! | [`process`] | processes of containers that are to start |
 //! | `queue` | what is due when |
 //! | [`registry`] | registries |
-//! | `root` | the file systems of images |
+//! | [`root`] | the file systems of images |
 //! | [`settings`] | `daemon.json` |
 //! | [`swarm`] | swarms: nodes, services, tasks |
 //! | [`template`] | the templates of `--format` |
 //! | [`value`] | values as docker shows them |
 
 pub mod build;
-pub(super) mod certificate;
+pub mod certificate;
 pub mod container;
 pub mod events;
 pub mod image;
@@ -33,7 +33,7 @@ pub mod network;
 pub mod process;
 pub(crate) mod queue;
 pub mod registry;
-pub(crate) mod root;
+pub mod root;
 pub mod settings;
 pub mod swarm;
 pub mod template;

@@ -77,8 +77,7 @@ pub fn container_name(rng: &mut impl Rng) -> String {
 
 /// Returns the hexadecimal digits of a hash.
 pub(crate) fn sha256(content: &[u8]) -> String {
-    let digest = Sha256::digest(content);
-    digest.iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(Sha256::digest(content))
 }
 
 /// Returns a time since 1970 as RFC 3339 with nanoseconds, without zeros at its end.
@@ -175,38 +174,4 @@ fn scaled(mut number: f64, base: f64, units: &[&str], digits: usize) -> String {
 pub fn short(id: &str) -> String {
     let id = id.strip_prefix("sha256:").unwrap_or(id);
     id.chars().take(12).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn sizes_and_spans_are_said_as_docker_says_them() {
-        assert_eq!(size(13_256), "13.26kB");
-        assert_eq!(short_size(0), "0B");
-        assert_eq!(short_size(133_400_000), "133MB");
-        assert_eq!(short_size(5_580_000), "5.58MB");
-        assert_eq!(binary_size(25_276_063_744), "23.54GiB");
-        for (seconds, wanted) in [
-            (0, "Less than a second"),
-            (5, "5 seconds"),
-            (61, "About a minute"),
-            (600, "10 minutes"),
-            (3600, "About an hour"),
-            (7300, "2 hours"),
-            (86_400 * 3, "3 days"),
-            (86_400 * 20, "2 weeks"),
-        ] {
-            assert_eq!(span(Duration::from_secs(seconds)), wanted);
-        }
-    }
-
-    #[test]
-    fn times_have_no_zeros_at_their_end() {
-        let wall = Duration::new(1_795_632_576, 29_363_900);
-
-        assert_eq!(timestamp(wall), "2026-11-25T18:49:36.0293639Z");
-        assert_eq!(date(wall), "2026-11-25 18:49:36 +0000 UTC");
-    }
 }

@@ -8,7 +8,7 @@
 //! | `serve` | TLS and HTTP for them |
 
 mod catalogue;
-pub(crate) mod distribution;
+pub mod distribution;
 pub mod fronts;
 
 use std::collections::BTreeMap;
@@ -26,19 +26,19 @@ pub struct Registry {
     /// What it holds.
     pub repositories: BTreeMap<String, Repository>,
     /// How it is.
-    pub(crate) health: Health,
+    pub health: Health,
     /// How it proves who it is.
-    pub(crate) transport: Transport,
+    pub transport: Transport,
     /// Bytes per second, for each host.
     pub(crate) bandwidth: u64,
     /// How long a question and its answer take.
     pub(crate) round_trip: Duration,
     /// How many more manifests it hands out before it says that these were too many.
-    pub(crate) pulls_left: Option<u32>,
+    pub pulls_left: Option<u32>,
     /// Whether it pretends to hold every image of MKE, whatever its version.
     pub has_all_of_mke: bool,
     /// Whether it is one that somebody runs for themselves.
-    pub(crate) own: Option<Own>,
+    pub own: Option<Own>,
     /// The images of MKE that clients from outside have asked for, by repository and tag.
     handed: BTreeMap<(String, String), Arc<Image>>,
 }
@@ -46,11 +46,11 @@ pub struct Registry {
 /// A registry that somebody runs for themselves: it tells what it does not hold, and its images of
 /// MKE are of one small program.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Own {
+pub struct Own {
     /// The versions of MKE that it holds.
-    pub(crate) versions: Vec<String>,
+    pub versions: Vec<String>,
     /// The label in which its images carry their names.
-    pub(crate) label: String,
+    pub label: String,
 }
 
 /// A repository.
@@ -64,7 +64,7 @@ pub struct Repository {
 
 /// How a registry is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) enum Health {
+pub enum Health {
     /// It answers.
     #[default]
     Well,
@@ -78,17 +78,13 @@ pub(crate) enum Health {
 
 /// How a registry proves who it is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) enum Transport {
+pub enum Transport {
     /// With a certificate that everybody trusts.
     #[default]
     Public,
     /// With a certificate of an authority that hosts have to be told about.
     PrivateAuthority,
     /// Not at all.
-    #[cfg_attr(
-        not(test),
-        expect(dead_code, reason = "no scenario has a registry without TLS yet")
-    )]
     Plain,
 }
 
@@ -126,7 +122,7 @@ impl std::fmt::Debug for Login {
 
 /// What a host and its network say about a registry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Reach {
+pub enum Reach {
     /// Its address is known, and packets arrive.
     Yes,
     /// Its port is closed.
@@ -172,15 +168,15 @@ pub struct Registries {
 
 /// What a host is like for a registry.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Caller<'a> {
+pub struct Caller<'a> {
     /// Whether its engine takes the registry for one without TLS, or with a certificate of its own.
-    pub(crate) is_insecure: bool,
+    pub is_insecure: bool,
     /// Whether the registry can be reached from it.
-    pub(crate) reach: Reach,
+    pub reach: Reach,
     /// Whether it has been told about the authority of the registry.
-    pub(crate) trusts: bool,
+    pub trusts: bool,
     /// Who asks.
-    pub(crate) login: Option<&'a Login>,
+    pub login: Option<&'a Login>,
 }
 
 impl Registries {
@@ -241,7 +237,7 @@ impl Registries {
     /// # Errors
     ///
     /// Returns what the engine says otherwise.
-    pub(crate) fn manifest(
+    pub fn manifest(
         &mut self,
         reference: &Reference,
         caller: &Caller<'_>,
@@ -503,7 +499,7 @@ impl Registry {
     }
 
     /// Returns how long layers take to come, with some of them at the same time.
-    pub(crate) fn transfer(&self, layers: &[Layer], at_once: usize) -> Duration {
+    pub fn transfer(&self, layers: &[Layer], at_once: usize) -> Duration {
         let bytes: u64 = layers.iter().map(|layer| layer.compressed).sum();
         let rounds = layers.len().div_ceil(at_once.max(1));
         let rounds = u32::try_from(rounds).unwrap_or(u32::MAX);
@@ -522,142 +518,4 @@ pub enum Place {
     In(String),
     /// Nowhere: it has to be sent.
     Nowhere,
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::engine::image::Behaviour;
-    use crate::engine::settings::Settings;
-
-    fn pull(registries: &mut Registries, name: &str, login: Option<&Login>) -> Result<(), String> {
-        pull_by(registries, name, login, &Settings::default(), Reach::Yes)
-    }
-
-    fn pull_by(
-        registries: &mut Registries,
-        name: &str,
-        login: Option<&Login>,
-        settings: &Settings,
-        reach: Reach,
-    ) -> Result<(), String> {
-        let reference = Reference::parse(name).unwrap();
-        let caller = Caller {
-            is_insecure: settings.is_insecure(&reference.domain),
-            reach,
-            trusts: false,
-            login,
-        };
-        let image = registries.manifest(&reference, &caller);
-        image.map(drop).map_err(|trouble| trouble.message)
-    }
-
-    fn registries() -> Registries {
-        let mut registries = Registries::default();
-        registries.add(
-            "alpine:3.19",
-            Image::new("alpine", "3.19", 8, Behaviour::Shell),
-        );
-        registries
-    }
-
-    #[test]
-    fn what_is_there_can_be_had_and_what_is_not_is_explained() {
-        let mut registries = registries();
-
-        assert_eq!(pull(&mut registries, "alpine:3.19", None), Ok(()));
-        assert_eq!(
-            pull(&mut registries, "alpine:9", None).unwrap_err(),
-            "manifest for alpine:9 not found: manifest unknown: manifest unknown"
-        );
-        assert_eq!(
-            pull(&mut registries, "nobody/nothing:1", None).unwrap_err(),
-            "pull access denied for nobody/nothing, repository does not exist or may require \
-             'docker login': denied: requested access to the resource is denied"
-        );
-        let unknown = pull(&mut registries, "registry.nowhere/x:1", None).unwrap_err();
-        assert!(
-            unknown.ends_with("lookup registry.nowhere: no such host"),
-            "{unknown}"
-        );
-    }
-
-    #[test]
-    fn private_repositories_want_the_right_password() {
-        let mut registries = registries();
-        let hub = registries.registry("docker.io");
-        hub.users.insert("u".to_owned(), "p".to_owned());
-        if let Some(repository) = hub.repositories.get_mut("library/alpine") {
-            repository.is_private = true;
-        }
-        let right = Login {
-            username: "u".to_owned(),
-            password: "p".to_owned(),
-        };
-        let wrong = Login {
-            password: "x".to_owned(),
-            ..right.clone()
-        };
-
-        assert_eq!(pull(&mut registries, "alpine:3.19", Some(&right)), Ok(()));
-        let denied = pull(&mut registries, "alpine:3.19", None).unwrap_err();
-        assert!(denied.starts_with("pull access denied"), "{denied}");
-        let denied = pull(&mut registries, "alpine:3.19", Some(&wrong)).unwrap_err();
-        assert!(denied.contains("unauthorized: incorrect"), "{denied}");
-    }
-
-    #[test]
-    fn a_registry_that_proves_nothing_is_refused() {
-        let mut registries = Registries::default();
-        registries.add(
-            "registry.lab:5000/x:1",
-            Image::new("x", "1", 8, Behaviour::Stays),
-        );
-        let name = "registry.lab:5000/x:1";
-        let insecure = Settings {
-            insecure_registries: vec!["registry.lab:5000".to_owned()],
-            ..Settings::default()
-        };
-
-        for (transport, wanted) in [
-            (Transport::PrivateAuthority, "signed by unknown authority"),
-            (Transport::Plain, "HTTP response to HTTPS client"),
-        ] {
-            registries.registry("registry.lab:5000").transport = transport;
-            let refused = pull(&mut registries, name, None).unwrap_err();
-            assert!(refused.contains(wanted), "{refused}");
-            let taken = pull_by(&mut registries, name, None, &insecure, Reach::Yes);
-            assert_eq!(taken, Ok(()));
-        }
-    }
-
-    #[test]
-    fn a_registry_may_be_down_silent_or_tired() {
-        let mut registries = registries();
-        let plain = Settings::default();
-        let cut = pull_by(&mut registries, "alpine:3.19", None, &plain, Reach::Timeout);
-        assert!(cut.unwrap_err().contains("Client.Timeout exceeded"));
-
-        registries.registry("docker.io").health = Health::Refuses;
-        let down = pull(&mut registries, "alpine:3.19", None).unwrap_err();
-        assert!(down.ends_with("connect: connection refused"), "{down}");
-
-        registries.registry("docker.io").health = Health::Well;
-        registries.registry("docker.io").pulls_left = Some(1);
-        assert_eq!(pull(&mut registries, "alpine:3.19", None), Ok(()));
-        let tired = pull(&mut registries, "alpine:3.19", None).unwrap_err();
-        assert!(tired.starts_with("toomanyrequests: "), "{tired}");
-    }
-
-    #[test]
-    fn larger_images_take_longer() {
-        let registry = Registry::default();
-        let small = Image::new("a", "1", 10, Behaviour::Stays);
-        let large = Image::new("b", "1", 1000, Behaviour::Stays);
-
-        let times = [small, large].map(|image| registry.transfer(&image.layers, 3));
-
-        assert!(times[0] < Duration::from_secs(1), "{times:?}");
-        assert!(times[1] > Duration::from_secs(7), "{times:?}");
-    }
 }

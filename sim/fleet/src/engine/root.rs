@@ -1,7 +1,7 @@
 //! The root file systems of images: what a container finds when it starts.
 //!
 //! Images of busybox have one program and the names of its applets; an applet does what our program
-//! of that name does, so its complaints are those of Debian. Applets and programs that are not
+//! of that name does, so its diagnostics are those of Debian. Applets and programs that are not
 //! simulated are there, and fail loudly.
 
 use std::time::Duration;
@@ -10,7 +10,7 @@ use crate::files::{Content, Credentials, DEVICES, Files, Kind, Live};
 
 /// Which system is in an image.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum System {
+pub enum System {
     /// Only busybox: no user is known there.
     Bare,
     /// The image of busybox.

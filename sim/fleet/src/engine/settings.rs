@@ -21,33 +21,33 @@ pub(crate) const DATA_ROOT: &str = "/var/lib/docker";
 #[derive(Debug, Clone, PartialEq)]
 pub struct Settings {
     /// Where its data is.
-    pub(crate) data_root: String,
+    pub data_root: String,
     /// Its labels.
-    pub(crate) labels: Vec<String>,
+    pub labels: Vec<String>,
     /// Mirrors of Docker Hub.
-    pub(crate) mirrors: Vec<String>,
+    pub mirrors: Vec<String>,
     /// Registries that need no certificate.
-    pub(crate) insecure_registries: Vec<String>,
+    pub insecure_registries: Vec<String>,
     /// How containers log.
-    pub(crate) log_driver: String,
+    pub log_driver: String,
     /// The settings of that.
-    pub(crate) log_options: BTreeMap<String, String>,
+    pub log_options: BTreeMap<String, String>,
     /// Whether containers outlive the engine.
-    pub(crate) live_restore: bool,
+    pub live_restore: bool,
     /// Whether it says more.
-    pub(crate) debug: bool,
+    pub debug: bool,
     /// Whether it confines its containers with SELinux.
-    pub(crate) selinux: bool,
+    pub selinux: bool,
     /// How many layers it pulls at the same time.
-    pub(crate) downloads: usize,
+    pub downloads: usize,
     /// The driver of the file systems of containers.
-    pub(crate) storage_driver: String,
+    pub storage_driver: String,
     /// The driver of control groups; that which the kernel suggests where it is empty.
-    pub(crate) cgroup_driver: String,
+    pub cgroup_driver: String,
     /// Pools of addresses for its networks.
     pub address_pools: Vec<String>,
     /// The least version of its API, if it is not that of its build.
-    pub(crate) least_api: Option<String>,
+    pub least_api: Option<String>,
 }
 
 impl Default for Settings {
@@ -82,7 +82,7 @@ impl Settings {
     }
 
     /// Returns whether a registry is one of `insecure-registries`.
-    pub(crate) fn is_insecure(&self, domain: &str) -> bool {
+    pub fn is_insecure(&self, domain: &str) -> bool {
         self.insecure_registries.iter().any(|one| one == domain)
     }
 
@@ -131,7 +131,7 @@ impl Settings {
     /// # Errors
     ///
     /// Returns what dockerd says before it gives up.
-    pub(crate) fn parse(text: &str, flags: &Flags) -> Result<Self, String> {
+    pub fn parse(text: &str, flags: &Flags) -> Result<Self, String> {
         let mut settings = of_file(text, flags).map_err(|why| cannot(flags, &why))?;
         settings.extend(flags.settings().map(|(key, value)| (key.to_owned(), value)));
         check::values(&settings, flags.major).map_err(|why| {
@@ -274,162 +274,4 @@ fn pools(value: Option<&Value>) -> Vec<String> {
     pools
         .filter_map(|pool| pool.get("base")?.as_str().map(str::to_owned))
         .collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn flags(words: &[&str], version: &str) -> Flags {
-        let words: Vec<String> = words.iter().map(|word| (*word).to_owned()).collect();
-        Flags::parse(&words, version).unwrap()
-    }
-
-    /// Returns why an engine refuses a file.
-    fn refusal(text: &str, version: &str) -> String {
-        let error = Settings::parse(text, &flags(&[], version)).unwrap_err();
-        let before = "unable to configure the Docker daemon with file /etc/docker/daemon.json: ";
-        error.strip_prefix(before).unwrap_or(&error).to_owned()
-    }
-
-    #[test]
-    fn settings_are_read() {
-        let flags = flags(&["-H", "fd://", "--insecure-registry=other.lab"], "25.0.14");
-        let settings = Settings::parse(
-            r#"{"data-root": "/data/docker", "labels": ["a=b"], "live-restore": true,
-                "proxies": {"http-proxy": "http://proxy.lab"}, "max-concurrent-downloads": 5}"#,
-            &flags,
-        )
-        .unwrap();
-
-        assert_eq!(settings.data_root, "/data/docker");
-        assert_eq!(settings.labels, ["a=b"]);
-        assert!(settings.live_restore);
-        assert_eq!(settings.downloads, 5);
-        assert_eq!(settings.insecure_registries, ["other.lab"]);
-    }
-
-    #[test]
-    fn an_empty_file_says_nothing() {
-        let settings = Settings::parse("\n", &flags(&[], "25.0.14"));
-
-        assert_eq!(settings.unwrap(), Settings::default());
-    }
-
-    #[test]
-    fn what_makes_no_sense_keeps_an_engine_from_starting() {
-        for (text, wanted) in [
-            ("{", "unexpected end of JSON input"),
-            (
-                "{\"debug\": true,}",
-                "invalid character '}' looking for beginning of object key string",
-            ),
-            (
-                "{\"debug\": yes}",
-                "invalid character 'y' looking for beginning of value",
-            ),
-            (
-                "{\"nope\": 1, \"debug\": true, \"also\": 2}",
-                "the following directives don't match any configuration option: also, nope",
-            ),
-            (
-                "{\"debug\": \"yes\"}",
-                "json: cannot unmarshal string into Go struct field Config.debug of type bool",
-            ),
-            (
-                "{\"mtu\": 1.5}",
-                "json: cannot unmarshal number 1.5 into Go struct field Config.mtu of type int",
-            ),
-            (
-                "{\"log-opts\": {\"max-file\": 3}}",
-                "json: cannot unmarshal number into Go struct field Config.log-opts of type string",
-            ),
-            ("{\"dns\": [\"ns.lab\"]}", "invalid IP address: ns.lab"),
-            (
-                "{\"max-concurrent-downloads\": -1}",
-                "merged configuration validation from file and command line flags failed: invalid max \
-                 concurrent downloads: -1",
-            ),
-            (
-                "{\"labels\": [\"a=1\", \"a=2\"]}",
-                "conflict labels for a=2 and a=1",
-            ),
-        ] {
-            assert_eq!(refusal(text, "25.0.14"), wanted);
-        }
-    }
-
-    #[test]
-    fn versions_know_keys_of_their_own() {
-        let unknown = "the following directives don't match any configuration option: ";
-        for (text, version, wanted) in [
-            (
-                r#"{"graph": "/data"}"#,
-                "23.0.17",
-                "merged configuration validation from file and command line flags failed: the \
-                 \"graph\" config file option is deprecated; use \"data-root\" instead",
-            ),
-            (
-                r#"{"graph": "/data"}"#,
-                "25.0.14",
-                &format!("{unknown}graph"),
-            ),
-            (
-                r#"{"min-api-version": "1.24"}"#,
-                "25.0.14",
-                &format!("{unknown}min-api-version"),
-            ),
-            (
-                r#"{"live-restore": "yes"}"#,
-                "29.0.4",
-                "json: cannot unmarshal string into Go struct field Config.CommonConfig.live-restore \
-                 of type bool",
-            ),
-        ] {
-            assert_eq!(refusal(text, version), wanted);
-        }
-        let flags = flags(&[], "29.0.4");
-        let settings = Settings::parse(r#"{"min-api-version": "1.24"}"#, &flags).unwrap();
-        assert_eq!(settings.least_api.as_deref(), Some("1.24"));
-    }
-
-    #[test]
-    fn a_setting_is_a_flag_or_a_line_of_the_file() {
-        let flags = flags(
-            &[
-                "-H",
-                "fd://",
-                "--containerd=/run/containerd/containerd.sock",
-            ],
-            "25.0.14",
-        );
-        let text = r#"{"hosts": ["tcp://0.0.0.0:2375", "fd://"], "debug": true}"#;
-
-        let error = Settings::parse(text, &flags).unwrap_err();
-
-        assert!(
-            error.ends_with(
-                "the following directives are specified both as a flag and in the configuration \
-                 file: hosts: (from flag: [fd://], from file: [tcp://0.0.0.0:2375 fd://])"
-            ),
-            "{error}"
-        );
-        assert!(Settings::parse(r#"{"debug": true}"#, &flags).unwrap().debug);
-    }
-
-    #[test]
-    fn flags_that_are_not_there_are_refused() {
-        for (words, wanted) in [
-            (vec!["--nope"], "unknown flag: --nope"),
-            (vec!["-Z"], "unknown shorthand flag: 'Z' in -Z"),
-            (vec!["--label"], "flag needs an argument: --label"),
-            (vec!["-H"], "flag needs an argument: 'H' in -H"),
-        ] {
-            let words: Vec<String> = words.into_iter().map(str::to_owned).collect();
-
-            let error = Flags::parse(&words, "25.0.14").unwrap_err();
-
-            assert_eq!(error, format!("{wanted}\nSee 'dockerd --help'."));
-        }
-    }
 }

@@ -59,7 +59,7 @@ pub const OMITTED_WHEN_EMPTY: &[&str] = &[
 impl Value {
     /// Returns a member of a map; where there is none with exactly this name, one whose name
     /// differs only in upper and lower case (`Id` and `ID`).
-    pub(crate) fn member(&self, name: &str) -> Option<&Self> {
+    pub fn member(&self, name: &str) -> Option<&Self> {
         let Self::Map(members) = self else {
             return None;
         };
@@ -261,35 +261,5 @@ impl From<&BTreeMap<String, String>> for Value {
 impl FromIterator<Value> for Value {
     fn from_iter<T: IntoIterator<Item = Value>>(values: T) -> Self {
         Self::List(values.into_iter().collect())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn keys_keep_their_order_and_empty_ones_may_be_left_out() {
-        let value = map! {
-            "Zone": 1,
-            "Addr": "a<b",
-            "ManagerStatus": Value::Null,
-            "Labels": Value::Map(Vec::new()),
-        };
-
-        assert_eq!(value.json(), r#"{"Zone":1,"Addr":"a\u003cb","Labels":{}}"#);
-        assert_eq!(
-            value.pretty(),
-            "{\n    \"Zone\": 1,\n    \"Addr\": \"a\\u003cb\",\n    \"Labels\": {}\n}"
-        );
-    }
-
-    #[test]
-    fn members_are_found_under_either_spelling_of_id() {
-        let value = map! { "Id": "x", "State": map! { "Running": true } };
-
-        assert_eq!(value.member("ID").map(Value::as_text), Some("x"));
-        assert!(value.at(&["State", "Running"]).is_true());
-        assert_eq!(value.at(&["State", "Nope", "Deep"]), &Value::Null);
     }
 }

@@ -4,16 +4,16 @@ use russh::keys::PublicKey;
 
 /// A key that may log in.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Entry {
+pub struct Entry {
     /// The names of its options, in lower case, with their values.
-    pub(super) options: Vec<(String, String)>,
+    pub options: Vec<(String, String)>,
     /// The key.
-    pub(super) key: PublicKey,
+    pub key: PublicKey,
 }
 
 impl Entry {
     /// Reads all lines that are keys; the others are skipped.
-    pub(super) fn read_all(text: &str) -> Vec<Self> {
+    pub fn read_all(text: &str) -> Vec<Self> {
         text.lines().filter_map(Self::parse).collect()
     }
 
@@ -36,7 +36,7 @@ impl Entry {
     }
 
     /// Returns whether it has an option.
-    pub(super) fn has(&self, name: &str) -> bool {
+    pub fn has(&self, name: &str) -> bool {
         self.options.iter().any(|(known, _)| known == name)
     }
 }
@@ -76,35 +76,4 @@ fn options_of(text: &str) -> Vec<(String, String)> {
         (name.to_ascii_lowercase(), value.to_owned())
     });
     pairs.collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::listener::keys::{KeyKind, key_of};
-
-    #[test]
-    fn options_are_split_at_commas_that_are_not_quoted() {
-        let key = key_of(1, KeyKind::Ed25519, &[]).unwrap();
-        let key = key.public_key().to_openssh().unwrap();
-        let text = format!(
-            "# no key\nnonsense\n{key} a comment, with words\n\
-             no-pty,Command=\"echo \\\"a, b\\\" $X\",from=\"10.0.0.*\" {key} me\n"
-        );
-
-        let all = Entry::read_all(&text);
-
-        assert_eq!(all.len(), 2);
-        assert!(all[0].options.is_empty());
-        let pair = |name: &str, value: &str| (name.to_owned(), value.to_owned());
-        assert_eq!(
-            all[1].options,
-            [
-                pair("no-pty", ""),
-                pair("command", "echo \"a, b\" $X"),
-                pair("from", "10.0.0.*")
-            ]
-        );
-        assert!(all[1].has("no-pty") && !all[1].has("pty"));
-    }
 }

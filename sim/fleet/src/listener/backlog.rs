@@ -21,11 +21,11 @@ const TOO_MANY: usize = 256 << 20;
 
 /// How much waits on a connection.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Backlog(Arc<AtomicUsize>);
+pub struct Backlog(Arc<AtomicUsize>);
 
 impl Backlog {
     /// Keeps a piece; none where it is too much.
-    pub(super) fn keep(&self, data: &[u8]) -> Option<Piece> {
+    pub fn keep(&self, data: &[u8]) -> Option<Piece> {
         let before = self.0.fetch_add(data.len(), Ordering::Relaxed);
         let piece = Piece {
             bytes: Bytes::copy_from_slice(data),
@@ -35,7 +35,7 @@ impl Backlog {
     }
 
     /// Returns how long a client is not read from.
-    pub(super) fn pause(&self) -> Option<Duration> {
+    pub fn pause(&self) -> Option<Duration> {
         match self.0.load(Ordering::Relaxed) {
             0..MANY => None,
             MANY..VERY_MANY => Some(Duration::from_millis(2)),
@@ -46,9 +46,9 @@ impl Backlog {
 
 /// A piece that waits; it counts as long as it is there.
 #[derive(Debug)]
-pub(super) struct Piece {
+pub struct Piece {
     /// What it is.
-    pub(super) bytes: Bytes,
+    pub bytes: Bytes,
     backlog: Backlog,
 }
 
@@ -57,25 +57,5 @@ impl Drop for Piece {
         self.backlog
             .0
             .fetch_sub(self.bytes.len(), Ordering::Relaxed);
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn who_sends_much_is_slowed_down_and_who_sends_too_much_is_thrown_out() {
-        let backlog = Backlog::default();
-        let data = vec![0; 1 << 20];
-
-        let mut kept: Vec<Piece> = (0..4).filter_map(|_| backlog.keep(&data)).collect();
-        assert_eq!(backlog.pause(), Some(Duration::from_millis(2)));
-        kept.pop();
-        assert_eq!(backlog.pause(), None);
-        kept.extend((0..300).map_while(|_| backlog.keep(&data)));
-        assert_eq!(kept.len(), 256);
-        drop(kept);
-        assert_eq!(backlog.pause(), None);
     }
 }

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
-use rig::connection::ExitStatus;
 use russh::server::{Handle, Msg};
 use russh::{ChannelWriteHalf, Pty, Sig};
 use tokio::sync::{mpsc, oneshot};
@@ -17,6 +16,7 @@ use crate::connection::session::{Session, Streams};
 use crate::cut::Cut;
 use crate::environment::Environment;
 use crate::ids::session_of;
+use crate::process::Ended;
 use crate::stream::{Reader, Writer, pipe, watched_pipe};
 use crate::terminal::{Modes, Size, Terminal};
 
@@ -24,7 +24,7 @@ use crate::terminal::{Modes, Size, Terminal};
 const PIECE: usize = 32 << 10;
 
 /// A terminal that was asked for.
-struct Wish {
+struct PtyRequest {
     kind: String,
     size: Size,
     modes: Modes,
@@ -44,7 +44,7 @@ pub(super) struct Seat {
     giving: Option<JoinHandle<()>>,
     /// Which command it is.
     pub(crate) number: Option<u64>,
-    wish: Option<Wish>,
+    pty_request: Option<PtyRequest>,
     terminal: Option<Arc<Terminal>>,
     /// Whether its end was told.
     is_over: Arc<AtomicBool>,
@@ -79,7 +79,7 @@ impl Seat {
             taking: None,
             giving: None,
             number: None,
-            wish: None,
+            pty_request: None,
             terminal: None,
             is_over: Arc::default(),
         }
@@ -111,12 +111,12 @@ impl Seat {
     }
 
     /// Takes note of a terminal that it is to have.
-    pub(super) fn wish_for_terminal(&mut self, kind: &str, size: Size, modes: &[(Pty, u32)]) {
+    pub(super) fn request_terminal(&mut self, kind: &str, size: Size, modes: &[(Pty, u32)]) {
         let mut wanted = Modes::default();
         for (name, value) in modes {
             set_mode(&mut wanted, *name, *value);
         }
-        self.wish = Some(Wish {
+        self.pty_request = Some(PtyRequest {
             kind: kind.to_owned(),
             size,
             modes: wanted,
@@ -128,8 +128,8 @@ impl Seat {
         if let Some(terminal) = &self.terminal {
             terminal.resize(size);
         }
-        if let Some(wish) = &mut self.wish {
-            wish.size = size;
+        if let Some(request) = &mut self.pty_request {
+            request.size = size;
         }
     }
 
@@ -140,12 +140,12 @@ impl Seat {
         number: u64,
         environment: &mut Environment,
     ) {
-        let Some(wish) = self.wish.take() else {
+        let Some(request) = self.pty_request.take() else {
             return;
         };
         let count = server.terminals.fetch_add(1, Ordering::Relaxed);
         let name = format!("/dev/pts/{count}");
-        environment.insert("TERM", wish.kind);
+        environment.insert("TERM", request.kind);
         environment.insert("SSH_TTY", name.as_str());
         let (fleet, host) = (server.shared.fleet.clone(), server.host);
         let session = session_of(host, number);
@@ -157,10 +157,10 @@ impl Seat {
         let terminal = Terminal::new(
             Box::new(deliver),
             name,
-            wish.size,
+            request.size,
             server.shared.simulation.terminal_input(),
         );
-        terminal.set_modes(wish.modes);
+        terminal.set_modes(request.modes);
         self.terminal = Some(terminal);
     }
 }
@@ -260,7 +260,7 @@ struct Answer {
 
 impl Answer {
     /// Sends everything that a command says, and how it has ended.
-    async fn give(self, outputs: Outputs, end: oneshot::Receiver<Option<ExitStatus>>) {
+    async fn give(self, outputs: Outputs, end: oneshot::Receiver<Option<Ended>>) {
         let is_told = match outputs {
             Outputs::Pipes(stdout, stderr) => {
                 let out = self.send(stdout, None);
@@ -282,7 +282,7 @@ impl Answer {
     }
 
     /// Tells how a command has ended, once it has; returns whether that is known.
-    async fn tell_end(&self, end: oneshot::Receiver<Option<ExitStatus>>) -> bool {
+    async fn tell_end(&self, end: oneshot::Receiver<Option<Ended>>) -> bool {
         let Ok(Some(status)) = end.await else {
             return false;
         };
@@ -291,11 +291,7 @@ impl Answer {
     }
 
     /// Sends what a terminal shows until what runs in it has ended.
-    async fn show(
-        &self,
-        terminal: &Terminal,
-        mut end: oneshot::Receiver<Option<ExitStatus>>,
-    ) -> bool {
+    async fn show(&self, terminal: &Terminal, mut end: oneshot::Receiver<Option<Ended>>) -> bool {
         let status = loop {
             tokio::select! {
                 biased;
@@ -347,13 +343,14 @@ impl Answer {
         }
     }
 
-    async fn tell(&self, status: ExitStatus) {
+    async fn tell(&self, ended: Ended) {
         let id = self.writer.id();
         // A connection that is gone hears nothing.
-        let _ = match status {
-            ExitStatus::Code(code) => self.handle.exit_status_request(id, code).await,
-            ExitStatus::Signal(name) => {
-                let signal = protocol_signal(&name);
+        let _ = match ended {
+            Ended::Code(code) => self.handle.exit_status_request(id, code.into()).await,
+            Ended::Long(code) => self.handle.exit_status_request(id, code).await,
+            Ended::Signal(signal) => {
+                let signal = protocol_signal(signal.name());
                 let (text, tag) = (String::new(), String::new());
                 let handle = &self.handle;
                 handle

@@ -6,7 +6,6 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use rig::connection::ByteStream;
 use russh::keys::Certificate;
 use russh::server::{
     Auth, ChannelOpenHandle, Handler, Msg, PublicKeyOffer, Response, Session as Protocol,
@@ -22,7 +21,7 @@ use super::room::Place;
 use super::serve::Served;
 use super::server::Server;
 use super::settings::Who;
-use super::wire::{Way, Wire};
+use super::wire::{Wire, WireOptions};
 use crate::connection::login::Asked;
 use crate::connection::session::Session;
 use crate::cut::Cut;
@@ -33,7 +32,8 @@ use crate::handle::Fleet;
 use crate::ids::session_of;
 use crate::pam::Given;
 use crate::process::Signal;
-use crate::reach::Manner;
+use crate::reach::Behaviour;
+use crate::stream::ByteStream;
 use crate::terminal::Size;
 
 /// A client that has connected to a host.
@@ -43,7 +43,7 @@ pub(super) struct Arrival {
     /// The server, as it was started.
     pub(super) served: Arc<Served>,
     /// How it behaves.
-    pub(super) manner: Manner,
+    pub(super) behaviour: Behaviour,
     /// Where he comes from.
     pub(super) peer: SocketAddr,
     /// His place.
@@ -61,7 +61,7 @@ impl Arrival {
         let backlog = Backlog::default();
         let wire = Wire::new(
             stream,
-            Way {
+            WireOptions {
                 cut: cut.clone(),
                 gate: server.gate.clone(),
                 backlog: backlog.clone(),
@@ -73,7 +73,7 @@ impl Arrival {
         let client = Client {
             server: Arc::clone(&server),
             served: Arc::clone(&self.served),
-            manner: self.manner,
+            behaviour: self.behaviour,
             peer: self.peer,
             cut: cut.clone(),
             backlog: backlog.clone(),
@@ -81,7 +81,7 @@ impl Arrival {
             known: None,
             seats: BTreeMap::new(),
         };
-        let config = self.served.config(self.manner);
+        let config = self.served.config(self.behaviour);
         let talk = async { russh::server::run_stream(config, wire, client).await?.await };
         let grace = async {
             match self.served.settings.grace_time() {
@@ -200,7 +200,7 @@ impl Known {
 pub(super) struct Client {
     pub(super) server: Arc<Server>,
     pub(super) served: Arc<Served>,
-    manner: Manner,
+    behaviour: Behaviour,
     pub(super) peer: SocketAddr,
     pub(super) cut: Cut,
     backlog: Backlog,
@@ -212,7 +212,7 @@ pub(super) struct Client {
 impl Client {
     /// Asks the files of the host what somebody may do.
     fn ask<T>(&self, user: &str, question: impl FnOnce(&Guest<'_>) -> Option<T>) -> Option<T> {
-        if self.manner == Manner::KnowsNobody {
+        if self.behaviour == Behaviour::KnowsNobody {
             return None;
         }
         let (fleet, host) = (&self.server.shared.fleet, self.server.host);
@@ -398,14 +398,14 @@ impl Handler for Client {
             return Ok(());
         }
         let port = u16::try_from(port_to_connect).unwrap_or(0);
-        let way = crate::listener::forward::Way {
+        let request = crate::listener::forward::ForwardRequest {
             server: Arc::clone(&self.server),
             peer: self.peer,
             cut: self.cut.clone(),
             target: host_to_connect.to_owned(),
             port,
         };
-        tokio::spawn(way.lead(channel, reply));
+        tokio::spawn(request.lead(channel, reply));
         Ok(())
     }
 
@@ -460,7 +460,7 @@ impl Handler for Client {
         let may = may && self.setting("permittty", true);
         match self.seats.get_mut(&channel).filter(|_| may) {
             Some(seat) => {
-                seat.wish_for_terminal(kind, Size { rows, columns }, modes);
+                seat.request_terminal(kind, Size { rows, columns }, modes);
                 session.channel_success(channel)
             }
             None => session.channel_failure(channel),

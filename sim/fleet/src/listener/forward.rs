@@ -4,19 +4,19 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rig::connection::ByteStream;
 use russh::server::{ChannelOpenHandle, Msg};
 use russh::{Channel, ChannelOpenFailure};
 use tokio::io::copy_bidirectional;
 
 use super::client::Arrival;
 use super::converse::converse;
-use super::room::{Place, manner_of, reception_of};
+use super::room::{Place, behaviour_of, reception_of};
 use super::serve::Served;
 use super::server::Server;
 use crate::cut::Cut;
 use crate::network::{self, Barred};
 use crate::reach::Reception;
+use crate::stream::ByteStream;
 
 /// The port of SSH.
 const SSH: u16 = 22;
@@ -34,11 +34,11 @@ const MIDDLE: usize = 64 << 10;
 /// How long the kernel of a host tries to connect where nobody answers.
 const CONNECT: Duration = Duration::from_secs(130);
 
-/// A stream that somebody wants through a host.
-pub(super) struct Way {
+/// A request for a stream through a host.
+pub(super) struct ForwardRequest {
     /// The server that the client is connected to.
     pub(super) server: Arc<Server>,
-    /// Where he comes from.
+    /// The address of the client.
     pub(super) peer: SocketAddr,
     /// What breaks his connection.
     pub(super) cut: Cut,
@@ -48,7 +48,7 @@ pub(super) struct Way {
     pub(super) port: u16,
 }
 
-impl Way {
+impl ForwardRequest {
     /// Leads it there.
     pub(super) async fn lead(self, channel: Channel<Msg>, reply: ChannelOpenHandle) {
         let shared = &self.server.shared;
@@ -72,9 +72,9 @@ impl Way {
         reply.accept().await;
         let mut near = channel.into_stream();
         // Whoever logs in there is waited for by himself.
-        let is_door = matches!(self.server_there(), Ok(Some(_)));
+        let is_listener = matches!(self.server_there(), Ok(Some(_)));
         let copied = async {
-            match is_door {
+            match is_listener {
                 // However it ended, it is over.
                 true => drop(copy_bidirectional(&mut near, &mut far).await),
                 false => converse(&shared.simulation, near, far).await,
@@ -144,7 +144,7 @@ impl Way {
         }
         let place = Place::take(&server).ok_or(REFUSED)?;
         let (near, far) = tokio::io::duplex(MIDDLE);
-        let Some(manner) = manner_of(reception) else {
+        let Some(behaviour) = behaviour_of(reception) else {
             // It is taken, and closed, or held by somebody who says nothing.
             if reception == Reception::Silence {
                 tokio::spawn(async move {
@@ -157,7 +157,7 @@ impl Way {
         let arrival = Arrival {
             served: Arc::new(Served::read(&server)),
             server,
-            manner,
+            behaviour,
             peer: self.peer,
             place,
         };

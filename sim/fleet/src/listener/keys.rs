@@ -277,22 +277,3 @@ pub(super) fn read_host_keys(files: &Files, settings: &Settings) -> Shown {
     }
     shown
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_key_is_that_of_its_seed_and_its_words() {
-        for kind in [KeyKind::Ed25519, KeyKind::Ecdsa] {
-            let key = |seed, name| {
-                let key = key_of(seed, kind, &["host", name]).unwrap();
-                key.public_key().to_openssh().unwrap()
-            };
-
-            assert_eq!(key(1, "m1"), key(1, "m1"));
-            assert_ne!(key(1, "m1"), key(1, "m2"));
-            assert_ne!(key(1, "m1"), key(2, "m1"));
-        }
-    }
-}

@@ -151,7 +151,7 @@ fn meet(
     // Small packets must not wait for each other; a socket that is gone already says so later.
     let _ = stream.set_nodelay(true);
     match reception {
-        Reception::Welcome(manner) => {
+        Reception::Welcome(behaviour) => {
             let strangers = server.strangers.load(Ordering::Relaxed);
             let refusal = served.settings.max_startups().refusal(strangers);
             if rng.random_range(0..100) < refusal {
@@ -162,7 +162,7 @@ fn meet(
             let arrival = client::Arrival {
                 server: Arc::clone(server),
                 served: Arc::clone(served),
-                manner,
+                behaviour,
                 peer,
                 place,
             };

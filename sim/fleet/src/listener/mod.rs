@@ -7,13 +7,13 @@
 //! | module | holds |
 //! |---|---|
 //! | `pace` | the thread of the hosts, and how fast their time goes |
-//! | `settings` | `sshd_config` |
+//! | [`settings`] | `sshd_config` |
 //! | `keys` | the keys of hosts |
 //! | `account` | keys and passwords of the users who log in |
-//! | `authorized` | `authorized_keys` |
+//! | [`authorized`] | `authorized_keys` |
 //! | `login` | who may log in, and what he may do |
 //! | `gate` | whether a host answers |
-//! | `backlog` | what was sent and is not read yet |
+//! | [`backlog`] | what was sent and is not read yet |
 //! | `wire` | byte streams with the latency of their link |
 //! | `server` | the server of one host, and what all of them share |
 //! | `listen` | accepting connections |
@@ -27,8 +27,8 @@
 //! | `root` | commands of who owns the fleet |
 
 mod account;
-mod authorized;
-mod backlog;
+pub mod authorized;
+pub mod backlog;
 mod channel;
 mod client;
 mod converse;
@@ -44,7 +44,7 @@ mod room;
 mod root;
 mod serve;
 mod server;
-mod settings;
+pub mod settings;
 mod wire;
 
 use std::collections::BTreeMap;
@@ -64,7 +64,7 @@ pub use account::AccountError;
 use direct::Inside;
 use gate::Gate;
 pub use keys::{KeyKind, authority_of, halves_of, key_of, public_half, text_of};
-pub use pace::{Pace, Simulation};
+pub use pace::{Pace, Simulation, TICK, Waiting};
 pub use registries::OpenedRegistry;
 pub use root::{ProcessRow, Said};
 pub use russh::keys::PublicKey;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use super::server::{Server, Shared};
-use crate::reach::{Manner, Reception};
+use crate::reach::{Behaviour, Reception};
 
 /// What is told of a connection for which there is no room.
 pub(super) const FULL: &str = "the fleet has as many connections as it may have";
@@ -68,10 +68,10 @@ pub(super) fn reception_of(server: &Server) -> Reception {
     server.reach().reception()
 }
 
-/// A manner of a server that talks, where it does.
-pub(super) fn manner_of(reception: Reception) -> Option<Manner> {
+/// Returns how the server behaves, if it accepts the connection.
+pub(super) fn behaviour_of(reception: Reception) -> Option<Behaviour> {
     match reception {
-        Reception::Welcome(manner) => Some(manner),
+        Reception::Welcome(behaviour) => Some(behaviour),
         _ => None,
     }
 }

@@ -12,7 +12,7 @@ use super::keys::{self, KeyKind};
 use super::server::Server;
 use super::settings::Settings;
 use crate::host::Host;
-use crate::reach::Manner;
+use crate::reach::Behaviour;
 
 /// How many bytes a client may send before he hears of them.
 const WINDOW: u32 = 1 << 20;
@@ -71,8 +71,11 @@ impl Served {
     }
 
     /// Returns what is offered.
-    pub(super) fn config(&self, manner: Manner) -> Arc<Config> {
-        let other = self.other.as_ref().filter(|_| manner == Manner::OtherKey);
+    pub(super) fn config(&self, behaviour: Behaviour) -> Arc<Config> {
+        let other = self
+            .other
+            .as_ref()
+            .filter(|_| behaviour == Behaviour::OtherKey);
         Arc::clone(other.unwrap_or(&self.plain))
     }
 }

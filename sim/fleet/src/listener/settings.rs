@@ -17,7 +17,7 @@ const DEEPEST: usize = 16;
 
 /// The configuration of a server.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct Settings {
+pub struct Settings {
     lines: Vec<Line>,
 }
 
@@ -32,22 +32,22 @@ struct Line {
 
 /// Who asks.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Who<'a> {
+pub struct Who<'a> {
     /// The name of the account.
-    pub(super) user: &'a str,
+    pub user: &'a str,
     /// The names of its groups.
-    pub(super) groups: &'a [String],
+    pub groups: &'a [String],
 }
 
 /// How many may be about to log in: `start:rate:full`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct MaxStartups {
+pub struct MaxStartups {
     /// From how many on some are refused.
-    pub(super) start: usize,
+    pub start: usize,
     /// How many percent of them.
-    pub(super) rate: u32,
+    pub rate: u32,
     /// From how many on all are.
-    pub(super) full: usize,
+    pub full: usize,
 }
 
 impl MaxStartups {
@@ -62,7 +62,7 @@ impl MaxStartups {
     }
 
     /// Returns how likely one more is refused, in percent, where so many are about to log in.
-    pub(super) fn refusal(self, about_to: usize) -> u32 {
+    pub fn refusal(self, about_to: usize) -> u32 {
         if about_to < self.start {
             return 0;
         }
@@ -77,7 +77,7 @@ impl MaxStartups {
 
 impl Settings {
     /// Reads the configuration of a host.
-    pub(super) fn read(files: &Files) -> Self {
+    pub fn read(files: &Files) -> Self {
         let mut all = Self::default();
         let mut conditions = Vec::new();
         let text = files.text(PATH).unwrap_or_default();
@@ -120,7 +120,7 @@ impl Settings {
     }
 
     /// Returns the value of a keyword, for somebody or before anybody is known.
-    pub(super) fn value(&self, key: &str, who: Option<Who<'_>>) -> Option<&str> {
+    pub fn value(&self, key: &str, who: Option<Who<'_>>) -> Option<&str> {
         let fits = |line: &&Line| line.key == key && holds(&line.conditions, who);
         self.lines.iter().find(fits).map(|line| line.value.as_str())
     }
@@ -137,26 +137,26 @@ impl Settings {
     }
 
     /// Returns whether a keyword says yes.
-    pub(super) fn is_on(&self, key: &str, who: Option<Who<'_>>, default: bool) -> bool {
+    pub fn is_on(&self, key: &str, who: Option<Who<'_>>, default: bool) -> bool {
         let value = self.value(key, who);
         value.map_or(default, |value| value.eq_ignore_ascii_case("yes"))
     }
 
     /// Returns the number of a keyword.
-    pub(super) fn number(&self, key: &str, who: Option<Who<'_>>, default: u64) -> u64 {
+    pub fn number(&self, key: &str, who: Option<Who<'_>>, default: u64) -> u64 {
         let value = self.value(key, who).and_then(|value| value.parse().ok());
         value.unwrap_or(default)
     }
 
     /// Returns how long somebody may take to log in; none where there is no end.
-    pub(super) fn grace_time(&self) -> Option<Duration> {
+    pub fn grace_time(&self) -> Option<Duration> {
         let value = self.value("logingracetime", None).and_then(time);
         let value = value.unwrap_or(Duration::from_secs(120));
         (!value.is_zero()).then_some(value)
     }
 
     /// Returns how many may be about to log in.
-    pub(super) fn max_startups(&self) -> MaxStartups {
+    pub fn max_startups(&self) -> MaxStartups {
         let value = self.value("maxstartups", None).and_then(MaxStartups::parse);
         value.unwrap_or(MaxStartups {
             start: 10,
@@ -180,7 +180,7 @@ impl Settings {
     }
 
     /// Returns whether an account may log in, as far as `AllowUsers` and its like say.
-    pub(super) fn lets_in(&self, who: Who<'_>) -> bool {
+    pub fn lets_in(&self, who: Who<'_>) -> bool {
         let says = |key: &str, names: &[&str]| {
             let words = self.values(key, Some(who)).flat_map(str::split_whitespace);
             let mut words = words.peekable();
@@ -266,77 +266,4 @@ fn time(text: &str) -> Option<Duration> {
         seconds += number.parse::<u64>().ok()?;
     }
     Some(Duration::from_secs(seconds))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn settings(files: &[(&str, &str)]) -> Settings {
-        let mut tree = Files::new();
-        let root = Credentials::root();
-        tree.make_dirs("/etc/ssh/sshd_config.d", 0o755, &root, Duration::ZERO)
-            .unwrap();
-        for (path, text) in files {
-            tree.write(path, *text, 0o644, &root, Duration::ZERO)
-                .unwrap();
-        }
-        Settings::read(&tree)
-    }
-
-    #[test]
-    fn the_first_value_counts_and_included_files_come_where_they_are_named() {
-        let settings = settings(&[
-            (
-                PATH,
-                "Include /etc/ssh/sshd_config.d/*.conf\nMaxSessions 5\nBanner=/etc/issue\n",
-            ),
-            ("/etc/ssh/sshd_config.d/50-a.conf", "# no\nMaxSessions 2\n"),
-            ("/etc/ssh/sshd_config.d/60-b.conf", "maxsessions 3\n"),
-            ("/etc/ssh/sshd_config.d/notes", "MaxSessions 9\n"),
-        ]);
-
-        assert_eq!(settings.number("maxsessions", None, 10), 2);
-        assert_eq!(settings.value("banner", None), Some("/etc/issue"));
-    }
-
-    #[test]
-    fn a_block_is_for_those_whom_it_names() {
-        let settings = settings(&[(
-            PATH,
-            "PasswordAuthentication no\nMatch User ops* Group adm,wheel\n\
-             PasswordAuthentication yes\nForceCommand id\nMatch all\nX yes\n",
-        )]);
-        let groups = ["wheel".to_owned()];
-        let who = |user| {
-            Some(Who {
-                user,
-                groups: &groups,
-            })
-        };
-
-        assert_eq!(settings.value("forcecommand", who("opsy")), Some("id"));
-        assert_eq!(settings.value("forcecommand", who("root")), None);
-        assert!(settings.is_on("x", None, false));
-    }
-
-    #[test]
-    fn who_may_log_in_is_said_by_patterns() {
-        let settings = settings(&[(PATH, "AllowUsers ubuntu dep*\nDenyUsers deputy\n")]);
-        let lets_in = |user| settings.lets_in(Who { user, groups: &[] });
-
-        assert!(lets_in("ubuntu") && lets_in("deploy"));
-        assert!(!lets_in("deputy") && !lets_in("root"));
-    }
-
-    #[test]
-    fn the_more_are_about_to_log_in_the_more_are_refused() {
-        let limits = MaxStartups::parse("10:30:60").unwrap();
-        let refusals = [0, 9, 10, 35, 60, 99].map(|count| limits.refusal(count));
-
-        assert_eq!(refusals, [0, 0, 30, 65, 100, 100]);
-        assert_eq!(MaxStartups::parse("4").unwrap().refusal(4), 100);
-        assert_eq!(time("1h30m"), Some(Duration::from_secs(5400)));
-        assert_eq!(time("soon"), None);
-    }
 }

@@ -10,7 +10,6 @@ use std::time::Duration;
 use bytes::{Buf as _, Bytes};
 use rand::rngs::SmallRng;
 use rand::{Rng as _, SeedableRng as _};
-use rig::connection::ByteStream;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, Sleep};
 
@@ -18,8 +17,9 @@ use super::backlog::Backlog;
 use super::gate::Gate;
 use crate::cut::Cut;
 use crate::network::Link;
+use crate::stream::ByteStream;
 
-/// How many bytes are on their way at most.
+/// How many bytes are in transit at most.
 const MOST: usize = 1 << 20;
 
 /// How much is read at a time.
@@ -29,7 +29,7 @@ const PIECE: usize = 32 << 10;
 const WORTH: Duration = Duration::from_millis(1);
 
 /// What a byte stream depends on.
-pub(super) struct Way {
+pub(super) struct WireOptions {
     /// What breaks it.
     pub(super) cut: Cut,
     /// What lets it stand still.
@@ -55,17 +55,17 @@ pub(super) struct Wire {
 
 impl Wire {
     /// Makes one of a stream that takes no time.
-    pub(super) fn new(inner: Box<dyn ByteStream>, way: Way) -> Self {
-        let link = way.link;
+    pub(super) fn new(inner: Box<dyn ByteStream>, options: WireOptions) -> Self {
+        let link = options.link;
         let is_felt = link.latency >= WORTH || link.jitter >= WORTH;
         let is_narrow = link.bandwidth < Link::default().bandwidth && link.bandwidth > 0;
         Self {
             inner,
-            cut: way.cut,
-            gate: way.gate,
-            backlog: way.backlog,
+            cut: options.cut,
+            gate: options.gate,
+            backlog: options.backlog,
             pause: None,
-            shape: (is_felt || is_narrow).then(|| Shape::new(link, way.seed)),
+            shape: (is_felt || is_narrow).then(|| Shape::new(link, options.seed)),
         }
     }
 
@@ -94,7 +94,7 @@ impl Wire {
     }
 }
 
-/// Bytes that are on their way in one direction.
+/// Bytes that are in transit in one direction.
 #[derive(Default)]
 struct Direction {
     queue: VecDeque<(Instant, Bytes)>,
@@ -166,7 +166,7 @@ impl Shape {
         }
     }
 
-    /// Reads what the socket has, as long as there is room on the way.
+    /// Reads what the socket has, as long as there is room in the buffer.
     fn fill(&mut self, inner: &mut Box<dyn ByteStream>, context: &mut Context<'_>) {
         while !self.incoming.is_over && self.incoming.bytes < MOST {
             let mut space = vec![0; PIECE];
@@ -187,7 +187,7 @@ impl Shape {
         }
     }
 
-    /// Writes what has arrived to the socket; ready when nothing is on its way any more.
+    /// Writes what has arrived to the socket; ready when nothing is in transit any more.
     fn drain(
         &mut self,
         inner: &mut Box<dyn ByteStream>,
@@ -234,7 +234,7 @@ impl AsyncRead for Wire {
                 false => Poll::Pending,
             };
         };
-        // Whoever reads always waits here: what is on its way out moves on, too. An error is seen by
+        // A reader always waits here, so outgoing bytes make progress, too. An error is seen by
         // the next who writes.
         let _ = shape.drain(&mut wire.inner, context);
         if !may_read {
@@ -283,7 +283,7 @@ impl AsyncWrite for Wire {
         let wire = &mut *self;
         std::task::ready!(wire.poll_open(context))?;
         match &mut wire.shape {
-            // What is on its way moves on while somebody reads; nobody waits for it here.
+            // Reads move the bytes in transit along, so there is no need to wait here.
             Some(shape) => match shape.drain(&mut wire.inner, context) {
                 Poll::Ready(Err(error)) => Poll::Ready(Err(error)),
                 _ => Poll::Ready(Ok(())),

@@ -68,7 +68,7 @@ pub enum Method {
 
 impl SshSpec {
     /// Returns it as sshd_config(5) has it.
-    fn text(&self) -> String {
+    pub fn text(&self) -> String {
         let mut text = String::from("# Written by the scenario.\n");
         let mut put = |key: &str, value: Option<String>| {
             if let Some(value) = value.filter(|value| !value.is_empty()) {
@@ -143,27 +143,5 @@ impl SshSpec {
             host.max_sessions = most;
         }
         host.files.write(PATH, self.text(), 0o644, &root, now)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn keys_become_lines_of_the_configuration() {
-        let spec: SshSpec = serde_saphyr::from_str(
-            "max-startups: 2:50:4\nmax-sessions: 3\nlogin-grace-time: 5s\nbanner: Stop!\n\
-             methods: [publickey]\nciphers: [aes256-ctr, aes128-ctr]\naccept-env: [LC_*]\n",
-        )
-        .unwrap();
-
-        assert_eq!(
-            spec.text(),
-            "# Written by the scenario.\nMaxStartups 2:50:4\nMaxSessions 3\nLoginGraceTime 5\n\
-             Banner /etc/issue.scenario\nCiphers aes256-ctr,aes128-ctr\nAcceptEnv LC_*\n\
-             PubkeyAuthentication yes\nPasswordAuthentication no\n\
-             KbdInteractiveAuthentication no\n"
-        );
     }
 }

@@ -1,4 +1,4 @@
-//! `busybox`: many programs under one name. An applet is our program of its name, whose complaints
+//! `busybox`: many programs under one name. An applet is our program of its name, whose diagnostics
 //! are those of Debian's.
 
 use super::{Invocation, Program};

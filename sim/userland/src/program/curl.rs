@@ -13,9 +13,9 @@ pub(crate) const PROGRAMS: &[Program] = &[Program {
     run: curl,
 }];
 
-/// What was asked for.
+/// The parsed command line.
 #[derive(Debug, Default)]
-struct Wishes {
+struct Args {
     is_silent: bool,
     shows_errors: bool,
     fails: bool,
@@ -47,7 +47,7 @@ enum Data {
 /// What data is, unless a header says otherwise.
 const FORM: &str = "application/x-www-form-urlencoded";
 
-/// What follows a complaint about a command line.
+/// What follows a diagnostic about a command line.
 const TRY: &str = "curl: try 'curl --help' or 'curl --manual' for more information\n";
 
 /// Whether it is an option of the real one. All letters are; of the long ones those that are met.
@@ -94,8 +94,8 @@ fn curl(invocation: &mut Invocation) -> BoxFuture<'_, u8> {
             Ok(arguments) => arguments,
             Err(status) => return status,
         };
-        let wishes = match parse(&arguments) {
-            Ok(wishes) => wishes,
+        let args = match parse(&arguments) {
+            Ok(args) => args,
             Err(option) if is_real(&option) => {
                 return invocation.not_simulated(&format!("option {option}"));
             }
@@ -104,13 +104,13 @@ fn curl(invocation: &mut Invocation) -> BoxFuture<'_, u8> {
                 return 2;
             }
         };
-        if wishes.urls.is_empty() {
+        if args.urls.is_empty() {
             invocation.complain(&format!("curl: no URL specified!\n{TRY}"));
             return 2;
         }
         let mut status = 0;
-        for url in wishes.urls.clone() {
-            status = one(invocation, &wishes, &url).await;
+        for url in args.urls.clone() {
+            status = one(invocation, &args, &url).await;
         }
         status
     })
@@ -190,32 +190,32 @@ fn unquoted(text: &str) -> String {
     value
 }
 
-fn parse(arguments: &[String]) -> Result<Wishes, String> {
-    let mut wishes = Wishes::default();
+fn parse(arguments: &[String]) -> Result<Args, String> {
+    let mut args = Args::default();
     let mut words = arguments.iter();
     while let Some(word) = words.next() {
         if let Some(long) = word.strip_prefix("--") {
-            long_option(&mut wishes, long, &mut words)?;
+            long_option(&mut args, long, &mut words)?;
         } else if let Some(letters) = word.strip_prefix('-').filter(|rest| !rest.is_empty()) {
             let mut letters = letters.chars();
             while let Some(letter) = letters.next() {
                 let rest: String = letters.clone().collect();
-                if short_option(&mut wishes, letter, &rest, &mut words)? {
+                if short_option(&mut args, letter, &rest, &mut words)? {
                     break;
                 }
             }
         } else {
-            wishes.urls.push(word.clone());
+            args.urls.push(word.clone());
         }
     }
-    Ok(wishes)
+    Ok(args)
 }
 
 type Words<'a> = std::slice::Iter<'a, String>;
 
 /// Returns whether the rest of the word was the value.
 fn short_option(
-    wishes: &mut Wishes,
+    args: &mut Args,
     letter: char,
     rest: &str,
     words: &mut Words<'_>,
@@ -247,11 +247,11 @@ fn short_option(
         other => return Err(format!("-{other}")),
     };
     let value = if takes_value { value() } else { String::new() };
-    set(wishes, name, value)?;
+    set(args, name, value)?;
     Ok(takes_value)
 }
 
-fn long_option(wishes: &mut Wishes, long: &str, words: &mut Words<'_>) -> Result<(), String> {
+fn long_option(args: &mut Args, long: &str, words: &mut Words<'_>) -> Result<(), String> {
     const WITH_VALUE: [&str; 17] = [
         "cacert",
         "output",
@@ -276,10 +276,10 @@ fn long_option(wishes: &mut Wishes, long: &str, words: &mut Words<'_>) -> Result
     } else {
         String::new()
     };
-    set(wishes, long, value)
+    set(args, long, value)
 }
 
-fn set(wishes: &mut Wishes, name: &str, value: String) -> Result<(), String> {
+fn set(args: &mut Args, name: &str, value: String) -> Result<(), String> {
     let seconds = |text: &str| {
         let seconds = text.parse::<f64>();
         seconds
@@ -287,29 +287,29 @@ fn set(wishes: &mut Wishes, name: &str, value: String) -> Result<(), String> {
             .map_err(|_error| format!("--{name} {text}"))
     };
     match name {
-        "silent" => wishes.is_silent = true,
-        "show-error" => wishes.shows_errors = true,
-        "fail" => wishes.fails = true,
-        "insecure" => wishes.is_insecure = true,
-        "head" => wishes.only_head = true,
-        "include" => wishes.shows_head = true,
+        "silent" => args.is_silent = true,
+        "show-error" => args.shows_errors = true,
+        "fail" => args.fails = true,
+        "insecure" => args.is_insecure = true,
+        "head" => args.only_head = true,
+        "include" => args.shows_head = true,
         "location" | "globoff" | "compressed" | "retry-connrefused" | "user-agent"
         | "retry-delay" | "no-progress-meter" => {}
-        "remote-name" => wishes.keeps_name = true,
-        "output" => wishes.output = Some(value),
-        "max-time" => wishes.max_time = Some(seconds(&value)?),
-        "connect-timeout" => wishes.connect_timeout = Some(seconds(&value)?),
-        "write-out" => wishes.write_out = Some(value),
-        "request" => wishes.method = Some(value),
-        "header" => wishes.headers.push(value),
-        "user" => wishes.user = Some(value),
-        "retry" => wishes.retries = value.parse().unwrap_or(0),
-        "cacert" => wishes.authority = Some(value),
-        "unix-socket" => wishes.socket = Some(value),
-        "proxy" => wishes.proxies.proxy = Some(value),
-        "noproxy" => wishes.proxies.noproxy = Some(value),
+        "remote-name" => args.keeps_name = true,
+        "output" => args.output = Some(value),
+        "max-time" => args.max_time = Some(seconds(&value)?),
+        "connect-timeout" => args.connect_timeout = Some(seconds(&value)?),
+        "write-out" => args.write_out = Some(value),
+        "request" => args.method = Some(value),
+        "header" => args.headers.push(value),
+        "user" => args.user = Some(value),
+        "retry" => args.retries = value.parse().unwrap_or(0),
+        "cacert" => args.authority = Some(value),
+        "unix-socket" => args.socket = Some(value),
+        "proxy" => args.proxies.proxy = Some(value),
+        "noproxy" => args.proxies.noproxy = Some(value),
         "data" | "data-binary" | "data-raw" => {
-            wishes.data = Some(match value.strip_prefix('@') {
+            args.data = Some(match value.strip_prefix('@') {
                 Some(path) if name != "data-raw" => Data::File(path.to_owned()),
                 _ => Data::Bytes(value.into_bytes()),
             });
@@ -319,8 +319,8 @@ fn set(wishes: &mut Wishes, name: &str, value: String) -> Result<(), String> {
     Ok(())
 }
 
-async fn one(invocation: &mut Invocation, wishes: &Wishes, url: &str) -> u8 {
-    let body = match &wishes.data {
+async fn one(invocation: &mut Invocation, args: &Args, url: &str) -> u8 {
+    let body = match &args.data {
         None => Vec::new(),
         Some(Data::Bytes(bytes)) => bytes.clone(),
         Some(Data::File(path)) if path == "-" => invocation.read_input().await,
@@ -337,12 +337,12 @@ async fn one(invocation: &mut Invocation, wishes: &Wishes, url: &str) -> u8 {
     };
     let mut tries = 0;
     let page = loop {
-        let found = transfer(invocation, wishes, url, &body).await;
+        let found = transfer(invocation, args, url, &body).await;
         let again = match &found {
             Err(failure) => [7, 28].contains(&failure.status),
             Ok(page) => page.status >= 500,
         };
-        if !again || tries >= wishes.retries {
+        if !again || tries >= args.retries {
             break found;
         }
         invocation
@@ -351,14 +351,14 @@ async fn one(invocation: &mut Invocation, wishes: &Wishes, url: &str) -> u8 {
         tries += 1;
     };
     match page {
-        Ok(page) => deliver(invocation, wishes, url, page).await,
+        Ok(page) => deliver(invocation, args, url, page).await,
         Err(failure) => {
             let status = failure.status;
-            if !wishes.is_silent || wishes.shows_errors {
+            if !args.is_silent || args.shows_errors {
                 let said = failure.said;
                 invocation.complain(&format!("curl: ({status}) {said}\n"));
             }
-            write_out(invocation, wishes, 0, None, url);
+            write_out(invocation, args, 0, None, url);
             status
         }
     }
@@ -366,7 +366,7 @@ async fn one(invocation: &mut Invocation, wishes: &Wishes, url: &str) -> u8 {
 
 async fn transfer(
     invocation: &mut Invocation,
-    wishes: &Wishes,
+    args: &Args,
     url: &str,
     body: &[u8],
 ) -> Result<Page, Failure> {
@@ -387,47 +387,47 @@ async fn transfer(
         });
     }
     let header = |wanted: &str| {
-        wishes.headers.iter().find_map(|header| {
+        args.headers.iter().find_map(|header| {
             let (name, value) = header.split_once(':')?;
             name.eq_ignore_ascii_case(wanted)
                 .then(|| value.trim().to_owned())
         })
     };
-    let form = || wishes.data.as_ref().map(|_| FORM.to_owned());
+    let form = || args.data.as_ref().map(|_| FORM.to_owned());
     let content_type = header("content-type").or_else(form);
-    let basic = wishes.user.as_ref().map(|user| {
+    let basic = args.user.as_ref().map(|user| {
         use base64::Engine as _;
         format!("Basic {}", base64::prelude::BASE64_STANDARD.encode(user))
     });
     let authorization = header("authorization").or(basic);
-    let implied = match (wishes.only_head, &wishes.data) {
+    let implied = match (args.only_head, &args.data) {
         (true, _) => "HEAD",
         (false, Some(_)) => "POST",
         (false, None) => "GET",
     };
     let request = Request {
-        method: wishes.method.as_deref().unwrap_or(implied),
+        method: args.method.as_deref().unwrap_or(implied),
         authorization: authorization.as_deref(),
         content_type: content_type.as_deref(),
         body,
     };
-    if let Some(socket) = &wishes.socket {
-        return through_socket(invocation, wishes, socket, &parsed, &request).await;
+    if let Some(socket) = &args.socket {
+        return through_socket(invocation, args, socket, &parsed, &request).await;
     }
-    let found = match proxy::choose(&parsed, &wishes.proxies, &invocation.environment) {
-        Some(proxy) => through_proxy(invocation, wishes, &proxy, &parsed, &request).await,
+    let found = match proxy::choose(&parsed, &args.proxies, &invocation.environment) {
+        Some(proxy) => through_proxy(invocation, args, &proxy, &parsed, &request).await,
         None => match fetch::fetch(&invocation.fleet, invocation.host, &parsed, &request).await {
             Ok(page) => Ok(page),
-            Err(why) => Err(failure(invocation, wishes, &parsed, why).await),
+            Err(why) => Err(failure(invocation, args, &parsed, why).await),
         },
     };
     // Which authority it is nobody looks at: sites without a trusted one have one at most.
-    let authority = wishes.authority.as_ref();
+    let authority = args.authority.as_ref();
     let authority = authority.and_then(|path| invocation.read_file(path).ok());
     let knows_authority = authority.is_some_and(|text| text.starts_with(b"-----BEGIN CERTIFICATE"));
     match found {
         Err(failure) => Err(failure),
-        Ok(page) if !page.is_trusted && !wishes.is_insecure && !knows_authority => Err(Failure {
+        Ok(page) if !page.is_trusted && !args.is_insecure && !knows_authority => Err(Failure {
             status: 60,
             said: "SSL certificate problem: unable to get local issuer certificate\nMore details \
                    here: https://curl.se/docs/sslcerts.html\n\ncurl failed to verify the \
@@ -447,7 +447,7 @@ async fn transfer(
 
 async fn through_proxy(
     invocation: &mut Invocation,
-    wishes: &Wishes,
+    args: &Args,
     proxy: &Url,
     url: &Url,
     request: &Request<'_>,
@@ -468,7 +468,7 @@ async fn through_proxy(
             status: 5,
             said: format!("Could not resolve proxy: {}", proxy.host),
         }),
-        Err(why) => Err(failure(invocation, wishes, proxy, why).await),
+        Err(why) => Err(failure(invocation, args, proxy, why).await),
     }
 }
 
@@ -490,12 +490,12 @@ fn from_file(invocation: &Invocation, url: &str) -> Result<Page, Failure> {
 
 async fn through_socket(
     invocation: &mut Invocation,
-    wishes: &Wishes,
+    args: &Args,
     socket: &str,
     url: &Url,
     request: &Request<'_>,
 ) -> Result<Page, Failure> {
-    let limit = wishes.max_time.unwrap_or(Duration::from_secs(300));
+    let limit = args.max_time.unwrap_or(Duration::from_secs(300));
     let (fleet, host) = (invocation.fleet.clone(), invocation.host);
     let who = invocation.credentials.clone();
     let asked = fleet::daemon::seam::ask(&fleet, host, &who, socket, url, request);
@@ -515,12 +515,7 @@ async fn through_socket(
     }
 }
 
-async fn failure(
-    invocation: &mut Invocation,
-    wishes: &Wishes,
-    url: &Url,
-    why: Unfetched,
-) -> Failure {
+async fn failure(invocation: &mut Invocation, args: &Args, url: &Url, why: Unfetched) -> Failure {
     let (host, port) = (&url.host, url.port);
     match why {
         Unfetched::NoName => Failure {
@@ -534,13 +529,13 @@ async fn failure(
             ),
         },
         Unfetched::Silent => {
-            let limits = [wishes.connect_timeout, wishes.max_time];
+            let limits = [args.connect_timeout, args.max_time];
             let limit = limits.into_iter().flatten().min();
             let limit = limit.unwrap_or(Duration::from_secs(130));
             invocation.sleep(limit).await;
             let time = limit.as_millis();
             // Which limit it is that was reached.
-            let said = match wishes.max_time == Some(limit) {
+            let said = match args.max_time == Some(limit) {
                 true => format!("Connection timed out after {time} milliseconds"),
                 false => {
                     format!(
@@ -557,20 +552,20 @@ async fn failure(
     }
 }
 
-async fn deliver(invocation: &mut Invocation, wishes: &Wishes, url: &str, page: Page) -> u8 {
+async fn deliver(invocation: &mut Invocation, args: &Args, url: &str, page: Page) -> u8 {
     let size = page.body.len();
-    if wishes.fails && page.status >= 400 {
-        if !wishes.is_silent || wishes.shows_errors {
+    if args.fails && page.status >= 400 {
+        if !args.is_silent || args.shows_errors {
             let status = page.status;
             invocation.complain(&format!(
                 "curl: (22) The requested URL returned error: {status}\n"
             ));
         }
-        write_out(invocation, wishes, page.status, Some(&page), url);
+        write_out(invocation, args, page.status, Some(&page), url);
         return 22;
     }
     let mut bytes = Vec::new();
-    if wishes.only_head || wishes.shows_head {
+    if args.only_head || args.shows_head {
         bytes = format!(
             "HTTP/1.1 {} {}\r\nContent-Length: {size}\r\n\r\n",
             page.status,
@@ -578,12 +573,12 @@ async fn deliver(invocation: &mut Invocation, wishes: &Wishes, url: &str, page: 
         )
         .into_bytes();
     }
-    if !wishes.only_head {
+    if !args.only_head {
         bytes.extend_from_slice(&page.body);
     }
-    let name = wishes.output.clone().or_else(|| {
+    let name = args.output.clone().or_else(|| {
         let last = url.rsplit('/').next().map(str::to_owned);
-        wishes.keeps_name.then_some(last).flatten()
+        args.keeps_name.then_some(last).flatten()
     });
     match name.as_deref() {
         None | Some("-") => invocation.print_bytes(&bytes),
@@ -597,7 +592,7 @@ async fn deliver(invocation: &mut Invocation, wishes: &Wishes, url: &str, page: 
             }
         }
     }
-    write_out(invocation, wishes, page.status, Some(&page), url);
+    write_out(invocation, args, page.status, Some(&page), url);
     0
 }
 
@@ -624,13 +619,13 @@ fn reason(status: u16) -> &'static str {
 /// Prints what `-w` asks for.
 fn write_out(
     invocation: &mut Invocation,
-    wishes: &Wishes,
+    args: &Args,
     status: u16,
     page: Option<&Page>,
     url: &str,
 ) {
     let size = page.map_or(0, |page| page.body.len());
-    let Some(format) = &wishes.write_out else {
+    let Some(format) = &args.write_out else {
         return;
     };
     let text = format

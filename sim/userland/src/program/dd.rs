@@ -13,8 +13,8 @@ pub(crate) const PROGRAMS: &[Program] = &[Program {
     run: |invocation| Box::pin(dd(invocation)),
 }];
 
-/// What is asked for.
-struct Wishes {
+/// The parsed command line.
+struct Args {
     source: Option<String>,
     target: Option<String>,
     block: usize,
@@ -31,11 +31,11 @@ struct Moved {
 }
 
 async fn dd(invocation: &mut Invocation) -> u8 {
-    let wishes = match read(invocation) {
-        Ok(wishes) => wishes,
+    let args = match read(invocation) {
+        Ok(args) => args,
         Err(status) => return status,
     };
-    let source = match &wishes.source {
+    let source = match &args.source {
         None => invocation.stdin.clone(),
         Some(operand) => {
             let path = invocation.path(operand);
@@ -46,7 +46,7 @@ async fn dd(invocation: &mut Invocation) -> u8 {
             }
         }
     };
-    let target = match &wishes.target {
+    let target = match &args.target {
         None => None,
         Some(operand) => {
             let path = invocation.path(operand);
@@ -59,8 +59,8 @@ async fn dd(invocation: &mut Invocation) -> u8 {
     };
     let mut moved = Moved::default();
     let mut status = 0;
-    while let Some(wanted) = next(&wishes, &moved) {
-        let piece = match wishes.source {
+    while let Some(wanted) = next(&args, &moved) {
+        let piece = match args.source {
             Some(_) => read_block(&source, wanted).await,
             None => source.read(wanted).await,
         };
@@ -72,7 +72,7 @@ async fn dd(invocation: &mut Invocation) -> u8 {
             break;
         }
         moved.bytes += piece.len();
-        match wishes.block {
+        match args.block {
             1 => moved.whole += piece.len(),
             block if piece.len() == block => moved.whole += 1,
             _ => moved.partial += 1,
@@ -92,7 +92,7 @@ async fn dd(invocation: &mut Invocation) -> u8 {
             }
         }
     }
-    if !wishes.is_quiet {
+    if !args.is_quiet {
         tell(invocation, &moved);
     }
     status
@@ -116,12 +116,12 @@ async fn read_block(source: &Reader, wanted: usize) -> std::io::Result<Bytes> {
 }
 
 /// Returns how much is read next. Blocks of one byte are read together: nobody can tell.
-fn next(wishes: &Wishes, moved: &Moved) -> Option<usize> {
-    let left = match wishes.count {
+fn next(args: &Args, moved: &Moved) -> Option<usize> {
+    let left = match args.count {
         None => usize::MAX,
         Some(count) => count.saturating_sub(moved.whole + moved.partial),
     };
-    match (left, wishes.block) {
+    match (left, args.block) {
         (0, _) => None,
         (left, 1) => Some(left.min(64 << 10)),
         (_, block) => Some(block),
@@ -175,8 +175,8 @@ fn sizes(bytes: usize) -> String {
     }
 }
 
-fn read(invocation: &mut Invocation) -> Result<Wishes, u8> {
-    let mut wishes = Wishes {
+fn read(invocation: &mut Invocation) -> Result<Args, u8> {
+    let mut args = Args {
         source: None,
         target: None,
         block: 512,
@@ -189,23 +189,23 @@ fn read(invocation: &mut Invocation) -> Result<Wishes, u8> {
         };
         let number = || size(value);
         match name {
-            "if" => wishes.source = Some(value.to_owned()),
-            "of" => wishes.target = Some(value.to_owned()),
+            "if" => args.source = Some(value.to_owned()),
+            "of" => args.target = Some(value.to_owned()),
             "bs" | "count" => match number() {
-                Some(number) if name == "count" => wishes.count = Some(number),
-                Some(number) if number > 0 => wishes.block = number,
+                Some(number) if name == "count" => args.count = Some(number),
+                Some(number) if number > 0 => args.block = number,
                 _ => {
                     let text = invocation.coreutils.dd_number(value);
                     invocation.error(&text);
                     return Err(1);
                 }
             },
-            "status" => wishes.is_quiet = value == "none",
+            "status" => args.is_quiet = value == "none",
             _ if OTHER.contains(&name) => return Err(invocation.not_simulated(&argument)),
             _ => return Err(strange(invocation, &argument)),
         }
     }
-    Ok(wishes)
+    Ok(args)
 }
 
 /// Operands of the real `dd` that are not simulated.

@@ -32,7 +32,7 @@ pub(crate) const PROGRAMS: &[Program] = &[
     },
     Program {
         name: "md5sum",
-        run: |invocation| Box::pin(sum(invocation, "MD5", md5)),
+        run: |invocation| Box::pin(sum(invocation, "MD5", of::<md5::Md5>)),
     },
     Program {
         name: "cksum",
@@ -62,11 +62,7 @@ pub(super) fn of<D: sha2::Digest>(content: &Content) -> String {
         digest.update(&piece);
         at += PIECE;
     }
-    digest
-        .finalize()
-        .iter()
-        .map(|byte| format!("{byte:02x}"))
-        .collect()
+    hex::encode(digest.finalize())
 }
 
 /// Returns what a file or standard input holds.
@@ -259,7 +255,7 @@ async fn base64_program(invocation: &mut Invocation) -> u8 {
                 0
             }
             Err(_) => {
-                // What is right comes out before the complaint.
+                // What is right comes out before the diagnostic.
                 let good = text
                     .iter()
                     .take_while(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'+' | b'/'))
@@ -454,49 +450,4 @@ fn print_side(invocation: &mut Invocation, mark: char, lines: &[&[u8]]) {
             invocation.print("\\ No newline at end of file\n");
         }
     }
-}
-
-/// Sums a content up with MD5 (RFC 1321).
-fn md5(content: &Content) -> String {
-    const SHIFTS: [[u32; 4]; 4] = [
-        [7, 12, 17, 22],
-        [5, 9, 14, 20],
-        [4, 11, 16, 23],
-        [6, 10, 15, 21],
-    ];
-    let mut bytes = content.whole().to_vec();
-    let bits = (bytes.len() as u64).wrapping_mul(8);
-    bytes.push(0x80);
-    while bytes.len() % 64 != 56 {
-        bytes.push(0);
-    }
-    bytes.extend(bits.to_le_bytes());
-    let mut state = [0x6745_2301_u32, 0xefcd_ab89, 0x98ba_dcfe, 0x1032_5476];
-    for block in bytes.chunks_exact(64) {
-        let word = |at: usize| {
-            let four = &block[at * 4..at * 4 + 4];
-            u32::from_le_bytes([four[0], four[1], four[2], four[3]])
-        };
-        let [mut a, mut b, mut c, mut d] = state;
-        for step in 0..64 {
-            let (mix, at) = match step / 16 {
-                0 => ((b & c) | (!b & d), step),
-                1 => ((d & b) | (!d & c), (5 * step + 1) % 16),
-                2 => (b ^ c ^ d, (3 * step + 5) % 16),
-                _ => (c ^ (b | !d), (7 * step) % 16),
-            };
-            let constant = (((step + 1) as f64).sin().abs() * 4_294_967_296.0) as u32;
-            let sum = a
-                .wrapping_add(mix)
-                .wrapping_add(constant)
-                .wrapping_add(word(at));
-            let turned = sum.rotate_left(SHIFTS[step / 16][step % 4]);
-            (a, d, c, b) = (d, c, b, b.wrapping_add(turned));
-        }
-        for (old, new) in state.iter_mut().zip([a, b, c, d]) {
-            *old = old.wrapping_add(new);
-        }
-    }
-    let bytes = state.iter().flat_map(|word| word.to_le_bytes());
-    bytes.map(|byte| format!("{byte:02x}")).collect()
 }

@@ -14,7 +14,7 @@ pub(crate) const PROGRAMS: &[Program] = &[Program {
 }];
 
 /// What files get: a mode, an owner and a group.
-struct Wishes {
+struct Args {
     mode: u32,
     ids: (Option<u32>, Option<u32>),
     is_verbose: bool,
@@ -34,12 +34,12 @@ async fn install(invocation: &mut Invocation) -> u8 {
         Ok(options) => options,
         Err(status) => return status,
     };
-    let wishes = match wishes(invocation, &options) {
-        Ok(wishes) => wishes,
+    let args = match args(invocation, &options) {
+        Ok(args) => args,
         Err(status) => return status,
     };
     if options.has('d') {
-        return make_directories(invocation, &wishes, &options.operands);
+        return make_directories(invocation, &args, &options.operands);
     }
     let pairs = match targets(invocation, &options) {
         Ok(pairs) => pairs,
@@ -48,16 +48,16 @@ async fn install(invocation: &mut Invocation) -> u8 {
     let mut status = 0;
     for (source, target) in pairs {
         let done = match read(invocation, &source, &target).await {
-            Ok(content) => write(invocation, &wishes, &options, &target, content),
-            Err(complaint) => Err(complaint),
+            Ok(content) => write(invocation, &args, &options, &target, content),
+            Err(diagnostic) => Err(diagnostic),
         };
         match done {
-            Ok(()) if wishes.is_verbose => {
+            Ok(()) if args.is_verbose => {
                 invocation.print(&format!("'{source}' -> '{target}'\n"));
             }
             Ok(()) => {}
-            Err(complaint) => {
-                invocation.error(&complaint);
+            Err(diagnostic) => {
+                invocation.error(&diagnostic);
                 status = 1;
             }
         }
@@ -65,7 +65,7 @@ async fn install(invocation: &mut Invocation) -> u8 {
     status
 }
 
-fn wishes(invocation: &mut Invocation, options: &Options) -> Result<Wishes, u8> {
+fn args(invocation: &mut Invocation, options: &Options) -> Result<Args, u8> {
     let text = options.value('m').unwrap_or("755");
     let Some(mode) = super::mode::change(text, 0, 0, options.has('d')) else {
         let text = invocation.coreutils.install_mode(text);
@@ -92,7 +92,7 @@ fn wishes(invocation: &mut Invocation, options: &Options) -> Result<Wishes, u8> 
             return Err(1);
         }
     }
-    Ok(Wishes {
+    Ok(Args {
         mode,
         ids: (uid.flatten(), gid.flatten()),
         is_verbose: options.has('v'),
@@ -100,7 +100,7 @@ fn wishes(invocation: &mut Invocation, options: &Options) -> Result<Wishes, u8> 
 }
 
 /// Makes directories, with those above them.
-fn make_directories(invocation: &mut Invocation, wishes: &Wishes, operands: &[String]) -> u8 {
+fn make_directories(invocation: &mut Invocation, args: &Args, operands: &[String]) -> u8 {
     if operands.is_empty() {
         if invocation.coreutils == Coreutils::Gnu {
             return invocation.misused("missing file operand");
@@ -120,17 +120,17 @@ fn make_directories(invocation: &mut Invocation, wishes: &Wishes, operands: &[St
                 },
             );
         let done = match made {
-            Ok(()) => adorn(invocation, wishes, operand),
+            Ok(()) => adorn(invocation, args, operand),
             Err(errno) => Err(format!("cannot create directory '{operand}': {errno}")),
         };
         match done {
-            Ok(()) if wishes.is_verbose && !is_there => {
+            Ok(()) if args.is_verbose && !is_there => {
                 let name = invocation.coreutils.pick("install: ", "");
                 invocation.print(&format!("{name}creating directory '{operand}'\n"));
             }
             Ok(()) => {}
-            Err(complaint) => {
-                invocation.error(&complaint);
+            Err(diagnostic) => {
+                invocation.error(&diagnostic);
                 status = 1;
             }
         }
@@ -190,7 +190,7 @@ async fn read(invocation: &mut Invocation, source: &str, target: &str) -> Result
 /// Writes a file; fails with what there is to complain of.
 fn write(
     invocation: &mut Invocation,
-    wishes: &Wishes,
+    args: &Args,
     options: &Options,
     target: &str,
     content: Content,
@@ -207,20 +207,20 @@ fn write(
         files.write(&to, content, 0o600, who, now)
     });
     written.map_err(|errno| invocation.coreutils.install_file(target, errno))?;
-    adorn(invocation, wishes, target)
+    adorn(invocation, args, target)
 }
 
 /// Gives what was made its owner and its mode.
-fn adorn(invocation: &mut Invocation, wishes: &Wishes, target: &str) -> Result<(), String> {
+fn adorn(invocation: &mut Invocation, args: &Args, target: &str) -> Result<(), String> {
     let path = invocation.path(target);
-    let (uid, gid) = wishes.ids;
+    let (uid, gid) = args.ids;
     let done = invocation.files(|files, who, _| {
-        if wishes.ids != (None, None) {
+        if args.ids != (None, None) {
             files
                 .set_owner(&path, uid, gid, Follow::Yes, who)
                 .map_err(|errno| (errno, true))?;
         }
-        let set = files.set_mode(&path, wishes.mode, who);
+        let set = files.set_mode(&path, args.mode, who);
         set.map_err(|errno| (errno, false))
     });
     done.map_err(|(errno, is_owner)| match is_owner {

@@ -13,7 +13,7 @@ pub(crate) const PROGRAMS: &[Program] = &[Program {
 
 /// Which lines are asked for, and how they are to look.
 #[derive(Debug, Default)]
-struct Wishes {
+struct Args {
     unit: Option<String>,
     most: Option<usize>,
     is_quiet: bool,
@@ -130,8 +130,8 @@ fn journalctl(invocation: &mut Invocation) -> BoxFuture<'_, u8> {
     Box::pin(async move {
         invocation.spend(fleet::time::of("systemctl")).await;
         let now = invocation.now().as_secs();
-        let wishes = match parse(&invocation.arguments, now) {
-            Ok(wishes) => wishes,
+        let args = match parse(&invocation.arguments, now) {
+            Ok(args) => args,
             Err(Wrong::NoSuch(option)) => {
                 invocation.error(&format!("unrecognized option '{option}'"));
                 return 1;
@@ -144,21 +144,21 @@ fn journalctl(invocation: &mut Invocation) -> BoxFuture<'_, u8> {
             group.is_some_and(|group| invocation.credentials.groups.contains(&group.gid))
         };
         let text = if may_read {
-            told(invocation, &wishes)
+            told(invocation, &args)
         } else {
             String::new()
         };
         if !text.is_empty() {
             invocation.print(&text);
-        } else if !wishes.is_quiet {
+        } else if !args.is_quiet {
             invocation.print("-- No entries --\n");
         }
         0
     })
 }
 
-fn parse(arguments: &[String], now: u64) -> Result<Wishes, Wrong> {
-    let mut wishes = Wishes::default();
+fn parse(arguments: &[String], now: u64) -> Result<Args, Wrong> {
+    let mut args = Args::default();
     let mut words = arguments.iter();
     while let Some(word) = words.next() {
         let (name, inline) = match (word.split_once('='), word.split_at_checked(2)) {
@@ -175,15 +175,15 @@ fn parse(arguments: &[String], now: u64) -> Result<Wishes, Wrong> {
                 .unwrap_or_default()
         };
         match name {
-            "-u" | "--unit" | "-xeu" | "-eu" | "-xu" => wishes.unit = Some(full_name(&value())),
-            "-n" | "--lines" => wishes.most = value().parse().ok(),
+            "-u" | "--unit" | "-xeu" | "-eu" | "-xu" => args.unit = Some(full_name(&value())),
+            "-n" | "--lines" => args.most = value().parse().ok(),
             "-o" | "--output" => {
                 let name = value();
                 let unknown = || Wrong::NotSimulated(format!("output {name}"));
-                wishes.style = Style::parse(&name).ok_or_else(unknown)?;
+                args.style = Style::parse(&name).ok_or_else(unknown)?;
             }
             "-p" | "--priority" => {
-                wishes.only_errors = match value().as_str() {
+                args.only_errors = match value().as_str() {
                     "err" | "error" | "3" | "crit" | "2" => true,
                     "info" | "6" | "debug" | "7" => false,
                     other => return Err(Wrong::NotSimulated(format!("priority {other}"))),
@@ -193,9 +193,9 @@ fn parse(arguments: &[String], now: u64) -> Result<Wishes, Wrong> {
                 let text = value();
                 let since = since(&text, now);
                 let unknown = || Wrong::NotSimulated(format!("the time {text}"));
-                wishes.since = Some(since.ok_or_else(unknown)?);
+                args.since = Some(since.ok_or_else(unknown)?);
             }
-            "-q" | "--quiet" => wishes.is_quiet = true,
+            "-q" | "--quiet" => args.is_quiet = true,
             "--no-pager" | "-x" | "-e" | "-b" | "-xe" | "-a" | "-l" | "--pager-end" | "--full" => {}
             other if !other.starts_with("--") || OPTIONS.contains(&other) => {
                 return Err(Wrong::NotSimulated(format!("option {other}")));
@@ -203,7 +203,7 @@ fn parse(arguments: &[String], now: u64) -> Result<Wishes, Wrong> {
             other => return Err(Wrong::NoSuch(other.to_owned())),
         }
     }
-    Ok(wishes)
+    Ok(args)
 }
 
 /// Reads `today`, `2 hours ago`, `-5min`, `@1795641600`.
@@ -234,32 +234,30 @@ fn since(text: &str, now: u64) -> Option<u64> {
 
 /// Returns the last lines of one unit, as `systemctl status` shows them.
 pub(super) fn lines(invocation: &Invocation, unit: Option<&str>, most: Option<usize>) -> String {
-    let wishes = Wishes {
+    let args = Args {
         unit: unit.map(str::to_owned),
         most,
-        ..Wishes::default()
+        ..Args::default()
     };
-    told(invocation, &wishes)
+    told(invocation, &args)
 }
 
 /// Returns the last lines of the journal, of one unit or of all.
-fn told(invocation: &Invocation, wishes: &Wishes) -> String {
+fn told(invocation: &Invocation, args: &Args) -> String {
     let (name, systemd) = invocation.host(|host| (host.host_name().to_owned(), version(host)));
     let chosen: Vec<Entry> = invocation.host(|host| {
         let belongs = |entry: &&Entry| {
-            let is_of_unit = wishes.unit.as_ref().is_none_or(|unit| {
+            let is_of_unit = args.unit.as_ref().is_none_or(|unit| {
                 entry.unit == *unit
                     || (entry.unit == "init.scope" && entry.message.contains(&format!(" {unit} ")))
             });
             is_of_unit
-                && (!wishes.only_errors || entry.is_error)
-                && wishes
-                    .since
-                    .is_none_or(|since| entry.at / 1_000_000 >= since)
+                && (!args.only_errors || entry.is_error)
+                && args.since.is_none_or(|since| entry.at / 1_000_000 >= since)
         };
         let entries = host.systemd.journal.entries().rev().filter(belongs);
         let mut entries: Vec<Entry> = entries
-            .take(wishes.most.unwrap_or(usize::MAX))
+            .take(args.most.unwrap_or(usize::MAX))
             .cloned()
             .collect();
         entries.reverse();
@@ -267,11 +265,11 @@ fn told(invocation: &Invocation, wishes: &Wishes) -> String {
     });
     let mut text = String::new();
     for entry in chosen {
-        if wishes.style == Style::Message {
+        if args.style == Style::Message {
             text.push_str(&format!("{}\n", entry.message));
             continue;
         }
-        let at = wishes.style.time(entry.at, systemd);
+        let at = args.style.time(entry.at, systemd);
         let who = match entry.pid {
             0 => entry.identifier,
             pid => format!("{}[{pid}]", entry.identifier),

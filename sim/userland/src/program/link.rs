@@ -78,14 +78,14 @@ fn ln(invocation: &mut Invocation) -> u8 {
 /// Complains about what cannot have another name; returns whether it did.
 fn cannot_be_linked(invocation: &mut Invocation, source: &str, target: &str) -> bool {
     let path = invocation.path(source);
-    let complaint = match invocation.files(|files, who, _| files.stat(&path, Follow::No, who)) {
+    let diagnostic = match invocation.files(|files, who, _| files.stat(&path, Follow::No, who)) {
         Ok(stat) if stat.is_directory() => {
             format!("{source}: hard link not allowed for directory")
         }
         Ok(_) => return false,
         Err(errno) => invocation.coreutils.linked(source, target, errno),
     };
-    invocation.error(&complaint);
+    invocation.error(&diagnostic);
     true
 }
 

@@ -15,7 +15,7 @@ const PIECE: usize = 64 << 10;
 
 /// What the near end asks for.
 #[derive(Default)]
-struct Wishes {
+struct Args {
     is_sink: bool,
     is_source: bool,
     is_recursive: bool,
@@ -28,21 +28,21 @@ struct Wishes {
 struct Broken;
 
 async fn scp(invocation: &mut Invocation) -> u8 {
-    let mut wishes = Wishes::default();
+    let mut args = Args::default();
     let mut is_over = false;
     for word in invocation.arguments.clone() {
         if is_over || !word.starts_with('-') {
-            wishes.operands.push(word);
+            args.operands.push(word);
             continue;
         }
         is_over = word == "--";
         for letter in word[1..].chars().filter(|_| !is_over) {
             match letter {
-                't' => wishes.is_sink = true,
-                'f' => wishes.is_source = true,
-                'r' => wishes.is_recursive = true,
-                'p' => wishes.keeps_times = true,
-                'd' => wishes.wants_directory = true,
+                't' => args.is_sink = true,
+                'f' => args.is_source = true,
+                'r' => args.is_recursive = true,
+                'p' => args.keeps_times = true,
+                'd' => args.wants_directory = true,
                 'v' | 'q' | 'O' => {}
                 _ => return invocation.not_simulated(&format!("the option -{letter}")),
             }
@@ -50,10 +50,10 @@ async fn scp(invocation: &mut Invocation) -> u8 {
     }
     let mut copy = Copy {
         invocation,
-        wishes,
+        args,
         errors: 0,
     };
-    let ended = match (copy.wishes.is_sink, copy.wishes.is_source) {
+    let ended = match (copy.args.is_sink, copy.args.is_source) {
         (true, false) => copy.receive().await,
         (false, true) => copy.send().await,
         _ => {
@@ -67,7 +67,7 @@ async fn scp(invocation: &mut Invocation) -> u8 {
 
 struct Copy<'a> {
     invocation: &'a mut Invocation,
-    wishes: Wishes,
+    args: Args,
     errors: usize,
 }
 
@@ -132,13 +132,13 @@ impl Copy<'_> {
     }
 
     async fn receive(&mut self) -> Result<(), Broken> {
-        let Some(operand) = self.wishes.operands.first().cloned() else {
+        let Some(operand) = self.args.operands.first().cloned() else {
             return Err(Broken);
         };
         let path = self.invocation.path(&operand);
         let target = match self.is_directory(&path) {
             true => Target::Inside(path),
-            false if self.wishes.wants_directory => {
+            false if self.args.wants_directory => {
                 self.complain(&format!("{operand}: Not a directory"))
                     .await?;
                 return Err(Broken);
@@ -189,7 +189,7 @@ impl Copy<'_> {
 
     /// Makes a directory, and goes into it.
     async fn enter(&mut self, path: &str, mode: u32) -> Result<Target, Broken> {
-        if !self.wishes.is_recursive {
+        if !self.args.is_recursive {
             self.complain("received directory without -r").await?;
             return Err(Broken);
         }
@@ -215,7 +215,7 @@ impl Copy<'_> {
         size: u64,
         modified: Option<Duration>,
     ) -> Result<(), Broken> {
-        let mode = match self.wishes.keeps_times {
+        let mode = match self.args.keeps_times {
             true => mode,
             false => mode & !self.invocation.umask,
         };
@@ -258,7 +258,7 @@ impl Copy<'_> {
 
     async fn send(&mut self) -> Result<(), Broken> {
         self.answer().await?;
-        for operand in self.wishes.operands.clone() {
+        for operand in self.args.operands.clone() {
             let path = self.invocation.path(&operand);
             Box::pin(self.send_one(&path, &operand)).await?;
         }
@@ -278,10 +278,10 @@ impl Copy<'_> {
             .rsplit('/')
             .next()
             .unwrap_or_default();
-        if stat.is_directory() && !self.wishes.is_recursive {
+        if stat.is_directory() && !self.args.is_recursive {
             return self.complain(&format!("{shown}: not a regular file")).await;
         }
-        if self.wishes.keeps_times {
+        if self.args.keeps_times {
             let seconds = stat.modified.as_secs();
             self.put(format!("T{seconds} 0 {seconds} 0\n").as_bytes())
                 .await?;

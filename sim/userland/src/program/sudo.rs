@@ -3,7 +3,7 @@
 //!
 //! What sudo-rs says was recorded with the published sudo-rs 0.2.13 (`sim/conformance`, state `uutils`).
 
-use fleet::host::SudoWish;
+use fleet::host::SudoRequirement;
 use futures_util::future::BoxFuture;
 
 use super::privilege::{
@@ -171,19 +171,19 @@ fn verdict(invocation: &mut Invocation, maker: Maker, call: &Call) -> Verdict {
     let program = program.and_then(|name| find(invocation, name));
     let program = program.unwrap_or_default();
     let who = invocation.credentials.clone();
-    let wish = invocation
-        .host(|host| host.sudo_wish)
+    let requirement = invocation
+        .host(|host| host.sudo_requires)
         .filter(|_| who.uid != 0);
-    match (wish, maker) {
-        (Some(SudoWish::Terminal), Maker::Ws) => Verdict::WithoutTerminal,
-        (Some(SudoWish::Terminal), Maker::Rs) => {
+    match (requirement, maker) {
+        (Some(SudoRequirement::Terminal), Maker::Ws) => Verdict::WithoutTerminal,
+        (Some(SudoRequirement::Terminal), Maker::Rs) => {
             // It does not know the setting, and goes on.
             invocation.complain(
                 "/etc/sudoers:1:10: unknown setting: 'requiretty'\nDefaults requiretty\n         ^~~~~~~~~~",
             );
             invocation.host(|host| judge(&host.files, &who, &program))
         }
-        (Some(SudoWish::Password), _) => Verdict::WithPassword,
+        (Some(SudoRequirement::Password), _) => Verdict::WithPassword,
         (None, _) => invocation.host(|host| judge(&host.files, &who, &program)),
     }
 }
@@ -194,7 +194,7 @@ fn refuse(invocation: &mut Invocation, maker: Maker, call: &Call, verdict: Verdi
     let name = invocation.host(|host| host.host_name().to_owned());
     // sudo-rs lets somebody see the rules, or prove who it is, who may do something at all.
     let wants_little = maker == Maker::Rs && (call.lists || call.validates);
-    let complaint = match (maker, verdict) {
+    let diagnostic = match (maker, verdict) {
         (_, Verdict::Free) => return None,
         (Maker::Rs, Verdict::Refused) if wants_little => return None,
         (Maker::Rs, Verdict::Stranger) if call.lists => {
@@ -224,7 +224,7 @@ fn refuse(invocation: &mut Invocation, maker: Maker, call: &Call, verdict: Verdi
             format!("Sorry, user {user} is not allowed to execute '{words}' as {target} on {name}.")
         }
     };
-    invocation.complain(&complaint);
+    invocation.complain(&diagnostic);
     Some(1)
 }
 

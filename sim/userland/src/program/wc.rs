@@ -43,7 +43,7 @@ async fn wc(invocation: &mut Invocation) -> u8 {
             true => String::new(),
             false => format!(" {operand}"),
         };
-        rows.push((count(&bytes), name));
+        rows.push((count(&bytes, &options), name));
     }
     if options.operands.len() > 1 {
         rows.push(total(&rows));
@@ -60,14 +60,22 @@ fn is_directory(invocation: &Invocation, operand: &str) -> bool {
     })
 }
 
-fn count(bytes: &[u8]) -> [usize; 4] {
-    let text = String::from_utf8_lossy(bytes);
-    [
-        bytes.iter().filter(|byte| **byte == b'\n').count(),
-        text.split_whitespace().count(),
-        text.chars().count(),
-        bytes.len(),
-    ]
+/// Counts what will be shown: only bytes are quick to count.
+fn count(bytes: &[u8], options: &Options) -> [usize; 4] {
+    let (mut lines, mut words, mut characters) = (0, 0, 0);
+    if wants(options, 'l') {
+        lines = bytes.iter().filter(|byte| **byte == b'\n').count();
+    }
+    if wants(options, 'w') || wants(options, 'm') {
+        let text = String::from_utf8_lossy(bytes);
+        words = text.split_whitespace().count();
+        characters = text.chars().count();
+    }
+    [lines, words, characters, bytes.len()]
+}
+
+fn wants(options: &Options, flag: char) -> bool {
+    options.has(flag) || (options.flags.is_empty() && flag != 'm')
 }
 
 fn total(rows: &[Row]) -> Row {
@@ -80,12 +88,11 @@ fn total(rows: &[Row]) -> Row {
     (total, " total".to_owned())
 }
 
-/// Prints what was wished for; numbers are as wide as the size of all files, or 7 where one has no size.
+/// Prints the requested counts; numbers are as wide as the size of all files, or 7 where one has no size.
 fn print(invocation: &mut Invocation, options: &Options, rows: &[Row], is_sized: bool) {
-    let wants = |flag: char| options.has(flag) || (options.flags.is_empty() && flag != 'm');
     let shown: Vec<usize> = [('l', 0), ('w', 1), ('m', 2), ('c', 3)]
         .into_iter()
-        .filter_map(|(flag, at)| wants(flag).then_some(at))
+        .filter_map(|(flag, at)| wants(options, flag).then_some(at))
         .collect();
     let largest = rows.iter().map(|(counts, _)| counts[3]).max().unwrap_or(0);
     let width = match (shown.len() == 1 && rows.len() == 1, is_sized) {

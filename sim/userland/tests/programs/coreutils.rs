@@ -85,7 +85,7 @@ async fn sudo_rs_wants_no_terminal() {
         "lab".clone_into(&mut spec.login);
     });
     fleet.host(host, |host| {
-        host.sudo_wish = Some(fleet::host::SudoWish::Terminal)
+        host.sudo_requires = Some(fleet::host::SudoRequirement::Terminal)
     });
 
     let ran = testing::bash(&fleet, host, "su lab -c 'sudo -n id -u'").await;

@@ -168,7 +168,7 @@ async fn a_reboot_is_asked_for_as_anywhere() {
 
 #[test]
 fn systems_without_openrc_are_refused() {
-    let fleet = userland::fleet(1, Duration::ZERO);
+    let fleet = Fleet::new(1, Duration::ZERO, &userland::Posix);
     let mut spec = fleet::build::HostSpec::new("m1", [10, 0, 0, 1].into());
     (spec.init, spec.profile) = (Init::OpenRc, "rocky-9".to_owned());
 

@@ -57,7 +57,7 @@ pub(crate) fn tree() -> Files {
 
 /// Returns a fleet with one host.
 pub(crate) fn fleet() -> (Fleet, HostId) {
-    let fleet = userland::fleet(1, Duration::from_secs(1_700_000_000));
+    let fleet = Fleet::new(1, Duration::from_secs(1_700_000_000), &userland::Posix);
     fleet.world(|world| {
         let mut host = Host::blank("box");
         host.files = tree();
@@ -69,7 +69,7 @@ pub(crate) fn fleet() -> (Fleet, HostId) {
 
 /// Returns a fleet with one host of a distribution, and repositories with an engine; root logs in.
 pub(crate) fn host_of(profile: &str, change: impl FnOnce(&mut HostSpec)) -> (Fleet, HostId) {
-    let fleet = userland::fleet(3, Duration::from_secs(1_795_000_000));
+    let fleet = Fleet::new(3, Duration::from_secs(1_795_000_000), &userland::Posix);
     let name = format!("{}1", profile.get(..1).unwrap_or_default());
     let mut spec = HostSpec::new(&name, [10, 0, 0, 1].into());
     profile.clone_into(&mut spec.profile);

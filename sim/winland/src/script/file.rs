@@ -35,8 +35,7 @@ pub(super) const SCRIPTS: &[Script] = &[
 ];
 
 pub(super) fn sum(bytes: &[u8]) -> String {
-    let digest = Sha256::digest(bytes);
-    digest.iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(Sha256::digest(bytes))
 }
 
 fn read(call: &mut Call) -> BoxFuture<'_, Outcome> {

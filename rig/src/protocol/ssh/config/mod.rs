@@ -38,8 +38,8 @@ pub(super) use self::world::{ThisMachine, World};
 use self::file::Setting;
 use self::key::Key;
 use self::reading::{Reading, Shelf};
-use super::host_key::Strictness;
 use super::pattern;
+use super::strictness::Strictness;
 use crate::connection::ConnectError;
 
 /// Who asks.

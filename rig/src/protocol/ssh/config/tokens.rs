@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 use sha1::{Digest as _, Sha1};
 
 use super::world::World;
-use crate::hash::hex;
 
 /// The tokens of HostName.
 pub(super) const HOST_NAME: &str = "h";
@@ -83,7 +82,7 @@ impl Tokens<'_> {
             "{}{}{}{}{}",
             self.local_host, self.host_name, self.port, self.user, self.jumps
         );
-        hex(&Sha1::digest(all))
+        hex::encode(Sha1::digest(all))
     }
 }
 

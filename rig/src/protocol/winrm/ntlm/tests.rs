@@ -26,10 +26,6 @@ fn names() -> Vec<u8> {
     .concat()
 }
 
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
 /// A second message with these pairs.
 fn challenge(flags: u32, target: &[u8]) -> Vec<u8> {
     let mut message = b"NTLMSSP\0\x02\0\0\0".to_vec();
@@ -52,19 +48,19 @@ fn keys_and_responses_are_those_of_the_specification() {
     let mut sealed = [0x55; 16];
     rc4(&response.session_key).apply_keystream(&mut sealed);
 
-    assert_eq!(hex(&*key), "0c868a403bfd7a93a3001ef22ef02e3f");
+    assert_eq!(hex::encode(*key), "0c868a403bfd7a93a3001ef22ef02e3f");
     assert_eq!(
-        hex(&response.proof[..16]),
+        hex::encode(&response.proof[..16]),
         "68cd0ab851e51c96aabc927bebef6a1c"
     );
     assert_eq!(
-        hex(&*response.session_key),
+        hex::encode(*response.session_key),
         "8de40ccadbc14a82f15cb0ad0de95ca3"
     );
-    assert_eq!(hex(&sealed), "c5dad2544fc9799094ce1ce90bc9d03e");
+    assert_eq!(hex::encode(sealed), "c5dad2544fc9799094ce1ce90bc9d03e");
     let old = old_response(&key, SERVER, CLIENT);
     assert_eq!(
-        hex(&old),
+        hex::encode(&old),
         "86c35097ac9cec102554764a57cccc19aaaaaaaaaaaaaaaa"
     );
 }
@@ -76,8 +72,8 @@ fn sealed_messages_are_those_of_the_specification() {
 
     let signature = seal.seal(&mut text);
 
-    assert_eq!(hex(&text), "54e50165bf1936dc996020c1811b0f06fb5f");
-    assert_eq!(hex(&signature), "010000007fb38ec5c55d497600000000");
+    assert_eq!(hex::encode(&text), "54e50165bf1936dc996020c1811b0f06fb5f");
+    assert_eq!(hex::encode(signature), "010000007fb38ec5c55d497600000000");
 }
 
 #[test]

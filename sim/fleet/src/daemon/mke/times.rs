@@ -3,7 +3,7 @@
 //! The figures come from installations of MKE 3.8 on hosts with 4 processors and 16 GB, as users
 //! report them and as the vendor's documentation speaks of them: 4 to 7 minutes for `install` on
 //! one manager, about 2 minutes until a manager that joins is healthy, 8 to 12 minutes for
-//! `upgrade`, 1 to 2 minutes for `uninstall-ucp`. They are spread over what the stand-in does.
+//! `upgrade`, 1 to 2 minutes for `uninstall-ucp`. They are spread over what the fake MKE does.
 
 use std::time::Duration;
 

@@ -39,7 +39,7 @@ const PAUSE: Duration = Duration::from_secs(5);
 const TRIES: u32 = 120;
 
 /// From how many nodes on that join at the same time a manager is too busy for some of them.
-const CROWD: usize = 4;
+const MANY_JOINS: usize = 4;
 
 /// The port of managers.
 const PORT: u16 = 2377;
@@ -222,7 +222,7 @@ pub fn join(
         return (quick, Err(refusal));
     }
     match find(world, host, request) {
-        Ok(found) if is_crowded(world, found.0, now) && world.rng.random_bool(0.15) => {
+        Ok(found) if has_many_joins(world, found.0, now) && world.rng.random_bool(0.15) => {
             let more = Duration::from_millis(world.rng.random_range(1_000..30_000));
             go_on_later(world, host, request, TRIES, now + PATIENCE + more);
         }
@@ -236,9 +236,9 @@ pub fn join(
 }
 
 /// Returns whether so many nodes join that some have to wait.
-fn is_crowded(world: &World, swarm: usize, now: Duration) -> bool {
+fn has_many_joins(world: &World, swarm: usize, now: Duration) -> bool {
     let nodes = world.swarm(swarm).nodes.values();
-    nodes.filter(|node| now < node.ready_at).count() >= CROWD
+    nodes.filter(|node| now < node.ready_at).count() >= MANY_JOINS
 }
 
 fn go_on_later(world: &mut World, host: HostId, request: &Request, tries: u32, at: Duration) {

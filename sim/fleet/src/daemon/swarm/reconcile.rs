@@ -9,6 +9,7 @@ use super::{at, tasks};
 use crate::daemon::lifecycle;
 use crate::engine::names;
 use crate::engine::queue::Event;
+use crate::engine::swarm::Swarm;
 use crate::engine::swarm::node::Availability;
 use crate::engine::swarm::service::{Restart, Service, Task, TaskState, Update};
 use crate::ids::HostId;
@@ -41,23 +42,53 @@ pub(crate) fn run(world: &mut World, swarm: usize, now: Duration) {
     }
 }
 
-/// Ends the tasks that should not run: of services that are gone, on nodes that may not have them.
+/// Ends the tasks that should not run.
 fn stop_unwanted(world: &mut World, swarm: usize, now: Duration) {
     let state = world.swarm(swarm);
-    let unwanted = state.tasks.values().filter(|task| {
-        let node = task.node.as_ref().and_then(|id| state.nodes.get(id));
-        let keeps = match (state.services.get(&task.service), node) {
-            (Some(service), Some(node)) => {
-                node.availability == Availability::Pause || service.fits(node)
+    let tasks = state.tasks.values();
+    let unwanted: Vec<(String, End)> = tasks
+        .filter_map(|task| Some((task.id.clone(), end(state, task, now)?)))
+        .collect();
+    for (id, end) in unwanted {
+        match end {
+            End::AtOnce => tasks::stop(world, swarm, &id, now),
+            End::Soon => {
+                let until = now + Duration::from_millis(world.rng.random_range(2_500..3_500));
+                if let Some(task) = world.swarm_mut(swarm).tasks.get_mut(&id) {
+                    task.should_run = false;
+                    task.lingers = Some(until);
+                }
+                at(world, swarm, until);
             }
-            (Some(_), None) => task.node.is_none(),
-            (None, _) => false,
-        };
-        !(task.state.is_over() || task.should_run && keeps)
-    });
-    let unwanted: Vec<String> = unwanted.map(|task| task.id.clone()).collect();
-    for task in unwanted {
-        tasks::stop(world, swarm, &task, now);
+        }
+    }
+}
+
+/// When a task ends that should not run.
+enum End {
+    AtOnce,
+    /// A moment after the task of another service that takes its place has begun (seen with Docker 20.10).
+    Soon,
+}
+
+/// Judges whether a task should end: its service may be gone, or want no tasks on the node any more.
+fn end(state: &Swarm, task: &Task, now: Duration) -> Option<End> {
+    if task.state.is_over() || task.lingers.is_some_and(|until| now < until) {
+        return None;
+    }
+    if !task.should_run {
+        return Some(End::AtOnce);
+    }
+    let node = task.node.as_ref().and_then(|id| state.nodes.get(id));
+    match (state.services.get(&task.service), node) {
+        (Some(_), None) if task.node.is_none() => None,
+        (Some(service), Some(node)) => match node.availability {
+            Availability::Pause => None,
+            _ if service.fits(node) => None,
+            Availability::Active => Some(End::Soon),
+            Availability::Drain => Some(End::AtOnce),
+        },
+        _ => Some(End::AtOnce),
     }
 }
 
@@ -268,6 +299,7 @@ fn add(
         generation: service.generation,
         image: service.spec.image.clone(),
         should_run: true,
+        lingers: None,
         state: TaskState::Assigned,
         since: now,
         created: now,

@@ -85,16 +85,3 @@ pub fn small_images() -> Vec<(String, Image)> {
     })
     .collect()
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn mke_is_known_by_the_last_part_of_a_name() {
-        assert!(image_of_mke("mirantis/ucp-agent", "3.8.8").is_some());
-        assert!(image_of_mke("a/b/ucp", "3.9.0-rc1").is_some());
-        assert!(image_of_mke("mirantis/ucp", "latest").is_none());
-        assert!(image_of_mke("mirantis/other", "3.8.8").is_none());
-    }
-}

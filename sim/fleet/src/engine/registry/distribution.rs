@@ -13,19 +13,26 @@ use crate::web::{Request, Url};
 
 /// A question.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Question<'a> {
-    pub(crate) method: &'a str,
-    pub(crate) path: &'a str,
-    pub(crate) query: &'a str,
-    pub(crate) authorization: Option<&'a str>,
+pub struct Question<'a> {
+    /// Its method.
+    pub method: &'a str,
+    /// Its path, without a query.
+    pub path: &'a str,
+    /// Its query; empty if there is none.
+    pub query: &'a str,
+    /// Its header `Authorization`.
+    pub authorization: Option<&'a str>,
 }
 
 /// An answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Answer {
-    pub(crate) status: u16,
-    pub(crate) headers: Vec<(&'static str, String)>,
-    pub(crate) body: Vec<u8>,
+pub struct Answer {
+    /// Its status.
+    pub status: u16,
+    /// The names of its headers, in lower case, with their values.
+    pub headers: Vec<(&'static str, String)>,
+    /// Its body.
+    pub body: Vec<u8>,
 }
 
 /// What is wrong with a question.
@@ -97,7 +104,7 @@ impl Answer {
 }
 
 /// Returns what the registry under a name answers.
-pub(crate) fn answer(registries: &mut Registries, domain: &str, question: &Question<'_>) -> Answer {
+pub fn answer(registries: &mut Registries, domain: &str, question: &Question<'_>) -> Answer {
     let answered = match registries.all.get_mut(domain) {
         Some(registry) => respond(registry, domain, question),
         None => Err(Wrong::Path),
@@ -280,151 +287,5 @@ impl Registries {
         };
         let answer = answer(self, domain, &question);
         (answer.status, answer.body)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::engine::registry::{Own, small_images};
-
-    const LAB: &str = "registry.lab";
-
-    fn ask(registries: &mut Registries, path: &str) -> Answer {
-        ask_as(registries, path, None)
-    }
-
-    fn ask_as(registries: &mut Registries, path: &str, authorization: Option<&str>) -> Answer {
-        let (path, query) = path.split_once('?').unwrap_or((path, ""));
-        let question = Question {
-            method: "GET",
-            path,
-            query,
-            authorization,
-        };
-        answer(registries, LAB, &question)
-    }
-
-    fn value(answer: &Answer) -> Json {
-        serde_json::from_slice(&answer.body).unwrap()
-    }
-
-    fn header<'a>(answer: &'a Answer, name: &str) -> Option<&'a str> {
-        let mut headers = answer.headers.iter();
-        let found = headers.find(|(one, _)| *one == name);
-        found.map(|(_, value)| value.as_str())
-    }
-
-    fn registries() -> Registries {
-        let mut registries = Registries::default();
-        for (name, image) in small_images() {
-            let name = name.replace("docker.io/library", LAB);
-            registries.add(&name, image);
-        }
-        registries.registry(LAB).has_all_of_mke = true;
-        registries
-    }
-
-    #[test]
-    fn everything_is_what_its_digest_says() {
-        let mut registries = registries();
-
-        for path in ["alpine/manifests/latest", "mirantis/ucp/manifests/3.8.8"] {
-            let (name, _) = path.split_once("/manifests/").unwrap();
-            let manifest = ask(&mut registries, &format!("/v2/{path}"));
-            assert_eq!(manifest.status, 200, "{path}");
-            let digest = image::digest(&manifest.body);
-            assert_eq!(header(&manifest, "docker-content-digest"), Some(&*digest));
-            let again = ask(&mut registries, &format!("/v2/{name}/manifests/{digest}"));
-            assert_eq!(again, manifest);
-            let text = value(&manifest);
-            let layers = text["layers"].as_array().unwrap();
-            assert!(!layers.is_empty());
-            for part in layers.iter().chain([&text["config"]]) {
-                let digest = part["digest"].as_str().unwrap();
-                let blob = ask(&mut registries, &format!("/v2/{name}/blobs/{digest}"));
-                assert_eq!(image::digest(&blob.body), digest);
-                assert_eq!(part["size"], blob.body.len());
-            }
-        }
-    }
-
-    #[test]
-    fn what_is_not_there_has_a_code_of_the_specification() {
-        let mut registries = registries();
-
-        for (path, status, code) in [
-            ("/v2/nothing/tags/list", 404, "NAME_UNKNOWN"),
-            ("/v2/alpine/manifests/9", 404, "MANIFEST_UNKNOWN"),
-            ("/v2/alpine/manifests/sha256:00", 404, "MANIFEST_UNKNOWN"),
-            ("/v2/alpine/blobs/sha256:00", 404, "BLOB_UNKNOWN"),
-            ("/v1/", 404, "NOT_FOUND"),
-        ] {
-            let answer = ask(&mut registries, path);
-            assert_eq!(answer.status, status, "{path}");
-            assert_eq!(value(&answer)["errors"][0]["code"], code, "{path}");
-        }
-        let push = Question {
-            method: "POST",
-            path: "/v2/alpine/blobs/uploads/",
-            query: "",
-            authorization: None,
-        };
-        assert_eq!(answer(&mut registries, LAB, &push).status, 405);
-    }
-
-    #[test]
-    fn a_private_registry_asks_who_somebody_is() {
-        let mut registries = registries();
-        let users = &mut registries.registry(LAB).users;
-        users.insert("u".to_owned(), "p".to_owned());
-
-        // u:p and u:x.
-        for (authorization, status) in [
-            (None, 401),
-            (Some("Basic dTp4"), 401),
-            (Some("Basic dTpw"), 200),
-        ] {
-            for path in ["/v2/", "/v2/_catalog", "/v2/alpine/manifests/latest"] {
-                let answer = ask_as(&mut registries, path, authorization);
-                assert_eq!(answer.status, status, "{path}");
-                let asks = header(&answer, "www-authenticate").is_some();
-                assert_eq!(asks, status == 401);
-            }
-        }
-    }
-
-    #[test]
-    fn lists_come_in_parts() {
-        let mut registries = registries();
-        let own = Own {
-            versions: vec!["3.7.1".to_owned(), "3.8.8".to_owned()],
-            label: "name".to_owned(),
-        };
-        registries.registry(LAB).own = Some(own);
-
-        let first = ask(&mut registries, "/v2/mirantis/ucp/tags/list?n=1");
-        let next = header(&first, "link").unwrap();
-        let (path, _) = next[1..].split_once('>').unwrap();
-        let rest = ask(&mut registries, path);
-
-        assert_eq!(
-            value(&first),
-            json!({ "name": "mirantis/ucp", "tags": ["3.7.1"] })
-        );
-        assert_eq!(value(&rest)["tags"], json!(["3.8.8"]));
-        assert_eq!(header(&rest, "link"), None);
-        let names = value(&ask(&mut registries, "/v2/_catalog"));
-        assert_eq!(names["repositories"][0], "alpine");
-    }
-
-    #[test]
-    fn pulls_that_are_too_many_are_refused() {
-        let mut registries = registries();
-        registries.registry(LAB).pulls_left = Some(1);
-
-        let statuses = [(); 2].map(|()| ask(&mut registries, "/v2/alpine/manifests/latest").status);
-
-        assert_eq!(statuses, [200, 429]);
     }
 }

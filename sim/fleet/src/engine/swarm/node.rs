@@ -27,21 +27,21 @@ pub struct Node {
     /// The version of its engine.
     pub engine_version: String,
     /// When it joined.
-    pub(crate) joined: Duration,
+    pub joined: Duration,
     /// When it was changed last.
-    pub(crate) updated: Duration,
+    pub updated: Duration,
     /// The number of its last change.
-    pub(crate) version: u64,
+    pub version: u64,
     /// When it was heard of last, where that is too long ago.
-    pub(crate) silent_since: Option<Duration>,
+    pub silent_since: Option<Duration>,
     /// When it is ready, where it has been silent or is new.
-    pub(crate) ready_at: Duration,
+    pub ready_at: Duration,
     /// When the leader knows again how it is, after another manager has led.
-    pub(crate) reports_at: Duration,
+    pub reports_at: Duration,
     /// Whether it has left by itself.
-    pub(crate) has_left: bool,
+    pub has_left: bool,
     /// Whether its host has Windows.
-    pub(crate) is_windows: bool,
+    pub is_windows: bool,
 }
 
 /// Whether a node gets tasks.
@@ -102,7 +102,7 @@ impl Node {
     }
 
     /// Returns whether a constraint like `node.role==manager` fits it.
-    pub(crate) fn fits(&self, constraint: &str) -> bool {
+    pub fn fits(&self, constraint: &str) -> bool {
         let (name, wants, value) = match (constraint.split_once("!="), constraint.split_once("=="))
         {
             (Some((name, value)), _) => (name.trim(), false, value.trim()),
@@ -122,68 +122,5 @@ impl Node {
                 .map(String::as_str),
         };
         (own.is_some_and(|own| own.eq_ignore_ascii_case(value))) == wants
-    }
-}
-
-#[cfg(test)]
-pub(crate) fn example(id: &str, host: usize, is_manager: bool) -> Node {
-    Node {
-        id: id.to_owned(),
-        host: HostId(host),
-        host_name: format!("h{host}"),
-        is_manager,
-        availability: Availability::Active,
-        labels: BTreeMap::new(),
-        address: format!("10.0.0.{host}"),
-        port: 2377,
-        engine_version: "25.0.9".to_owned(),
-        joined: Duration::ZERO,
-        updated: Duration::ZERO,
-        version: 1,
-        silent_since: None,
-        ready_at: Duration::ZERO,
-        reports_at: Duration::ZERO,
-        has_left: false,
-        is_windows: false,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn constraints_are_judged() {
-        let mut node = example("abc", 1, true);
-        node.labels.insert("zone".to_owned(), "b".to_owned());
-
-        for (constraint, wanted) in [
-            ("node.role==manager", true),
-            ("node.role != manager", false),
-            ("node.labels.zone == b", true),
-            ("node.labels.zone!=a", true),
-            ("node.labels.nope==a", false),
-            ("node.platform.os==linux", true),
-            ("node.id==other", false),
-        ] {
-            assert_eq!(node.fits(constraint), wanted, "{constraint}");
-        }
-    }
-
-    #[test]
-    fn silence_makes_a_node_down() {
-        let mut node = example("abc", 1, false);
-        let at = Duration::from_secs;
-        assert_eq!(node.state(at(1)), "ready");
-
-        node.silent_since = Some(at(10));
-        assert_eq!(node.state(at(20)), "ready");
-        assert_eq!(node.state(at(26)), "down");
-
-        node.silent_since = None;
-        node.updated = at(30);
-        node.ready_at = at(32);
-        assert_eq!(node.state(at(31)), "down");
-        assert_eq!(node.state(at(33)), "ready");
     }
 }

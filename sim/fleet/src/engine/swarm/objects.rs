@@ -144,5 +144,5 @@ pub(crate) fn authority_of(token: &str) -> Option<String> {
             carry >>= 8;
         }
     }
-    Some(bytes.iter().map(|byte| format!("{byte:02x}")).collect())
+    Some(hex::encode(bytes))
 }

@@ -143,6 +143,8 @@ pub struct Task {
     pub image: String,
     /// Whether it should run.
     pub should_run: bool,
+    /// Until when it runs on although its node does not fit any more.
+    pub(crate) lingers: Option<Duration>,
     /// How it is.
     pub state: TaskState,
     /// Since when.

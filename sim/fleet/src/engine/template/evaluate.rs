@@ -412,10 +412,7 @@ fn printf(format: &str, arguments: &[Value]) -> String {
             's' => string(value),
             'x' => match value {
                 Value::Int(number) => format!("{number:x}"),
-                other => string(other)
-                    .bytes()
-                    .map(|byte| format!("{byte:02x}"))
-                    .collect(),
+                other => hex::encode(string(other)),
             },
             _ => shown(value),
         };

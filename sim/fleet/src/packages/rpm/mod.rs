@@ -68,7 +68,7 @@ pub fn overlaps(provided: &Relation, wanted: &Relation) -> bool {
     let (Some((sense, version)), Some((wanted_sense, wanted_version))) =
         (&provided.version, &wanted.version)
     else {
-        // Without a version all of them are meant; what provides none meets no wish for one.
+        // Without a version all of them are meant; what provides none does not meet a requirement for one.
         return wanted.version.is_none() || provided.version.is_some();
     };
     let order = version::compare(version, wanted_version);
@@ -159,61 +159,4 @@ pub fn needs(package: &Package) -> impl Iterator<Item = &Relation> {
 /// Returns the architectures whose packages a machine takes.
 pub fn fits_machine(package: &Package, machine: &str) -> bool {
     package.architecture == "noarch" || package.architecture == machine
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn package(name: &str, version: &str) -> Package {
-        Package::base(name, version, "x86_64")
-    }
-
-    #[test]
-    fn names_carry_the_epoch_where_there_is_one() {
-        assert_eq!(nevra(&package("a", "1.0-1.el9")), "a-1.0-1.el9.x86_64");
-        assert_eq!(nevra(&package("a", "3:1.0-1")), "a-3:1.0-1.x86_64");
-        assert_eq!(nvra(&package("a", "3:1.0-1")), "a-1.0-1.x86_64");
-    }
-
-    #[test]
-    fn a_need_is_met_by_name_capability_file_and_architecture() {
-        let mut one = package("containerd.io", "1.6.20-1.el9");
-        one.provides = vec![relation("runc"), relation("libonig.so.5()(64bit)")];
-        one.files = vec![crate::packages::PackageFile::Program(
-            "/usr/bin/runc".to_owned(),
-        )];
-
-        for need in [
-            "containerd.io",
-            "containerd.io >= 1.6.4",
-            "containerd.io = 1.6.20",
-            "containerd.io < 1.7",
-            "runc",
-            "libonig.so.5()(64bit)",
-            "/usr/bin/runc",
-            "containerd.io(x86-64) = 1.6.20-1.el9",
-        ] {
-            assert!(meets(&one, &relation(need)), "{need}");
-        }
-        for need in [
-            "containerd.io > 1.6.20",
-            "runc >= 1",
-            "/usr/bin/ctr",
-            "docker",
-        ] {
-            assert!(!meets(&one, &relation(need)), "{need}");
-        }
-        // An epoch that nobody asks for is above all versions without one.
-        let other = package("docker-ee-cli", "1:20.10.24-1");
-        assert!(!meets(&other, &relation("docker-ee-cli = 20.10.24")));
-        assert!(meets(&other, &relation("docker-ee-cli = 1:20.10.24-1")));
-    }
-
-    #[test]
-    fn relations_are_shown_as_they_are_written() {
-        for text in ["a", "a >= 1", "a = 1:2-3", "a < 2", "a > 2", "a <= 2"] {
-            assert_eq!(show(&relation(text)), text);
-        }
-    }
 }

@@ -186,7 +186,7 @@ pub enum Job {
 
 /// How a plan is made.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Manner {
+pub struct Policy {
     /// Whether only the best candidate will do.
     pub is_best: bool,
     /// Whether what is in the way may go.
@@ -205,8 +205,8 @@ pub struct Manner {
 /// # Errors
 ///
 /// Fails with everything that is in the way.
-pub fn plan(pool: &Pool, jobs: &[Job], manner: Manner) -> Result<Plan, Vec<Problem>> {
-    let mut work = Work::new(pool, manner);
+pub fn plan(pool: &Pool, jobs: &[Job], policy: Policy) -> Result<Plan, Vec<Problem>> {
+    let mut work = Work::new(pool, policy);
     for job in jobs {
         match job {
             Job::Remove(name) => work.erase(name, Reason::Asked),
@@ -233,13 +233,13 @@ pub fn plan(pool: &Pool, jobs: &[Job], manner: Manner) -> Result<Plan, Vec<Probl
             }
             let found = std::mem::take(&mut trial.problems);
             first.get_or_insert((offer.clone(), found));
-            if manner.is_best {
+            if policy.is_best {
                 break;
             }
         }
         if let Some((offer, found)) = first {
             let is_here = pool.here.contains_key(&offer.package.name);
-            if !manner.is_best && is_here {
+            if !policy.is_best && is_here {
                 skipped.push(offer);
             } else {
                 problems.extend(found);
@@ -251,7 +251,7 @@ pub fn plan(pool: &Pool, jobs: &[Job], manner: Manner) -> Result<Plan, Vec<Probl
     if !problems.is_empty() {
         return Err(problems);
     }
-    if manner.cleans {
+    if policy.cleans {
         work.clean();
     }
     let mut plan = work.finish();
@@ -269,7 +269,7 @@ struct Entry {
 #[derive(Clone)]
 struct Work<'a> {
     pool: &'a Pool,
-    manner: Manner,
+    policy: Policy,
     target: BTreeMap<String, Entry>,
     asked: BTreeSet<String>,
     gone: BTreeMap<String, Reason>,
@@ -278,7 +278,7 @@ struct Work<'a> {
 }
 
 impl<'a> Work<'a> {
-    fn new(pool: &'a Pool, manner: Manner) -> Self {
+    fn new(pool: &'a Pool, policy: Policy) -> Self {
         let here = pool.here.iter().map(|(name, here)| {
             let package = Arc::clone(&here.package);
             (
@@ -291,7 +291,7 @@ impl<'a> Work<'a> {
         });
         Self {
             pool,
-            manner,
+            policy,
             target: here.collect(),
             asked: BTreeSet::new(),
             gone: BTreeMap::new(),
@@ -322,7 +322,7 @@ impl<'a> Work<'a> {
         }
         let may_replace = |other: &Package| {
             obsoletes(package, other)
-                && (self.manner.changes_vendor || other.vendor == package.vendor)
+                && (self.policy.changes_vendor || other.vendor == package.vendor)
         };
         let gone: Vec<String> = self
             .target
@@ -349,18 +349,18 @@ impl<'a> Work<'a> {
             self.meet(package, need, chain);
         }
         self.make_room(package);
-        if self.manner.takes_recommended && !self.pool.here.contains_key(&package.name) {
+        if self.policy.takes_recommended && !self.pool.here.contains_key(&package.name) {
             self.recommend(package);
         }
     }
 
     /// Adds what a new package recommends, where that can be installed.
     fn recommend(&mut self, package: &Package) {
-        for wish in &package.recommends {
-            if self.is_met(wish) {
+        for recommended in &package.recommends {
+            if self.is_met(recommended) {
                 continue;
             }
-            let Some(offer) = self.pool.providers(wish).first().copied().cloned() else {
+            let Some(offer) = self.pool.providers(recommended).first().copied().cloned() else {
                 continue;
             };
             let mut trial = self.clone();
@@ -429,7 +429,7 @@ impl<'a> Work<'a> {
                 .target
                 .get(&other.name)
                 .is_some_and(|entry| entry.offer.is_none());
-            if self.manner.may_erase && is_here {
+            if self.policy.may_erase && is_here {
                 self.erase(&other.name, Reason::Dependency);
                 continue;
             }
@@ -471,7 +471,7 @@ impl<'a> Work<'a> {
             let by_removal = goes
                 .filter(|here| meets(&here.package, &need))
                 .any(|here| self.gone.contains_key(&here.package.name));
-            if by_removal || self.manner.may_erase {
+            if by_removal || self.policy.may_erase {
                 self.erase(&name, Reason::Dependency);
                 known.clear();
                 continue;

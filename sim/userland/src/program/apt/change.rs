@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::order::{removal_order, run_triggers, setup_order};
-use super::{Wishes, duration, local, lock, place};
+use super::{Args, duration, local, lock, place};
 use crate::program::dpkg::Reading;
 use crate::program::{Invocation, dpkg};
 use crate::sizes::apt as bytes;
@@ -15,19 +15,15 @@ use fleet::packages::{
 };
 use fleet::web::{self, Unfetched, Url};
 
-pub(super) async fn install(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
-    let _held = match begin(invocation, wishes).await {
+pub(super) async fn install(invocation: &mut Invocation, args: &Args) -> u8 {
+    let _held = match begin(invocation, args).await {
         Ok(held) => held,
         Err(status) => return status,
     };
-    let requests: Vec<Request> = wishes
-        .names
-        .iter()
-        .map(|name| Request::parse(name))
-        .collect();
+    let requests: Vec<Request> = args.names.iter().map(|name| Request::parse(name)).collect();
     assume_unknown(invocation, &requests);
-    let packages = wishes.places.packages(invocation);
-    let recommended = match wishes.skips_recommended {
+    let packages = args.places.packages(invocation);
+    let recommended = match args.skips_recommended {
         true => Recommended::Named,
         false => Recommended::Installed,
     };
@@ -35,62 +31,62 @@ pub(super) async fn install(invocation: &mut Invocation, wishes: &Wishes) -> u8 
         Ok(plan) => plan,
         Err(unavailable) => return complain(invocation, &unavailable),
     };
-    if wishes.reinstalls {
+    if args.reinstalls {
         for (name, _) in std::mem::take(&mut plan.already) {
             let here = packages.get(&name).map(|one| Arc::clone(&one.package));
             plan.upgrade.extend(here);
         }
     }
-    if !plan.downgrade.is_empty() && wishes.yes && !wishes.allows_downgrades {
+    if !plan.downgrade.is_empty() && args.yes && !args.allows_downgrades {
         announce(invocation, &packages, &plan);
         invocation
             .complain("E: Packages were downgraded and -y was used without --allow-downgrades.\n");
         return 100;
     }
-    carry_out(invocation, wishes, &packages, plan, false).await
+    carry_out(invocation, args, &packages, plan, false).await
 }
 
-pub(super) async fn remove(invocation: &mut Invocation, wishes: &Wishes, purges: bool) -> u8 {
-    let _held = match begin(invocation, wishes).await {
+pub(super) async fn remove(invocation: &mut Invocation, args: &Args, purges: bool) -> u8 {
+    let _held = match begin(invocation, args).await {
         Ok(held) => held,
         Err(status) => return status,
     };
     let packages = invocation.host(|host| host.packages.clone());
-    let mut plan = match plan_remove(&packages, &wishes.names, purges || wishes.purges) {
+    let mut plan = match plan_remove(&packages, &args.names, purges || args.purges) {
         Ok(plan) => plan,
         Err(unavailable) => return complain(invocation, &unavailable),
     };
-    if wishes.removes_unneeded {
+    if args.removes_unneeded {
         plan.remove.extend(unneeded(&packages, &plan.remove));
     }
-    for name in &wishes.names {
+    for name in &args.names {
         if !plan.remove.contains(name) {
             invocation.print(&format!(
                 "Package '{name}' is not installed, so not removed\n"
             ));
         }
     }
-    carry_out(invocation, wishes, &packages, plan, purges || wishes.purges).await
+    carry_out(invocation, args, &packages, plan, purges || args.purges).await
 }
 
-pub(super) async fn autoremove(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
+pub(super) async fn autoremove(invocation: &mut Invocation, args: &Args) -> u8 {
     if let Some(status) = lock::needs_root(invocation, lock::Which::Packages) {
         return status;
     }
-    let _held = match take(invocation, wishes).await {
+    let _held = match take(invocation, args).await {
         Ok(held) => held,
         Err(status) => return status,
     };
-    read_lists(invocation, wishes);
+    read_lists(invocation, args);
     let packages = invocation.host(|host| host.packages.clone());
     let plan = Plan {
         remove: unneeded(&packages, &[]),
         ..Plan::default()
     };
-    carry_out(invocation, wishes, &packages, plan, wishes.purges).await
+    carry_out(invocation, args, &packages, plan, args.purges).await
 }
 
-pub(super) async fn upgrade(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
+pub(super) async fn upgrade(invocation: &mut Invocation, args: &Args) -> u8 {
     let packages = invocation.host(|host| host.packages.clone());
     let is_behind = |one: &&Arc<Installed>| {
         let candidate = packages.candidate(&one.package.name);
@@ -100,34 +96,34 @@ pub(super) async fn upgrade(invocation: &mut Invocation, wishes: &Wishes) -> u8 
     };
     let behind = packages.installed.values().filter(is_behind);
     let names = behind.map(|one| one.package.name.clone()).collect();
-    let wishes = Wishes {
+    let args = Args {
         names,
-        ..wishes.clone()
+        ..args.clone()
     };
-    install(invocation, &wishes).await
+    install(invocation, &args).await
 }
 
 /// Gets ready to change packages: with the lock, unless somebody has left dpkg half way.
-async fn begin(invocation: &mut Invocation, wishes: &Wishes) -> Result<Option<lock::Held>, u8> {
+async fn begin(invocation: &mut Invocation, args: &Args) -> Result<Option<lock::Held>, u8> {
     if let Some(status) = lock::needs_root(invocation, lock::Which::Packages) {
         return Err(status);
     }
-    let held = take(invocation, wishes).await?;
+    let held = take(invocation, args).await?;
     invocation.spend(fleet::time::of("apt-get")).await;
     if let Some(status) = refuse_interrupted(invocation) {
         return Err(status);
     }
-    read_lists(invocation, wishes);
+    read_lists(invocation, args);
     Ok(held)
 }
 
 /// Takes the lock; a simulation (`-s`) needs none.
-async fn take(invocation: &mut Invocation, wishes: &Wishes) -> Result<Option<lock::Held>, u8> {
+async fn take(invocation: &mut Invocation, args: &Args) -> Result<Option<lock::Held>, u8> {
     let which = lock::Which::Packages;
-    if wishes.simulates {
+    if args.simulates {
         return Ok(None);
     }
-    match lock::take(invocation, which, wishes.lock_timeout).await {
+    match lock::take(invocation, which, args.lock_timeout).await {
         Ok(held) => Ok(Some(held)),
         Err(holder) => Err(lock::complain(invocation, which, &holder)),
     }
@@ -145,8 +141,8 @@ fn refuse_interrupted(invocation: &mut Invocation) -> Option<u8> {
     Some(100)
 }
 
-fn read_lists(invocation: &mut Invocation, wishes: &Wishes) {
-    if wishes.quiet >= 2 {
+fn read_lists(invocation: &mut Invocation, args: &Args) {
+    if args.quiet >= 2 {
         return;
     }
     invocation.print("Reading package lists...\nBuilding dependency tree...\n");
@@ -341,7 +337,7 @@ fn unneeded_after(packages: &Packages, removed: &[String]) -> Vec<String> {
 
 async fn carry_out(
     invocation: &mut Invocation,
-    wishes: &Wishes,
+    args: &Args,
     packages: &Packages,
     plan: Plan,
     purges: bool,
@@ -360,49 +356,49 @@ async fn carry_out(
             .collect(),
         ..plan.clone()
     };
-    if wishes.quiet < 2 {
+    if args.quiet < 2 {
         announce(invocation, packages, &shown);
     }
     for (name, _) in &plan.already {
         invocation.host(|host| set_automatic(&mut host.packages, name, false));
     }
-    if wishes.simulates {
+    if args.simulates {
         simulate(invocation, packages, &plan);
         return 0;
     }
     if plan.is_empty() {
         return 0;
     }
-    if !held(packages, &plan).is_empty() && wishes.yes && !wishes.changes_held {
+    if !held(packages, &plan).is_empty() && args.yes && !args.changes_held {
         invocation.complain(
             "E: Held packages were changed and -y was used without --allow-change-held-packages.\n",
         );
         return 100;
     }
     let asks = !plan.remove.is_empty() || !plan.automatic.is_empty();
-    if asks && !wishes.yes && wishes.quiet < 2 {
+    if asks && !args.yes && args.quiet < 2 {
         invocation.print("Do you want to continue? [Y/n] Abort.\n");
         return 1;
     }
-    let archives = wishes.places.archives.as_deref();
+    let archives = args.places.archives.as_deref();
     if let Some(status) = place::lacking(invocation, archives, "Archives") {
         return status;
     }
-    let fetched = match fetch(invocation, wishes, packages, &plan).await {
+    let fetched = match fetch(invocation, args, packages, &plan).await {
         Ok(fetched) => fetched,
         Err(status) => return status,
     };
     if let Some(status) = check_room(invocation, fetched, &plan) {
         return status;
     }
-    if wishes.only_downloads {
+    if args.only_downloads {
         local::keep(invocation, archives, &plan.unpacks());
-        if wishes.quiet < 2 {
+        if args.quiet < 2 {
             invocation.print("Download complete and in download only mode\n");
         }
         return 0;
     }
-    invocation.is_on_terminal = wishes.quiet < 2;
+    invocation.is_on_terminal = args.quiet < 2;
     let failed_ones = change(invocation, packages, &plan, purges).await;
     invocation.is_on_terminal = false;
     let now = invocation.now();
@@ -519,7 +515,7 @@ fn check_room(invocation: &mut Invocation, fetched: u64, plan: &Plan) -> Option<
 /// Fetches the archives; returns how many bytes they have.
 async fn fetch(
     invocation: &mut Invocation,
-    wishes: &Wishes,
+    args: &Args,
     packages: &Packages,
     plan: &Plan,
 ) -> Result<u64, u8> {
@@ -535,7 +531,7 @@ async fn fetch(
         .filter_map(|name| packages.get(name))
         .map(|one| one.package.installed_size as i64)
         .sum();
-    if wishes.quiet < 2 {
+    if args.quiet < 2 {
         if !unpacks.is_empty() {
             invocation.print(&format!("Need to get {} of archives.\n", bytes(total)));
         }
@@ -559,7 +555,7 @@ async fn fetch(
             "{url} {suite}/{component} {own} {} {} {}",
             package.name, package.architecture, package.version
         );
-        if wishes.quiet < 2 {
+        if args.quiet < 2 {
             let size = bytes(package.size);
             invocation.print(&format!("Get:{} {line} [{size}]\n", index + 1));
         }
@@ -588,7 +584,7 @@ async fn fetch(
         );
     }
     let time = invocation.fleet.elapsed() - started;
-    if !unpacks.is_empty() && wishes.quiet < 2 {
+    if !unpacks.is_empty() && args.quiet < 2 {
         let rate = total as f64 / time.as_secs_f64().max(0.01);
         invocation.print(&format!(
             "Fetched {} in {} ({}/s)\n",

@@ -32,9 +32,9 @@ pub(crate) const PROGRAMS: &[Program] = &[
     },
 ];
 
-/// What was asked for besides verb and names.
+/// The parsed command line, without the verb and the names.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Wishes {
+pub(super) struct Args {
     pub(super) yes: bool,
     pub(super) quiet: u8,
     pub(super) simulates: bool,
@@ -74,81 +74,81 @@ fn apt(invocation: &mut Invocation) -> BoxFuture<'_, u8> {
 }
 
 async fn run(invocation: &mut Invocation) -> u8 {
-    let wishes = match parse(&invocation.arguments) {
-        Ok(wishes) => wishes,
+    let args = match parse(&invocation.arguments) {
+        Ok(args) => args,
         Err(option) => return invocation.not_simulated(&format!("option {option}")),
     };
-    let mut names = wishes.names.clone();
+    let mut names = args.names.clone();
     if names.is_empty() {
         return invocation.not_simulated("no verb");
     }
     let verb = names.remove(0);
-    let wishes = Wishes { names, ..wishes };
+    let args = Args { names, ..args };
     match verb.as_str() {
-        "update" => update::update(invocation, &wishes).await,
-        "install" | "reinstall" => change::install(invocation, &wishes).await,
-        "remove" => change::remove(invocation, &wishes, false).await,
-        "purge" => change::remove(invocation, &wishes, true).await,
-        "autoremove" | "autopurge" => change::autoremove(invocation, &wishes).await,
-        "upgrade" | "dist-upgrade" | "full-upgrade" => change::upgrade(invocation, &wishes).await,
+        "update" => update::update(invocation, &args).await,
+        "install" | "reinstall" => change::install(invocation, &args).await,
+        "remove" => change::remove(invocation, &args, false).await,
+        "purge" => change::remove(invocation, &args, true).await,
+        "autoremove" | "autopurge" => change::autoremove(invocation, &args).await,
+        "upgrade" | "dist-upgrade" | "full-upgrade" => change::upgrade(invocation, &args).await,
         "clean" | "autoclean" | "check" => 0,
         other => invocation.not_simulated(&format!("verb {other}")),
     }
 }
 
-fn parse(arguments: &[String]) -> Result<Wishes, String> {
-    let mut wishes = Wishes::default();
+fn parse(arguments: &[String]) -> Result<Args, String> {
+    let mut args = Args::default();
     let mut words = arguments.iter();
     while let Some(word) = words.next() {
         match word.as_str() {
-            "-y" | "--yes" | "--assume-yes" => wishes.yes = true,
-            "-q" | "--quiet" => wishes.quiet += 1,
-            "-qq" => wishes.quiet += 2,
+            "-y" | "--yes" | "--assume-yes" => args.yes = true,
+            "-q" | "--quiet" => args.quiet += 1,
+            "-qq" => args.quiet += 2,
             "-qy" | "-yq" => {
-                wishes.yes = true;
-                wishes.quiet += 1;
+                args.yes = true;
+                args.quiet += 1;
             }
             "-yqq" | "-qqy" => {
-                wishes.yes = true;
-                wishes.quiet += 2;
+                args.yes = true;
+                args.quiet += 2;
             }
-            "-s" | "--simulate" | "--dry-run" | "--just-print" => wishes.simulates = true,
-            "-d" | "--download-only" => wishes.only_downloads = true,
-            "--reinstall" => wishes.reinstalls = true,
-            "--allow-downgrades" => wishes.allows_downgrades = true,
-            "--purge" => wishes.purges = true,
-            "--allow-change-held-packages" => wishes.changes_held = true,
-            "--auto-remove" | "--autoremove" => wishes.removes_unneeded = true,
-            "--no-install-recommends" => wishes.skips_recommended = true,
+            "-s" | "--simulate" | "--dry-run" | "--just-print" => args.simulates = true,
+            "-d" | "--download-only" => args.only_downloads = true,
+            "--reinstall" => args.reinstalls = true,
+            "--allow-downgrades" => args.allows_downgrades = true,
+            "--purge" => args.purges = true,
+            "--allow-change-held-packages" => args.changes_held = true,
+            "--auto-remove" | "--autoremove" => args.removes_unneeded = true,
+            "--no-install-recommends" => args.skips_recommended = true,
             "-f"
             | "--fix-broken"
             | "--no-install-suggests"
             | "--force-yes"
             | "-m"
             | "--fix-missing" => {}
-            "-o" | "--option" => option(&mut wishes, words.next().ok_or("-o")?)?,
+            "-o" | "--option" => option(&mut args, words.next().ok_or("-o")?)?,
             word => match word
                 .strip_prefix("-o")
                 .or_else(|| word.strip_prefix("--option="))
             {
-                Some(rest) => option(&mut wishes, rest)?,
+                Some(rest) => option(&mut args, rest)?,
                 None if word.starts_with('-') => return Err(word.to_owned()),
-                None => wishes.names.push(word.to_owned()),
+                None => args.names.push(word.to_owned()),
             },
         }
     }
-    Ok(wishes)
+    Ok(args)
 }
 
 /// Settings that change nothing here, or that are known.
-fn option(wishes: &mut Wishes, text: &str) -> Result<(), String> {
+fn option(args: &mut Args, text: &str) -> Result<(), String> {
     let (name, value) = text.split_once('=').unwrap_or((text, ""));
-    if wishes.places.set(&name.to_ascii_lowercase(), value) {
+    if args.places.set(&name.to_ascii_lowercase(), value) {
         return Ok(());
     }
     match name.to_ascii_lowercase().as_str() {
         "dpkg::lock::timeout" => {
-            wishes.lock_timeout = match value.parse::<i64>() {
+            args.lock_timeout = match value.parse::<i64>() {
                 Ok(seconds) if seconds < 0 => u64::MAX,
                 Ok(seconds) => seconds.unsigned_abs(),
                 Err(_) => return Err(format!("-o {text}")),

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::place::Places;
-use super::{Wishes, duration, local, lock, place};
+use super::{Args, duration, local, lock, place};
 use crate::program::Invocation;
 use crate::sizes::apt as bytes;
 use fleet::fetch;
@@ -51,7 +51,7 @@ enum Fetched {
     },
 }
 
-pub(super) async fn update(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
+pub(super) async fn update(invocation: &mut Invocation, args: &Args) -> u8 {
     if let Some(status) = lock::needs_root(invocation, lock::Which::Lists) {
         return status;
     }
@@ -62,10 +62,10 @@ pub(super) async fn update(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
             return lock::complain(invocation, lock::Which::Lists, &holder);
         }
     };
-    if let Some(status) = place::lacking(invocation, wishes.places.lists.as_deref(), "List") {
+    if let Some(status) = place::lacking(invocation, args.places.lists.as_deref(), "List") {
         return status;
     }
-    let sources = match invocation.host(|host| sources(&host.files, &wishes.places)) {
+    let sources = match invocation.host(|host| sources(&host.files, &args.places)) {
         Ok(sources) => sources,
         Err(said) => {
             invocation.complain(&said);
@@ -86,7 +86,7 @@ pub(super) async fn update(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
                 shown.push_str(&line.replace("Get:", &format!("Get:{number}")));
                 indexes.push(list);
             }
-            Fetched::Lists(lists, _) if is_known(invocation, &lists, &wishes.places) => {
+            Fetched::Lists(lists, _) if is_known(invocation, &lists, &args.places) => {
                 shown.push_str(&format!("Hit:{number} {url} {suite} InRelease\n"));
                 indexes.extend(lists);
             }
@@ -127,7 +127,7 @@ pub(super) async fn update(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
             }
         }
     }
-    if let Some(directory) = &wishes.places.lists {
+    if let Some(directory) = &args.places.lists {
         invocation.host(|host| {
             let lists = Arc::make_mut(&mut host.packages.lists);
             lists.insert(directory.clone(), Arc::new(indexes));
@@ -137,10 +137,10 @@ pub(super) async fn update(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
         remember(invocation, &sources);
     }
     let time = invocation.fleet.elapsed() - started;
-    if wishes.quiet < 2 {
+    if args.quiet < 2 {
         invocation.print(&shown);
     }
-    if total > 0 && wishes.quiet < 2 {
+    if total > 0 && args.quiet < 2 {
         let rate = total as f64 / time.as_secs_f64().max(0.01);
         let (total, rate) = (bytes(total), bytes(rate as u64));
         invocation.print(&format!(
@@ -148,7 +148,7 @@ pub(super) async fn update(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
             duration(time)
         ));
     }
-    if wishes.quiet < 2 {
+    if args.quiet < 2 {
         invocation.print("Reading package lists...\n");
     }
     drop(held);

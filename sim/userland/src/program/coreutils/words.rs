@@ -1,7 +1,7 @@
 //! What coreutils complain of, in the words of each implementation: GNU's first (9.1 of Debian 12), then those
 //! of uutils (0.8.0).
 //!
-//! Only what they say differently is here, a function for each complaint; the rest stands where it is said.
+//! Only what they say differently is here, a function for each diagnostic; the rest stands where it is said.
 
 use super::Coreutils;
 use fleet::files::Errno;

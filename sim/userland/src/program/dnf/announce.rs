@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::repository::Settings;
 use super::table::{self, WIDTH};
-use super::transaction::{Way, kept_at, origin, way};
+use super::transaction::{Change, change_of, kept_at, origin};
 use crate::program::Invocation;
 use crate::sizes::dnf as number;
 use fleet::packages::Package;
@@ -20,9 +20,9 @@ struct Line {
 
 /// Shows what will happen.
 pub(super) fn announce(invocation: &mut Invocation, plan: &Plan, may_erase: bool) {
-    let arriving = |way_wanted: Way, reason: Option<Reason>| {
+    let arriving = |wanted: Change, reason: Option<Reason>| {
         let own = plan.arrivals.iter().filter(move |one| {
-            way(one) == way_wanted && reason.is_none_or(|reason| one.reason == reason)
+            change_of(one) == wanted && reason.is_none_or(|reason| one.reason == reason)
         });
         own.map(|one| Line {
             package: Arc::clone(&one.offer.package),
@@ -57,21 +57,21 @@ pub(super) fn announce(invocation: &mut Invocation, plan: &Plan, may_erase: bool
         "Skipping packages with conflicts:\n(add '{force}' to command line to force their upgrade)"
     );
     let groups = [
-        ("Installing", arriving(Way::Install, Some(Reason::Asked))),
-        ("Upgrading", arriving(Way::Upgrade, None)),
-        ("Reinstalling", arriving(Way::Reinstall, None)),
+        ("Installing", arriving(Change::Install, Some(Reason::Asked))),
+        ("Upgrading", arriving(Change::Upgrade, None)),
+        ("Reinstalling", arriving(Change::Reinstall, None)),
         (
             "Installing dependencies",
-            arriving(Way::Install, Some(Reason::Dependency)),
+            arriving(Change::Install, Some(Reason::Dependency)),
         ),
         (
             "Installing weak dependencies",
-            arriving(Way::Install, Some(Reason::Recommended)),
+            arriving(Change::Install, Some(Reason::Recommended)),
         ),
         ("Removing", going(Reason::Asked)),
         ("Removing dependent packages", going(Reason::Dependency)),
         ("Removing unused dependencies", going(Reason::Unused)),
-        ("Downgrading", arriving(Way::Downgrade, None)),
+        ("Downgrading", arriving(Change::Downgrade, None)),
         (skipping.as_str(), skipped.collect()),
     ];
     let text = table_of(&groups);
@@ -184,7 +184,8 @@ pub(super) fn say_sizes(invocation: &mut Invocation, settings: &Settings, plan: 
     }
     let only_arrives = plan.removals.is_empty()
         && plan.arrivals.iter().all(|one| {
-            matches!(way(one), Way::Install | Way::Reinstall) && one.obsoleted.is_empty()
+            matches!(change_of(one), Change::Install | Change::Reinstall)
+                && one.obsoleted.is_empty()
         });
     if only_arrives && !plan.arrivals.is_empty() {
         let grown: u64 = arriving().map(|package| package.installed_size).sum();

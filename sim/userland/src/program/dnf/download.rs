@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use super::args::Args;
 use super::repository::{Repo, Settings};
 use super::table::{WIDTH, transfer};
 use super::transaction::kept_at;
-use super::wishes::Wishes;
 use crate::program::Invocation;
 use crate::program::rpm::fetch::{self, Failure, Verdict};
 use crate::program::rpm::keys;
@@ -28,7 +28,7 @@ fn keep(invocation: &Invocation, path: &str) {
 /// Fetches packages and judges their signatures.
 pub(super) async fn download(
     invocation: &mut Invocation,
-    wishes: &Wishes,
+    args: &Args,
     settings: &Settings,
     metadata: &BTreeMap<String, Metadata>,
     plan: &Plan,
@@ -36,7 +36,7 @@ pub(super) async fn download(
     if plan.arrivals.is_empty() {
         return Ok(());
     }
-    if !wishes.is_quiet {
+    if !args.is_quiet {
         invocation.print("Downloading Packages:\n");
     }
     let mut arrivals: Vec<&Arrival> = plan.arrivals.iter().collect();
@@ -51,13 +51,13 @@ pub(super) async fn download(
         let before = invocation.fleet.elapsed();
         let kept = kept_at(settings, arrival);
         if invocation.host(|host| host.files.exists(&kept)) {
-            if !wishes.is_quiet {
+            if !args.is_quiet {
                 let text = format!("[SKIPPED] {}.rpm: Already downloaded", nvra(package));
                 invocation.print(&format!("{text:<79}\n"));
             }
             continue;
         }
-        if wishes.is_cached {
+        if args.is_cached {
             let name = nvra(package);
             invocation.complain(&format!(
                 "Error opening {kept}: No such file or directory\nPackage \"{name}\" from repository \
@@ -73,7 +73,7 @@ pub(super) async fn download(
         }
         total += package.size;
         keep(invocation, &kept);
-        if !wishes.is_quiet {
+        if !args.is_quiet {
             let name = match count {
                 1 => format!("{}.rpm", nvra(package)),
                 count => format!("({}/{count}): {}.rpm", index + 1, nvra(package)),
@@ -82,7 +82,7 @@ pub(super) async fn download(
             invocation.print(&transfer(&name, package.size, time));
         }
     }
-    if !wishes.is_quiet && total > 0 {
+    if !args.is_quiet && total > 0 {
         let time = invocation.fleet.elapsed() - started;
         let line = transfer("Total", total, time);
         // This line alone has a blank more at its end.
@@ -96,7 +96,7 @@ pub(super) async fn download(
             continue;
         };
         if repo.checks_keys {
-            check_key(invocation, wishes, repo, from, &arrival.offer.package).await?;
+            check_key(invocation, args, repo, from, &arrival.offer.package).await?;
         }
     }
     Ok(())
@@ -117,13 +117,13 @@ fn say_failed(invocation: &mut Invocation, failure: &Failure, url: &str, name: &
 /// Checks the signature of a package; fetches the keys of its repository where that helps.
 async fn check_key(
     invocation: &mut Invocation,
-    wishes: &Wishes,
+    args: &Args,
     repo: &Repo,
     from: &Metadata,
     package: &Package,
 ) -> Result<(), u8> {
     let file = format!("{}.rpm", nvra(package));
-    let complaint = match fetch::judge(invocation, from) {
+    let diagnostic = match fetch::judge(invocation, from) {
         Verdict::Good => return Ok(()),
         Verdict::Unsigned => format!("Package {file} is not signed\n"),
         Verdict::Unknown if repo.keys.is_empty() => {
@@ -131,7 +131,7 @@ async fn check_key(
         }
         Verdict::Unknown => {
             for address in &repo.keys {
-                import(invocation, wishes, repo, address).await?;
+                import(invocation, args, repo, address).await?;
             }
             if fetch::judge(invocation, from) == Verdict::Good {
                 return Ok(());
@@ -144,14 +144,14 @@ async fn check_key(
             )
         }
     };
-    invocation.complain(&complaint);
-    say_kept(invocation, wishes);
+    invocation.complain(&diagnostic);
+    say_kept(invocation, args);
     invocation.complain("Error: GPG check FAILED\n");
     Err(1)
 }
 
-fn say_kept(invocation: &mut Invocation, wishes: &Wishes) {
-    if !wishes.is_quiet {
+fn say_kept(invocation: &mut Invocation, args: &Args) {
+    if !args.is_quiet {
         invocation.print(
             "The downloaded packages were saved in cache until the next successful \
              transaction.\nYou can remove cached packages by executing 'dnf clean packages'.\n",
@@ -162,7 +162,7 @@ fn say_kept(invocation: &mut Invocation, wishes: &Wishes) {
 /// Takes the keys up that an address holds.
 async fn import(
     invocation: &mut Invocation,
-    wishes: &Wishes,
+    args: &Args,
     repo: &Repo,
     address: &str,
 ) -> Result<(), u8> {
@@ -182,7 +182,7 @@ async fn import(
             let started = invocation.fleet.elapsed();
             let found = fetch::page(invocation, address).await;
             let time = invocation.fleet.elapsed() - started;
-            if !wishes.is_quiet {
+            if !args.is_quiet {
                 let size = found.as_ref().map_or(335, |(text, _)| text.len() as u64);
                 invocation.print(&transfer(&repo.name, size, time));
             }
@@ -202,7 +202,7 @@ async fn import(
         Ok(text) => text,
         Err(said) => {
             invocation.complain(&said);
-            say_kept(invocation, wishes);
+            say_kept(invocation, args);
             return Err(1);
         }
     };
@@ -218,7 +218,7 @@ async fn import(
             groups.join(" ")
         ));
         keys::trust(invocation, &key);
-        if !wishes.is_quiet {
+        if !args.is_quiet {
             invocation.print("Key imported successfully\n");
         }
     }

@@ -1,8 +1,8 @@
 //! What is to be done, as the words of a command line mean it.
 
+use super::args::Args;
 use super::problem::Ask;
 use super::select;
-use super::wishes::Wishes;
 use crate::program::Invocation;
 use fleet::packages::rpm::nevra;
 use fleet::packages::rpm::plan::{Job, Offer, Pool};
@@ -11,43 +11,39 @@ use fleet::packages::rpm::version::compare;
 /// Returns what is to be done, and what was asked for.
 pub(super) fn jobs(
     invocation: &mut Invocation,
-    wishes: &Wishes,
+    args: &Args,
     pool: &Pool,
 ) -> Result<(Vec<Job>, Ask), u8> {
-    match wishes.command.as_str() {
-        "install" => installs(invocation, wishes, pool).map(|jobs| (jobs, Ask::Install)),
-        "remove" => removals(invocation, wishes, pool).map(|jobs| (jobs, Ask::Install)),
+    match args.command.as_str() {
+        "install" => installs(invocation, args, pool).map(|jobs| (jobs, Ask::Install)),
+        "remove" => removals(invocation, args, pool).map(|jobs| (jobs, Ask::Install)),
         "autoremove" => Ok((unneeded(pool), Ask::Install)),
-        "reinstall" => reinstalls(invocation, wishes, pool).map(|jobs| (jobs, Ask::Install)),
-        "downgrade" => downgrades(invocation, wishes, pool).map(|jobs| (jobs, Ask::Upgrade)),
-        _ if wishes.names.is_empty() => Ok((everything(pool), Ask::UpgradeAll)),
-        _ => upgrades(invocation, wishes, pool).map(|jobs| (jobs, Ask::Upgrade)),
+        "reinstall" => reinstalls(invocation, args, pool).map(|jobs| (jobs, Ask::Install)),
+        "downgrade" => downgrades(invocation, args, pool).map(|jobs| (jobs, Ask::Upgrade)),
+        _ if args.names.is_empty() => Ok((everything(pool), Ask::UpgradeAll)),
+        _ => upgrades(invocation, args, pool).map(|jobs| (jobs, Ask::Upgrade)),
     }
 }
 
-pub(super) fn say(invocation: &mut Invocation, wishes: &Wishes, text: &str) {
-    if !wishes.is_quiet {
+pub(super) fn say(invocation: &mut Invocation, args: &Args, text: &str) {
+    if !args.is_quiet {
         invocation.print(&format!("{text}\n"));
     }
 }
 
-fn installs(invocation: &mut Invocation, wishes: &Wishes, pool: &Pool) -> Result<Vec<Job>, u8> {
+fn installs(invocation: &mut Invocation, args: &Args, pool: &Pool) -> Result<Vec<Job>, u8> {
     let (mut jobs, mut missing) = (Vec::new(), Vec::new());
-    for name in &wishes.names {
+    for name in &args.names {
         let offers = select::offers_for(pool, name);
         let here = select::here_for(pool, name);
         if offers.is_empty() && here.is_empty() {
-            say(
-                invocation,
-                wishes,
-                &format!("No match for argument: {name}"),
-            );
+            say(invocation, args, &format!("No match for argument: {name}"));
             missing.push(name.clone());
             continue;
         }
         for one in &here {
             let text = format!("Package {} is already installed.", nevra(&one.package));
-            say(invocation, wishes, &text);
+            say(invocation, args, &text);
             set_asked_for(invocation, &one.package.name);
         }
         // Of every name that is meant the best one; nothing older than what is there, unless the
@@ -78,7 +74,7 @@ fn installs(invocation: &mut Invocation, wishes: &Wishes, pool: &Pool) -> Result
             }
         }
     }
-    if missing.is_empty() || wishes.skips_broken {
+    if missing.is_empty() || args.skips_broken {
         return Ok(jobs);
     }
     let names = missing.join(" ");
@@ -94,16 +90,12 @@ fn set_asked_for(invocation: &Invocation, name: &str) {
     });
 }
 
-fn removals(invocation: &mut Invocation, wishes: &Wishes, pool: &Pool) -> Result<Vec<Job>, u8> {
+fn removals(invocation: &mut Invocation, args: &Args, pool: &Pool) -> Result<Vec<Job>, u8> {
     let mut jobs = Vec::new();
-    for name in &wishes.names {
+    for name in &args.names {
         let here = select::here_for(pool, name);
         if here.is_empty() {
-            say(
-                invocation,
-                wishes,
-                &format!("No match for argument: {name}"),
-            );
+            say(invocation, args, &format!("No match for argument: {name}"));
         }
         jobs.extend(
             here.into_iter()
@@ -120,11 +112,11 @@ fn removals(invocation: &mut Invocation, wishes: &Wishes, pool: &Pool) -> Result
         return Err(1);
     }
     if jobs.is_empty() {
-        if !wishes.is_quiet {
+        if !args.is_quiet {
             invocation.complain("No packages marked for removal.\n");
         }
-        say(invocation, wishes, "Dependencies resolved.");
-        say(invocation, wishes, "Nothing to do.\nComplete!");
+        say(invocation, args, "Dependencies resolved.");
+        say(invocation, args, "Nothing to do.\nComplete!");
         return Err(0);
     }
     Ok(jobs)
@@ -156,20 +148,16 @@ fn unneeded(pool: &Pool) -> Vec<Job> {
         .collect()
 }
 
-fn reinstalls(invocation: &mut Invocation, wishes: &Wishes, pool: &Pool) -> Result<Vec<Job>, u8> {
+fn reinstalls(invocation: &mut Invocation, args: &Args, pool: &Pool) -> Result<Vec<Job>, u8> {
     let mut jobs = Vec::new();
-    for name in &wishes.names {
+    for name in &args.names {
         let here = select::here_for(pool, name);
         if here.is_empty() {
             if !select::offers_for(pool, name).is_empty() {
                 let text = format!("Package {name} available, but not installed.");
-                say(invocation, wishes, &text);
+                say(invocation, args, &text);
             }
-            say(
-                invocation,
-                wishes,
-                &format!("No match for argument: {name}"),
-            );
+            say(invocation, args, &format!("No match for argument: {name}"));
         }
         for one in here {
             let offers = pool.offers_of(&one.package.name).into_iter();
@@ -179,7 +167,7 @@ fn reinstalls(invocation: &mut Invocation, wishes: &Wishes, pool: &Pool) -> Resu
                 None => {
                     let name = nevra(&one.package);
                     let text = format!("Installed package {name} not available.");
-                    say(invocation, wishes, &text);
+                    say(invocation, args, &text);
                 }
             }
         }
@@ -195,9 +183,9 @@ fn some(invocation: &mut Invocation, jobs: Vec<Job>, verb: &str) -> Result<Vec<J
     Ok(jobs)
 }
 
-fn downgrades(invocation: &mut Invocation, wishes: &Wishes, pool: &Pool) -> Result<Vec<Job>, u8> {
+fn downgrades(invocation: &mut Invocation, args: &Args, pool: &Pool) -> Result<Vec<Job>, u8> {
     let mut jobs = Vec::new();
-    for word in &wishes.names {
+    for word in &args.names {
         let offers = select::offers_for(pool, word);
         let named = pool
             .here
@@ -205,11 +193,7 @@ fn downgrades(invocation: &mut Invocation, wishes: &Wishes, pool: &Pool) -> Resu
             .map(|one| one.package.name.clone());
         let name = offers.first().map(|one| one.package.name.clone()).or(named);
         let Some(here) = name.and_then(|name| pool.here.get(&name)) else {
-            say(
-                invocation,
-                wishes,
-                &format!("No match for argument: {word}"),
-            );
+            say(invocation, args, &format!("No match for argument: {word}"));
             continue;
         };
         let is_older = |one: &&&Offer| {
@@ -220,7 +204,7 @@ fn downgrades(invocation: &mut Invocation, wishes: &Wishes, pool: &Pool) -> Resu
             Some(offer) => jobs.push(Job::Install(vec![(*offer).clone()])),
             None if offers.is_empty() => {
                 let text = format!("Packages for argument {word} available, but not installed.");
-                say(invocation, wishes, &text);
+                say(invocation, args, &text);
             }
             None => invocation.complain(&format!(
                 "Package {} of lowest version already installed, cannot downgrade it.\n",
@@ -242,28 +226,20 @@ fn everything(pool: &Pool) -> Vec<Job> {
     jobs
 }
 
-fn upgrades(invocation: &mut Invocation, wishes: &Wishes, pool: &Pool) -> Result<Vec<Job>, u8> {
+fn upgrades(invocation: &mut Invocation, args: &Args, pool: &Pool) -> Result<Vec<Job>, u8> {
     let (mut jobs, mut is_known) = (Vec::new(), false);
-    for word in &wishes.names {
+    for word in &args.names {
         let offers = select::offers_for(pool, word);
         let here = select::here_for(pool, word);
         if offers.is_empty() && here.is_empty() {
-            say(
-                invocation,
-                wishes,
-                &format!("No match for argument: {word}"),
-            );
+            say(invocation, args, &format!("No match for argument: {word}"));
             continue;
         }
         let is_there = |offer: &&&Offer| pool.here.contains_key(&offer.package.name);
         if here.is_empty() && !offers.iter().any(|offer| is_there(&offer)) {
             let text = format!("Packages for argument {word} available, but not installed.");
-            say(invocation, wishes, &text);
-            say(
-                invocation,
-                wishes,
-                &format!("No match for argument: {word}"),
-            );
+            say(invocation, args, &text);
+            say(invocation, args, &format!("No match for argument: {word}"));
             continue;
         }
         is_known = true;

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use super::args::Args;
 use super::repository::{self, Settings};
 use super::select::{here_for, is_meant, offers_for, pool};
 use super::table::{self, WIDTH};
 use super::transaction::origin;
-use super::wishes::Wishes;
 use crate::program::Invocation;
 use crate::sizes::dnf as number;
 use fleet::packages::Package;
@@ -22,39 +22,35 @@ struct Row {
     repository: String,
 }
 
-pub(super) async fn run(invocation: &mut Invocation, wishes: &Wishes, settings: &Settings) -> u8 {
+pub(super) async fn run(invocation: &mut Invocation, args: &Args, settings: &Settings) -> u8 {
     let only_here =
-        wishes.has("--installed") || wishes.names.first().is_some_and(|word| word == "installed");
-    let metadata = match wishes.command.as_str() {
+        args.has("--installed") || args.names.first().is_some_and(|word| word == "installed");
+    let metadata = match args.command.as_str() {
         "list" | "info" | "repoquery" if only_here => BTreeMap::new(),
-        _ => match repository::load(invocation, wishes, settings, wishes.age()).await {
+        _ => match repository::load(invocation, args, settings, args.age()).await {
             Ok(metadata) => metadata,
             Err(status) => return status,
         },
     };
-    let pool = pool(invocation, wishes, settings, &metadata);
-    match wishes.command.as_str() {
-        "list" | "info" => list(invocation, wishes, &pool),
-        "repoquery" => repoquery(invocation, wishes, &pool),
-        "search" => search(invocation, wishes, &pool),
-        "provides" => provides(invocation, wishes, &pool),
-        _ => check_update(invocation, wishes, &pool),
+    let pool = pool(invocation, args, settings, &metadata);
+    match args.command.as_str() {
+        "list" | "info" => list(invocation, args, &pool),
+        "repoquery" => repoquery(invocation, args, &pool),
+        "search" => search(invocation, args, &pool),
+        "provides" => provides(invocation, args, &pool),
+        _ => check_update(invocation, args, &pool),
     }
 }
 
 /// `dnf repolist`.
-pub(super) fn repositories(
-    invocation: &mut Invocation,
-    wishes: &Wishes,
-    settings: &Settings,
-) -> u8 {
-    let first = wishes.names.first().map(String::as_str);
+pub(super) fn repositories(invocation: &mut Invocation, args: &Args, settings: &Settings) -> u8 {
+    let first = args.names.first().map(String::as_str);
     let wanted = match first {
         Some("all") => "all",
         Some("enabled") => "enabled",
         Some("disabled") => "disabled",
-        _ if wishes.has("--all") => "all",
-        _ if wishes.has("--disabled") => "disabled",
+        _ if args.has("--all") => "all",
+        _ if args.has("--disabled") => "disabled",
         _ => "enabled",
     };
     let repos = settings.repos.iter().filter(|repo| match wanted {
@@ -116,8 +112,8 @@ pub(super) fn repositories(
 }
 
 /// `dnf history userinstalled`: what somebody has asked for.
-pub(super) fn history(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
-    if wishes.names != ["userinstalled"] {
+pub(super) fn history(invocation: &mut Invocation, args: &Args) -> u8 {
+    if args.names != ["userinstalled"] {
         return invocation.not_simulated("history but for userinstalled");
     }
     let names = invocation.host(|host| {
@@ -128,7 +124,7 @@ pub(super) fn history(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
             .collect::<Vec<_>>()
     });
     let lines: String = names.iter().map(|name| format!("{name}\n")).collect();
-    let head = if wishes.is_quiet {
+    let head = if args.is_quiet {
         ""
     } else {
         "Packages installed by user\n"
@@ -138,8 +134,8 @@ pub(super) fn history(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
 }
 
 /// Returns what is installed and what is offered, as far as the words mean it.
-fn chosen(invocation: &Invocation, wishes: &Wishes, pool: &Pool) -> (Vec<Row>, Vec<Row>) {
-    let mut words: Vec<&str> = wishes.names.iter().map(String::as_str).collect();
+fn chosen(invocation: &Invocation, args: &Args, pool: &Pool) -> (Vec<Row>, Vec<Row>) {
+    let mut words: Vec<&str> = args.names.iter().map(String::as_str).collect();
     let mut wanted = "all";
     let kinds = [
         "installed",
@@ -154,7 +150,7 @@ fn chosen(invocation: &Invocation, wishes: &Wishes, pool: &Pool) -> (Vec<Row>, V
         words.remove(0);
     }
     for kind in kinds {
-        if wishes.has(&format!("--{kind}")) {
+        if args.has(&format!("--{kind}")) {
             wanted = kind;
         }
     }
@@ -168,7 +164,7 @@ fn chosen(invocation: &Invocation, wishes: &Wishes, pool: &Pool) -> (Vec<Row>, V
     let all = pool.offers.iter().filter(|one| is_wanted(&one.package));
     let is_best = |one: &&fleet::packages::rpm::plan::Offer| {
         let best = pool.offers_of(&one.package.name);
-        wishes.has("--showduplicates")
+        args.has("--showduplicates")
             || best
                 .first()
                 .is_some_and(|best| best.package.version == one.package.version)
@@ -178,7 +174,7 @@ fn chosen(invocation: &Invocation, wishes: &Wishes, pool: &Pool) -> (Vec<Row>, V
         let order = here.map(|here| compare(&one.package.version, &here.package.version));
         match wanted {
             "updates" | "upgrades" => order.is_some_and(std::cmp::Ordering::is_gt),
-            _ if wishes.has("--showduplicates") => order.is_none_or(std::cmp::Ordering::is_ne),
+            _ if args.has("--showduplicates") => order.is_none_or(std::cmp::Ordering::is_ne),
             _ => order.is_none_or(std::cmp::Ordering::is_gt),
         }
     };
@@ -204,22 +200,22 @@ fn chosen(invocation: &Invocation, wishes: &Wishes, pool: &Pool) -> (Vec<Row>, V
     (here, offered)
 }
 
-fn list(invocation: &mut Invocation, wishes: &Wishes, pool: &Pool) -> u8 {
-    let (here, offered) = chosen(invocation, wishes, pool);
+fn list(invocation: &mut Invocation, args: &Args, pool: &Pool) -> u8 {
+    let (here, offered) = chosen(invocation, args, pool);
     if here.is_empty() && offered.is_empty() {
-        if wishes.names.is_empty() {
+        if args.names.is_empty() {
             return 0;
         }
         invocation.complain("Error: No matching Packages to list\n");
         return 1;
     }
-    let is_upgrade = wishes.has("--upgrades") || wishes.has("--updates");
+    let is_upgrade = args.has("--upgrades") || args.has("--updates");
     let second = if is_upgrade {
         "Available Upgrades"
     } else {
         "Available Packages"
     };
-    if wishes.command == "info" {
+    if args.command == "info" {
         let mut text = String::new();
         for (title, rows) in [("Installed Packages", &here), (second, &offered)] {
             if !rows.is_empty() {
@@ -301,9 +297,9 @@ fn info(row: &Row, pool: &Pool) -> String {
 }
 
 /// `dnf check-update`: 100 where there is something newer.
-fn check_update(invocation: &mut Invocation, wishes: &Wishes, pool: &Pool) -> u8 {
+fn check_update(invocation: &mut Invocation, args: &Args, pool: &Pool) -> u8 {
     let is_wanted = |name: &str| {
-        wishes.names.is_empty() || wishes.names.iter().any(|word| pattern::fits(word, name))
+        args.names.is_empty() || args.names.iter().any(|word| pattern::fits(word, name))
     };
     let newer: Vec<Row> = pool
         .here
@@ -318,7 +314,7 @@ fn check_update(invocation: &mut Invocation, wishes: &Wishes, pool: &Pool) -> u8
     let mut replacing: Vec<(Row, Row)> = Vec::new();
     for (name, here) in &pool.here {
         let successor = pool.successors_of(name).into_iter().next();
-        let Some(offer) = successor.filter(|_| wishes.names.is_empty()) else {
+        let Some(offer) = successor.filter(|_| args.names.is_empty()) else {
             continue;
         };
         replacing.push((
@@ -373,30 +369,30 @@ fn full_name(package: &Package) -> String {
 }
 
 /// `dnf repoquery`.
-fn repoquery(invocation: &mut Invocation, wishes: &Wishes, pool: &Pool) -> u8 {
+fn repoquery(invocation: &mut Invocation, args: &Args, pool: &Pool) -> u8 {
     let mut found: Vec<Row> = Vec::new();
     let row = |package: &std::sync::Arc<Package>, repository: &str| Row {
         package: std::sync::Arc::clone(package),
         repository: repository.to_owned(),
     };
-    let need = wishes.value("--whatprovides").map(relation);
-    let needed = wishes.value("--whatrequires");
+    let need = args.value("--whatprovides").map(relation);
+    let needed = args.value("--whatrequires");
     let fits = |package: &Package| {
         let is_named =
-            wishes.names.is_empty() || wishes.names.iter().any(|word| is_meant(package, word));
+            args.names.is_empty() || args.names.iter().any(|word| is_meant(package, word));
         let has = need.as_ref().is_none_or(|need| meets(package, need));
         let wants = needed.is_none_or(|name| needs(package).any(|need| need.name == name));
         is_named && has && wants
     };
-    if wishes.has("--installed") || wishes.has("--userinstalled") {
+    if args.has("--installed") || args.has("--userinstalled") {
         let here = pool.here.values().filter(|one| fits(&one.package));
-        let here = here.filter(|one| !wishes.has("--userinstalled") || !one.is_automatic);
+        let here = here.filter(|one| !args.has("--userinstalled") || !one.is_automatic);
         found.extend(here.map(|one| row(&one.package, "@System")));
     } else {
         let offers = pool.offers.iter().filter(|one| fits(&one.package));
         found.extend(offers.map(|one| row(&one.package, &one.repository)));
     }
-    if let Some(count) = wishes
+    if let Some(count) = args
         .value("--latest-limit")
         .and_then(|text| text.parse().ok())
     {
@@ -411,23 +407,21 @@ fn repoquery(invocation: &mut Invocation, wishes: &Wishes, pool: &Pool) -> u8 {
             *known <= count
         });
     }
-    let format = wishes
-        .value("--qf")
-        .or_else(|| wishes.value("--queryformat"));
+    let format = args.value("--qf").or_else(|| args.value("--queryformat"));
     let mut lines: Vec<String> = Vec::new();
     for row in &found {
         let package = &row.package;
         let listed = match format {
-            _ if wishes.has("--requires") => needs(package).map(show).collect(),
-            _ if wishes.has("--provides") => capabilities(package).iter().map(show).collect(),
-            _ if wishes.has("--conflicts") => package.conflicts.iter().map(show).collect(),
-            _ if wishes.has("--list") || wishes.has("-l") => package
+            _ if args.has("--requires") => needs(package).map(show).collect(),
+            _ if args.has("--provides") => capabilities(package).iter().map(show).collect(),
+            _ if args.has("--conflicts") => package.conflicts.iter().map(show).collect(),
+            _ if args.has("--list") || args.has("-l") => package
                 .files
                 .iter()
                 .map(|file| file.path().to_owned())
                 .collect(),
             Some(format) => vec![formatted(row, format)],
-            None if wishes.has("--name") => vec![package.name.clone()],
+            None if args.has("--name") => vec![package.name.clone()],
             None => vec![full_name(package)],
         };
         lines.extend(listed);
@@ -474,19 +468,18 @@ fn formatted(row: &Row, format: &str) -> String {
 }
 
 /// `dnf search`.
-fn search(invocation: &mut Invocation, wishes: &Wishes, pool: &Pool) -> u8 {
+fn search(invocation: &mut Invocation, args: &Args, pool: &Pool) -> u8 {
     let mut all: BTreeMap<(String, String), String> = BTreeMap::new();
     let here = pool.here.values().map(|one| &one.package);
     for package in here.chain(pool.offers.iter().map(|one| &one.package)) {
         let key = (package.name.clone(), package.architecture.clone());
         all.insert(key, package.summary.clone());
     }
-    let words = wishes.names.join(", ");
-    let is_exact = |name: &str| wishes.names.iter().all(|word| name == word);
+    let words = args.names.join(", ");
+    let is_exact = |name: &str| args.names.iter().all(|word| name == word);
     let has = |text: &str| {
         let text = text.to_lowercase();
-        wishes
-            .names
+        args.names
             .iter()
             .all(|word| text.contains(&word.to_lowercase()))
     };
@@ -518,7 +511,7 @@ fn search(invocation: &mut Invocation, wishes: &Wishes, pool: &Pool) -> u8 {
             text.push_str(&format!("{name}.{arch} : {summary}\n"));
         }
     }
-    if text.is_empty() && !wishes.is_quiet {
+    if text.is_empty() && !args.is_quiet {
         text = "No matches found.\n".to_owned();
     }
     invocation.print(&text);
@@ -526,9 +519,9 @@ fn search(invocation: &mut Invocation, wishes: &Wishes, pool: &Pool) -> u8 {
 }
 
 /// `dnf provides`.
-fn provides(invocation: &mut Invocation, wishes: &Wishes, pool: &Pool) -> u8 {
+fn provides(invocation: &mut Invocation, args: &Args, pool: &Pool) -> u8 {
     let mut text = String::new();
-    for word in &wishes.names {
+    for word in &args.names {
         let here = here_for(pool, word);
         let here = here
             .into_iter()

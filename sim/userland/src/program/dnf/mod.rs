@@ -1,6 +1,7 @@
 //! `dnf`, which is `yum`, too: version 4.
 
 mod announce;
+mod args;
 mod download;
 mod jobs;
 mod list;
@@ -10,20 +11,19 @@ mod repository;
 mod select;
 mod table;
 mod transaction;
-mod wishes;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use fleet::packages::Metadata;
-use fleet::packages::rpm::plan::{Job, Manner, Pool, plan};
+use fleet::packages::rpm::plan::{Job, Policy, Pool, plan};
 use futures_util::future::BoxFuture;
 
 use super::apt::lock;
 use super::{Invocation, Program};
+use args::{Age, Args, BadLine, Choice};
 use problem::Ask;
 use repository::Settings;
-use wishes::{Age, BadLine, Choice, Wishes};
 
 pub(crate) const PROGRAMS: &[Program] = &[
     Program {
@@ -53,18 +53,18 @@ const CHANGES: &[&str] = &[
 fn dnf(invocation: &mut Invocation) -> BoxFuture<'_, u8> {
     Box::pin(async move {
         invocation.spend(fleet::time::of("dnf")).await;
-        let mut wishes = match wishes::parse(&invocation.arguments) {
-            Ok(wishes) => wishes,
+        let mut args = match args::parse(&invocation.arguments) {
+            Ok(args) => args,
             Err(BadLine::Unknown(option)) => return bad_option(invocation, &option),
             Err(BadLine::NotSimulated(option)) => {
                 return invocation.not_simulated(&format!("option {option}"));
             }
         };
-        if wishes.has("--version") {
+        if args.has("--version") {
             return version(invocation);
         }
-        wishes.command = proper(&wishes.command).to_owned();
-        run(invocation, &wishes).await
+        args.command = proper(&args.command).to_owned();
+        run(invocation, &args).await
     })
 }
 
@@ -117,8 +117,8 @@ fn version(invocation: &mut Invocation) -> u8 {
     0
 }
 
-async fn run(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
-    let command = wishes.command.as_str();
+async fn run(invocation: &mut Invocation, args: &Args) -> u8 {
+    let command = args.command.as_str();
     let is_known = CHANGES.contains(&command) || OTHERS.contains(&command);
     if !is_known {
         let name = invocation
@@ -138,7 +138,7 @@ async fn run(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
         return 1;
     }
     let needs_names = ["install", "downgrade", "reinstall", "provides", "search"];
-    if needs_names.contains(&command) && wishes.names.is_empty() {
+    if needs_names.contains(&command) && args.names.is_empty() {
         usage(invocation, &format!(" {command}"));
         invocation.complain(&format!(
             "dnf {command}: error: the following arguments are required: {}\n",
@@ -150,24 +150,24 @@ async fn run(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
         ));
         return 2;
     }
-    crate::program::subscription::preamble(invocation, wishes.is_quiet);
-    let settings = repository::read(invocation, wishes);
+    crate::program::subscription::preamble(invocation, args.is_quiet);
+    let settings = repository::read(invocation, args);
     if let Some(status) = judge_repositories(invocation, &settings) {
         return status;
     }
     if CHANGES.contains(&command) {
-        return change(invocation, wishes, &settings).await;
+        return change(invocation, args, &settings).await;
     }
     match command {
-        "makecache" => makecache(invocation, wishes, &settings).await,
-        "clean" => clean(invocation, wishes),
-        "repolist" => list::repositories(invocation, wishes, &settings),
-        "config-manager" => plugin::config_manager(invocation, wishes, &settings).await,
-        "versionlock" => plugin::versionlock(invocation, wishes, &settings).await,
-        "module" => plugin::module(invocation, wishes),
+        "makecache" => makecache(invocation, args, &settings).await,
+        "clean" => clean(invocation, args),
+        "repolist" => list::repositories(invocation, args, &settings),
+        "config-manager" => plugin::config_manager(invocation, args, &settings).await,
+        "versionlock" => plugin::versionlock(invocation, args, &settings).await,
+        "module" => plugin::module(invocation, args),
         "check" => 0,
-        "history" => list::history(invocation, wishes),
-        _ => list::run(invocation, wishes, &settings).await,
+        "history" => list::history(invocation, args),
+        _ => list::run(invocation, args, &settings).await,
     }
 }
 
@@ -203,13 +203,13 @@ fn judge_repositories(invocation: &mut Invocation, settings: &Settings) -> Optio
     None
 }
 
-async fn makecache(invocation: &mut Invocation, wishes: &Wishes, settings: &Settings) -> u8 {
+async fn makecache(invocation: &mut Invocation, args: &Args, settings: &Settings) -> u8 {
     if settings.enabled().next().is_none() {
         return no_repositories(invocation, settings);
     }
-    match repository::load(invocation, wishes, settings, Age::New).await {
+    match repository::load(invocation, args, settings, Age::New).await {
         Ok(_) => {
-            if !wishes.is_quiet {
+            if !args.is_quiet {
                 invocation.print("Metadata cache created.\n");
             }
             0
@@ -230,30 +230,30 @@ fn no_repositories(invocation: &mut Invocation, settings: &Settings) -> u8 {
 }
 
 /// `dnf clean`: what repositories have told is forgotten.
-fn clean(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
+fn clean(invocation: &mut Invocation, args: &Args) -> u8 {
     let kinds = ["all", "metadata", "dbcache", "expire-cache", "packages"];
-    if wishes
+    if args
         .names
         .iter()
         .any(|name| !kinds.contains(&name.as_str()))
-        || wishes.names.is_empty()
+        || args.names.is_empty()
     {
         return invocation.not_simulated("clean without a kind that is known");
     }
     let count = invocation.host(|host| {
         let count = host.packages.metadata.len();
-        if wishes.names.iter().any(|name| name != "packages") {
+        if args.names.iter().any(|name| name != "packages") {
             host.packages.metadata = Arc::default();
         }
         count
     });
-    if !wishes.is_quiet {
+    if !args.is_quiet {
         invocation.print(&format!("{} files removed\n", count * 7));
     }
     0
 }
 
-async fn change(invocation: &mut Invocation, wishes: &Wishes, settings: &Settings) -> u8 {
+async fn change(invocation: &mut Invocation, args: &Args, settings: &Settings) -> u8 {
     if invocation.credentials.uid != 0 {
         invocation.complain(
             "Error: This command has to be run with superuser privileges (under the root user on \
@@ -262,26 +262,26 @@ async fn change(invocation: &mut Invocation, wishes: &Wishes, settings: &Setting
         return 1;
     }
     let _held = take(invocation).await;
-    let is_removal = ["remove", "autoremove"].contains(&wishes.command.as_str());
-    let metadata = if wishes.command == "remove" {
+    let is_removal = ["remove", "autoremove"].contains(&args.command.as_str());
+    let metadata = if args.command == "remove" {
         BTreeMap::new()
     } else {
         if settings.enabled().next().is_none() && !is_removal {
             return no_repositories(invocation, settings);
         }
-        match repository::load(invocation, wishes, settings, wishes.age()).await {
+        match repository::load(invocation, args, settings, args.age()).await {
             Ok(metadata) => metadata,
             Err(status) => return status,
         }
     };
-    assume_unknown(invocation, wishes, settings, &metadata);
-    let pool = select::pool(invocation, wishes, settings, &metadata);
-    let said = jobs::jobs(invocation, wishes, &pool);
+    assume_unknown(invocation, args, settings, &metadata);
+    let pool = select::pool(invocation, args, settings, &metadata);
+    let said = jobs::jobs(invocation, args, &pool);
     let (jobs, ask) = match said {
         Ok(found) => found,
         Err(status) => return status,
     };
-    carry_out(invocation, wishes, settings, &metadata, &pool, &jobs, ask).await
+    carry_out(invocation, args, settings, &metadata, &pool, &jobs, ask).await
 }
 
 /// Waits for the lock as long as it takes, and says so.
@@ -307,15 +307,15 @@ async fn take(invocation: &mut Invocation) -> lock::Held {
 /// hooks install what they like.
 fn assume_unknown(
     invocation: &mut Invocation,
-    wishes: &Wishes,
+    args: &Args,
     settings: &Settings,
     metadata: &BTreeMap<String, Metadata>,
 ) {
-    if wishes.command != "install" || !invocation.is_users() {
+    if args.command != "install" || !invocation.is_users() {
         return;
     }
-    let pool = select::pool(invocation, wishes, settings, metadata);
-    for name in &wishes.names {
+    let pool = select::pool(invocation, args, settings, metadata);
+    for name in &args.names {
         let is_known = !select::offers_for(&pool, name).is_empty()
             || !select::here_for(&pool, name).is_empty();
         if !is_known && !name.contains(['*', '/']) {
@@ -327,7 +327,7 @@ fn assume_unknown(
 /// Makes a plan of what is to be done, and carries it out.
 async fn carry_out(
     invocation: &mut Invocation,
-    wishes: &Wishes,
+    args: &Args,
     settings: &Settings,
     metadata: &BTreeMap<String, Metadata>,
     pool: &Pool,
@@ -337,35 +337,35 @@ async fn carry_out(
     let is_removal = jobs.iter().any(|job| matches!(job, Job::Remove(_)));
     let cleans = settings.main.says_yes("clean_requirements_on_remove", true);
     let is_best = settings.main.says_yes("best", false);
-    let manner = Manner {
-        is_best: wishes.best.unwrap_or(is_best) && !wishes.skips_broken,
-        may_erase: wishes.may_erase || is_removal,
-        cleans: is_removal && cleans && !wishes.keeps_unused,
+    let policy = Policy {
+        is_best: args.best.unwrap_or(is_best) && !args.skips_broken,
+        may_erase: args.may_erase || is_removal,
+        cleans: is_removal && cleans && !args.keeps_unused,
         takes_recommended: settings.main.says_yes("install_weak_deps", true),
         changes_vendor: true,
     };
-    let planned = plan(pool, jobs, manner);
+    let planned = plan(pool, jobs, policy);
     let plan = match planned {
         Ok(plan) => plan,
         Err(problems) => {
             let texts = problems.iter().map(|problem| problem::text(problem, ask));
             let texts: Vec<String> = texts.collect();
             invocation.complain(&format!("Error: \n{}", texts.join("\n")));
-            let advice = problem::advice(&problems, manner.is_best, manner.may_erase);
-            jobs::say(invocation, wishes, advice.trim_end());
+            let advice = problem::advice(&problems, policy.is_best, policy.may_erase);
+            jobs::say(invocation, args, advice.trim_end());
             return 1;
         }
     };
     if !plan.skipped.is_empty() {
-        let best = Manner {
+        let best = Policy {
             is_best: true,
-            ..manner
+            ..policy
         };
         let problems = fleet::packages::rpm::plan::plan(pool, jobs, best).err();
         for problem in problems.unwrap_or_default() {
             invocation.complain(&format!("\n{}", problem::text(&problem, ask)));
         }
     }
-    jobs::say(invocation, wishes, "Dependencies resolved.");
-    transaction::run(invocation, wishes, settings, metadata, plan).await
+    jobs::say(invocation, args, "Dependencies resolved.");
+    transaction::run(invocation, args, settings, metadata, plan).await
 }

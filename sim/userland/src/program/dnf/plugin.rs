@@ -2,15 +2,15 @@
 
 use fleet::packages::rpm::repofile;
 
+use super::args::{Age, Args};
 use super::repository::{self, DIRECTORY, Settings};
 use super::select::{self, LOCKS};
-use super::wishes::{Age, Wishes};
 use crate::program::Invocation;
 
 /// `dnf config-manager`.
 pub(super) async fn config_manager(
     invocation: &mut Invocation,
-    wishes: &Wishes,
+    args: &Args,
     settings: &Settings,
 ) -> u8 {
     if invocation.credentials.uid != 0 {
@@ -20,19 +20,19 @@ pub(super) async fn config_manager(
         );
         return 1;
     }
-    if let Some(address) = wishes.value("--add-repo") {
-        return add(invocation, wishes, address).await;
+    if let Some(address) = args.value("--add-repo") {
+        return add(invocation, args, address).await;
     }
     let enabled = match (
-        wishes.has("--set-enabled") || wishes.has("--enable"),
-        wishes.has("--set-disabled") || wishes.has("--disable"),
+        args.has("--set-enabled") || args.has("--enable"),
+        args.has("--set-disabled") || args.has("--disable"),
     ) {
         (true, false) => Some("1"),
         (false, true) => Some("0"),
         _ => None,
     };
-    let mut ids = wishes.names.clone();
-    let settings_of: Vec<(String, String, String)> = wishes
+    let mut ids = args.names.clone();
+    let settings_of: Vec<(String, String, String)> = args
         .settings
         .iter()
         .filter_map(|(name, value)| {
@@ -43,7 +43,7 @@ pub(super) async fn config_manager(
     if ids.is_empty() {
         ids = settings_of.iter().map(|(id, ..)| id.clone()).collect();
     }
-    if ids.is_empty() || (enabled.is_none() && !wishes.has("--save")) {
+    if ids.is_empty() || (enabled.is_none() && !args.has("--save")) {
         return invocation.not_simulated("config-manager without something to change");
     }
     for id in &ids {
@@ -72,8 +72,8 @@ pub(super) async fn config_manager(
 }
 
 /// Adds a repository: a file of one that is fetched, or the address of one.
-async fn add(invocation: &mut Invocation, wishes: &Wishes, address: &str) -> u8 {
-    if !wishes.is_quiet {
+async fn add(invocation: &mut Invocation, args: &Args, address: &str) -> u8 {
+    if !args.is_quiet {
         invocation.print(&format!("Adding repo from: {address}\n"));
     }
     let (name, text) = if address.ends_with(".repo") {
@@ -114,15 +114,15 @@ async fn add(invocation: &mut Invocation, wishes: &Wishes, address: &str) -> u8 
 /// `dnf versionlock`.
 pub(super) async fn versionlock(
     invocation: &mut Invocation,
-    wishes: &Wishes,
+    args: &Args,
     settings: &Settings,
 ) -> u8 {
     let age = Age::Good;
-    let metadata = match repository::load(invocation, wishes, settings, age).await {
+    let metadata = match repository::load(invocation, args, settings, age).await {
         Ok(metadata) => metadata,
         Err(status) => return status,
     };
-    let (verb, names) = match wishes.names.split_first() {
+    let (verb, names) = match args.names.split_first() {
         None => ("list", &[][..]),
         Some((verb, names)) => (verb.as_str(), names),
     };
@@ -132,7 +132,7 @@ pub(super) async fn versionlock(
         "list" => said.extend(locks.iter().map(|lock| format!("{lock}\n"))),
         "clear" => locks.clear(),
         "add" => {
-            let pool = select::pool(invocation, wishes, settings, &metadata);
+            let pool = select::pool(invocation, args, settings, &metadata);
             for name in names {
                 let here = select::here_for(&pool, name).into_iter();
                 let here = here.map(|one| std::sync::Arc::clone(&one.package)).next();
@@ -177,8 +177,8 @@ pub(super) async fn versionlock(
 }
 
 /// `dnf module`: the repositories of the fleet have none.
-pub(super) fn module(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
-    let (verb, names) = match wishes.names.split_first() {
+pub(super) fn module(invocation: &mut Invocation, args: &Args) -> u8 {
+    let (verb, names) = match args.names.split_first() {
         None => ("", &[][..]),
         Some((verb, names)) => (verb.as_str(), names),
     };

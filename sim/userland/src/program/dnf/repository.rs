@@ -9,8 +9,8 @@ use fleet::packages::Metadata;
 use fleet::packages::rpm::repofile::{self, Section};
 use fleet::pattern;
 
+use super::args::{Age, Args, Choice};
 use super::table::transfer;
-use super::wishes::{Age, Choice, Wishes};
 use crate::program::rpm::fetch::{self, Failure};
 use crate::program::{Invocation, clock, digest};
 
@@ -64,10 +64,10 @@ impl Settings {
 }
 
 /// Reads the settings.
-pub(super) fn read(invocation: &Invocation, wishes: &Wishes) -> Settings {
+pub(super) fn read(invocation: &Invocation, args: &Args) -> Settings {
     let (files, machine) =
         invocation.host(|host| (host.files.clone(), host.hardware.machine.clone()));
-    let variables = variables(invocation, &files, &machine, wishes);
+    let variables = variables(invocation, &files, &machine, args);
     let text = files.text("/etc/dnf/dnf.conf");
     let text = text
         .or_else(|| files.text("/etc/yum.conf"))
@@ -79,18 +79,15 @@ pub(super) fn read(invocation: &Invocation, wishes: &Wishes) -> Settings {
         path: "/etc/dnf/dnf.conf".to_owned(),
         values: Vec::new(),
     });
-    let own = wishes
-        .settings
-        .iter()
-        .filter(|(name, _)| !name.contains('.'));
+    let own = args.settings.iter().filter(|(name, _)| !name.contains('.'));
     main.values.extend(own.cloned());
     let mut repos = Vec::new();
     let directory = main.value("reposdir").unwrap_or(DIRECTORY);
     for section in sections(&files, directory) {
-        repos.push(repo_of(&section, &main, &variables, wishes));
+        repos.push(repo_of(&section, &main, &variables, args));
     }
     let mut unknown = Vec::new();
-    if wishes
+    if args
         .repositories
         .iter()
         .any(|(choice, _)| *choice == Choice::Only)
@@ -99,7 +96,7 @@ pub(super) fn read(invocation: &Invocation, wishes: &Wishes) -> Settings {
             repo.is_enabled = false;
         }
     }
-    for (choice, id) in &wishes.repositories {
+    for (choice, id) in &args.repositories {
         let mut is_known = false;
         for repo in repos.iter_mut().filter(|repo| pattern::fits(id, &repo.id)) {
             is_known = true;
@@ -110,7 +107,7 @@ pub(super) fn read(invocation: &Invocation, wishes: &Wishes) -> Settings {
         }
     }
     let named = main.value("cachedir").map(str::to_owned);
-    let in_root = wishes
+    let in_root = args
         .root
         .as_ref()
         .map(|root| format!("{root}/var/cache/dnf"));
@@ -139,10 +136,10 @@ fn repo_of(
     section: &Section,
     main: &Section,
     variables: &BTreeMap<String, String>,
-    wishes: &Wishes,
+    args: &Args,
 ) -> Repo {
     let mut section = section.clone();
-    for (name, value) in &wishes.settings {
+    for (name, value) in &args.settings {
         let Some((id, name)) = name.rsplit_once('.') else {
             continue;
         };
@@ -173,7 +170,7 @@ fn repo_of(
         urls: words("baseurl"),
         keys: words("gpgkey"),
         is_enabled: section.says_yes("enabled", true),
-        checks_keys: either("gpgcheck", false) && wishes.checks_keys,
+        checks_keys: either("gpgcheck", false) && args.checks_keys,
         may_be_missing: either("skip_if_unavailable", false),
         excludes: [words("excludepkgs"), words("exclude")].concat(),
         priority: section
@@ -189,13 +186,13 @@ fn variables(
     invocation: &Invocation,
     files: &Files,
     machine: &str,
-    wishes: &Wishes,
+    args: &Args,
 ) -> BTreeMap<String, String> {
     let mut all = BTreeMap::new();
     let mut set = |name: &str, value: String| all.insert(name.to_owned(), value);
     set("basearch", machine.to_owned());
     set("arch", machine.to_owned());
-    if let Some(release) = wishes.release.clone().or_else(|| release(invocation)) {
+    if let Some(release) = args.release.clone().or_else(|| release(invocation)) {
         let (major, minor) = release.split_once('.').unwrap_or((&release, ""));
         set("releasever_major", major.to_owned());
         set("releasever_minor", minor.to_owned());
@@ -242,7 +239,7 @@ fn release(invocation: &Invocation) -> Option<String> {
 /// Fails with the exit status where a repository that has to be there is not.
 pub(super) async fn load(
     invocation: &mut Invocation,
-    wishes: &Wishes,
+    args: &Args,
     settings: &Settings,
     age: Age,
 ) -> Result<BTreeMap<String, Metadata>, u8> {
@@ -269,13 +266,13 @@ pub(super) async fn load(
             // What is older than the file that names it is looked after again.
             let is_old = one.fetched.as_secs() < written;
             let is_young = now.saturating_sub(one.fetched) < EXPIRY && !is_old;
-            one.url == url && (wishes.is_cached || (is_young && age == Age::Good))
+            one.url == url && (args.is_cached || (is_young && age == Age::Good))
         };
         if let Some(one) = known.get(&repo.id).filter(is_good) {
             found.insert(repo.id.clone(), one.clone());
             continue;
         }
-        if wishes.is_cached {
+        if args.is_cached {
             let id = &repo.id;
             invocation.complain(&format!(
                 "Error: Cache-only enabled but no cache for '{id}'\n"
@@ -286,7 +283,7 @@ pub(super) async fn load(
             ignored.push(id.clone());
             continue;
         }
-        match one(invocation, wishes, repo, url).await {
+        match one(invocation, args, repo, url).await {
             Some(metadata) => {
                 found.insert(repo.id.clone(), metadata);
             }
@@ -294,7 +291,7 @@ pub(super) async fn load(
             None => return Err(1),
         }
     }
-    if !ignored.is_empty() && !wishes.is_quiet {
+    if !ignored.is_empty() && !args.is_quiet {
         invocation.complain(&format!("Ignoring repositories: {}\n", ignored.join(", ")));
     }
     let youngest = found.values().map(|one| one.fetched).max();
@@ -311,7 +308,7 @@ pub(super) async fn load(
     }
     let age = youngest.map_or(0, |youngest| (invocation.now() - youngest).as_secs());
     // What has come this very second is not worth a word.
-    if let Some(youngest) = youngest.filter(|_| age > 0 && !wishes.is_quiet) {
+    if let Some(youngest) = youngest.filter(|_| age > 0 && !args.is_quiet) {
         let since = clock::plain(youngest.as_secs());
         invocation.print(&format!(
             "Last metadata expiration check: {}:{:02}:{:02} ago on {since}.\n",
@@ -361,12 +358,7 @@ fn kept(invocation: &Invocation, settings: &Settings) -> BTreeMap<String, Metada
 }
 
 /// Fetches what one repository tells; says why it does not.
-async fn one(
-    invocation: &mut Invocation,
-    wishes: &Wishes,
-    repo: &Repo,
-    url: &str,
-) -> Option<Metadata> {
+async fn one(invocation: &mut Invocation, args: &Args, repo: &Repo, url: &str) -> Option<Metadata> {
     let started = invocation.fleet.elapsed();
     let fetched = fetch::metadata(invocation, url).await;
     let time = invocation.fleet.elapsed() - started;
@@ -375,7 +367,7 @@ async fn one(
         Err(Failure::Status(..)) => 335,
         Err(Failure::Curl(..)) => 0,
     };
-    if !wishes.is_quiet {
+    if !args.is_quiet {
         invocation.print(&transfer(&repo.name, size, time));
     }
     let failure = match fetched {
@@ -392,7 +384,7 @@ async fn one(
             format!("Curl error ({number}): {words} for {address} [{said}]")
         }
     };
-    if !wishes.is_quiet {
+    if !args.is_quiet {
         invocation.complain(&format!(
             "Errors during downloading metadata for repository '{id}':\n  - {said}\n"
         ));

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::args::Args;
 use super::repository::Settings;
-use super::wishes::Wishes;
 use crate::program::Invocation;
 use fleet::packages::rpm::plan::{Here, Offer, Pool};
 use fleet::packages::rpm::{fits_machine, meets, relation, without_epoch};
@@ -17,7 +17,7 @@ pub(super) const LOCKS: &str = "/etc/dnf/plugins/versionlock.list";
 /// Returns everything there is to choose from.
 pub(super) fn pool(
     invocation: &Invocation,
-    wishes: &Wishes,
+    args: &Args,
     settings: &Settings,
     metadata: &BTreeMap<String, Metadata>,
 ) -> Pool {
@@ -31,7 +31,7 @@ pub(super) fn pool(
         .split([' ', ','])
         .filter(|word| !word.is_empty())
         .collect();
-    of_all.extend(wishes.excludes.iter().map(String::as_str));
+    of_all.extend(args.excludes.iter().map(String::as_str));
     let mut offers = Vec::new();
     for repo in settings.enabled() {
         let Some(metadata) = metadata.get(&repo.id) else {
@@ -67,7 +67,7 @@ pub(super) fn pool(
     });
     offers.retain(|offer| best.get(&offer.package.name) == Some(&priority(&offer.repository)));
     Pool {
-        here: match wishes.root {
+        here: match args.root {
             Some(_) => BTreeMap::new(),
             None => here(invocation),
         },

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::announce::{announce, say_sizes};
+use super::args::Args;
 use super::download::download;
 use super::repository::Settings;
 use super::table;
-use super::wishes::Wishes;
 use crate::program::Invocation;
 use crate::program::rpm::fetch;
 use crate::program::rpm::work::{self, Done, Happened, Source};
@@ -17,24 +17,24 @@ use fleet::packages::rpm::version::compare;
 use fleet::packages::rpm::{nevra, nvra};
 use fleet::packages::{Metadata, Package};
 
-/// How a package comes.
+/// What a transaction does to an incoming package.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Way {
+pub(super) enum Change {
     Install,
     Upgrade,
     Reinstall,
     Downgrade,
 }
 
-/// Returns how a package comes.
-pub(super) fn way(arrival: &Arrival) -> Way {
+/// Compares an incoming package with the installed one.
+pub(super) fn change_of(arrival: &Arrival) -> Change {
     let Some(old) = &arrival.old else {
-        return Way::Install;
+        return Change::Install;
     };
     match compare(&arrival.offer.package.version, &old.version) {
-        std::cmp::Ordering::Greater => Way::Upgrade,
-        std::cmp::Ordering::Equal => Way::Reinstall,
-        std::cmp::Ordering::Less => Way::Downgrade,
+        std::cmp::Ordering::Greater => Change::Upgrade,
+        std::cmp::Ordering::Equal => Change::Reinstall,
+        std::cmp::Ordering::Less => Change::Downgrade,
     }
 }
 
@@ -50,38 +50,38 @@ pub(super) fn origin(invocation: &Invocation, name: &str) -> String {
 /// Carries a plan out.
 pub(super) async fn run(
     invocation: &mut Invocation,
-    wishes: &Wishes,
+    args: &Args,
     settings: &Settings,
     metadata: &BTreeMap<String, Metadata>,
     plan: Plan,
 ) -> u8 {
     if plan.is_empty() {
-        if !wishes.is_quiet {
+        if !args.is_quiet {
             if !plan.skipped.is_empty() {
-                announce(invocation, &plan, wishes.may_erase);
+                announce(invocation, &plan, args.may_erase);
                 invocation.print("\n");
             }
             invocation.print("Nothing to do.\nComplete!\n");
         }
         return 0;
     }
-    let asks = !wishes.yes && !settings.main.says_yes("assumeyes", false);
-    if !wishes.is_quiet || asks {
-        announce(invocation, &plan, wishes.may_erase);
+    let asks = !args.yes && !settings.main.says_yes("assumeyes", false);
+    if !args.is_quiet || asks {
+        announce(invocation, &plan, args.may_erase);
         say_sizes(invocation, settings, &plan);
     }
-    if wishes.no || (asks && !is_agreed(invocation).await) {
+    if args.no || (asks && !is_agreed(invocation).await) {
         invocation.complain("Operation aborted.\n");
         return 1;
     }
-    if let Err(status) = download(invocation, wishes, settings, metadata, &plan).await {
+    if let Err(status) = download(invocation, args, settings, metadata, &plan).await {
         return status;
     }
-    if wishes.root.is_some() && !wishes.only_downloads {
+    if args.root.is_some() && !args.only_downloads {
         return invocation.not_simulated("an installation into another root");
     }
-    if wishes.only_downloads {
-        if !wishes.is_quiet {
+    if args.only_downloads {
+        if !args.is_quiet {
             invocation.print(
                 "Complete!\nThe downloaded packages were saved in cache until the next successful \
                  transaction.\nYou can remove cached packages by executing 'dnf clean packages'.\n",
@@ -89,7 +89,7 @@ pub(super) async fn run(
         }
         return 0;
     }
-    if !wishes.is_quiet {
+    if !args.is_quiet {
         invocation.print("Running transaction check\nTransaction check succeeded.\n");
         invocation.print("Running transaction test\n");
     }
@@ -107,17 +107,17 @@ pub(super) async fn run(
         ));
         return 1;
     }
-    if !wishes.is_quiet {
+    if !args.is_quiet {
         invocation.print("Transaction test succeeded.\nRunning transaction\n");
     }
-    let failed = change(invocation, wishes, &plan).await;
+    let failed = change(invocation, args, &plan).await;
     let (root, now) = (Credentials::root(), invocation.now());
     for arrival in plan.arrivals.iter().filter(|_| failed.is_empty()) {
         let path = kept_at(settings, arrival);
         // It is of no use any more; one that is gone already is as good.
         let _ = invocation.host(|host| host.files.remove_file(&path, &root, now));
     }
-    finish(invocation, wishes, &plan, &failed)
+    finish(invocation, args, &plan, &failed)
 }
 
 /// Where the archive of a package is until it is installed.
@@ -137,7 +137,7 @@ async fn is_agreed(invocation: &mut Invocation) -> bool {
 }
 
 /// Does it; returns the names of packages that it fails with.
-async fn change(invocation: &mut Invocation, wishes: &Wishes, plan: &Plan) -> Vec<String> {
+async fn change(invocation: &mut Invocation, args: &Args, plan: &Plan) -> Vec<String> {
     let mut olds: Vec<(Arc<Package>, &'static str, u8)> = Vec::new();
     for arrival in &plan.arrivals {
         if let Some(old) = &arrival.old {
@@ -151,14 +151,14 @@ async fn change(invocation: &mut Invocation, wishes: &Wishes, plan: &Plan) -> Ve
     olds.extend(removals.map(|(package, _)| (Arc::clone(package), "Erasing", 0)));
     let total = plan.arrivals.len() + olds.len();
     let mut failed = Vec::new();
-    progress(invocation, wishes, "Preparing", "", (1, 1));
+    progress(invocation, args, "Preparing", "", (1, 1));
     for (index, arrival) in plan.arrivals.iter().enumerate() {
         let package = &arrival.offer.package;
-        let action = match way(arrival) {
-            Way::Install => "Installing",
-            Way::Upgrade => "Upgrading",
-            Way::Reinstall => "Reinstalling",
-            Way::Downgrade => "Downgrading",
+        let action = match change_of(arrival) {
+            Change::Install => "Installing",
+            Change::Upgrade => "Upgrading",
+            Change::Reinstall => "Reinstalling",
+            Change::Downgrade => "Downgrading",
         };
         let source = Source {
             repository: arrival.offer.repository.clone(),
@@ -166,14 +166,7 @@ async fn change(invocation: &mut Invocation, wishes: &Wishes, plan: &Plan) -> Ve
             is_quiet: false,
         };
         let done = work::install(invocation, package, &source).await;
-        show(
-            invocation,
-            wishes,
-            package,
-            action,
-            &done,
-            (index + 1, total),
-        );
+        show(invocation, args, package, action, &done, (index + 1, total));
         if done.is_refused {
             failed.push(package.name.clone());
         }
@@ -184,31 +177,31 @@ async fn change(invocation: &mut Invocation, wishes: &Wishes, plan: &Plan) -> Ve
         }
         let done = work::erase(invocation, package, *left).await;
         let place = (plan.arrivals.len() + index + 1, total);
-        show(invocation, wishes, package, action, &done, place);
+        show(invocation, args, package, action, &done, place);
         if done.is_refused {
             failed.push(package.name.clone());
         }
     }
-    verify(invocation, wishes, plan, total);
+    verify(invocation, args, plan, total);
     failed
 }
 
 fn show(
     invocation: &mut Invocation,
-    wishes: &Wishes,
+    args: &Args,
     package: &Package,
     action: &str,
     done: &Done,
     place: (usize, usize),
 ) {
     let name = nevra(package);
-    if !wishes.is_quiet {
+    if !args.is_quiet {
         for one in &done.happened {
             let (action, said) = match one {
                 Happened::Script(said) => ("Running scriptlet", said),
                 Happened::Files(said) => (action, said),
             };
-            progress(invocation, wishes, action, &name, place);
+            progress(invocation, args, action, &name, place);
             if !said.is_empty() {
                 invocation.print(&format!("{said}\n"));
             }
@@ -225,12 +218,12 @@ fn show(
 /// Writes how far it is.
 fn progress(
     invocation: &mut Invocation,
-    wishes: &Wishes,
+    args: &Args,
     action: &str,
     name: &str,
     (at, total): (usize, usize),
 ) {
-    if wishes.is_quiet {
+    if args.is_quiet {
         return;
     }
     let digits = total.to_string().len();
@@ -241,7 +234,7 @@ fn progress(
 }
 
 /// Says of all packages that they are there, or gone.
-fn verify(invocation: &mut Invocation, wishes: &Wishes, plan: &Plan, total: usize) {
+fn verify(invocation: &mut Invocation, args: &Args, plan: &Plan, total: usize) {
     let mut all: Vec<(Arc<Package>, bool)> = Vec::new();
     for arrival in &plan.arrivals {
         all.push((Arc::clone(&arrival.offer.package), true));
@@ -265,7 +258,7 @@ fn verify(invocation: &mut Invocation, wishes: &Wishes, plan: &Plan, total: usiz
     for (index, (package, _)) in all.iter().enumerate() {
         progress(
             invocation,
-            wishes,
+            args,
             "Verifying",
             &nevra(package),
             (index + 1, total),
@@ -274,9 +267,9 @@ fn verify(invocation: &mut Invocation, wishes: &Wishes, plan: &Plan, total: usiz
 }
 
 /// Says what has happened.
-fn finish(invocation: &mut Invocation, wishes: &Wishes, plan: &Plan, failed: &[String]) -> u8 {
-    let came = |wanted: Way| {
-        let own = plan.arrivals.iter().filter(|one| way(one) == wanted);
+fn finish(invocation: &mut Invocation, args: &Args, plan: &Plan, failed: &[String]) -> u8 {
+    let came = |wanted: Change| {
+        let own = plan.arrivals.iter().filter(|one| change_of(one) == wanted);
         let own = own.map(|one| &*one.offer.package);
         own.filter(|package| !failed.contains(&package.name))
             .map(nevra)
@@ -287,10 +280,10 @@ fn finish(invocation: &mut Invocation, wishes: &Wishes, plan: &Plan, failed: &[S
     let fails = |package: &&Arc<Package>| failed.contains(&package.name);
     let skipped = plan.skipped.iter().map(|offer| nevra(&offer.package));
     let groups = [
-        ("Upgraded", came(Way::Upgrade)),
-        ("Downgraded", came(Way::Downgrade)),
-        ("Installed", came(Way::Install)),
-        ("Reinstalled", came(Way::Reinstall)),
+        ("Upgraded", came(Change::Upgrade)),
+        ("Downgraded", came(Change::Downgrade)),
+        ("Installed", came(Change::Install)),
+        ("Reinstalled", came(Change::Reinstall)),
         ("Skipped", skipped.collect()),
         (
             "Removed",
@@ -322,7 +315,7 @@ fn finish(invocation: &mut Invocation, wishes: &Wishes, plan: &Plan, failed: &[S
         invocation.complain("Error: Transaction failed\n");
         return 1;
     }
-    if !wishes.is_quiet {
+    if !args.is_quiet {
         invocation.print("Complete!\n");
     }
     0

@@ -435,7 +435,7 @@ fn is_on_its_way(host: &mut Host) -> bool {
 const CANNOT_CONNECT: &str = "Cannot connect to the Docker daemon at unix:///var/run/docker.sock. \
                               Is the docker daemon running?";
 
-/// Synopses and summaries of commands, as they stand behind complaints about arguments.
+/// Synopses and summaries of commands, as they stand behind diagnostics about arguments.
 const SYNOPSES: &[(&str, &str, &str)] = &[
     (
         "run",

@@ -76,7 +76,7 @@ impl Docker<'_> {
     }
 
     /// Pushes one tag. What goes wrong comes in the stream of the answer, without the words that
-    /// stand before other complaints of the engine.
+    /// stand before other diagnostics of the engine.
     async fn push_one(&mut self, reference: &Reference, is_quiet: bool) -> Result<(), Failure> {
         let login = self.login_for(&reference.domain);
         let plan = self

@@ -70,7 +70,7 @@ async fn enter(invocation: &mut Invocation, level: &str) {
 
 /// What `rc-status` was asked for.
 #[derive(Debug, Default)]
-struct Wishes {
+struct Args {
     all: bool,
     question: Option<char>,
     levels: Vec<String>,
@@ -78,24 +78,24 @@ struct Wishes {
 
 pub(super) fn rc_status(invocation: &mut Invocation) -> Running<'_> {
     Box::pin(async move {
-        let mut wishes = Wishes::default();
+        let mut args = Args::default();
         for word in invocation.arguments.clone() {
             match word.as_str() {
-                "-a" | "--all" => wishes.all = true,
-                "-c" | "--crashed" => wishes.question = Some('c'),
-                "-l" | "--list" => wishes.question = Some('l'),
-                "-m" | "--manual" => wishes.question = Some('m'),
-                "-r" | "--runlevel" => wishes.question = Some('r'),
-                "-s" | "--servicelist" => wishes.question = Some('s'),
+                "-a" | "--all" => args.all = true,
+                "-c" | "--crashed" => args.question = Some('c'),
+                "-l" | "--list" => args.question = Some('l'),
+                "-m" | "--manual" => args.question = Some('m'),
+                "-r" | "--runlevel" => args.question = Some('r'),
+                "-s" | "--servicelist" => args.question = Some('s'),
                 "-C" | "--nocolor" => {}
                 option if option.starts_with('-') => {
                     return invocation.not_simulated(&format!("option {option}"));
                 }
-                _ => wishes.levels.push(word),
+                _ => args.levels.push(word),
             }
         }
-        match wishes.question {
-            None => show(invocation, wishes).await,
+        match args.question {
+            None => show(invocation, args).await,
             Some(question) => answer(invocation, question).await,
         }
     })
@@ -123,19 +123,19 @@ async fn answer(invocation: &mut Invocation, question: char) -> u8 {
     0
 }
 
-async fn show(invocation: &mut Invocation, wishes: Wishes) -> u8 {
+async fn show(invocation: &mut Invocation, args: Args) -> u8 {
     let (level, levels) =
         invocation.host(|host| (openrc::level(&host.files), openrc::levels(&host.files)));
-    if let Some(wrong) = wishes.levels.iter().find(|one| !levels.contains(one)) {
+    if let Some(wrong) = args.levels.iter().find(|one| !levels.contains(one)) {
         invocation.complain(&format!(" * runlevel `{wrong}' does not exist"));
         return 1;
     }
     tell_learnt(invocation);
-    let shows_dynamic = wishes.all || wishes.levels.is_empty();
-    let shown = match (wishes.all, wishes.levels.is_empty()) {
+    let shows_dynamic = args.all || args.levels.is_empty();
+    let shown = match (args.all, args.levels.is_empty()) {
         (true, _) => levels,
         (false, true) => vec![level],
-        (false, false) => wishes.levels,
+        (false, false) => args.levels,
     };
     for level in shown {
         let members = invocation.host(|host| openrc::members(&host.files, &level));

@@ -183,7 +183,7 @@ async fn receive(
                     return Ok(FAILED);
                 }
             }
-            Some(Piece::Complaint(bytes)) => {
+            Some(Piece::Stderr(bytes)) => {
                 let text = String::from_utf8_lossy(&bytes).into_owned();
                 invocation.print_error(&text);
             }

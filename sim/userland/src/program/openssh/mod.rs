@@ -28,7 +28,7 @@ const PIECE: usize = 64 << 10;
 #[derive(Debug, PartialEq, Eq)]
 enum Piece {
     Output(Vec<u8>),
-    Complaint(Vec<u8>),
+    Stderr(Vec<u8>),
     Status(u8),
 }
 
@@ -37,7 +37,7 @@ impl Piece {
         let status;
         let (kind, bytes) = match self {
             Self::Output(bytes) => (1, bytes.as_slice()),
-            Self::Complaint(bytes) => (2, bytes.as_slice()),
+            Self::Stderr(bytes) => (2, bytes.as_slice()),
             Self::Status(code) => {
                 status = [*code];
                 (3, status.as_slice())
@@ -55,7 +55,7 @@ impl Piece {
         from.read_exact(&mut bytes).await.ok()?;
         Some(match kind {
             1 => Self::Output(bytes),
-            2 => Self::Complaint(bytes),
+            2 => Self::Stderr(bytes),
             _ => Self::Status(bytes.first().copied()?),
         })
     }

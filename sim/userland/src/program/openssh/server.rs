@@ -192,7 +192,7 @@ impl Session {
         let log = format!("Accepted publickey for {user}\r\n");
         let _ = self.log.write(log.as_bytes()).await;
         let (stdout, output) = pipe();
-        let (stderr, complaints) = pipe();
+        let (stderr, diagnostics) = pipe();
         let launch = Launch {
             stdin: Reader::null(),
             stdout,
@@ -211,7 +211,7 @@ impl Session {
         let read = async {
             tokio::join!(
                 hand_on(output, Piece::Output),
-                hand_on(complaints, Piece::Complaint)
+                hand_on(diagnostics, Piece::Stderr)
             );
             let (ended, _) = child.wait().await;
             let _ = pieces.send(Piece::Status(ended.status())).await;

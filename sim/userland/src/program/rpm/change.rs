@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::Wishes;
+use super::Args;
 use super::query::{database, is_spelt};
 use super::work::{self, Done, Happened, Source};
 use crate::program::Invocation;
@@ -13,15 +13,15 @@ use fleet::packages::{Installed, Package, State};
 use fleet::web::{self, Url};
 
 /// `rpm -e NAME...`
-pub(super) async fn erase(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
-    if wishes.operands.is_empty() {
+pub(super) async fn erase(invocation: &mut Invocation, args: &Args) -> u8 {
+    if args.operands.is_empty() {
         invocation.complain("rpm: no packages given for erase\n");
         return 1;
     }
     let all = database(invocation);
     let mut going: Vec<Installed> = Vec::new();
     let mut is_whole = true;
-    for operand in &wishes.operands {
+    for operand in &args.operands {
         let found: Vec<Installed> = all
             .iter()
             .filter(|one| is_spelt(one, operand))
@@ -40,14 +40,14 @@ pub(super) async fn erase(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
         invocation.complain(&format!("{}\n", super::LOCKED_AWAY));
         return 1;
     }
-    if !wishes.ignores_needs {
+    if !args.ignores_needs {
         let broken = broken_by(&all, &going);
         if !broken.is_empty() {
             invocation.complain(&format!("error: Failed dependencies:\n{broken}"));
             return 1;
         }
     }
-    if wishes.is_test {
+    if args.is_test {
         return 0;
     }
     let mut status = 0;
@@ -97,8 +97,8 @@ pub(super) enum How {
 }
 
 /// `rpm -i`, `-U`, `-F` with addresses of packages.
-pub(super) async fn install(invocation: &mut Invocation, wishes: &Wishes, how: How) -> u8 {
-    if wishes.operands.is_empty() {
+pub(super) async fn install(invocation: &mut Invocation, args: &Args, how: How) -> u8 {
+    if args.operands.is_empty() {
         let verb = if how == How::Install {
             "install"
         } else {
@@ -108,7 +108,7 @@ pub(super) async fn install(invocation: &mut Invocation, wishes: &Wishes, how: H
         return 1;
     }
     let mut packages = Vec::new();
-    for operand in &wishes.operands {
+    for operand in &args.operands {
         match find(invocation, operand).await {
             Ok(package) => packages.push(package),
             Err(said) => {
@@ -130,7 +130,7 @@ pub(super) async fn install(invocation: &mut Invocation, wishes: &Wishes, how: H
                 .is_some_and(|old| compare(&package.version, &old.package.version).is_gt())
         });
     }
-    if !wishes.ignores_needs {
+    if !args.ignores_needs {
         let missing = missing(invocation, &packages);
         if !missing.is_empty() {
             invocation.complain(&format!("error: Failed dependencies:\n{missing}"));
@@ -139,14 +139,14 @@ pub(super) async fn install(invocation: &mut Invocation, wishes: &Wishes, how: H
     }
     let mut status = 0;
     for package in &packages {
-        status |= install_one(invocation, wishes, package).await;
+        status |= install_one(invocation, args, package).await;
     }
     status
 }
 
-async fn install_one(invocation: &mut Invocation, wishes: &Wishes, package: &Arc<Package>) -> u8 {
+async fn install_one(invocation: &mut Invocation, args: &Args, package: &Arc<Package>) -> u8 {
     let old = invocation.host(|host| host.packages.get(&package.name).cloned());
-    if let Some(old) = old.as_ref().filter(|_| !wishes.is_forced)
+    if let Some(old) = old.as_ref().filter(|_| !args.is_forced)
         && !compare(&package.version, &old.package.version).is_gt()
     {
         let (own, old) = (nvra(package), nvra(&old.package));
@@ -158,7 +158,7 @@ async fn install_one(invocation: &mut Invocation, wishes: &Wishes, package: &Arc
         });
         return 1;
     }
-    if wishes.is_test {
+    if args.is_test {
         return 0;
     }
     let done = work::install(invocation, package, &Source::default()).await;

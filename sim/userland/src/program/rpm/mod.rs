@@ -43,9 +43,9 @@ enum Verb {
     Initialise,
 }
 
-/// What was asked for besides the verb.
+/// The parsed command line, without the verb.
 #[derive(Debug, Clone)]
-struct Wishes {
+struct Args {
     verb: Option<Verb>,
     which: Which,
     asks: Vec<Ask>,
@@ -67,8 +67,8 @@ enum BadLine {
 fn rpm(invocation: &mut Invocation) -> BoxFuture<'_, u8> {
     Box::pin(async move {
         invocation.spend(fleet::time::of("dpkg-query")).await;
-        let wishes = match parse(&invocation.arguments) {
-            Ok(wishes) => wishes,
+        let args = match parse(&invocation.arguments) {
+            Ok(args) => args,
             Err(BadLine::Unknown(option)) => {
                 invocation.complain(&format!("rpm: {option}: unknown option\n"));
                 return 1;
@@ -77,16 +77,16 @@ fn rpm(invocation: &mut Invocation) -> BoxFuture<'_, u8> {
                 return invocation.not_simulated(&format!("option {option}"));
             }
         };
-        match wishes.verb {
-            Some(Verb::Query) => query::query(invocation, &wishes),
-            Some(Verb::Verify) => query::verify(invocation, &wishes),
-            Some(Verb::Install(how)) => change::install(invocation, &wishes, how).await,
-            Some(Verb::Erase) => change::erase(invocation, &wishes).await,
-            Some(Verb::Import) => keys::import(invocation, &wishes.operands).await,
-            Some(Verb::CheckSignature) => check(invocation, &wishes.operands),
+        match args.verb {
+            Some(Verb::Query) => query::query(invocation, &args),
+            Some(Verb::Verify) => query::verify(invocation, &args),
+            Some(Verb::Install(how)) => change::install(invocation, &args, how).await,
+            Some(Verb::Erase) => change::erase(invocation, &args).await,
+            Some(Verb::Import) => keys::import(invocation, &args.operands).await,
+            Some(Verb::CheckSignature) => check(invocation, &args.operands),
             Some(Verb::Evaluate) => {
                 let mut status = 0;
-                for expression in &wishes.expressions {
+                for expression in &args.expressions {
                     status |= macros::evaluate(invocation, expression);
                 }
                 status
@@ -140,8 +140,8 @@ fn check(invocation: &mut Invocation, operands: &[String]) -> u8 {
     1
 }
 
-fn parse(arguments: &[String]) -> Result<Wishes, BadLine> {
-    let mut wishes = Wishes {
+fn parse(arguments: &[String]) -> Result<Args, BadLine> {
+    let mut args = Args {
         verb: None,
         which: Which::Name,
         asks: Vec::new(),
@@ -160,62 +160,62 @@ fn parse(arguments: &[String]) -> Result<Wishes, BadLine> {
                 Some((name, value)) => (name.to_owned(), Some(value.to_owned())),
                 None => (long.to_owned(), None),
             };
-            long_option(&mut wishes, &name, value, &mut words)?;
+            long_option(&mut args, &name, value, &mut words)?;
         } else if let Some(letters) = word.strip_prefix('-').filter(|rest| !rest.is_empty()) {
-            short_options(&mut wishes, &word, letters, &mut words)?;
+            short_options(&mut args, &word, letters, &mut words)?;
         } else {
-            wishes.operands.push(word);
+            args.operands.push(word);
         }
     }
-    let is_query = matches!(wishes.verb, Some(Verb::Query));
-    if is_query && wishes.asks.is_empty() && wishes.format.is_none() {
-        wishes.asks.push(Ask::Name);
+    let is_query = matches!(args.verb, Some(Verb::Query));
+    if is_query && args.asks.is_empty() && args.format.is_none() {
+        args.asks.push(Ask::Name);
     }
-    Ok(wishes)
+    Ok(args)
 }
 
 fn long_option(
-    wishes: &mut Wishes,
+    args: &mut Args,
     name: &str,
     value: Option<String>,
     words: &mut impl Iterator<Item = String>,
 ) -> Result<(), BadLine> {
     let mut needed = || value.clone().or_else(|| words.next()).unwrap_or_default();
     match name {
-        "query" => wishes.verb = Some(Verb::Query),
-        "verify" => wishes.verb = Some(Verb::Verify),
-        "install" => wishes.verb = Some(Verb::Install(How::Install)),
-        "upgrade" => wishes.verb = Some(Verb::Install(How::Upgrade)),
-        "freshen" => wishes.verb = Some(Verb::Install(How::Freshen)),
-        "erase" => wishes.verb = Some(Verb::Erase),
-        "import" => wishes.verb = Some(Verb::Import),
-        "checksig" => wishes.verb = Some(Verb::CheckSignature),
-        "version" => wishes.verb = Some(Verb::Version),
-        "initdb" | "rebuilddb" => wishes.verb = Some(Verb::Initialise),
+        "query" => args.verb = Some(Verb::Query),
+        "verify" => args.verb = Some(Verb::Verify),
+        "install" => args.verb = Some(Verb::Install(How::Install)),
+        "upgrade" => args.verb = Some(Verb::Install(How::Upgrade)),
+        "freshen" => args.verb = Some(Verb::Install(How::Freshen)),
+        "erase" => args.verb = Some(Verb::Erase),
+        "import" => args.verb = Some(Verb::Import),
+        "checksig" => args.verb = Some(Verb::CheckSignature),
+        "version" => args.verb = Some(Verb::Version),
+        "initdb" | "rebuilddb" => args.verb = Some(Verb::Initialise),
         "eval" => {
-            wishes.verb = Some(Verb::Evaluate);
+            args.verb = Some(Verb::Evaluate);
             let expression = needed();
-            wishes.expressions.push(expression);
+            args.expressions.push(expression);
         }
-        "all" => wishes.which = Which::All,
-        "file" => wishes.which = Which::File,
-        "whatprovides" => wishes.which = Which::Provides,
-        "whatrequires" => wishes.which = Which::Requires,
-        "info" => wishes.asks.push(Ask::Information),
-        "list" => wishes.asks.push(Ask::Files),
-        "configfiles" => wishes.asks.push(Ask::Configuration),
-        "docfiles" => wishes.asks.push(Ask::Documentation),
-        "scripts" => wishes.asks.push(Ask::Scripts),
-        "requires" => wishes.asks.push(Ask::Requires),
-        "provides" => wishes.asks.push(Ask::Provides),
-        "conflicts" => wishes.asks.push(Ask::Conflicts),
-        "obsoletes" => wishes.asks.push(Ask::Obsoletes),
-        "changelog" | "triggers" => wishes.asks.push(Ask::Nothing),
-        "qf" | "queryformat" => wishes.format = Some(needed()),
-        "quiet" => wishes.is_quiet = true,
-        "test" => wishes.is_test = true,
-        "nodeps" => wishes.ignores_needs = true,
-        "force" | "replacepkgs" | "oldpackage" => wishes.is_forced = true,
+        "all" => args.which = Which::All,
+        "file" => args.which = Which::File,
+        "whatprovides" => args.which = Which::Provides,
+        "whatrequires" => args.which = Which::Requires,
+        "info" => args.asks.push(Ask::Information),
+        "list" => args.asks.push(Ask::Files),
+        "configfiles" => args.asks.push(Ask::Configuration),
+        "docfiles" => args.asks.push(Ask::Documentation),
+        "scripts" => args.asks.push(Ask::Scripts),
+        "requires" => args.asks.push(Ask::Requires),
+        "provides" => args.asks.push(Ask::Provides),
+        "conflicts" => args.asks.push(Ask::Conflicts),
+        "obsoletes" => args.asks.push(Ask::Obsoletes),
+        "changelog" | "triggers" => args.asks.push(Ask::Nothing),
+        "qf" | "queryformat" => args.format = Some(needed()),
+        "quiet" => args.is_quiet = true,
+        "test" => args.is_test = true,
+        "nodeps" => args.ignores_needs = true,
+        "force" | "replacepkgs" | "oldpackage" => args.is_forced = true,
         "nosignature" | "nodigest" | "hash" | "verbose" | "percent" | "allmatches"
         | "ignorearch" | "ignoreos" | "replacefiles" => {}
         "root" | "dbpath" | "define" | "undefine" | "excludepath" | "prefix" | "relocate"
@@ -231,33 +231,33 @@ fn long_option(
 }
 
 fn short_options(
-    wishes: &mut Wishes,
+    args: &mut Args,
     word: &str,
     letters: &str,
     words: &mut impl Iterator<Item = String>,
 ) -> Result<(), BadLine> {
-    let has_query = letters.contains(['q', 'V']) || wishes.verb.is_some();
+    let has_query = letters.contains(['q', 'V']) || args.verb.is_some();
     for letter in letters.chars() {
         match letter {
-            'q' => wishes.verb = Some(Verb::Query),
-            'V' => wishes.verb = Some(Verb::Verify),
-            'a' => wishes.which = Which::All,
-            'f' => wishes.which = Which::File,
-            'i' if has_query => wishes.asks.push(Ask::Information),
-            'i' => wishes.verb = Some(Verb::Install(How::Install)),
-            'U' => wishes.verb = Some(Verb::Install(How::Upgrade)),
-            'F' => wishes.verb = Some(Verb::Install(How::Freshen)),
-            'e' => wishes.verb = Some(Verb::Erase),
-            'K' => wishes.verb = Some(Verb::CheckSignature),
+            'q' => args.verb = Some(Verb::Query),
+            'V' => args.verb = Some(Verb::Verify),
+            'a' => args.which = Which::All,
+            'f' => args.which = Which::File,
+            'i' if has_query => args.asks.push(Ask::Information),
+            'i' => args.verb = Some(Verb::Install(How::Install)),
+            'U' => args.verb = Some(Verb::Install(How::Upgrade)),
+            'F' => args.verb = Some(Verb::Install(How::Freshen)),
+            'e' => args.verb = Some(Verb::Erase),
+            'K' => args.verb = Some(Verb::CheckSignature),
             'E' => {
-                wishes.verb = Some(Verb::Evaluate);
-                wishes.expressions.push(words.next().unwrap_or_default());
+                args.verb = Some(Verb::Evaluate);
+                args.expressions.push(words.next().unwrap_or_default());
             }
-            'l' => wishes.asks.push(Ask::Files),
-            'c' => wishes.asks.push(Ask::Configuration),
-            'd' => wishes.asks.push(Ask::Documentation),
-            'R' => wishes.asks.push(Ask::Requires),
-            'P' => wishes.asks.push(Ask::Provides),
+            'l' => args.asks.push(Ask::Files),
+            'c' => args.asks.push(Ask::Configuration),
+            'd' => args.asks.push(Ask::Documentation),
+            'R' => args.asks.push(Ask::Requires),
+            'P' => args.asks.push(Ask::Provides),
             'v' | 'h' => {}
             'p' | 'D' | 's' | 'L' | 'A' | 'g' => {
                 return Err(BadLine::NotSimulated(format!("-{letter}")));

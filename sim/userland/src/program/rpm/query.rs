@@ -1,6 +1,6 @@
 //! `rpm -q` and `rpm -V`.
 
-use super::Wishes;
+use super::Args;
 use super::tags::{self, BadFormat};
 use crate::program::{Invocation, clock};
 use fleet::packages::rpm::{capabilities, meets, needs, nvra, relation, show};
@@ -33,8 +33,8 @@ pub(super) enum Which {
     Requires,
 }
 
-pub(super) fn query(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
-    if wishes.operands.is_empty() && wishes.which != Which::All {
+pub(super) fn query(invocation: &mut Invocation, args: &Args) -> u8 {
+    if args.operands.is_empty() && args.which != Which::All {
         invocation.complain("rpm: no arguments given for query\n");
         return 1;
     }
@@ -42,28 +42,28 @@ pub(super) fn query(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
     // The status is the number of operands that lead nowhere.
     let mut status: u8 = 0;
     let mut chosen: Vec<Installed> = Vec::new();
-    if wishes.which == Which::All {
+    if args.which == Which::All {
         let fits = |one: &&Installed| {
-            let mut patterns = wishes.operands.iter();
-            wishes.operands.is_empty() || patterns.any(|pattern| is_named(one, pattern))
+            let mut patterns = args.operands.iter();
+            args.operands.is_empty() || patterns.any(|pattern| is_named(one, pattern))
         };
         chosen.extend(all.iter().filter(fits).cloned());
-        return show_all(invocation, wishes, &chosen);
+        return show_all(invocation, args, &chosen);
     }
-    for operand in &wishes.operands {
-        let found = match select(invocation, wishes.which, &all, operand) {
+    for operand in &args.operands {
+        let found = match select(invocation, args.which, &all, operand) {
             Ok(found) => found,
             Err(said) => {
                 match said {
-                    Said::Out(text) if !wishes.is_quiet => invocation.print(&text),
-                    Said::Error(text) if !wishes.is_quiet => invocation.complain(&text),
+                    Said::Out(text) if !args.is_quiet => invocation.print(&text),
+                    Said::Error(text) if !args.is_quiet => invocation.complain(&text),
                     Said::Out(_) | Said::Error(_) => {}
                 }
                 status = status.saturating_add(1);
                 continue;
             }
         };
-        status = status.max(show_all(invocation, wishes, &found));
+        status = status.max(show_all(invocation, args, &found));
     }
     status
 }
@@ -158,12 +158,12 @@ fn is_named(one: &Installed, text: &str) -> bool {
     pattern::fits(text, &one.package.name) || pattern::fits(text, &nvra(&one.package))
 }
 
-fn show_all(invocation: &mut Invocation, wishes: &Wishes, found: &[Installed]) -> u8 {
-    if wishes.is_quiet {
+fn show_all(invocation: &mut Invocation, args: &Args, found: &[Installed]) -> u8 {
+    if args.is_quiet {
         return 0;
     }
     for one in found {
-        if let Some(format) = &wishes.format {
+        if let Some(format) = &args.format {
             match tags::format(one, format) {
                 Ok(text) => invocation.print(&text),
                 Err(BadFormat::Tag(tag)) => {
@@ -181,7 +181,7 @@ fn show_all(invocation: &mut Invocation, wishes: &Wishes, found: &[Installed]) -
                 }
             }
         }
-        for ask in &wishes.asks {
+        for ask in &args.asks {
             let text = answer(one, *ask);
             invocation.print(&text);
         }
@@ -286,12 +286,12 @@ fn scripts(one: &Installed) -> String {
 }
 
 /// `rpm -V`: says which files are not as they came.
-pub(super) fn verify(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
+pub(super) fn verify(invocation: &mut Invocation, args: &Args) -> u8 {
     let all = database(invocation);
     let mut status = 0;
-    let operands = match wishes.which {
+    let operands = match args.which {
         Which::All => all.iter().map(|one| one.package.name.clone()).collect(),
-        _ => wishes.operands.clone(),
+        _ => args.operands.clone(),
     };
     for operand in &operands {
         let found: Vec<&Installed> = all.iter().filter(|one| is_spelt(one, operand)).collect();

@@ -43,7 +43,7 @@ impl Directory {
 }
 
 /// What is asked for.
-pub(super) struct Wish<'a> {
+pub(super) struct OpenRequest<'a> {
     /// The file.
     pub(super) path: &'a str,
     /// How it is opened.
@@ -74,8 +74,12 @@ impl OpenFile {
     /// # Errors
     ///
     /// Fails as that does.
-    pub(super) fn open(host: &mut Host, wish: &Wish<'_>, who: &Credentials) -> Result<Self, Errno> {
-        let (path, flags, mode, now) = (wish.path, wish.flags, wish.mode, wish.now);
+    pub(super) fn open(
+        host: &mut Host,
+        request: &OpenRequest<'_>,
+        who: &Credentials,
+    ) -> Result<Self, Errno> {
+        let (path, flags, mode, now) = (request.path, request.flags, request.mode, request.now);
         let files = &mut host.files;
         let writes = flags.contains(OpenFlags::WRITE) || flags.contains(OpenFlags::APPEND);
         match files.node(path, Follow::Yes, who) {
@@ -106,7 +110,7 @@ impl OpenFile {
         let inode = files.stat(&path, Follow::No, who)?.inode;
         let content = match writes {
             true => None,
-            false => Some(fleet::open::content_now(host, &path, wish.elapsed)?),
+            false => Some(fleet::open::content_now(host, &path, request.elapsed)?),
         };
         Ok(Self {
             path,

@@ -22,7 +22,7 @@ use fleet::host::Host;
 use fleet::stream::{Reader, Writer};
 use fleet::{Fleet, HostId, date};
 
-use handle::{Directory, OpenFile, Wish};
+use handle::{Directory, OpenFile, OpenRequest};
 
 pub(crate) const PROGRAMS: &[Program] = &[Program {
     name: "sftp-server",
@@ -319,14 +319,14 @@ impl Handler for Server {
         let mode = attributes.permissions.unwrap_or(0o666) & 0o7777 & !self.umask;
         let elapsed = self.fleet.elapsed();
         let file = self.on_host(|host, who, now| {
-            let wish = Wish {
+            let request = OpenRequest {
                 path: &path,
                 flags,
                 mode,
                 now,
                 elapsed,
             };
-            OpenFile::open(host, &wish, who)
+            OpenFile::open(host, &request, who)
         })?;
         let handle = self.keep(Open::File(file));
         Ok(Handle { id, handle })

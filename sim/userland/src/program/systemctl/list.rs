@@ -1,6 +1,6 @@
 //! Lists of units.
 
-use super::{Invocation, Wishes};
+use super::{Args, Invocation};
 use fleet::systemd::{self, Active, DIRECTORIES};
 
 struct Row {
@@ -11,7 +11,7 @@ struct Row {
     description: String,
 }
 
-pub(super) fn units(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
+pub(super) fn units(invocation: &mut Invocation, args: &Args) -> u8 {
     let mut rows = invocation.host(|host| {
         let read = host.systemd.read.values();
         let row = |unit: &std::sync::Arc<systemd::Unit>| {
@@ -28,24 +28,24 @@ pub(super) fn units(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
     });
     let kind = |name: &str| name.rsplit('.').next().unwrap_or_default().to_owned();
     rows.retain(|row| {
-        let is_kind = wishes.kinds.is_empty() || wishes.kinds.contains(&kind(&row.name));
-        let is_state = wishes.states.is_empty()
-            || wishes
+        let is_kind = args.kinds.is_empty() || args.kinds.contains(&kind(&row.name));
+        let is_state = args.states.is_empty()
+            || args
                 .states
                 .iter()
                 .any(|state| state == row.active.word() || state == row.sub);
-        let is_shown = wishes.all || !wishes.states.is_empty() || row.active != Active::Inactive;
+        let is_shown = args.all || !args.states.is_empty() || row.active != Active::Inactive;
         let fits = |name: &String| fleet::pattern::fits(&systemd::full_name(name), &row.name);
-        let is_named = wishes.names.is_empty() || wishes.names.iter().any(fits);
+        let is_named = args.names.is_empty() || args.names.iter().any(fits);
         is_kind && is_state && is_shown && is_named
     });
     rows.sort_by(|one, other| (kind(&one.name), &one.name).cmp(&(kind(&other.name), &other.name)));
-    let text = table(&rows, wishes);
+    let text = table(&rows, args);
     invocation.print(&text);
     0
 }
 
-fn table(rows: &[Row], wishes: &Wishes) -> String {
+fn table(rows: &[Row], args: &Args) -> String {
     let width = |column: fn(&Row) -> usize, title: &str| {
         rows.iter().map(column).max().unwrap_or(0).max(title.len())
     };
@@ -54,8 +54,8 @@ fn table(rows: &[Row], wishes: &Wishes) -> String {
     let active = width(|row| row.active.word().len(), "ACTIVE");
     let sub = width(|row| row.sub.len(), "SUB");
     let mut text = String::new();
-    let indent = if wishes.plain { "" } else { "  " };
-    if !wishes.no_legend && !rows.is_empty() {
+    let indent = if args.plain { "" } else { "  " };
+    if !args.no_legend && !rows.is_empty() {
         text = format!(
             "{indent}{:name$} {:load$} {:active$} {:sub$} DESCRIPTION\n",
             "UNIT", "LOAD", "ACTIVE", "SUB"
@@ -63,7 +63,7 @@ fn table(rows: &[Row], wishes: &Wishes) -> String {
     }
     for row in rows {
         let mark = match row.active {
-            _ if wishes.plain => "",
+            _ if args.plain => "",
             Active::Failed => "● ",
             _ => "  ",
         };
@@ -73,7 +73,7 @@ fn table(rows: &[Row], wishes: &Wishes) -> String {
             row.name, row.load, row.sub
         ));
     }
-    if wishes.no_legend {
+    if args.no_legend {
         return text;
     }
     if rows.is_empty() {
@@ -86,7 +86,7 @@ fn table(rows: &[Row], wishes: &Wishes) -> String {
          {} loaded units listed.",
         rows.len()
     ));
-    text.push_str(if wishes.all {
+    text.push_str(if args.all {
         "\n"
     } else {
         " Pass --all to see loaded but inactive units, too.\n"
@@ -95,7 +95,7 @@ fn table(rows: &[Row], wishes: &Wishes) -> String {
     text
 }
 
-pub(super) fn files(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
+pub(super) fn files(invocation: &mut Invocation, args: &Args) -> u8 {
     let root = fleet::files::Credentials::root();
     let rows = invocation.host(|host| {
         let mut names: Vec<String> = Vec::new();
@@ -117,7 +117,7 @@ pub(super) fn files(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
                 };
                 fleet::pattern::fits(&whole, name)
             };
-            wishes.names.is_empty() || wishes.names.iter().any(is_named)
+            args.names.is_empty() || args.names.iter().any(is_named)
         };
         names.retain(fits);
         let state = |name: &String| systemd::file_state(&host.files, name).unwrap_or("static");
@@ -133,13 +133,13 @@ pub(super) fn files(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
         .unwrap_or(0)
         .max(9);
     let mut text = String::new();
-    if !wishes.no_legend {
+    if !args.no_legend {
         text = format!("{:width$} STATE   PRESET\n", "UNIT FILE");
     }
     for (name, state) in &rows {
         text.push_str(&format!("{name:width$} {state:8}enabled\n"));
     }
-    if !wishes.no_legend {
+    if !args.no_legend {
         text.push_str(&format!("\n{} unit files listed.\n", rows.len()));
     }
     invocation.print(&text);
@@ -147,8 +147,8 @@ pub(super) fn files(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
 }
 
 /// `list-dependencies`: the unit and what it needs, each behind its names of those.
-pub(super) fn dependencies(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
-    let Some(name) = wishes.names.first().filter(|_| wishes.plain) else {
+pub(super) fn dependencies(invocation: &mut Invocation, args: &Args) -> u8 {
+    let Some(name) = args.names.first().filter(|_| args.plain) else {
         return invocation.not_simulated("list-dependencies without --plain and a unit");
     };
     let unit = super::unit(invocation, &fleet::systemd::full_name(name));

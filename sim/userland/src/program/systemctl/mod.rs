@@ -28,9 +28,9 @@ pub(crate) const PROGRAMS: &[Program] = &[
     },
 ];
 
-/// What was asked for besides the verb.
+/// The parsed command line, without the verb.
 #[derive(Debug, Default)]
-pub(crate) struct Wishes {
+pub(crate) struct Args {
     pub(crate) is_quiet: bool,
     pub(crate) now: bool,
     pub(crate) only_value: bool,
@@ -49,7 +49,7 @@ fn systemctl(invocation: &mut Invocation) -> BoxFuture<'_, u8> {
         if let Some(run) = super::power::by_name(&invocation.name) {
             return run(invocation).await;
         }
-        let (verb, wishes) = match parse(&invocation.arguments) {
+        let (verb, args) = match parse(&invocation.arguments) {
             Ok(parsed) => parsed,
             Err(option) => return invocation.not_simulated(&option),
         };
@@ -61,12 +61,12 @@ fn systemctl(invocation: &mut Invocation) -> BoxFuture<'_, u8> {
             );
             return 1;
         }
-        run(invocation, &verb, &wishes).await
+        run(invocation, &verb, &args).await
     })
 }
 
-fn parse(arguments: &[String]) -> Result<(String, Wishes), String> {
-    let mut wishes = Wishes::default();
+fn parse(arguments: &[String]) -> Result<(String, Args), String> {
+    let mut args = Args::default();
     let mut words = arguments.iter();
     let lists = |text: &str| text.split(',').map(str::to_owned).collect::<Vec<_>>();
     while let Some(word) = words.next() {
@@ -81,67 +81,67 @@ fn parse(arguments: &[String]) -> Result<(String, Wishes), String> {
                 .unwrap_or_default()
         };
         match name {
-            "-q" | "--quiet" => wishes.is_quiet = true,
+            "-q" | "--quiet" => args.is_quiet = true,
             "--no-pager" | "-l" | "--full" | "--no-block" | "--no-reload" | "--no-ask-password"
             | "--system" => {}
-            "--now" => wishes.now = true,
-            "--value" => wishes.only_value = true,
-            "-a" | "--all" => wishes.all = true,
-            "--no-legend" => wishes.no_legend = true,
-            "--plain" => wishes.plain = true,
-            "-p" | "--property" => wishes.properties.extend(lists(&value(&mut words))),
-            "-t" | "--type" => wishes.kinds.extend(lists(&value(&mut words))),
-            "--state" => wishes.states.extend(lists(&value(&mut words))),
-            "--failed" => wishes.states.push("failed".to_owned()),
+            "--now" => args.now = true,
+            "--value" => args.only_value = true,
+            "-a" | "--all" => args.all = true,
+            "--no-legend" => args.no_legend = true,
+            "--plain" => args.plain = true,
+            "-p" | "--property" => args.properties.extend(lists(&value(&mut words))),
+            "-t" | "--type" => args.kinds.extend(lists(&value(&mut words))),
+            "--state" => args.states.extend(lists(&value(&mut words))),
+            "--failed" => args.states.push("failed".to_owned()),
             "-n" | "--lines" => drop(value(&mut words)),
-            "--version" => wishes.names.insert(0, "--version".to_owned()),
+            "--version" => args.names.insert(0, "--version".to_owned()),
             option if option.starts_with('-') && option.len() > 1 => {
                 return Err(format!("option {option}"));
             }
-            _ => wishes.names.push(word.clone()),
+            _ => args.names.push(word.clone()),
         }
     }
-    let verb = if wishes.names.is_empty() {
+    let verb = if args.names.is_empty() {
         "list-units".to_owned()
     } else {
-        wishes.names.remove(0)
+        args.names.remove(0)
     };
-    Ok((verb, wishes))
+    Ok((verb, args))
 }
 
-async fn run(invocation: &mut Invocation, verb: &str, wishes: &Wishes) -> u8 {
+async fn run(invocation: &mut Invocation, verb: &str, args: &Args) -> u8 {
     match verb {
         "--version" => {
             invocation.print("systemd 252 (252.39-1~deb12u2)\n");
             0
         }
         "start" | "stop" | "restart" | "try-restart" | "reload" | "reload-or-restart" | "kill" => {
-            for_each(invocation, verb, &wishes.names).await
+            for_each(invocation, verb, &args.names).await
         }
         "daemon-reload" | "daemon-reexec" => reload(invocation).await,
         "enable" | "disable" | "mask" | "unmask" | "reenable" => {
-            let status = change_links(invocation, verb, wishes);
-            if status == 0 && wishes.now {
+            let status = change_links(invocation, verb, args);
+            if status == 0 && args.now {
                 let action = if verb == "enable" { "start" } else { "stop" };
-                return for_each(invocation, action, &wishes.names).await;
+                return for_each(invocation, action, &args.names).await;
             }
             status
         }
-        "is-active" | "is-failed" => show::is_in_state(invocation, verb, wishes),
-        "is-enabled" => show::is_enabled(invocation, wishes),
-        "show" => show::show(invocation, wishes),
-        "status" => show::status(invocation, wishes),
-        "cat" => show::cat(invocation, wishes),
-        "reset-failed" => reset_failed(invocation, wishes),
-        "list-units" => list::units(invocation, wishes),
-        "list-unit-files" => list::files(invocation, wishes),
+        "is-active" | "is-failed" => show::is_in_state(invocation, verb, args),
+        "is-enabled" => show::is_enabled(invocation, args),
+        "show" => show::show(invocation, args),
+        "status" => show::status(invocation, args),
+        "cat" => show::cat(invocation, args),
+        "reset-failed" => reset_failed(invocation, args),
+        "list-units" => list::units(invocation, args),
+        "list-unit-files" => list::files(invocation, args),
         "is-system-running" => list::is_running(invocation),
         "get-default" => {
             invocation.print("multi-user.target\n");
             0
         }
         "reboot" | "poweroff" | "halt" => crate::program::power::ask(invocation, verb).await,
-        "list-dependencies" => list::dependencies(invocation, wishes),
+        "list-dependencies" => list::dependencies(invocation, args),
         other if VERBS.contains(&other) => invocation.not_simulated(&format!("verb {other}")),
         other => {
             invocation.complain(&format!("Unknown command verb {other}.\n"));
@@ -287,9 +287,9 @@ async fn reload(invocation: &mut Invocation) -> u8 {
     0
 }
 
-fn reset_failed(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
+fn reset_failed(invocation: &mut Invocation, args: &Args) -> u8 {
     let mut status = 0;
-    if wishes.names.is_empty() {
+    if args.names.is_empty() {
         invocation.host(|host| {
             for (name, mut state) in (*host.systemd.states).clone() {
                 state.clear_failure();
@@ -297,7 +297,7 @@ fn reset_failed(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
             }
         });
     }
-    for name in expand(invocation, &wishes.names) {
+    for name in expand(invocation, &args.names) {
         let unit = unit(invocation, &name);
         let is_loaded = invocation.host(|host| {
             let is_loaded = unit.load != Load::NotFound;
@@ -340,9 +340,9 @@ fn tell(invocation: &mut Invocation, said: &str) {
 }
 
 /// Makes and removes the links that let units start with the host, or keep them from starting.
-fn change_links(invocation: &mut Invocation, verb: &str, wishes: &Wishes) -> u8 {
+fn change_links(invocation: &mut Invocation, verb: &str, args: &Args) -> u8 {
     let now = invocation.now();
-    for name in &wishes.names {
+    for name in &args.names {
         let name = full_name(name);
         if invocation.credentials.uid != 0 {
             invocation.complain(&format!("Failed to {verb} unit: Access denied\n"));
@@ -358,7 +358,7 @@ fn change_links(invocation: &mut Invocation, verb: &str, wishes: &Wishes) -> u8 
             }
         });
         match said {
-            Ok(said) if !wishes.is_quiet => tell(invocation, &said),
+            Ok(said) if !args.is_quiet => tell(invocation, &said),
             Ok(_) => {}
             Err(said) => {
                 invocation.complain(&said);

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use super::{Invocation, Wishes, expand, unit};
+use super::{Args, Invocation, expand, unit};
 use crate::program::clock;
 use fleet::systemd::{self, Active, Behaviour, Load, Unit, UnitState, full_name};
 
@@ -42,10 +42,10 @@ const OF_SERVICES: [&str; 6] = [
     "ExecMainStatus",
 ];
 
-pub(super) fn is_in_state(invocation: &mut Invocation, verb: &str, wishes: &Wishes) -> u8 {
+pub(super) fn is_in_state(invocation: &mut Invocation, verb: &str, args: &Args) -> u8 {
     let mut is_any = false;
     let mut last = Active::Inactive;
-    for name in expand(invocation, &wishes.names) {
+    for name in expand(invocation, &args.names) {
         let known = unit(invocation, &name);
         let state = invocation.host(|host| host.systemd.state(&known.name));
         last = state.active;
@@ -53,7 +53,7 @@ pub(super) fn is_in_state(invocation: &mut Invocation, verb: &str, wishes: &Wish
             "is-active" => state.active == Active::Active,
             _ => state.active == Active::Failed,
         };
-        if !wishes.is_quiet {
+        if !args.is_quiet {
             invocation.print(&format!("{}\n", state.active.word()));
         }
     }
@@ -64,14 +64,14 @@ pub(super) fn is_in_state(invocation: &mut Invocation, verb: &str, wishes: &Wish
     }
 }
 
-pub(super) fn is_enabled(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
+pub(super) fn is_enabled(invocation: &mut Invocation, args: &Args) -> u8 {
     let mut is_any = false;
-    for name in &wishes.names {
+    for name in &args.names {
         let state = invocation.host(|host| systemd::file_state(&host.files, name));
         match state {
             Some(state) => {
                 is_any |= ["enabled", "static", "alias", "enabled-runtime"].contains(&state);
-                if !wishes.is_quiet {
+                if !args.is_quiet {
                     invocation.print(&format!("{state}\n"));
                 }
             }
@@ -86,23 +86,23 @@ pub(super) fn is_enabled(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
     u8::from(!is_any)
 }
 
-pub(super) fn show(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
-    let unknown = wishes.properties.iter();
+pub(super) fn show(invocation: &mut Invocation, args: &Args) -> u8 {
+    let unknown = args.properties.iter();
     let mut unknown = unknown.filter(|name| !PROPERTIES.contains(&name.as_str()));
     if let Some(name) = unknown.next() {
         let what = format!("property {name}");
         return invocation.not_simulated(&what);
     }
-    if wishes.properties.is_empty() {
+    if args.properties.is_empty() {
         return invocation.not_simulated("show without -p");
     }
-    for (index, name) in expand(invocation, &wishes.names).iter().enumerate() {
+    for (index, name) in expand(invocation, &args.names).iter().enumerate() {
         if index > 0 {
             invocation.print("\n");
         }
         let known = unit(invocation, name);
         for property in PROPERTIES {
-            if !wishes.properties.iter().any(|one| one == property) {
+            if !args.properties.iter().any(|one| one == property) {
                 continue;
             }
             let is_service = known.name.ends_with(".service");
@@ -110,7 +110,7 @@ pub(super) fn show(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
                 continue;
             }
             let value = property_of(invocation, &known, property);
-            if wishes.only_value {
+            if args.only_value {
                 invocation.print(&format!("{value}\n"));
             } else {
                 invocation.print(&format!("{property}={value}\n"));
@@ -162,9 +162,9 @@ fn property_of(invocation: &Invocation, unit: &Unit, property: &str) -> String {
     }
 }
 
-pub(super) fn cat(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
+pub(super) fn cat(invocation: &mut Invocation, args: &Args) -> u8 {
     let mut status = 0;
-    for name in &wishes.names {
+    for name in &args.names {
         let unit = invocation.host(|host| systemd::Systemd::on_disk(&host.files, name));
         let paths = unit.fragment.iter().chain(&unit.drop_ins);
         let paths: Vec<String> = paths.cloned().collect();
@@ -183,12 +183,12 @@ pub(super) fn cat(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
     status
 }
 
-pub(super) fn status(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
-    if wishes.names.is_empty() {
+pub(super) fn status(invocation: &mut Invocation, args: &Args) -> u8 {
+    if args.names.is_empty() {
         return invocation.not_simulated("status without a unit");
     }
     let mut status = 0;
-    for (index, name) in expand(invocation, &wishes.names).iter().enumerate() {
+    for (index, name) in expand(invocation, &args.names).iter().enumerate() {
         let known = unit(invocation, name);
         if known.load == Load::NotFound {
             let name = full_name(name);

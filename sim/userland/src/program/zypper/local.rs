@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use super::Wishes;
+use super::Args;
 use crate::program::Invocation;
 use crate::program::rpm::fetch;
 use fleet::files::Credentials;
@@ -25,12 +25,12 @@ fn file_of(package: &Package) -> String {
 /// Keeps a package that was fetched from a repository.
 pub(super) fn keep(
     invocation: &Invocation,
-    wishes: &Wishes,
+    args: &Args,
     alias: &str,
     url: &str,
     package: &Package,
 ) {
-    let caches = wishes.places.caches.as_deref().unwrap_or("/var/cache/zypp");
+    let caches = args.places.caches.as_deref().unwrap_or("/var/cache/zypp");
     let directory = format!("{caches}/packages/{alias}/{}", package.architecture);
     let path = format!("{directory}/{}", file_of(package));
     let (root, now) = (Credentials::root(), invocation.now());

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::repository::{self, Repo};
 use super::table::{bytes, table};
-use super::{Wishes, status};
+use super::{Args, status};
 use crate::program::Invocation;
 use fleet::packages::rpm::plan::{Here, Offer, Pool};
 use fleet::packages::rpm::version::compare;
@@ -51,15 +51,15 @@ pub(super) fn pool(
     Pool { here, offers }
 }
 
-pub(super) async fn run(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
-    let (repos, metadata, has_failed) = repository::ready(invocation, wishes).await;
-    if !wishes.is_quiet {
+pub(super) async fn run(invocation: &mut Invocation, args: &Args) -> u8 {
+    let (repos, metadata, has_failed) = repository::ready(invocation, args).await;
+    if !args.is_quiet {
         invocation.print("Loading repository data...\nReading installed packages...\n");
     }
     let pool = pool(invocation, &repos, &metadata);
-    let status = match wishes.command.as_str() {
-        "search" => search(invocation, wishes, &pool),
-        "info" => info(invocation, wishes, &pool),
+    let status = match args.command.as_str() {
+        "search" => search(invocation, args, &pool),
+        "info" => info(invocation, args, &pool),
         _ => updates(invocation, &pool),
     };
     match (status, has_failed) {
@@ -78,28 +78,28 @@ fn state(pool: &Pool, invocation: &Invocation, name: &str) -> &'static str {
     if is_automatic { "i" } else { "i+" }
 }
 
-fn search(invocation: &mut Invocation, wishes: &Wishes, pool: &Pool) -> u8 {
-    if wishes.value("type").is_some_and(|kind| kind != "package") {
+fn search(invocation: &mut Invocation, args: &Args, pool: &Pool) -> u8 {
+    if args.value("type").is_some_and(|kind| kind != "package") {
         invocation.print("No matching items found.\n");
         return status::NOT_FOUND;
     }
     let fits = |package: &Package| {
-        let mut words = wishes.names.iter();
-        wishes.names.is_empty()
+        let mut words = args.names.iter();
+        args.names.is_empty()
             || words.any(|word| match word {
-                word if wishes.has("provides") => meets(package, &relation(word)),
-                word if wishes.has_letter(&['x']) => package.name == *word,
+                word if args.has("provides") => meets(package, &relation(word)),
+                word if args.has_letter(&['x']) => package.name == *word,
                 word if word.contains(['*', '?']) => pattern::fits(word, &package.name),
                 word => package.name.to_lowercase().contains(&word.to_lowercase()),
             })
     };
-    let only_here = wishes.has_letter(&['i']);
-    let only_new = wishes.has_letter(&['u']);
+    let only_here = args.has_letter(&['i']);
+    let only_new = args.has_letter(&['u']);
     let is_wanted = |name: &str| {
         let is_here = pool.here.contains_key(name);
         !(only_here && !is_here || only_new && is_here)
     };
-    let shows_versions = wishes.has_letter(&['s']);
+    let shows_versions = args.has_letter(&['s']);
     let mut rows: Vec<Vec<String>> = Vec::new();
     let mut names: BTreeMap<String, String> = BTreeMap::new();
     for here in pool.here.values().filter(|one| fits(&one.package)) {
@@ -124,7 +124,7 @@ fn search(invocation: &mut Invocation, wishes: &Wishes, pool: &Pool) -> u8 {
         rows.extend(versions(pool.here.get(name), &offers, &own));
     }
     if rows.is_empty() {
-        if !wishes.is_quiet {
+        if !args.is_quiet {
             invocation.print("No matching items found.\n");
         }
         return status::NOT_FOUND;
@@ -168,9 +168,9 @@ fn detailed(mark: String, package: &Package, repository: &str) -> Vec<String> {
     ]
 }
 
-fn info(invocation: &mut Invocation, wishes: &Wishes, pool: &Pool) -> u8 {
+fn info(invocation: &mut Invocation, args: &Args, pool: &Pool) -> u8 {
     invocation.print("\n");
-    for word in &wishes.names {
+    for word in &args.names {
         let here = pool.here.get(word).map(|here| &here.package);
         let offers = pool.offers_of(word);
         let newest = offers.first();
@@ -253,9 +253,9 @@ pub(super) fn locked(invocation: &Invocation) -> Vec<String> {
 }
 
 /// `addlock`, `removelock`, `locks`.
-pub(super) fn locks(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
+pub(super) fn locks(invocation: &mut Invocation, args: &Args) -> u8 {
     let mut names = locked(invocation);
-    match wishes.command.as_str() {
+    match args.command.as_str() {
         "locks" => {
             if names.is_empty() {
                 invocation.print("\nThere are no package locks defined.\n\n");
@@ -272,10 +272,10 @@ pub(super) fn locks(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
             return 0;
         }
         "addlock" => {
-            names.extend(wishes.names.iter().cloned());
+            names.extend(args.names.iter().cloned());
             names.sort();
             names.dedup();
-            let said = match wishes.names.len() {
+            let said = match args.names.len() {
                 1 => "Specified lock has been successfully added.\n",
                 _ => "Specified locks have been successfully added.\n",
             };
@@ -283,7 +283,7 @@ pub(super) fn locks(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
         }
         _ => {
             let before = names.len();
-            names.retain(|name| !wishes.names.contains(name));
+            names.retain(|name| !args.names.contains(name));
             let said = match before - names.len() {
                 0 => "No lock has been removed.\n".to_owned(),
                 1 => "1 lock has been successfully removed.\n".to_owned(),

@@ -33,9 +33,9 @@ mod status {
     pub(super) const SCRIPT_FAILED: u8 = 107;
 }
 
-/// What was asked for.
+/// The parsed command line.
 #[derive(Debug, Clone, Default)]
-struct Wishes {
+struct Args {
     command: String,
     names: Vec<String>,
     is_quiet: bool,
@@ -73,7 +73,7 @@ impl Places {
     }
 }
 
-impl Wishes {
+impl Args {
     fn has(&self, flag: &str) -> bool {
         self.flags.iter().any(|(name, _)| name == flag)
     }
@@ -255,11 +255,11 @@ fn zypper(invocation: &mut Invocation) -> BoxFuture<'_, u8> {
             return 0;
         }
         match parse(&invocation.arguments) {
-            Ok((wishes, _)) if wishes.has("vendor") && !knows_vendor_change(invocation) => {
+            Ok((args, _)) if args.has("vendor") && !knows_vendor_change(invocation) => {
                 invocation.complain(&format!("The flag {VENDOR_CHANGE} is not known.\n"));
                 status::SYNTAX
             }
-            Ok((wishes, needs_root)) => run(invocation, &wishes, needs_root).await,
+            Ok((args, needs_root)) => run(invocation, &args, needs_root).await,
             Err(BadLine::NotSimulated(what)) => invocation.not_simulated(&what),
             Err(BadLine::Option(option)) => {
                 invocation.complain(&format!("The flag {option} is not known.\n"));
@@ -292,27 +292,27 @@ fn knows_vendor_change(invocation: &Invocation) -> bool {
     fleet::packages::rpm::version::compare(&own, "1.14.8").is_ge()
 }
 
-fn parse(arguments: &[String]) -> Result<(Wishes, bool), BadLine> {
-    let mut wishes = Wishes::default();
+fn parse(arguments: &[String]) -> Result<(Args, bool), BadLine> {
+    let mut args = Args::default();
     let mut words = arguments.iter().cloned();
     let command = loop {
         let Some(word) = words.next() else {
             return Err(BadLine::NotSimulated("no command".to_owned()));
         };
-        if let Some(place) = wishes.places.of(&word) {
+        if let Some(place) = args.places.of(&word) {
             *place = words.next();
             continue;
         }
         match word.as_str() {
-            "-n" | "--non-interactive" => wishes.asks_nothing = true,
-            "-q" | "--quiet" => wishes.is_quiet = true,
+            "-n" | "--non-interactive" => args.asks_nothing = true,
+            "-q" | "--quiet" => args.is_quiet = true,
             "-nq" | "-qn" => {
-                wishes.asks_nothing = true;
-                wishes.is_quiet = true;
+                args.asks_nothing = true;
+                args.is_quiet = true;
             }
-            "--no-gpg-checks" => wishes.skips_keys = true,
-            "--gpg-auto-import-keys" => wishes.takes_keys = true,
-            "--no-refresh" => wishes.keeps_metadata = true,
+            "--no-gpg-checks" => args.skips_keys = true,
+            "--gpg-auto-import-keys" => args.takes_keys = true,
+            "--no-refresh" => args.keeps_metadata = true,
             "-v"
             | "--verbose"
             | "--no-color"
@@ -334,14 +334,14 @@ fn parse(arguments: &[String]) -> Result<(Wishes, bool), BadLine> {
     let Some((_, name, known, needs_root)) = found else {
         return Err(BadLine::Command(command));
     };
-    (*name).clone_into(&mut wishes.command);
+    (*name).clone_into(&mut args.command);
     while let Some(word) = words.next() {
         if word == "--" {
-            wishes.names.extend(words);
+            args.names.extend(words);
             break;
         }
         if !word.starts_with('-') || word == "-" {
-            wishes.names.push(word);
+            args.names.push(word);
             continue;
         }
         let is_long = word.starts_with("--");
@@ -365,13 +365,13 @@ fn parse(arguments: &[String]) -> Result<(Wishes, bool), BadLine> {
                 true => value.or_else(|| words.next()).unwrap_or_default(),
                 false => String::new(),
             };
-            wishes.flags.push(((*own).to_owned(), value));
+            args.flags.push(((*own).to_owned(), value));
         }
     }
-    Ok((wishes, *needs_root))
+    Ok((args, *needs_root))
 }
 
-async fn run(invocation: &mut Invocation, wishes: &Wishes, needs_root: bool) -> u8 {
+async fn run(invocation: &mut Invocation, args: &Args, needs_root: bool) -> u8 {
     if needs_root && invocation.credentials.uid != 0 {
         invocation.complain("Root privileges are required to run this command.\n");
         return status::PRIVILEGES;
@@ -385,7 +385,7 @@ async fn run(invocation: &mut Invocation, wishes: &Wishes, needs_root: bool) -> 
         "addlock",
         "removelock",
     ];
-    if needed.contains(&wishes.command.as_str()) && wishes.names.is_empty() {
+    if needed.contains(&args.command.as_str()) && args.names.is_empty() {
         invocation.complain("Required argument missing.\n");
         return status::SYNTAX;
     }
@@ -399,27 +399,27 @@ async fn run(invocation: &mut Invocation, wishes: &Wishes, needs_root: bool) -> 
     };
     // What a cache of its own holds is not what that of the system does.
     let own = invocation.host(|host| Arc::clone(&host.packages.metadata));
-    if wishes.places.caches.is_some() {
+    if args.places.caches.is_some() {
         invocation.host(|host| host.packages.metadata = Arc::default());
     }
-    let status = carry_out(invocation, wishes).await;
-    if wishes.places.caches.is_some() {
+    let status = carry_out(invocation, args).await;
+    if args.places.caches.is_some() {
         invocation.host(|host| host.packages.metadata = own);
     }
     status
 }
 
-async fn carry_out(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
-    match wishes.command.as_str() {
-        "repos" => repository::list(invocation, wishes),
-        "addrepo" => repository::add(invocation, wishes),
-        "removerepo" => repository::remove(invocation, wishes),
-        "modifyrepo" => repository::modify(invocation, wishes),
-        "refresh" => repository::refresh(invocation, wishes).await,
+async fn carry_out(invocation: &mut Invocation, args: &Args) -> u8 {
+    match args.command.as_str() {
+        "repos" => repository::list(invocation, args),
+        "addrepo" => repository::add(invocation, args),
+        "removerepo" => repository::remove(invocation, args),
+        "modifyrepo" => repository::modify(invocation, args),
+        "refresh" => repository::refresh(invocation, args).await,
         "clean" => repository::clean(invocation),
-        "addlock" | "removelock" | "locks" => look::locks(invocation, wishes),
-        "search" | "info" | "list-updates" => look::run(invocation, wishes).await,
-        _ => transaction::run(invocation, wishes).await,
+        "addlock" | "removelock" | "locks" => look::locks(invocation, args),
+        "search" | "info" | "list-updates" => look::run(invocation, args).await,
+        _ => transaction::run(invocation, args).await,
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Wishes, local, status, table};
+use super::{Args, local, status, table};
 use crate::program::rpm::fetch::{self, Failure, Verdict};
 use crate::program::rpm::keys;
 use crate::program::{Invocation, clock};
@@ -33,11 +33,11 @@ pub(super) struct Repo {
 }
 
 /// Reads all repositories, by their aliases.
-pub(super) fn read(invocation: &Invocation, wishes: &Wishes) -> Vec<Repo> {
+pub(super) fn read(invocation: &Invocation, args: &Args) -> Vec<Repo> {
     let (files, machine) =
         invocation.host(|host| (host.files.clone(), host.hardware.machine.clone()));
-    let variables = variables(&files, &machine, wishes.places.release.as_deref());
-    let directory = wishes.places.repositories.as_deref().unwrap_or(DIRECTORY);
+    let variables = variables(&files, &machine, args.places.release.as_deref());
+    let directory = args.places.repositories.as_deref().unwrap_or(DIRECTORY);
     let root = Credentials::root();
     let mut all = Vec::new();
     for file in files.list(directory, &root).unwrap_or_default() {
@@ -111,10 +111,10 @@ fn variables(files: &Files, machine: &str, release: Option<&str>) -> BTreeMap<St
 const PRIORITIES: &str =
     "Repository priorities are without effect. All enabled repositories share the same priority.\n";
 
-fn say_priorities(invocation: &mut Invocation, wishes: &Wishes, repos: &[Repo]) {
+fn say_priorities(invocation: &mut Invocation, args: &Args, repos: &[Repo]) {
     let mut enabled = repos.iter().filter(|repo| repo.is_enabled);
     let first = enabled.next().map(|repo| repo.priority);
-    if !wishes.is_quiet && enabled.all(|repo| Some(repo.priority) == first) {
+    if !args.is_quiet && enabled.all(|repo| Some(repo.priority) == first) {
         invocation.print(PRIORITIES);
     }
 }
@@ -137,10 +137,10 @@ fn check(invocation: &Invocation, repo: &Repo) -> String {
 }
 
 /// `zypper repos`.
-pub(super) fn list(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
-    let all = read(invocation, wishes);
-    if !wishes.names.is_empty() {
-        return details(invocation, wishes, &all);
+pub(super) fn list(invocation: &mut Invocation, args: &Args) -> u8 {
+    let all = read(invocation, args);
+    if !args.names.is_empty() {
+        return details(invocation, args, &all);
     }
     if all.is_empty() {
         let said = "No repositories defined. Use the 'zypper addrepo' command to add one or more \
@@ -148,10 +148,10 @@ pub(super) fn list(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
         invocation.print(said);
         return status::NO_REPOS;
     }
-    let has = |letters: &[char]| wishes.has_letter(letters);
+    let has = |letters: &[char]| args.has_letter(letters);
     let shows_all = has(&['d']);
     if !shows_all && !has(&['p']) {
-        say_priorities(invocation, wishes, &all);
+        say_priorities(invocation, args, &all);
     }
     let mut heads = vec!["#", "Alias", "Name", "Enabled", "GPG Check", "Refresh"];
     if shows_all || has(&['p', 'P']) {
@@ -205,8 +205,8 @@ pub(super) fn list(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
     0
 }
 
-fn details(invocation: &mut Invocation, wishes: &Wishes, all: &[Repo]) -> u8 {
-    for word in &wishes.names {
+fn details(invocation: &mut Invocation, args: &Args, all: &[Repo]) -> u8 {
+    for word in &args.names {
         let Some(repo) = find(all, word) else {
             unknown(invocation, word);
             return status::INVALID_ARGUMENTS;
@@ -254,15 +254,15 @@ fn unknown(invocation: &mut Invocation, word: &str) {
 }
 
 /// `zypper addrepo URI ALIAS`.
-pub(super) fn add(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
-    let [url, alias] = &wishes.names[..] else {
+pub(super) fn add(invocation: &mut Invocation, args: &Args) -> u8 {
+    let [url, alias] = &args.names[..] else {
         invocation.complain("Too few arguments.\n");
         return status::INVALID_ARGUMENTS;
     };
-    let (refreshes, name) = (wishes.has_letter(&['f']), wishes.value("name"));
+    let (refreshes, name) = (args.has_letter(&['f']), args.value("name"));
     let name = name.unwrap_or(alias).to_owned();
     invocation.print(&format!("Adding repository '{name}' ["));
-    if read(invocation, wishes)
+    if read(invocation, args)
         .iter()
         .any(|repo| repo.alias == *alias)
     {
@@ -276,15 +276,15 @@ pub(super) fn add(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
     if name != *alias {
         text.push_str(&format!("name={name}\n"));
     }
-    let enabled = u8::from(!wishes.has_letter(&['d']));
+    let enabled = u8::from(!args.has_letter(&['d']));
     let auto = u8::from(refreshes);
     text.push_str(&format!(
         "enabled={enabled}\nautorefresh={auto}\nbaseurl={url}\n"
     ));
-    if let Some(priority) = wishes.value("priority") {
+    if let Some(priority) = args.value("priority") {
         text.push_str(&format!("priority={priority}\n"));
     }
-    if wishes.has_letter(&['G']) {
+    if args.has_letter(&['G']) {
         text.push_str("gpgcheck=0\n");
     }
     let path = format!("{DIRECTORY}/{alias}.repo");
@@ -293,7 +293,7 @@ pub(super) fn add(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
         invocation.complain(&format!("Can't open file '{path}' for writing: {errno}\n"));
         return status::ZYPP;
     }
-    let all = read(invocation, wishes);
+    let all = read(invocation, args);
     let Some(repo) = find(&all, alias) else {
         return status::ZYPP;
     };
@@ -312,14 +312,14 @@ pub(super) fn add(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
         repo.priority
     );
     invocation.print(&text);
-    say_priorities(invocation, wishes, &all);
+    say_priorities(invocation, args, &all);
     0
 }
 
 /// `zypper removerepo ALIAS...`
-pub(super) fn remove(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
-    let all = read(invocation, wishes);
-    for word in &wishes.names {
+pub(super) fn remove(invocation: &mut Invocation, args: &Args) -> u8 {
+    let all = read(invocation, args);
+    for word in &args.names {
         let Some(repo) = find(&all, word) else {
             invocation.complain(&format!(
                 "Repository '{word}' not found by alias, number or URI.\n"
@@ -361,9 +361,9 @@ fn without(text: &str, alias: &str) -> String {
 }
 
 /// `zypper modifyrepo`.
-pub(super) fn modify(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
-    let all = read(invocation, wishes);
-    for word in &wishes.names {
+pub(super) fn modify(invocation: &mut Invocation, args: &Args) -> u8 {
+    let all = read(invocation, args);
+    for word in &args.names {
         let Some(repo) = find(&all, word) else {
             invocation.complain(&format!("Repository {word} not found.\n"));
             return status::INVALID_ARGUMENTS;
@@ -373,7 +373,7 @@ pub(super) fn modify(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
         let mut change = |name: &'static str, value: &str, said: String| {
             changes.push((name, value.to_owned(), said));
         };
-        let has = |letter: char| wishes.has_letter(&[letter]);
+        let has = |letter: char| args.has_letter(&[letter]);
         if has('e') && !repo.is_enabled {
             let said = format!("Repository '{alias}' has been successfully enabled.\n");
             change("enabled", "1", said);
@@ -398,11 +398,11 @@ pub(super) fn modify(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
             let said = format!("GPG check has been disabled for repository '{alias}'.\n");
             change("gpgcheck", "0", said);
         }
-        if let Some(priority) = wishes.value("priority") {
+        if let Some(priority) = args.value("priority") {
             let said = format!("Repository '{alias}' priority has been set to {priority}.\n");
             change("priority", priority, said);
         }
-        if let Some(name) = wishes.value("name") {
+        if let Some(name) = args.value("name") {
             let said = format!("Name of the repository '{alias}' has been set to '{name}'.\n");
             change("name", name, said);
         }
@@ -425,11 +425,11 @@ pub(super) fn modify(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
 }
 
 /// `zypper refresh`.
-pub(super) async fn refresh(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
-    let all = read(invocation, wishes);
+pub(super) async fn refresh(invocation: &mut Invocation, args: &Args) -> u8 {
+    let all = read(invocation, args);
     let mut chosen: Vec<Repo> = Vec::new();
     let mut is_unknown = false;
-    for word in &wishes.names {
+    for word in &args.names {
         match find(&all, word) {
             Some(repo) => chosen.push(repo.clone()),
             None => {
@@ -444,7 +444,7 @@ pub(super) async fn refresh(invocation: &mut Invocation, wishes: &Wishes) -> u8 
         );
         return status::INVALID_ARGUMENTS;
     }
-    let is_specified = !wishes.names.is_empty();
+    let is_specified = !args.names.is_empty();
     if !is_specified {
         chosen = all.into_iter().filter(|repo| repo.is_enabled).collect();
     }
@@ -452,12 +452,12 @@ pub(super) async fn refresh(invocation: &mut Invocation, wishes: &Wishes) -> u8 
         invocation.complain("There are no enabled repositories defined.\n");
         return status::NO_REPOS;
     }
-    if wishes.has_letter(&['f']) && !wishes.is_quiet {
+    if args.has_letter(&['f']) && !args.is_quiet {
         invocation.print("Forcing raw metadata refresh\n");
     }
     let mut failed = 0;
     for repo in &chosen {
-        if !update(invocation, wishes, repo, wishes.has_letter(&['f'])).await {
+        if !update(invocation, args, repo, args.has_letter(&['f'])).await {
             invocation.complain(&format!(
                 "Skipping repository '{}' because of the above error.\n",
                 repo.alias
@@ -467,7 +467,7 @@ pub(super) async fn refresh(invocation: &mut Invocation, wishes: &Wishes) -> u8 
     }
     if failed == 0 {
         let which = if is_specified { "Specified" } else { "All" };
-        if !wishes.is_quiet {
+        if !args.is_quiet {
             invocation.print(&format!("{which} repositories have been refreshed.\n"));
         }
         return 0;
@@ -480,12 +480,7 @@ pub(super) async fn refresh(invocation: &mut Invocation, wishes: &Wishes) -> u8 
 }
 
 /// Fetches what a repository tells, where it is not what is known; says why it cannot.
-async fn update(
-    invocation: &mut Invocation,
-    wishes: &Wishes,
-    repo: &Repo,
-    is_forced: bool,
-) -> bool {
+async fn update(invocation: &mut Invocation, args: &Args, repo: &Repo, is_forced: bool) -> bool {
     let known = invocation.host(|host| host.packages.metadata.get(&repo.alias).cloned());
     let known = known.filter(|known| known.url == repo.url);
     let found = match local::directory(&repo.url) {
@@ -501,7 +496,7 @@ async fn update(
         known.is_some_and(|known| Arc::ptr_eq(&known.packages, &found.packages))
     };
     let say = |invocation: &mut Invocation, text: String| {
-        if !wishes.is_quiet {
+        if !args.is_quiet {
             invocation.print(&text);
         }
     };
@@ -516,11 +511,11 @@ async fn update(
                 invocation,
                 format!("Retrieving repository '{name}' metadata [."),
             );
-            if !is_trusted(invocation, wishes, repo, &found) {
+            if !is_trusted(invocation, args, repo, &found) {
                 say(invocation, "error]\n".to_owned());
                 invalid(
                     invocation,
-                    wishes,
+                    args,
                     repo,
                     " - Signature verification failed for repomd.xml\n - \
                      Can't provide /repodata/repomd.xml\n",
@@ -545,7 +540,7 @@ async fn update(
                 format!("Retrieving repository '{name}' metadata [.error]\n"),
             );
             let history = history(repo, &failure);
-            invalid(invocation, wishes, repo, &history);
+            invalid(invocation, args, repo, &history);
             false
         }
     }
@@ -581,13 +576,13 @@ fn download_error(address: &str, said: &str) -> String {
     )
 }
 
-fn invalid(invocation: &mut Invocation, wishes: &Wishes, repo: &Repo, history: &str) {
+fn invalid(invocation: &mut Invocation, args: &Args, repo: &Repo, history: &str) {
     let (alias, url) = (&repo.alias, &repo.url);
     invocation.complain(&format!(
         "Repository '{alias}' is invalid.\n[{alias}|{url}] Valid metadata not found at specified \
          URL\nHistory:\n{history}\n"
     ));
-    if !wishes.is_quiet {
+    if !args.is_quiet {
         invocation.complain(
             "Please check if the URIs defined for this repository are pointing to a valid \
              repository.\n",
@@ -596,19 +591,14 @@ fn invalid(invocation: &mut Invocation, wishes: &Wishes, repo: &Repo, history: &
 }
 
 /// Whether what a repository tells is signed by a key that the host has, or may take up.
-fn is_trusted(
-    invocation: &mut Invocation,
-    wishes: &Wishes,
-    repo: &Repo,
-    metadata: &Metadata,
-) -> bool {
+fn is_trusted(invocation: &mut Invocation, args: &Args, repo: &Repo, metadata: &Metadata) -> bool {
     // A directory tells nothing of itself that could be signed.
-    if !repo.checks_keys || wishes.skips_keys || local::directory(&repo.url).is_some() {
+    if !repo.checks_keys || args.skips_keys || local::directory(&repo.url).is_some() {
         return true;
     }
     match fetch::judge(invocation, metadata) {
         Verdict::Good => return true,
-        Verdict::Unsigned => return wishes.skips_keys,
+        Verdict::Unsigned => return args.skips_keys,
         Verdict::Unknown if metadata.signature == Signature::OtherKey => return false,
         Verdict::Unknown => {}
     }
@@ -616,7 +606,7 @@ fn is_trusted(
     let groups: Vec<&str> = (0..5)
         .filter_map(|at| key.get(at * 8..at * 8 + 8))
         .collect();
-    let title = match wishes.takes_keys {
+    let title = match args.takes_keys {
         true => "Automatically importing the following key:",
         false => "New repository or package signing key received:",
     };
@@ -630,7 +620,7 @@ fn is_trusted(
         keys::name_of(key)
     );
     invocation.print(&text);
-    if wishes.takes_keys {
+    if args.takes_keys {
         keys::trust(invocation, key);
         return true;
     }
@@ -643,9 +633,9 @@ fn is_trusted(
 /// Refreshes before packages are looked at; returns what is known, and whether something failed.
 pub(super) async fn ready(
     invocation: &mut Invocation,
-    wishes: &Wishes,
+    args: &Args,
 ) -> (Vec<Repo>, BTreeMap<String, Metadata>, bool) {
-    let enabled: Vec<Repo> = read(invocation, wishes)
+    let enabled: Vec<Repo> = read(invocation, args)
         .into_iter()
         .filter(|repo| repo.is_enabled)
         .collect();
@@ -659,21 +649,21 @@ pub(super) async fn ready(
             .as_ref()
             .is_some_and(|known| !repo.refreshes || is_young(known));
         let is_root = invocation.credentials.uid == 0;
-        if is_good || !is_root || wishes.keeps_metadata {
+        if is_good || !is_root || args.keeps_metadata {
             if known.is_none() && is_root {
                 has_failed = true;
                 say_unbuilt(invocation, repo).await;
-                skip(invocation, wishes, repo);
+                skip(invocation, args, repo);
             }
             continue;
         }
-        let quiet = Wishes {
-            is_quiet: wishes.is_quiet || known.is_some(),
-            ..wishes.clone()
+        let quiet = Args {
+            is_quiet: args.is_quiet || known.is_some(),
+            ..args.clone()
         };
         if !update(invocation, &quiet, repo, false).await {
             has_failed = true;
-            skip(invocation, wishes, repo);
+            skip(invocation, args, repo);
         }
     }
     let all = invocation.host(|host| Arc::clone(&host.packages.metadata));
@@ -709,8 +699,8 @@ async fn say_unbuilt(invocation: &mut Invocation, repo: &Repo) {
     ));
 }
 
-fn skip(invocation: &mut Invocation, wishes: &Wishes, repo: &Repo) {
-    if !wishes.is_quiet {
+fn skip(invocation: &mut Invocation, args: &Args, repo: &Repo) {
+    if !args.is_quiet {
         let name = &repo.name;
         invocation.print(&format!(
             "Warning: Skipping repository '{name}' because of the above error.\n"

@@ -7,22 +7,22 @@ use super::announce::{announce, order};
 use super::look::{locked, pool};
 use super::repository;
 use super::table::wide;
-use super::{Wishes, local, status};
+use super::{Args, local, status};
 use crate::program::Invocation;
 use crate::program::rpm::fetch::{self, Verdict};
 use crate::program::rpm::work::{self, Done, Happened, Source};
-use fleet::packages::rpm::plan::{self, Arrival, Job, Manner, Offer, Plan, Pool, Problem, Reason};
+use fleet::packages::rpm::plan::{self, Arrival, Job, Offer, Plan, Policy, Pool, Problem, Reason};
 use fleet::packages::rpm::version::compare;
 use fleet::packages::rpm::{meets, nevra, nvra, relation};
 use fleet::packages::{Metadata, Package};
 
-pub(super) async fn run(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
-    let is_removal = wishes.command == "remove";
+pub(super) async fn run(invocation: &mut Invocation, args: &Args) -> u8 {
+    let is_removal = args.command == "remove";
     let (repos, metadata, has_failed) = match is_removal {
         true => (Vec::new(), BTreeMap::new(), false),
-        false => repository::ready(invocation, wishes).await,
+        false => repository::ready(invocation, args).await,
     };
-    if !wishes.is_quiet {
+    if !args.is_quiet {
         let loading = if is_removal {
             ""
         } else {
@@ -30,25 +30,25 @@ pub(super) async fn run(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
         };
         invocation.print(&format!("{loading}Reading installed packages...\n"));
     }
-    if wishes.command == "install" && invocation.is_users() {
-        assume_unknown(invocation, wishes, &pool(invocation, &repos, &metadata));
+    if args.command == "install" && invocation.is_users() {
+        assume_unknown(invocation, args, &pool(invocation, &repos, &metadata));
     }
     let mut pool = pool(invocation, &repos, &metadata);
-    if wishes.places.root.is_some() {
-        if !wishes.has("only") {
+    if args.places.root.is_some() {
+        if !args.has("only") {
             return invocation.not_simulated("changes in another root");
         }
         pool.here.clear();
     }
-    let (jobs, mut found) = match wishes.command.as_str() {
-        "install" => installs(invocation, wishes, &pool),
-        "remove" => removals(invocation, wishes, &pool),
-        _ => updates(invocation, wishes, &pool),
+    let (jobs, mut found) = match args.command.as_str() {
+        "install" => installs(invocation, args, &pool),
+        "remove" => removals(invocation, args, &pool),
+        _ => updates(invocation, args, &pool),
     };
     if found == status::NOT_FOUND && !is_removal {
         return found;
     }
-    let status = carry_out(invocation, wishes, &repos, &metadata, &pool, &jobs).await;
+    let status = carry_out(invocation, args, &repos, &metadata, &pool, &jobs).await;
     if status != 0 {
         found = status;
     }
@@ -61,8 +61,8 @@ pub(super) async fn run(invocation: &mut Invocation, wishes: &Wishes) -> u8 {
 }
 
 /// Where a rehearsal may assume it, a package that nobody knows is one of the distribution.
-fn assume_unknown(invocation: &mut Invocation, wishes: &Wishes, pool: &Pool) {
-    for name in &wishes.names {
+fn assume_unknown(invocation: &mut Invocation, args: &Args, pool: &Pool) {
+    for name in &args.names {
         let is_plain = !name.contains(['*', '/', '=', '<', '>']);
         let is_known = pool.here.contains_key(name) || !pool.offers_of(name).is_empty();
         if is_plain && !is_known {
@@ -71,8 +71,8 @@ fn assume_unknown(invocation: &mut Invocation, wishes: &Wishes, pool: &Pool) {
     }
 }
 
-fn say(invocation: &mut Invocation, wishes: &Wishes, text: &str) {
-    if !wishes.is_quiet {
+fn say(invocation: &mut Invocation, args: &Args, text: &str) {
+    if !args.is_quiet {
         invocation.print(&format!("{text}\n"));
     }
 }
@@ -91,15 +91,15 @@ fn wanted(word: &str) -> (String, String) {
     (name.to_owned(), format!("{name} {sign} {version}"))
 }
 
-fn missing(invocation: &mut Invocation, wishes: &Wishes, word: &str) {
+fn missing(invocation: &mut Invocation, args: &Args, word: &str) {
     let text = format!("'{word}' not found in package names. Trying capabilities.");
-    say(invocation, wishes, &text);
+    say(invocation, args, &text);
     invocation.complain(&format!("No provider of '{word}' found.\n"));
 }
 
-fn installs(invocation: &mut Invocation, wishes: &Wishes, pool: &Pool) -> (Vec<Job>, u8) {
+fn installs(invocation: &mut Invocation, args: &Args, pool: &Pool) -> (Vec<Job>, u8) {
     let (mut jobs, mut status) = (Vec::new(), 0);
-    for word in &wishes.names {
+    for word in &args.names {
         let (name, need) = wanted(word);
         let need = relation(&need);
         let mut offers: Vec<&Offer> = pool.offers_of(&name);
@@ -126,12 +126,12 @@ fn installs(invocation: &mut Invocation, wishes: &Wishes, pool: &Pool) -> (Vec<J
             .filter(|_| need.version.is_none() || !offers.is_empty());
         match (offers.first(), here) {
             (None, None) => {
-                missing(invocation, wishes, word);
+                missing(invocation, args, word);
                 status = status::NOT_FOUND;
             }
             (None, Some(_)) => say(
                 invocation,
-                wishes,
+                args,
                 &format!(
                     "'{word}' is already installed.\nPackage '{word}' is not available in your \
                      repositories. Cannot reinstall, upgrade, or downgrade."
@@ -140,7 +140,7 @@ fn installs(invocation: &mut Invocation, wishes: &Wishes, pool: &Pool) -> (Vec<J
             (Some(offer), None) => jobs.push(Job::Install(vec![(*offer).clone()])),
             (Some(offer), Some(here)) => {
                 let is_named = own == *word;
-                let job = over(invocation, wishes, pool, offer, &here.package, is_named);
+                let job = over(invocation, args, pool, offer, &here.package, is_named);
                 jobs.extend(job);
             }
         }
@@ -161,7 +161,7 @@ fn is_spelt(package: &Package, word: &str) -> bool {
 /// Decides what becomes of a package that is there.
 fn over(
     invocation: &mut Invocation,
-    wishes: &Wishes,
+    args: &Args,
     pool: &Pool,
     offer: &Offer,
     here: &Package,
@@ -171,12 +171,12 @@ fn over(
     let (new, old) = (nevra(&offer.package), nevra(here));
     let install = Some(Job::Install(vec![offer.clone()]));
     match order {
-        std::cmp::Ordering::Equal if wishes.has_letter(&['f']) => {
+        std::cmp::Ordering::Equal if args.has_letter(&['f']) => {
             let text = format!(
                 "Forcing installation of '{new}' from repository '{}'.",
                 offer.repository
             );
-            say(invocation, wishes, &text);
+            say(invocation, args, &text);
             install
         }
         std::cmp::Ordering::Greater => {
@@ -188,11 +188,11 @@ fn over(
                     "There is an update candidate '{best}' for '{old}', but it does not match the \
                      specified version, architecture, or repository."
                 );
-                say(invocation, wishes, &text);
+                say(invocation, args, &text);
             }
             install
         }
-        std::cmp::Ordering::Less if wishes.has("old") => install,
+        std::cmp::Ordering::Less if args.has("old") => install,
         std::cmp::Ordering::Less if !is_named => {
             let text = format!(
                 "The selected package '{new}' from repository '{}' has lower version than the \
@@ -200,7 +200,7 @@ fn over(
                  package.",
                 offer.repository
             );
-            say(invocation, wishes, &text);
+            say(invocation, args, &text);
             None
         }
         _ => {
@@ -209,29 +209,29 @@ fn over(
                  version is already installed.",
                 here.name
             );
-            say(invocation, wishes, &text);
+            say(invocation, args, &text);
             None
         }
     }
 }
 
-fn removals(invocation: &mut Invocation, wishes: &Wishes, pool: &Pool) -> (Vec<Job>, u8) {
+fn removals(invocation: &mut Invocation, args: &Args, pool: &Pool) -> (Vec<Job>, u8) {
     let (mut jobs, mut status) = (Vec::new(), 0);
-    for word in &wishes.names {
+    for word in &args.names {
         if pool.here.contains_key(word) {
             jobs.push(Job::Remove(word.clone()));
         } else {
-            missing(invocation, wishes, word);
+            missing(invocation, args, word);
             status = status::NOT_FOUND;
         }
     }
     (jobs, status)
 }
 
-fn updates(invocation: &mut Invocation, wishes: &Wishes, pool: &Pool) -> (Vec<Job>, u8) {
+fn updates(invocation: &mut Invocation, args: &Args, pool: &Pool) -> (Vec<Job>, u8) {
     let mut jobs = Vec::new();
     let locked = locked(invocation);
-    if wishes.names.is_empty() {
+    if args.names.is_empty() {
         for name in pool.here.keys().filter(|name| !locked.contains(name)) {
             let successor = pool.successors_of(name).into_iter().next();
             let update = successor.or_else(|| pool.update_of(name));
@@ -240,15 +240,15 @@ fn updates(invocation: &mut Invocation, wishes: &Wishes, pool: &Pool) -> (Vec<Jo
         return (jobs, 0);
     }
     let mut status = 0;
-    for word in &wishes.names {
+    for word in &args.names {
         match (pool.here.get(word), pool.update_of(word)) {
             (None, _) if pool.offers_of(word).is_empty() => {
-                missing(invocation, wishes, word);
+                missing(invocation, args, word);
                 status = status::NOT_FOUND;
             }
             (None, _) => {
                 let text = format!("Package '{word}' is not installed.");
-                say(invocation, wishes, &text);
+                say(invocation, args, &text);
             }
             (Some(_), Some(offer)) => jobs.push(Job::Install(vec![offer.clone()])),
             (Some(here), None) => {
@@ -257,7 +257,7 @@ fn updates(invocation: &mut Invocation, wishes: &Wishes, pool: &Pool) -> (Vec<Jo
                      installed.",
                     nevra(&here.package)
                 );
-                say(invocation, wishes, &text);
+                say(invocation, args, &text);
             }
         }
     }
@@ -266,18 +266,18 @@ fn updates(invocation: &mut Invocation, wishes: &Wishes, pool: &Pool) -> (Vec<Jo
 
 async fn carry_out(
     invocation: &mut Invocation,
-    wishes: &Wishes,
+    args: &Args,
     repos: &[repository::Repo],
     metadata: &BTreeMap<String, Metadata>,
     pool: &Pool,
     jobs: &[Job],
 ) -> u8 {
     let is_whole =
-        wishes.command == "dist-upgrade" || (wishes.command == "update" && wishes.names.is_empty());
-    match wishes.command.as_str() {
-        "dist-upgrade" => say(invocation, wishes, "Computing distribution upgrade..."),
+        args.command == "dist-upgrade" || (args.command == "update" && args.names.is_empty());
+    match args.command.as_str() {
+        "dist-upgrade" => say(invocation, args, "Computing distribution upgrade..."),
         _ if is_whole => {}
-        _ => say(invocation, wishes, "Resolving package dependencies..."),
+        _ => say(invocation, args, "Resolving package dependencies..."),
     }
     let locked = locked(invocation);
     for job in jobs {
@@ -288,29 +288,29 @@ async fn carry_out(
             return refuse_lock(invocation, &here.package);
         }
     }
-    let manner = Manner {
+    let policy = Policy {
         // What does not fit stays as it is where everything is brought up to date.
         is_best: !is_whole,
-        may_erase: wishes.command == "remove",
-        cleans: wishes.has("clean"),
-        takes_recommended: !wishes.has("no-recommends"),
+        may_erase: args.command == "remove",
+        cleans: args.has("clean"),
+        takes_recommended: !args.has("no-recommends"),
         // What is installed stays with its vendor, unless the whole distribution changes.
-        changes_vendor: wishes.has("vendor") || wishes.command == "dist-upgrade",
+        changes_vendor: args.has("vendor") || args.command == "dist-upgrade",
     };
-    let plan = match plan::plan(pool, jobs, manner) {
+    let plan = match plan::plan(pool, jobs, policy) {
         Ok(plan) => plan,
         Err(problems) => return refuse(invocation, jobs, &problems),
     };
     if plan.is_empty() {
-        say(invocation, wishes, "Nothing to do.");
+        say(invocation, args, "Nothing to do.");
         return 0;
     }
     announce(invocation, &plan);
-    if !wishes.asks_nothing && !wishes.has_letter(&['y']) && !is_agreed(invocation).await {
+    if !args.asks_nothing && !args.has_letter(&['y']) && !is_agreed(invocation).await {
         return 0;
     }
-    if wishes.has("dry") {
-        say_unchecked(invocation, wishes, plan.arrivals.len());
+    if args.has("dry") {
+        say_unchecked(invocation, args, plan.arrivals.len());
         return 0;
     }
     let grows = plan
@@ -324,18 +324,18 @@ async fn carry_out(
         );
         return status::COMMIT;
     }
-    if let Err(status) = download(invocation, wishes, repos, metadata, &plan).await {
+    if let Err(status) = download(invocation, args, repos, metadata, &plan).await {
         return status;
     }
-    if wishes.has("only") {
+    if args.has("only") {
         return 0;
     }
-    change(invocation, wishes, &plan).await
+    change(invocation, args, &plan).await
 }
 
 /// Says what a dry run does not know.
-fn say_unchecked(invocation: &mut Invocation, wishes: &Wishes, count: usize) {
-    if wishes.is_quiet || count == 0 {
+fn say_unchecked(invocation: &mut Invocation, args: &Args, count: usize) {
+    if args.is_quiet || count == 0 {
         return;
     }
     let (word, verb) = if count == 1 {
@@ -440,7 +440,7 @@ async fn is_agreed(invocation: &mut Invocation) -> bool {
 /// Fetches packages and judges their signatures.
 async fn download(
     invocation: &mut Invocation,
-    wishes: &Wishes,
+    args: &Args,
     repos: &[repository::Repo],
     metadata: &BTreeMap<String, Metadata>,
     plan: &Plan,
@@ -454,7 +454,7 @@ async fn download(
         let (name, file) = (nevra(package), format!("{}.rpm", nvra(package)));
         let (size, unpacked) = (wide(package.size), wide(package.installed_size));
         let place = index + 1;
-        if !wishes.is_quiet {
+        if !args.is_quiet {
             invocation.print(&format!(
                 "Retrieving package {name} ({place}/{count}), {size} ({unpacked} unpacked)\n\
                  Retrieving: {file} [."
@@ -470,23 +470,23 @@ async fn download(
         let repo = repos
             .iter()
             .find(|repo| repo.alias == arrival.offer.repository);
-        let is_checked = repo.is_some_and(|repo| repo.checks_keys) && !wishes.skips_keys;
+        let is_checked = repo.is_some_and(|repo| repo.checks_keys) && !args.skips_keys;
         let is_good = |from: &Metadata| fetch::judge(invocation, from) == Verdict::Good;
         let is_bad = is_checked && !from.as_ref().is_some_and(is_good);
         if fetched.is_ok() && !is_bad {
-            if let Some(from) = from.filter(|_| wishes.has("only")) {
+            if let Some(from) = from.filter(|_| args.has("only")) {
                 local::keep(
                     invocation,
-                    wishes,
+                    args,
                     &arrival.offer.repository,
                     &from.url,
                     package,
                 );
             }
-            say(invocation, wishes, "done]");
+            say(invocation, args, "done]");
             continue;
         }
-        say(invocation, wishes, "error]");
+        say(invocation, args, "error]");
         let alias = &arrival.offer.repository;
         let reason = match is_bad {
             true => "Signature verification failed [4-Signatures public key is not available]",
@@ -499,7 +499,7 @@ async fn download(
         say_aborted(invocation);
         return Err(status::COMMIT);
     }
-    if count > 0 && !wishes.is_quiet {
+    if count > 0 && !args.is_quiet {
         invocation.print("\nChecking for file conflicts: [.done]\n");
     } else if count > 0 {
         invocation.print("\n");
@@ -515,22 +515,22 @@ fn say_aborted(invocation: &mut Invocation) {
 }
 
 /// Does it, and says so.
-async fn change(invocation: &mut Invocation, wishes: &Wishes, plan: &Plan) -> u8 {
+async fn change(invocation: &mut Invocation, args: &Args, plan: &Plan) -> u8 {
     let count = plan.arrivals.len() + plan.removals.len();
     let (mut at, mut found) = (0, 0);
     for (package, _) in &plan.removals {
         at += 1;
         start(
             invocation,
-            wishes,
+            args,
             &format!("({at}/{count}) Removing {} [.", nevra(package)),
         );
         let done = work::erase(invocation, package, 0).await;
         let said = said(&done);
         if done.is_refused {
-            return abort(invocation, wishes, package, "Removal", &said);
+            return abort(invocation, args, package, "Removal", &said);
         }
-        finish(invocation, wishes, &said);
+        finish(invocation, args, &said);
         if done.failed_script.is_some() {
             found = status::SCRIPT_FAILED;
         }
@@ -540,7 +540,7 @@ async fn change(invocation: &mut Invocation, wishes: &Wishes, plan: &Plan) -> u8
         let package = &arrival.offer.package;
         start(
             invocation,
-            wishes,
+            args,
             &format!("({at}/{count}) Installing: {} [.", nevra(package)),
         );
         let source = Source {
@@ -551,14 +551,14 @@ async fn change(invocation: &mut Invocation, wishes: &Wishes, plan: &Plan) -> u8
         let mut done = work::install(invocation, package, &source).await;
         if done.is_refused {
             let said = said(&done);
-            return abort(invocation, wishes, package, "Installation", &said);
+            return abort(invocation, args, package, "Installation", &said);
         }
         for (old, left) in olds(arrival) {
             let erased = work::erase(invocation, &old, left).await;
             done.happened.extend(erased.happened);
             done.failed_script = done.failed_script.or(erased.failed_script);
         }
-        finish(invocation, wishes, &said(&done));
+        finish(invocation, args, &said(&done));
         if done.failed_script.is_some() {
             found = status::SCRIPT_FAILED;
         }
@@ -568,7 +568,7 @@ async fn change(invocation: &mut Invocation, wishes: &Wishes, plan: &Plan) -> u8
         .arrivals
         .iter()
         .any(|one| is_other(one) || !one.obsoleted.is_empty());
-    if (replaces || !plan.removals.is_empty()) && !wishes.is_quiet {
+    if (replaces || !plan.removals.is_empty()) && !args.is_quiet {
         invocation.print(" \n");
     }
     found
@@ -587,14 +587,14 @@ fn said(done: &Done) -> String {
     all.collect()
 }
 
-fn start(invocation: &mut Invocation, wishes: &Wishes, text: &str) {
-    if !wishes.is_quiet {
+fn start(invocation: &mut Invocation, args: &Args, text: &str) {
+    if !args.is_quiet {
         invocation.print(text);
     }
 }
 
-fn finish(invocation: &mut Invocation, wishes: &Wishes, said: &str) {
-    if wishes.is_quiet {
+fn finish(invocation: &mut Invocation, args: &Args, said: &str) {
+    if args.is_quiet {
         return;
     }
     invocation.print("done]\n");
@@ -605,13 +605,13 @@ fn finish(invocation: &mut Invocation, wishes: &Wishes, said: &str) {
 
 fn abort(
     invocation: &mut Invocation,
-    wishes: &Wishes,
+    args: &Args,
     package: &Package,
     what: &str,
     said: &str,
 ) -> u8 {
     let name = nevra(package);
-    say(invocation, wishes, "error]");
+    say(invocation, args, "error]");
     let plain = nvra(package);
     let rest = if what == "Installation" {
         "install"

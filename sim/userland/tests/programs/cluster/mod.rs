@@ -25,7 +25,7 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     pub(crate) fn new(seed: u64, hosts: usize) -> Self {
-        let fleet = userland::fleet(seed, Duration::from_secs(1_795_632_000));
+        let fleet = Fleet::new(seed, Duration::from_secs(1_795_632_000), &userland::Posix);
         let hosts: Vec<HostId> = (0..hosts)
             .map(|number| {
                 let address = Ipv4Addr::from(0x0A00_0001 + u32::try_from(number).unwrap());

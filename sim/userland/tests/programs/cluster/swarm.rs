@@ -7,6 +7,7 @@ use fleet::daemon::power::{self, Halt};
 use fleet::daemon::swarm::node::{self, Update};
 use fleet::daemon::swarm::raft::managed;
 use fleet::daemon::swarm::{membership, service};
+use fleet::engine::container::Status;
 use fleet::engine::swarm::node::Availability;
 use fleet::engine::swarm::service::Spec;
 
@@ -165,6 +166,51 @@ async fn a_global_service_is_on_every_node_that_takes_tasks() {
         0
     );
     assert!(cluster.see(|world, _| world.swarm(0).tasks.is_empty()));
+}
+
+/// Two releases of MKE hand a worker over like this.
+#[tokio::test(start_paused = true)]
+async fn a_task_ends_after_that_of_another_service_has_taken_its_place() {
+    let cluster = Cluster::swarm(8, 1, 1).await;
+    for (name, operator) in [("old", "!="), ("new", "==")] {
+        let spec = Spec {
+            name: name.to_owned(),
+            constraints: vec![format!("node.labels.new{operator}true")],
+            ..everywhere("nginx")
+        };
+        cluster.see(|world, now| service::create(world, 0, spec, now).unwrap());
+    }
+    let running = || {
+        cluster.see(|world, _| {
+            let containers = world.engine(cluster.hosts[1]).containers.values();
+            let running = containers.filter(|one| one.state.status == Status::Running);
+            let names = running.filter_map(|one| one.name.split('.').next());
+            names.map(str::to_owned).collect::<Vec<_>>().join(" ")
+        })
+    };
+    cluster.wait(20).await;
+    assert_eq!(running(), "old");
+
+    cluster.see(|world, now| {
+        let update = Update {
+            labels_to_add: vec![("new".to_owned(), "true".to_owned())],
+            ..Update::default()
+        };
+        node::update(world, 0, "h1", &update, now).unwrap();
+    });
+    let mut seen = vec![running()];
+    for _ in 0..50 {
+        tokio::time::sleep(Duration::from_millis(100)).await;
+        seen.push(running());
+    }
+    seen.dedup();
+
+    assert_eq!(seen.len(), 3, "{seen:?}");
+    assert!(
+        seen[1].contains("old") && seen[1].contains("new"),
+        "{seen:?}"
+    );
+    assert_eq!(seen[2], "new");
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,0 +1,103 @@
+//! Loads the configuration for a command, and reports its problems.
+
+use config::{Code, Compatibility, Config, Diagnostic, Loaded, Reads};
+use product::mke::server_certificates;
+use product::mke::supported::{self, Purpose};
+
+use crate::arguments::{ClusterOptions, ReleaseOptions};
+use crate::error::CliError;
+use crate::limited;
+use crate::reading;
+use crate::world::World;
+
+/// Reads what a command needs of the configuration, and prints the warnings.
+pub(crate) async fn load(
+    world: &mut World,
+    options: &ClusterOptions,
+    reads: Reads,
+) -> Result<Config, CliError> {
+    let loaded = load_quietly(world, options, reads).await?;
+    print_warning_count(world, &loaded);
+    Ok(loaded.config)
+}
+
+/// Reads the file of `--compatibility`, which the validation of the configuration uses.
+pub(crate) fn read_compatibility(
+    world: &mut World,
+    options: &ReleaseOptions,
+) -> Result<(), CliError> {
+    let Some(path) = &options.compatibility else {
+        return Ok(());
+    };
+    let name = path.display().to_string();
+    let text = limited::read_file(&world.current_dir.join(path), config::LARGEST_DOCUMENT)
+        .map_err(|source| CliError::Local {
+            what: format!("cannot read `{name}`"),
+            source,
+        })?;
+    let loaded = Compatibility::load(config::Source { name, text });
+    world.compatibility = Some(loaded.map_err(CliError::Config)?);
+    Ok(())
+}
+
+/// Prints the number of problems in one line; `validate` shows them.
+pub(crate) fn print_warning_count(world: &mut World, loaded: &Loaded) {
+    let count = |number, noun: &str| match number {
+        0 => None,
+        1 => Some(format!("1 {noun}")),
+        _ => Some(format!("{number} {noun}s")),
+    };
+    let parts = [
+        count(
+            loaded.unread_errors,
+            "error that this command does not need",
+        ),
+        count(loaded.warnings.len(), "warning"),
+    ];
+    let parts: Vec<String> = parts.into_iter().flatten().collect();
+    if !parts.is_empty() {
+        world.say(&format!(
+            "warning: the configuration has {}; run `{}`",
+            parts.join(" and "),
+            loaded.config.command_line("validate")
+        ));
+    }
+}
+
+/// Reads the configuration for a command that starts another one: that one prints the warnings.
+pub(crate) async fn load_quietly(
+    world: &mut World,
+    options: &ClusterOptions,
+    reads: Reads,
+) -> Result<Loaded, CliError> {
+    let (source, origin) = reading::read(world, options.config.as_deref()).await?;
+    if origin == "-" {
+        // What came through a pipe is gone.
+        world.command_line = None;
+    }
+    config::load_for(source, world, reads).map_err(CliError::Config)
+}
+
+/// Refuses what has no phase yet, before anything is connected to.
+pub(crate) fn refuse_unsupported(config: &Config, purpose: Purpose) -> Result<(), CliError> {
+    let found = supported::not_yet_supported(config, purpose);
+    let mut diagnostics: Vec<Diagnostic> = found
+        .into_iter()
+        .map(|one| config.problem_at(Code::NotYet, &one.path, one.message))
+        .collect();
+    if purpose == Purpose::Install {
+        diagnostics.extend(wrong_keys(config));
+    }
+    match diagnostics.is_empty() {
+        true => Ok(()),
+        false => Err(CliError::Config(diagnostics.into())),
+    }
+}
+
+/// Returns an error for every private key that does not belong to its server certificate.
+pub(crate) fn wrong_keys(config: &Config) -> Vec<Diagnostic> {
+    let found = server_certificates::wrong_keys(config).into_iter();
+    found
+        .map(|one| config.problem_at(Code::WrongKey, &one.path, one.message))
+        .collect()
+}

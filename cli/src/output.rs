@@ -1,0 +1,55 @@
+//! Data for standard output: plans, and JSON.
+
+use phase::PlannedStep;
+use product::mke::shared::Conduct;
+use report::plan::Detail;
+
+use crate::arguments::{OutputFormat, PlanPrinting};
+use crate::error::CliError;
+use crate::session::Finished;
+use crate::world::World;
+
+/// Prints a plan on stdout.
+pub(crate) fn print_plan(
+    world: &mut World,
+    finished: &Finished,
+    print: &PlanPrinting,
+) -> Result<(), CliError> {
+    let plan = &finished.report.plan;
+    let detail = match print.verbose {
+        true => Detail::Full,
+        false => Detail::Short,
+    };
+    let text = match print.output {
+        OutputFormat::Table => report::plan::text(plan, &finished.titles, finished.style, detail),
+        OutputFormat::Json => pretty(&report::plan::to_json(plan, &finished.titles)),
+    };
+    world.print(&text)?;
+    // These drain workers; a restart with new settings does not.
+    let drains = |step: &PlannedStep| {
+        step.phase.starts_with("upgrade-") && step.phase.ends_with("-on-workers")
+    };
+    if print.output == OutputFormat::Table && plan.steps.iter().any(drains) {
+        world.say(&format!("Workers: {}", Conduct::of(&finished.shared)));
+    }
+    let missing = finished.report.excluded.len();
+    if missing > 0 {
+        let hosts = match missing {
+            1 => "1 host is".to_owned(),
+            more => format!("{more} hosts are"),
+        };
+        world.say(&format!(
+            "warning: this plan is partial: {hosts} missing. The run itself stops before any change, \
+             unless you pass `--allow-unreachable {missing}`"
+        ));
+    }
+    Ok(())
+}
+
+/// Returns JSON as text with a line end.
+pub(crate) fn pretty(value: &serde_json::Value) -> String {
+    // A value of JSON always has a text.
+    let mut text = serde_json::to_string_pretty(value).unwrap_or_default();
+    text.push('\n');
+    text
+}

@@ -1,0 +1,51 @@
+//! What launchpad can do on each platform, and what users type there.
+//!
+//! Unlike a [`Platform`](crate::Platform), this is also known for releases that are not supported.
+
+use crate::paths::{self, Paths};
+
+/// The properties of a platform that phases base decisions and hints on.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Capabilities {
+    /// Where files are.
+    pub paths: &'static Paths,
+    /// Whether the vendor's installer script installs the engine, instead of a package manager.
+    pub uses_installer: bool,
+    /// Whether installing the engine may reboot the host.
+    pub install_reboots: bool,
+    /// Whether the ports of the host are tested before it joins.
+    pub tests_ports: bool,
+    /// Whether the host can copy images from and to other hosts.
+    pub shares_images: bool,
+    /// Whether the login user may lack access to the socket of the engine.
+    pub restricts_engine_socket: bool,
+    /// The command that renames the host.
+    pub rename_command: &'static str,
+    /// The command that shows which programs listen on ports.
+    pub listeners_command: &'static str,
+}
+
+pub(crate) const LINUX: Capabilities = Capabilities {
+    paths: &paths::LINUX,
+    uses_installer: false,
+    install_reboots: false,
+    tests_ports: true,
+    shares_images: true,
+    restricts_engine_socket: true,
+    rename_command: "hostnamectl set-hostname",
+    listeners_command: "ss -ltnp",
+};
+
+pub(crate) const WINDOWS: Capabilities = Capabilities {
+    paths: &paths::WINDOWS,
+    uses_installer: true,
+    // The installer enables a feature of the system, which becomes active with a reboot.
+    install_reboots: true,
+    // The installer of the engine opens them.
+    tests_ports: false,
+    // Copies use programs of Linux.
+    shares_images: false,
+    restricts_engine_socket: false,
+    rename_command: "Rename-Computer -Restart -NewName …",
+    listeners_command: "netstat -abno",
+};

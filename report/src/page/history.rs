@@ -1,0 +1,453 @@
+//! What a report tells of a run, worked out from its events.
+//!
+//! Pure, and bounded by the hosts and their steps: of the output of commands, only the last lines of those that
+//! failed are kept.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use phase::plan::{KNOWN_AFTER_APPLY, Prediction};
+use phase::{Disruption, Envelope, Event, PlanReport, PlannedStep};
+use serde_json::Value;
+
+use crate::fold::Fold;
+use crate::printable::{fit, printable};
+
+/// How many lines of a command are kept.
+const TAIL_LINES: usize = 20;
+/// How much of a line is kept.
+const TAIL_COLUMNS: usize = 500;
+/// How many hosts keep the output of a command that failed.
+const MOST_TAILS: usize = 100;
+/// What stands for a version that the events do not tell.
+const NOT_RECORDED: &str = "not recorded";
+/// How many different warnings are kept.
+const MOST_WARNINGS: usize = 200;
+
+/// What a report tells of a run.
+#[derive(Debug, Clone, Default)]
+pub struct History {
+    /// What every sink knows of the run.
+    pub fold: Fold,
+    /// When each phase was at work.
+    pub phases: Vec<PhaseTimes>,
+    /// The steps that were started, in that order.
+    pub work: Vec<Work>,
+    /// The last plan, without the typed changes of the phases.
+    pub plan: Option<PlanReport>,
+    /// When the plan was made, in milliseconds since the start of the run.
+    pub planned_ms: Option<u64>,
+    /// Warnings with their hosts, equal ones once.
+    pub warnings: Vec<Warned>,
+    /// Versions by component and host.
+    versions: BTreeMap<(Component, String), Change>,
+    /// Times in which a manager was not well.
+    pub absences: Vec<Absence>,
+    /// The last lines of the last command that failed, by host.
+    pub tails: BTreeMap<String, Tail>,
+    /// Managers on which MKE has answered, and since when.
+    managers: BTreeMap<String, u64>,
+    running: BTreeMap<u64, Tail>,
+    open: BTreeMap<(String, String), usize>,
+}
+
+/// When a phase was at work.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct PhaseTimes {
+    /// Id of the phase.
+    pub id: String,
+    /// When its first host came, in milliseconds since the start of the run.
+    pub from_ms: Option<u64>,
+    /// When its last host went.
+    pub to_ms: Option<u64>,
+    /// Why it had nothing to do, if so.
+    pub skipped: Option<String>,
+}
+
+/// A step that was started.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Work {
+    /// The step, without the typed change and the predictions.
+    pub step: PlannedStep,
+    /// When it started, in milliseconds since the start of the run.
+    pub from_ms: u64,
+    /// When it ended, if it did.
+    pub to_ms: Option<u64>,
+    /// Whether it succeeded, if it ended.
+    pub ok: Option<bool>,
+}
+
+/// A warning, and the hosts that it is about.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Warned {
+    /// The warning.
+    pub message: String,
+    /// One step that the user can take.
+    pub hint: Option<String>,
+    /// The hosts, in the order they came; empty if it is about none.
+    pub hosts: Vec<String>,
+}
+
+/// Software with a version.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Component {
+    /// The container engine.
+    Engine,
+    /// Mirantis Kubernetes Engine.
+    Mke,
+    /// Mirantis Secure Registry.
+    Msr,
+}
+
+/// A version before and after the run; none if there was none.
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Change {
+    /// Before.
+    pub before: Option<String>,
+    /// After.
+    pub after: Option<String>,
+}
+
+/// Hosts with the same version before and after.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct VersionRow {
+    /// The component.
+    pub component: Component,
+    /// What became of it.
+    pub change: Change,
+    /// The hosts.
+    pub hosts: Vec<String>,
+}
+
+/// A time in which a manager was not well.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Absence {
+    /// The manager.
+    pub host: String,
+    /// What was wrong first.
+    pub what: String,
+    /// When that was noticed, in milliseconds since the start of the run.
+    pub from_ms: u64,
+    /// When it was seen to be well again.
+    pub to_ms: Option<u64>,
+}
+
+/// The last lines of a command.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Tail {
+    /// The host.
+    pub host: String,
+    /// The command.
+    pub command: String,
+    /// The lines, of both streams.
+    pub lines: VecDeque<String>,
+}
+
+impl History {
+    /// Takes in one event.
+    pub fn apply(&mut self, envelope: &Envelope) {
+        self.fold.apply(envelope);
+        let at_ms = envelope.at_ms;
+        match &envelope.event {
+            Event::Planned { plan } => {
+                self.planned_ms = Some(at_ms);
+                self.plan = Some(PlanReport {
+                    steps: plan.steps.iter().map(without_change).collect(),
+                    skipped: plan.skipped.clone(),
+                });
+            }
+            Event::PhaseStarted { phase } => {
+                self.phase(phase).from_ms.get_or_insert(at_ms);
+            }
+            Event::PhaseSkipped { phase, reason } => {
+                self.phase(phase).skipped = Some(reason.clone());
+            }
+            Event::PhaseFinished { phase, .. } => self.phase(phase).to_ms = Some(at_ms),
+            Event::StepStarted { step } => self.start_step(step, at_ms),
+            Event::StepFinished {
+                phase, host, ok, ..
+            } => self.end_step(phase, host, *ok, at_ms),
+            Event::FactGathered { host, fact, value } => {
+                if let Some(host) = host {
+                    self.learn(host, fact, value, at_ms);
+                }
+            }
+            Event::CommandStarted {
+                host, id, command, ..
+            } => {
+                let tail = Tail {
+                    host: host.clone(),
+                    command: short(command),
+                    lines: VecDeque::new(),
+                };
+                self.running.insert(*id, tail);
+            }
+            Event::OutputLine { id, line, .. } => {
+                if let Some(tail) = self.running.get_mut(id) {
+                    if tail.lines.len() == TAIL_LINES {
+                        tail.lines.pop_front();
+                    }
+                    tail.lines.push_back(short(line));
+                }
+            }
+            Event::CommandFinished { id, status, .. } => self.end_command(*id, status),
+            Event::Warning {
+                host,
+                message,
+                hint,
+            } => self.warn(host.as_deref(), message, hint.as_deref()),
+            Event::RunStarted { .. }
+            | Event::Retrying { .. }
+            | Event::Progress { .. }
+            | Event::Failed { .. }
+            | Event::Excluded { .. }
+            | Event::CleanedUp { .. }
+            | Event::Stopping { .. }
+            | Event::RunFinished { .. } => {}
+        }
+    }
+
+    /// Returns the length of the run, as far as it is known, in milliseconds.
+    pub fn duration_ms(&self) -> u64 {
+        let ended = self.fold.ended.as_ref();
+        ended.map_or(self.fold.at_ms, |ended| ended.duration_ms)
+    }
+
+    /// Returns the hosts of which something was changed; hooks and logins do not count.
+    pub fn changed_hosts(&self) -> BTreeSet<&str> {
+        let done = |work: &&Work| work.ok == Some(true) && changes(&work.step);
+        let done = self.work.iter().filter(done);
+        done.map(|work| work.step.host.as_str()).collect()
+    }
+
+    /// Returns the versions of all components, equal ones of many hosts as one row.
+    pub fn versions(&self) -> Vec<VersionRow> {
+        let mut rows: BTreeMap<(Component, &Change), Vec<String>> = BTreeMap::new();
+        for ((component, host), change) in &self.versions {
+            if change.before.is_some() || change.after.is_some() {
+                let hosts = rows.entry((*component, change)).or_default();
+                hosts.push(host.clone());
+            }
+        }
+        let row = |((component, change), hosts): ((Component, &Change), Vec<String>)| VersionRow {
+            component,
+            change: change.clone(),
+            hosts,
+        };
+        rows.into_iter().map(row).collect()
+    }
+
+    /// Returns the version of a component on a host, before and after.
+    pub fn version(&self, component: Component, host: &str) -> Option<&Change> {
+        self.versions.get(&(component, host.to_owned()))
+    }
+
+    /// Returns the times in which no manager answered, after one had, in milliseconds since the start of the run.
+    pub fn outages(&self) -> Vec<(u64, u64)> {
+        let end = self.duration_ms();
+        let until = |absence: &Absence| absence.to_ms.unwrap_or(end);
+        let serves = |host: &str, at: u64| {
+            let mut of_host = self.absences.iter().filter(|one| one.host == host);
+            !of_host.any(|one| one.from_ms <= at && at < until(one))
+        };
+        let moments = self.absences.iter();
+        let moments: BTreeSet<u64> = moments.flat_map(|one| [one.from_ms, until(one)]).collect();
+        let moments: Vec<u64> = moments.into_iter().collect();
+        let mut outages: Vec<(u64, u64)> = Vec::new();
+        for pair in moments.windows(2) {
+            let &[from, to] = pair else { continue };
+            let mut known = self.managers.iter().filter(|(_, since)| **since <= from);
+            if known.any(|(host, _)| serves(host, from)) {
+                continue;
+            }
+            match outages.last_mut() {
+                Some(last) if last.1 == from => last.1 = to,
+                _ => outages.push((from, to)),
+            }
+        }
+        outages
+    }
+
+    /// Returns since when MKE's API answers, in milliseconds since the start of the run: 0 if it did before. None if
+    /// no health check has looked.
+    pub fn answers_since(&self) -> Option<u64> {
+        self.managers.values().min().copied()
+    }
+
+    fn phase(&mut self, id: &str) -> &mut PhaseTimes {
+        let place = self.phases.iter().position(|phase| phase.id == id);
+        let place = place.unwrap_or_else(|| {
+            self.phases.push(PhaseTimes {
+                id: id.to_owned(),
+                ..PhaseTimes::default()
+            });
+            self.phases.len() - 1
+        });
+        &mut self.phases[place]
+    }
+
+    fn start_step(&mut self, step: &PlannedStep, at_ms: u64) {
+        let key = (step.phase.clone(), step.host.clone());
+        self.open.insert(key, self.work.len());
+        let mut kept = without_change(step);
+        kept.predicts = versions_of(step);
+        // Until it is known what came of it: a step may fail, and earlier releases do not tell.
+        let components = step.predicts.iter();
+        for component in components.filter_map(|one| predicted_component(&one.fact)) {
+            for host in disturbed(step) {
+                let key = (component, host.to_owned());
+                let change = self.versions.entry(key).or_default();
+                change.after = Some(NOT_RECORDED.to_owned());
+            }
+        }
+        self.work.push(Work {
+            step: kept,
+            from_ms: at_ms,
+            to_ms: None,
+            ok: None,
+        });
+    }
+
+    fn end_step(&mut self, phase: &str, host: &str, ok: bool, at_ms: u64) {
+        let place = self.open.remove(&(phase.to_owned(), host.to_owned()));
+        let Some(work) = place.and_then(|place| self.work.get_mut(place)) else {
+            return;
+        };
+        work.to_ms = Some(at_ms);
+        work.ok = Some(ok);
+        let predicted = std::mem::take(&mut work.step.predicts);
+        if !ok {
+            return;
+        }
+        // What the step was predicted to lead to has been read again, and is so.
+        let hosts: Vec<String> = disturbed(&work.step).map(str::to_owned).collect();
+        for prediction in predicted {
+            let Some(component) = predicted_component(&prediction.fact) else {
+                continue;
+            };
+            for host in &hosts {
+                let change = self.versions.entry((component, host.clone())).or_default();
+                if change.after.as_deref() == Some(NOT_RECORDED) {
+                    change.after = text_of(&prediction.to);
+                }
+            }
+        }
+    }
+
+    fn learn(&mut self, host: &str, fact: &str, value: &Value, at_ms: u64) {
+        let component = match fact {
+            "engine" => Component::Engine,
+            "mke" => Component::Mke,
+            "msr" => Component::Msr,
+            "manager" => return self.look(host, value, at_ms),
+            _ => return,
+        };
+        let version = value.get("version").and_then(text_of);
+        let key = (component, host.to_owned());
+        // What is first seen after the plan was made is new.
+        let before = version.clone().filter(|_| self.planned_ms.is_none());
+        let change = self.versions.entry(key).or_insert_with(|| Change {
+            before,
+            after: None,
+        });
+        change.after = version;
+    }
+
+    /// Takes in how a manager is. One that was never well yet has no absence: it is being installed.
+    fn look(&mut self, host: &str, value: &Value, at_ms: u64) {
+        let said = value.as_str().unwrap_or_default();
+        let mke = self.versions.get(&(Component::Mke, host.to_owned()));
+        if mke.is_some_and(|change| change.before.is_some()) {
+            self.managers.entry(host.to_owned()).or_insert(0);
+        }
+        let mut of_host = self.absences.iter_mut().rev();
+        let open = of_host.find(|one| one.host == host && one.to_ms.is_none());
+        if said == "well" {
+            self.managers.entry(host.to_owned()).or_insert(at_ms);
+            if let Some(open) = open {
+                open.to_ms = Some(at_ms);
+            }
+            return;
+        }
+        if open.is_none() && self.managers.contains_key(host) {
+            self.absences.push(Absence {
+                host: host.to_owned(),
+                what: short(said),
+                from_ms: at_ms,
+                to_ms: None,
+            });
+        }
+    }
+
+    fn end_command(&mut self, id: u64, status: &str) {
+        let Some(tail) = self.running.remove(&id) else {
+            return;
+        };
+        let is_kept = self.tails.len() < MOST_TAILS || self.tails.contains_key(&tail.host);
+        if status != "exit status 0" && !tail.lines.is_empty() && is_kept {
+            self.tails.insert(tail.host.clone(), tail);
+        }
+    }
+
+    fn warn(&mut self, host: Option<&str>, message: &str, hint: Option<&str>) {
+        let is_same = |one: &&mut Warned| one.message == message && one.hint.as_deref() == hint;
+        let hosts = host.map(str::to_owned);
+        if let Some(known) = self.warnings.iter_mut().find(is_same) {
+            known.hosts.extend(hosts);
+        } else if self.warnings.len() < MOST_WARNINGS {
+            self.warnings.push(Warned {
+                message: message.to_owned(),
+                hint: hint.map(str::to_owned),
+                hosts: hosts.into_iter().collect(),
+            });
+        }
+    }
+}
+
+/// Returns whether a step changes something of the cluster: hooks and logins do not.
+pub(crate) fn changes(step: &PlannedStep) -> bool {
+    step.disruption > Disruption::None
+}
+
+/// Returns all hosts that a step disturbs.
+pub(crate) fn disturbed(step: &PlannedStep) -> impl Iterator<Item = &str> {
+    std::iter::once(&step.host)
+        .chain(&step.also)
+        .map(String::as_str)
+}
+
+fn without_change(step: &PlannedStep) -> PlannedStep {
+    PlannedStep {
+        phase: step.phase.clone(),
+        host: step.host.clone(),
+        what: step.what.clone(),
+        why: step.why.clone(),
+        disruption: step.disruption,
+        also: step.also.clone(),
+        change: Value::Null,
+        predicts: Vec::new(),
+    }
+}
+
+/// Returns the predictions of versions that are known before the step.
+fn versions_of(step: &PlannedStep) -> Vec<Prediction> {
+    let is_telling =
+        |one: &&Prediction| predicted_component(&one.fact).is_some() && one.to != KNOWN_AFTER_APPLY;
+    step.predicts.iter().filter(is_telling).cloned().collect()
+}
+
+fn predicted_component(fact: &str) -> Option<Component> {
+    match fact {
+        "engine.version" => Some(Component::Engine),
+        "mke.proxy_version" => Some(Component::Mke),
+        "msr.version" => Some(Component::Msr),
+        _ => None,
+    }
+}
+
+fn text_of(value: &Value) -> Option<String> {
+    value.as_str().map(short)
+}
+
+fn short(text: &str) -> String {
+    fit(&printable(text), TAIL_COLUMNS).into_owned()
+}

@@ -1,0 +1,38 @@
+//! Views of an engine.
+
+use fake_mke::engine::{Action, Identity, Login, Payload, View};
+
+#[test]
+fn what_is_secret_is_not_printed() {
+    let identity = Identity {
+        certificate: "public".to_owned(),
+        key: "secret".to_owned(),
+    };
+    let action = Action::PullImage {
+        image: "x".to_owned(),
+        login: Some(Login {
+            username: "u".to_owned(),
+            password: "secret".to_owned(),
+        }),
+    };
+    let data = Payload(b"secret".to_vec());
+
+    for shown in [
+        format!("{identity:?}"),
+        format!("{action:?}"),
+        format!("{data:?}"),
+    ] {
+        assert!(!shown.contains("secret"), "{shown}");
+    }
+}
+
+#[test]
+fn an_image_is_there_under_either_name() {
+    let view = View {
+        images: vec!["mirantis/ucp:1".to_owned()],
+        ..View::default()
+    };
+
+    assert!(view.has_image("docker.io/mirantis/ucp:1"));
+    assert!(!view.has_image("mirantis/ucp:2"));
+}

@@ -1,0 +1,41 @@
+//! `images`.
+
+use crate::rehearsal::Rehearsal;
+
+#[test]
+fn a_list_is_data_without_the_registry_that_needs_no_name() {
+    let mut engine = Rehearsal::worker();
+    engine.image = "docker.io/mirantis/ucp:3.8.8".to_owned();
+
+    let run = engine.run("images --list", &[]);
+
+    assert_eq!(
+        run.data(),
+        [
+            "mirantis/ucp-agent:3.8.8",
+            "mirantis/ucp-controller:3.8.8",
+            "mirantis/ucp-proxy:3.8.8"
+        ]
+    );
+    assert_eq!((run.status, run.actions), (0, vec![]));
+}
+
+#[test]
+fn windows_has_more_images() {
+    let run = Rehearsal::worker().run("images --list --enable-windows --swarm-only", &[]);
+
+    assert!(run.data().contains(&"mirantis/ucp-agent-win:3.8.8"));
+}
+
+#[test]
+fn without_a_list_the_images_are_pulled() {
+    let mut engine = Rehearsal::worker();
+
+    let run = engine.run("images", &[]);
+
+    assert_eq!(run.status, 0);
+    assert!(engine.view.has_image("mirantis/ucp-proxy:3.8.8"));
+    assert_eq!(engine.run("images", &[]).actions, []);
+    assert_eq!(engine.run("images --pull always", &[]).actions.len(), 3);
+    assert_eq!(engine.run("images --pull perhaps", &[]).status, 1);
+}

@@ -1,0 +1,73 @@
+//! The clock of hosts that listen.
+
+use std::time::Duration;
+
+use fleet::listener::{Pace, Simulation, TICK};
+use tokio::time::Instant;
+
+/// Returns how much time passes among the hosts while they sleep, and whether it took as long
+/// outside.
+async fn sleep(simulation: &Simulation, time: Duration) -> (Duration, Duration) {
+    let start = Instant::now();
+    let inside = simulation.run(async move {
+        let start = Instant::now();
+        tokio::time::sleep(time).await;
+        start.elapsed()
+    });
+    (inside.await.unwrap(), start.elapsed())
+}
+
+#[tokio::test]
+async fn a_clock_jumps_only_while_somebody_waits_for_a_host() {
+    let simulation = Simulation::start(Pace::Instant).await.unwrap();
+    let day = Duration::from_secs(86_400);
+
+    let waiting = simulation.wait_for_host();
+    let (inside, outside) = sleep(&simulation, day).await;
+    assert!(inside >= day && outside < Duration::from_secs(60));
+
+    let input = simulation.input().unwrap();
+    input.set(true);
+    let short = Duration::from_millis(300);
+    let (_, outside) = sleep(&simulation, short).await;
+    assert!(outside >= short - TICK, "{outside:?}");
+
+    input.set(false);
+    let (inside, _) = sleep(&simulation, day).await;
+    assert!(inside >= day);
+
+    drop(waiting);
+    let (_, outside) = sleep(&simulation, short).await;
+    assert!(outside >= short - TICK, "{outside:?}");
+}
+
+#[tokio::test]
+async fn what_is_to_be_done_at_once_takes_no_time_at_any_pace() {
+    for pace in [Pace::Real, Pace::Scaled(2), Pace::Instant] {
+        let simulation = Simulation::start(pace).await.unwrap();
+        let start = Instant::now();
+        let day = Duration::from_secs(86_400);
+
+        let inside = simulation.run_at_once(async move {
+            let start = Instant::now();
+            tokio::time::sleep(day).await;
+            start.elapsed()
+        });
+
+        assert!(inside.await.unwrap() >= day);
+        assert!(start.elapsed() < Duration::from_secs(60));
+        let short = Duration::from_millis(200);
+        let (_, outside) = sleep(&simulation, short).await;
+        assert!(outside >= short / 2 - TICK, "{pace:?}: {outside:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_scaled_clock_is_so_many_times_as_fast() {
+    let simulation = Simulation::start(Pace::Scaled(1000)).await.unwrap();
+
+    let (inside, outside) = sleep(&simulation, Duration::from_secs(300)).await;
+
+    assert!(inside >= Duration::from_secs(300), "{inside:?}");
+    assert!(outside >= Duration::from_millis(290), "{outside:?}");
+}

@@ -1,0 +1,95 @@
+//! Terminals: editing lines, and keys that are signals.
+
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, TryRecvError, channel};
+use std::task::{Context, Poll, Waker};
+
+use fleet::process::Signal;
+use fleet::terminal::{Modes, Size, Terminal};
+
+/// Returns a terminal, and the signals that its keys are.
+fn terminal() -> (Arc<Terminal>, Receiver<Signal>) {
+    let (sender, signals) = channel();
+    let deliver = Box::new(move |signal| sender.send(signal).unwrap());
+    let terminal = Terminal::new(deliver, "/dev/pts/0".to_owned(), Size::default(), None);
+    (terminal, signals)
+}
+
+fn text(bytes: &[u8]) -> String {
+    String::from_utf8_lossy(bytes).into_owned()
+}
+
+/// Returns what can be read, piece by piece.
+fn read(terminal: &Terminal) -> Vec<String> {
+    let context = Context::from_waker(Waker::noop());
+    let piece = || match terminal.poll_read(&context, usize::MAX) {
+        Poll::Ready(piece) => Some(text(&piece.unwrap())),
+        Poll::Pending => None,
+    };
+    std::iter::from_fn(piece).collect()
+}
+
+/// Types, and returns what is shown and what can be read.
+fn typed(change: impl FnOnce(&mut Modes), bytes: &[u8]) -> (String, Vec<String>) {
+    let (terminal, _signals) = terminal();
+    let mut modes = terminal.modes();
+    change(&mut modes);
+    terminal.set_modes(modes);
+    terminal.type_in(bytes);
+    (text(&terminal.rest()), read(&terminal))
+}
+
+fn pieces(all: &[&str]) -> Vec<String> {
+    all.iter().map(|piece| (*piece).to_owned()).collect()
+}
+
+#[test]
+fn a_line_is_edited_before_it_is_handed_on() {
+    let (shown, read) = typed(|_| {}, b"ax\x7fb c d\x17e\r");
+
+    assert_eq!(read, pieces(&["ab c e\n"]));
+    assert_eq!(shown, "ax\x08 \x08b c d\x08 \x08e\r\n");
+}
+
+#[test]
+fn the_key_for_the_end_hands_on_what_there_is() {
+    let (_, read) = typed(|_| {}, b"ab\x04\x04");
+
+    assert_eq!(read, pieces(&["ab", ""]));
+}
+
+#[test]
+fn a_whole_line_is_taken_back_and_a_wide_character_at_once() {
+    let (_, read) = typed(|_| {}, "abc\u{15}ü\u{7f}d\n".as_bytes());
+
+    assert_eq!(read, pieces(&["d\n"]));
+}
+
+#[test]
+fn the_key_for_an_interrupt_is_a_signal_and_takes_the_line_with_it() {
+    let (terminal, signals) = terminal();
+    terminal.type_in(b"abc");
+    assert_eq!(signals.try_recv(), Err(TryRecvError::Empty));
+
+    terminal.type_in(b"\x03");
+
+    assert_eq!(signals.try_iter().collect::<Vec<_>>(), [Signal::INT]);
+    assert_eq!(text(&terminal.rest()), "abc^C");
+    terminal.type_in(b"\n");
+    assert_eq!(read(&terminal), pieces(&["\n"]));
+}
+
+#[test]
+fn without_lines_every_key_is_handed_on_as_it_comes() {
+    let raw = |modes: &mut Modes| {
+        modes.icanon = false;
+        modes.isig = false;
+        modes.icrnl = false;
+        modes.echo = false;
+    };
+
+    assert_eq!(
+        typed(raw, b"a\x03\r"),
+        (String::new(), pieces(&["a\x03\r"]))
+    );
+}

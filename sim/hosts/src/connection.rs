@@ -1,0 +1,139 @@
+//! A connection over SSH, as `rig` sees it.
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+use fleet::connection::{Attached, Refusal};
+use fleet::host::Power;
+use fleet::network::Link;
+use fleet::process::Ended;
+use fleet::{Fleet, HostId};
+use futures_util::FutureExt as _;
+use rig::connection::{ByteStream, ConnectionDetails, ExitStatus, Process};
+use rig::{Connection, ConnectionError};
+
+/// How long a client waits for a host that has stopped answering: three keep-alives.
+const KEEP_ALIVE: Duration = Duration::from_secs(45);
+
+/// A connection to a host.
+pub(crate) struct FleetConnection {
+    fleet: Fleet,
+    /// The hosts that it goes through, the first of them first.
+    way: Vec<HostId>,
+    attached: Attached,
+}
+
+impl FleetConnection {
+    /// Makes one that goes through other hosts.
+    pub(crate) fn new(fleet: &Fleet, way: Vec<HostId>, attached: Attached) -> Self {
+        Self {
+            fleet: fleet.clone(),
+            way,
+            attached,
+        }
+    }
+
+    /// Returns the host that it leads to.
+    pub(crate) fn host(&self) -> HostId {
+        self.attached.host()
+    }
+
+    /// Returns the hosts that it goes through, and the one that it leads to.
+    pub(crate) fn hosts(&self) -> impl Iterator<Item = HostId> {
+        self.way.iter().copied().chain([self.host()])
+    }
+
+    /// Waits for a host that has stopped answering, as keep-alives do.
+    async fn expect_answer(&self) -> Result<Link, ConnectionError> {
+        if self.attached.is_cut() {
+            return Err(lost("the connection was reset by peer"));
+        }
+        let fleet = &self.fleet;
+        let is_there = |host| fleet.host(host, |host| host.power == Power::On && host.has_cable);
+        if self.hosts().all(is_there) {
+            let links = self.hosts().map(|host| fleet.host(host, |host| host.link));
+            return Ok(links.reduce(Link::then).unwrap_or_default());
+        }
+        tokio::time::sleep(KEEP_ALIVE).await;
+        self.attached.cut();
+        Err(lost("no answer to keep-alives"))
+    }
+}
+
+#[async_trait]
+impl Connection for FleetConnection {
+    async fn exec(&self, line: &str) -> Result<Process, ConnectionError> {
+        let link = self.expect_answer().await?;
+        let command = self.attached.run(line, link).await;
+        let command = command.map_err(|refusal| match refusal {
+            Refusal::TooManySessions => ConnectionError::ChannelRefused {
+                reason: "open failed".to_owned(),
+            },
+            Refusal::Reset => lost("connection reset by peer"),
+        })?;
+        let exit = command.exit.map(|ended| match ended {
+            Ok(ended) => Ok(exit_status(ended)),
+            Err(reason) => Err(lost(reason)),
+        });
+        Ok(Process {
+            stdin: command.stdin,
+            stdout: command.stdout,
+            stderr: command.stderr,
+            exit: exit.boxed(),
+        })
+    }
+
+    async fn dial(&self, host: &str, port: u16) -> Result<Box<dyn ByteStream>, ConnectionError> {
+        let link = self.expect_answer().await?;
+        tokio::time::sleep(link.latency * 2).await;
+        let from = self.host();
+        self.fleet.count(from, |traffic| traffic.dials += 1);
+        if !self.fleet.host(from, |host| host.forwards) {
+            return Err(ConnectionError::DialForbidden {
+                target: format!("{host}:{port}"),
+                reason: "administratively prohibited".to_owned(),
+            });
+        }
+        match fleet::daemon::seam::dial(&self.fleet, from, host, port) {
+            Some(stream) => Ok(Box::new(stream)),
+            None => Err(ConnectionError::DialRefused {
+                target: format!("{host}:{port}"),
+                reason: "Connection refused".to_owned(),
+            }),
+        }
+    }
+
+    fn is_open(&self) -> bool {
+        !self.attached.is_cut()
+    }
+
+    fn details(&self) -> ConnectionDetails {
+        let server = self.fleet.host(self.host(), |host| match &host.windows {
+            None => Some("SSH-2.0-OpenSSH_8.9p1"),
+            Some(windows) if windows.names_itself => Some("SSH-2.0-OpenSSH_for_Windows_9.5"),
+            Some(_) => None,
+        });
+        ConnectionDetails {
+            server: server.map(str::to_owned),
+            ..ConnectionDetails::default()
+        }
+    }
+
+    async fn close(&self) {
+        self.attached.cut();
+    }
+}
+
+fn lost(reason: &str) -> ConnectionError {
+    ConnectionError::Lost {
+        reason: reason.to_owned(),
+    }
+}
+
+fn exit_status(ended: Ended) -> ExitStatus {
+    match ended {
+        Ended::Code(code) => ExitStatus::Code(u32::from(code)),
+        Ended::Long(code) => ExitStatus::Code(code),
+        Ended::Signal(signal) => ExitStatus::Signal(signal.name().to_owned()),
+    }
+}

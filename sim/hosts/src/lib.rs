@@ -1,0 +1,66 @@
+//! Simulated hosts as launchpad meets them: with the software of every system, behind the traits of [`rig`].
+//!
+//! Of the simulation, only this crate and `winland` know launchpad's code. The hosts themselves, in `fleet` and
+//! `userland`, share nothing with it.
+
+mod connection;
+mod connector;
+mod wire;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use fleet::handle::{Launch, Userland};
+use fleet::host::Init;
+use fleet::process::{Control, Ended, Pid};
+use fleet::{Fleet, HostId};
+use futures_util::future::BoxFuture;
+use userland::Posix;
+
+pub use connector::{FleetConnector, connector};
+
+/// Makes a fleet without hosts, for which `epoch` is the time since 1970 at its start.
+pub fn fleet(seed: u64, epoch: Duration) -> Fleet {
+    Fleet::new(seed, epoch, &Programs)
+}
+
+/// What runs on hosts of all systems.
+#[derive(Debug)]
+struct Programs;
+
+impl Userland for Programs {
+    fn run(
+        &self,
+        launch: Launch,
+        image: String,
+        pid: Pid,
+        control: Arc<Control>,
+    ) -> BoxFuture<'static, (Ended, Duration)> {
+        if winland::is_program(&image) {
+            return Box::pin(async move { winland::run(launch, &image, pid).await });
+        }
+        Posix.run(launch, image, pid, control)
+    }
+
+    fn boot<'a>(&'a self, fleet: &'a Fleet, host: HostId) -> BoxFuture<'a, ()> {
+        if has_windows(fleet, host) {
+            return Box::pin(winland::service::boot(fleet, host));
+        }
+        Posix.boot(fleet, host)
+    }
+
+    fn kill_engine<'a>(&'a self, fleet: &'a Fleet, host: HostId) -> BoxFuture<'a, ()> {
+        if has_windows(fleet, host) {
+            return Box::pin(async move {
+                fleet::daemon::seam::kill(fleet, host);
+                let engine = fleet::windows::ENGINE_SERVICE;
+                winland::service::set_running(fleet, host, engine, false);
+            });
+        }
+        Posix.kill_engine(fleet, host)
+    }
+}
+
+fn has_windows(fleet: &Fleet, host: HostId) -> bool {
+    fleet.host(host, |host| host.init == Init::Windows)
+}
