@@ -7,7 +7,7 @@ import sys
 
 target = sys.argv[1]
 used = subprocess.run(
-    ["cargo", "tree", "-p", "cli", "-e", "normal", "--target", target, "--prefix", "none", "--format", "{p}"],
+    ["cargo", "tree", "-p", "launchpad", "-e", "normal", "--target", target, "--prefix", "none", "--format", "{p}"],
     check=True, capture_output=True, text=True,
 ).stdout
 used = {tuple(line.split()[:2]) for line in used.splitlines()}

@@ -32,7 +32,7 @@ impl Launchpad {
     pub(crate) fn new(binary: &Path, home: &Path, logs: &Path) -> Result<Self> {
         if !binary.is_file() {
             bail!(
-                "there is no `{}`: build it with `cargo build -p cli`",
+                "there is no `{}`: build it with `cargo build -p launchpad`",
                 binary.display()
             );
         }
