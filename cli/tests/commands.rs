@@ -36,6 +36,8 @@ mod client_config;
 mod describe;
 #[path = "commands/disks.rs"]
 mod disks;
+#[path = "commands/engine_storage.rs"]
+mod engine_storage;
 #[path = "commands/exec.rs"]
 mod exec;
 #[path = "commands/images.rs"]

@@ -16,6 +16,7 @@
 //! | [`environment`] | lines of /etc/environment |
 //! | [`proxy`] | the engine's proxy settings: a systemd drop-in |
 //! | [`daemon_json`] | the engine's configuration file |
+//! | [`storage`] | the settings that decide where the engine finds its data |
 //! | [`secret_files`] | files that hold nothing but a secret: licenses, access to clouds |
 //! | [`repository`] | the package repository of the engine, and its key |
 //! | [`mcr`] | installs the engine |
@@ -55,6 +56,7 @@ pub mod removal;
 pub mod repository;
 pub mod secret_files;
 pub mod sources;
+pub mod storage;
 pub mod windows;
 
 pub use action::{Action, ActionError, Boot, Next, carry_out, run};

@@ -19,7 +19,7 @@ use crate::removal::{self, Removal};
 use crate::repository::{self, EngineSource, Installer, Repository};
 use crate::secret_files::{self, SecretFile};
 use crate::sources::{self, Sources};
-use crate::{channel, cleanup, diagnostics, engine, offline, ports, proxy};
+use crate::{channel, cleanup, diagnostics, engine, offline, ports, proxy, storage};
 
 /// A host with Linux.
 #[derive(Debug)]
@@ -250,6 +250,10 @@ impl Platform for Linux {
 
     fn membership(&self) -> Command {
         docker::membership()
+    }
+
+    fn read_storage(&self, paths: &[String]) -> Option<Command> {
+        Some(storage::read(paths))
     }
 
     fn remove_mke(&self) -> Command {

@@ -241,6 +241,12 @@ pub trait Platform: fmt::Debug + Send + Sync {
     /// what is wrong, with a blank between them.
     fn membership(&self) -> Command;
 
+    /// Prints the [`Layout`](crate::storage::Layout) of some data directories. Returns `None` if the platform
+    /// cannot read it.
+    fn read_storage(&self, _paths: &[String]) -> Option<Command> {
+        None
+    }
+
     /// Removes the containers and volumes of MKE.
     fn remove_mke(&self) -> Command;
 

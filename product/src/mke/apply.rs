@@ -17,6 +17,7 @@ use super::phase::connect::Connect;
 use super::phase::finish_mke_upgrade::FinishMkeUpgrade;
 use super::phase::gather_facts::{GatherFacts, Use};
 use super::phase::init_swarm::InitSwarm;
+use super::phase::inspect_engine_storage::InspectEngineStorage;
 use super::phase::inspect_msr::InspectMsr;
 use super::phase::install_mcr::InstallMcr;
 use super::phase::install_mcr_license::InstallMcrLicense;
@@ -69,6 +70,7 @@ pub fn apply(connecting: Connecting) -> Manager<MkeDomain> {
     observe.push(Box::new(InspectMsr));
     observe.push(Box::new(ReadImages));
     observe.push(Box::new(ProbeSources));
+    observe.push(Box::new(InspectEngineStorage));
     let checks: Vec<Box<dyn Check<MkeDomain>>> = vec![
         Box::new(ValidateFacts),
         Box::new(ValidateHosts),

@@ -8,6 +8,7 @@ use serde_json::{Map, Value};
 
 use crate::mke::cluster::Mke;
 use crate::mke::domain::Hosts;
+use crate::mke::engine_storage;
 use crate::mke::facts::{EngineState, Facts};
 use crate::mke::login::Credentials;
 use crate::mke::phase::upgrade_mcr::{has_newer, is_upgraded, outdated};
@@ -181,8 +182,10 @@ fn storage_driver(shared: &Shared, id: HostId, facts: &Facts) -> Option<Finding>
                 "the engine keeps its images with the storage driver `{driver}`, and MCR {major} does \
                  not start on it"
             ),
-            "drain the node, set `storage-driver: overlay2` in `mcrConfig`, and pull its images again: \
-             they do not survive the change",
+            format!(
+                "to move to `overlay2`, {}",
+                engine_storage::switch_image_store(facts, engine_storage::DRIVER, "overlay2")
+            ),
         )
     })
 }

@@ -44,6 +44,7 @@
 //! | `msr_findings` | whether MSR can become what the configuration says |
 //! | `offers` | what channels of the engine have |
 //! | `engine_findings` | whether engines can become those of the channel |
+//! | `engine_storage` | settings with which an engine would lose its data |
 //! | `engine` | lets a replaced engine run |
 //! | `kubernetes` | what draining a node needs of Kubernetes |
 //! | `drain` | takes nodes out of service, and lets them come back |
@@ -86,6 +87,7 @@ mod domain;
 mod drain;
 mod engine;
 mod engine_findings;
+mod engine_storage;
 pub mod facts;
 pub mod failure;
 pub mod health;

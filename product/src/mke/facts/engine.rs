@@ -91,7 +91,12 @@ pub(super) fn engine(facts: &mut Facts, part: &impl Fn(&str) -> Part) {
     // systemd remembers the start of a unit that is gone.
     let started = started(&unit).filter(|_| state != EngineState::Absent);
     let times = started.and_then(|started| times(&part("clock"), &unit, started));
+    let lists = |key: &str, word: &str| value[key].to_string().contains(word);
     facts.engine = Engine {
+        remaps_users: lists("SecurityOptions", "name=userns"),
+        has_containerd_store: lists("DriverStatus", "io.containerd.snapshotter"),
+        has_edited_settings: !owns_settings(facts) && is_younger(&part("daemon-json"), times),
+        layout: None,
         needs_restart: state == EngineState::Running && changed_since(facts, &part, &unit, times),
         age_seconds: times.map(|times| times.now - times.started),
         state,
@@ -218,19 +223,23 @@ fn changed_since(
     {
         return true;
     }
-    let (owned, daemon_json) = (&facts.owned, facts.texts.daemon_json.as_deref());
-    let Some(Times { now, started }) = times else {
-        return false;
-    };
-    // A time that is yet to come was written by another clock, and says nothing.
-    let is_younger = |name: &str| {
-        let part = part(name);
-        let changed = seconds(part.first()).filter(|_| part.status == 0);
-        changed.is_some_and(|changed| changed > started && changed <= now)
-    };
-    // What an administrator has written there is his to load.
-    let is_ours = daemon_json.is_some_and(|text| owned.owns_file(facts.paths().daemon_json, text));
-    (is_ours && is_younger("daemon-json")) || is_younger("drop-ins")
+    // An administrator's own changes are not loaded for them.
+    (owns_settings(facts) && is_younger(&part("daemon-json"), times))
+        || is_younger(&part("drop-ins"), times)
+}
+
+/// Returns whether daemon.json is as launchpad wrote it.
+fn owns_settings(facts: &Facts) -> bool {
+    let text = facts.texts.daemon_json.as_deref();
+    text.is_some_and(|text| facts.owned.owns_file(facts.paths().daemon_json, text))
+}
+
+/// Returns whether a file was changed after the engine was started. A time in the future was written by
+/// another clock, and is ignored.
+fn is_younger(file: &Part, times: Option<Times>) -> bool {
+    let changed = seconds(file.first()).filter(|_| file.status == 0);
+    let both = changed.zip(times);
+    both.is_some_and(|(changed, times)| changed > times.started && changed <= times.now)
 }
 
 /// A node, as `GET /nodes` tells of it.

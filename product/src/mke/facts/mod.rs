@@ -346,6 +346,19 @@ pub struct Engine {
     /// How it keeps images and containers (`overlay2`).
     #[serde(skip)]
     pub storage_driver: Option<String>,
+    /// Whether it remaps users (`userns-remap`).
+    #[serde(skip)]
+    pub remaps_users: bool,
+    /// Whether it uses the containerd image store.
+    #[serde(skip)]
+    pub has_containerd_store: bool,
+    /// Whether daemon.json was edited by hand since it was started.
+    #[serde(skip)]
+    pub has_edited_settings: bool,
+    /// The flags of its service, and its possible data directories. Only read if a restart may change where
+    /// it finds its data.
+    #[serde(skip)]
+    pub layout: Option<configurer::storage::Layout>,
     /// Whether its files have changed since it was started.
     pub needs_restart: bool,
     /// When it was started; changes with every restart. Microseconds since boot, with OpenRC since

@@ -36,6 +36,13 @@ pub struct WriteDaemonJson {
     owned: Owned,
 }
 
+impl WriteDaemonJson {
+    /// Returns the new text of the file, which may have secrets.
+    pub(super) fn text(&self) -> &str {
+        self.text.expose_secret()
+    }
+}
+
 impl fmt::Display for WriteDaemonJson {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (self.set.is_empty(), self.unset.is_empty()) {

@@ -15,6 +15,7 @@ pub mod connect;
 pub mod finish_mke_upgrade;
 pub mod gather_facts;
 pub mod init_swarm;
+pub mod inspect_engine_storage;
 pub mod inspect_msr;
 pub mod install_mcr;
 pub mod install_mcr_license;

@@ -73,6 +73,11 @@ impl fmt::Display for Prepare {
     }
 }
 
+/// Returns whether the proxy settings of the engine change, which restarts it.
+pub(super) fn changes_proxies(shared: &Shared, id: HostId, facts: &Facts) -> bool {
+    decide(shared, id, facts).proxies
+}
+
 /// Decides; pure.
 fn decide(shared: &Shared, id: HostId, facts: &Facts) -> Prepare {
     let wanted = shared.environment(id);

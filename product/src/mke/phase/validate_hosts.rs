@@ -12,7 +12,7 @@ use crate::mke::cluster::Mke;
 use crate::mke::domain::{Hosts, MkeDomain};
 use crate::mke::facts::{EngineState, Facts};
 use crate::mke::host_findings::{pod_interfaces, ports_in_use, privilege};
-use crate::mke::phase::configure_mcr;
+use crate::mke::phase::{configure_mcr, inspect_engine_storage};
 use crate::mke::shared::Shared;
 use crate::mke::swarm;
 
@@ -65,6 +65,7 @@ impl Check<MkeDomain> for ValidateHosts {
             }
             found.extend(sources(id, facts));
             found.extend(files(shared, id, facts));
+            found.extend(inspect_engine_storage::findings(hosts, id, facts));
         }
         found.extend(pod_network(hosts));
         found.extend(clashes(hosts));

@@ -1,0 +1,173 @@
+//! The settings that decide where an engine finds its data, and the data that a host has.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use rig::{Command, Effect};
+use serde_json::Value;
+
+const READ: &str = include_str!("scripts/read_engine_storage.sh");
+
+/// The storage settings of an engine. `None` means that a setting is not given.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Settings {
+    /// `data-root`, or its old name `graph`.
+    pub data_root: Option<String>,
+    /// `userns-remap`.
+    pub userns_remap: Option<String>,
+    /// `storage-driver`.
+    pub driver: Option<String>,
+    /// `features.containerd-snapshotter`.
+    pub containerd_store: Option<bool>,
+}
+
+impl Settings {
+    /// Reads the text of daemon.json. Returns `None` if it is not JSON.
+    pub fn of_file(text: Option<&str>) -> Option<Self> {
+        let Some(text) = text.filter(|text| !text.trim().is_empty()) else {
+            return Some(Self::default());
+        };
+        let file: Value = serde_json::from_str(text).ok()?;
+        let text = |key: &str| {
+            let value = file[key].as_str().filter(|value| !value.is_empty());
+            value.map(str::to_owned)
+        };
+        Some(Self {
+            data_root: text("data-root").or_else(|| text("graph")),
+            userns_remap: text("userns-remap"),
+            driver: text("storage-driver"),
+            containerd_store: file["features"]["containerd-snapshotter"].as_bool(),
+        })
+    }
+
+    /// Reads the flags in the lines of a service definition. The last occurrence of a flag counts.
+    fn of_service(lines: &[&str]) -> Self {
+        let lines = lines.iter().map(|line| line.trim());
+        let lines = lines.filter(|line| !line.starts_with(['#', ';']));
+        // An empty `ExecStart=` discards the command lines before it.
+        let mut lines: Vec<&str> = lines.collect();
+        if let Some(reset) = lines.iter().rposition(|line| *line == "ExecStart=") {
+            lines.drain(..reset);
+        }
+        let is_other_command =
+            |line: &str| line.starts_with("Exec") && !line.starts_with("ExecStart=");
+        let words: Vec<&str> = lines
+            .into_iter()
+            .filter(|line| !is_other_command(line))
+            .flat_map(|line| line.split([' ', '\t', '=', '"', '\'', '\\']))
+            .filter(|word| !word.is_empty())
+            .collect();
+        let flag = |names: &[&str]| {
+            let pair = words.windows(2).rfind(|pair| names.contains(&pair[0]));
+            pair.map(|pair| pair[1].to_owned())
+        };
+        Self {
+            data_root: flag(&["--data-root", "--graph", "-g"]),
+            userns_remap: flag(&["--userns-remap"]),
+            driver: flag(&["--storage-driver", "-s"]),
+            containerd_store: flag(&["containerd-snapshotter"]).map(|value| value != "false"),
+        }
+    }
+
+    /// Fills the settings that are not given from others.
+    #[must_use]
+    pub fn or(self, other: &Self) -> Self {
+        Self {
+            data_root: self.data_root.or_else(|| other.data_root.clone()),
+            userns_remap: self.userns_remap.or_else(|| other.userns_remap.clone()),
+            driver: self.driver.or_else(|| other.driver.clone()),
+            containerd_store: self.containerd_store.or(other.containerd_store),
+        }
+    }
+}
+
+/// The flags of the engine's service, and the content of some data directories.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Layout {
+    /// The settings that the service passes as flags.
+    pub flags: Settings,
+    /// The directories, by the path that was asked for.
+    pub directories: BTreeMap<String, Directory>,
+}
+
+/// A possible data directory.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Directory {
+    /// Its path without symbolic links.
+    pub path: String,
+    /// The swarm nodes whose state it holds.
+    pub nodes: Vec<NodeState>,
+}
+
+/// The state of a swarm node on disk.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct NodeState {
+    /// Whether it was written with `userns-remap`.
+    pub is_remapped: bool,
+    /// The storage drivers that have images next to it.
+    pub drivers: Vec<String>,
+}
+
+impl Layout {
+    /// Reads the output of [`Platform::read_storage`](crate::Platform::read_storage) for the same paths.
+    pub fn parse(output: &str, paths: &[String]) -> Self {
+        let mut service = Vec::new();
+        let mut directories: Vec<Directory> = Vec::new();
+        for (kind, rest) in output.lines().filter_map(|line| line.split_once(' ')) {
+            match (kind, directories.last_mut()) {
+                ("service", _) => service.push(rest),
+                ("directory", _) => directories.push(Directory {
+                    path: rest.to_owned(),
+                    nodes: Vec::new(),
+                }),
+                ("node", Some(directory)) => directory.nodes.push(NodeState {
+                    is_remapped: rest != directory.path,
+                    drivers: Vec::new(),
+                }),
+                ("driver", Some(directory)) => {
+                    if let Some(node) = directory.nodes.last_mut() {
+                        node.drivers.push(rest.to_owned());
+                    }
+                }
+                _ => {}
+            }
+        }
+        Self {
+            flags: Settings::of_service(&service),
+            directories: paths.iter().cloned().zip(directories).collect(),
+        }
+    }
+}
+
+pub(crate) fn read(paths: &[String]) -> Command {
+    Command::script(READ, Effect::Read)
+        .args(paths.iter().map(String::as_str))
+        .title("read where the engine keeps its data")
+        .timeout(Duration::from_secs(60))
+        // The service may have the password of a proxy.
+        .sensitive_output()
+        .elevated()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_effective_flags_of_the_service_count() {
+        let flags = Settings::of_service(&[
+            "ExecStart=/usr/bin/dockerd --userns-remap=default",
+            "ExecStart=",
+            "ExecStart=/usr/bin/dockerd \\",
+            "  --data-root=/data $DOCKER_OPTS",
+            "ExecReload=/bin/kill -s HUP $MAINPID",
+            "#DOCKER_OPTS=\"-g /old\"",
+        ]);
+
+        let expected = Settings {
+            data_root: Some("/data".to_owned()),
+            ..Settings::default()
+        };
+        assert_eq!(flags, expected);
+    }
+}
