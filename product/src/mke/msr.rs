@@ -125,10 +125,14 @@ pub(super) fn on_hosts(hosts: &Hosts) -> impl Iterator<Item = &str> {
     replicas.map(String::as_str)
 }
 
-/// Returns the replicas that know each other, and whether each is well.
+/// Returns the replicas that know each other, and whether all hosts report each as healthy.
 pub(super) fn members(hosts: &Hosts) -> BTreeMap<&str, bool> {
     let all = hosts.facts().flat_map(|(_, facts)| &facts.msr_members);
-    all.map(|(id, is_well)| (id.as_str(), *is_well)).collect()
+    let mut members = BTreeMap::new();
+    for (id, is_healthy) in all {
+        *members.entry(id.as_str()).or_insert(true) &= *is_healthy;
+    }
+    members
 }
 
 /// Writes down that a host has a new replica. Its id is not known before the vendor's tool has chosen one.
@@ -306,8 +310,40 @@ pub(super) enum Health {
 
 #[derive(Deserialize)]
 struct Status {
-    #[serde(default)]
     replica_health: BTreeMap<String, String>,
+    /// The vendor's documentation shows the issues here; clients of the API read them from the system tables.
+    current_issues: Option<Vec<Issue>>,
+    rethink_system_tables: Option<SystemTables>,
+}
+
+#[derive(Deserialize)]
+struct SystemTables {
+    current_issues: Option<Vec<Issue>>,
+}
+
+/// A problem that the database of MSR reports.
+#[derive(Deserialize)]
+struct Issue {
+    #[serde(default, rename = "type")]
+    kind: String,
+    #[serde(default)]
+    description: String,
+}
+
+impl Status {
+    /// Returns the replicas, and whether each is healthy. One that the database cannot reach may still be `OK`.
+    fn members(self) -> BTreeMap<String, bool> {
+        let nested = self.rethink_system_tables;
+        let nested = nested.and_then(|tables| tables.current_issues);
+        let issues = self.current_issues.into_iter().chain(nested).flatten();
+        // A server that uses swap space still serves, and must not be removed as lost.
+        let issues: Vec<Issue> = issues.filter(|one| one.kind != "memory_error").collect();
+        let member = |(id, health): (String, String)| {
+            let is_named = issues.iter().any(|one| one.description.contains(&id));
+            (id, health == "OK" && !is_named)
+        };
+        self.replica_health.into_iter().map(member).collect()
+    }
 }
 
 /// Asks the replica on a host how all of them are.
@@ -354,13 +390,7 @@ fn read(text: &str) -> Health {
     let (body, status) = text.rsplit_once('\n').unwrap_or((text, ""));
     let known = serde_json::from_str::<Status>(body);
     match (status.trim(), known) {
-        ("200", Ok(known)) => Health::Known(
-            known
-                .replica_health
-                .into_iter()
-                .map(|(id, health)| (id, health == "OK"))
-                .collect(),
-        ),
+        ("200", Ok(known)) => Health::Known(known.members()),
         ("401", _) => Health::Trouble(MsrTrouble::Login),
         (status, _) => {
             let said = format!("status {status}: {}", first_line(body));
@@ -511,5 +541,24 @@ mod tests {
             ))
         );
         assert_eq!(read("\n401"), Health::Trouble(MsrTrouble::Login));
+    }
+
+    #[test]
+    fn a_replica_that_an_issue_names_is_unhealthy() {
+        let issues = r#""current_issues": [
+            {"critical": false, "description": "The following servers are not reachable: dtr_rethinkdb_f2277ad178f7"},
+            {"type": "memory_error", "description": "dtr_rethinkdb_f3712d9c419a uses swap memory"}]"#;
+        let health = r#""replica_health": {"f2277ad178f7": "OK", "f3712d9c419a": "OK"}"#;
+        let members = [("f2277ad178f7", false), ("f3712d9c419a", true)];
+        let members = members.map(|(id, is_healthy)| (id.to_owned(), is_healthy));
+
+        for issues in [
+            issues.to_owned(),
+            format!(r#""rethink_system_tables": {{{issues}}}"#),
+        ] {
+            let answer = read(&format!("{{{issues}, {health}}}\n200"));
+
+            assert_eq!(answer, Health::Known(members.clone().into()));
+        }
     }
 }

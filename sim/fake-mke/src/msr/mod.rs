@@ -25,8 +25,7 @@
 //! - `install` refuses a cluster that has a replica;
 //! - `reconfigure` restarts one replica after the other, has to have the version of the replicas, and refuses a
 //!   certificate without its key;
-//! - a replica that cannot verify the certificate of MKE rejects every login with status 401;
-//! - the health of a replica that does not answer is `UNREACHABLE` in `cluster_status`.
+//! - a replica that cannot verify the certificate of MKE rejects every login with status 401.
 //!
 //! In place of a database, the replicas know each other from a config of the swarm.
 //!

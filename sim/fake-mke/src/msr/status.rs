@@ -55,14 +55,13 @@ impl Status {
     }
 
     fn describe(&self) -> Value {
-        let word = |answers: &bool| if *answers { "OK" } else { "UNREACHABLE" };
-        let health = self.members.iter();
-        let health: Map<String, Value> = health
-            .map(|(id, answers)| (id.clone(), word(answers).into()))
-            .collect();
+        // As in the vendor's sample answer, only `current_issues` shows that a replica is not reachable.
+        let health = self.members.keys();
+        let health: Map<String, Value> = health.map(|id| (id.clone(), "OK".into())).collect();
+        let unreachable = "some replicas are not ready. The following servers are not reachable";
         let issues = self.members.iter().filter(|(_, answers)| !**answers);
         let issues: Vec<Value> = issues
-            .map(|(id, _)| json!({ "critical": false, "description": format!("replica {id} is not reachable") }))
+            .map(|(id, _)| json!({ "critical": false, "description": format!("{unreachable}: dtr_rethinkdb_{id}") }))
             .collect();
         json!({ "current_issues": issues, "replica_health": health })
     }

@@ -221,7 +221,10 @@ async fn a_replica_that_is_lost_is_removed_before_another_one_joins() {
     cluster.wait(60).await;
 
     let seen = health(&cluster, 1).await;
-    assert!(seen.contains("\"000000000003\":\"UNREACHABLE\""), "{seen}");
+    assert!(
+        seen.contains("reachable: dtr_rethinkdb_000000000003"),
+        "{seen}"
+    );
     let join = bootstrapper(&format!("join {existing} --ucp-node h4"));
     let refused = cluster.sh(1, &join).await;
     assert!(
