@@ -30,6 +30,8 @@ mod backup;
 mod bundle;
 #[path = "commands/check.rs"]
 mod check;
+#[path = "commands/cleanups.rs"]
+mod cleanups;
 #[path = "commands/client_config.rs"]
 mod client_config;
 #[path = "commands/describe.rs"]

@@ -9,7 +9,7 @@ use tokio::sync::mpsc::unbounded_channel;
 
 use crate::{Given, PASSWORD, Ran, bare, run, run_words, sent};
 
-const CONFIG: &str = "apiVersion: launchpad.mirantis.com/mke/v1.6
+pub(crate) const CONFIG: &str = "apiVersion: launchpad.mirantis.com/mke/v1.6
 kind: mke+msr
 metadata: {name: toy}
 spec:
@@ -37,7 +37,7 @@ spec:
 ";
 
 /// Bare hosts, one of them a spare one for MSR.
-fn hosts() -> Fleet {
+pub(crate) fn hosts() -> Fleet {
     let fleet = bare();
     for last in 21..=24 {
         let mut spec = HostSpec::new(&format!("r{last}"), [10, 77, 1, last].into());
@@ -48,7 +48,7 @@ fn hosts() -> Fleet {
     fleet
 }
 
-async fn installed() -> Fleet {
+pub(crate) async fn installed() -> Fleet {
     let fleet = hosts();
     fleet.keep_command_lines();
     let ran = run(&fleet, CONFIG, "apply").await;
@@ -101,7 +101,7 @@ async fn an_install_that_goes_on_after_an_interrupt_is_joined() {
 }
 
 /// What `describe msr` tells: version, healthy replicas, all replicas.
-async fn status(fleet: &Fleet, config: &str) -> (String, u64, u64) {
+pub(crate) async fn status(fleet: &Fleet, config: &str) -> (String, u64, u64) {
     let ran = run(fleet, config, "describe msr --output json").await;
     let status: serde_json::Value = serde_json::from_str(&ran.stdout).unwrap();
     let number = |name: &str| status[name].as_u64().unwrap_or_default();

@@ -467,13 +467,13 @@ impl Platform for Windows {
     fn remove_mke(&self) -> Command {
         let title = "remove the containers and volumes of MKE";
         let limit = Duration::from_secs(300);
-        changing(&scripts::REMOVE_CONTAINERS, title, limit).args(["ucp-", "ucp", "k8s_"])
+        changing(&scripts::REMOVE_CONTAINERS, title, limit).args(["ucp-", "ucp-", "k8s_"])
     }
 
     fn remove_msr(&self) -> Command {
         let title = "remove the containers and volumes of MSR";
         let limit = Duration::from_secs(300);
-        changing(&scripts::REMOVE_CONTAINERS, title, limit).args(["dtr-", "dtr"])
+        changing(&scripts::REMOVE_CONTAINERS, title, limit).args(["dtr-", "dtr-"])
     }
 }
 

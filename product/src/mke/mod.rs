@@ -34,6 +34,7 @@
 //! | `installer_config` | the user's configuration of MKE, for its installer |
 //! | `certificates` | the user's server certificate, on the managers |
 //! | `selection` | what a run that may change some hosts only cannot do |
+//! | `inventory` | what a product has on a host before a step, for its cleanup |
 //! | `remains` | what is left of MKE, and how it goes |
 //! | `node_changes` | labels and availability of nodes; many changes in one command |
 //! | `nodes` | changes, demotes and removes nodes |
@@ -42,6 +43,7 @@
 //! | `msr` | where replicas of MSR are, how its installer is called, whether they are well |
 //! | [`msr_certificate`] | the certificate that replicas of MSR serve, and the configured one |
 //! | `msr_findings` | whether MSR can become what the configuration says |
+//! | `new_replica` | creates a replica of MSR, and cleans up after a failed attempt |
 //! | `offers` | what channels of the engine have |
 //! | `engine_findings` | whether engines can become those of the channel |
 //! | `engine_storage` | settings with which an engine would lose its data |
@@ -98,6 +100,7 @@ mod image_sharing;
 pub mod images;
 pub mod installer;
 mod installer_config;
+mod inventory;
 pub mod kubeconfig;
 mod kubernetes;
 pub mod linux_host;
@@ -106,6 +109,7 @@ pub mod login;
 mod msr;
 pub mod msr_certificate;
 mod msr_findings;
+mod new_replica;
 mod node_changes;
 mod nodes;
 mod offers;

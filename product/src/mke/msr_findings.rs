@@ -25,6 +25,7 @@ pub(super) fn findings(hosts: &Hosts) -> Vec<Finding> {
     found.extend(parity(hosts));
     found.extend(ports(hosts));
     found.extend(elsewhere(hosts));
+    found.extend(earlier_data(hosts));
     found.extend(remove_msr_replicas::findings(hosts));
     found
 }
@@ -165,6 +166,26 @@ fn health(hosts: &Hosts) -> Vec<Finding> {
         Finding::error(id, message, hint)
     };
     msr::troubled(hosts).map(finding).collect()
+}
+
+/// A new, empty registry must not take the place of one that can be rebuilt from its volumes.
+fn earlier_data(hosts: &Hosts) -> Vec<Finding> {
+    if msr::existing(hosts).is_some() {
+        return Vec::new();
+    }
+    let finding = |(id, facts): (phase::HostId, &super::facts::Facts)| {
+        let volume = facts.msr_databases.first()?;
+        Some(Finding::error(
+            id,
+            format!(
+                "the host has the database of an earlier MSR (volume `{volume}`), but not its containers"
+            ),
+            "to bring that registry back, run the vendor's `emergency-repair`. To install an empty one instead, \
+             remove the volumes that `docker volume ls --filter name=dtr-` lists: this deletes the images and \
+             the database of the earlier registry",
+        ))
+    };
+    hosts.facts().filter_map(finding).collect()
 }
 
 /// More than half of the replicas have to answer.

@@ -4,10 +4,12 @@ param($volumes)
 $filters = @($args | ForEach-Object { '--filter'; "name=^/$_" })
 for ($left = 30; $left; $left--) {
   $found = Run-Docker ps -aq @filters
-  if ($LASTEXITCODE -ne 0) { exit 0 }
+  if ($LASTEXITCODE -ne 0) { Complain ($found -join "`n"); exit 1 }
   if (-not $found) { break }
   $null = Run-Docker rm -f @found
   Start-Sleep 1
 }
-$found = Run-Docker volume ls -q --filter "name=$volumes" | Where-Object { $_.StartsWith($volumes) }
+$listed = @(Run-Docker volume ls -q --filter "name=$volumes")
+if ($LASTEXITCODE -ne 0) { Complain ($listed -join "`n"); exit 1 }
+$found = $listed | Where-Object { $_.StartsWith($volumes) }
 if ($found) { $null = Run-Docker volume rm --force @found }

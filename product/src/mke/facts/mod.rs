@@ -173,6 +173,9 @@ pub struct Facts {
     /// Why the replica on this host does not know the others.
     #[serde(skip)]
     pub msr_trouble: Option<MsrTrouble>,
+    /// The database volumes of MSR on this host. Only read on a host of MSR that has no replica.
+    #[serde(skip)]
+    pub msr_databases: Vec<String>,
     /// The certificate that the replica on this host serves. Only read if the configuration has one for MSR.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub msr_certificate: Option<Certificate>,
@@ -243,12 +246,12 @@ pub struct Notes {
     /// What the settings of the engine were before this run has changed them, if it ran with them.
     #[serde(skip)]
     pub former_settings: Option<FormerSettings>,
-    /// Whether the installer of MKE was started: before that, nothing of MKE is ours to remove.
+    /// How far the install of MKE is.
     #[serde(skip)]
-    pub installer_began: bool,
-    /// Whether the installer of MKE has ended well.
+    pub mke_install: Attempt,
+    /// How far the install or the join of an MSR replica is.
     #[serde(skip)]
-    pub installer_ended: bool,
+    pub msr_install: Attempt,
     /// Whether an engine was removed without its data, and without it ever having said what runs on it.
     #[serde(skip)]
     pub unseen_data: bool,
@@ -258,6 +261,30 @@ pub struct Notes {
     /// Nodes of the swarm that this run has dissolved, and that no host of the configuration is.
     #[serde(skip)]
     pub lost_nodes: Vec<String>,
+}
+
+/// How far a step with a vendor's installer is. Only a started one has anything to clean up.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub enum Attempt {
+    /// The installer was not started.
+    #[default]
+    NotStarted,
+    /// The installer was started on a host with these objects.
+    Started(Inventory),
+    /// The installer has succeeded.
+    Succeeded,
+}
+
+/// Objects of an engine.
+pub type Inventory = BTreeSet<Object>;
+
+/// A container, volume, service, config or secret.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Object {
+    /// Its kind, as the docker command names it.
+    pub kind: &'static str,
+    /// Its name.
+    pub name: String,
 }
 
 /// The settings of an engine as they were.

@@ -1,4 +1,5 @@
-//! Asks the replicas of MSR which others they know, and for their certificate if the configuration has one.
+//! Asks the replicas of MSR which others they know, and for their certificate if the configuration has one. On
+//! hosts that are to get a replica, looks for the data of an earlier one.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -10,12 +11,16 @@ use phase::{Context, Failure, HostId, Look, Observe, Polling};
 
 use crate::mke::domain::MkeDomain;
 use crate::mke::facts::{Certificate, Facts, MsrTrouble};
+use crate::mke::inventory::{self, Product};
 use crate::mke::msr::{self, Health};
 use crate::mke::msr_certificate;
 use crate::mke::shared::Shared;
 
 /// How long a replica may take that has just been started.
 const START: Duration = Duration::from_secs(60);
+
+/// The start of the name of the volume with the database of a replica.
+const DATABASE: &str = "dtr-rethink-";
 
 /// Asks replicas.
 pub struct InspectMsr;
@@ -31,7 +36,11 @@ impl Observe<MkeDomain> for InspectMsr {
     }
 
     fn is_needed(&self, shared: &Shared, id: HostId, facts: &Facts) -> bool {
-        facts.has_replica() && shared.role(id) == Role::Msr && msr::login(shared).is_some()
+        shared.role(id) == Role::Msr
+            && match facts.has_replica() {
+                true => msr::login(shared).is_some(),
+                false => facts.engine_runs() && facts.installers.is_empty() && facts.has_root(),
+            }
     }
 
     async fn observe(
@@ -40,6 +49,12 @@ impl Observe<MkeDomain> for InspectMsr {
         id: HostId,
         facts: &mut Facts,
     ) -> Result<(), Failure> {
+        if !facts.has_replica() {
+            let objects = inventory::list(cx, id, Product::Msr).await?.into_iter();
+            let names = objects.map(|object| object.name);
+            facts.msr_databases = names.filter(|name| name.starts_with(DATABASE)).collect();
+            return Ok(());
+        }
         let last = Mutex::new(None);
         let port = msr::port(&cx.shared, facts.msr.as_ref());
         let mut known = members(cx, id, port, START, &last).await;

@@ -13,12 +13,13 @@ use crate::mke::ca::cluster_ca;
 use crate::mke::cluster::{Cluster, Mke};
 use crate::mke::discovery::gather;
 use crate::mke::domain::{Hosts, MkeDomain};
-use crate::mke::facts::Facts;
+use crate::mke::facts::{Attempt, Facts, Object};
 use crate::mke::installer;
 use crate::mke::installer::operation::{Found, Operation, Secret, take_secrets};
 use crate::mke::installer::tool::MKE;
+use crate::mke::installer_config;
+use crate::mke::inventory::{self, Product};
 use crate::mke::shared::Shared;
-use crate::mke::{installer_config, remains};
 
 /// How long the installer may take.
 const INSTALL: Duration = Duration::from_secs(60 * 60);
@@ -168,6 +169,10 @@ impl Phase<MkeDomain> for InstallMke {
     ) -> Result<(), Failure> {
         let manager = cx.shared.manager(step.host)?;
         let operation = operation(&cx.shared);
+        if hosts[step.host].notes.mke_install == Attempt::NotStarted {
+            let before = inventory::list(cx, step.host, Product::Mke).await?;
+            hosts[step.host].notes.mke_install = Attempt::Started(before);
+        }
         let config = cx.shared.config.mke.config_data.clone();
         if let Some(data) = config.clone().filter(|_| !step.change.is_under_way) {
             installer_config::create(&manager, data).await?;
@@ -176,7 +181,6 @@ impl Phase<MkeDomain> for InstallMke {
         // Before the installer, as every record: afterwards nobody would write it any more.
         facts.owned.mke_install_flags = Some(cx.shared.install_flags_digest());
         carry_out(cx, step.host, &[facts.owned.record()]).await?;
-        hosts[step.host].notes.installer_began = true;
         let facts = &mut hosts[step.host].facts;
         let result = installer::run(cx, step.host, &operation, facts).await;
         let is_over = !facts.installers.contains_key(MKE.container);
@@ -189,7 +193,7 @@ impl Phase<MkeDomain> for InstallMke {
             cx.warn(Some(step.host), warning, None);
         }
         result?;
-        hosts[step.host].notes.installer_ended = true;
+        hosts[step.host].notes.mke_install = Attempt::Succeeded;
         // The health check will want the CA, when the hosts are busy with joining; it says what is wrong
         // where there is none.
         let (settled, _ca) = tokio::join!(settle(cx, step), cluster_ca(cx, step.host, hosts));
@@ -204,18 +208,21 @@ impl Phase<MkeDomain> for InstallMke {
         hosts: &mut Hosts,
     ) -> Result<bool, Failure> {
         let leader = &hosts[step.host];
-        // An installer that is still running is not ours to tidy up after; nor is anything of it
-        // where it did not fail itself (`settle` timed out): it may be well a moment later.
-        if leader.facts.installers.contains_key(MKE.container)
-            || hosts.cluster.mke != Mke::Absent
-            || !leader.notes.installer_began
-            || leader.notes.installer_ended
-        {
+        // An installer that is still running or has succeeded may yet lead to a working MKE.
+        let Attempt::Started(before) = &leader.notes.mke_install else {
+            return Ok(false);
+        };
+        if leader.facts.installers.contains_key(MKE.container) || hosts.cluster.mke != Mke::Absent {
             return Ok(false);
         }
-        // Not the containers alone: volumes and configs of a half-made cluster keep the next install
-        // from beginning. When this one began, nothing of MKE was there.
-        remains::remove(cx, step.host, hosts).await.map(|()| true)
+        // The answer to its start may have been lost.
+        let now = inventory::list(cx, step.host, Product::Mke).await?;
+        if now.iter().any(|object| object.name == MKE.container) {
+            return Ok(false);
+        }
+        // Volumes and configs of a partial install would block the next one.
+        let is_new = |object: &Object| !before.contains(object);
+        inventory::remove(cx, step.host, Product::Mke, is_new).await
     }
 }
 

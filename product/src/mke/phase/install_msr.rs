@@ -11,7 +11,7 @@ use crate::mke::domain::{Aspect, Hosts, MkeDomain};
 use crate::mke::installer::operation::{Found, Operation};
 use crate::mke::installer::tool::MSR;
 use crate::mke::msr::{self, Numbers};
-use crate::mke::phase::uninstall_msr;
+use crate::mke::new_replica;
 use crate::mke::shared::Shared;
 
 /// Installs MSR.
@@ -128,17 +128,15 @@ impl Phase<MkeDomain> for InstallMsr {
         if let Some(operation) = &mut operation {
             operation.secrets.extend(msr::certificates(&cx.shared));
         }
-        msr::operate(cx, step.host, hosts, operation).await?;
-        msr::gate(cx, step.host, hosts).await
+        new_replica::create(cx, step.host, hosts, operation).await
     }
 
-    /// Nothing of MSR was there before.
     async fn clean_up(
         &self,
         cx: &Context<MkeDomain>,
         step: &Step<&Install>,
         hosts: &mut Hosts,
     ) -> Result<bool, Failure> {
-        uninstall_msr::clean_up(cx, step.host, hosts).await
+        new_replica::clean_up(cx, step.host, None, hosts).await
     }
 }

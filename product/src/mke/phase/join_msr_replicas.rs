@@ -3,13 +3,15 @@
 use std::fmt;
 
 use async_trait::async_trait;
-use phase::{Context, Disruption, Failure, Phase, Plan, Scope, Step};
+use phase::{Context, Disruption, Failure, HostId, Phase, Plan, Scope, Step};
 use serde::Serialize;
 
 use crate::mke::cluster::Cluster;
 use crate::mke::domain::{Aspect, Hosts, MkeDomain};
+use crate::mke::facts::{Attempt, Object};
+use crate::mke::inventory::{self, Product};
 use crate::mke::msr::{self, Numbers};
-use crate::mke::phase::uninstall_msr;
+use crate::mke::new_replica;
 use crate::mke::shared::Shared;
 
 /// Adds replicas.
@@ -98,13 +100,15 @@ impl Phase<MkeDomain> for JoinMsrReplicas {
         step: &Step<&Join>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
-        if step.change.former.is_some() {
-            uninstall_msr::remove(cx, step.host, hosts).await?;
-        }
         // The host itself has none that the others know.
         let (other, existing) = msr::known(hosts)?;
         // The vendor's tool refuses others that are not well, and must not be told otherwise.
         msr::gate(cx, other, hosts).await?;
+        // If the step is retried, the new replica may have the same id.
+        let is_first_attempt = hosts[step.host].notes.msr_install == Attempt::NotStarted;
+        if let Some(former) = step.change.former.as_deref().filter(|_| is_first_attempt) {
+            remove_former(cx, step.host, former, hosts).await?;
+        }
         let node = &hosts[step.host].facts.hostname;
         let msr =
             msr::wanted(&cx.shared).ok_or_else(|| Failure::new("no host has the role `msr`"))?;
@@ -115,17 +119,33 @@ impl Phase<MkeDomain> for JoinMsrReplicas {
             flags.push(msr::flag("--replica-id", id));
         }
         let operation = msr::operation(hosts, "join", &step.change.version, flags);
-        msr::operate(cx, step.host, hosts, operation).await?;
-        msr::gate(cx, step.host, hosts).await
+        new_replica::create(cx, step.host, hosts, operation).await
     }
 
-    /// What a replica has left that did not come to be one keeps the next attempt from beginning.
+    /// The remains of a failed join would block the next attempt.
     async fn clean_up(
         &self,
         cx: &Context<MkeDomain>,
         step: &Step<&Join>,
         hosts: &mut Hosts,
     ) -> Result<bool, Failure> {
-        uninstall_msr::clean_up(cx, step.host, hosts).await
+        let (other, _) = msr::known(hosts)?;
+        new_replica::clean_up(cx, step.host, Some(other), hosts).await
     }
+}
+
+/// Removes the containers and volumes of a replica that the healthy others do not know.
+async fn remove_former(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    former: &str,
+    hosts: &Hosts,
+) -> Result<(), Failure> {
+    if msr::members(hosts).contains_key(former) {
+        let message = format!("the replica {former} is a member of MSR again, and is not replaced");
+        return Err(Failure::new(message).hint("run the same command again"));
+    }
+    let is_of_former = |object: &Object| new_replica::replica_of(object) == Some(former);
+    let removed = inventory::remove(cx, id, Product::Msr, is_of_former).await;
+    removed.map(drop)
 }

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use async_trait::async_trait;
-use phase::{Context, Disruption, Failure, HostId, Phase, Plan, Step};
+use phase::{Context, Disruption, Failure, Phase, Plan, Step};
 use serde::Serialize;
 
 use crate::mke::domain::{Aspect, Hosts, MkeDomain};
@@ -28,32 +28,6 @@ impl fmt::Display for Uninstall {
             None => f.write_str("remove the remains of MSR"),
         }
     }
-}
-
-/// Removes the containers and volumes of MSR.
-pub(in crate::mke) async fn remove(
-    cx: &Context<MkeDomain>,
-    id: HostId,
-    hosts: &Hosts,
-) -> Result<(), Failure> {
-    let platform = hosts[id].facts.platform()?;
-    let removed = cx.shared.host(id)?.run(platform.remove_msr()).await;
-    removed
-        .map(drop)
-        .map_err(|error| explain("the containers of MSR cannot be removed", &error))
-}
-
-/// Removes what a replica has left that did not come to be one; returns whether it did. An installer that is still running
-/// is left alone.
-pub(in crate::mke) async fn clean_up(
-    cx: &Context<MkeDomain>,
-    id: HostId,
-    hosts: &Hosts,
-) -> Result<bool, Failure> {
-    if hosts[id].facts.installers.contains_key(MSR.container) {
-        return Ok(false);
-    }
-    remove(cx, id, hosts).await.map(|()| true)
 }
 
 #[async_trait]
@@ -101,6 +75,10 @@ impl Phase<MkeDomain> for UninstallMsr {
         step: &Step<&Uninstall>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
-        remove(cx, step.host, hosts).await
+        let platform = hosts[step.host].facts.platform()?;
+        let removed = cx.shared.host(step.host)?.run(platform.remove_msr()).await;
+        removed
+            .map(drop)
+            .map_err(|error| explain("the containers of MSR cannot be removed", &error))
     }
 }

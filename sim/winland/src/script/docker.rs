@@ -173,7 +173,7 @@ fn remove_containers(call: &mut Call) -> BoxFuture<'_, Outcome> {
         for _ in 0..30 {
             let (status, found) = call.docker(&list, "").await;
             if status != 0 {
-                return Ok(0);
+                return Ok(1);
             }
             if found.is_empty() {
                 break;
@@ -185,9 +185,12 @@ fn remove_containers(call: &mut Call) -> BoxFuture<'_, Outcome> {
         }
         let prefix = call.argument(0);
         let filter = format!("name={prefix}");
-        let (_, volumes) = call
+        let (status, volumes) = call
             .docker(&["volume", "ls", "-q", "--filter", &filter], "")
             .await;
+        if status != 0 {
+            return Ok(1);
+        }
         let volumes = volumes.iter().filter(|name| name.starts_with(prefix));
         let mut words = vec!["volume", "rm", "--force"];
         words.extend(volumes.map(String::as_str));
