@@ -50,6 +50,8 @@ mod init;
 mod migrate;
 #[path = "commands/msr.rs"]
 mod msr;
+#[path = "commands/msr_data.rs"]
+mod msr_data;
 #[path = "commands/names.rs"]
 mod names;
 #[path = "commands/next_steps.rs"]

@@ -20,6 +20,7 @@ use super::installer::operation::{Operation, Secret};
 use super::installer::tool::MSR;
 use super::linux_host::LinuxHost;
 use super::shared::Shared;
+use super::swarm::LABEL_MSR;
 
 /// How long an operation may take: the vendor's tool goes through the replicas one after the other.
 const OPERATION: Duration = Duration::from_secs(4 * 60 * 60);
@@ -104,9 +105,35 @@ pub(super) fn troubled(hosts: &Hosts) -> impl Iterator<Item = (HostId, &MsrTroub
     with_replica.filter_map(|(id, _)| Some((id, hosts.facts_of(id)?.msr_trouble.as_ref()?)))
 }
 
-/// Returns whether most replicas are lost, as far as those that are left can tell: none serves, and none has
-/// another reason for it.
+/// Returns whether at least half of the replicas are gone, so that the others cannot serve.
 pub(super) fn has_lost_most(hosts: &Hosts) -> bool {
+    if !is_without_quorum(hosts) {
+        return false;
+    }
+    // A stopped engine may have a replica, which comes back with it.
+    let may_have_one = |(id, facts): &(HostId, &Facts)| {
+        facts.has_replica() || facts.is_silent() && hosts.shared.role(*id) == Role::Msr
+    };
+    let mut remaining = hosts.facts().filter(may_have_one).count();
+    let mut gone = 0;
+    let nodes = hosts.cluster.nodes.iter();
+    for (id, node) in nodes.filter(|(_, node)| node.labels.contains_key(LABEL_MSR)) {
+        let is_it = |(_, facts): &(HostId, &Facts)| match facts.node_id() {
+            Some(own) => own == id,
+            None => facts.hostname == node.hostname,
+        };
+        match hosts.facts().find(is_it) {
+            Some(host) => gone += usize::from(!may_have_one(&host)),
+            None if node.state == "down" => gone += 1,
+            None => remaining += 1,
+        }
+    }
+    // The nodes of lost replicas may have been removed. A repair from the only replica discards no other.
+    remaining == 1 || gone >= remaining
+}
+
+/// Returns whether all replicas that answer say that they cannot serve.
+pub(super) fn is_without_quorum(hosts: &Hosts) -> bool {
     let mut troubled = troubled(hosts).peekable();
     members(hosts).is_empty()
         && troubled.peek().is_some()

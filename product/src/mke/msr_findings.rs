@@ -143,12 +143,18 @@ fn health(hosts: &Hosts) -> Vec<Finding> {
     if has_lost_most && hosts.shared.inputs.repairs_msr {
         return Vec::new();
     }
+    let is_without_quorum = msr::is_without_quorum(hosts);
     let finding = |(id, trouble): (phase::HostId, &MsrTrouble)| {
         let hint = match trouble {
             MsrTrouble::CannotServe(_) if has_lost_most => {
                 "start the hosts of the other replicas: more than half of them have to answer. If \
                  they are lost permanently, `--repair-msr` rebuilds the registry from one \
-                 remaining replica"
+                 remaining replica, and deletes the data of all others"
+            }
+            MsrTrouble::CannotServe(_) if is_without_quorum => {
+                "most replicas are not lost: their hosts or containers are still there, so \
+                 `--repair-msr` does not apply. On each MSR host, start the engine and the containers \
+                 that `docker ps -a --filter name=dtr-` lists, and check the network between the hosts"
             }
             MsrTrouble::Login if hosts.shared.config.mke.certificates.is_some() => {
                 "check `spec.mke.adminUsername` and `spec.mke.adminPassword`. If they are correct, MSR may not know the \
