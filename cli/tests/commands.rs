@@ -42,6 +42,8 @@ mod disks;
 mod engine_storage;
 #[path = "commands/exec.rs"]
 mod exec;
+#[path = "commands/failed_queries.rs"]
+mod failed_queries;
 #[path = "commands/images.rs"]
 mod images;
 #[path = "commands/init.rs"]

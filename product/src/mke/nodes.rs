@@ -48,13 +48,20 @@ pub(super) async fn wait_for_demotion(
     cx.wait_until(leader, what, Polling::until(DEMOTION), || async {
         let command = read_nodes([node], Duration::from_secs(60));
         let read = run_with_retry(cx, leader, "cannot read the node", command).await?;
-        let seen: Value = serde_json::from_str(&read.stdout_text()).unwrap_or_default();
-        Ok(match seen.get("ManagerStatus") {
-            Some(_) => Look::NotYet("it is still a manager".to_owned()),
-            None => Look::Done(()),
-        })
+        Ok(demotion(&read.stdout_text()))
     })
     .await
+}
+
+/// Reads from the answer of a manager whether a node has left the raft.
+fn demotion(answer: &str) -> Look<()> {
+    match serde_json::from_str::<Value>(answer) {
+        Ok(node) if node.get("ManagerStatus").is_some() => {
+            Look::NotYet("it is still a manager".to_owned())
+        }
+        Ok(node) if node.get("ID").is_some() => Look::Done(()),
+        _ => Look::NotYet(format!("the leader answered: {}", answer.trim())),
+    }
 }
 
 /// Removes a node from the swarm; one that is gone already is well.
@@ -74,4 +81,25 @@ pub(super) async fn remove(
         .docker();
     let removed = run_with_retry(cx, leader, "cannot remove the node", command).await;
     removed.map(drop)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_error_is_not_a_finished_demotion() {
+        for (answer, is_done) in [
+            (r#"{"ID":"x"}"#, true),
+            (r#"{"ID":"x","ManagerStatus":{}}"#, false),
+            (r#"{"message":"The swarm does not have a leader."}"#, false),
+            ("", false),
+        ] {
+            assert_eq!(
+                matches!(demotion(answer), Look::Done(())),
+                is_done,
+                "{answer}"
+            );
+        }
+    }
 }

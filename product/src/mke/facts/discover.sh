@@ -146,7 +146,7 @@ else
   # It complains of each pattern that fits nothing, with status 1; 2 is a database that it cannot read.
   text=$(timeout -k 2 10 dpkg-query -W -f '${Package} ${Version} ${db:Status-Status}\n' $packages 2>/dev/null </dev/null)
   status=$?
-  if [ $status = 2 ]; then text=$(dpkg-query -W dpkg 2>&1 </dev/null); else status=0; fi
+  if [ $status = 2 ]; then text=$(dpkg-query -W dpkg 2>&1 </dev/null); elif [ $status = 1 ]; then status=0; fi
   say packages $status
 fi
 set +f
@@ -234,7 +234,7 @@ else
   text=$(
     timeout -k 2 20 docker info --format '{{json .}}' 2>&1 && echo "200 $engine/info" || exit
     containers=$(timeout -k 2 20 docker ps -aq $filters --filter name=^/k8s_) || exit
-    [ -z "$containers" ] || docker inspect --type container --format '{"Id":{{json .Id}},"Names":[{{json .Name}}],"Image":{{json .Config.Image}},"State":{{json .State.Status}},"Status":"Exited ({{.State.ExitCode}})","Labels":{{json .Config.Labels}}}' $containers
+    [ -z "$containers" ] || docker inspect --type container --format '{"Id":{{json .Id}},"Names":[{{json .Name}}],"Image":{{json .Config.Image}},"State":{{json .State.Status}},"Status":"Exited ({{.State.ExitCode}})","Labels":{{json .Config.Labels}}}' $containers || exit
     echo "200 $engine/containers/json"
   )
 fi
@@ -281,9 +281,9 @@ case $manages in
     else
       text=$(
         nodes=$(timeout -k 2 20 docker node ls -q) || exit
-        docker node inspect --format '{{json .}}' $nodes
+        docker node inspect --format '{{json .}}' $nodes || exit
         echo "200 $engine/nodes"
-        timeout -k 2 20 docker service ls --filter name=ucp --format '{"Spec":{"Name":{{json .Name}}}}'
+        timeout -k 2 20 docker service ls --filter name=ucp --format '{"Spec":{"Name":{{json .Name}}}}' || exit
         echo "200 $engine/services"
       )
       say swarm $?

@@ -10,6 +10,9 @@ use super::part::{Part, hashes};
 use super::{Engine, EngineState, Facts, InstallerContainer, MkeOnHost, MsrOnHost, Node, Swarm};
 use crate::mke::installer::tool::TOOLS;
 
+/// The error of a manager whose queries for nodes or services failed.
+pub(super) const SWARM_NOT_LISTED: &str = "cannot list the nodes and services of the swarm";
+
 /// What an engine has answered over its socket: behind each answer stand its status and address.
 struct Answers {
     /// The status of the program that has asked.
@@ -46,8 +49,11 @@ impl Answers {
         self.all.iter().filter(good).map(|(.., values)| values)
     }
 
+    /// Returns whether a path was asked for, and every request for it has succeeded.
     fn has(&self, path: &str) -> bool {
-        self.good(path).next().is_some()
+        let asked = self.all.iter().filter(|(_, at, _)| at.starts_with(path));
+        let mut statuses = asked.map(|(status, ..)| *status).peekable();
+        statuses.peek().is_some() && statuses.all(|status| status == 200)
     }
 
     /// Returns what was answered under a path, the items of lists one by one.
@@ -84,7 +90,7 @@ pub(super) fn engine(facts: &mut Facts, part: &impl Fn(&str) -> Part) {
         part("dockerd").status == 0 || unit.get("LoadState").is_some_and(|state| state == "loaded");
     let version = known("/ServerVersion");
     let state = match (&version, installed) {
-        (Some(_), _) if answers.has("/containers") => EngineState::Running,
+        (Some(_), _) if answers.has("/containers/json") => EngineState::Running,
         (None, false) => EngineState::Absent,
         _ => EngineState::Silent(why_silent(&answers, &value)),
     };
@@ -121,6 +127,10 @@ pub(super) fn engine(facts: &mut Facts, part: &impl Fn(&str) -> Part) {
             .unwrap_or_default(),
     };
     let swarm = Answers::of(&part("swarm"));
+    if facts.swarm.is_manager && !(swarm.has("/nodes") && swarm.has("/services")) {
+        let error = &mut facts.swarm.error;
+        error.get_or_insert_with(|| SWARM_NOT_LISTED.to_owned());
+    }
     facts.nodes = swarm
         .get("/nodes")
         .into_iter()
@@ -313,8 +323,7 @@ struct ContainerSeen {
     #[serde(default)]
     status: String,
     labels: Option<BTreeMap<String, String>>,
-    #[serde(default)]
-    ports: Vec<PortSeen>,
+    ports: Option<Vec<PortSeen>>,
 }
 
 #[derive(Deserialize)]
@@ -415,7 +424,7 @@ fn msr(containers: &[ContainerSeen], ping: &Part) -> MsrOnHost {
     let named = store.and_then(|one| one.name().rsplit('-').next());
     let replica = label("com.docker.dtr.replica").or(named.map(str::to_owned));
     let nginx = own.clone().find(|one| one.name().starts_with("dtr-nginx-"));
-    let mut ports = nginx.into_iter().flat_map(|one| &one.ports);
+    let mut ports = nginx.into_iter().flat_map(|one| one.ports.iter().flatten());
     let port = ports.find(|port| port.private_port == 443 && port.public_port != 0);
     MsrOnHost {
         replica: replica.map(Known::Is),

@@ -147,6 +147,9 @@ pub struct Facts {
     /// Why the record of that cannot be read.
     #[serde(skip)]
     pub unreadable_record: Option<String>,
+    /// Files that launchpad may write, and that exist but cannot be read.
+    #[serde(skip)]
+    pub unreadable_files: Vec<&'static str>,
     /// Whether the unit of the engine has drop-ins, which may change its flags.
     #[serde(skip)]
     pub has_drop_ins: bool,
@@ -638,11 +641,16 @@ impl Facts {
     }
 
     /// Returns whether a manager has no leader: it has just started, an election goes on, or more than half of
-    /// the managers are away.
+    /// the managers are away. A manager that does not list its swarm knows as little.
     pub fn is_without_leader(&self) -> bool {
         let error = self.swarm.error.as_deref().unwrap_or_default();
         let lacks_one = self.swarm.is_manager && error.contains("does not have a leader");
-        lacks_one || self.is_returning()
+        lacks_one || self.is_returning() || self.cannot_list_swarm()
+    }
+
+    /// Returns whether a manager reports no problem, but has not listed its nodes and services.
+    pub fn cannot_list_swarm(&self) -> bool {
+        self.swarm.error.as_deref() == Some(engine::SWARM_NOT_LISTED)
     }
 
     /// Returns the node id, where it is known already.

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use configurer::Owned;
+use configurer::paths::LINUX;
 use configurer::ports::Firewall;
 use phase::Known;
 use phase::lock::LockRecord;
@@ -218,6 +219,9 @@ fn packages(part: &Part) -> BTreeMap<String, String> {
 /// Returns what the package manager says of a database that it cannot read. rpm lists nothing then, as on
 /// a bare host; the last line has the place.
 fn package_trouble(part: &Part) -> Option<String> {
+    if matches!(part.status, 124 | 137) {
+        return Some("no answer within 10 s".to_owned());
+    }
     let of_dpkg = part.first().starts_with("dpkg-query: error: ");
     let is_of_rpm = |line: &&String| line.starts_with("error: ") && line.contains("database in ");
     match of_dpkg {
@@ -263,6 +267,16 @@ fn read_files(facts: &mut Facts, part: &impl Fn(&str) -> Part) {
         repository: hash(&texts.repository),
     };
     facts.texts = texts;
+    // Status 3 is a file that does not exist.
+    let is_unreadable = |name: &str| !matches!(part(name).status, 0 | 3);
+    let files = [
+        ("daemon-json", LINUX.daemon_json),
+        ("environment", LINUX.environment),
+        ("proxy-drop-in", "the proxy drop-in of docker.service"),
+        ("owned", LINUX.record),
+    ];
+    let unreadable = files.into_iter().filter(|(name, _)| is_unreadable(name));
+    facts.unreadable_files = unreadable.map(|(_, path)| path).collect();
     facts.secret_files = ["secret-files", "license"]
         .iter()
         .flat_map(|name| hashes(&part(name)))

@@ -532,6 +532,10 @@ fn swarm_state(hosts: &Hosts) -> Vec<Finding> {
                     format!("the swarm of this node has an error: {said}"),
                     "see `docker info` on the host; `docker swarm leave --force` takes it out",
                 ),
+                _ if facts.cannot_list_swarm() => (
+                    said.to_owned(),
+                    "check that `docker node ls` and `docker service ls` work on the host, then run again",
+                ),
                 _ => return None,
             };
             Some(Finding::error(id, message, hint))
@@ -543,7 +547,8 @@ fn swarm_state(hosts: &Hosts) -> Vec<Finding> {
 fn leader(hosts: &Hosts) -> Option<Finding> {
     let managers = hosts.shared.managers();
     let is_any_silent = managers.iter().any(|id| is_silent(hosts.facts_of(*id)));
-    without_leader(hosts).filter(|_| !is_any_silent)
+    let is_named = hosts.facts().any(|(_, facts)| facts.cannot_list_swarm());
+    without_leader(hosts).filter(|_| !is_any_silent && !is_named)
 }
 
 /// Without any `--san` the managers' addresses are used, as the seed does.

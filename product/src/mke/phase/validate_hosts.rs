@@ -293,6 +293,10 @@ fn way_to(source: &str, said: &str) -> String {
 /// Files of the host that cannot be changed as they are, and variables that no file can hold.
 fn files(shared: &Shared, id: HostId, facts: &Facts) -> Vec<Finding> {
     let mut found = Vec::new();
+    for path in &facts.unreadable_files {
+        let hint = "check that root can read the file on the host, then run again";
+        found.push(Finding::error(id, format!("cannot read {path}"), hint));
+    }
     if let Some((problem, hint)) = configure_mcr::problem(shared, id, facts) {
         found.push(Finding::error(id, problem, hint));
     }
