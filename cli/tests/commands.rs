@@ -38,6 +38,8 @@ mod client_config;
 mod describe;
 #[path = "commands/disks.rs"]
 mod disks;
+#[path = "commands/drains.rs"]
+mod drains;
 #[path = "commands/engine_storage.rs"]
 mod engine_storage;
 #[path = "commands/exec.rs"]

@@ -4,13 +4,13 @@ use std::fmt;
 use std::time::Duration;
 
 use config::DrainPolicy;
-use phase::{Context, Disruption, Failure, HostId, Look, Polling, Step};
+use phase::{Context, Disruption, Failure, Finding, HostId, Look, Polling, Step};
 use rig::{Command, Effect};
 use serde::Serialize;
 
 use super::domain::{Hosts, MkeDomain};
 use super::kubernetes::{Kubernetes, KubernetesError};
-use super::node_changes::Change;
+use super::node_changes::{Change, LABEL_DRAINED};
 use super::nodes;
 use super::swarm::run_with_retry;
 
@@ -23,6 +23,25 @@ const NAMED: usize = 3;
 /// How long Kubernetes may take to find a node ready after its engine has started: it looks every 10 s, and
 /// networks come up first.
 const READY: Duration = Duration::from_secs(300);
+
+const RETURN_HINT: &str =
+    "correct the cause, then run `apply` again: it returns the node to service once it is ready";
+
+/// Names the nodes that an earlier run has drained and that cannot return to service yet.
+pub(super) fn findings(hosts: &Hosts) -> Vec<Finding> {
+    let nodes = hosts.cluster.nodes.values();
+    let drained = nodes.filter(|node| node.labels.contains_key(LABEL_DRAINED));
+    drained
+        .filter(|node| node.state != "ready")
+        .map(|node| {
+            let message = format!(
+                "the node `{}` stays drained from an earlier run while it is {}",
+                node.hostname, node.state
+            );
+            Finding::warning(None, message, RETURN_HINT)
+        })
+        .collect()
+}
 
 /// From what a node is taken out of service.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -85,7 +104,8 @@ impl<C> Visit<C> {
         Ok(None)
     }
 
-    /// Lets a node serve on that could not be drained; returns whether it was that.
+    /// Returns a node to service that could not be drained, and returns whether it did. A node whose change has
+    /// failed may be broken: it stays drained, and is named.
     ///
     /// # Errors
     ///
@@ -95,11 +115,19 @@ impl<C> Visit<C> {
         cx: &Context<MkeDomain>,
         hosts: &Hosts,
     ) -> Result<bool, Failure> {
-        if !matches!(step.change, Self::Drain) {
-            return Ok(false);
+        let facts = &hosts[step.host].facts;
+        match step.change {
+            Self::Drain => {
+                let node = Node::of(cx, step.host, hosts)?;
+                node.bring_back(cx, step.host, hosts).await.map(|()| true)
+            }
+            Self::Change(_) if !cx.shared.is_manager(step.host) && facts.swarm.is_member() => {
+                let message = format!("the node `{}` stays drained", facts.hostname);
+                cx.warn(Some(step.host), message, Some(RETURN_HINT));
+                Ok(false)
+            }
+            Self::Change(_) | Self::Return => Ok(false),
         }
-        let node = Node::of(cx, step.host, hosts)?;
-        node.bring_back(cx, step.host, hosts).await.map(|()| true)
     }
 }
 
@@ -160,7 +188,12 @@ impl Node {
         let polling = Polling::until(cx.shared.drain_timeout());
         let emptied = cx.wait_until(host, "the node to be empty", polling, || async {
             let tasks = match reach {
-                Reach::Everything => self.running_tasks(cx).await?,
+                Reach::Everything => match self.running_tasks(cx).await {
+                    Ok(tasks) => tasks,
+                    Err(failure) if failure.unreachable => return Err(failure),
+                    // An election can outlast the retries of the query.
+                    Err(failure) => return Ok(Look::NotYet(failure.to_string())),
+                },
                 Reach::Pods => Some(Vec::new()),
             };
             // Nothing can end on a node that is down: it is started elsewhere.
@@ -218,13 +251,19 @@ impl Node {
         host: HostId,
         hosts: &Hosts,
     ) -> Result<(), Failure> {
-        let manager = cx.shared.manager(self.leader)?;
-        nodes::change(cx, host, &self.id, &manager, &Change::Return).await?;
-        let Some(kubernetes) = Kubernetes::connect(cx, self.leader, hosts).await? else {
+        let kubernetes = self.uncordon_and_activate(cx, host, hosts).await;
+        let kubernetes = kubernetes.map_err(|mut failure| {
+            let message = format!("cannot return the node `{}` to service", self.hostname);
+            let cause = std::mem::replace(&mut failure.message, message);
+            failure.causes.insert(0, cause);
+            failure.hint.get_or_insert_with(|| RETURN_HINT.to_owned());
+            failure
+        })?;
+        let Some(kubernetes) = kubernetes else {
             return Ok(());
         };
-        let what = "the node to be ready in Kubernetes";
-        cx.wait_until(host, what, Polling::until(READY), || async {
+        let what = format!("the node `{}` to be ready in Kubernetes", self.hostname);
+        cx.wait_until(host, &what, Polling::until(READY), || async {
             Ok(match kubernetes.bring_back(&self.name()).await {
                 Ok(true) => Look::Done(()),
                 Ok(false) => Look::NotYet("its kubelet has not reported it yet".to_owned()),
@@ -232,6 +271,30 @@ impl Node {
             })
         })
         .await
+    }
+
+    /// Undoes the drain, and returns the session with Kubernetes. The marker goes last, in the same update that
+    /// activates the node: the next run finds an unfinished node only by that label.
+    async fn uncordon_and_activate(
+        &self,
+        cx: &Context<MkeDomain>,
+        host: HostId,
+        hosts: &Hosts,
+    ) -> Result<Option<Kubernetes>, Failure> {
+        let kubernetes = Kubernetes::connect(cx, self.leader, hosts).await?;
+        if let Some(kubernetes) = &kubernetes {
+            let what = "Kubernetes to uncordon the node";
+            let uncordoned = cx.wait_until(host, what, Polling::until(READY), || async {
+                Ok(match kubernetes.bring_back(&self.name()).await {
+                    Ok(_) => Look::Done(()),
+                    Err(error) => Look::NotYet(said(&error)),
+                })
+            });
+            uncordoned.await?;
+        }
+        let manager = cx.shared.manager(self.leader)?;
+        nodes::change(cx, host, &self.id, &manager, &Change::Return).await?;
+        Ok(kubernetes)
     }
 
     /// Returns its name in Kubernetes.

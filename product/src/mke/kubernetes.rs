@@ -46,7 +46,8 @@ impl Kubernetes {
         let Ok(credentials) = Credentials::of(&cx.shared.config.mke) else {
             return Ok(None);
         };
-        if !matches!(hosts.cluster.mke, Mke::Installed(_)) {
+        // Managers without a leader cannot tell whether MKE is installed: the node may have pods.
+        if matches!(hosts.cluster.mke, Mke::Absent | Mke::Partial) {
             return Ok(None);
         }
         let manager = cx.shared.manager(leader)?;
@@ -55,9 +56,7 @@ impl Kubernetes {
         let token = cx.wait_until(leader, what, polling, || async {
             match log_in(&api, &manager, credentials, REQUEST).await {
                 Ok(token) => Ok(Look::Done(token)),
-                Err(error) if error.is_final() => {
-                    Err(error.explain("cannot drain the node in Kubernetes"))
-                }
+                Err(error) if error.is_final() => Err(error.explain("cannot log in to Kubernetes")),
                 Err(error) => Ok(Look::NotYet(chain(&error))),
             }
         });
@@ -90,8 +89,9 @@ impl Kubernetes {
         let version = self.eviction_version().await?;
         let path = format!("/api/v1/pods?fieldSelector=spec.nodeName%3D{node}");
         let pods = self.call(Method::GET, &path, None).await?;
+        let pods = pods.get("items").ok_or(KubernetesError::Unreadable)?;
         let mut left = Vec::new();
-        for pod in pods["items"].as_array().into_iter().flatten() {
+        for pod in pods.as_array().into_iter().flatten() {
             if !has_to_go(pod) {
                 continue;
             }
@@ -211,6 +211,9 @@ pub(super) enum KubernetesError {
     /// MKE has not answered.
     #[error("Kubernetes does not answer")]
     Api(#[from] ApiError),
+    /// The answer is not what was asked for, for example the page of a proxy.
+    #[error("Kubernetes sent an unexpected answer")]
+    Unreadable,
     /// It has refused.
     #[error("Kubernetes refuses with status {status}: {said}")]
     Refused {
@@ -227,7 +230,10 @@ fn read(answer: &Answer) -> Result<Value, KubernetesError> {
     let body: Value = serde_json::from_slice(&answer.body).unwrap_or_default();
     let is_refused = body["kind"] == "Status" && body["status"] == "Failure";
     if answer.status.is_success() && !is_refused {
-        return Ok(body);
+        return match body.is_object() {
+            true => Ok(body),
+            false => Err(KubernetesError::Unreadable),
+        };
     }
     let code = body["code"].as_u64().and_then(|code| code.try_into().ok());
     let cause = body["details"]["causes"][0]["message"].as_str();

@@ -8,6 +8,7 @@ use phase::{Check, Finding, HostId};
 
 use crate::mke::cluster::Mke;
 use crate::mke::domain::{Hosts, MkeDomain};
+use crate::mke::drain;
 use crate::mke::engine_findings;
 use crate::mke::facts::{EngineState, Facts};
 use crate::mke::hops;
@@ -38,6 +39,7 @@ impl Check<MkeDomain> for ValidateFacts {
         found.extend(selection::findings(hosts));
         found.extend(mke_version(hosts));
         found.extend(held_back(hosts));
+        found.extend(drain::findings(hosts));
         found.extend(engine_findings::findings(hosts));
         found.extend(install_only_flags(hosts));
         found.extend(vendor_step(hosts));

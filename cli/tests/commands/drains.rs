@@ -1,0 +1,99 @@
+//! A drained node returns to service or is named, and is changed only when it is known to be empty.
+
+use std::time::Duration;
+
+use fleet::fault::{Blow, When};
+use fleet::host::ApiAnswer;
+use fleet::{Fleet, HostId};
+
+use crate::cleanups::assert_succeeds;
+use crate::failed_queries::fail_program;
+use crate::{CONFIG, installed, run};
+
+const MANAGER: HostId = HostId(0);
+const WORKER: HostId = HostId(1);
+const HAS_OLD_ENGINE: &str = "docker version --format '{{.Server.Version}}' | grep -q '^20'";
+
+/// Returns a cluster, and a configuration that upgrades its engines.
+async fn outdated() -> (Fleet, String) {
+    let hosts = installed().await;
+    hosts.add_engine_repository("https://repos.mirantis.com", "stable-25.0");
+    tokio::time::sleep(Duration::from_secs(60)).await;
+    (hosts, CONFIG.replace("stable-20.10", "stable-25.0"))
+}
+
+fn is_cordoned(hosts: &Fleet) -> bool {
+    let has_it = |host| hosts.snapshot(host).contains_key("kubernetes");
+    [MANAGER, WORKER].into_iter().any(has_it)
+}
+
+fn answer(hosts: &Fleet, path: &str, status: u16, time: Option<Duration>) {
+    let text = "<html>".to_owned();
+    let blow = Blow::ApiAnswers(path.to_owned(), ApiAnswer { status, text }, time);
+    hosts.plan_blow(MANAGER, When::At(hosts.elapsed()), blow);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_that_cannot_be_uncordoned_is_named_and_returned_by_the_next_run() {
+    let (hosts, config) = outdated().await;
+    let outage = Duration::from_mins(20);
+    let watched = hosts.clone();
+    tokio::spawn(async move {
+        while watched.run_script(WORKER, HAS_OLD_ENGINE).await == 0 {
+            tokio::time::sleep(Duration::from_millis(200)).await;
+        }
+        answer(&watched, "/auth/login", 503, Some(outage));
+    });
+
+    let failed = run(&hosts, &config, "apply").await;
+    tokio::time::sleep(outage).await;
+    assert!(is_cordoned(&hosts), "{}", failed.stderr);
+    let again = run(&hosts, &config, "apply").await;
+
+    assert_eq!(again.status, 0, "{}", again.stderr);
+    assert!(!is_cordoned(&hosts), "{}", again.stderr);
+    let named = "cannot return the node `w1` to service";
+    assert!(failed.stderr.contains(named), "{}", failed.stderr);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_whose_upgrade_fails_is_named_as_drained() {
+    let (hosts, config) = outdated().await;
+    fail_program(&hosts, WORKER, "apt-get", "*install*").await;
+
+    let failed = run(&hosts, &config, "apply").await;
+    hosts.power_off(WORKER);
+    tokio::time::sleep(Duration::from_secs(60)).await;
+    let plan = run(&hosts, &config, "plan --allow-unreachable 1").await;
+
+    for ran in [failed, plan] {
+        let named = "the node `w1` stays drained";
+        assert!(ran.stderr.contains(named), "{}", ran.stderr);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_task_query_does_not_end_the_drain() {
+    let (hosts, config) = outdated().await;
+    fail_program(&hosts, MANAGER, "docker", "'node ps'*").await;
+
+    let ran = run(&hosts, &config, "apply --drain-timeout 2m").await;
+
+    assert_eq!(ran.status, 1, "{}", ran.stderr);
+    let cause = "cannot read the tasks of the node";
+    assert!(ran.stderr.contains(cause), "{}", ran.stderr);
+    assert_succeeds(&hosts, WORKER, HAS_OLD_ENGINE).await;
+    assert_succeeds(&hosts, MANAGER, "! docker node ls | grep Drain").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_unreadable_pod_list_does_not_end_the_drain() {
+    let (hosts, config) = outdated().await;
+    answer(&hosts, "/api/v1/pods", 200, None);
+
+    let ran = run(&hosts, &config, "apply --drain-timeout 2m").await;
+
+    assert_eq!(ran.status, 1, "{}", ran.stderr);
+    assert_succeeds(&hosts, WORKER, HAS_OLD_ENGINE).await;
+    assert!(!is_cordoned(&hosts), "{}", ran.stderr);
+}
