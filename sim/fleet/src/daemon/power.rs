@@ -88,6 +88,11 @@ pub fn start(
         if let Some(node) = swarm.nodes.get_mut(&membership.node) {
             told.clone_into(&mut node.engine_version);
         }
+        let is_manager = swarm.managers().any(|node| node.id == membership.node);
+        let key = swarm.settings.unlock_key.clone().filter(|_| is_manager);
+        if let Some(membership) = &mut world.engine_mut(host).membership {
+            membership.locked_with = key;
+        }
         raft::look_at(world, membership.swarm, now);
         raft::soon(world, membership.swarm, later);
     }

@@ -179,7 +179,8 @@ pub fn listening(fleet: &Fleet, host: HostId) -> Vec<Listener> {
             port,
             queue,
         };
-        if let Some(membership) = &world.engine(host).membership {
+        let membership = world.engine(host).membership.as_ref();
+        if let Some(membership) = membership.filter(|one| one.locked_with.is_none()) {
             let node = world.swarm(membership.swarm).nodes.get(&membership.node);
             if node.is_some_and(|node| node.is_manager) {
                 all.push(one(2377, 4096));

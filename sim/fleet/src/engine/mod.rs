@@ -125,6 +125,8 @@ pub struct Membership {
     pub node: String,
     /// When the engine takes part in it, after it was started.
     pub(crate) from: Duration,
+    /// The key that a locked manager needs before it takes part.
+    pub(crate) locked_with: Option<String>,
 }
 
 /// A volume.

@@ -218,6 +218,7 @@ pub(crate) fn local_state(world: &World, host: HostId, now: Duration) -> &'stati
     match &engine.membership {
         None if engine.attempt.is_some() => "pending",
         None => "inactive",
+        Some(_) if raft::is_locked(world, host) => "locked",
         Some(_) if raft::is_pending(world, host, now) => "pending",
         Some(_) => "active",
     }
@@ -225,7 +226,10 @@ pub(crate) fn local_state(world: &World, host: HostId, now: Duration) -> &'stati
 
 fn swarm(world: &World, host: HostId, now: Duration) -> Value {
     let state = local_state(world, host, now);
+    // The id of a locked manager is in its encrypted state.
+    let is_locked = raft::is_locked(world, host);
     let membership = world.engine(host).membership.as_ref();
+    let membership = membership.filter(|_| !is_locked);
     let found = membership.and_then(|one| {
         let swarm = world.swarm(one.swarm);
         Some((one.swarm, swarm, swarm.nodes.get(&one.node)?))
@@ -236,7 +240,7 @@ fn swarm(world: &World, host: HostId, now: Duration) -> Value {
             "NodeAddr": "",
             "LocalNodeState": state,
             "ControlAvailable": false,
-            "Error": "",
+            "Error": if is_locked { raft::LOCKED } else { "" },
             "RemoteManagers": Value::Null,
             "Nodes": 0,
             "Managers": 0,
@@ -320,7 +324,7 @@ pub fn cluster(world: &World, host: HostId, swarm: &Swarm) -> Value {
             "Dispatcher": map! { "HeartbeatPeriod": nanoseconds(settings.heartbeat) },
             "CAConfig": map! { "NodeCertExpiry": nanoseconds(settings.certificate_expiry) },
             "TaskDefaults": map! {},
-            "EncryptionConfig": map! { "AutoLockManagers": settings.is_locked },
+            "EncryptionConfig": map! { "AutoLockManagers": settings.unlock_key.is_some() },
         },
         "TLSInfo": map! {
             "TrustRoot": "-----BEGIN CERTIFICATE-----\nMIIBaTCCARCgAwIBAgIU\n\

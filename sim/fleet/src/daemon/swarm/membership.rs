@@ -148,6 +148,7 @@ fn enter(
         swarm,
         node: node.to_owned(),
         from: now,
+        locked_with: None,
     });
     network::add_swarm(&mut engine.networks, &mut world.rng, ingress, now);
     world.touch(host);
@@ -334,7 +335,7 @@ fn find(
     let membership = engine.membership.as_ref().filter(|one| {
         let node = world.swarm(one.swarm).nodes.get(&one.node);
         let listens = |node: &Node| node.is_manager && node.port.to_string() == port;
-        engine.is_running && node.is_some_and(listens)
+        engine.is_running && one.locked_with.is_none() && node.is_some_and(listens)
     });
     let Some(membership) = membership else {
         let is_old = major(&world.engine(host).version) < 23;
@@ -384,6 +385,11 @@ pub fn leave(
     let Membership { swarm, node, .. } = membership;
     let state = world.swarm(swarm);
     let is_manager = state.nodes.get(&node).is_some_and(|node| node.is_manager);
+    if raft::is_locked(world, host) && !is_forced {
+        let text = "Swarm is encrypted and locked. Please unlock it first or use `--force` to \
+                    ignore this message.";
+        return Err(Refusal::new(503, text));
+    }
     if is_manager && !is_forced {
         return Err(Refusal::new(503, warning(world, swarm)));
     }

@@ -7,7 +7,9 @@
 //! | `tasks` | how a task comes to run, and how it ends |
 //! | `reconcile` | which tasks there should be |
 //! | [`membership`] | joining and leaving |
+//! | [`autolock`] | the unlock key, and unlocking managers |
 
+pub mod autolock;
 pub mod membership;
 pub mod node;
 pub mod objects;

@@ -27,6 +27,10 @@ pub(crate) const NO_LEADER: &str = "rpc error: code = Unknown desc = The swarm d
     leader. It's possible that too few managers are online. Make sure more than half of the \
     managers are online.";
 
+/// The error of a locked manager.
+pub(crate) const LOCKED: &str = "Swarm is encrypted and needs to be unlocked before it can be used. \
+    Please use \"docker swarm unlock\" to unlock it.";
+
 /// What an engine outside of a swarm says.
 const NOT_IN_SWARM: &str = "This node is not a swarm manager. Use \"docker swarm init\" or \
     \"docker swarm join\" to connect this node to swarm and try again.";
@@ -74,7 +78,13 @@ fn takes_part(world: &World, swarm: usize, node: &str, host: HostId, now: Durati
         .membership
         .as_ref()
         .is_some_and(|one| one.swarm == swarm && one.node == node && one.from <= now);
-    is_member && engine.is_running && is_up(world, host)
+    is_member && engine.is_running && is_up(world, host) && !is_locked(world, host)
+}
+
+/// Returns whether an engine is a manager that waits for the unlock key.
+pub fn is_locked(world: &World, host: HostId) -> bool {
+    let membership = world.engine(host).membership.as_ref();
+    membership.is_some_and(|one| one.locked_with.is_some())
 }
 
 /// Returns whether an engine that is in a swarm is still on its way into it.
@@ -91,6 +101,7 @@ pub(crate) fn sees_leader(world: &World, swarm: usize, host: HostId) -> bool {
     let own = own.and_then(|own| state.nodes.get(&own.node));
     leader.is_some_and(|leader| is_connected(world, leader.host, host))
         && own.is_some_and(|own| own.silent_since.is_none() || own.is_manager)
+        && !is_locked(world, host)
 }
 
 /// The managers that take part, and those among them that see more than half of all.
@@ -286,6 +297,9 @@ pub fn managed(world: &World, host: HostId) -> Result<usize, Refusal> {
     let Some(membership) = &world.engine(host).membership else {
         return Err(Refusal::new(503, NOT_IN_SWARM));
     };
+    if membership.locked_with.is_some() {
+        return Err(Refusal::new(503, LOCKED));
+    }
     let swarm = &world.engines.swarms[membership.swarm];
     let node = swarm.nodes.get(&membership.node);
     if !node.is_some_and(|node| node.is_manager) {

@@ -69,8 +69,8 @@ pub struct Settings {
     pub history_limit: u32,
     /// How long certificates of nodes are good.
     pub certificate_expiry: Duration,
-    /// Whether managers have to be unlocked.
-    pub(crate) is_locked: bool,
+    /// The key that unlocks a manager after its engine has restarted, if autolock is on.
+    pub unlock_key: Option<String>,
     /// Pools of addresses for overlay networks.
     pub address_pools: Vec<String>,
     /// The size of their parts.
@@ -86,7 +86,7 @@ impl Default for Settings {
         Self {
             history_limit: 5,
             certificate_expiry: Duration::from_secs(90 * 24 * 3600),
-            is_locked: false,
+            unlock_key: None,
             address_pools: vec!["10.0.0.0/8".to_owned()],
             subnet_size: 24,
             data_path_port: 4789,

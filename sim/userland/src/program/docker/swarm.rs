@@ -5,8 +5,8 @@ use std::time::Duration;
 use super::flags::{Flag, Flags};
 use super::listing::Listing;
 use super::{Docker, Failure, Outcome, none, only, said, unknown};
-use fleet::daemon::swarm::membership;
-use fleet::daemon::swarm::raft::managed;
+use fleet::daemon::swarm::raft::{is_locked, managed};
+use fleet::daemon::swarm::{autolock, membership};
 use fleet::daemon::{around, show};
 use fleet::engine::build;
 use fleet::engine::swarm::node::AVAILABILITIES;
@@ -23,6 +23,7 @@ const INIT: &[Flag] = &[
     Flag::value("task-history-limit"),
     Flag::value("cert-expiry"),
     Flag::value("dispatcher-heartbeat"),
+    Flag::switch("autolock"),
 ];
 
 const JOIN: &[Flag] = &[
@@ -43,7 +44,8 @@ impl Docker<'_> {
             ["join-token", rest @ ..] => self.join_token(rest).await,
             ["update", rest @ ..] => self.update_swarm(rest).await,
             ["ca"] => self.print_authority().await,
-            ["unlock-key", ..] => self.print_unlock_key().await,
+            ["unlock-key", rest @ ..] => self.unlock_key(rest).await,
+            ["unlock"] => self.unlock().await,
             [word, ..] => Err(unknown(format!("the command swarm {word}"))),
             [] => Err(unknown("the help of swarm")),
         }
@@ -57,6 +59,7 @@ impl Docker<'_> {
         let (node, took) = self
             .engine(|world, host, now| membership::init(world, host, &request, settings, now))
             .await?;
+        let key = self.set_autolock(&flags).await?;
         self.invocation.sleep(took).await;
         let (token, address) = self
             .engine(|world, host, _| {
@@ -74,6 +77,7 @@ impl Docker<'_> {
              {address}\n\nTo add a manager to this swarm, run 'docker swarm join-token manager' \
              and follow the instructions.\n\n"
         ));
+        self.explain_key(key.as_deref());
         Ok(0)
     }
 
@@ -164,16 +168,70 @@ impl Docker<'_> {
         Ok(0)
     }
 
-    async fn print_unlock_key(&mut self) -> Outcome {
-        let managed = self.engine(|world, host, _| managed(world, host)).await;
-        match managed {
-            Ok(_) => Err(unknown("the key of a swarm")),
-            Err(Failure::Said(text, status)) => Err(Failure::Said(
-                format!("could not fetch unlock key: {text}"),
-                status,
-            )),
-            Err(other) => Err(other),
+    /// Applies `--autolock`. Returns the unlock key if autolock was off before.
+    async fn set_autolock(&mut self, flags: &Flags) -> Result<Option<String>, Failure> {
+        if flags.value("autolock").is_none() {
+            return Ok(None);
         }
+        let is_on = flags.has("autolock");
+        self.engine(|world, host, _| {
+            let swarm = managed(world, host)?;
+            let key = &mut world.swarm_mut(swarm).settings.unlock_key;
+            if !is_on {
+                *key = None;
+            }
+            let needs_key = is_on && key.is_none();
+            Ok(needs_key.then(|| autolock::rotate_key(world, swarm)))
+        })
+        .await
+    }
+
+    fn explain_key(&mut self, key: Option<&str>) {
+        let Some(key) = key else { return };
+        self.invocation.print(&format!(
+            "To unlock a swarm manager after it restarts, run the `docker swarm unlock`\ncommand \
+             and provide the following key:\n\n    {key}\n\nPlease remember to store this key in a \
+             password manager, since without it you\nwill not be able to restart the manager.\n"
+        ));
+    }
+
+    async fn unlock_key(&mut self, words: &[&str]) -> Outcome {
+        let flags = Flags::parse(&[Flag::switch("quiet").short('q')], words)?;
+        let key = self.engine(|world, host, _| {
+            let swarm = world.swarm(managed(world, host)?);
+            Ok(swarm.settings.unlock_key.clone())
+        });
+        let key = key.await.map_err(|failure| match failure {
+            Failure::Said(text, status) => {
+                Failure::Said(format!("could not fetch unlock key: {text}"), status)
+            }
+            other => other,
+        })?;
+        let key = key.ok_or_else(|| said("no unlock key is set"))?;
+        match flags.has("quiet") {
+            true => self.invocation.print(&format!("{key}\n")),
+            false => self.explain_key(Some(&key)),
+        }
+        Ok(0)
+    }
+
+    /// `docker swarm unlock`: reads the key from standard input.
+    async fn unlock(&mut self) -> Outcome {
+        let state = self.engine(|world, host, _| {
+            let is_member = world.engine(host).membership.is_some();
+            Ok((is_member, is_locked(world, host)))
+        });
+        match state.await? {
+            (false, _) => return Err(said("Error: This node is not part of a swarm")),
+            (true, false) => return Err(said("Error: swarm is not locked")),
+            (true, true) => {}
+        }
+        let input = self.invocation.read_input().await;
+        let input = String::from_utf8_lossy(&input);
+        let key = input.lines().next().unwrap_or_default().trim();
+        self.engine(|world, host, now| autolock::unlock(world, host, key, now))
+            .await?;
+        Ok(0)
     }
 
     /// `docker stack ls`: there are none.
@@ -222,9 +280,6 @@ impl Docker<'_> {
         let mut changed = self
             .engine(|world, host, _| Ok(world.swarm(managed(world, host)?).settings.clone()))
             .await?;
-        if flags.has("autolock") {
-            return Err(unknown("a locked swarm"));
-        }
         change(&mut changed, &flags)?;
         self.engine(|world, host, now| {
             let swarm = managed(world, host)?;
@@ -234,7 +289,9 @@ impl Docker<'_> {
             Ok(())
         })
         .await?;
+        let key = self.set_autolock(&flags).await?;
         self.invocation.print("Swarm updated.\n");
+        self.explain_key(key.as_deref());
         Ok(0)
     }
 }

@@ -1,5 +1,6 @@
 //! The command, typed into a shell as people and launchpad do it.
 
+mod autolock;
 mod daemon;
 mod events;
 mod images;
