@@ -54,9 +54,10 @@ pub fn start(
     let root = settings.data_root.clone();
     let fits_swarm = settings.fit_swarm();
     let engine = world.engine_mut(host);
+    let has_new_store = engine.settings.storage_driver != settings.storage_driver;
     engine.settings = settings;
     version.clone_into(&mut engine.version);
-    forget_what_is_gone(world, host, now);
+    forget_what_is_gone(world, host, has_new_store, now);
     if world.engine(host).membership.is_some() {
         fits_swarm.map_err(|said| format!("failed to start cluster component: {said}"))?;
     }
@@ -100,8 +101,8 @@ pub fn start(
     Ok(())
 }
 
-/// Forgets whatever has no files any more.
-fn forget_what_is_gone(world: &mut World, host: HostId, now: Duration) {
+/// Forgets whatever has no files any more. Images and containers belong to the storage driver that created them.
+fn forget_what_is_gone(world: &mut World, host: HostId, has_new_store: bool, now: Duration) {
     let found = disk(world, host, now);
     let has = |part: &str| found.has(part);
     let (has_images, has_swarm) = (has("image/overlay2"), has("swarm/docker-state.json"));
@@ -110,7 +111,7 @@ fn forget_what_is_gone(world: &mut World, host: HostId, now: Duration) {
     let gone: Vec<String> = {
         let ids: Vec<String> = containers.keys().cloned().collect();
         let found = disk(world, host, now);
-        let is_gone = |id: &String| !found.has(&format!("containers/{id}"));
+        let is_gone = |id: &String| has_new_store || !found.has(&format!("containers/{id}"));
         ids.into_iter().filter(is_gone).collect()
     };
     for id in gone {
@@ -122,7 +123,7 @@ fn forget_what_is_gone(world: &mut World, host: HostId, now: Duration) {
         }
     }
     let engine = world.engine_mut(host);
-    if !has_images {
+    if has_new_store || !has_images {
         engine.images.clear();
     }
     if !has_networks {

@@ -17,6 +17,9 @@ pub use flags::Flags;
 /// Where an engine keeps its data unless it is told otherwise.
 pub(crate) const DATA_ROOT: &str = "/var/lib/docker";
 
+/// The directory in the data root that an engine with `userns-remap` uses: its first subordinate ids.
+const REMAPPED: &str = "231072.231072";
+
 /// What an engine was started with.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Settings {
@@ -42,6 +45,10 @@ pub struct Settings {
     pub downloads: usize,
     /// The driver of the file systems of containers.
     pub storage_driver: String,
+    /// Whether containerd stores its images (`features.containerd-snapshotter`).
+    pub uses_snapshotter: bool,
+    /// Whether its containers run in a user namespace (`userns-remap`).
+    pub remaps_users: bool,
     /// The driver of control groups; that which the kernel suggests where it is empty.
     pub cgroup_driver: String,
     /// Pools of addresses for its networks.
@@ -64,6 +71,8 @@ impl Default for Settings {
             selinux: false,
             downloads: 3,
             storage_driver: "overlay2".to_owned(),
+            uses_snapshotter: false,
+            remaps_users: false,
             cgroup_driver: String::new(),
             address_pools: Vec::new(),
             least_api: None,
@@ -164,10 +173,23 @@ impl Settings {
             .get("max-concurrent-downloads")
             .and_then(Value::as_u64);
         let downloads = downloads.and_then(|number| usize::try_from(number).ok());
+        let root = text("data-root").or_else(|| text("graph"));
+        let root = root.unwrap_or(plain.data_root);
+        let remaps_users = text("userns-remap").is_some();
+        let features = settings.get("features");
+        let snapshotter = features.and_then(|all| all.get("containerd-snapshotter"));
+        let uses_snapshotter = snapshotter == Some(&Value::Bool(true));
+        let driver = match uses_snapshotter {
+            true => "overlayfs".to_owned(),
+            false => plain.storage_driver,
+        };
         Self {
-            data_root: text("data-root")
-                .or_else(|| text("graph"))
-                .unwrap_or(plain.data_root),
+            data_root: match remaps_users {
+                true => format!("{root}/{REMAPPED}"),
+                false => root,
+            },
+            uses_snapshotter,
+            remaps_users,
             labels: list("labels"),
             mirrors: list("registry-mirrors"),
             insecure_registries: list("insecure-registries"),
@@ -180,7 +202,7 @@ impl Settings {
             downloads: downloads
                 .filter(|number| *number > 0)
                 .unwrap_or(plain.downloads),
-            storage_driver: text("storage-driver").unwrap_or(plain.storage_driver),
+            storage_driver: text("storage-driver").unwrap_or(driver),
             cgroup_driver: cgroup_driver.unwrap_or(plain.cgroup_driver),
             address_pools: pools(settings.get("default-address-pools")),
             least_api: text("min-api-version"),

@@ -6,6 +6,7 @@ use crate::daemon::around;
 use crate::daemon::swarm::raft::{self, NO_LEADER};
 use crate::engine::build::{api_version, major};
 use crate::engine::container::Status;
+use crate::engine::settings::Settings;
 use crate::engine::swarm::Swarm;
 use crate::engine::swarm::node::Node;
 use crate::engine::value::{Value, map};
@@ -30,7 +31,7 @@ pub fn info(world: &World, host: HostId, now: Duration) -> Value {
     };
     let running = count(&[Status::Running, Status::Restarting]);
     let paused = count(&[Status::Paused]);
-    let (driver, status) = driver(&engine.settings.storage_driver, is_old);
+    let (driver, status) = driver(&engine.settings, is_old);
     let mut logs = vec![
         "awslogs",
         "fluentd",
@@ -132,7 +133,7 @@ pub fn info(world: &World, host: HostId, now: Duration) -> Value {
         "ContainerdCommit": commit(&build.containerd.1),
         "RuncCommit": commit(&build.runc.1),
         "InitCommit": commit(&build.init.1),
-        "SecurityOptions": security(kernel, is_old),
+        "SecurityOptions": security(kernel, &engine.settings, is_old),
         "Warnings": warnings(world, host),
     };
     if let (Value::Map(info), Value::Map(rest)) = (&mut info, rest) {
@@ -147,7 +148,7 @@ fn commit(id: &str) -> Value {
     map! { "ID": id, "Expected": id }
 }
 
-fn security(kernel: &Kernel, is_old: bool) -> Vec<&'static str> {
+fn security(kernel: &Kernel, settings: &Settings, is_old: bool) -> Vec<&'static str> {
     let profile = match is_old {
         true => "name=seccomp,profile=default",
         false => "name=seccomp,profile=builtin",
@@ -155,6 +156,7 @@ fn security(kernel: &Kernel, is_old: bool) -> Vec<&'static str> {
     let all = [
         (kernel.has_apparmor, "name=apparmor"),
         (true, profile),
+        (settings.remaps_users, "name=userns"),
         (kernel.cgroups == 2, "name=cgroupns"),
     ];
     all.into_iter()
@@ -164,7 +166,7 @@ fn security(kernel: &Kernel, is_old: bool) -> Vec<&'static str> {
 }
 
 /// Returns the driver with what it tells of itself.
-fn driver(name: &str, is_old: bool) -> (&str, Value) {
+fn driver(settings: &Settings, is_old: bool) -> (&str, Value) {
     let mut pairs = vec![
         ("Backing Filesystem", "extfs"),
         ("Supports d_type", "true"),
@@ -173,9 +175,12 @@ fn driver(name: &str, is_old: bool) -> (&str, Value) {
         ("userxattr", "false"),
     ];
     pairs.retain(|(name, _)| !is_old || *name != "Using metacopy");
+    if settings.uses_snapshotter {
+        pairs = vec![("driver-type", "io.containerd.snapshotter.v1")];
+    }
     let pairs = pairs.into_iter();
     (
-        name,
+        &settings.storage_driver,
         pairs
             .map(|(name, value)| Value::from(vec![name, value]))
             .collect(),

@@ -1,5 +1,6 @@
 //! Checks of the settings of the engine.
 
+use crate::cluster::Cluster;
 use crate::testing::{Ran, host_of, run_with};
 
 async fn validate(profile: &str, channel: &str, words: &[&str], stdin: &str) -> Ran {
@@ -72,4 +73,30 @@ async fn an_old_engine_cannot_validate() {
         (ran.status, ran.stderr.as_str()),
         (1, "unknown flag: --validate\nSee 'dockerd --help'.\n")
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn some_settings_make_an_engine_lose_its_state() {
+    let state = "docker info --format '{{.Swarm.LocalNodeState}} {{.Images}}'";
+    for (settings, expected) in [
+        (r#"{"debug": true}"#, "active 1\n"),
+        (r#"{"data-root": "/srv/docker"}"#, "inactive 0\n"),
+        (r#"{"userns-remap": "default"}"#, "inactive 0\n"),
+        (r#"{"storage-driver": "vfs"}"#, "active 0\n"),
+        (
+            r#"{"features": {"containerd-snapshotter": true}}"#,
+            "active 0\n",
+        ),
+    ] {
+        let cluster = Cluster::swarm(1, 1, 0).await;
+        cluster.good(0, "docker pull busybox").await;
+        let write = format!("mkdir -p /etc/docker; echo '{settings}' >/etc/docker/daemon.json");
+        cluster.good(0, &write).await;
+
+        cluster.stop(0);
+        cluster.start(0);
+        cluster.wait(10).await;
+
+        assert_eq!(cluster.good(0, state).await, expected, "{settings}");
+    }
 }
