@@ -92,6 +92,15 @@ pub enum When {
     Command(HostId, u64),
 }
 
+/// A blow that has struck a host.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Struck {
+    /// The host.
+    pub host: HostId,
+    /// When the blow ended, as time since the start of the fleet; `None` while it lasts.
+    pub ended: Option<Duration>,
+}
+
 /// What goes wrong at commands, and what has been sent so far.
 #[derive(Debug, Default)]
 pub(crate) struct Faults {

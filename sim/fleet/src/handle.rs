@@ -57,6 +57,7 @@ impl Fleet {
                     repositories: Vec::new(),
                     assumes: false,
                     faults: Faults::default(),
+                    struck: Vec::new(),
                     connections: Vec::new(),
                     ways: None,
                     traffic: BTreeMap::new(),

@@ -1,13 +1,14 @@
 //! Letting things go wrong: commands that fail, and what happens to hosts and to the network.
 
 use std::collections::BTreeMap;
+use std::mem::take;
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::oneshot;
 
 use crate::access::{TROUBLES, Trouble, set};
-use crate::fault::{Blow, Verdict, When};
+use crate::fault::{Blow, Struck, Verdict, When};
 use crate::files::Credentials;
 use crate::handle::Fleet;
 use crate::host::Power;
@@ -160,6 +161,17 @@ impl Fleet {
         });
     }
 
+    /// Runs `work` without counting its commands. Faults that are planned for commands wait until it is done.
+    pub async fn uncounted<T>(&self, work: impl Future<Output = T>) -> T {
+        let counted = self.world(|world| {
+            let lines = world.command_lines.take();
+            (take(&mut world.faults), take(&mut world.traffic), lines)
+        });
+        let result = work.await;
+        self.world(|world| (world.faults, world.traffic, world.command_lines) = counted);
+        result
+    }
+
     /// Returns whether a program that is not simulated is taken to succeed without effect: where a
     /// hook of the user calls it, and a rehearsal may assume so. Takes note of it then.
     pub fn takes_for_done(&self, host: HostId, session: u64, program: &str) -> bool {
@@ -192,7 +204,13 @@ impl Fleet {
     pub async fn strike(&self, host: HostId, blow: Blow) {
         // What a blow changes on a host is no command's doing.
         self.note_change(host);
+        let index = self.world(|world| {
+            world.struck.push(Struck { host, ended: None });
+            world.struck.len() - 1
+        });
         self.carry_out(host, blow).await;
+        let ended = Some(self.elapsed());
+        self.world(|world| world.struck[index].ended = ended);
         self.note_change(host);
     }
 

@@ -10,7 +10,7 @@ use crate::cut::Cut;
 use crate::engine::build::Build;
 use crate::engine::swarm::Swarm;
 use crate::engine::{Engine, Engines};
-use crate::fault::Faults;
+use crate::fault::{Faults, Struck};
 use crate::host::Host;
 use crate::ids::HostId;
 use crate::inside::{Inside, Insides};
@@ -36,6 +36,8 @@ pub struct World {
     pub assumes: bool,
     /// What goes wrong.
     pub(crate) faults: Faults,
+    /// All blows so far.
+    pub struck: Vec<Struck>,
     /// Connections, with what cuts them.
     pub(crate) connections: Vec<(HostId, Cut)>,
     /// Is told when the way to a host changes, where hosts listen.

@@ -158,6 +158,13 @@ impl Kubernetes {
         own.map(Pod::key).collect()
     }
 
+    /// Returns all workloads and disruption budgets, as `KIND NAMESPACE/NAME`.
+    pub fn objects(&self) -> Vec<String> {
+        let workloads = self.workloads.keys().map(|key| format!("workload {key}"));
+        let budgets = self.budgets.keys().map(|key| format!("budget {key}"));
+        workloads.chain(budgets).collect()
+    }
+
     fn next_revision(&mut self) -> u64 {
         self.revision += 1;
         self.revision

@@ -62,7 +62,7 @@ impl Disk<'_> {
     }
 
     /// Returns whether something is in the data root.
-    pub(crate) fn has(&self, inside: &str) -> bool {
+    pub fn has(&self, inside: &str) -> bool {
         self.files.exists(&self.path(inside))
     }
 

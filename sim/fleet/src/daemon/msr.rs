@@ -125,7 +125,8 @@ fn containers<'w>(
     containers.filter(move |one| one.name.starts_with(name))
 }
 
-fn members(world: &World, host: HostId) -> Members {
+/// Returns the replicas of the registry in the swarm of a host.
+pub fn members(world: &World, host: HostId) -> Members {
     let Some(membership) = &world.engine(host).membership else {
         return Members::default();
     };

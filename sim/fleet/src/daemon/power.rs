@@ -8,6 +8,7 @@ use super::swarm::raft;
 use super::{container, lifecycle, links, process};
 use crate::engine::container::{Restart, Status};
 use crate::engine::settings::{Flags, Settings};
+use crate::engine::swarm::history::Happening;
 use crate::engine::{Volume, events, names, network};
 use crate::files::Credentials;
 use crate::ids::HostId;
@@ -238,6 +239,10 @@ pub fn stop(world: &mut World, host: HostId, how: Halt, now: Duration) {
         links::forget(world, host);
     }
     if let Some(membership) = world.engine(host).membership.clone() {
+        if how == Halt::Asked {
+            let swarm = world.swarm_mut(membership.swarm);
+            swarm.note(now, &membership.node, Happening::Stopped);
+        }
         raft::look_at(world, membership.swarm, now);
     }
     world.touch(host);

@@ -1,5 +1,6 @@
 //! The Kubernetes of each cluster: `fake-mke` decides, the swarm says who is a member.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use fake_mke::engine::Refusal;
@@ -10,6 +11,7 @@ use fake_mke::state::{ClusterState, STATE};
 use super::members::{members, members_changed};
 use crate::daemon::swarm::raft::managed;
 use crate::engine::mke::Cluster;
+use crate::engine::swarm::history::Happening;
 use crate::ids::HostId;
 use crate::world::World;
 pub use fake_mke::kubernetes::{Budget, Kind, Kubernetes, Limit, Place, Workload};
@@ -32,7 +34,28 @@ pub(crate) fn with<T>(
     members_changed(world, swarm, now);
     let cluster = world.engines.clusters.all.get_mut(&swarm);
     let cluster = cluster.ok_or_else(|| Refusal::new(404, "there is no Kubernetes"))?;
-    Ok(work(&mut cluster.kubernetes))
+    let cordoned = |kubernetes: &Kubernetes| -> BTreeSet<String> {
+        kubernetes.cordoned().map(str::to_owned).collect()
+    };
+    let before = cordoned(&cluster.kubernetes);
+    let result = work(&mut cluster.kubernetes);
+    let after = cordoned(&cluster.kubernetes);
+    let swarm = world.swarm_mut(swarm);
+    for name in before.symmetric_difference(&after) {
+        let nodes = swarm.nodes.values();
+        let named = nodes.filter(|node| node.host_name.eq_ignore_ascii_case(name));
+        // A host that has joined again has several nodes.
+        if let Some(node) = named.max_by_key(|node| node.joined).cloned() {
+            swarm.note(now, &node.id, Happening::Cordoned(after.contains(name)));
+        }
+    }
+    Ok(result)
+}
+
+/// Returns the workloads and disruption budgets in the Kubernetes of a swarm, as `KIND NAMESPACE/NAME`.
+pub fn objects(world: &World, swarm: usize) -> Vec<String> {
+    let cluster = world.engines.clusters.all.get(&swarm);
+    cluster.map_or_else(Vec::new, |cluster| cluster.kubernetes.objects())
 }
 
 /// Makes sure that the installation of MKE on a swarm has its own Kubernetes.

@@ -92,7 +92,6 @@ pub fn init(
         history: Vec::new(),
     };
     swarm::add(&mut state, node, now);
-    state.note(now, Happening::LeaderChanged(host));
     world.engines.swarms.push(state);
     world.touch(host);
     Ok((node_id, Duration::from_millis(700)))
@@ -400,7 +399,7 @@ pub fn leave(
     tasks::clear_host(world, host, swarm, now);
     let state = world.swarm_mut(swarm);
     state.bump(now);
-    state.note(now, Happening::Left(host));
+    state.note(now, &node, Happening::Left);
     if let Some(node) = state.nodes.get_mut(&node) {
         node.has_left = true;
         node.updated = now;

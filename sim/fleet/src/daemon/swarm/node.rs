@@ -98,6 +98,9 @@ pub fn update(
         node.version = version;
         node.updated = now;
         let host = node.host;
+        if let Some(availability) = update.availability {
+            state.note(now, &id, Happening::AvailabilitySet(availability));
+        }
         world.touch(host);
     }
     if !update.labels_to_remove.is_empty() {
@@ -154,11 +157,11 @@ fn change_role(
     node.is_manager = is_manager;
     let host = node.host;
     let what = if is_manager {
-        Happening::Promoted(host)
+        Happening::Promoted
     } else {
-        Happening::Demoted(host)
+        Happening::Demoted
     };
-    state.note(now, what);
+    state.note(now, id, what);
     if state.leader.as_deref() == Some(id) {
         state.leader = None;
     }
@@ -177,7 +180,7 @@ pub fn remove(
 ) -> Result<String, Refusal> {
     let state = world.swarm(swarm);
     let node = state.find_node(text)?;
-    let (id, host) = (node.id.clone(), node.host);
+    let id = node.id.clone();
     let precondition = |what: String| {
         Refusal::new(
             400,
@@ -201,7 +204,7 @@ pub fn remove(
         .tasks
         .retain(|_, task| task.node.as_deref() != Some(&id));
     state.bump(now);
-    state.note(now, Happening::Removed(host));
+    state.note(now, &id, Happening::Removed);
     swarm::soon(world, swarm, now);
     Ok(id)
 }

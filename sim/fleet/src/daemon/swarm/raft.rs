@@ -167,7 +167,7 @@ fn find_leader(world: &mut World, swarm: usize, present: &Present, now: Duration
             .values()
             .any(|node| node.is_manager && !node.has_left);
         if std::mem::replace(&mut state.had_quorum, false) && is_there {
-            state.note(now, Happening::QuorumLost);
+            state.note(now, "", Happening::QuorumLost);
         }
         if had_leader {
             world.touch_swarm(swarm);
@@ -209,13 +209,7 @@ fn elect(world: &mut World, swarm: usize, candidates: &[String], now: Duration) 
         };
         node.reports_at = now + Duration::from_millis(rng.random_range(milliseconds));
     }
-    let leader = state.leader.as_ref().and_then(|id| state.nodes.get(id));
-    if let Some(host) = leader.map(|node| node.host) {
-        state.note(now, Happening::LeaderChanged(host));
-    }
-    if !std::mem::replace(&mut state.had_quorum, true) {
-        state.note(now, Happening::QuorumRegained);
-    }
+    state.had_quorum = true;
     world.touch_swarm(swarm);
     swarm::soon(world, swarm, now);
 }
@@ -267,7 +261,7 @@ fn note_change(state: &mut Swarm, id: &str, is_heard: bool, now: Duration, delay
     let Some(node) = state.nodes.get_mut(id) else {
         return;
     };
-    let (host, is_manager) = (node.host, node.is_manager);
+    let is_manager = node.is_manager;
     if is_heard {
         let silence = node.silent_since.take();
         let was_down = silence.is_some_and(|since| now.saturating_sub(since) >= SILENCE);
@@ -278,14 +272,13 @@ fn note_change(state: &mut Swarm, id: &str, is_heard: bool, now: Duration, delay
         node.silent_since = Some(now);
     }
     node.updated = now;
-    if is_manager {
-        let what = if is_heard {
-            Happening::ManagerUp(host)
-        } else {
-            Happening::ManagerDown(host)
-        };
-        state.note(now, what);
-    }
+    let what = match (is_manager, is_heard) {
+        (true, true) => Happening::ManagerUp,
+        (true, false) => Happening::ManagerDown,
+        (false, true) => Happening::WorkerUp,
+        (false, false) => Happening::WorkerDown,
+    };
+    state.note(now, id, what);
 }
 
 /// Returns the swarm that an engine manages, where it has a leader.

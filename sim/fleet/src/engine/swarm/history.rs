@@ -2,38 +2,47 @@
 
 use std::time::Duration;
 
+use super::node::Availability;
 use crate::ids::HostId;
 
 /// Something that has happened.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Record {
+pub struct Record {
     /// When.
-    pub(crate) at: Duration,
+    pub at: Duration,
+    /// The id of the node; empty for the swarm as a whole.
+    pub node: String,
     /// What.
-    pub(crate) what: Happening,
+    pub what: Happening,
 }
 
 /// Something that can happen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Happening {
+pub enum Happening {
     /// A host has joined; whether as a manager.
     Joined(HostId, bool),
-    /// A host has left by itself.
-    Left(HostId),
-    /// The node of a host was removed.
-    Removed(HostId),
+    /// A node has left by itself.
+    Left,
+    /// A node was removed.
+    Removed,
     /// A node has become a manager.
-    Promoted(HostId),
+    Promoted,
     /// A node has become a worker.
-    Demoted(HostId),
-    /// A manager is not there any more.
-    ManagerDown(HostId),
-    /// A manager is there again.
-    ManagerUp(HostId),
-    /// Another manager leads.
-    LeaderChanged(HostId),
+    Demoted,
+    /// A manager has stopped responding.
+    ManagerDown,
+    /// A manager responds again.
+    ManagerUp,
+    /// A worker has stopped responding.
+    WorkerDown,
+    /// A worker responds again.
+    WorkerUp,
+    /// A command has stopped the engine of a node. Faults never do that: they kill it, or cut it off.
+    Stopped,
+    /// The availability of a node was set.
+    AvailabilitySet(Availability),
+    /// A node was cordoned in Kubernetes (`true`), or uncordoned.
+    Cordoned(bool),
     /// Too few managers are there.
     QuorumLost,
-    /// Enough managers are there again.
-    QuorumRegained,
 }

@@ -2,12 +2,12 @@
 //!
 //! | module | holds |
 //! |---|---|
-//! | `history` | what has happened, for assertions |
+//! | [`history`] | what has happened, for assertions |
 //! | [`node`] | nodes: how they are |
 //! | [`objects`] | configs, secrets, tokens |
 //! | [`service`] | services and their tasks |
 
-pub(crate) mod history;
+pub mod history;
 pub mod node;
 pub mod objects;
 pub mod service;
@@ -59,7 +59,7 @@ pub struct Swarm {
     /// Whether a look at what should run is due already.
     pub(crate) is_reconciling: bool,
     /// What has happened.
-    pub(crate) history: Vec<Record>,
+    pub history: Vec<Record>,
 }
 
 /// Settings of a swarm.
@@ -104,7 +104,7 @@ impl Swarm {
     }
 
     /// Returns the managers.
-    pub(crate) fn managers(&self) -> impl Iterator<Item = &Node> {
+    pub fn managers(&self) -> impl Iterator<Item = &Node> {
         self.nodes.values().filter(|node| node.is_manager)
     }
 
@@ -187,8 +187,9 @@ impl Swarm {
     }
 
     /// Takes note of something.
-    pub(crate) fn note(&mut self, at: Duration, what: Happening) {
-        self.history.push(Record { at, what });
+    pub(crate) fn note(&mut self, at: Duration, node: &str, what: Happening) {
+        let node = node.to_owned();
+        self.history.push(Record { at, node, what });
     }
 
     /// Returns how often there were too few managers from a time on.
@@ -204,8 +205,8 @@ impl Swarm {
         let (mut down, mut most) = (0_usize, 0);
         for record in &self.history {
             match record.what {
-                Happening::ManagerDown(_) => down += 1,
-                Happening::ManagerUp(_) => down = down.saturating_sub(1),
+                Happening::ManagerDown => down += 1,
+                Happening::ManagerUp => down = down.saturating_sub(1),
                 _ => {}
             }
             if record.at >= since {
@@ -263,6 +264,6 @@ pub(crate) struct Attempt {
 
 /// Adds a node that has joined.
 pub(crate) fn add(swarm: &mut Swarm, node: Node, now: Duration) {
-    swarm.note(now, Happening::Joined(node.host, node.is_manager));
+    swarm.note(now, &node.id, Happening::Joined(node.host, node.is_manager));
     swarm.nodes.insert(node.id.clone(), node);
 }
