@@ -12,17 +12,19 @@
 mod figures;
 #[path = "figures/peak.rs"]
 mod peak;
+#[path = "../../rig/tests/ssh/port.rs"]
+mod port;
 #[path = "figures/run.rs"]
 mod run;
 
 use std::fs;
-use std::net::{TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitCode, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use figures::{Figure, conclude, median};
+use port::{ReservedPort, wait_for_sshd};
 use run::Run;
 use russh::client::{self, Handler};
 use russh::keys::{PrivateKeyWithHashAlg, load_secret_key};
@@ -51,26 +53,24 @@ struct Sshd {
 
 impl Sshd {
     fn start(home: &Path, name: &str, settings: &str) -> Self {
-        let listener = TcpListener::bind(("127.0.0.1", 0)).unwrap();
-        let port = listener.local_addr().unwrap().port();
-        drop(listener);
+        let reserved = ReservedPort::new();
+        let port = reserved.number;
+        let pid_file = home.join("sshd.pid");
         let (config, home) = (home.join(name), home.display());
         let text = format!(
             "{settings}\nPort {port}\nListenAddress 127.0.0.1\nHostKey {home}/host\n\
-             AuthorizedKeysFile {home}/key.pub\nStrictModes no\nUsePAM no\nPidFile none\n\
+             AuthorizedKeysFile {home}/key.pub\nStrictModes no\nUsePAM no\nPidFile {home}/sshd.pid\n\
              PermitRootLogin yes\nPrintMotd no\nLogLevel ERROR\nSubsystem sftp internal-sftp\n{NO_RC}\n"
         );
         fs::write(&config, text).unwrap();
-        let process = Command::new(SSHD)
+        let mut process = Command::new(SSHD)
             .args(["-D", "-e", "-f"])
             .arg(&config)
             .stdin(Stdio::null())
             .stderr(Stdio::null())
             .spawn()
             .unwrap();
-        while TcpStream::connect(("127.0.0.1", port)).is_err() {
-            std::thread::sleep(Duration::from_millis(10));
-        }
+        wait_for_sshd(&mut process, &pid_file);
         Self { port, process }
     }
 }

@@ -3,6 +3,9 @@
 #![cfg(feature = "fleet")]
 #![allow(clippy::unwrap_used, clippy::panic, reason = "tests")]
 
+#[path = "../../sim/hosts/tests/listeners/address.rs"]
+mod address;
+
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
@@ -48,7 +51,8 @@ impl Up {
 
     fn start_in(home: TempDir, words: &[&str]) -> Self {
         let mut command = launchpad(&home);
-        command.args(["fleet", "up", "--bind", "127.0.0.1", "--directory", "sim"]);
+        let address = address::private_loopback().to_string();
+        command.args(["fleet", "up", "--bind", &address, "--directory", "sim"]);
         command
             .args(words)
             .stdout(Stdio::null())
@@ -323,7 +327,10 @@ fn the_api_of_an_installed_cluster_answers_through_a_host() {
     let mke = text(&told.stdout);
     assert!(mke.contains("3.8.8"), "{mke}{}", text(&told.stderr));
     // Clients dial the first name of the cluster.
-    assert!(mke.contains("https://127.0.0.1/"), "{mke}");
+    let config = std::fs::read_to_string(up.path("ssh_config")).unwrap();
+    let mut words = config.split_whitespace();
+    let address = words.find(|word| word.starts_with("127.")).unwrap();
+    assert!(mke.contains(&format!("https://{address}/")), "{mke}");
 
     // As it was installed: for its listeners, too.
     let mut command = launchpad(&up.home);

@@ -5,6 +5,8 @@
 
 mod bastion;
 mod check;
+#[path = "../../../rig/tests/ssh/port.rs"]
+mod port;
 mod server;
 mod ssh_config;
 mod terminal;

@@ -1,12 +1,10 @@
 //! A private sshd, and a home directory of somebody who may log in to it.
 
 use std::fs;
-use std::net::{TcpListener, TcpStream};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
 
-use crate::SOON;
+use crate::port::{ReservedPort, wait_for_sshd};
 
 /// A running server, and a home directory with a configuration that names it: twice, as a manager
 /// by `ssh`, and as a worker by `openSSH`.
@@ -14,6 +12,7 @@ pub(crate) struct Server {
     pub(crate) home: tempfile::TempDir,
     pub(crate) port: u16,
     process: Child,
+    _reserved: ReservedPort,
 }
 
 /// What a program did.
@@ -37,19 +36,17 @@ impl Server {
         keygen(&home.path().join("host"));
         let (key, authorized) = (home.path().join("key.pub"), home.path().join("authorized"));
         fs::copy(key, authorized).unwrap();
-        let port = free_port();
+        let reserved = ReservedPort::new();
+        let port = reserved.number;
         write_settings(home.path(), port, settings);
         write_configuration(home.path(), port);
-        let process = spawn(home.path());
-        let started = Instant::now();
-        while TcpStream::connect(("127.0.0.1", port)).is_err() {
-            assert!(started.elapsed() < SOON, "sshd does not start");
-            std::thread::sleep(Duration::from_millis(10));
-        }
+        let mut process = spawn(home.path());
+        wait_for_sshd(&mut process, &home.path().join("sshd.pid"));
         Self {
             home,
             port,
             process,
+            _reserved: reserved,
         }
     }
 
@@ -101,17 +98,11 @@ pub(crate) fn keygen(path: &Path) {
     assert!(made.unwrap().success());
 }
 
-/// Returns a port on which nobody listens.
-fn free_port() -> u16 {
-    let listener = TcpListener::bind(("127.0.0.1", 0)).unwrap();
-    listener.local_addr().unwrap().port()
-}
-
 fn write_settings(home: &Path, port: u16, settings: &str) {
     let path = home.display();
     let text = format!(
         "{settings}\nPort {port}\nListenAddress 127.0.0.1\nHostKey {path}/host\n\
-         AuthorizedKeysFile {path}/authorized\nStrictModes no\nUsePAM no\nPidFile none\n\
+         AuthorizedKeysFile {path}/authorized\nStrictModes no\nUsePAM no\nPidFile {path}/sshd.pid\n\
          PermitRootLogin yes\nPrintMotd no\nPrintLastLog no\nLogLevel ERROR\nSetEnv SHLVL=2\n"
     );
     fs::write(home.join("sshd_config"), text).unwrap();

@@ -202,14 +202,24 @@ mod tests {
         assert!(refusal.message.contains("did not answer"), "{refusal}");
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn an_answer_that_came_during_a_pause_counts() {
         let fake = Fake::start(|_| (200, "{}".into()));
         let limit = Duration::from_millis(20);
         let engine = fake.engine().within(limit);
-        let pause = async { std::thread::sleep(limit * 3) };
+        let pause = async {
+            tokio::time::advance(limit * 3).await;
+            // The clock stands still while a task is ready.
+            loop {
+                tokio::task::yield_now().await;
+            }
+        };
 
-        let (answer, ()) = tokio::join!(engine.json("/info"), pause);
+        let answer = tokio::select! {
+            biased;
+            answer = engine.json("/info") => answer,
+            never = pause => never,
+        };
 
         assert!(answer.is_ok(), "{answer:?}");
     }

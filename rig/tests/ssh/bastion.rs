@@ -11,6 +11,7 @@ use rig::{ConnectError, Connection, Connector as _, Endpoint, ExitStatus};
 use tokio::io::{AsyncReadExt as _, copy_bidirectional};
 use tokio::net::{TcpListener, TcpStream};
 
+use crate::port::ReservedPort;
 use crate::server::{Server, failed, user};
 
 /// More than one connection to a bastion carries.
@@ -279,9 +280,8 @@ async fn a_bastion_that_does_not_forward_says_so() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_host_that_the_bastion_does_not_reach_is_named_with_both() {
     let pair = Pair::start();
-    let closed = std::net::TcpListener::bind(("127.0.0.1", 0)).unwrap();
-    let port = closed.local_addr().unwrap().port();
-    drop(closed);
+    let closed = ReservedPort::new();
+    let port = closed.number;
     let endpoint = SshEndpoint {
         port: Some(port),
         ..pair.endpoint()

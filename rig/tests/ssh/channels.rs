@@ -7,6 +7,7 @@ use rig::{Connection, ConnectionError, ExitStatus};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::timeout;
 
+use crate::port::ReservedPort;
 use crate::server::Server;
 
 /// Longer than anything here takes, shorter than a hang is noticed by a person.
@@ -73,18 +74,17 @@ async fn a_lost_connection_is_no_exit_status() {
     assert!(!connection.is_open());
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn a_host_that_falls_silent_is_given_up() {
     let server = Server::start();
-    let mut options = server.options();
-    options.timeouts.keep_alive = Duration::from_millis(300);
-    let connection = server.connect_with(options).await;
+    let connection = server.connect().await;
     let mut process = connection.exec("echo started; sleep 1000").await.unwrap();
     let mut first = [0; 8];
     process.stdout.read_exact(&mut first).await.unwrap();
 
     server.kill_sessions("-STOP");
-    let ended = timeout(SOON, process.exit).await;
+    tokio::time::pause();
+    let ended = timeout(server.options().timeouts.keep_alive * 10, process.exit).await;
     server.kill_sessions("-KILL");
 
     assert!(ended.unwrap().unwrap_err().is_lost());
@@ -133,9 +133,8 @@ async fn streams_lead_where_the_host_can_go() {
 async fn an_address_that_the_host_cannot_reach_is_refused() {
     let server = Server::start();
     let connection = server.connect().await;
-    let closed = std::net::TcpListener::bind(("127.0.0.1", 0)).unwrap();
-    let port = closed.local_addr().unwrap().port();
-    drop(closed);
+    let closed = ReservedPort::new();
+    let port = closed.number;
 
     let refused = connection.dial("127.0.0.1", port).await;
 

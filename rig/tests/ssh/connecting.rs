@@ -13,6 +13,7 @@ use rig::protocol::ssh::{AskPassphrase, SshConnector};
 use rig::{ConnectError, Connector as _, Endpoint};
 use secrecy::SecretString;
 
+use crate::port::ReservedPort;
 use crate::server::{Server, connect, failed, keygen};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -158,9 +159,9 @@ impl AgentOfOpenSsh {
             .spawn()
             .unwrap();
         let started = Instant::now();
-        while !socket.exists() {
+        while std::os::unix::net::UnixStream::connect(socket).is_err() {
             assert!(
-                started.elapsed() < Duration::from_secs(10),
+                started.elapsed() < Duration::from_secs(60),
                 "the agent does not start"
             );
             std::thread::sleep(Duration::from_millis(5));
@@ -450,12 +451,11 @@ async fn a_server_that_hangs_up_is_tried_again() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_closed_port_is_refused() {
     let server = Server::start();
-    let closed = std::net::TcpListener::bind(("127.0.0.1", 0)).unwrap();
+    let closed = ReservedPort::new();
     let endpoint = SshEndpoint {
-        port: Some(closed.local_addr().unwrap().port()),
+        port: Some(closed.number),
         ..server.endpoint()
     };
-    drop(closed);
 
     let error = failed(connect(server.options(), endpoint).await);
 

@@ -4,6 +4,7 @@
 //! | module | holds |
 //! |---|---|
 //! | `server` | a private sshd with a home directory of its own for the client |
+//! | `port` | ports that no other process can take |
 //! | `channels` | processes and streams: windows, floods, lost connections, ends |
 //! | `authentication` | certificates, agents, old keys, passwords |
 //! | `trust` | host certificates, addresses, peers that are no sshd |
@@ -22,5 +23,6 @@ mod channels;
 mod connecting;
 mod host;
 mod openssh;
+mod port;
 mod server;
 mod trust;

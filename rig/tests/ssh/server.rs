@@ -1,12 +1,11 @@
 //! A private sshd, started for one test.
 
 use std::fs;
-use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::{Arc, OnceLock};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use rig::connection::SshEndpoint;
 use rig::observer::Unobserved;
@@ -14,6 +13,8 @@ use rig::protocol::ssh::{SshConnector, SshOptions};
 use rig::redact::Redactor;
 use rig::retry::Backoff;
 use rig::{ConnectError, Connection, Connector as _, Endpoint, Host, HostOptions};
+
+use crate::port::{ReservedPort, wait_for_sshd};
 
 /// The program; servers want to be started by their full path.
 const SSHD: &str = "/usr/sbin/sshd";
@@ -44,6 +45,7 @@ pub(crate) struct Server {
     pub(crate) dir: tempfile::TempDir,
     pub(crate) port: u16,
     process: Child,
+    _reserved: ReservedPort,
 }
 
 impl Server {
@@ -66,8 +68,13 @@ impl Server {
         keygen(&path.join(".ssh/id_ed25519"), "ed25519", &[]);
         let public = fs::read(path.join(".ssh/id_ed25519.pub")).unwrap();
         fs::write(path.join("authorized"), public).unwrap();
-        let (process, port) = launch(path, settings);
-        Self { dir, port, process }
+        let reserved = ReservedPort::new();
+        Self {
+            process: spawn(path, reserved.number, settings),
+            dir,
+            port: reserved.number,
+            _reserved: reserved,
+        }
     }
 
     /// Accepts one more key.
@@ -87,14 +94,12 @@ impl Server {
             keygen(&self.path(&format!("host_{kind}")), kind, &[]);
         }
         self.process = spawn(self.dir.path(), self.port, "");
-        wait_for(self.port);
     }
 
     /// Stops the server and starts it anew on the same port, with further settings.
     pub(crate) fn restart_with(&mut self, settings: &str) {
         self.stop();
         self.process = spawn(self.dir.path(), self.port, settings);
-        wait_for(self.port);
     }
 
     /// Stops the server.
@@ -243,23 +248,13 @@ pub(crate) fn keygen(path: &Path, kind: &str, arguments: &[&str]) {
     assert!(output.status.success(), "{output:?}");
 }
 
-/// Starts a server on a port that is free.
-fn launch(dir: &Path, settings: &str) -> (Child, u16) {
-    let listener = TcpListener::bind(("127.0.0.1", 0)).unwrap();
-    let port = listener.local_addr().unwrap().port();
-    drop(listener);
-    let process = spawn(dir, port, settings);
-    wait_for(port);
-    (process, port)
-}
-
 fn spawn(dir: &Path, port: u16, settings: &str) -> Child {
     let home = dir.display();
     // The first value of a setting counts.
     let text = format!(
         "{settings}\nPort {port}\nListenAddress 127.0.0.1\nHostKey {home}/host_ed25519\n\
          HostKey {home}/host_rsa\nAuthorizedKeysFile {home}/authorized\nStrictModes no\n\
-         UsePAM no\nPidFile none\nPasswordAuthentication no\nKbdInteractiveAuthentication no\n\
+         UsePAM no\nPidFile {home}/sshd.pid\nPasswordAuthentication no\nKbdInteractiveAuthentication no\n\
          PermitRootLogin yes\nPrintMotd no\nLogLevel ERROR\n{NO_RC}\n"
     );
     let config = dir.join("sshd_config");
@@ -269,24 +264,14 @@ fn spawn(dir: &Path, port: u16, settings: &str) -> Child {
         // Where the server's child without rights lives; a packaged service makes it itself.
         fs::create_dir_all("/run/sshd").unwrap();
     }
-    Command::new(SSHD)
+    let mut process = Command::new(SSHD)
         .args(["-D", "-e", "-f"])
         .arg(&config)
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .stderr(Stdio::null())
         .spawn()
-        .unwrap_or_else(|error| panic!("{SSHD} is needed: {error}; run `./dev test`"))
-}
-
-fn wait_for(port: u16) {
-    let address = SocketAddr::from(([127, 0, 0, 1], port));
-    let started = Instant::now();
-    while TcpStream::connect(address).is_err() {
-        assert!(
-            started.elapsed() < Duration::from_secs(20),
-            "sshd does not start"
-        );
-        std::thread::sleep(Duration::from_millis(10));
-    }
+        .unwrap_or_else(|error| panic!("{SSHD} is needed: {error}; run `./dev test`"));
+    wait_for_sshd(&mut process, &dir.join("sshd.pid"));
+    process
 }

@@ -11,6 +11,7 @@ use rig::{ConnectError, Connector as _, Endpoint};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 
+use crate::port::ReservedPort;
 use crate::server::{Server, connect, failed, keygen};
 
 /// Has the host keys of a server signed; returns the line of the authority's key.
@@ -356,7 +357,7 @@ async fn a_peer_that_is_no_sshd_is_told_from_one_that_is_busy() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_time_to_connect_is_that_of_ssh_config() {
     let server = Server::start();
-    let text = "ConnectTimeout 1\nServerAliveInterval 0\n";
+    let text = "ConnectTimeout 60\nServerAliveInterval 0\n";
     fs::write(server.path(".ssh/config"), text).unwrap();
     let mut options = server.options();
     options.timeouts.connect = Duration::ZERO;
@@ -370,7 +371,13 @@ async fn the_time_to_connect_is_that_of_ssh_config() {
 async fn what_is_passed_over_in_ssh_config_is_known() {
     let server = Server::start();
     let config = server.path(".ssh/config");
-    fs::write(&config, "Match exec \"touch %d/ran\"\nPort 1\n").unwrap();
+    let closed = ReservedPort::new();
+    let port = closed.number;
+    fs::write(
+        &config,
+        format!("Match exec \"touch %d/ran\"\nPort {port}\n"),
+    )
+    .unwrap();
     let mut endpoint = server.endpoint();
     let ran = server.path("ran");
 
@@ -392,5 +399,5 @@ async fn what_is_passed_over_in_ssh_config_is_known() {
         (Path::new(&config), 1)
     );
     assert!(ran.exists(), "{error}");
-    assert!(error.to_string().contains(":1"), "{error}");
+    assert!(error.to_string().contains(&format!(":{port}")), "{error}");
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rig::connection::{ExitStatus, Interactive, Terminal, TerminalSize};
+use rig::protocol::winrm::WinRmTimeouts;
 use rig::{Command, Connection, ConnectionError, Endpoint, Host};
 use sha2::{Digest as _, Sha256};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -87,7 +88,11 @@ async fn much_output_arrives_whole() {
 #[tokio::test]
 async fn a_silent_command_outlives_the_time_of_a_request() {
     let peer = Peer::start().await;
-    let connection = peer.connect().await;
+    let timeouts = WinRmTimeouts {
+        output: Duration::from_secs(1),
+        ..WinRmTimeouts::default()
+    };
+    let connection = peer.connect_with(timeouts).await;
 
     let ended = run(&connection, "silent 2.2", b"").await;
 
@@ -97,17 +102,22 @@ async fn a_silent_command_outlives_the_time_of_a_request() {
 #[tokio::test]
 async fn a_command_that_nobody_waits_for_is_interrupted_and_then_ended() {
     let peer = Peer::start().await;
-    let connection = peer.connect().await;
 
-    for line in ["wait", "stubborn"] {
+    // `wait` exits when it is interrupted, so its limit must never expire. That of `stubborn` always does.
+    for (line, seconds, outcome) in [("wait", 600, "freed"), ("stubborn", 1, "terminated")] {
+        let timeouts = WinRmTimeouts {
+            patience: Duration::from_secs(seconds),
+            ..WinRmTimeouts::default()
+        };
+        let connection = peer.connect_with(timeouts).await;
         let mut process = connection.exec(line).await.unwrap();
         let mut ready = [0; 5];
         process.stdout.read_exact(&mut ready).await.unwrap();
         drop(process);
 
         peer.expect(&format!("interrupted {line}")).await;
+        peer.expect(&format!("{outcome} {line}")).await;
     }
-    peer.expect("terminated stubborn").await;
     assert_eq!(peer.count("terminated wait"), 0);
 }
 
@@ -179,18 +189,34 @@ async fn a_quota_is_named_with_the_command_that_raises_it() {
 async fn commands_run_at_the_same_time() {
     let peer = Peer::start().await;
     let connection = peer.connect().await;
-    let started = tokio::time::Instant::now();
 
-    let runs = (0..5).map(|_| run(&connection, "silent 0.5", b""));
-    let ended = futures_util::future::join_all(runs).await;
+    // Each command runs until it is dropped.
+    let starts = (0..5).map(|_| async {
+        let mut process = connection.exec("wait").await.unwrap();
+        process.stdout.read_exact(&mut [0; 5]).await.unwrap();
+        process
+    });
+    let all = futures_util::future::join_all(starts);
+    let running = tokio::time::timeout(Duration::from_secs(60), all).await;
 
-    assert!(ended.iter().all(|ended| ended.stdout == b"at last"));
-    assert!(started.elapsed() < Duration::from_secs(2));
+    assert!(running.is_ok(), "a command waited for another one");
     assert_eq!(peer.count("shell made"), 1);
 }
 
-#[tokio::test]
+/// Advances a paused clock in steps of 1 ms, so that a stall of the test does not expire the client's short timeouts.
+async fn tick() {
+    let step = Duration::from_millis(1);
+    loop {
+        // The clock does not advance by itself while a blocking task runs.
+        let sleep = tokio::task::spawn_blocking(move || std::thread::sleep(step));
+        sleep.await.unwrap();
+        tokio::time::advance(step).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_command_takes_six_round_trips_after_the_login() {
+    tokio::spawn(tick());
     let peer = Peer::own(Wants::default()).await;
     let connection = peer.connect().await;
 

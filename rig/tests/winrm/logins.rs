@@ -78,9 +78,8 @@ async fn a_wrong_password_is_sent_once_for_all_hosts() {
 async fn a_host_without_a_listener_says_how_to_make_one() {
     let peer = Peer::start().await;
     let mut endpoint = peer.endpoint();
-    let free = std::net::TcpListener::bind(("127.0.0.1", 0)).unwrap();
-    endpoint.port = free.local_addr().unwrap().port();
-    drop(free);
+    let closed = crate::port::ReservedPort::new();
+    endpoint.port = closed.number;
 
     let error = failure(&connector(), endpoint).await;
 

@@ -23,6 +23,8 @@ mod https;
 mod logins;
 mod others;
 mod peer;
+#[path = "../ssh/port.rs"]
+mod port;
 mod program;
 #[path = "../ssh/server.rs"]
 #[allow(dead_code, reason = "the tests of SSH use more of it")]

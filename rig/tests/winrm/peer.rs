@@ -112,7 +112,7 @@ impl Peer {
         while self.count(what) == 0 {
             let told = self.told.lock().unwrap().join("\n");
             assert!(
-                started.elapsed() < Duration::from_secs(10),
+                started.elapsed() < Duration::from_secs(60),
                 "`{what}` did not happen, but\n{told}"
             );
             tokio::time::sleep(Duration::from_millis(5)).await;
@@ -135,7 +135,15 @@ impl Peer {
 
     /// Connects with NTLM.
     pub(crate) async fn connect(&self) -> Arc<dyn Connection> {
-        let connecting = connector().connect(&Endpoint::WinRm(self.endpoint())).await;
+        self.connect_with(WinRmTimeouts::default()).await
+    }
+
+    /// Connects with NTLM and the given timeouts.
+    pub(crate) async fn connect_with(&self, timeouts: WinRmTimeouts) -> Arc<dyn Connection> {
+        let mut options = options(direct_network());
+        options.timeouts = timeouts;
+        let connector = WinRmConnector::new(options);
+        let connecting = connector.connect(&Endpoint::WinRm(self.endpoint())).await;
         match connecting {
             Ok(connection) => connection,
             Err(error) => panic!("{error}; {error:?}"),
@@ -143,21 +151,23 @@ impl Peer {
     }
 }
 
-/// Returns what makes connections: its limits are short.
+/// Returns a connector with the default timeouts.
 pub(crate) fn connector() -> WinRmConnector {
-    let home = std::env::temp_dir();
-    let ssh = SshConnector::new(SshOptions::for_home(&home, Arc::new(SystemTime::now)));
-    connector_over(Network::new(ssh, &std::collections::BTreeMap::new()))
+    connector_over(direct_network())
 }
 
 pub(crate) fn connector_over(network: Network) -> WinRmConnector {
-    let mut options = WinRmOptions::new(Arc::new(network), Arc::new(SystemTime::now));
-    options.timeouts = WinRmTimeouts {
-        output: Duration::from_secs(1),
-        patience: Duration::from_millis(200),
-        ..WinRmTimeouts::default()
-    };
-    WinRmConnector::new(options)
+    WinRmConnector::new(options(network))
+}
+
+fn direct_network() -> Network {
+    let home = std::env::temp_dir();
+    let ssh = SshConnector::new(SshOptions::for_home(&home, Arc::new(SystemTime::now)));
+    Network::new(ssh, &std::collections::BTreeMap::new())
+}
+
+fn options(network: Network) -> WinRmOptions {
+    WinRmOptions::new(Arc::new(network), Arc::new(SystemTime::now))
 }
 
 /// Returns the error of a connection attempt that must fail.

@@ -117,8 +117,10 @@ async fn a_host_that_restarts_has_to_be_connected_to_again() {
     let connection = connection.unwrap_or_else(|error| panic!("{error}"));
 
     power.send_replace(false);
-    // Gives the client time to notice that. If it does not, the test passes without proving as much.
-    tokio::time::sleep(Duration::from_millis(50)).await;
+    // Each open connection of the relay has a receiver, and so has its listener.
+    while power.receiver_count() > 1 {
+        tokio::time::sleep(Duration::from_millis(1)).await;
+    }
     let started = connection.exec("hostname").await;
 
     // Otherwise the next command would use it as well, and fail without any patience.

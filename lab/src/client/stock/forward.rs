@@ -1,10 +1,10 @@
 //! HTTPS through ports that `ssh` forwards: the API of MKE, and a registry.
 
-use std::net::TcpListener;
 use std::path::PathBuf;
 
 use anyhow::{Context, Result};
 use sha2::{Digest, Sha256};
+use tokio::net::TcpSocket;
 
 use super::super::{Bench, ensure_same, ensure_so};
 use crate::command::Cmd;
@@ -31,7 +31,11 @@ impl Forwarded {
         authority: PathBuf,
     ) -> Result<Self> {
         let socket = bench.path("forward");
-        let port = TcpListener::bind("127.0.0.1:0")?.local_addr()?.port();
+        // Reserves the port until `ssh`, which also sets `SO_REUSEADDR`, listens on it.
+        let reserved = TcpSocket::new_v4()?;
+        reserved.set_reuseaddr(true)?;
+        reserved.bind(([127, 0, 0, 1], 0).into())?;
+        let port = reserved.local_addr()?.port();
         let line = format!(
             "{} -o ExitOnForwardFailure=yes -M -S {} -f -N -L {port}:{target}:443 m1 \
              >/dev/null 2>&1 </dev/null",

@@ -4,16 +4,15 @@ use std::fs;
 use std::os::unix::fs::{FileTypeExt as _, PermissionsExt as _};
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 
 use async_trait::async_trait;
 use rig::connection::OpenSshEndpoint;
 use rig::protocol::openssh::{Answering, AskPrompt, OpenSshConnector};
 use rig::{ConnectError, Connector as _, Endpoint, ExitStatus};
 use secrecy::SecretString;
-use tokio::time::timeout;
 
 use super::{Client, status};
+use crate::port::ReservedPort;
 use crate::server::{Server, keygen, user};
 
 /// Nobody is asked here: the program answers by itself.
@@ -38,8 +37,10 @@ async fn connecting_that_is_given_up_leaves_nothing_behind() {
 
     let connector = OpenSshConnector::new(client.options());
     let endpoint = Endpoint::OpenSsh(endpoint);
-    let connecting = connector.connect(&endpoint);
-    let _ = timeout(Duration::from_secs(1), connecting).await;
+    let _accepted = tokio::select! {
+        _ = connector.connect(&endpoint) => panic!("the attempt ended by itself"),
+        accepted = silent.accept() => accepted.unwrap(),
+    };
 
     drop(connector);
     client.assert_nothing_is_left().await;
@@ -222,9 +223,8 @@ async fn new_host_keys_are_accepted_once_and_changed_ones_never() {
 async fn what_is_wrong_with_the_way_there_has_its_own_error() {
     let server = Server::start();
     let client = Client::of(&server);
-    let closed = std::net::TcpListener::bind(("127.0.0.1", 0)).unwrap();
-    let port = closed.local_addr().unwrap().port();
-    drop(closed);
+    let closed = ReservedPort::new();
+    let port = closed.number;
     let refused = OpenSshEndpoint {
         port: Some(port),
         ..client.endpoint()

@@ -3,6 +3,7 @@
 //! | module | holds |
 //! |---|---|
 //! | `setup` | a fleet that listens, and the clients of the system |
+//! | `address` | a loopback address for each fleet |
 //! | `exec` | commands: their streams, their ends |
 //! | `login` | who gets in |
 //! | `terminal` | shells that somebody types to |
@@ -16,6 +17,7 @@
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "tests")]
 
+mod address;
 mod exec;
 mod forward;
 mod login;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io::Write as _;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
@@ -126,7 +126,7 @@ impl Setup {
             });
             let fleet = fleet.await.unwrap();
             let opening = Opening {
-                bind: Bind::All(IpAddr::from([127, 0, 0, 1])),
+                bind: Bind::All(crate::address::private_loopback()),
                 port: 0,
                 most: plan.most,
                 most_of_host: plan.most,

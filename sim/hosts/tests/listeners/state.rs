@@ -14,6 +14,22 @@ use crate::setup::{Plan, Setup, finish};
 
 const FIRST: HostId = HostId(0);
 
+/// Waits until the TCP handshake times out. The kernel answers it, so unlike the banner, load cannot delay it.
+fn wait_until_packets_are_dropped(setup: &Setup) {
+    let message = format!("port {}: Connection timed out", setup.address().port());
+    setup.until("packets are dropped", || {
+        let answer = setup.ssh(&["-o", "ConnectTimeout=1", "m1", "true"]);
+        answer.err.contains(&message)
+    });
+}
+
+fn wait_for_note(setup: &Setup, words: &str) {
+    setup.until(words, || {
+        let mut notes = setup.notes.lock().unwrap();
+        std::iter::from_fn(|| notes.try_recv().ok()).any(|note| note.what.contains(words))
+    });
+}
+
 #[test]
 fn nothing_listens_where_the_server_is_stopped_until_it_is_started() {
     let setup = Setup::open();
@@ -81,10 +97,7 @@ fn a_client_of_a_host_that_is_filtered_waits_for_a_connection_that_never_comes()
     let setup = Setup::open();
     setup.fleet.trouble(FIRST, Trouble::Filtered, true);
 
-    setup.until("packets vanish", || {
-        let answer = setup.ssh(&["-o", "ConnectTimeout=1", "m1", "true"]);
-        answer.err.contains("Connection timed out")
-    });
+    wait_until_packets_are_dropped(&setup);
 
     setup.fleet.trouble(FIRST, Trouble::Filtered, false);
     setup.until("it is over", || {
@@ -146,9 +159,7 @@ fn a_host_that_is_frozen_says_nothing_until_it_is_not() {
         output.read_exact(&mut piece).unwrap();
         sender.send(piece).unwrap();
     });
-    setup.until("the listener is closed", || {
-        setup.ssh(&["-o", "ConnectTimeout=1", "m1", "true"]).status == Some(255)
-    });
+    wait_until_packets_are_dropped(&setup);
     input.write_all(b"b\n").unwrap();
     assert!(receiver.recv_timeout(Duration::from_millis(300)).is_err());
 
@@ -225,44 +236,34 @@ fn too_many_sessions_are_refused_one_by_one() {
 }
 
 #[test]
-fn the_fleet_outlives_garbage_half_open_connections_and_crowds() {
+fn the_fleet_survives_garbage_and_too_many_connections() {
     let setup = Setup::with(Plan {
         most: 200,
-        ..Plan::with_sshd("LoginGraceTime 1\nMaxStartups 300\n")
+        ..Plan::with_sshd("MaxStartups 300\n")
     });
     let mut garbage = TcpStream::connect(setup.address()).unwrap();
     garbage.write_all(&[0xff; 70_000]).unwrap_or(());
-    let silent = TcpStream::connect(setup.address()).unwrap();
     let crowd: Vec<TcpStream> = (0..400)
         .filter_map(|_| TcpStream::connect(setup.address()).ok())
         .collect();
 
-    setup.until("the silent one is thrown out", || {
-        silent
-            .set_read_timeout(Some(Duration::from_millis(50)))
-            .unwrap();
-        let mut all = Vec::new();
-        (&silent).read_to_end(&mut all).is_ok()
-    });
+    wait_for_note(&setup, "as many connections");
     drop(crowd);
+
     setup.until("there is room again", || {
         setup.ssh(&["m1", "true"]).status == Some(0)
     });
+}
 
-    let mut notes = Vec::new();
-    while let Ok(note) = setup.notes.lock().unwrap().try_recv() {
-        notes.push(note.what);
-    }
-    assert!(
-        notes.iter().any(|note| note.contains("LoginGraceTime")),
-        "{notes:?}"
-    );
-    assert!(
-        notes
-            .iter()
-            .any(|note| note.contains("as many connections")),
-        "{notes:?}"
-    );
+#[test]
+fn a_silent_client_is_disconnected_after_the_login_grace_time() {
+    let setup = Setup::with(Plan::with_sshd("LoginGraceTime 1\n"));
+    let mut silent = TcpStream::connect(setup.address()).unwrap();
+    silent.set_read_timeout(Some(crate::setup::SOON)).unwrap();
+
+    silent.read_to_end(&mut Vec::new()).unwrap();
+
+    wait_for_note(&setup, "LoginGraceTime");
 }
 
 #[test]

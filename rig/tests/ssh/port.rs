@@ -1,0 +1,40 @@
+//! Ports for tests that no other process can take. The tests of `launchpad` and its benchmarks include this file, too.
+
+use std::path::Path;
+use std::process::Child;
+use std::time::{Duration, Instant};
+
+use tokio::net::TcpSocket;
+
+/// A loopback port that is bound, but does not listen.
+///
+/// Connections to it are refused, and Linux assigns it to no other socket. A server that asks for its number and sets
+/// `SO_REUSEADDR`, as sshd and `TcpListener` do, can listen on it, stop, and listen again.
+pub(crate) struct ReservedPort {
+    pub(crate) number: u16,
+    _socket: TcpSocket,
+}
+
+impl ReservedPort {
+    pub(crate) fn new() -> Self {
+        let socket = TcpSocket::new_v4().unwrap();
+        socket.set_reuseaddr(true).unwrap();
+        socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+        Self {
+            number: socket.local_addr().unwrap().port(),
+            _socket: socket,
+        }
+    }
+}
+
+/// Waits until sshd listens, which is when it writes its `PidFile`. Removes the file for the next start.
+///
+/// A test connection would make sshd fork, and the child can keep the listener open after sshd was killed.
+pub(crate) fn wait_for_sshd(sshd: &mut Child, pid_file: &Path) {
+    let deadline = Instant::now() + Duration::from_secs(60);
+    while std::fs::remove_file(pid_file).is_err() {
+        assert_eq!(sshd.try_wait().unwrap(), None, "sshd exited");
+        assert!(Instant::now() < deadline, "sshd did not start");
+        std::thread::sleep(Duration::from_millis(10));
+    }
+}
