@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use futures_util::FutureExt as _;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _, BufReader};
 use tokio::sync::OwnedSemaphorePermit;
 use zeroize::Zeroizing;
@@ -83,7 +84,7 @@ impl Start {
             stderr,
             exit,
         } = self.process;
-        let mut stdout = BufReader::with_capacity(READ_AT_ONCE, stdout);
+        let exit = exit.shared();
         let mut stderr = BufReader::with_capacity(READ_AT_ONCE / 2, stderr);
         let mut remote = Remote::new(self.connection, self.dialect, self.privilege);
         let program = self.program;
@@ -108,15 +109,16 @@ impl Start {
                 // It is told on standard output.
                 let mut nowhere = None;
                 tokio::try_join!(
-                    skip_to_mark(&mut stdout, mark, &mut remote.process_id),
+                    remote.read_process_id(stdout, exit.clone(), mark),
                     skip_to_mark(&mut stderr, mark, &mut nowhere),
                 )
             };
             tokio::join!(write, read).1
         };
-        let begun = begun
+        let ((on_stdout, stdout), on_stderr) = begun
             .await
             .map_err(|error| lost(ConnectionError::Io(Arc::new(error))))?;
+        let begun = (on_stdout, on_stderr);
         if !matches!(begun, (Before::Mark(_), Before::Mark(_))) {
             // A connection that broke is told as that, and not as a shell that says nothing.
             let status = exit.await.map_err(lost)?;
@@ -138,7 +140,7 @@ impl Start {
             stdout: Box::new(stdout),
             stderr: Box::new(stderr),
             ending: AttachedEnding {
-                exit,
+                exit: exit.boxed(),
                 remote,
                 shown,
                 _session: self.session,

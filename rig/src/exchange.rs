@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use tokio::io::{
     AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, AsyncWriteExt as _, BufReader,
 };
@@ -103,10 +105,11 @@ impl Exchange<'_> {
             let line = printable(&redactor.apply(&text));
             observer.observe(Observation::OutputLine { id, output, line });
         };
-        let process_id = &mut self.remote.process_id;
+        let exit = exit.shared();
+        let announced = self.remote.read_process_id(stdout, exit.clone(), mark);
         let read_stdout = async {
-            let mut reader = BufReader::with_capacity(READ_AT_ONCE, stdout);
-            let greeting = match skip_to_mark(&mut reader, mark, process_id).await? {
+            let (before, mut reader) = announced.await?;
+            let greeting = match before {
                 Before::Mark(greeting) => greeting,
                 Before::End(printed) => return Ok(Err(printed)),
             };
@@ -182,13 +185,21 @@ fn lines_of(text: &str) -> String {
     lines.join("\n")
 }
 
+/// The standard output of a process.
+type Stdout = BufReader<Box<dyn AsyncRead + Send + Unpin>>;
+
+/// Reads standard output up to the mark and the process id.
+type Announcement = BoxFuture<'static, std::io::Result<(Before, Option<u32>, Stdout)>>;
+
 /// The process group of a command on its host: dropped before it is over, it is ended.
 pub(crate) struct Remote {
     connection: Arc<dyn Connection>,
     dialect: Dialect,
     privilege: Option<Privilege>,
     /// The id of its shell on the host, once that is known.
-    pub(crate) process_id: Option<u32>,
+    process_id: Option<u32>,
+    /// Set while the id is being read. It outlives a cancelled caller, because the command may already be running.
+    announcement: Option<Announcement>,
     over: bool,
 }
 
@@ -204,8 +215,32 @@ impl Remote {
             dialect,
             privilege,
             process_id: None,
+            announcement: None,
             over: false,
         }
+    }
+
+    /// Reads standard output up to the mark, and records the process id. Holds `exit` until then, because dropping it
+    /// closes the channel.
+    pub(crate) async fn read_process_id(
+        &mut self,
+        stdout: Box<dyn AsyncRead + Send + Unpin>,
+        exit: impl Send + 'static,
+        mark: &str,
+    ) -> std::io::Result<(Before, Stdout)> {
+        let mark = mark.to_owned();
+        let announcement = Box::pin(async move {
+            let mut reader = BufReader::with_capacity(READ_AT_ONCE, stdout);
+            let mut process_id = None;
+            let before = skip_to_mark(&mut reader, &mark, &mut process_id).await?;
+            drop(exit);
+            Ok((before, process_id, reader))
+        });
+        let announced = self.announcement.insert(announcement).await;
+        self.announcement = None;
+        let (before, process_id, reader) = announced?;
+        self.process_id = process_id;
+        Ok((before, reader))
     }
 
     /// Takes note that nothing has to be ended any more.
@@ -215,24 +250,35 @@ impl Remote {
 
     /// Ends the process group.
     pub(crate) async fn end(&mut self) {
+        self.ending().await;
+    }
+
+    /// Returns a future that waits for the process id if it has not arrived yet, and ends the process group.
+    fn ending(&mut self) -> impl Future<Output = ()> + use<> {
         self.over = true;
-        let Some(process_id) = self.process_id else {
-            return;
-        };
-        let program = self.dialect.end_group(process_id, self.privilege);
-        end_group(Arc::clone(&self.connection), self.dialect, program).await;
+        let (mut process_id, announcement) = (self.process_id, self.announcement.take());
+        let connection = Arc::clone(&self.connection);
+        let (dialect, privilege) = (self.dialect, self.privilege);
+        async move {
+            if let Some(announcement) = announcement
+                && let Ok(Ok((_, late, _))) = tokio::time::timeout(ENDING, announcement).await
+            {
+                process_id = late;
+            }
+            if let Some(process_id) = process_id {
+                let program = dialect.end_group(process_id, privilege);
+                end_group(connection, dialect, program).await;
+            }
+        }
     }
 }
 
 impl Drop for Remote {
     fn drop(&mut self) {
-        let (Some(process_id), false) = (self.process_id, self.over) else {
-            return;
-        };
-        let program = self.dialect.end_group(process_id, self.privilege);
-        if let Ok(runtime) = tokio::runtime::Handle::try_current() {
-            let connection = Arc::clone(&self.connection);
-            runtime.spawn(end_group(connection, self.dialect, program));
+        if !self.over
+            && let Ok(runtime) = tokio::runtime::Handle::try_current()
+        {
+            runtime.spawn(self.ending());
         }
     }
 }

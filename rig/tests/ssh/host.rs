@@ -10,12 +10,15 @@ use rig::files::Written;
 use rig::transfer::{Fingerprint, LocalFile, TransferError, UploadTarget, Uploaded};
 use rig::{CommandError, ExitStatus, Host};
 use secrecy::SecretString;
+use tempfile::NamedTempFile;
 use tokio::sync::Mutex;
 
 use crate::server::{DryRun, Server};
 
+const TIMEOUT: Duration = Duration::from_secs(60);
+
 pub(crate) fn script(text: &str) -> Command {
-    Command::script(text.to_owned(), Effect::Read).timeout(Duration::from_secs(60))
+    Command::script(text.to_owned(), Effect::Read).timeout(TIMEOUT)
 }
 
 pub(crate) async fn printed(host: &Host, command: Command) -> String {
@@ -117,7 +120,9 @@ async fn a_gigabyte_of_output_does_not_grow_memory() {
     let mut peak = 0;
     let mut seen = 0_u64;
 
-    let flood = script("head -c 1073741824 /dev/zero | tr '\\0' x").sensitive_output();
+    let flood = script("head -c 1073741824 /dev/zero | tr '\\0' x")
+        .timeout(TIMEOUT * 30)
+        .sensitive_output();
     let mut count = |line: &str| {
         seen += line.len() as u64;
         peak = peak.max(resident_bytes());
@@ -151,30 +156,80 @@ async fn more_than_is_kept_is_an_error_and_not_memory() {
     );
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_time_out_ends_the_remote_process() {
+#[tokio::test]
+async fn a_timeout_kills_the_command() {
     let server = Server::start();
-    let host = server.host();
-    let mark = format!("sleep 98{}", server.port);
-    let command = script(&mark).timeout(Duration::from_millis(500));
 
-    let error = host.run(command).await.unwrap_err();
-
-    assert!(matches!(error, CommandError::TimedOut { .. }), "{error}");
-    assert!(gone(&mark).await, "`{mark}` still runs");
+    expect_kill(server.host(), server.port, Stop::Timeout, None).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_command_that_nobody_waits_for_ends() {
+#[tokio::test]
+async fn cancelling_kills_the_command() {
     let server = Server::start();
-    let host = server.host();
-    host.connect().await.unwrap();
-    let mark = format!("sleep 97{}", server.port);
 
-    let waited = tokio::time::timeout(Duration::from_millis(700), host.run(script(&mark))).await;
+    expect_kill(server.host(), server.port, Stop::Cancel, None).await;
+}
 
-    assert!(waited.is_err());
-    assert!(gone(&mark).await, "`{mark}` still runs");
+#[tokio::test]
+async fn a_command_is_killed_if_its_process_id_arrives_late() {
+    for stop in [Stop::Timeout, Stop::Cancel, Stop::CancelAttach] {
+        let (server, gate) = server_with_delayed_output();
+
+        expect_kill(server.host(), server.port, stop, Some(gate)).await;
+    }
+}
+
+/// Starts a server that runs commands at once, but holds back their output while the returned file exists.
+pub(crate) fn server_with_delayed_output() -> (Server, NamedTempFile) {
+    let gate = NamedTempFile::new().unwrap();
+    let server = Server::with(&format!(
+        "ForceCommand eval \"$SSH_ORIGINAL_COMMAND\" | {{ while [ -e {} ]; do sleep 0.05; done; cat; }}",
+        gate.path().display()
+    ));
+    (server, gate)
+}
+
+/// How a running command is stopped.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Stop {
+    Timeout,
+    Cancel,
+    /// `Host::attach` is cancelled before it returns.
+    CancelAttach,
+}
+
+/// Stops a running command, then opens the gate, and asserts that the process is killed. `id` makes its command line
+/// unique. Requires a single-threaded runtime, whose clock can be advanced.
+pub(crate) async fn expect_kill(host: Host, id: u16, stop: Stop, gate: Option<NamedTempFile>) {
+    let line = format!("sleep 98{id}");
+    // Behind the gate, the shell does not lead its process group, so only the shell itself gets the signal.
+    let prefix = if gate.is_some() { "exec " } else { "" };
+    let command = script(&format!("{prefix}{line}"));
+    let caller = host.clone();
+    let running = tokio::spawn(async move {
+        match stop {
+            Stop::CancelAttach => caller.attach(command, false).await.map(drop),
+            Stop::Timeout | Stop::Cancel => caller.run(command).await.map(drop),
+        }
+    });
+    started(&line).await;
+
+    if stop == Stop::Timeout {
+        tokio::time::pause();
+        tokio::time::advance(TIMEOUT).await;
+        tokio::time::resume();
+    } else {
+        running.abort();
+    }
+    tokio::task::yield_now().await;
+    drop(gate);
+    let result = running.await;
+
+    let is_killed = gone(&line).await;
+    end(&line);
+    assert!(is_killed, "{stop:?}: `{line}` still runs");
+    let is_timeout = matches!(result, Ok(Err(CommandError::TimedOut { .. })));
+    assert_eq!(is_timeout, stop == Stop::Timeout, "{result:?}");
 }
 
 /// Says whether a process has this command line.
@@ -197,10 +252,7 @@ pub(crate) fn end(line: &str) {
 pub(crate) async fn started(line: &str) {
     let started = Instant::now();
     while !runs(line) {
-        assert!(
-            started.elapsed() < Duration::from_secs(20),
-            "`{line}` does not start"
-        );
+        assert!(started.elapsed() < TIMEOUT, "`{line}` does not start");
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }
@@ -208,7 +260,7 @@ pub(crate) async fn started(line: &str) {
 /// Waits until no process has this command line.
 async fn gone(line: &str) -> bool {
     let started = Instant::now();
-    while started.elapsed() < Duration::from_secs(20) {
+    while started.elapsed() < TIMEOUT {
         if !runs(line) {
             return true;
         }

@@ -1,10 +1,8 @@
 //! Processes, streams and commands over the master.
 
-use std::time::Duration;
-
 use rig::command::{Command, Effect};
 use rig::files::Written;
-use rig::{CommandError, ConnectionError, ExitStatus};
+use rig::{ConnectionError, ExitStatus};
 use secrecy::SecretString;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::timeout;
@@ -14,7 +12,10 @@ use crate::attached::{expect_a_terminal_to_change_its_size, expect_keys_to_be_si
 use crate::channels::{
     expect_a_writer_to_end, expect_many_processes, expect_unread_output_to_stop_nobody,
 };
-use crate::host::{end, printed, runs, script, started, upload};
+use crate::host::{
+    Stop, end, expect_kill, printed, script, server_with_delayed_output, started, upload,
+};
+use crate::port::ReservedPort;
 use crate::server::Server;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -180,18 +181,20 @@ async fn commands_files_and_secrets_go_the_same_way_as_over_our_own_ssh() {
     assert_eq!(lines, 100_000);
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_command_that_takes_too_long_is_ended_on_the_host() {
+#[tokio::test]
+async fn a_timeout_kills_the_command() {
     let server = Server::start();
     let client = Client::of(&server);
-    let host = client.host();
-    let mark = format!("sleep 93{}", server.port);
-    let command = Command::script(mark.clone(), Effect::Change).timeout(Duration::from_secs(1));
 
-    let error = host.run(command).await.unwrap_err();
+    expect_kill(client.host(), server.port, Stop::Timeout, None).await;
+}
 
-    assert!(matches!(error, CommandError::TimedOut { .. }), "{error}");
-    assert!(!runs(&mark), "{mark} goes on");
+#[tokio::test]
+async fn a_command_is_killed_if_its_process_id_arrives_late() {
+    let (server, gate) = server_with_delayed_output();
+    let client = Client::of(&server);
+
+    expect_kill(client.host(), server.port, Stop::Timeout, Some(gate)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -218,7 +221,9 @@ async fn a_lost_connection_is_no_status_and_the_next_command_connects_anew() {
 async fn a_host_that_falls_silent_is_given_up() {
     let server = Server::start();
     let client = Client::of(&server);
-    let endpoint = client.endpoint_with(&[("ServerAliveInterval", "1")]);
+    // The clock of `ssh` cannot be paused, and the limit also applies before the server is stopped.
+    let endpoint =
+        client.endpoint_with(&[("ServerAliveInterval", "1"), ("ServerAliveCountMax", "15")]);
     let connection = client.connect_to(endpoint).await.unwrap();
     let mut process = connection.exec("echo started; sleep 1000").await.unwrap();
     let mut first = [0; 8];
@@ -276,9 +281,8 @@ async fn streams_lead_where_the_host_can_go_and_a_broken_one_is_no_end() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_address_that_the_host_cannot_or_may_not_reach_is_refused() {
-    let closed = std::net::TcpListener::bind(("127.0.0.1", 0)).unwrap();
-    let port = closed.local_addr().unwrap().port();
-    drop(closed);
+    let closed = ReservedPort::new();
+    let port = closed.number;
     for (settings, words) in [("", "refused"), ("AllowTcpForwarding no", "prohibited")] {
         let server = Server::with(settings);
         let client = Client::of(&server);
