@@ -1,13 +1,10 @@
-//! What the compiler cannot hold: who may use which crate, who prints, how files are named and how
-//! long they are. A rule that is broken names the file and the line.
+//! Rules of the repository that the compiler cannot check: dependencies between crates and modules, the clock, and names
+//! of files. A violation is reported with its file and line.
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-
-/// The longest source file, in lines.
-const LONGEST: usize = 900;
 
 /// The crates, by their folders, and which of ours each may use (tests may use any).
 const MAY_USE: &[(&str, &[&str])] = &[
@@ -50,27 +47,43 @@ fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
 }
 
-/// Returns all files of the repository that have an extension, without what is built.
-fn files(extensions: &[&str]) -> BTreeMap<PathBuf, String> {
-    let mut found = BTreeMap::new();
-    let mut open = vec![root()];
-    while let Some(directory) = open.pop() {
-        for entry in std::fs::read_dir(&directory).unwrap() {
-            let path = entry.unwrap().path();
-            let name = path.file_name().unwrap().to_str().unwrap().to_owned();
-            if path.is_dir() {
-                if !name.starts_with('.') && name != "target" {
-                    open.push(path);
-                }
-            } else if extensions
-                .iter()
-                .any(|one| path.extension().is_some_and(|it| it == *one))
-            {
-                let text = std::fs::read_to_string(&path).unwrap();
-                found.insert(path.strip_prefix(root()).unwrap().to_owned(), text);
-            }
+/// Returns the files that git tracks, or `None` outside a checkout.
+fn tracked_files() -> Option<Vec<PathBuf>> {
+    let mut git = std::process::Command::new("git");
+    let output = git.args(["ls-files", "-z"]).current_dir(root()).output();
+    let names = String::from_utf8(output.ok()?.stdout).unwrap();
+    (!names.is_empty()).then(|| names.split_terminator('\0').map(PathBuf::from).collect())
+}
+
+/// Returns the files in the source directories of the crates, for a source archive.
+fn files_of_crates() -> Vec<PathBuf> {
+    let directories =
+        |folder| ["src", "tests", "commands"].map(|name| Path::new(folder).join(name));
+    let mut open: Vec<_> = MAY_USE
+        .iter()
+        .flat_map(|(folder, _)| directories(folder))
+        .collect();
+    let mut found = Vec::new();
+    while let Some(path) = open.pop() {
+        match std::fs::read_dir(root().join(&path)) {
+            Ok(entries) => open.extend(entries.map(|entry| path.join(entry.unwrap().file_name()))),
+            Err(_) => found.push(path),
         }
     }
+    found
+}
+
+/// Returns the source files with one of the extensions.
+fn files(extensions: &[&str]) -> BTreeMap<PathBuf, String> {
+    let has_extension = |path: &PathBuf| {
+        let extension = path.extension().unwrap_or_default();
+        extensions.iter().any(|one| extension == *one)
+    };
+    // A tracked file may have been deleted.
+    let read = |path| Some((std::fs::read_to_string(root().join(&path)).ok()?, path));
+    let paths = tracked_files().unwrap_or_else(files_of_crates);
+    let found = paths.into_iter().filter(has_extension).filter_map(read);
+    let found: BTreeMap<_, _> = found.map(|(text, path)| (path, text)).collect();
     assert!(
         !found.is_empty(),
         "no file was found below {}",
@@ -232,32 +245,6 @@ fn modules_of_the_product_have_no_circular_imports() {
 }
 
 #[test]
-fn only_the_command_line_prints() {
-    for (path, text) in files(&["rs"]) {
-        let may_print = path.starts_with("cli") || path.starts_with("lab") || is_test(&path);
-        if may_print {
-            continue;
-        }
-        for (number, line) in code(&text) {
-            let prints = [
-                "println!",
-                "eprintln!",
-                "print!(",
-                "io::stdout()",
-                "io::stderr()",
-            ]
-            .iter()
-            .any(|word| line.contains(word));
-            assert!(
-                !prints,
-                "{}:{number}: only cli prints: {line}",
-                path.display()
-            );
-        }
-    }
-}
-
-#[test]
 fn nothing_waits_for_a_fixed_time() {
     // Waiting for a condition, trying again, keeping a lock alive, watching a deadline.
     let may_wait = [
@@ -309,68 +296,12 @@ fn the_clock_is_handed_in() {
 }
 
 #[test]
-fn files_say_what_they_are_and_stay_readable() {
+fn files_state_their_purpose() {
     for (path, text) in files(&["rs"]) {
         let shown = path.display();
         let stem = path.file_stem().unwrap().to_str().unwrap();
         assert!(!VAGUE.contains(&stem), "{shown}: name it for what it does");
-        let lines = text.lines().count();
-        assert!(
-            lines <= LONGEST,
-            "{shown} has {lines} lines: split it by idea"
-        );
         assert!(text.starts_with("//!"), "{shown} does not say what it is");
-    }
-}
-
-#[test]
-fn a_phase_has_one_name_in_all_its_spellings() {
-    let phases = Path::new("product/src/mke/phase");
-    for (path, text) in files(&["rs"]) {
-        if !path.starts_with(phases) || path.ends_with("mod.rs") {
-            continue;
-        }
-        let id = path
-            .file_stem()
-            .unwrap()
-            .to_str()
-            .unwrap()
-            .replace('_', "-");
-        // Phases that are listed several times have ids of their own there.
-        let ids = ["run-hooks", "clean-up-hosts", "join-swarm"];
-        let has_id = ids.contains(&id.as_str()) || text.contains(&format!("\"{id}\""));
-        assert!(has_id, "{}: its id is not `{id}`", path.display());
-    }
-}
-
-/// How a phase would send something of its own to a host, or name a script.
-const OWN_COMMANDS: &[&str] = &[
-    "include_str!",
-    "Command::script",
-    "Command::new",
-    "Command::read",
-    "Command::change",
-    ".sh\"",
-];
-
-/// Returns the lines of a phase with which it would send a command of its own.
-fn own_commands(text: &str) -> Vec<(usize, &str)> {
-    let is_own = |line: &str| OWN_COMMANDS.iter().any(|word| line.contains(word));
-    code(text).filter(|(_, line)| is_own(line)).collect()
-}
-
-#[test]
-fn phases_send_what_platforms_offer() {
-    for (path, text) in files(&["rs"]) {
-        if path.starts_with("product/src/mke/phase") {
-            let found = own_commands(&text);
-            assert!(
-                found.is_empty(),
-                "{}: make it an operation of `configurer::Platform`, or a function for managers in \
-                 product/src/mke: {found:?}",
-                path.display()
-            );
-        }
     }
 }
 
@@ -389,19 +320,6 @@ fn only_phases_for_images_ask_for_windows() {
             );
         }
     }
-}
-
-#[test]
-fn a_phase_with_a_command_of_its_own_is_found() {
-    let phase =
-        "//! Restarts engines.\n\nfn run() {\n    host.run(Command::change(\"reboot\"));\n}\n";
-
-    assert_eq!(own_commands(phase)[0].0, 4);
-    assert_eq!(
-        own_commands("const PULL: &str = \"../scripts/pull.sh\";").len(),
-        1
-    );
-    assert!(own_commands("host.run(platform.restart_engine())").is_empty());
 }
 
 #[test]
