@@ -129,18 +129,6 @@ const CASES: &[Case] = &[
         run: |scene| Box::pin(outages::run(scene)),
     },
     Case {
-        name: "thirty",
-        about: "a larger cluster: installed at the first try, one engine setting changed, reset",
-        hosts: &[
-            "m1", "m2", "m3", "w1", "w2", "w3", "w4", "w5", "w6", "w7", "w8", "w9",
-        ],
-        flavour: Flavour::Bare,
-        from: State::Bare,
-        leaves: State::Used,
-        tool: Tool::Launchpad,
-        run: |scene| Box::pin(thirty::run(scene)),
-    },
-    Case {
         name: "upgrade",
         about: "engines and MKE are upgraded while clients ask, and a lost manager is replaced",
         hosts: &["m1", "m2", "m3", "w1", "w2", "w3", "w4"],
@@ -263,8 +251,20 @@ const CASES: &[Case] = &[
         run: |scene| Box::pin(mixed::run(scene)),
     },
     Case {
+        name: "hard/twelve",
+        about: "a larger cluster: installed at the first try, one engine setting changed, reset",
+        hosts: &[
+            "m1", "m2", "m3", "w1", "w2", "w3", "w4", "w5", "w6", "w7", "w8", "w9",
+        ],
+        flavour: Flavour::Bare,
+        from: State::Bare,
+        leaves: State::Used,
+        tool: Tool::Launchpad,
+        run: |scene| Box::pin(thirty::run(scene)),
+    },
+    Case {
         name: "hard/thirty",
-        about: "the same as `thirty` with 3 managers and 27 workers",
+        about: "the same as `hard/twelve` with 3 managers and 27 workers",
         hosts: THIRTY,
         flavour: Flavour::Bare,
         from: State::Bare,
@@ -618,6 +618,7 @@ mod tests {
         assert_eq!(
             names(&["hard"]),
             [
+                "hard/twelve",
                 "hard/thirty",
                 "hard/often",
                 "hard/speed",

@@ -175,7 +175,7 @@ END
     },
     Fault {
         name: "one-of-twelve-restarted-again",
-        case: "thirty",
+        case: "hard/twelve",
         moment: "after-change",
         about: "the engine of one of many hosts is restarted twice",
         sign: "engine starts on w7",
