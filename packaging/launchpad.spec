@@ -3,12 +3,14 @@ Version: %{version}
 Release: 1
 Summary: Installs clusters of Mirantis Kubernetes Engine
 License: Apache-2.0
-URL: https://github.com/Mirantis/launchpad
 
 %description
 launchpad installs, upgrades and resets clusters of Mirantis Kubernetes Engine
 (MKE), Mirantis Container Runtime (MCR) and Mirantis Secure Registry (MSR) on
 hosts that it reaches over SSH.
+
+This is an independent implementation of Mirantis Launchpad. It is not
+affiliated with or supported by Mirantis.
 
 # The files are built already, and stay as they are.
 %global debug_package %{nil}

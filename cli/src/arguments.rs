@@ -61,7 +61,7 @@ pub(crate) use self::support::SupportBundleArguments;
 pub(crate) use self::syntax::normalise;
 pub(crate) use self::validate::{ExplainArguments, ValidateArguments};
 
-/// Mirantis Launchpad: install, upgrade and reset clusters of MCR, MKE and MSR
+/// Install, upgrade and reset clusters of MCR, MKE and MSR
 #[derive(Debug, Parser)]
 #[command(
     name = "launchpad",
@@ -69,8 +69,9 @@ pub(crate) use self::validate::{ExplainArguments, ValidateArguments};
     arg_required_else_help = true,
     subcommand_required = true,
     after_help = "Run `launchpad COMMAND --help` for the options of a command and an example.\n\n\
-                  Documentation: https://docs.mirantis.com/mke/current/\n\
-                  Problems: https://github.com/Mirantis/launchpad/issues"
+                  This is an independent implementation of Mirantis Launchpad.\n\
+                  It is not affiliated with or supported by Mirantis.\n\
+                  Documentation: README.md and docs/ in the source"
 )]
 pub(crate) struct Arguments {
     /// The command.

@@ -105,8 +105,8 @@ impl CliError {
             }
             Self::NoDownload => {
                 return Some(
-                    "install the package of the newest release, or run `cargo install --git \
-                     https://github.com/Mirantis/launchpad cli`",
+                    "install a newer package, or run `cargo install --locked --path cli` in a newer \
+                     copy of the source",
                 );
             }
             _ => return None,

@@ -117,7 +117,7 @@ pub use msr::{Msr, ReplicaIds};
 pub use networks::KubernetesNetwork;
 pub use reads::Reads;
 pub use releases::Misfit;
-pub use schema::{SCHEMA_URL, json_schema};
+pub use schema::json_schema;
 pub use secret::{holds_secret, without_password};
 pub use source::{LARGEST_DOCUMENT, Position, SIMULATED, STDIN, Source};
 pub use starter::{

@@ -433,6 +433,5 @@ async fn the_schema_is_data() {
     let schema: serde_json::Value = serde_json::from_str(&ran.stdout).unwrap();
 
     assert_eq!((ran.status, ran.stderr.as_str()), (0, ""));
-    assert_eq!(schema["$id"], config::SCHEMA_URL);
     assert!(schema["$defs"]["mke"]["properties"]["version"].is_object());
 }

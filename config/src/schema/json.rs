@@ -10,10 +10,6 @@ use crate::node::{Kind as Shape, Node};
 use crate::scalar;
 use crate::source::Text;
 
-/// Where the schema of the newest form is found.
-pub const SCHEMA_URL: &str =
-    "https://raw.githubusercontent.com/Mirantis/launchpad/main/docs/launchpad-mke-v1.6.schema.json";
-
 /// The draft that it is written in.
 const DRAFT: &str = "https://json-schema.org/draft/2020-12/schema";
 /// A text with a variable of the environment in it: what it will be is not known yet.
@@ -28,7 +24,6 @@ const SWITCH_WORDS: [&str; 16] = [
 pub fn json_schema() -> String {
     let mut root = block(&DOCUMENT);
     root.insert("$schema".to_owned(), DRAFT.into());
-    root.insert("$id".to_owned(), SCHEMA_URL.into());
     let mut definitions = Map::new();
     for placed in every_key() {
         if let Some(below) = placed.key.block() {

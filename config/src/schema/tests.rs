@@ -485,7 +485,7 @@ fn the_reference_is_made_of_the_description() {
 
 #[test]
 fn the_schema_of_the_documentation_is_the_one_that_is_printed() {
-    let file = super::SCHEMA_URL.rsplit('/').next().unwrap();
-
-    is_generated(&format!("docs/{file}"), |_| super::json_schema());
+    is_generated("docs/launchpad-mke-v1.6.schema.json", |_| {
+        super::json_schema()
+    });
 }

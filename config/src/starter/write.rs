@@ -9,7 +9,6 @@ use super::{
 use crate::api::CURRENT;
 use crate::effective::escaped;
 use crate::host::Role;
-use crate::schema::SCHEMA_URL;
 use crate::yaml_out::text;
 
 /// How wide comments are.
@@ -52,10 +51,13 @@ impl Lines {
 /// Returns the whole text.
 pub(super) fn document(starter: &Starter, assigned: &[Assigned]) -> String {
     let mut lines = Lines(String::new());
-    lines.line(0, &format!("# yaml-language-server: $schema={SCHEMA_URL}"));
     lines.comment(
         0,
         "Written by `launchpad init`. `launchpad plan` shows what `apply` would do, without changing anything.",
+    );
+    lines.comment(
+        0,
+        "`launchpad schema` prints a JSON Schema of this file, for completion in editors.",
     );
     let has_msr = starter.msr_hosts > 0 || assigned.iter().any(|one| one.role == Role::Msr);
     lines.line(0, &format!("apiVersion: {CURRENT}"));

@@ -130,10 +130,6 @@ fn first_configurations_fit_the_schema_that_they_name() {
 
             // The configuration as it is used, which has every value with its type.
             let shown = config.to_yaml(config::Secrets::Shown);
-            assert!(text.starts_with(&format!(
-                "# yaml-language-server: $schema={}\n",
-                config::SCHEMA_URL
-            )));
             assert!(shown.contains("user: \"on\""), "{shown}");
             let json = as_json(&text);
             let errors: Vec<String> = validator
@@ -209,4 +205,19 @@ fn a_comment_that_says_what_is_to_be_done_is_a_warning_with_its_line() {
     );
     let block = document("", "", "configData: |\n  # TODO: no comment", "");
     assert!(Machine::default().load(&block).unwrap().warnings.is_empty());
+}
+
+/// Earlier versions of `init` wrote such a line.
+#[test]
+fn a_schema_comment_is_not_read_as_a_variable() {
+    let text = starter("10.0.0.1").to_yaml().unwrap();
+    let comment = "# yaml-language-server: $schema=https://example.com/launchpad.schema.json";
+
+    let config = Machine::default().config(&format!("{comment}\n{text}"));
+
+    let expected = Machine::default().config(&text);
+    assert_eq!(
+        config.to_yaml(config::Secrets::Shown),
+        expected.to_yaml(config::Secrets::Shown)
+    );
 }
