@@ -373,6 +373,8 @@ struct ServiceSeen {
 #[serde(rename_all = "PascalCase")]
 struct ServiceSpec {
     name: String,
+    #[serde(default)]
+    task_template: Value,
 }
 
 fn mke(answers: &Answers, containers: &[ContainerSeen], swarm: &Answers, ping: &Part) -> MkeOnHost {
@@ -395,14 +397,21 @@ fn mke(answers: &Answers, containers: &[ContainerSeen], swarm: &Answers, ping: &
         .map(str::to_owned)
         .collect();
     names.sort();
-    let services = swarm.get("/services").into_iter();
+    let services: Vec<ServiceSeen> = swarm.get("/services");
+    let deployed_version = services
+        .iter()
+        .find(|one| matches!(one.spec.name.as_str(), "ucp-agent" | "ucp-manager-agent"))
+        .and_then(|one| one.spec.task_template["ContainerSpec"]["Image"].as_str())
+        .map(tag);
     let mut services: Vec<String> = services
-        .map(|one: ServiceSeen| one.spec.name)
+        .into_iter()
+        .map(|one| one.spec.name)
         .filter(|name| name.starts_with("ucp-"))
         .collect();
     services.sort();
     MkeOnHost {
         proxy_version: proxy.map(|one| tag(named.unwrap_or(&one.image))),
+        deployed_version,
         agents,
         containers: names,
         services,

@@ -466,6 +466,9 @@ pub struct Node {
 pub struct MkeOnHost {
     /// Version of the running proxy container: the tag of its image.
     pub proxy_version: Option<String>,
+    /// The release that the swarm service of the managers' agents deploys; managers only.
+    #[serde(skip)]
+    pub deployed_version: Option<String>,
     /// How many agents of MKE run: two while one release takes over from another.
     #[serde(skip)]
     pub agents: usize,

@@ -2,7 +2,9 @@
 //!
 //! All hosts take part, so that no label, setting or certificate of MKE changes while it is upgraded.
 
+use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -14,6 +16,7 @@ use secrecy::SecretString;
 use serde::Serialize;
 
 use crate::mke::cluster::{Cluster, Mke};
+use crate::mke::discovery::{gather, tell_versions};
 use crate::mke::domain::{Aspect, Hosts, MkeDomain};
 use crate::mke::facts::Facts;
 use crate::mke::health;
@@ -288,7 +291,58 @@ async fn settle(
     Ok(())
 }
 
-/// Adds to a failure of the installer which release the managers run now.
+/// Waits until every manager runs a release again: the agents continue a rollback after the installer has ended.
+/// Returns the last facts of the managers that answered.
+async fn wait_for_rollback(
+    cx: &Context<MkeDomain>,
+    leader: HostId,
+    release: &str,
+    hosts: &Hosts,
+) -> BTreeMap<HostId, Facts> {
+    let last = Mutex::new(BTreeMap::new());
+    let what = format!("the rollback to MKE {release}");
+    let rolled_back = cx.wait_until(leader, &what, Polling::until(SETTLE), || async {
+        let read = |id| async move { Some((id, gather(&cx.shared, id).await.ok()?)) };
+        let seen = futures_util::future::join_all(managers(hosts).into_iter().map(read)).await;
+        let seen: BTreeMap<HostId, Facts> = seen.into_iter().flatten().collect();
+        let look = match all_run(hosts, &seen, release) {
+            true => Look::Done(()),
+            false => Look::NotYet(releases(hosts, &seen)),
+        };
+        *last.lock().unwrap_or_else(PoisonError::into_inner) = seen;
+        Ok(look)
+    });
+    // After a timeout, the last facts are the result.
+    let _ = rolled_back.await;
+    last.into_inner().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Returns whether every manager runs a release, and the swarm is not about to replace it.
+fn all_run(hosts: &Hosts, seen: &BTreeMap<HostId, Facts>, release: &str) -> bool {
+    let runs_it = |facts: &Facts| {
+        let deployed = facts.mke.deployed_version.as_deref();
+        facts.mke.proxy_version.as_deref() == Some(release)
+            && deployed.is_none_or(|deployed| deployed == release)
+    };
+    let managers = managers(hosts);
+    managers.iter().all(|id| seen.get(id).is_some_and(runs_it))
+}
+
+/// Lists the release of each manager.
+fn releases(hosts: &Hosts, seen: &BTreeMap<HostId, Facts>) -> String {
+    let describe = |id: HostId| {
+        let name = hosts.shared.name(id);
+        let facts = seen.get(&id).filter(|facts| facts.engine_runs());
+        match facts.map(|facts| facts.mke.proxy_version.as_deref()) {
+            Some(release) => format!("{name} runs {}", release.unwrap_or("no MKE")),
+            None => format!("{name} does not answer"),
+        }
+    };
+    let all: Vec<String> = managers(hosts).into_iter().map(describe).collect();
+    all.join(", ")
+}
+
+/// Adds to a failure of the installer which release each manager runs after the rollback.
 async fn explained(
     cx: &Context<MkeDomain>,
     step: &Step<&Upgrade>,
@@ -297,26 +351,22 @@ async fn explained(
     failure: Failure,
 ) -> Failure {
     let Upgrade { from, to, .. } = step.change;
-    let Ok(seen) = look(cx, hosts).await else {
-        return failure;
-    };
-    let is_back = |(_, facts): &(HostId, Facts)| facts.mke.proxy_version.as_ref() == Some(from);
-    let (message, hint) = match (seen.iter().all(is_back), has_changed) {
-        (true, true) => (
-            format!(
-                "the upgrade to MKE {to} failed, and the vendor's tool has rolled back to {from}"
-            ),
-            "correct the cause, then run the same command again",
-        ),
-        (true, false) => (
-            format!("the upgrade to MKE {to} did not begin: MKE {from} runs as before"),
-            "correct the cause, then run the same command again",
-        ),
-        (false, _) => (
-            format!("the upgrade to MKE {to} failed, and not every manager runs {from} any more"),
-            "run the same command again to continue the upgrade",
+    let seen = wait_for_rollback(cx, step.host, from, hosts).await;
+    for (id, facts) in &seen {
+        tell_versions(cx, *id, &hosts[*id].facts, facts);
+    }
+    let outcome = match (all_run(hosts, &seen, from), has_changed) {
+        (true, _) if from == to => "failed after the managers were upgraded".to_owned(),
+        (true, true) => format!("failed, and the vendor's tool has rolled back to {from}"),
+        (true, false) => format!("did not begin: MKE {from} runs as before"),
+        (false, _) => format!(
+            "failed, and was not rolled back within {} s",
+            SETTLE.as_secs()
         ),
     };
+    let releases = releases(hosts, &seen);
+    let message = format!("the upgrade to MKE {to} {outcome} ({releases})");
+    let hint = "correct the cause, then run the same command again";
     let mut causes = vec![failure.message];
     causes.extend(failure.causes);
     Failure {
