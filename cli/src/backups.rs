@@ -1,6 +1,5 @@
 //! Backups of MKE on this machine: a file each, with the key beside it if launchpad has generated one.
 
-use std::collections::BTreeSet;
 use std::fs::Permissions;
 use std::io::{self, Write as _};
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
@@ -11,7 +10,8 @@ use std::time::Duration;
 use async_trait::async_trait;
 use config::Config;
 use jiff::Timestamp;
-use product::mke::backups::{Backups, Draft, Kept, Shelf};
+use product::mke::backup_check::BackupCheck;
+use product::mke::backups::{Backups, Draft, Found, Kept, Shelf};
 use rustix::fs::{Access, access, statvfs};
 use secrecy::{ExposeSecret as _, SecretString};
 use tempfile::NamedTempFile;
@@ -56,27 +56,14 @@ pub(crate) async fn prepare(
     if world.is_rehearsal {
         return Ok(Backups {
             shelf: Arc::new(Nowhere),
-            fresh: BTreeSet::new(),
+            fresh: Vec::new(),
             obstacle: None,
         });
     }
     let directory = directory(world, config, options);
     let given = passphrase(world, options, prompt).await?;
-    let oldest = time(
-        (world.now)()
-            .saturating_sub(FRESH)
-            .unwrap_or(Timestamp::MIN),
-    );
-    let entries = std::fs::read_dir(&directory).into_iter().flatten();
-    // What a full disk has cut off at its start is no backup.
-    let files = entries.filter_map(|entry| {
-        let entry = entry.ok()?;
-        let has_content = entry.metadata().ok()?.len() > 0;
-        entry.file_name().into_string().ok().filter(|_| has_content)
-    });
-    let fresh = fresh(files, &config.name, &oldest);
     Ok(Backups {
-        fresh,
+        fresh: fresh(&directory, &config.name, (world.now)()),
         obstacle: match directory.as_os_str().is_empty() {
             true => Some((
                 "no home directory, where backups of MKE are stored".to_owned(),
@@ -159,21 +146,49 @@ fn time(at: Timestamp) -> String {
     at.strftime("%Y%m%dT%H%M%SZ").to_string()
 }
 
-/// Returns the backups that are not older than a time, from the names of their files:
+/// Finds and verifies the files that are named like fresh backups of a cluster, the newest first:
 /// `<name of the cluster>-mke-<release>-<time>-<id of the swarm>.tar.gpg`.
-fn fresh(
-    files: impl Iterator<Item = String>,
-    name: &str,
-    oldest: &str,
-) -> BTreeSet<(String, String)> {
-    let found = files.filter_map(|file| {
+fn fresh(directory: &Path, name: &str, now: Timestamp) -> Vec<Found> {
+    // Times in this form compare as text.
+    let oldest = time(now.saturating_sub(FRESH).unwrap_or(Timestamp::MIN));
+    let newest = time(now);
+    // If the directory cannot be read, a new backup is made.
+    let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
+    let found = entries.filter_map(|entry| {
+        let file = entry.file_name().into_string().ok()?;
         let rest = file.strip_prefix(name)?.strip_prefix("-mke-")?;
         let mut parts = rest.strip_suffix(ENDING)?.rsplitn(3, '-');
         let (cluster, made, version) = (parts.next()?, parts.next()?, parts.next()?);
-        // Times in this form compare as text.
-        (made >= oldest).then(|| (cluster.to_owned(), version.to_owned()))
+        if made < oldest.as_str() {
+            return None;
+        }
+        let problem = match made > newest.as_str() {
+            true => Some("the time in its name is in the future".to_owned()),
+            false => verify(&entry.path()).err().map(|error| error.to_string()),
+        };
+        let found = Found {
+            cluster: cluster.to_owned(),
+            version: version.to_owned(),
+            file: entry.path().display().to_string(),
+            problem,
+        };
+        Some((made.to_owned(), found))
     });
-    found.collect()
+    let mut found: Vec<(String, Found)> = found.collect();
+    found.sort_by(|(one, _), (other, _)| other.cmp(one));
+    found.into_iter().map(|(_, found)| found).collect()
+}
+
+/// Checks a file in the same way as a backup that is being received.
+fn verify(path: &Path) -> io::Result<()> {
+    // Opening a named pipe would block.
+    if !std::fs::metadata(path)?.is_file() {
+        return Err(io::Error::other("it is not a regular file"));
+    }
+    let mut check = BackupCheck::default();
+    io::copy(&mut std::fs::File::open(path)?, &mut check)?;
+    let problem = check.problem();
+    problem.map_or(Ok(()), |problem| Err(io::Error::other(problem)))
 }
 
 /// Returns why a directory cannot take a backup, with what to do about it.
@@ -347,21 +362,26 @@ mod tests {
         let names = [
             "prod-mke-3.8.8-20261221T201500Z-ab1.tar.gpg",
             "prod-mke-3.8.8-20261221T201500Z-ab1.tar.gpg.key",
-            "prod-mke-3.9.0-rc1-20261221T201500Z-cd2.tar.gpg",
+            "prod-mke-3.9.0-rc1-20261221T201600Z-cd2.tar.gpg",
             "prod-mke-3.7.1-20261221T180000Z-ab1.tar.gpg",
             "prod-east-mke-3.8.12-20261221T201500Z-ab1.tar.gpg",
             "notes.txt",
         ];
 
-        let found = fresh(
-            names.map(str::to_owned).into_iter(),
-            "prod",
-            "20261221T193000Z",
-        );
+        let directory = tempfile::tempdir().unwrap();
+        let backup = "-----BEGIN PGP MESSAGE-----\n\nAAAA\n-----END PGP MESSAGE-----\n";
+        for name in names {
+            std::fs::write(directory.path().join(name), backup).unwrap();
+        }
+        let now = "2026-12-21T20:30:00Z".parse().unwrap();
 
-        let pair = |cluster: &str, version: &str| (cluster.to_owned(), version.to_owned());
-        let expected = [pair("ab1", "3.8.8"), pair("cd2", "3.9.0-rc1")];
-        assert_eq!(found, BTreeSet::from(expected));
+        let found = fresh(directory.path(), "prod", now);
+
+        let found: Vec<_> = found
+            .iter()
+            .map(|one| (&*one.cluster, &*one.version, one.problem.as_deref()))
+            .collect();
+        assert_eq!(found, [("cd2", "3.9.0-rc1", None), ("ab1", "3.8.8", None)]);
     }
 
     #[test]

@@ -90,6 +90,8 @@ mod unusual;
 mod upgrade;
 #[path = "commands/upgrade_mke.rs"]
 mod upgrade_mke;
+#[path = "commands/upgrade_recovery.rs"]
+mod upgrade_recovery;
 #[path = "commands/validate.rs"]
 mod validate;
 #[path = "commands/windows.rs"]

@@ -1,6 +1,5 @@
 //! Where backups of MKE are kept. The command line implements it with files.
 
-use std::collections::BTreeSet;
 use std::fmt;
 use std::io;
 use std::sync::Arc;
@@ -54,13 +53,26 @@ pub struct Kept {
     pub key_file: Option<String>,
 }
 
+/// A file that is named like a fresh backup.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Found {
+    /// The id of the swarm.
+    pub cluster: String,
+    /// The release of MKE.
+    pub version: String,
+    /// Its path.
+    pub file: String,
+    /// Why it does not count as a backup.
+    pub problem: Option<String>,
+}
+
 /// What a run knows of backups.
 #[derive(Clone)]
 pub struct Backups {
     /// Where they are kept.
     pub shelf: Arc<dyn Shelf>,
-    /// Fresh backups: the id of the swarm and the release of MKE.
-    pub fresh: BTreeSet<(String, String)>,
+    /// The files that are named like fresh backups, the newest first.
+    pub fresh: Vec<Found>,
     /// Why none can be kept, with what to do about it.
     pub obstacle: Option<(String, String)>,
 }

@@ -18,6 +18,7 @@
 //! | `windows_findings` | whether the cluster can have workers with Windows |
 //! | [`installer`] | installers of vendors: detached, followed, joined again |
 //! | [`backups`] | where backups of MKE are kept |
+//! | [`backup_check`] | whether a backup is complete |
 //! | `archive` | streams a backup from a manager to that place |
 //! | [`api`] | MKE's HTTPS API, reached through a host |
 //! | `ca` | the CA of the controllers' certificates |
@@ -72,6 +73,7 @@ pub mod api;
 pub mod apply;
 mod archive;
 pub mod backup;
+pub mod backup_check;
 pub mod backups;
 pub mod bundle;
 mod bundle_member;

@@ -7,7 +7,7 @@ use phase::{Check, Context, Disruption, Failure, Finding, Known, Phase, Plan, Sc
 use serde::Serialize;
 
 use crate::mke::archive::take;
-use crate::mke::backups::Backups;
+use crate::mke::backups::{Backups, Found};
 use crate::mke::cluster::Cluster;
 use crate::mke::domain::{Hosts, MkeDomain};
 use crate::mke::shared::Shared;
@@ -45,16 +45,44 @@ fn id_of(cluster: &Cluster) -> &str {
     id.map_or("unknown", String::as_str)
 }
 
+/// Returns the files that are named like fresh backups of an MKE that is to be upgraded.
+fn candidates<'a>(shared: &'a Shared, cluster: &'a Cluster) -> impl Iterator<Item = &'a Found> {
+    let version = cluster.outdated_mke(shared);
+    let all = shared.inputs.backups.iter().flat_map(|one| &one.fresh);
+    all.filter(move |found| {
+        found.cluster == id_of(cluster) && Some(found.version.as_str()) == version
+    })
+}
+
+/// Returns the existing backup that an upgrade relies on.
+fn usable<'a>(shared: &'a Shared, cluster: &'a Cluster) -> Option<&'a Found> {
+    candidates(shared, cluster).find(|found| found.problem.is_none())
+}
+
+/// Names the existing backup that an upgrade relies on, or else the files that are ignored.
+fn existing(shared: &Shared, cluster: &Cluster) -> Vec<Finding> {
+    if let Some(Found { file, .. }) = usable(shared, cluster) {
+        let message = format!("the upgrade relies on the backup `{file}`, and makes no new one");
+        let backup = shared.config.command_line("backup");
+        let hint = format!("make sure that you have its passphrase, or run `{backup}` first");
+        return vec![Finding::warning(None, message, hint)];
+    }
+    let ignored = candidates(shared, cluster).filter_map(|Found { file, problem, .. }| {
+        let message = format!("the backup `{file}` is ignored: {}", problem.as_ref()?);
+        let hint = "do not restore from it; `apply` makes a new backup before the upgrade";
+        Some(Finding::warning(None, message, hint))
+    });
+    ignored.collect()
+}
+
 impl Occasion {
     /// Returns the release to back up and where the backup goes, if one is due.
     fn due<'a>(self, shared: &'a Shared, cluster: &'a Cluster) -> Option<(&'a str, &'a Backups)> {
         let backups = shared.inputs.backups.as_ref()?;
         let version = match self {
             Self::Request => cluster.mke_version()?,
-            Self::Upgrade => cluster.outdated_mke(shared).filter(|version| {
-                let of_now = (id_of(cluster).to_owned(), (*version).to_owned());
-                !backups.fresh.contains(&of_now)
-            })?,
+            Self::Upgrade if usable(shared, cluster).is_some() => return None,
+            Self::Upgrade => cluster.outdated_mke(shared)?,
         };
         Some((version, backups))
     }
@@ -136,7 +164,8 @@ impl Check<MkeDomain> for BackUpMke {
                 "there is nothing to back up: MKE is not installed, or no manager answers",
                 "see `launchpad describe mke`",
             )],
-            Some(None) | None => Vec::new(),
+            Some(None) if self.0 == Occasion::Request => Vec::new(),
+            Some(None) | None => existing(&hosts.shared, &hosts.cluster),
         }
     }
 }

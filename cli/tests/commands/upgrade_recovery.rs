@@ -1,0 +1,95 @@
+//! What a user needs if an upgrade of MKE fails: a usable backup, and the release of each manager.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use fleet::Fleet;
+use fleet::build::HostSpec;
+
+use crate::backup::backups;
+use crate::cleanups::fail_installers_at;
+use crate::{CONFIG, bare, run, run_in};
+
+/// Returns a cluster with MKE 3.8.8, and a configuration that upgrades it.
+async fn cluster(managers: u8) -> (Fleet, String) {
+    let hosts = bare();
+    hosts.add_engine_repository("https://repos.mirantis.com", "stable-25.0");
+    let mut config = CONFIG.replace("stable-20.10", "stable-25.0");
+    for last in 2..=managers {
+        let mut spec = HostSpec::new(&format!("m{last}"), [10, 77, 1, last].into());
+        "lab".clone_into(&mut spec.login);
+        hosts.add_host(&spec).unwrap();
+        let host = format!("  - {{role: manager, ssh: {{address: 10.77.1.{last}, user: lab}}}}");
+        config = config.replace("  mcr:", &format!("{host}\n  mcr:"));
+    }
+    let ran = run(&hosts, &config, "apply").await;
+    assert_eq!(ran.status, 0, "{}", ran.stderr);
+    (hosts, config.replace("3.8.8", "3.8.12"))
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_upgrade_names_the_backup_that_it_relies_on() {
+    let (hosts, config) = cluster(1).await;
+    let backup = run(&hosts, &config, "backup").await;
+
+    let ran = run_in(backup.home, &hosts, &config, "apply").await;
+
+    assert_eq!(ran.status, 0, "{}", ran.stderr);
+    let named = format!("relies on the backup `{}`", backup.stdout.trim());
+    assert!(ran.stderr.contains(&named), "{}", ran.stderr);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_damaged_backup_does_not_count() {
+    let (hosts, config) = cluster(1).await;
+    let damages: [fn(&Path); 4] = [
+        |file| std::fs::write(file, &std::fs::read(file).unwrap()[..1000]).unwrap(),
+        |file| std::fs::write(file, "xx").unwrap(),
+        |file| {
+            std::fs::remove_file(file).unwrap();
+            std::fs::create_dir(file).unwrap();
+        },
+        |file| {
+            let future = file.to_str().unwrap().replace("3.8.8-20", "3.8.8-21");
+            std::fs::rename(file, future).unwrap();
+        },
+    ];
+
+    for damage in damages {
+        let backup = run(&hosts, &config, "backup").await;
+        damage(&backups(backup.home.path())[0]);
+        let plan = run_in(backup.home, &hosts, &config, "plan").await;
+
+        assert!(plan.stdout.contains("back up MKE"), "{}", plan.stdout);
+        assert!(plan.stderr.contains("is ignored"), "{}", plan.stderr);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_upgrade_lists_the_release_of_each_manager_after_the_rollback() {
+    let (hosts, config) = cluster(3).await;
+    fail_installers_at(&hosts, "deployed");
+
+    let failed = run(&hosts, &config, "apply").await;
+
+    assert_eq!(failed.status, 1, "{}", failed.stderr);
+    let releases = "10.77.1.1 runs 3.8.8, 10.77.1.2 runs 3.8.8, 10.77.1.3 runs 3.8.8";
+    for part in ["has rolled back to 3.8.8", releases, "correct the cause"] {
+        assert!(failed.stderr.contains(part), "{part}: {}", failed.stderr);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_upgrade_that_dies_without_a_rollback_lists_the_new_release() {
+    let (hosts, config) = cluster(3).await;
+    let fault = [("UCP_SIM_AT", "deployed"), ("UCP_SIM_EXIT", "1")];
+    let fault = fault.map(|(name, value)| (name.to_owned(), value.to_owned()));
+    hosts.set_bootstrapper_faults(BTreeMap::from(fault));
+
+    let failed = run(&hosts, &config, "apply").await;
+
+    assert_eq!(failed.status, 1, "{}", failed.stderr);
+    for part in ["was not rolled back", "10.77.1.3 runs 3.8.12"] {
+        assert!(failed.stderr.contains(part), "{part}: {}", failed.stderr);
+    }
+}
