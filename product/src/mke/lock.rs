@@ -234,3 +234,60 @@ async fn release(host: &LinuxHost, record: &LockRecord) -> Result<(), Failure> {
         .map(drop)
         .map_err(|error| explain("cannot release the run lock", &error).on_host(host.name()))
 }
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use super::*;
+
+    /// Creates a lock whose last heartbeat was in 2001, and the script that takes it.
+    fn stale_lock() -> tempfile::TempDir {
+        let directory = tempfile::tempdir().unwrap();
+        let script = ACQUIRE.replace("dir=/run/launchpad", "dir=.");
+        std::fs::write(directory.path().join("acquire.sh"), script).unwrap();
+        let create = "mkdir lock && echo dead >lock/record && touch -t 200101010000 lock/record";
+        shell(directory.path(), create);
+        directory
+    }
+
+    fn shell(directory: &Path, script: &str) -> String {
+        let mut shell = std::process::Command::new("/bin/sh");
+        let output = shell.args(["-c", script]).current_dir(directory).output();
+        String::from_utf8(output.unwrap().stdout).unwrap()
+    }
+
+    #[test]
+    fn only_one_of_two_runs_takes_over_a_stale_lock() {
+        // The second run does all its work before the nth program that the first one starts.
+        for nth in 1..=12 {
+            let directory = stale_lock();
+            let race = format!(
+                r#"before() {{
+                     echo >>calls
+                     [ "$(wc -l <calls)" -ne {nth} ] || sh acquire.sh second second keep 60 >second
+                   }}
+                   for program in date stat mkdir mv rm; do
+                     eval "$program() {{ before; command $program \"\$@\"; }}"
+                   done
+                   : >second
+                   (set -- first first keep 60; . ./acquire.sh)
+                   cat second"#
+            );
+
+            let answers = shell(directory.path(), &race);
+
+            assert_eq!(answers.matches("ours").count(), 1, "{nth}: {answers}");
+        }
+    }
+
+    #[test]
+    fn a_run_that_died_during_a_takeover_does_not_block_the_lock() {
+        let directory = stale_lock();
+        let script = "(mv() { exit; }; set -- first first keep 60; . ./acquire.sh)
+                      touch -c -t 200101010000 lock/claim-*
+                      sh acquire.sh second second keep 60; cat lock/record";
+
+        assert_eq!(shell(directory.path(), script), "ours taken-over\nsecond\n");
+    }
+}

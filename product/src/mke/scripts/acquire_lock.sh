@@ -1,25 +1,40 @@
-
+# Takes the run lock. $1 record, $2 id of the run in it, $3 `break` or `keep`, $4 seconds after which a lock
+# is stale. Prints `ours <last run>` or `held <age> <record>`.
 set -eu
 umask 077
 dir=/run/launchpad
+lock=$dir/lock
 mkdir -p "$dir"
-age() { expr "$(date +%s)" - "$(stat -c %Y "$dir/lock/record" 2>/dev/null || stat -c %Y "$dir/lock" 2>/dev/null || date +%s)" || true; }
-take() {
-  mkdir "$dir/lock" 2>/dev/null || return 1
-  printf '%s\n' "$1" > "$dir/lock/record"
+# Prints the seconds since $1 was changed, or else since the lock was created.
+age() {
+  changed=$(stat -c %Y "$1" 2>/dev/null || stat -c %Y "$lock" 2>/dev/null || date +%s)
+  echo $(($(date +%s) - changed))
 }
-# Of this run where the answer of an earlier try was lost.
-is_ours() { [ -n "$2" ] && grep -qF "\"run_id\":\"$2\"" "$dir/lock/record" 2>/dev/null; }
-if ! take "$1" && ! is_ours "$@"; then
-  held=$(age)
-  if [ "$3" = break ] || [ "$held" -gt "$4" ]; then
-    # Only one of several takers gets the old directory out of the way.
-    if mv "$dir/lock" "$dir/stale.$$" 2>/dev/null; then rm -rf "$dir/stale.$$"; fi
-    take "$1" || { printf 'held %s %s\n' "$(age)" "$(cat "$dir/lock/record" 2>/dev/null)"; exit 0; }
-    printf 'ours taken-over\n'
-    exit 0
-  fi
-  printf 'held %s %s\n' "$held" "$(cat "$dir/lock/record" 2>/dev/null)"
-  exit 0
+heartbeat() { stat -c %Y "$lock/record" 2>/dev/null || echo none; }
+take() {
+  mkdir "$lock" 2>/dev/null || return 1
+  printf '%s\n' "$1" > "$lock/record"
+}
+# The answer to an earlier attempt of this run may have been lost.
+is_ours() { [ -n "$2" ] && grep -qF "\"run_id\":\"$2\"" "$lock/record" 2>/dev/null; }
+# Succeeds for only one of the runs that have seen the same stale heartbeat: its directory stays until the lock
+# is released. If that run dies before it writes its record, its claim becomes stale, too.
+claim() {
+  seen=$(heartbeat)
+  [ "$(age "$lock/record")" -gt "$1" ] || return 1
+  claim=$lock/claim-$seen
+  until mkdir "$claim" 2>/dev/null; do
+    [ -d "$claim" ] && [ "$(age "$claim")" -gt "$1" ] || return 1
+    claim=$claim+
+  done
+  [ "$(heartbeat)" = "$seen" ]
+}
+# The lock stays in place, so no other run finds it free in between.
+replace() { printf '%s\n' "$1" > "$lock/record.$$" && mv -f "$lock/record.$$" "$lock/record"; }
+if take "$1" || is_ours "$@"; then
+  printf 'ours %s\n' "$(cat "$dir/last-run" 2>/dev/null || echo none)"
+elif { [ "$3" = break ] || claim "$4"; } && replace "$1"; then
+  echo 'ours taken-over'
+else
+  printf 'held %s %s\n' "$(age "$lock/record")" "$(cat "$lock/record" 2>/dev/null)"
 fi
-printf 'ours %s\n' "$(cat "$dir/last-run" 2>/dev/null || echo none)"
