@@ -103,7 +103,7 @@ pub fn held_failure(by: &LockRecord, age: Duration) -> Failure {
     ))
     .hint(
         "wait for that run to end. If it is dead, its lock expires 60 s after its last heartbeat; \
-         `--break-lock` takes it over at once",
+         `--break-lock` takes it over at once, and aborts that run if it is still alive",
     )
 }
 

@@ -478,7 +478,7 @@ fn parts_of_mke_are_no_mke() {
 }
 
 #[test]
-fn a_worker_that_manages_a_swarm_of_its_own_is_told_to_leave_that() {
+fn a_worker_that_manages_a_swarm_of_its_own_is_first_suspected_of_a_wrong_address() {
     let mut case = Case::installed();
     let swarm = &mut case.facts[2].swarm;
     swarm.cluster_id = Some(phase::Known::Is("other".to_owned()));
@@ -495,7 +495,9 @@ fn a_worker_that_manages_a_swarm_of_its_own_is_told_to_leave_that() {
     assert_eq!(told[0].host, Some(HostId(2)), "{told:?}");
     assert!(told[0].message.contains("of another swarm"), "{told:?}");
     let hint = told[0].hint.as_deref().unwrap_or_default();
-    assert!(hint.contains("docker swarm leave --force"), "{told:?}");
+    assert!(hint.starts_with("check the address"), "{told:?}");
+    let (_, consequence) = hint.split_once("docker swarm leave --force").unwrap();
+    assert!(consequence.contains("loses all services"), "{told:?}");
 }
 
 #[test]

@@ -82,7 +82,7 @@ async fn what_is_left_of_mke_is_removed_from_its_own_hosts() {
 
     let ran = beside(&hosts, "prod.yaml", CONFIG, &["plan"]).await;
 
-    let hint = "`launchpad reset --config prod.yaml` removes MKE from all hosts";
+    let hint = "`launchpad reset --config prod.yaml`: it destroys the cluster";
     assert!(ran.stderr.contains(hint), "{}", ran.stderr);
 }
 

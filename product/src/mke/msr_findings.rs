@@ -223,8 +223,8 @@ fn change_of_all(hosts: &Hosts) -> Option<Finding> {
     Some(Finding::error(
         None,
         format!("MSR cannot be {change}: its replica {id} does not answer"),
-        "start the host of this replica. If it is lost, remove the host from the configuration: then the replica is \
-         removed first",
+        "start the host of this replica. If it is lost, remove the host from the configuration: `apply` then \
+         removes the replica first, with the images that only it stores",
     ))
 }
 

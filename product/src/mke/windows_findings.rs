@@ -70,7 +70,8 @@ fn data_plane(hosts: &Hosts, windows: &[(HostId, &Facts)]) -> Option<Finding> {
         let is_late = recorded.any(|recorded| recorded.as_ref() == Some(&before));
         return is_late.then(|| {
             let message = "MKE was installed without `--calico-vxlan`, so pods on Windows workers would have no network";
-            let hint = "remove the Windows hosts and the flag, or reset the cluster and install it again";
+            let hint = "remove the Windows hosts and the flag from the configuration. Otherwise, the cluster has to be \
+                        installed again, and the `reset` before that destroys it with its workloads";
             Finding::error(None, message, hint)
         });
     }

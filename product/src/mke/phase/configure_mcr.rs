@@ -85,7 +85,7 @@ pub(super) fn change(shared: &Shared, id: HostId, facts: &Facts) -> Option<Write
 /// Returns why the file of a host cannot be changed, where it has to be, or cannot stay as it is.
 /// What to do about it comes second.
 pub fn problem(shared: &Shared, id: HostId, facts: &Facts) -> Option<(String, &'static str)> {
-    const MEND: &str = "repair the file, or move it away";
+    const MEND: &str = "correct the file. Do not delete it: without a `data-root` that it may set, the engine does not find its data";
     let error = match decide(shared, id, facts) {
         Ok(change) => {
             let text = change.map(|change| change.text);

@@ -59,10 +59,10 @@ pub(in crate::mke) fn findings(hosts: &Hosts) -> Vec<Finding> {
         let host = hosts.facts().find(|(_, facts)| has_it(facts));
         let hint = match host {
             Some(_) => {
-                "set `role: msr` for this host, or `spec.cluster.prune: true` to have the replica removed"
+                "set `role: msr` for this host, or `spec.cluster.prune: true` to delete the replica with the images that only it stores"
             }
             None => {
-                "add its host to the configuration, or set `spec.cluster.prune: true` to have it removed"
+                "add its host to the configuration, or set `spec.cluster.prune: true` to delete the replica with the images that only it stores"
             }
         };
         Finding::warning(host.map(|(id, _)| id), message, hint)

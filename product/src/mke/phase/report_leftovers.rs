@@ -158,6 +158,7 @@ impl Phase<MkeDomain> for ReportLeftovers {
                 names => format!("left on {}: {what}", names.join(", ")),
             });
         }
-        Err(failure.hint("remove it by hand if you no longer need it"))
+        Err(failure
+            .hint("check what it holds, and remove it by hand only if you no longer need it"))
     }
 }

@@ -87,8 +87,9 @@ pub(in crate::mke) fn one_swarm(hosts: &Hosts, purpose: Purpose) -> Vec<Finding>
                 swarms.len(),
                 parts.join(", ")
             ),
-            "remove the hosts of the other swarm from the configuration, or remove them from that \
-             swarm with `docker swarm leave --force`",
+            "check the addresses of the managers in the configuration: some of them belong to another \
+             cluster. Only if that cluster is no longer needed, run `docker swarm leave --force` on its \
+             managers: this destroys its swarm, with all services, configs and secrets",
         ));
         return found;
     }
@@ -115,9 +116,13 @@ pub(in crate::mke) fn one_swarm(hosts: &Hosts, purpose: Purpose) -> Vec<Finding>
         }
         strangers.insert(id);
         let hint = if facts.swarm.is_manager {
-            "remove the host from that swarm with `docker swarm leave --force`, then run again"
+            "check the address of this host in the configuration: it is a manager of another cluster. Only \
+             if it has to move, run `docker swarm leave --force` on it: that cluster may lose its quorum, and \
+             with its last manager it loses all services, configs and secrets"
         } else {
-            "remove the host from that swarm with `docker swarm leave`, then run again"
+            "check the addresses of this host and of the managers in the configuration: it is a worker of \
+             another cluster. Only if it has to move, run `docker swarm leave` on it: this stops the tasks \
+             that it runs for that cluster"
         };
         if cluster.has_swarm() {
             let message = format!("the host is node {node} of another swarm than the managers");
@@ -158,7 +163,9 @@ fn mke_state(hosts: &Hosts) -> Vec<Finding> {
             "MKE is partly installed on the managers, but does not run: an interrupted install, or \
              an unhealthy cluster",
             format!(
-                "see `docker ps -a` on the managers; `{}` removes MKE from all hosts",
+                "see `docker ps -a` on the managers: MKE may still be starting, or its containers may be \
+                 stopped. Only if this is a failed first install, run `{}`: it destroys the cluster, with \
+                 the swarm, MKE's data and MSR's images",
                 shared.config.command_line("reset")
             ),
         )],
@@ -371,7 +378,8 @@ fn install_only_flags(hosts: &Hosts) -> Vec<Finding> {
              installed; both are read only by the install, so that the change has no effect (names in \
              `--san` do: they are set as a label)"
         ),
-        "change the setting in MKE itself, or reset and install again",
+        "change the setting in MKE itself, or undo the change in the configuration. Only a new install \
+         reads it, and the `reset` before that destroys the cluster with its workloads",
     )]
 }
 
@@ -441,7 +449,10 @@ fn foreign_engine(hosts: &Hosts) -> Vec<Finding> {
             Some(Finding::error(
                 id,
                 format!("the container engine is that of the package `{package}`, not MCR"),
-                format!("move its workloads away and remove the package `{package}`"),
+                format!(
+                    "check the address of this host in the configuration. If it is correct, move its \
+                     workloads away and remove the package `{package}`: this stops all its containers"
+                ),
             ))
         })
         .collect()
@@ -513,7 +524,10 @@ fn packages_in_the_way(hosts: &Hosts) -> Vec<Finding> {
                 obstacle.packages, obstacle.replaced
             );
             let command = obstacle.removal;
-            let hint = format!("if nothing on the host uses them any more, run `{command}`");
+            let hint = format!(
+                "if nothing on the host uses them any more, run `{command}`: it also removes the \
+                 packages that need them"
+            );
             Some(Finding::error(id, message, hint))
         })
         .collect()
@@ -532,7 +546,9 @@ fn swarm_state(hosts: &Hosts) -> Vec<Finding> {
                 ),
                 "error" => (
                     format!("the swarm of this node has an error: {said}"),
-                    "see `docker info` on the host; `docker swarm leave --force` takes it out",
+                    "see `docker info` on the host, check its clock and disk, and restart its engine. Only if \
+                     the error stays, run `docker swarm leave --force` on it: this deletes the node's \
+                     state, and on the last manager the whole swarm",
                 ),
                 _ if facts.cannot_list_swarm() => (
                     said.to_owned(),
