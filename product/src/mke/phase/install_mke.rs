@@ -170,7 +170,12 @@ impl Phase<MkeDomain> for InstallMke {
         let manager = cx.shared.manager(step.host)?;
         let operation = operation(&cx.shared);
         if hosts[step.host].notes.mke_install == Attempt::NotStarted {
-            let before = inventory::list(cx, step.host, Product::Mke).await?;
+            let mut before = inventory::list(cx, step.host, Product::Mke).await?;
+            if step.change.is_under_way {
+                // The installer has created objects before this run, and they would block the next
+                // install. Volumes and the configuration may be the user's, so they are kept.
+                before.retain(|old| old.kind == "volume" || old.name == installer_config::NAME);
+            }
             hosts[step.host].notes.mke_install = Attempt::Started(before);
         }
         let config = cx.shared.config.mke.config_data.clone();
