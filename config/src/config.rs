@@ -61,6 +61,8 @@ pub struct Config {
 pub struct Cluster {
     /// Whether nodes that are not in the configuration are removed.
     pub prune: bool,
+    /// Whether every plan with a loss is refused.
+    pub protect: bool,
 }
 
 /// A document after it was read, for messages about it.

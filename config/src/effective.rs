@@ -58,6 +58,7 @@ fn tree(config: &Config, secrets: Secrets) -> Tree {
     spec.some("msr", config.msr.as_ref().map(|msr| writer.msr(msr)));
     let mut cluster = Map::default();
     cluster.put("prune", switch(config.cluster.prune));
+    cluster.put("protect", switch(config.cluster.protect));
     spec.put("cluster", cluster.done());
     spec.put("update", update(&config.update));
     let mut metadata = Map::default();

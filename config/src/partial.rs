@@ -160,6 +160,7 @@ fn hosts(fields: &mut Fields<'_>) -> (Vec<Host>, bool) {
 fn cluster(value: &Value<'_>) -> Option<Cluster> {
     let mut fields = value.fields(&schema::CLUSTER)?;
     let prune = fields.switch("prune");
+    let protect = fields.switch("protect");
     fields.finish();
-    Some(Cluster { prune })
+    Some(Cluster { prune, protect })
 }

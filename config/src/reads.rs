@@ -86,8 +86,10 @@ impl Reads {
             (Self::Removal, "mcr", keys) => {
                 is_unknown || code == Code::WrongType && matches!(keys, [] | ["prune"])
             }
+            // What was meant may be `cluster.protect`.
+            (Self::Removal, "cluster", keys) => keys != ["prune"],
             (Self::Removal, "mke", ["imageRepo"]) => true,
-            (Self::Removal, "mke" | "msr" | "cluster", _) => false,
+            (Self::Removal, "mke" | "msr", _) => false,
             (Self::Removal, ..) => is_unknown,
             (Self::Supplies, "mcr", _) => true,
             (Self::Supplies, "mke" | "msr", [key]) => ["version", "imageRepo"].contains(key),

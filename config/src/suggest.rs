@@ -365,7 +365,7 @@ mod tests {
     fn few_keys_are_listed_where_nothing_is_near() {
         assert_eq!(
             hints(&CLUSTER, "spec.cluster", "zzz"),
-            "`spec.cluster` has the keys `prune`"
+            "`spec.cluster` has the keys `prune` and `protect`"
         );
         assert_eq!(hint(&HOST, "spec.hosts[0]", "zzz"), None);
         assert_eq!(

@@ -127,10 +127,16 @@ pub(crate) static CLUSTER: Block = Block {
     name: "cluster",
     title: "Settings of the cluster",
     about: "Settings of the cluster as a whole.",
-    keys: &[switch(
-        "prune",
-        "remove nodes from the cluster that launchpad has added and that are no longer in the configuration",
-    )],
+    keys: &[
+        switch(
+            "prune",
+            "remove nodes from the cluster that launchpad has added and that are no longer in the configuration",
+        ),
+        switch(
+            "protect",
+            "refuse every plan that removes a node, a replica, software or data, such as that of `reset`",
+        ),
+    ],
     former: &[],
 };
 
