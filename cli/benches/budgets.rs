@@ -154,7 +154,7 @@ fn measurements() -> Vec<Measurement> {
             name: "plan",
             about: "the whole plan of an install on 1000 bare hosts",
             unit: "ms",
-            budget: 2000.0,
+            budget: 500.0,
             rounds: 5,
             once: Box::new(move || timed(|| plan(&shared, &facts))),
         },
@@ -366,7 +366,7 @@ fn plan(shared: &Arc<Shared>, facts: &BTreeMap<HostId, Facts>) {
     let manager = product::mke::apply::apply(connecting);
     let hosts = Hosts::new(Arc::clone(shared), facts.clone());
     let roster = Roster::new(shared.names().iter().cloned());
-    let folded = fold(&manager.list, &roster, &hosts);
+    let folded = fold(&manager.course(&hosts), &roster, &hosts);
     assert!(folded.plan.steps.len() > 3 * HOSTS);
 }
 

@@ -1,32 +1,59 @@
-//! Asks on the terminal before something is upgraded or removed.
+//! Asks on the terminal before a plan restarts or destroys anything.
 
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use phase::{Consent, Failure, PlanReport};
-use product::mke::question::question;
+use phase::{Consent, Disruption, Failure, PlanReport};
 use report::fold::Titles;
 use report::plan::Detail;
 use report::{Holder, Style};
 
 use crate::world::Ask;
 
-/// Asks a person, with the live lines taken away. Without a terminal, the command line is the answer.
+/// When the user is asked.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Asking {
+    /// If the plan has a loss or a restart.
+    Apply,
+    /// For every plan.
+    Reset,
+}
+
+/// Shows the plan and asks, with the live display paused. Without a terminal, the command line is the answer.
 pub(crate) struct Question {
+    pub(crate) asking: Asking,
+    /// The name of the cluster.
+    pub(crate) cluster: String,
     /// The titles of the phases.
     pub(crate) titles: Titles,
     pub(crate) ask: Arc<dyn Ask>,
     pub(crate) display: Holder,
 }
 
+/// Returns a warning if the plan upgrades MKE without making a backup.
+fn without_backup(plan: &PlanReport) -> &'static str {
+    let has = |phase: &str| plan.steps.iter().any(|step| step.phase == phase);
+    match has("upgrade-mke") && !has("back-up-mke") {
+        true => "MKE is upgraded without a new backup. Only a backup can undo an upgrade.\n",
+        false => "",
+    }
+}
+
 #[async_trait]
 impl Consent for Question {
     async fn ask(&self, plan: &PlanReport) -> Result<(), Failure> {
-        let Some(question) = question(plan).filter(|_| self.ask.is_possible()) else {
-            return Ok(());
+        let mut steps = plan.steps.iter();
+        let disturbs =
+            steps.any(|step| step.disruption == Disruption::Restart || !step.losses.is_empty());
+        let cluster = &self.cluster;
+        let (question, flag) = match self.asking {
+            _ if !self.ask.is_possible() => return Ok(()),
+            Asking::Apply if !disturbs => return Ok(()),
+            Asking::Apply => (format!("Apply this plan to `{cluster}`?"), "--yes"),
+            Asking::Reset => (format!("Destroy the cluster `{cluster}`?"), "--force"),
         };
         let shown = report::plan::text(plan, &self.titles, Style::Plain, Detail::Short);
-        let question = format!("{shown}\n{question}");
+        let question = format!("{shown}\n{}{question} [y/N] ", without_backup(plan));
         let _quiet = self.display.hold().await;
         let ask = Arc::clone(&self.ask);
         // A person is slow, and the terminal blocks.
@@ -36,10 +63,9 @@ impl Consent for Question {
         let answer = answered.map_err(|error| Failure::new(cannot_ask).caused_by(&error))?;
         match answer.as_deref().map(str::trim) {
             Some("y" | "Y" | "yes" | "Yes" | "YES") => Ok(()),
-            Some(_) | None => {
-                Err(Failure::new("not confirmed")
-                    .hint("pass `--yes` to continue without confirmation"))
-            }
+            Some(_) => Err(Failure::new("not confirmed")),
+            None => Err(Failure::new("not confirmed")
+                .hint(format!("pass `{flag}` to continue without confirmation"))),
         }
     }
 }

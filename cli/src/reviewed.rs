@@ -4,9 +4,13 @@ use std::path::Path;
 
 use async_trait::async_trait;
 use config::Config;
+use hmac::{Hmac, KeyInit, Mac};
+use phase::permission::Permissions;
 use phase::{Consent, Failure, PlanReport, PlannedStep};
 use product::mke::shared::{Conduct, Shared};
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use sha2::Sha256;
 
 use crate::error::CliError;
 use crate::limited::read_file;
@@ -34,9 +38,44 @@ pub(crate) struct Reviewed {
     /// How workers are treated.
     workers: Conduct,
     plan: PlanReport,
+    /// Absent in the files of earlier releases.
+    pins: Option<Pins>,
     /// The command that makes a new plan.
     #[serde(skip)]
     again: String,
+}
+
+/// The digests of the values that the steps write or run. The key is random, so that digests of secrets cannot be
+/// looked up, or compared between files.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+struct Pins {
+    key: String,
+    /// One for each step, in hexadecimal.
+    digests: Vec<String>,
+}
+
+impl Pins {
+    fn new(plan: &PlanReport) -> Self {
+        let key = hex::encode(rand::random::<[u8; 32]>());
+        let digests = plan.steps.iter().map(|step| hex::encode(keyed(&key, step)));
+        let digests = digests.collect();
+        Self { key, digests }
+    }
+
+    /// Gives the steps of `plan` their digests; returns `None` if these do not fit.
+    fn restore(&self, plan: &mut PlanReport) -> Option<()> {
+        if self.digests.len() != plan.steps.len() {
+            return None;
+        }
+        let mut pairs = plan.steps.iter_mut().zip(&self.digests);
+        pairs.try_for_each(|(step, digest)| hex::decode_to_slice(digest, &mut step.digest).ok())
+    }
+}
+
+#[expect(clippy::expect_used, reason = "HMAC accepts keys of any length")]
+fn keyed(key: &str, step: &PlannedStep) -> [u8; 32] {
+    let mac = Hmac::<Sha256>::new_from_slice(key.as_bytes()).expect("any key is valid");
+    mac.chain_update(step.digest).finalize().into_bytes().into()
 }
 
 /// Writes a value as JSON into a file for the user alone, whole or not at all.
@@ -59,6 +98,7 @@ impl Reviewed {
             format: FORMAT,
             cluster: shared.config.name.clone(),
             workers: Conduct::of(shared),
+            pins: Some(Pins::new(&plan)),
             plan,
             again: String::new(),
         }
@@ -77,7 +117,7 @@ impl Reviewed {
     }
 
     /// Reads the plan of a cluster.
-    pub(crate) fn read(world: &World, path: &Path, config: &Config) -> Result<Self, CliError> {
+    pub(crate) fn read(world: &mut World, path: &Path, config: &Config) -> Result<Self, CliError> {
         let (shown, cluster) = (path.display(), &config.name);
         let text = read_file(&world.current_dir.join(path), LARGEST);
         let text = text.map_err(|source| CliError::Local {
@@ -88,7 +128,7 @@ impl Reviewed {
         if text.len() > LARGEST {
             return usage(format!("`{shown}` is too large for a plan"));
         }
-        let found: Self = match serde_json::from_slice(&text) {
+        let mut found: Self = match serde_json::from_slice(&text) {
             Ok(found) => found,
             Err(error) => {
                 return usage(format!(
@@ -107,44 +147,99 @@ impl Reviewed {
                 found.cluster
             ));
         }
+        let is_whole = match &found.pins {
+            Some(pins) => pins.restore(&mut found.plan).is_some(),
+            // The releases without pins had no targets either.
+            None => found.plan.steps.iter().all(|step| step.target.is_empty()),
+        };
+        if !is_whole {
+            return usage(format!(
+                "`{shown}` is damaged: its digests do not fit its steps"
+            ));
+        }
+        if found.pins.is_none() {
+            world.say(&format!(
+                "warning: `{shown}` was written by an earlier version of launchpad, which did not pin \
+                 values and hooks: changes of them since the review are not detected"
+            ));
+        }
         let path = path.to_string_lossy();
         let again = config.command_line(&rig::shell::show(["plan", "--out", &path]));
         Ok(Self { again, ..found })
     }
+
+    /// Returns the steps of `plan` that were not reviewed.
+    fn unreviewed<'p>(&self, plan: &'p PlanReport) -> Vec<&'p PlannedStep> {
+        let steps = plan.steps.iter();
+        let steps = steps.filter(|step| !AFTERMATH.contains(&step.phase.as_str()));
+        if let Some(pins) = &self.pins {
+            let mut permissions = Permissions::of(&self.plan);
+            let is_new = |step: &&PlannedStep| {
+                let digest = keyed(&pins.key, step);
+                !permissions.take(&PlannedStep {
+                    digest,
+                    ..(*step).clone()
+                })
+            };
+            return steps.filter(is_new).collect();
+        }
+        let mut unused: Vec<&PlannedStep> = self.plan.steps.iter().collect();
+        let is_new = |step: &&PlannedStep| {
+            // The releases that wrote these files did not record the name of the cluster.
+            let adds_name = step.phase == "record-cluster-name" && step.change["renames"] == false;
+            let found = unused.iter().position(|old| is_same_step(old, step));
+            found.map(|index| unused.remove(index)).is_none() && !adds_name
+        };
+        steps.filter(is_new).collect()
+    }
 }
 
-/// What of a step has to be as it was reviewed.
-fn essence(step: &PlannedStep) -> String {
-    let PlannedStep {
-        phase,
-        disruption,
-        change,
-        ..
-    } = step;
-    format!(
-        "{}: {}\n{phase} {disruption} {change}",
-        step.host, step.what
-    )
+/// Compares a step of a file without pins, which has no target either, with a step of this release.
+fn is_same_step(old: &PlannedStep, new: &PlannedStep) -> bool {
+    old.phase == new.phase
+        && (old.host == new.host || !new.changes_host())
+        && has_keys_of(&old.change, &new.change)
+}
+
+/// Returns whether `new` has every key of `old`, with the same value. Only the change itself may have more keys; the
+/// maps in it, such as labels, may not.
+fn has_keys_of(old: &Value, new: &Value) -> bool {
+    // Phases that drain a node wrap their change.
+    if let (Some(old), Some(new)) = (old.get("change"), new.get("change")) {
+        return has_keys_of(old, new);
+    }
+    match old.as_object() {
+        Some(old) => old.iter().all(|(key, value)| new.get(key) == Some(value)),
+        None => old == new,
+    }
 }
 
 #[async_trait]
 impl Consent for Reviewed {
     /// Steps that an interrupted run has done are missing; none may be new.
     async fn ask(&self, plan: &PlanReport) -> Result<(), Failure> {
-        let mut reviewed = self.plan.steps.iter().map(essence);
-        let is_aftermath = |step: &&PlannedStep| AFTERMATH.contains(&step.phase.as_str());
-        let now = plan.steps.iter().filter(|step| !is_aftermath(step));
-        let new: Vec<&PlannedStep> = now
-            .filter(|step| !reviewed.any(|known| known == essence(step)))
-            .collect();
+        let new = self.unreviewed(plan);
         if new.is_empty() {
             return Ok(());
         }
+        let is_second = self.plan.plan_again.is_some() && plan.plan_again.is_none();
+        let message = match is_second {
+            true => {
+                "the reviewed plan ends with \"plan again\", and the remaining steps were not reviewed"
+            }
+            false => "the cluster or its configuration has changed since the plan was created",
+        };
         let mut failure =
-            Failure::new("the cluster or its configuration has changed since the plan was created")
-                .hint(format!("review a new plan: `{}`", self.again));
+            Failure::new(message).hint(format!("review a new plan: `{}`", self.again));
         let first = new.iter().take(NAMED);
-        let line = |step: &&PlannedStep| format!("not in the plan: {}: {}", step.host, step.what);
+        let line = |step: &&PlannedStep| {
+            let is_alike = |old: &PlannedStep| is_same_step(old, step);
+            let difference = match self.plan.steps.iter().any(is_alike) {
+                true => "values differ from the plan",
+                false => "not in the plan",
+            };
+            format!("{difference}: {}: {}", step.host, step.what)
+        };
         failure.causes = first.map(line).collect();
         if new.len() > NAMED {
             failure

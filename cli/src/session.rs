@@ -21,7 +21,7 @@ use crate::VERSION;
 use crate::arguments::{ClusterOptions, Common, RunOptions, on};
 use crate::configuration::refuse_unsupported;
 use crate::connecting;
-use crate::consent::Question;
+use crate::consent::{Asking, Question};
 use crate::error::{self, CliError};
 use crate::notify::notify;
 use crate::reviewed::Reviewed;
@@ -44,8 +44,8 @@ pub(crate) struct Request<'a> {
     pub(crate) clean_up: bool,
     /// What the hosts are worked on for; nothing for a command that only looks.
     pub(crate) purpose: Option<Purpose>,
-    /// Whether a person is asked before something is upgraded, or nodes are removed.
-    pub(crate) asks: bool,
+    /// When the user is asked for confirmation, if at all.
+    pub(crate) asking: Option<Asking>,
     /// The reviewed plan: the run carries it out, or changes nothing.
     pub(crate) reviewed: Option<Reviewed>,
     /// The inputs that only this command has. [`run`] adds those that all commands share.
@@ -69,7 +69,7 @@ impl<'a> Request<'a> {
             mode: Mode::Observe,
             clean_up: false,
             purpose: None,
-            asks: false,
+            asking: None,
             reviewed: None,
             inputs: RunInputs::default(),
             notify: None,
@@ -153,8 +153,10 @@ pub(crate) async fn run(
     let mut options = options(request, &shared, run_id, cluster, now, world.owner.clone());
     if let Some(reviewed) = &request.reviewed {
         options.consent = Some(Arc::new(reviewed.clone()));
-    } else if request.asks && !world.is_rehearsal {
+    } else if let Some(asking) = request.asking.filter(|_| !world.is_rehearsal) {
         options.consent = Some(Arc::new(Question {
+            asking,
+            cluster: shared.config.name.clone(),
             titles: Titles::new(&manager.phases()),
             ask: Arc::clone(&world.ask),
             display: sinks.holder(),

@@ -4,9 +4,11 @@ use async_trait::async_trait;
 use serde::Serialize;
 
 use crate::context::Context;
+use crate::erased::AnyStep;
 use crate::failure::Failure;
-use crate::hosts::States;
+use crate::hosts::{Hosts, States};
 use crate::roster::HostId;
+use crate::safety::{Hazard, Verdict};
 
 /// The types of one product.
 #[async_trait]
@@ -22,6 +24,9 @@ pub trait Domain: Send + Sync + Sized + 'static {
     /// A part of the facts that a step can change.
     type Aspect: Copy + Send + Sync;
 
+    /// The part of the facts that [`Domain::hazard`] reads.
+    const HEALTH: Self::Aspect;
+
     /// Derives what is known about the cluster from its hosts. Pure; the only source of it.
     fn summarise(shared: &Self::Shared, hosts: &States<Self>) -> Self::Cluster;
 
@@ -35,6 +40,34 @@ pub trait Domain: Send + Sync + Sized + 'static {
 
     /// Whether a host of the cluster does not do its work at the moment.
     fn is_down(cluster: &Self::Cluster, facts: &Self::Facts) -> bool;
+
+    /// Returns the hosts whose facts decide whether a step is safe; none if it cannot endanger a majority. Steps with
+    /// witnesses run one at a time, each after the facts of its witnesses were read again.
+    fn witnesses(step: &AnyStep, hosts: &Hosts<Self>) -> Vec<HostId>;
+
+    /// Judges whether a step may run now. `start` has the facts that the plan was made from; `witnesses` has the
+    /// current facts of the witnesses that answer. Pure.
+    ///
+    /// # Errors
+    ///
+    /// Returns why the step must not run.
+    fn hazard(step: &AnyStep, start: &Hosts<Self>, witnesses: &Hosts<Self>) -> Verdict;
+
+    /// Compares the facts of a host before and after `step`: first as predicted, then as observed. There is no step
+    /// between two plans of a run. Pure.
+    ///
+    /// # Errors
+    ///
+    /// Returns what the host loses although the step does not declare it.
+    fn check_transition(
+        step: Option<&AnyStep>,
+        start: &Hosts<Self>,
+        before: &Self::Facts,
+        after: &Self::Facts,
+    ) -> Result<(), Hazard>;
+
+    /// Returns the groups of members that need a majority, with their sizes.
+    fn sizes(hosts: &Hosts<Self>) -> Vec<(&'static str, usize)>;
 
     /// Reads an aspect of a host again, after a step that may have changed it.
     ///

@@ -3,20 +3,23 @@
 use std::any::Any;
 
 use async_trait::async_trait;
+use sha2::{Digest, Sha256};
 
 use crate::context::Context;
 use crate::domain::Domain;
 use crate::failure::Failure;
 use crate::hosts::Hosts;
 use crate::phases::Phase;
-use crate::plan::{Plan, Prediction, Step};
+use crate::plan::{Plan, Prediction};
 use crate::rollout::Scope;
+use crate::step::Step;
 
 /// A change without its type.
 pub struct AnyChange {
     pub(crate) what: String,
     pub(crate) value: serde_json::Value,
     pub(crate) shows: Vec<Prediction>,
+    pub(crate) digest: [u8; 32],
     inner: Box<dyn Any + Send + Sync>,
 }
 
@@ -56,28 +59,24 @@ pub trait AnyPhase<D: Domain>: Send + Sync {
     ) -> Result<bool, Failure>;
 }
 
-impl AnyChange {
-    fn of<D: Domain, P: Phase<D>>(phase: &P, change: P::Change) -> Self {
-        Self {
-            what: change.to_string(),
-            value: serde_json::to_value(&change).unwrap_or_default(),
-            shows: phase.shows(&change),
-            inner: Box::new(change),
-        }
-    }
+/// Erases the type of a step's change.
+fn erased<D: Domain, P: Phase<D>>(phase: &P, step: Step<P::Change>, hosts: &Hosts<D>) -> AnyStep {
+    let values = phase.values(&step.with_change(&step.change), hosts);
+    let bare = step.with_change(());
+    bare.with_change(AnyChange {
+        what: step.change.to_string(),
+        value: serde_json::to_value(&step.change).unwrap_or_default(),
+        shows: phase.shows(&step.change),
+        digest: Sha256::digest(values.to_string()).into(),
+        inner: Box::new(step.change),
+    })
 }
 
 /// Returns the step around a reference to its typed change.
 fn typed<C: 'static>(step: &AnyStep) -> Result<Step<&C>, Failure> {
     let change = step.change.inner.downcast_ref();
-    Ok(Step {
-        host: step.host,
-        change: change
-            .ok_or_else(|| Failure::new("a step was handed to a phase that did not plan it"))?,
-        why: step.why.clone(),
-        disruption: step.disruption,
-        also: step.also.clone(),
-    })
+    let foreign = || Failure::new("a step was handed to a phase that did not plan it");
+    Ok(step.with_change(change.ok_or_else(foreign)?))
 }
 
 #[async_trait]
@@ -108,13 +107,7 @@ impl<D: Domain, P: Phase<D>> AnyPhase<D> for P {
                 if had_steps && steps.is_empty() {
                     return Plan::skip("only hosts that this run leaves alone would be changed");
                 }
-                let erase = |step: Step<P::Change>| Step {
-                    host: step.host,
-                    change: AnyChange::of(self, step.change),
-                    why: step.why,
-                    disruption: step.disruption,
-                    also: step.also,
-                };
+                let erase = |step| erased(self, step, hosts);
                 Plan::Steps(steps.into_iter().map(erase).collect())
             }
         }

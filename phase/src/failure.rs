@@ -28,6 +28,9 @@ pub struct Failure {
     /// Whether the others go on without this host, whatever else has failed.
     #[serde(skip)]
     pub spares_others: bool,
+    /// Whether the run stops even if the host could be excluded.
+    #[serde(skip)]
+    pub stops_run: bool,
 }
 
 /// A remote command that failed, redacted.
@@ -54,6 +57,7 @@ impl Failure {
             hint: None,
             unreachable: false,
             spares_others: false,
+            stops_run: false,
         }
     }
 
@@ -103,6 +107,13 @@ impl Failure {
     #[must_use]
     pub fn sparing_others(mut self) -> Self {
         self.spares_others = true;
+        self
+    }
+
+    /// Stops the run even if the host could be excluded.
+    #[must_use]
+    pub fn stopping_run(mut self) -> Self {
+        self.stops_run = true;
         self
     }
 

@@ -5,33 +5,41 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
+use crate::course::Course;
 use crate::domain::Domain;
 use crate::erased::{AnyPhase, AnyStep};
 use crate::failure::Failure;
 use crate::hosts::{HostState, Hosts};
-use crate::plan::{Disruption, Plan, PlanReport, PlannedStep, SkippedPhase, differences};
+use crate::plan::{Plan, PlanReport, PlannedStep, Prediction, Resize, SkippedPhase, differences};
 use crate::rollout::{Rollout, Scope};
 use crate::roster::{HostId, Roster};
+use crate::safety;
+use crate::step::Disruption;
 
 /// A plan, and what keeps it from being carried out.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Folded {
     /// The plan.
     pub plan: PlanReport,
-    /// Phases that could not be carried out to their end, as too many hosts are down.
+    /// The first step that is unsafe, and rollouts that too many hosts are down for.
     pub blocked: Vec<Failure>,
 }
 
-/// Plans every phase of `list` in order, each over the facts that the ones before it predict.
-pub fn fold<D: Domain>(
-    list: &[Box<dyn AnyPhase<D>>],
-    roster: &Roster,
-    observed: &Hosts<D>,
-) -> Folded {
-    let mut all = observed.clone();
+/// Plans every phase of a course in order, each over the facts that the ones before it predict.
+pub fn fold<D: Domain>(course: &Course<'_, D>, roster: &Roster, observed: &Hosts<D>) -> Folded {
+    let mut folding = Folding {
+        roster,
+        start: observed,
+        all: observed.clone(),
+        values: BTreeMap::new(),
+        refusal: None,
+        is_needed: false,
+    };
     let mut folded = Folded::default();
-    let mut values = Values::<D>::new();
-    for phase in list {
+    let mut reasons = Vec::new();
+    let mut incidental = BTreeSet::new();
+    for phase in course.list() {
+        let all = &folding.all;
         let scope = phase.scope(&all.shared, &all.cluster);
         let groups: Vec<Vec<HostId>> = match &scope {
             Scope::EachHost(rollout) => all
@@ -42,48 +50,117 @@ pub fn fold<D: Domain>(
             Scope::Together(hosts) => vec![hosts.clone()],
         };
         let down = match &scope {
-            Scope::EachHost(rollout) if rollout.max_unavailable.is_some() => down(roster, &all),
+            Scope::EachHost(rollout) if rollout.max_unavailable.is_some() => down(roster, all),
             _ => Vec::new(),
         };
         let mut steps = Vec::new();
         let mut reason = None;
         for group in groups {
-            let mut hosts = all.only(&group);
-            match phase.plan(&hosts) {
+            let mut hosts = folding.all.only(&group);
+            match course.plan(&**phase, &hosts) {
                 Plan::Skip(why) => reason = reason.or(Some(why)),
                 Plan::Steps(planned) => {
                     for step in planned {
-                        let known = values.remove(&step.host);
-                        let before = known
-                            .filter(|(state, _)| hosts.is_at(step.host, state))
-                            .map_or_else(|| value(&hosts, step.host), |(_, value)| value);
-                        phase.predict(&step, &mut hosts);
-                        let after = value(&hosts, step.host);
-                        steps.push(describe(phase.id(), roster, &step, &before, &after));
-                        if let Some(state) = hosts.states.get(&step.host) {
-                            values.insert(step.host, (Arc::clone(state), after));
+                        if step.is_incidental {
+                            incidental.insert(folded.plan.steps.len() + steps.len());
                         }
+                        steps.push(folding.take(&**phase, &step, &mut hosts));
                     }
                 }
             }
-            all.states.extend(hosts.states);
+            folding.all.states.extend(hosts.states);
         }
         if let Scope::EachHost(rollout) = &scope {
             folded
                 .blocked
                 .extend(blocked(phase.title(), roster, rollout, &down, &steps));
         } else {
+            let all = &mut folding.all;
             all.cluster = Arc::new(D::summarise(&all.shared, &all.states));
         }
-        if steps.is_empty() {
-            folded.plan.skipped.push(SkippedPhase {
-                phase: phase.id().to_owned(),
-                reason: reason.unwrap_or_else(|| "no host is concerned".to_owned()),
-            });
-        }
+        reasons.push((phase.id(), reason));
         folded.plan.steps.extend(steps);
     }
+    if !folding.is_needed {
+        for index in incidental.into_iter().rev() {
+            folded.plan.steps.remove(index);
+        }
+    }
+    folded.plan.skipped = skipped(&folded.plan.steps, reasons);
+    folded.plan.sizes = resized(observed, &folding.all);
+    folded.plan.plan_again = course.first().map(|first| first.reason.clone());
+    folded.blocked.extend(folding.refusal);
     folded
+}
+
+/// The state of [`fold`].
+struct Folding<'a, D: Domain> {
+    roster: &'a Roster,
+    start: &'a Hosts<D>,
+    /// All hosts, as the phases so far leave them.
+    all: Hosts<D>,
+    /// The states of hosts as JSON: what one step leads to is what the next one begins with.
+    values: BTreeMap<HostId, (Arc<HostState<D>>, Value)>,
+    /// The first unsafe step. Later ones would be judged by predictions that never come true.
+    refusal: Option<Failure>,
+    /// Whether there is a change that is not incidental.
+    is_needed: bool,
+}
+
+impl<D: Domain> Folding<'_, D> {
+    /// Checks a step, applies its prediction to `hosts`, and returns it as data.
+    fn take(
+        &mut self,
+        phase: &dyn AnyPhase<D>,
+        step: &AnyStep,
+        hosts: &mut Hosts<D>,
+    ) -> PlannedStep {
+        let witnesses = safety::witnesses(step, hosts, &self.all.states);
+        let verdict = safety::judge(step, self.start, &witnesses);
+        let earlier = hosts.clone();
+        let known = self.values.remove(&step.host);
+        let before = known
+            .filter(|(state, _)| hosts.is_at(step.host, state))
+            .map_or_else(|| value(hosts, step.host), |(_, value)| value);
+        phase.predict(step, hosts);
+        let after = value(hosts, step.host);
+        let mut planned = describe(phase.id(), self.roster, step);
+        planned.predicts = predictions(step, &before, &after);
+        if let Some(state) = hosts.states.get(&step.host) {
+            self.values.insert(step.host, (Arc::clone(state), after));
+        }
+        let predicted = safety::judge_prediction(step, self.start, &earlier, hosts);
+        match verdict.and_then(|outage| predicted.map(|()| outage)) {
+            Ok(outage) => planned.outage = outage,
+            Err(hazard) => {
+                let refusal = hazard.refusal(step, self.roster).in_phase(phase.id());
+                self.refusal.get_or_insert(refusal);
+            }
+        }
+        self.is_needed |= step.disruption > Disruption::None && !step.is_incidental;
+        planned
+    }
+}
+
+/// Returns the phases without steps. A repair may list a phase twice.
+fn skipped(steps: &[PlannedStep], reasons: Vec<(&str, Option<String>)>) -> Vec<SkippedPhase> {
+    let mut listed: BTreeSet<&str> = steps.iter().map(|step| step.phase.as_str()).collect();
+    let reasons = reasons.into_iter().filter(|(id, _)| listed.insert(id));
+    let skipped = reasons.map(|(id, reason)| SkippedPhase {
+        phase: id.to_owned(),
+        reason: reason.unwrap_or_else(|| "no host is concerned".to_owned()),
+    });
+    skipped.collect()
+}
+
+fn resized<D: Domain>(before: &Hosts<D>, after: &Hosts<D>) -> Vec<Resize> {
+    let groups = D::sizes(before).into_iter().zip(D::sizes(after));
+    let resizes = groups.map(|((group, from), (_, to))| Resize {
+        group: group.to_owned(),
+        from,
+        to,
+    });
+    resizes.filter(|size| size.from != size.to).collect()
 }
 
 /// Returns the hosts that are down, those that could not be reached among them.
@@ -138,7 +215,7 @@ pub(crate) fn hosts_are(number: usize) -> String {
 }
 
 /// Returns the first names, and how many more there are.
-fn some(names: &[&str]) -> String {
+pub fn some(names: &[&str]) -> String {
     const SHOWN: usize = 5;
     let shown = names[..names.len().min(SHOWN)].join(", ");
     match names.len().checked_sub(SHOWN) {
@@ -147,27 +224,24 @@ fn some(names: &[&str]) -> String {
     }
 }
 
-/// The states of hosts as JSON: what one step leads to is what the next one begins with.
-type Values<D> = BTreeMap<HostId, (Arc<HostState<D>>, Value)>;
-
 /// Returns the state of a host as JSON.
 pub(crate) fn value<D: Domain>(hosts: &Hosts<D>, host: HostId) -> Value {
     serde_json::to_value(hosts.get(host)).unwrap_or_default()
 }
 
-/// Returns a step as data, from the state of its host before and after it.
-pub(crate) fn describe(
-    phase: &str,
-    roster: &Roster,
-    step: &AnyStep,
-    before: &Value,
-    after: &Value,
-) -> PlannedStep {
+/// Returns what a step leads to, from the state of its host before and after it.
+pub(crate) fn predictions(step: &AnyStep, before: &Value, after: &Value) -> Vec<Prediction> {
     let mut predicts = differences(before, after);
     predicts.extend(step.change.shows.iter().cloned());
+    predicts
+}
+
+/// Returns a step as data, without its predictions and its outage.
+pub(crate) fn describe(phase: &str, roster: &Roster, step: &AnyStep) -> PlannedStep {
     PlannedStep {
         phase: phase.to_owned(),
         host: roster.name(step.host).to_owned(),
+        target: step.target_name(roster),
         what: step.change.what.clone(),
         why: step.why.clone(),
         disruption: step.disruption,
@@ -177,6 +251,10 @@ pub(crate) fn describe(
             .map(|id| roster.name(*id).to_owned())
             .collect(),
         change: step.change.value.clone(),
-        predicts,
+        predicts: Vec::new(),
+        losses: step.losses.clone(),
+        outage: None,
+        cleanup: step.cleanup.map(|cleanup| cleanup.what().to_owned()),
+        digest: step.change.digest,
     }
 }

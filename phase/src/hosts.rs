@@ -7,8 +7,9 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use crate::domain::Domain;
-use crate::plan::{Plan, Step};
+use crate::plan::Plan;
 use crate::roster::HostId;
+use crate::step::Step;
 
 /// What is known of one host.
 #[derive(Serialize)]
@@ -55,11 +56,7 @@ pub struct Hosts<D: Domain> {
 
 impl<D: Domain> Clone for Hosts<D> {
     fn clone(&self) -> Self {
-        Self {
-            shared: Arc::clone(&self.shared),
-            cluster: Arc::clone(&self.cluster),
-            states: self.states.clone(),
-        }
+        self.with_states(self.states.clone())
     }
 }
 
@@ -81,10 +78,15 @@ impl<D: Domain> Hosts<D> {
     /// Returns those of `wanted` that are there, with the same cluster.
     pub(crate) fn only(&self, wanted: &[HostId]) -> Self {
         let state = |host: &HostId| Some((*host, Arc::clone(self.states.get(host)?)));
+        self.with_states(wanted.iter().filter_map(state).collect())
+    }
+
+    /// Returns other hosts with the same cluster.
+    pub(crate) fn with_states(&self, states: States<D>) -> Self {
         Self {
             shared: Arc::clone(&self.shared),
             cluster: Arc::clone(&self.cluster),
-            states: wanted.iter().filter_map(state).collect(),
+            states,
         }
     }
 

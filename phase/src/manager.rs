@@ -1,6 +1,8 @@
 //! A run from its first event to its last: observe, check, plan, lock, walk, close.
 
-use std::collections::BTreeMap;
+mod discover;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,19 +10,19 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
-use tokio::time::Instant;
 
 use crate::consent::Consent;
 use crate::context::Context;
+use crate::course::{Course, Repair};
 use crate::domain::Domain;
 use crate::erased::AnyPhase;
-use crate::event::{Emitter, Ending, Event, PhaseName, millis};
+use crate::event::{Emitter, Ending, Event, PhaseName};
 use crate::failure::Failure;
 use crate::fold::fold;
 use crate::hosts::{HostState, Hosts};
 use crate::limits::Limits;
 use crate::lock::{self, LockRecord, LockStore};
-use crate::phases::{Check, Closing, Observe, Severity};
+use crate::phases::{Check, Closing, Observe};
 use crate::plan::PlanReport;
 use crate::roster::{HostId, Roster};
 use crate::stop::{Stop, StopReason};
@@ -40,6 +42,8 @@ pub struct Manager<D: Domain> {
     pub checks: Vec<Box<dyn Check<D>>>,
     /// Change what has to be changed, in this order.
     pub list: Vec<Box<dyn AnyPhase<D>>>,
+    /// Returns the phases that take the place of `list` if the cluster is damaged. Pure.
+    pub repair: fn(&Hosts<D>) -> Option<Repair<D>>,
     /// Tidy up at the end, whatever it is.
     pub closing: Vec<Box<dyn Closing<D>>>,
 }
@@ -119,6 +123,8 @@ pub struct RunReport<D: Domain> {
 struct Outcome<D: Domain> {
     report: RunReport<D>,
     lock: Option<LockRecord>,
+    /// The warnings of checks that were reported already.
+    warned: BTreeSet<(Option<HostId>, String)>,
 }
 
 impl<D: Domain> Outcome<D> {
@@ -133,7 +139,12 @@ impl<D: Domain> Outcome<D> {
                 stopped: None,
             },
             lock: None,
+            warned: BTreeSet::new(),
         }
+    }
+
+    fn may_continue(&self, cx: &Context<D>) -> bool {
+        self.report.failures.is_empty() && !cx.stop.is_stopping()
     }
 }
 
@@ -187,6 +198,11 @@ impl<D: Domain> Manager<D> {
         .collect()
     }
 
+    /// Returns the phases for a cluster with these facts.
+    pub fn course(&self, hosts: &Hosts<D>) -> Course<'_, D> {
+        Course::new(&self.list, (self.repair)(hosts))
+    }
+
     fn started(&self, options: &Options, roster: &Roster) -> Event {
         Event::RunStarted {
             run_id: options.run_id.clone(),
@@ -207,165 +223,36 @@ impl<D: Domain> Manager<D> {
         outcome: &mut Outcome<D>,
     ) {
         self.discover(cx, options, outcome).await;
-        let go_on = outcome.report.failures.is_empty() && !cx.stop.is_stopping();
-        if options.mode == Mode::Observe || !go_on {
-            return self.close(cx, outcome).await;
-        }
-        let may_begin = self.show_plan(cx, outcome);
-        let has_steps = !outcome.report.plan.steps.is_empty();
-        if may_begin
-            && options.mode == Mode::Run
-            && has_steps
-            && self.has_consent(cx, options, outcome).await
-        {
-            match store.filter(|_| outcome.report.plan.has_changes()) {
-                None => self.walk(cx, options, outcome).await,
-                Some(store) => self.locked_walk(cx, options, store, outcome).await,
+        if options.mode != Mode::Observe && outcome.may_continue(cx) {
+            let course = self.course(&outcome.report.hosts);
+            if self.is_approved(cx, options, &course, outcome).await {
+                match store.filter(|_| outcome.report.plan.has_changes()) {
+                    None => self.walk(cx, options, &course, outcome).await,
+                    Some(store) => self.locked_walk(cx, options, store, course, outcome).await,
+                }
             }
         }
         self.close(cx, outcome).await;
     }
 
-    /// Observes all hosts and judges what was seen.
-    async fn discover(&self, cx: &Context<D>, options: &Options, outcome: &mut Outcome<D>) {
-        let facts = self.observe_all(cx, options, outcome).await;
-        outcome.report.hosts = Hosts::new(Arc::clone(&cx.shared), facts);
-        let judge = outcome.report.failures.is_empty() && !cx.stop.is_stopping();
-        if options.mode == Mode::Observe || !judge {
-            return;
-        }
-        for check in &self.checks {
-            let started = Instant::now();
-            cx.emit(Event::PhaseStarted {
-                phase: check.id().to_owned(),
-            });
-            let mut ok = true;
-            for finding in check.check(&outcome.report.hosts) {
-                let host = finding.host.map(|host| cx.roster.name(host).to_owned());
-                if finding.severity == Severity::Warning {
-                    cx.warn(finding.host, finding.message, finding.hint.as_deref());
-                    continue;
-                }
-                ok = false;
-                let mut failure = Failure::new(finding.message).in_phase(check.id());
-                failure.host = host;
-                failure.hint = finding.hint;
-                cx.emit(Event::Failed {
-                    failure: failure.clone(),
-                });
-                outcome.report.failures.push(failure);
-            }
-            let duration_ms = millis(started.elapsed());
-            cx.emit(Event::PhaseFinished {
-                phase: check.id().to_owned(),
-                ok,
-                duration_ms,
-            });
-        }
-    }
-
-    async fn observe_all(
+    /// Makes a plan and shows it; returns whether it has steps that are safe and confirmed.
+    async fn is_approved(
         &self,
         cx: &Context<D>,
         options: &Options,
+        course: &Course<'_, D>,
         outcome: &mut Outcome<D>,
-    ) -> BTreeMap<HostId, D::Facts> {
-        let started = Instant::now();
-        for phase in &self.observe {
-            cx.emit(Event::PhaseStarted {
-                phase: phase.id().to_owned(),
-            });
-        }
-        let mut running: FuturesUnordered<_> = cx
-            .roster
-            .ids()
-            .map(|host| self.observe_one(cx, host))
-            .collect();
-        let mut failed: BTreeMap<HostId, Failure> = BTreeMap::new();
-        let mut facts = BTreeMap::new();
-        while let Some((host, seen)) = running.next().await {
-            match seen {
-                Ok(Some(seen)) => drop(facts.insert(host, seen)),
-                Ok(None) => {}
-                Err(failure) => drop(failed.insert(host, failure)),
-            }
-        }
-        let mut budget = match options.mode {
-            // The plan of the others is worth seeing, too.
-            Mode::Plan => usize::MAX,
-            Mode::Observe | Mode::Run => options.allow_unreachable,
-        };
-        for (host, failure) in failed {
-            let name = cx.roster.name(host);
-            if budget > 0 && D::may_be_excluded(&cx.shared, host) {
-                budget -= 1;
-                cx.emit(Event::Excluded {
-                    host: name.to_owned(),
-                    failure: failure.clone(),
-                });
-                outcome.report.excluded.push((host, failure));
-            } else {
-                cx.emit(Event::Failed {
-                    failure: failure.clone(),
-                });
-                outcome.report.failures.push(failure);
-            }
-        }
-        let ok = outcome.report.failures.is_empty() && !cx.stop.is_stopping();
-        let duration_ms = millis(started.elapsed());
-        for phase in &self.observe {
-            cx.emit(Event::PhaseFinished {
-                phase: phase.id().to_owned(),
-                ok,
-                duration_ms,
-            });
-        }
-        facts
-    }
-
-    async fn observe_one(
-        &self,
-        cx: &Context<D>,
-        host: HostId,
-    ) -> (HostId, Result<Option<D::Facts>, Failure>) {
-        let mut facts = D::Facts::default();
-        for phase in &self.observe {
-            if !phase.is_needed(&cx.shared, host, &facts) {
-                continue;
-            }
-            let Some(_permits) = cx.limits.enter(phase.class(), &cx.stop).await else {
-                return (host, Ok(None));
-            };
-            let cx = Context {
-                phase: phase.id(),
-                ..cx.clone()
-            };
-            // Looking changes nothing: it can be left at any point.
-            let seen = tokio::select! {
-                biased;
-                () = cx.stop.interrupted() => return (host, Ok(None)),
-                seen = phase.observe(&cx, host, &mut facts) => seen,
-            };
-            if let Err(failure) = seen {
-                let failure = failure.on_host(cx.roster.name(host)).in_phase(phase.id());
-                return (host, Err(failure));
-            }
-        }
-        (host, Ok(Some(facts)))
-    }
-
-    /// Plans and shows the plan; returns whether it can be carried out.
-    fn show_plan(&self, cx: &Context<D>, outcome: &mut Outcome<D>) -> bool {
-        let folded = fold(&self.list, &cx.roster, &outcome.report.hosts);
+    ) -> bool {
+        let folded = fold(course, &cx.roster, &outcome.report.hosts);
         cx.emit(Event::Planned {
             plan: folded.plan.clone(),
         });
+        let may_begin = folded.blocked.is_empty() && !folded.plan.steps.is_empty();
         outcome.report.plan = folded.plan;
-        let may_begin = folded.blocked.is_empty();
         for failure in folded.blocked {
             self.refuse(cx, outcome, failure);
         }
-        may_begin
+        may_begin && options.mode == Mode::Run && self.has_consent(cx, options, outcome).await
     }
 
     /// Asks whether the plan may be carried out; a run that stops meanwhile does not wait for the answer.
@@ -392,11 +279,12 @@ impl<D: Domain> Manager<D> {
         }
     }
 
-    async fn locked_walk(
-        &self,
+    async fn locked_walk<'a>(
+        &'a self,
         cx: &Context<D>,
         options: &Options,
         store: &dyn LockStore,
+        mut course: Course<'a, D>,
         outcome: &mut Outcome<D>,
     ) {
         let record = LockRecord {
@@ -425,14 +313,15 @@ impl<D: Domain> Manager<D> {
                 // Another run has ended since we looked: look again, and show the new plan.
                 outcome.report.excluded.clear();
                 self.discover(cx, options, outcome).await;
-                if !outcome.report.failures.is_empty() || cx.stop.is_stopping() {
+                if !outcome.may_continue(cx) {
                     return;
                 }
-                if !self.show_plan(cx, outcome) || !self.has_consent(cx, options, outcome).await {
+                course = self.course(&outcome.report.hosts);
+                if !self.is_approved(cx, options, &course, outcome).await {
                     return;
                 }
             }
-            self.walk(cx, options, outcome).await;
+            self.walk(cx, options, &course, outcome).await;
         };
         let lost = {
             let mut walked = std::pin::pin!(walked);
@@ -466,7 +355,47 @@ impl<D: Domain> Manager<D> {
         outcome.report.failures.push(failure);
     }
 
-    async fn walk(&self, cx: &Context<D>, options: &Options, outcome: &mut Outcome<D>) {
+    /// Carries the plan out, and then the second plan if the first could not know the rest.
+    async fn walk(
+        &self,
+        cx: &Context<D>,
+        options: &Options,
+        course: &Course<'_, D>,
+        outcome: &mut Outcome<D>,
+    ) {
+        self.walk_once(cx, options, course, outcome).await;
+        if course.first().is_none() || !outcome.may_continue(cx) {
+            return;
+        }
+        let before = outcome.report.hosts.clone();
+        self.discover(cx, options, outcome).await;
+        if !outcome.may_continue(cx) {
+            return;
+        }
+        let hosts = &outcome.report.hosts;
+        let second = self.course(hosts).after(&outcome.report.plan, &cx.roster);
+        let damage = hosts.facts().find_map(|(id, facts)| {
+            let checked = D::check_transition(None, &before, before.facts_of(id)?, facts);
+            Some(checked.err()?.damage(cx.roster.name(id)))
+        });
+        let unknown = second.first().map(|first| {
+            Failure::new(format!("cannot make the second plan: {}", first.reason))
+                .hint("run `launchpad plan` to see what is left")
+        });
+        if let Some(failure) = damage.or(unknown) {
+            self.refuse(cx, outcome, failure);
+        } else if self.is_approved(cx, options, &second, outcome).await {
+            self.walk_once(cx, options, &second, outcome).await;
+        }
+    }
+
+    async fn walk_once(
+        &self,
+        cx: &Context<D>,
+        options: &Options,
+        course: &Course<'_, D>,
+        outcome: &mut Outcome<D>,
+    ) {
         let report = &mut outcome.report;
         let used = report.excluded.len();
         let rules = Rules {
@@ -474,7 +403,7 @@ impl<D: Domain> Manager<D> {
             budget: options.allow_unreachable.saturating_sub(used),
             clean_up: options.clean_up,
         };
-        let walked = walk(cx, &self.list, &rules, report.hosts.clone()).await;
+        let walked = walk(cx, course, &rules, report.hosts.clone()).await;
         report.hosts = walked.hosts;
         report.failures.extend(walked.failures);
         report.excluded.extend(walked.excluded);

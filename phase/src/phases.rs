@@ -10,9 +10,10 @@ use crate::domain::Domain;
 use crate::failure::Failure;
 use crate::hosts::{HostState, Hosts};
 use crate::limits::ConcurrencyClass;
-use crate::plan::{Plan, Prediction, Step};
+use crate::plan::{Plan, Prediction};
 use crate::rollout::{Rollout, Scope};
 use crate::roster::HostId;
+use crate::step::Step;
 
 /// Looks at a host and writes what it sees into its facts; changes nothing on it.
 #[async_trait]
@@ -135,6 +136,12 @@ pub trait Phase<D: Domain>: Send + Sync + 'static {
     /// reads after the step.
     fn predict(&self, step: &Step<&Self::Change>, hosts: &mut Hosts<D>);
 
+    /// Returns every value that a step writes or runs, secrets included; only their digest is kept. The step runs only
+    /// if they are the same as in the plan, so leave out what earlier steps can change. By default, the change itself.
+    fn values(&self, step: &Step<&Self::Change>, _hosts: &Hosts<D>) -> serde_json::Value {
+        serde_json::json!(step.change)
+    }
+
     /// Returns what a change leads to beside the facts of its host, for the plan that is shown: values
     /// that other hosts know. None by default.
     fn shows(&self, _change: &Self::Change) -> Vec<Prediction> {
@@ -175,8 +182,7 @@ pub trait Phase<D: Domain>: Send + Sync + 'static {
         hosts: &mut Hosts<D>,
     ) -> Result<(), Failure>;
 
-    /// Removes what a failed step of this run has made; nothing that was there before. Returns
-    /// whether there was anything to remove.
+    /// Carries out the [`Step::cleanup`] of a failed step. Returns whether there was anything to do.
     ///
     /// # Errors
     ///

@@ -1,10 +1,11 @@
 //! Plans: what a phase will do to which host, why, and how disruptive it is.
 
-use std::fmt;
+use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
 use crate::roster::HostId;
+use crate::step::{Disruption, HOST, Loss, NODE, Step};
 
 /// What a phase has to do.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -26,6 +27,18 @@ impl<C> Plan<C> {
         Self::Steps(vec![Step::new(host, change, why, disruption)])
     }
 
+    /// Returns a plan of one step that changes the cluster, executed by `host`.
+    pub fn cluster_step(
+        host: HostId,
+        change: C,
+        why: impl Into<String>,
+        disruption: Disruption,
+    ) -> Self {
+        Step::new(host, change, why, disruption)
+            .for_cluster()
+            .into()
+    }
+
     /// Returns the steps, or a plan to skip for `reason` if there are none.
     pub fn steps_or_skip(steps: Vec<Step<C>>, reason: impl Into<String>) -> Self {
         if steps.is_empty() {
@@ -36,70 +49,9 @@ impl<C> Plan<C> {
     }
 }
 
-/// One change of one host.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Step<C> {
-    /// The host that is changed.
-    pub host: HostId,
-    /// What is done: a typed value of the phase; its `Display` is an imperative phrase.
-    pub change: C,
-    /// The reason, as a phrase ("the engine is not installed").
-    pub why: String,
-    /// How much it disturbs what runs on the host.
-    pub disruption: Disruption,
-    /// Other hosts that it disturbs as much.
-    pub also: Vec<HostId>,
-}
-
-impl<C> Step<C> {
-    /// Returns a step.
-    pub fn new(host: HostId, change: C, why: impl Into<String>, disruption: Disruption) -> Self {
-        Self {
-            host,
-            change,
-            why: why.into(),
-            disruption,
-            also: Vec::new(),
-        }
-    }
-
-    /// Names other hosts that the step disturbs as much as its own.
-    #[must_use]
-    pub fn also_on(mut self, hosts: impl IntoIterator<Item = HostId>) -> Self {
-        let host = self.host;
-        self.also = hosts.into_iter().filter(|other| *other != host).collect();
-        self
-    }
-}
-
-/// How much a step disturbs what runs on a host, from least to most.
-#[derive(
-    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
-)]
-#[serde(rename_all = "kebab-case")]
-pub enum Disruption {
-    /// Runs something that is not a change of the cluster (hooks of the user).
-    #[default]
-    None,
-    /// Changes files, packages or records; nothing that runs notices.
-    Live,
-    /// Restarts the container engine of the host, or its containers.
-    Restart,
-    /// Reboots the host.
-    Reboot,
-    /// Removes software or data from the host.
-    Destroy,
-}
-
-impl fmt::Display for Disruption {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(match self {
-            Self::None => "none",
-            Self::Live => "live",
-            Self::Restart => "restart",
-            Self::Reboot => "reboot",
-            Self::Destroy => "destroy",
-        })
+impl<C> From<Step<C>> for Plan<C> {
+    fn from(step: Step<C>) -> Self {
+        Self::Steps(vec![step])
     }
 }
 
@@ -141,12 +93,15 @@ impl<T: Serialize> Serialize for Known<T> {
 }
 
 /// A step as data: what the plan shows, and what events carry.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlannedStep {
     /// Id of the phase (`install-mke`).
     pub phase: String,
-    /// Name of the host that is changed.
+    /// Name of the host that executes it.
     pub host: String,
+    /// What is changed: `cluster`, `node:<id>` or `host:<name>`. Empty in files of releases without targets.
+    #[serde(default)]
+    pub target: String,
     /// What is done, as an imperative phrase.
     pub what: String,
     /// The reason.
@@ -160,6 +115,30 @@ pub struct PlannedStep {
     pub change: serde_json::Value,
     /// The facts that this step leads to.
     pub predicts: Vec<Prediction>,
+    /// What it destroys.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub losses: Vec<Loss>,
+    /// The outage that it causes in a cluster that is too small to keep a majority.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outage: Option<String>,
+    /// What is done if it fails.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cleanup: Option<String>,
+    /// SHA-256 of the values that it writes or runs. Not serialised: it would let a reader test guesses of a secret.
+    #[serde(skip)]
+    pub digest: [u8; 32],
+}
+
+impl PlannedStep {
+    /// Returns whether the target is the host that executes the step.
+    pub fn changes_host(&self) -> bool {
+        self.target.is_empty() || self.target.starts_with(HOST)
+    }
+
+    /// Returns whether the target is a node.
+    pub fn changes_node(&self) -> bool {
+        self.target.starts_with(NODE)
+    }
 }
 
 /// A fact of a host before and after a step.
@@ -189,6 +168,23 @@ pub struct PlanReport {
     pub steps: Vec<PlannedStep>,
     /// The phases with no step for any host.
     pub skipped: Vec<SkippedPhase>,
+    /// The groups of members whose size changes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub sizes: Vec<Resize>,
+    /// Why a second plan follows these steps, if one does.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub plan_again: Option<String>,
+}
+
+/// The size of a group of members before and after a plan.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Resize {
+    /// The group (`managers`).
+    pub group: String,
+    /// Its size before.
+    pub from: usize,
+    /// Its size after.
+    pub to: usize,
 }
 
 impl PlanReport {
@@ -199,13 +195,15 @@ impl PlanReport {
             .any(|step| step.disruption > Disruption::None)
     }
 
-    /// Returns the worst disruption that the plan names for a phase on a host.
-    pub fn worst(&self, phase: &str, host: &str) -> Option<Disruption> {
-        self.steps
-            .iter()
-            .filter(|step| step.phase == phase && step.host == host)
-            .map(|step| step.disruption)
-            .max()
+    /// Returns everything that the plan destroys, once each, the most severe first.
+    pub fn losses(&self) -> BTreeSet<&Loss> {
+        self.steps.iter().flat_map(|step| &step.losses).collect()
+    }
+
+    /// Returns the outages that the plan causes, once each.
+    pub fn outages(&self) -> BTreeSet<&str> {
+        let steps = self.steps.iter();
+        steps.filter_map(|step| step.outage.as_deref()).collect()
     }
 }
 
@@ -227,7 +225,7 @@ fn collect_differences(
         return;
     }
     if let (Value::Object(old), Value::Object(new)) = (before, after) {
-        let keys: std::collections::BTreeSet<&String> = old.keys().chain(new.keys()).collect();
+        let keys: BTreeSet<&String> = old.keys().chain(new.keys()).collect();
         for key in keys {
             let (old, new) = (old.get(key), new.get(key));
             if old == new {
@@ -333,13 +331,8 @@ mod tests {
         let mut report = PlanReport::default();
         report.steps.push(PlannedStep {
             phase: "hooks".into(),
-            host: "a".into(),
-            what: "run".into(),
-            why: "configured".into(),
             disruption: Disruption::None,
-            also: vec![],
-            change: json!(null),
-            predicts: vec![],
+            ..PlannedStep::default()
         });
 
         assert!(!report.has_changes());

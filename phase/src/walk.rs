@@ -5,29 +5,31 @@
 //! the run stops, a phase that has not begun ends at once, so that no host waits for one that will
 //! never come.
 
+mod execute;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use futures_util::StreamExt;
-use futures_util::stream::{self, FuturesUnordered};
+use futures_util::stream::FuturesUnordered;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use crate::context::Context;
+use crate::course::Course;
 use crate::domain::Domain;
 use crate::erased::{AnyPhase, AnyStep};
 use crate::event::{Event, millis};
 use crate::failure::Failure;
-use crate::fold::{describe, down, hosts_are, value};
+use crate::fold::{describe, down, hosts_are};
 use crate::hosts::{Hosts, States};
-use crate::limits::{Limits, Permits};
-use crate::plan::{Disruption, Plan, PlanReport, unmet_postconditions};
+use crate::limits::Permits;
+use crate::permission::Permissions;
+use crate::plan::{Plan, PlanReport};
 use crate::rollout::{Entry, Rollout, Scope, Window};
 use crate::roster::HostId;
+use crate::step::{Disruption, Target};
 use crate::stop::StopReason;
-
-/// How often a step is carried out, where the connection is lost over it.
-const ATTEMPTS: u32 = 3;
 
 /// What the walk of all hosts led to.
 pub struct Walked<D: Domain> {
@@ -41,7 +43,7 @@ pub struct Walked<D: Domain> {
 
 /// What a walk is held to.
 pub struct Rules<'a> {
-    /// The plan that was shown: a step that is more disruptive stops the run.
+    /// The plan that was shown: no other step runs.
     pub shown: &'a PlanReport,
     /// How many more hosts may be excluded.
     pub budget: usize,
@@ -49,10 +51,10 @@ pub struct Rules<'a> {
     pub clean_up: bool,
 }
 
-/// Walks all hosts through `list`.
+/// Walks all hosts through the phases of `course`.
 pub async fn walk<D: Domain>(
     cx: &Context<D>,
-    list: &[Box<dyn AnyPhase<D>>],
+    course: &Course<'_, D>,
     rules: &Rules<'_>,
     hosts: Hosts<D>,
 ) -> Walked<D> {
@@ -63,10 +65,15 @@ pub async fn walk<D: Domain>(
         .filter(|id| hosts.get(*id).is_none())
         .collect();
     let ids = cx.roster.ids().map(|id| (cx.roster.name(id), id)).collect();
+    let list = course.list();
     let walks = Walks {
         cx,
+        course,
         list,
         rules,
+        start: hosts.clone(),
+        permissions: Mutex::new(Permissions::of(rules.shown)),
+        hazardous: tokio::sync::Mutex::default(),
         places: list
             .iter()
             .map(|phase| Place::new(hosts.states.len(), due(phase.id(), rules.shown, &ids)))
@@ -118,8 +125,14 @@ fn due(phase: &str, shown: &PlanReport, ids: &BTreeMap<&str, HostId>) -> BTreeMa
 
 struct Walks<'a, D: Domain> {
     cx: &'a Context<D>,
+    course: &'a Course<'a, D>,
     list: &'a [Box<dyn AnyPhase<D>>],
     rules: &'a Rules<'a>,
+    /// The facts that the plan was made from.
+    start: Hosts<D>,
+    permissions: Mutex<Permissions<'a>>,
+    /// Held from the safety check of a step with witnesses to its end: two such steps may each be safe alone.
+    hazardous: tokio::sync::Mutex<()>,
     places: Vec<Place<D>>,
     window: Window,
     state: Mutex<State<D>>,
@@ -356,40 +369,37 @@ impl<D: Domain> Walks<'_, D> {
         if cx.stop.is_stopping() {
             return Err(Left::Stopped);
         }
-        let phase = &self.list[index];
-        let steps = match phase.plan(hosts) {
+        let phase = &*self.list[index];
+        let steps = match self.course.plan(phase, hosts) {
             Plan::Skip(reason) => {
                 self.skipped(index, reason);
                 return Ok(());
             }
-            Plan::Steps(steps) => steps,
+            Plan::Steps(steps) => self.permitted(phase.id(), steps, hosts)?,
         };
-        for step in &steps {
-            self.hold_to_shown(phase.id(), step, hosts)?;
+        if steps.is_empty() {
+            self.skipped(index, "the plan has no step for it".to_owned());
+            return Ok(());
         }
         let _permits = match alone {
             Some((host, rollout)) => Some(self.enter(cx, index, host, rollout).await?),
             None => None,
         };
+        let mut previous: Option<&AnyStep> = None;
         for step in &steps {
-            if alone.is_none() && cx.stop.is_stopping() {
+            let continued = previous
+                .filter(|previous| step.target == Target::Host && previous.host == step.host);
+            if alone.is_none() && continued.is_none() && cx.stop.is_stopping() {
                 return Err(Left::Stopped);
             }
-            let result = self.step(cx, index, step, hosts).await;
+            let result = self.execute(cx, index, step, continued, hosts).await;
             if alone.is_none() {
                 let mut known = lock(&self.state).known.clone();
                 known.extend(hosts.states.clone());
                 hosts.cluster = Arc::new(D::summarise(&hosts.shared, &known));
             }
-            if let Err(failure) = result {
-                if self.rules.clean_up {
-                    let cleaned = phase.clean_up(cx, step, hosts).await;
-                    self.cleaned_up(cx, step.host, cleaned);
-                }
-                return Err(Left::Failed(Box::new(
-                    failure.on_host(cx.roster.name(step.host)),
-                )));
-            }
+            result?;
+            previous = Some(step);
         }
         if let Some((host, rollout)) = alone {
             // Where hosts have places, the last step waits until the host does its work again.
@@ -431,150 +441,37 @@ impl<D: Domain> Walks<'_, D> {
         permits.ok_or(Left::Stopped)
     }
 
-    /// Carries one step out, reads what it has changed, and compares that with the prediction.
-    async fn step(
+    /// Returns the steps that the plan showed. Any other step stops the run, except an optional one that the plan
+    /// does not have at all: that is left out.
+    fn permitted(
         &self,
-        cx: &Context<D>,
-        index: usize,
-        step: &AnyStep,
-        hosts: &mut Hosts<D>,
-    ) -> Result<(), Failure> {
-        let phase = &self.list[index];
-        let before = hosts.clone();
-        let mut predicted = hosts.clone();
-        phase.predict(step, &mut predicted);
-        let touched = before.changed_in(&predicted);
-        for &host in &touched {
-            hosts[host].notes = predicted[host].notes.clone();
-        }
-        let started = self.step_started(cx, index, step, &before, &predicted);
-        let mut result = self.run_step(cx, &**phase, step, &touched, hosts).await;
-        if let (Ok(()), Some(aspect)) = (&result, phase.changes()) {
-            result = look_again(cx, aspect, &touched, hosts).await;
-        }
-        if result.is_ok() {
-            let compare = |host: &HostId| {
-                let (before, predicted) = (&before[*host].facts, &predicted[*host].facts);
-                let kept = check_postconditions::<D>(before, predicted, &hosts[*host].facts);
-                kept.map_err(|failure| failure.on_host(cx.roster.name(*host)))
+        phase: &str,
+        steps: Vec<AnyStep>,
+        hosts: &Hosts<D>,
+    ) -> Result<Vec<AnyStep>, Left> {
+        let mut permitted = Vec::new();
+        for step in steps {
+            let host = self.cx.roster.name(step.host);
+            let described = describe(phase, &self.cx.roster, &step);
+            let mut permissions = lock(&self.permissions);
+            let is_optional = step.is_incidental || step.disruption == Disruption::None;
+            let failure = if hosts.get(step.host).is_none() {
+                Failure::new("a step was planned for a host that is not part of this run")
+            } else if permissions.take(&described) {
+                permitted.push(step);
+                continue;
+            } else if is_optional && !permissions.expects(&described) {
+                continue;
+            } else {
+                Failure::new(format!(
+                    "refusing to {}: the displayed plan did not announce this step ({})",
+                    step.change.what, step.why
+                ))
+                .hint("the cluster has changed since the plan was made: run `launchpad plan` to see what is left")
             };
-            result = touched.iter().try_for_each(compare);
-        }
-        self.step_finished(cx, index, step, started, result.is_ok());
-        result
-    }
-
-    /// Carries a step out; once more where the connection to a host was lost over it.
-    async fn run_step(
-        &self,
-        cx: &Context<D>,
-        phase: &dyn AnyPhase<D>,
-        step: &AnyStep,
-        touched: &[HostId],
-        hosts: &mut Hosts<D>,
-    ) -> Result<(), Failure> {
-        let mut attempt = 1;
-        loop {
-            let failure = match phase.run(cx, step, hosts).await {
-                Err(failure) if failure.unreachable && phase.is_repeatable() => failure,
-                result => return result,
-            };
-            if attempt == ATTEMPTS {
-                return Err(failure);
-            }
-            cx.emit(Event::Retrying {
-                host: cx.roster.name(step.host).to_owned(),
-                what: step.change.what.clone(),
-                attempt,
-                delay_ms: 0,
-                error: failure.to_string(),
-            });
-            attempt += 1;
-            // Connects again, and shows the next try how far the last one has come.
-            if let Some(aspect) = phase.changes() {
-                look_again(cx, aspect, touched, hosts).await?;
-            }
-        }
-    }
-
-    /// Refuses a step that is more disruptive than the plan that was shown.
-    fn hold_to_shown(&self, phase: &str, step: &AnyStep, hosts: &Hosts<D>) -> Result<(), Left> {
-        let host = self.cx.roster.name(step.host);
-        if hosts.get(step.host).is_none() {
-            let failure =
-                Failure::new("a step was planned for a host that is not part of this run");
             return Err(Left::Failed(Box::new(failure.on_host(host))));
         }
-        let shown = self.rules.shown.worst(phase, host).unwrap_or_default();
-        // A change that nothing disturbs may come up late; a disturbance has to be announced.
-        if step.disruption <= shown.max(Disruption::Live) {
-            return Ok(());
-        }
-        let failure = Failure::new(format!(
-            "`{}` would {} the host, which the displayed plan did not announce ({})",
-            step.change.what, step.disruption, step.why
-        ))
-        .on_host(host)
-        .hint("the host has changed since: run `launchpad plan` again and review it before the next run");
-        Err(Left::Failed(Box::new(failure)))
-    }
-
-    fn step_started(
-        &self,
-        cx: &Context<D>,
-        index: usize,
-        step: &AnyStep,
-        before: &Hosts<D>,
-        predicted: &Hosts<D>,
-    ) -> Instant {
-        {
-            let mut tally = lock(&self.places[index].tally);
-            if tally.started.is_none() {
-                tally.started = Some(Instant::now());
-                cx.emit(Event::PhaseStarted {
-                    phase: cx.phase.to_owned(),
-                });
-            }
-        }
-        let (before, after) = (value(before, step.host), value(predicted, step.host));
-        let step = describe(cx.phase, &cx.roster, step, &before, &after);
-        cx.emit(Event::StepStarted { step });
-        Instant::now()
-    }
-
-    fn step_finished(
-        &self,
-        cx: &Context<D>,
-        index: usize,
-        step: &AnyStep,
-        started: Instant,
-        ok: bool,
-    ) {
-        if ok && let Some(due) = lock(&self.places[index].tally).due.get_mut(&step.host) {
-            *due = due.saturating_sub(1);
-        }
-        cx.emit(Event::StepFinished {
-            phase: cx.phase.to_owned(),
-            host: cx.roster.name(step.host).to_owned(),
-            ok,
-            duration_ms: millis(started.elapsed()),
-        });
-    }
-
-    fn cleaned_up(&self, cx: &Context<D>, host: HostId, cleaned: Result<bool, Failure>) {
-        let ok = match cleaned {
-            Ok(false) => return,
-            Ok(true) => true,
-            Err(failure) => {
-                cx.warn(Some(host), format!("cannot clean up: {failure}"), None);
-                false
-            }
-        };
-        cx.emit(Event::CleanedUp {
-            phase: cx.phase.to_owned(),
-            host: cx.roster.name(host).to_owned(),
-            ok,
-        });
+        Ok(permitted)
     }
 
     fn skipped(&self, index: usize, reason: String) {
@@ -626,6 +523,7 @@ impl<D: Domain> Walks<'_, D> {
             let failure = failure.on_host(name).in_phase(self.list[index].id());
             let mut state = lock(&self.state);
             let is_excluded = (failure.spares_others || state.budget > 0)
+                && !failure.stops_run
                 && failure.host.as_deref() == Some(name)
                 && D::may_be_excluded(&self.cx.shared, host);
             if is_excluded {
@@ -653,47 +551,4 @@ impl<D: Domain> Walks<'_, D> {
             place.changed.notify_waiters();
         }
     }
-}
-
-/// Reads an aspect of some hosts again.
-async fn look_again<D: Domain>(
-    cx: &Context<D>,
-    aspect: D::Aspect,
-    touched: &[HostId],
-    hosts: &mut Hosts<D>,
-) -> Result<(), Failure> {
-    let look = |host: HostId, mut facts: D::Facts| async move {
-        let seen = D::observe(cx, host, aspect, &mut facts).await;
-        (host, seen.map(|()| facts))
-    };
-    let looks: Vec<_> = touched
-        .iter()
-        .map(|&host| look(host, hosts[host].facts.clone()))
-        .collect();
-    let mut running = stream::iter(looks).buffer_unordered(Limits::LOOK);
-    while let Some((host, seen)) = running.next().await {
-        hosts[host].facts = seen.map_err(|failure| failure.on_host(cx.roster.name(host)))?;
-    }
-    Ok(())
-}
-
-/// Compares the prediction of a step with what was read after it.
-fn check_postconditions<D: Domain>(
-    before: &D::Facts,
-    predicted: &D::Facts,
-    seen: &D::Facts,
-) -> Result<(), Failure> {
-    let value = |facts: &D::Facts| serde_json::to_value(facts).unwrap_or_default();
-    let unmet = unmet_postconditions(&value(before), &value(predicted), &value(seen));
-    if unmet.is_empty() {
-        return Ok(());
-    }
-    let mut failure =
-        Failure::new("the step ended without an error, but the host is not as planned");
-    for (fact, expected, found) in unmet {
-        failure
-            .causes
-            .push(format!("`{fact}`: expected {expected}, found {found}"));
-    }
-    Err(failure)
 }

@@ -15,11 +15,11 @@ use std::time::Duration;
 use async_trait::async_trait;
 use phase::lock::LockStore;
 use phase::phases::{Finding, Severity};
-use phase::plan::Disruption;
 use phase::{
-    AnyPhase, Bound, Check, Consent, Context, Domain, Emitter, Ending, Envelope, Event, Failure,
-    HostId, Hosts, Limits, Manager, Mode, Observe, Options, Phase, Plan, PlanReport, Rollout,
-    Roster, RunReport, Scope, Sink, Stage, States, Step, Stop, StopReason,
+    AnyPhase, AnyStep, Bound, Check, Cleanup, Consent, Context, Disruption, Domain, Emitter,
+    Ending, Envelope, Event, Failure, Hazard, HostId, Hosts, Limits, Manager, Mode, Observe,
+    Options, Phase, Plan, PlanReport, Rollout, Roster, RunReport, Scope, Sink, Stage, States, Step,
+    Stop, StopReason, Verdict,
 };
 use serde::Serialize;
 use tokio::time::Instant;
@@ -78,6 +78,8 @@ impl Domain for Toy {
     type Cluster = Cluster;
     type Aspect = ();
 
+    const HEALTH: () = ();
+
     fn summarise(_: &Shared, hosts: &States<Self>) -> Cluster {
         let formed = hosts.values().any(|host| host.facts.joined);
         Cluster { formed }
@@ -85,6 +87,27 @@ impl Domain for Toy {
 
     fn is_down(_: &Cluster, facts: &Facts) -> bool {
         facts.down
+    }
+
+    fn witnesses(_: &AnyStep, _: &Hosts<Self>) -> Vec<HostId> {
+        Vec::new()
+    }
+
+    fn hazard(_: &AnyStep, _: &Hosts<Self>, _: &Hosts<Self>) -> Verdict {
+        Ok(None)
+    }
+
+    fn check_transition(
+        _: Option<&AnyStep>,
+        _: &Hosts<Self>,
+        _: &Facts,
+        _: &Facts,
+    ) -> Result<(), Hazard> {
+        Ok(())
+    }
+
+    fn sizes(_: &Hosts<Self>) -> Vec<(&'static str, usize)> {
+        Vec::new()
     }
 
     async fn observe(_: &Context<Self>, _: HostId, (): (), _: &mut Facts) -> Result<(), Failure> {
@@ -152,7 +175,8 @@ impl Phase<Toy> for Install {
     fn plan(&self, hosts: &Hosts<Toy>) -> Plan<InstallChange> {
         Plan::for_each(hosts, "the engine is installed", |host, state| {
             let why = "the engine is missing";
-            (!state.facts.installed).then(|| Step::new(host, InstallChange, why, Disruption::Live))
+            let step = Step::new(host, InstallChange, why, Disruption::Live);
+            (!state.facts.installed).then(|| step.on_failure(Cleanup::Remove("remove it")))
         })
     }
     fn predict(&self, step: &Step<&InstallChange>, hosts: &mut Hosts<Toy>) {
@@ -380,6 +404,7 @@ async fn run_with(world: World, store: Option<&dyn LockStore>) -> Ran {
         observe: vec![Box::new(Gather)],
         checks: world.checks,
         list: world.list,
+        repair: |_| None,
         closing: vec![],
     };
     let recorder = Arc::new(Recorder::default());

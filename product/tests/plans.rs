@@ -21,7 +21,6 @@ use product::mke::facts::{Facts, InstallerContainer};
 use product::mke::installer::operation::{LABEL_OPERATION, LABEL_REQUEST, Operation};
 use product::mke::installer::tool::MKE;
 use product::mke::phase::probe_sources::ProbeSources;
-use product::mke::question;
 use product::mke::shared::{Clock, RunInputs, Shared};
 use product::mke::{Hosts, MkeDomain};
 use proptest::prelude::*;
@@ -31,6 +30,8 @@ const MANAGER: &str = include_str!("recorded/manager.txt");
 const WORKER: &str = include_str!("recorded/worker.txt");
 /// The mark with which the recordings were made.
 const MARK: &str = "launchpad-recorded";
+/// The label with the name of the cluster.
+const NAME: &str = "com.mirantis.launchpad.cluster";
 
 struct Nowhere;
 
@@ -103,11 +104,12 @@ impl Case {
         let id = second.nodes.iter().find(|(_, node)| node.hostname == "m2");
         second.swarm.node_id = id.map(|(id, _)| phase::Known::Is(id.clone()));
         second.swarm.is_leader = false;
-        Self::of(vec![
-            read(MANAGER, HOSTS[0].1),
-            second,
-            read(WORKER, HOSTS[2].1),
-        ])
+        let mut facts = vec![read(MANAGER, HOSTS[0].1), second, read(WORKER, HOSTS[2].1)];
+        // The recordings have no cluster name.
+        for node in facts.iter_mut().flat_map(|facts| facts.nodes.values_mut()) {
+            node.labels.insert(NAME.to_owned(), "toy".to_owned());
+        }
+        Self::of(facts)
     }
 
     /// The same with another release of MKE on the managers.
@@ -137,7 +139,7 @@ impl Case {
             .collect();
         let (mcr, mke) = (self.mcr, self.mke);
         let text = format!(
-            "apiVersion: launchpad.mirantis.com/mke/v1.6\nkind: mke\nspec:\n  hosts:\n{hosts}\
+            "apiVersion: launchpad.mirantis.com/mke/v1.6\nkind: mke\nmetadata: {{name: toy}}\nspec:\n  hosts:\n{hosts}\
              \x20 mcr:\n    channel: stable-20.10\n{mcr}  mke:\n    version: 3.8.8\n    \
              adminUsername: admin\n    adminPassword: orcaorcaorca\n    installFlags: \
              [--san=10.77.1.1, --san=10.77.1.2]\n{mke}"
@@ -169,7 +171,7 @@ impl Case {
     fn plan_of(&self, manager: &Manager<MkeDomain>) -> PlanReport {
         let hosts = self.observed();
         let roster = Roster::new(hosts.shared.names().iter().cloned());
-        let folded = fold(&manager.list, &roster, &hosts);
+        let folded = fold(&manager.course(&hosts), &roster, &hosts);
         assert_eq!(folded.blocked, []);
         folded.plan
     }
@@ -251,6 +253,7 @@ fn bare_hosts_get_everything_in_order() {
             "label-nodes 10.77.1.1",
             "label-nodes 10.77.1.2",
             "label-nodes 10.77.1.11",
+            "record-cluster-name 10.77.1.1",
         ]
     );
     let worst = plan.steps.iter().map(|step| step.disruption).max();
@@ -273,7 +276,7 @@ fn a_host_for_msr_gets_what_a_worker_gets() {
         let checks = manager.checks.iter();
         let findings: Vec<Finding> = checks.flat_map(|check| check.check(&hosts)).collect();
         let may_be_excluded = MkeDomain::may_be_excluded(&hosts.shared, HostId(2));
-        let plan = fold(&manager.list, &roster, &hosts).plan;
+        let plan = fold(&manager.course(&hosts), &roster, &hosts).plan;
         // A host of MSR has a label more.
         let steps = plan.steps.into_iter().map(|step| (step.phase, step.host));
         let steps: Vec<_> = steps.collect();
@@ -371,7 +374,7 @@ fn a_label_that_was_taken_off_is_put_back_with_one_step() {
     for facts in &mut case.facts {
         for node in facts.nodes.values_mut() {
             if node.hostname == "m2" {
-                node.labels.clear();
+                node.labels.retain(|key, _| key == NAME);
             }
         }
     }
@@ -591,11 +594,7 @@ fn an_upgrade_is_one_step_for_the_whole_cluster() {
         ]
     );
     assert_eq!(case.errors(), Vec::<String>::new());
-    assert_eq!(
-        question::question(&plan).unwrap(),
-        "This plan will\n- upgrade MKE 3.8.1 → 3.8.8, without a new backup, and there is no other way back\nContinue? [y/N] "
-    );
-    assert_eq!(question::question(&Case::installed().plan()), None);
+    assert_eq!(plan.outages().len(), 1, "{plan:?}");
 }
 
 #[test]

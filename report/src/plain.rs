@@ -249,6 +249,7 @@ fn planned(fold: &Fold, plan: &PlanReport) -> Vec<Line> {
     };
     let summary = plan::Summary::of(plan);
     let mut lines = vec![Line::info(format!("{again}: {summary}"))];
+    lines.extend(plan::consequences(plan).into_iter().map(Line::info));
     for step in &plan.steps {
         let disruption = match step.disruption {
             Disruption::None => String::new(),
@@ -397,9 +398,7 @@ mod tests {
             what: "join".to_owned(),
             why: "it is new".to_owned(),
             disruption: Disruption::Live,
-            also: Vec::new(),
-            change: serde_json::Value::Null,
-            predicts: Vec::new(),
+            ..phase::PlannedStep::default()
         }
     }
 
@@ -428,7 +427,7 @@ mod tests {
         let hosts = ["a", "b", "c"];
         let plan = PlanReport {
             steps: hosts.map(step).to_vec(),
-            skipped: Vec::new(),
+            ..PlanReport::default()
         };
         let ended = |host: &str, ok| Event::StepFinished {
             phase: "join-workers".to_owned(),
@@ -472,7 +471,7 @@ mod tests {
     fn a_failure_is_shown_once() {
         let plan = PlanReport {
             steps: vec![step("a"), step("b")],
-            skipped: Vec::new(),
+            ..PlanReport::default()
         };
         let failure = Failure::new("refused")
             .on_host("a")

@@ -13,9 +13,15 @@
 //! | `summary.steps` | number of steps that change something |
 //! | `summary.hooks` | number of steps that change nothing of the cluster |
 //! | `summary.restart`, `.reboot`, `.destroy` | number of hosts with such a step |
+//! | `sizes[]` | groups whose size changes (`managers`, `MSR replicas`): `group`, `from`, `to` |
+//! | `losses[]` | everything that the plan destroys: `kind`, `what` |
+//! | `plan_again` | why a second plan follows these steps, or `null` |
 //! | `steps[]` | in the order they would be carried out |
 //! | `steps[].phase`, `.title` | id and title of the phase |
-//! | `steps[].host` | name of the host |
+//! | `steps[].host` | name of the host that executes the step |
+//! | `steps[].target` | what is changed: `cluster`, `node:<id>` or `host:<name>` |
+//! | `steps[].losses[]` | what the step destroys |
+//! | `steps[].outage`, `.cleanup` | the outage that it causes, and what is done if it fails; or `null` |
 //! | `steps[].what`, `.why` | what is done and why, as phrases |
 //! | `steps[].disruption` | `none`, `live`, `restart`, `reboot` or `destroy` |
 //! | `steps[].also[]` | other hosts that the step disturbs as much |
@@ -26,8 +32,8 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use phase::plan::Prediction;
-use phase::{Disruption, PlanReport, PlannedStep};
+use phase::plan::{Prediction, Resize};
+use phase::{Disruption, LossKind, PlanReport, PlannedStep};
 use serde_json::{Value, json};
 
 use crate::fold::Titles;
@@ -39,6 +45,9 @@ use crate::style::{Style, Tone};
 /// How much of a value is shown.
 const VALUE_COLUMNS: usize = 60;
 
+/// Maximum number of losses that are listed one by one.
+const LOSSES: usize = 10;
+
 /// How much of a plan is shown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Detail {
@@ -49,7 +58,7 @@ pub enum Detail {
 }
 
 /// What a plan comes down to.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Summary {
     /// Hosts that change.
     pub hosts: usize,
@@ -63,8 +72,14 @@ pub struct Summary {
     pub restart: usize,
     /// Hosts that reboot.
     pub reboot: usize,
-    /// Hosts that lose software or data.
+    /// Hosts that lose software or data, and members that are removed.
     pub destroy: usize,
+    /// Nodes that are removed.
+    pub removed_nodes: usize,
+    /// Replicas of MSR that are removed.
+    pub removed_replicas: usize,
+    /// The groups whose size changes, if anything is removed.
+    pub sizes: Vec<Resize>,
 }
 
 impl Summary {
@@ -77,11 +92,21 @@ impl Summary {
         };
         let hosts_with = |wanted: Disruption| {
             let steps = changing().filter(|step| step.disruption == wanted);
-            steps.flat_map(disturbed).collect::<BTreeSet<&str>>().len()
+            steps.flat_map(changed).collect::<BTreeSet<&str>>().len()
         };
-        let hosts: BTreeSet<&str> = changing().flat_map(disturbed).collect();
+        let hosts: BTreeSet<&str> = changing().flat_map(changed).collect();
         let hooks = plan.steps.iter().filter(|step| is_hook(step)).count();
+        let losses = plan.losses();
+        let removed = |kind| losses.iter().filter(|loss| loss.kind == kind).count();
+        let removed_nodes = removed(LossKind::Manager) + removed(LossKind::Worker);
+        let removed_replicas = removed(LossKind::MsrReplica);
         Self {
+            removed_nodes,
+            removed_replicas,
+            sizes: match removed_nodes + removed_replicas {
+                0 => Vec::new(),
+                _ => plan.sizes.clone(),
+            },
             hosts: hosts.len(),
             steps: changing().count(),
             hooks,
@@ -90,6 +115,14 @@ impl Summary {
             reboot: hosts_with(Disruption::Reboot),
             destroy: hosts_with(Disruption::Destroy),
         }
+    }
+}
+
+/// Returns the hosts that a step changes. The removal of a node changes that node, not the host that executes it.
+fn changed(step: &PlannedStep) -> Vec<&str> {
+    match step.changes_node() {
+        true => vec![&step.target],
+        false => disturbed(step).collect(),
     }
 }
 
@@ -117,15 +150,52 @@ impl fmt::Display for Summary {
             ),
             (self.reboot, "reboots", "reboot"),
             (
-                self.destroy,
+                self.destroy
+                    .saturating_sub(self.removed_nodes + self.removed_replicas),
                 "loses software or data",
                 "lose software or data",
             ),
         ];
         let effects = effects.into_iter().filter(|(hosts, ..)| *hosts > 0);
         parts.extend(effects.map(|(hosts, one, many)| verb(hosts, one, many)));
-        write!(f, "{}{hooks}", parts.join(", "))
+        f.write_str(&parts.join(", "))?;
+        for (removed, one, many) in [
+            (self.removed_nodes, "node is", "nodes are"),
+            (self.removed_replicas, "MSR replica is", "MSR replicas are"),
+        ] {
+            if removed > 0 {
+                write!(f, "; {} removed", verb(removed, one, many))?;
+            }
+        }
+        for Resize { group, from, to } in &self.sizes {
+            write!(f, "; {}: {from} → {to}", printable(group))?;
+        }
+        f.write_str(&hooks)
     }
+}
+
+/// Returns what the user must know before a plan runs, one sentence each: losses, outages, and a second plan.
+pub fn consequences(plan: &PlanReport) -> Vec<String> {
+    let losses = plan.losses();
+    let listed = losses.iter().take(LOSSES);
+    let mut lines: Vec<String> = listed
+        .map(|loss| format!("Destroys {}.", loss.what))
+        .collect();
+    if losses.len() > LOSSES {
+        lines.push(format!("Destroys {} more.", losses.len() - LOSSES));
+    }
+    lines.extend(
+        plan.outages()
+            .iter()
+            .map(|outage| format!("Outage: {outage}.")),
+    );
+    lines.extend(plan.plan_again.iter().map(|reason| {
+        format!("Then plan again: {reason}, so the rest is planned after these steps.")
+    }));
+    lines
+        .iter()
+        .map(|line| printable(line).into_owned())
+        .collect()
 }
 
 /// Returns a plan as text: by phase, equal steps of many hosts as one, with a summary at its end.
@@ -138,6 +208,11 @@ pub fn text(plan: &PlanReport, titles: &Titles, style: Style, detail: Detail) ->
     if !lines.is_empty() {
         lines.push(String::new());
     }
+    lines.extend(
+        consequences(plan)
+            .iter()
+            .map(|line| style.paint(Tone::Warn, line)),
+    );
     lines.push(style.paint(Tone::Title, &format!("{summary}.")));
     lines.join("\n") + "\n"
 }
@@ -150,12 +225,16 @@ pub fn to_json(plan: &PlanReport, titles: &Titles) -> Value {
             "phase": step.phase,
             "title": titles.of(&step.phase),
             "host": step.host,
+            "target": step.target,
             "what": step.what,
             "why": step.why,
             "disruption": step.disruption,
             "also": step.also,
             "change": step.change,
             "predicts": step.predicts,
+            "losses": step.losses,
+            "outage": step.outage,
+            "cleanup": step.cleanup,
         })
     };
     let skipped = |skipped: &phase::plan::SkippedPhase| {
@@ -176,6 +255,9 @@ pub fn to_json(plan: &PlanReport, titles: &Titles) -> Value {
             "reboot": summary.reboot,
             "destroy": summary.destroy,
         },
+        "sizes": plan.sizes,
+        "losses": plan.losses(),
+        "plan_again": plan.plan_again,
         "steps": plan.steps.iter().map(step).collect::<Vec<_>>(),
         "skipped": plan.skipped.iter().map(skipped).collect::<Vec<_>>(),
     })
@@ -199,6 +281,9 @@ fn by_phase(plan: &PlanReport, titles: &Titles, style: Style, detail: Detail) ->
             if !step.also.is_empty() {
                 let others: Vec<&str> = step.also.iter().map(String::as_str).collect();
                 lines.push(format!("    also on: {}", name_hosts(&others)));
+            }
+            if let Some(cleanup) = &step.cleanup {
+                lines.push(format!("    on failure: {}", printable(cleanup)));
             }
             let is_shared =
                 |one: &&Prediction| alike.iter().all(|step| step.predicts.contains(one));
@@ -321,9 +406,7 @@ mod tests {
             what: "do it".to_owned(),
             why: "it is not done".to_owned(),
             disruption: *disruption,
-            also: Vec::new(),
-            change: Value::Null,
-            predicts: Vec::new(),
+            ..PlannedStep::default()
         };
         let install = ("install-mcr", Disruption::Live);
         let login = ("authenticate-docker", Disruption::None);
@@ -340,7 +423,7 @@ mod tests {
         ] {
             let plan = PlanReport {
                 steps: steps.iter().map(step).collect(),
-                skipped: Vec::new(),
+                ..PlanReport::default()
             };
 
             assert_eq!(Summary::of(&plan).to_string(), text);

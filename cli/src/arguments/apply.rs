@@ -15,7 +15,7 @@ pub(crate) struct ApplyArguments {
     /// Configuration file, as with `--config`
     #[arg(value_name = "PATH", conflicts_with = "config")]
     pub(crate) path: Option<String>,
-    /// Do not ask before upgrades and removals of nodes
+    /// Do not ask before restarts, upgrades and removals
     #[arg(long, short = 'y')]
     pub(crate) yes: bool,
     /// Show what would change, without changing anything; exits with 3 if there is something to change
@@ -37,6 +37,9 @@ pub(crate) struct ApplyArguments {
     /// If most replicas of MSR are lost for good, rebuild the registry from one that is left
     #[arg(long)]
     pub(crate) repair_msr: bool,
+    /// Record `metadata.name` as the name of a cluster that has another
+    #[arg(long, conflicts_with = "only")]
+    pub(crate) rename: bool,
     /// Upgrade MKE without a backup
     #[arg(long)]
     pub(crate) no_backup: bool,
@@ -103,6 +106,9 @@ pub(crate) struct PlanArguments {
     /// If most replicas of MSR are lost for good, rebuild the registry from one that is left
     #[arg(long)]
     pub(crate) repair_msr: bool,
+    /// Record `metadata.name` as the name of a cluster that has another
+    #[arg(long, conflicts_with = "only")]
+    pub(crate) rename: bool,
     /// Plan an upgrade of MKE without a backup
     #[arg(long)]
     pub(crate) no_backup: bool,

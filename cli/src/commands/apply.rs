@@ -10,6 +10,7 @@ use crate::arguments::{ApplyArguments, on};
 use crate::backups::{Prompt, prepare};
 use crate::commands::bundle;
 use crate::configuration;
+use crate::consent::Asking;
 use crate::error::CliError;
 use crate::hosts::selection;
 use crate::output;
@@ -37,13 +38,14 @@ pub(crate) async fn run(world: &mut World, arguments: &ApplyArguments) -> Result
         },
         clean_up: !on(arguments.disable_cleanup),
         purpose: Some(Purpose::Install),
-        asks: !arguments.yes,
+        asking: (!arguments.yes).then_some(Asking::Apply),
         reviewed,
         notify: arguments.notify.notify.as_deref(),
         inputs: RunInputs {
             only: selection::chosen(&config, &arguments.only)?,
             forces_upgrade: on(arguments.force_upgrade),
             repairs_msr: arguments.repair_msr,
+            renames: arguments.rename,
             backups,
             bundle,
             ..RunInputs::default()

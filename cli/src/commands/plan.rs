@@ -41,6 +41,7 @@ pub(crate) async fn run(world: &mut World, arguments: &PlanArguments) -> Result<
             only: selection::chosen(&config, &arguments.only)?,
             forces_upgrade: on(arguments.force_upgrade),
             repairs_msr: arguments.repair_msr,
+            renames: arguments.rename,
             backups,
             bundle,
             ..RunInputs::default()

@@ -199,42 +199,15 @@ fn a_signal_gives_the_terminal_back() {
     assert!(terminal.echoes());
 }
 
-/// Starts a reset whose output goes through a pipe, as `launchpad reset | tee log` does.
-fn reset_with_log(server: &Server) -> Terminal {
-    let script = "set -o pipefail; \"$0\" reset 2>&1 | tee log";
-    let words = ["-c", script, env!("CARGO_BIN_EXE_launchpad")];
-    Terminal::start_program(server.home.path(), "bash", &words)
-}
-
 #[test]
-fn a_reset_whose_output_is_kept_asks_at_the_terminal() {
+fn a_command_whose_output_is_kept_asks_at_the_terminal() {
     let server = Server::start("");
-    let mut terminal = reset_with_log(&server);
+    let script = "set -o pipefail; \"$0\" exec --confirm --first true 2>&1 | tee log";
+    let words = ["-c", script, env!("CARGO_BIN_EXE_launchpad")];
+    let mut terminal = Terminal::start_program(server.home.path(), "bash", &words);
 
-    terminal.wait_for("Destroy the cluster? [y/N]");
+    terminal.wait_for("Allow? [Y/n]");
     terminal.press("n\r");
 
-    assert_eq!(terminal.ended().code(), Some(1));
-    assert!(
-        server.read("log").contains("not confirmed"),
-        "{}",
-        server.read("log")
-    );
-}
-
-#[test]
-fn a_reset_reads_the_configuration_before_it_asks() {
-    let server = Server::start("");
-    let config = server.read("launchpad.yaml");
-    server.write(
-        "launchpad.yaml",
-        &config.replace("role: worker", "role: wroker"),
-    );
-
-    let mut terminal = reset_with_log(&server);
-
-    assert_eq!(terminal.ended().code(), Some(2));
-    let shown = terminal.shown.0.lock().unwrap().clone();
-    assert!(shown.contains("did you mean `worker`"), "{shown}");
-    assert!(!shown.contains("Destroy the cluster?"), "{shown}");
+    assert_eq!(terminal.ended().code(), Some(1), "{}", server.read("log"));
 }

@@ -1,12 +1,14 @@
-//! The phases of `apply` and `plan`.
+//! The phases of `apply` and `plan`, and their order in a healthy and in a damaged cluster.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use config::Role;
-use phase::{Check, Closing, Manager, Observe};
+use phase::{AnyPhase, Check, Closing, FirstPlan, HostId, Manager, Observe, Repair};
 
 use super::connect::Connecting;
-use super::domain::MkeDomain;
+use super::domain::{Hosts, MkeDomain};
+use super::facts::Facts;
 use super::phase::authenticate_docker::AuthenticateDocker;
 use super::phase::back_up_mke::{BackUpMke, Occasion};
 use super::phase::check_ports::CheckPorts;
@@ -35,8 +37,9 @@ use super::phase::pull_mke_images::PullMkeImages;
 use super::phase::pull_msr_images::PullMsrImages;
 use super::phase::read_images::ReadImages;
 use super::phase::reconfigure_msr::ReconfigureMsr;
-use super::phase::remove_msr_replicas::RemoveMsrReplicas;
-use super::phase::remove_nodes::RemoveNodes;
+use super::phase::record_cluster_name::RecordClusterName;
+use super::phase::remove_msr_replicas::{self, RemoveMsrReplicas};
+use super::phase::remove_nodes::{self, RemoveNodes};
 use super::phase::repair_msr::RepairMsr;
 use super::phase::restart_mcr::RestartMcr;
 use super::phase::return_nodes::ReturnNodes;
@@ -50,6 +53,9 @@ use super::phase::validate_bundle::ValidateBundle;
 use super::phase::validate_facts::ValidateFacts;
 use super::phase::validate_hosts::ValidateHosts;
 use super::phase::validate_mke_health::ValidateMkeHealth;
+use super::strangers::presumed_node;
+
+type List = Vec<Box<dyn AnyPhase<MkeDomain>>>;
 
 /// Returns the phases that look at hosts.
 pub(super) fn observe(connecting: Connecting, facts_for: Use) -> Vec<Box<dyn Observe<MkeDomain>>> {
@@ -80,48 +86,134 @@ pub fn apply(connecting: Connecting) -> Manager<MkeDomain> {
     Manager {
         observe,
         checks,
-        list: vec![
-            Box::new(FinishMkeUpgrade),
+        list: list(Damage::default()),
+        repair,
+        closing: closing(),
+    }
+}
+
+/// What a cluster has lost, as far as it changes the order of the phases.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+struct Damage {
+    /// A lost manager, or the old node of a wiped host, is removed before any other change of the swarm.
+    has_lost_node: bool,
+    /// The same for a lost replica of MSR.
+    has_lost_replica: bool,
+    /// Engines restart after the replacements have joined. An upgrade of MKE needs the new engines first.
+    restarts_last: bool,
+}
+
+fn repair(hosts: &Hosts) -> Option<Repair<MkeDomain>> {
+    if let Some(first) = first_plan(hosts) {
+        let list: List = vec![
             Box::new(RunHooks(Moment::BeforeApply)),
-            Box::new(BackUpMke(Occasion::Upgrade)),
             Box::new(PrepareHosts),
-            Box::new(CheckPorts),
-            Box::new(ProveSettings),
             Box::new(ConfigureMcr),
             Box::new(InstallMcr),
-            Box::new(ReturnNodes),
-            Box::new(RepairMsr),
-            Box::new(RemoveMsrReplicas),
-            Box::new(UpgradeMcr(Role::Manager)),
-            Box::new(UpgradeMcr(Role::Worker)),
-            Box::new(UpgradeMcr(Role::Msr)),
-            Box::new(InstallMcrLicense),
             Box::new(RestartMcr(Role::Manager)),
             Box::new(RestartMcr(Role::Worker)),
             Box::new(RestartMcr(Role::Msr)),
-            Box::new(UploadImages),
-            Box::new(AuthenticateDocker),
-            Box::new(ListMkeImages),
-            Box::new(PullMkeImages),
-            Box::new(PullMsrImages),
-            Box::new(ConfigureCloudProvider),
-            Box::new(InitSwarm),
-            Box::new(ReconfigureMsr),
-            Box::new(InstallMkeCertificates),
-            Box::new(InstallMke),
-            Box::new(UpgradeMke),
-            Box::new(JoinSwarm(Role::Manager)),
-            Box::new(JoinSwarm(Role::Worker)),
-            Box::new(ValidateMkeHealth),
-            Box::new(UpgradeMkeOnWorkers(Role::Worker)),
-            Box::new(UpgradeMkeOnWorkers(Role::Msr)),
-            Box::new(UpgradeMsr),
-            Box::new(InstallMsr),
-            Box::new(JoinMsrReplicas),
-            Box::new(LabelNodes),
-            Box::new(RemoveNodes),
-            Box::new(RunHooks(Moment::AfterApply)),
-        ],
-        closing: closing(),
+        ];
+        let first = Some(first);
+        return Some(Repair { list, first });
     }
+    let has_lost_node = remove_nodes::removes_lost_node(hosts);
+    let replicas = remove_msr_replicas::strangers(hosts);
+    let has_lost_replica = replicas.iter().any(|(_, answers)| !answers);
+    (has_lost_node || has_lost_replica).then(|| Repair {
+        list: list(Damage {
+            has_lost_node,
+            has_lost_replica,
+            restarts_last: hosts.cluster.outdated_mke(&hosts.shared).is_none(),
+        }),
+        first: None,
+    })
+}
+
+/// Returns the hosts whose engines have to run before the rest can be planned: until then, their version and their
+/// membership are unknown.
+fn first_plan(hosts: &Hosts) -> Option<FirstPlan> {
+    let shared = &hosts.shared;
+    let is_unknown = |facts: &Facts| facts.is_silent() || presumed_node(hosts, facts).is_some();
+    let stopped = hosts
+        .facts()
+        .filter(|(id, facts)| shared.may_change(*id) && is_unknown(facts));
+    let stopped: BTreeSet<HostId> = stopped.map(|(id, _)| id).collect();
+    let names: Vec<&str> = stopped.iter().map(|id| shared.name(*id)).collect();
+    (!stopped.is_empty()).then(|| FirstPlan {
+        reason: format!("the engine does not run on {}", phase::fold::some(&names)),
+        hosts: stopped,
+    })
+}
+
+fn list(damage: Damage) -> List {
+    let mut list: List = vec![
+        Box::new(FinishMkeUpgrade),
+        Box::new(RunHooks(Moment::BeforeApply)),
+        Box::new(BackUpMke(Occasion::Upgrade)),
+        Box::new(PrepareHosts),
+        Box::new(CheckPorts),
+        Box::new(ProveSettings),
+        Box::new(ConfigureMcr),
+        Box::new(InstallMcr),
+        Box::new(ReturnNodes),
+        Box::new(RepairMsr),
+    ];
+    if damage.has_lost_replica {
+        list.push(Box::new(RemoveMsrReplicas));
+    }
+    if damage.has_lost_node {
+        list.push(Box::new(RemoveNodes::Lost));
+    }
+    if !damage.restarts_last {
+        list.extend(engines());
+    }
+    list.extend::<List>(vec![
+        Box::new(UploadImages),
+        Box::new(AuthenticateDocker),
+        Box::new(ListMkeImages),
+        Box::new(PullMkeImages),
+        Box::new(PullMsrImages),
+        Box::new(ConfigureCloudProvider),
+        Box::new(InitSwarm),
+        Box::new(ReconfigureMsr),
+        Box::new(InstallMkeCertificates),
+        Box::new(InstallMke),
+        Box::new(UpgradeMke),
+        Box::new(JoinSwarm(Role::Manager)),
+        Box::new(JoinSwarm(Role::Worker)),
+        Box::new(ValidateMkeHealth),
+        Box::new(UpgradeMkeOnWorkers(Role::Worker)),
+        Box::new(UpgradeMkeOnWorkers(Role::Msr)),
+        Box::new(UpgradeMsr),
+    ]);
+    if !damage.has_lost_replica {
+        // Healthy replicas count towards the majority until the others have been restarted and upgraded.
+        list.push(Box::new(RemoveMsrReplicas));
+    }
+    list.extend::<List>(vec![
+        Box::new(InstallMsr),
+        Box::new(JoinMsrReplicas),
+        Box::new(LabelNodes),
+        Box::new(RecordClusterName),
+    ]);
+    if damage.restarts_last {
+        list.extend(engines());
+    }
+    list.push(Box::new(RemoveNodes::All));
+    list.push(Box::new(RunHooks(Moment::AfterApply)));
+    list
+}
+
+/// Returns the phases that restart running engines.
+fn engines() -> List {
+    vec![
+        Box::new(UpgradeMcr(Role::Manager)),
+        Box::new(UpgradeMcr(Role::Worker)),
+        Box::new(UpgradeMcr(Role::Msr)),
+        Box::new(InstallMcrLicense),
+        Box::new(RestartMcr(Role::Manager)),
+        Box::new(RestartMcr(Role::Worker)),
+        Box::new(RestartMcr(Role::Msr)),
+    ]
 }

@@ -14,6 +14,7 @@ pub fn backup(connecting: Connecting) -> Manager<MkeDomain> {
         observe: observe(connecting, Use::Run),
         checks: vec![Box::new(BackUpMke(Occasion::Request))],
         list: vec![Box::new(BackUpMke(Occasion::Request))],
+        repair: |_| None,
         closing: closing(),
     }
 }

@@ -20,6 +20,7 @@ pub fn client_config(connecting: Connecting) -> Manager<MkeDomain> {
         observe: vec![Box::new(ClientConfig(Arc::new(connecting)))],
         checks: Vec::new(),
         list: Vec::new(),
+        repair: |_| None,
         closing: Vec::new(),
     }
 }

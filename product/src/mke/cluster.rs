@@ -99,9 +99,18 @@ where
             .iter()
             .filter(|(_, host)| host.facts.swarm.is_manager)
     };
+    // If the leader has moved to a manager that was not asked since, the newest list of nodes counts.
+    let rank = |facts: &Facts| {
+        let refreshed_at = facts.refreshed_at.filter(|_| !facts.nodes.is_empty());
+        (facts.swarm.is_leader, refreshed_at)
+    };
     let leader = in_swarm()
-        .find(|(_, host)| host.facts.swarm.is_leader)
-        .or_else(|| in_swarm().next())
+        .reduce(
+            |best, other| match rank(&other.1.facts) > rank(&best.1.facts) {
+                true => other,
+                false => best,
+            },
+        )
         .or_else(|| managers.first());
     let swarm_id = in_swarm().find_map(|(_, host)| host.facts.swarm.cluster_id.clone());
     // A manager that joins in this run does not know the nodes yet.

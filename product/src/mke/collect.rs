@@ -15,6 +15,7 @@ pub fn collect(connecting: Connecting) -> Manager<MkeDomain> {
         observe: observe(connecting, Use::Report),
         checks: vec![Box::new(CollectPackages), Box::new(CollectImages)],
         list: vec![Box::new(CollectPackages), Box::new(CollectImages)],
+        repair: |_| None,
         closing: closing(),
     }
 }

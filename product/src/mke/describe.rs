@@ -19,6 +19,7 @@ pub fn describe(connecting: Connecting) -> Manager<MkeDomain> {
         observe: observe(connecting, Use::Report),
         checks: Vec::new(),
         list: Vec::new(),
+        repair: |_| None,
         closing: closing(),
     }
 }

@@ -4,12 +4,14 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use config::Role;
-use phase::{Context, Domain, Failure, HostId, States};
+use phase::{AnyStep, Context, Domain, Failure, Hazard, HostId, States, Verdict};
 
 use super::cluster::{self, Cluster};
 use super::discovery::{gather, read_membership, tell_versions};
 use super::facts::{Facts, Notes};
+use super::msr_health::{self, Health};
 use super::retry::retry;
+use super::safety;
 use super::shared::Shared;
 
 /// The product: MCR, MKE and MSR.
@@ -25,6 +27,8 @@ pub enum Aspect {
     Everything,
     /// The node's membership in the swarm.
     Membership,
+    /// Everything, and the health of the replicas as the one on this host reports it.
+    Health,
 }
 
 #[async_trait]
@@ -34,6 +38,8 @@ impl Domain for MkeDomain {
     type Notes = Notes;
     type Cluster = Cluster;
     type Aspect = Aspect;
+
+    const HEALTH: Aspect = Aspect::Health;
 
     fn summarise(shared: &Shared, hosts: &States<Self>) -> Cluster {
         cluster::summarise(shared, hosts)
@@ -56,6 +62,27 @@ impl Domain for MkeDomain {
         facts.is_silent() || node.is_some_and(|node| node.state == "down")
     }
 
+    fn witnesses(step: &AnyStep, hosts: &Hosts) -> Vec<HostId> {
+        safety::witnesses(step, hosts)
+    }
+
+    fn hazard(step: &AnyStep, start: &Hosts, witnesses: &Hosts) -> Verdict {
+        safety::hazard(step, start, witnesses)
+    }
+
+    fn check_transition(
+        step: Option<&AnyStep>,
+        start: &Hosts,
+        before: &Facts,
+        after: &Facts,
+    ) -> Result<(), Hazard> {
+        safety::check_transition(step, start, before, after)
+    }
+
+    fn sizes(hosts: &Hosts) -> Vec<(&'static str, usize)> {
+        safety::sizes(hosts)
+    }
+
     async fn observe(
         cx: &Context<Self>,
         host: HostId,
@@ -73,6 +100,18 @@ impl Domain for MkeDomain {
                     Ok(facts)
                 };
                 *facts = retry(cx, host, "read the swarm membership", read).await?;
+                Ok(())
+            }
+            Aspect::Health => {
+                Self::observe(cx, host, Aspect::Everything, facts).await?;
+                facts.msr_members.clear();
+                if msr_health::can_ask(&cx.shared, host, facts) {
+                    let port = msr_health::port(&cx.shared, facts.msr.as_ref());
+                    match msr_health::ask(cx, host, port).await? {
+                        Health::Known(members) => facts.msr_members = members,
+                        Health::Trouble(trouble) => facts.msr_trouble = Some(trouble),
+                    }
+                }
                 Ok(())
             }
             Aspect::Everything => {
@@ -94,6 +133,7 @@ impl Domain for MkeDomain {
                     image_files,
                     msr_members,
                     msr_certificate,
+                    refreshed_at: Some(cx.shared.clock.now()),
                     ..seen
                 };
                 Ok(())

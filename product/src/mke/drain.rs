@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use config::DrainPolicy;
-use phase::{Context, Disruption, Failure, Finding, HostId, Look, Polling, Step};
+use phase::{Cleanup, Context, Disruption, Failure, Finding, HostId, Look, Polling, Step};
 use rig::{Command, Effect};
 use serde::Serialize;
 
@@ -23,6 +23,12 @@ const NAMED: usize = 3;
 /// How long Kubernetes may take to find a node ready after its engine has started: it looks every 10 s, and
 /// networks come up first.
 const READY: Duration = Duration::from_secs(300);
+
+/// The cleanup of a step that drains a node.
+pub(super) const RETURN: Cleanup = Cleanup::Restore("return the node to service");
+
+/// The cleanup of a change of a drained node, which may be broken after a failure.
+const REPORT: Cleanup = Cleanup::Restore("report that the node stays drained");
 
 const RETURN_HINT: &str =
     "correct the cause, then run `apply` again: it returns the node to service once it is ready";
@@ -78,8 +84,8 @@ impl<C> Visit<C> {
     /// Returns the steps that change a node while it is out of service.
     pub(super) fn around(host: HostId, change: C, why: &str) -> Vec<Step<Self>> {
         vec![
-            Step::new(host, Self::Drain, why, Disruption::Restart),
-            Step::new(host, Self::Change(change), why, Disruption::Restart),
+            Step::new(host, Self::Drain, why, Disruption::Restart).on_failure(RETURN),
+            Step::new(host, Self::Change(change), why, Disruption::Restart).on_failure(REPORT),
             Step::new(host, Self::Return, why, Disruption::Live),
         ]
     }
@@ -121,12 +127,12 @@ impl<C> Visit<C> {
                 let node = Node::of(cx, step.host, hosts)?;
                 node.bring_back(cx, step.host, hosts).await.map(|()| true)
             }
-            Self::Change(_) if !cx.shared.is_manager(step.host) && facts.swarm.is_member() => {
+            Self::Change(_) => {
                 let message = format!("the node `{}` stays drained", facts.hostname);
                 cx.warn(Some(step.host), message, Some(RETURN_HINT));
                 Ok(false)
             }
-            Self::Change(_) | Self::Return => Ok(false),
+            Self::Return => Ok(false),
         }
     }
 }

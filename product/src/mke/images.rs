@@ -39,7 +39,9 @@ pub fn needs_images(hosts: &Hosts, id: HostId) -> bool {
         }
         Mke::Unknown | Mke::Partial => false,
     };
-    !host.notes.images_pulled && shared.gets_images(id, &host.facts) && comes
+    // A node whose engine has just started does not run MKE yet, and cannot report its release.
+    let is_upgraded = host.facts.swarm.is_member() && cluster.outdated_mke(shared).is_some();
+    !host.notes.images_pulled && (is_upgraded || shared.gets_images(id, &host.facts)) && comes
 }
 
 /// Returns whether a host will run a release that it does not run now.

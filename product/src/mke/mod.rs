@@ -11,6 +11,8 @@
 //! | [`host_findings`] | checks of a single host that several commands share |
 //! | [`cluster`] | what is known of the cluster, derived from its hosts |
 //! | `domain` | MKE as the phase manager sees it |
+//! | `safety` | the rules that every step is checked against |
+//! | `cluster_name` | the name that is recorded in the cluster |
 //! | [`ports`] | whether hosts reach the ports of each other |
 //! | [`phase`] | one file for each phase |
 //! | [`actions`] | carries out what `configurer` has decided |
@@ -41,9 +43,10 @@
 //! | `nodes` | changes, demotes and removes nodes |
 //! | `retry` | retries operations of the swarm |
 //! | [`linux_host`] | a host that is known to run Linux |
-//! | `msr` | where replicas of MSR are, how its installer is called, whether they are well |
+//! | `msr` | where replicas of MSR are, and how its installer is called |
 //! | [`msr_certificate`] | the certificate that replicas of MSR serve, and the configured one |
 //! | `msr_findings` | whether MSR can become what the configuration says |
+//! | `msr_health` | asks a replica for the health of all replicas |
 //! | `new_replica` | creates a replica of MSR, and cleans up after a failed attempt |
 //! | `offers` | what channels of the engine have |
 //! | `engine_findings` | whether engines can become those of the channel |
@@ -63,7 +66,6 @@
 //! | [`image_files`] | archives of images on this machine, and what they hold |
 //! | `image_sharing` | hosts copy images from each other |
 //! | `refused_setting` | which setting an engine complains of |
-//! | [`question`] | what a person is asked before a plan is carried out |
 //! | [`lock`] | the run lock on the managers |
 //! | [`connect`] | host handles, and their observations as events |
 //! | [`failure`] | errors of `rig` as failures |
@@ -83,6 +85,7 @@ pub mod client_bundle;
 mod client_bundle_download;
 pub mod client_config;
 pub mod cluster;
+mod cluster_name;
 pub mod collect;
 pub mod connect;
 pub mod describe;
@@ -111,6 +114,7 @@ pub mod login;
 mod msr;
 pub mod msr_certificate;
 mod msr_findings;
+mod msr_health;
 mod new_replica;
 mod node_changes;
 mod nodes;
@@ -119,13 +123,13 @@ pub mod offline_bundle;
 pub mod phase;
 pub mod ports;
 mod pull;
-pub mod question;
 mod reboot;
 mod receive;
 mod refused_setting;
 mod remains;
 pub mod reset;
 mod retry;
+mod safety;
 mod selection;
 pub mod server_certificates;
 pub mod shared;

@@ -1,15 +1,14 @@
-//! MSR: where its replicas are, how its installer is called, and how the replicas say that they are well.
+//! MSR: where its replicas are, how its installer is called, and waiting until the replicas are healthy.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
 use config::{Flags, Msr, ReplicaIds, Role, Version};
-use phase::{Context, Failure, HostId, Known, Look, Polling};
+use phase::{Cleanup, Context, Failure, HostId, Known, Look, Polling};
 use rig::Command;
 use rig::shell::quote;
-use secrecy::{ExposeSecret as _, SecretString};
-use serde::Deserialize;
+use secrecy::SecretString;
 
 use super::ca::cluster_ca;
 use super::cluster::Cluster;
@@ -18,7 +17,8 @@ use super::facts::{Facts, MsrOnHost, MsrTrouble};
 use super::installer;
 use super::installer::operation::{Operation, Secret};
 use super::installer::tool::MSR;
-use super::linux_host::LinuxHost;
+pub(super) use super::msr_health::{Health, ask, can_ask, login, port, wanted};
+use super::msr_health::{last_words, no_password};
 use super::shared::Shared;
 use super::swarm::LABEL_MSR;
 
@@ -28,8 +28,9 @@ const OPERATION: Duration = Duration::from_secs(4 * 60 * 60);
 /// How long all replicas may take to be well again.
 pub(super) const GATE: Duration = Duration::from_secs(600);
 
-/// The administrator whom MKE has if none is named.
-const ADMIN: &str = "admin";
+/// The cleanup of a step that creates a replica.
+pub(super) const CLEANUP: Cleanup =
+    Cleanup::Remove("remove the containers and volumes that the installer has created");
 
 /// Flags of `installFlags` that say how the cluster is reached. They go to every operation.
 const REACH: [&str; 5] = [
@@ -48,12 +49,6 @@ const OF_REPLICAS: [&str; 5] = [
     "--replica-https-port",
     "--replica-rethinkdb-cache-mb",
 ];
-
-/// Returns the configuration of MSR, if there are hosts for it.
-pub(super) fn wanted(shared: &Shared) -> Option<&Msr> {
-    let msr = shared.config.msr.as_ref();
-    msr.filter(|_| !shared.registries().is_empty())
-}
 
 /// Returns who takes part in what the vendor's tool does: the hosts of MSR, and the manager that knows the CA of
 /// the cluster.
@@ -140,12 +135,6 @@ pub(super) fn is_without_quorum(hosts: &Hosts) -> bool {
         && troubled.all(|(_, trouble)| matches!(trouble, MsrTrouble::CannotServe(_)))
 }
 
-/// Returns the port of a replica: that which it has, else that of the configuration.
-pub(super) fn port(shared: &Shared, msr: Option<&MsrOnHost>) -> u16 {
-    let port = msr.and_then(|msr| msr.port);
-    port.unwrap_or_else(|| shared.replica_port())
-}
-
 /// Returns the ids of the replicas that are known to be on hosts of the configuration.
 pub(super) fn on_hosts(hosts: &Hosts) -> impl Iterator<Item = &str> {
     let replicas = hosts_of_msr(hosts).filter_map(|(_, msr)| replica(hosts, msr)?.get());
@@ -195,17 +184,6 @@ impl Numbers {
         *number = number.checked_add(1).filter(|next| *next < 1 << 48)?;
         Some(format!("{number:012x}"))
     }
-}
-
-/// Returns the name and the password of the administrator, by which MSR reaches MKE.
-pub(super) fn login(shared: &Shared) -> Option<(String, SecretString)> {
-    let (mke, flags) = (&shared.config.mke, &wanted(shared)?.install_flags);
-    let username = flags.value("--ucp-username").map(str::to_owned);
-    let username = username.or_else(|| mke.admin_username.clone());
-    let password = flags.value("--ucp-password").map(SecretString::from);
-    let password = password.or_else(|| mke.admin_password.clone());
-    let password = password.or_else(|| shared.generated_password().cloned());
-    Some((username.unwrap_or_else(|| ADMIN.to_owned()), password?))
 }
 
 /// Returns the flags of the user that a first replica gets.
@@ -270,6 +248,18 @@ pub(super) fn certificates(shared: &Shared) -> impl Iterator<Item = Secret> {
     parts.filter_map(|(name, text)| Some(Secret::Text(name, text?)))
 }
 
+/// Returns the configured values that the vendor's tool gets, for [`phase::Phase::values`].
+pub(super) fn values(shared: &Shared) -> serde_json::Value {
+    let certificates: Vec<_> = certificates(shared)
+        .map(|secret| secret.exposed())
+        .collect();
+    let values = wanted(shared).map(|msr| {
+        let flags = [&msr.install_flags, &msr.upgrade_flags].map(Flags::shell_words);
+        (msr.version.as_str(), &msr.image_repo, flags, certificates)
+    });
+    serde_json::json!(values)
+}
+
 /// Returns where hosts of MSR reach MKE: a name and, if it is not 443, a port.
 fn mke_address(hosts: &Hosts) -> String {
     let url = hosts.shared.config.mke_url();
@@ -318,119 +308,6 @@ pub(super) async fn operate(
         operation.secrets.push(Secret::Text("UCP_CA", ca));
     }
     installer::run(cx, id, &operation, &mut hosts[id].facts).await
-}
-
-/// Says that the administrator's password is missing.
-fn no_password() -> Failure {
-    Failure::new("MSR needs the password of MKE's administrator")
-        .hint("set `spec.mke.adminPassword`")
-}
-
-/// What a replica knows of the others.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Health {
-    /// The replicas, and whether each is well.
-    Known(BTreeMap<String, bool>),
-    /// It does not tell, for this reason.
-    Trouble(MsrTrouble),
-}
-
-#[derive(Deserialize)]
-struct Status {
-    replica_health: BTreeMap<String, String>,
-    /// The vendor's documentation shows the issues here; clients of the API read them from the system tables.
-    current_issues: Option<Vec<Issue>>,
-    rethink_system_tables: Option<SystemTables>,
-}
-
-#[derive(Deserialize)]
-struct SystemTables {
-    current_issues: Option<Vec<Issue>>,
-}
-
-/// A problem that the database of MSR reports.
-#[derive(Deserialize)]
-struct Issue {
-    #[serde(default, rename = "type")]
-    kind: String,
-    #[serde(default)]
-    description: String,
-}
-
-impl Status {
-    /// Returns the replicas, and whether each is healthy. One that the database cannot reach may still be `OK`.
-    fn members(self) -> BTreeMap<String, bool> {
-        let nested = self.rethink_system_tables;
-        let nested = nested.and_then(|tables| tables.current_issues);
-        let issues = self.current_issues.into_iter().chain(nested).flatten();
-        // A server that uses swap space still serves, and must not be removed as lost.
-        let issues: Vec<Issue> = issues.filter(|one| one.kind != "memory_error").collect();
-        let member = |(id, health): (String, String)| {
-            let is_named = issues.iter().any(|one| one.description.contains(&id));
-            (id, health == "OK" && !is_named)
-        };
-        self.replica_health.into_iter().map(member).collect()
-    }
-}
-
-/// Asks the replica on a host how all of them are.
-///
-/// # Errors
-///
-/// Fails where the host does not answer, or the password is not known.
-pub(super) async fn ask(cx: &Context<MkeDomain>, id: HostId, port: u16) -> Result<Health, Failure> {
-    let (username, password) = login(&cx.shared).ok_or_else(no_password)?;
-    let host: LinuxHost = cx.shared.registry(id)?;
-    let escaped = |text: &str| text.replace('\\', "\\\\").replace('"', "\\\"");
-    let user = format!(
-        "user = \"{}:{}\"\n",
-        escaped(&username),
-        escaped(password.expose_secret())
-    );
-    // The certificate need not name the host itself, and nothing leaves it.
-    let command = Command::read("curl")
-        .args(["-ksS", "--noproxy", "*", "-m", "15", "--config", "-"])
-        .args(["-w", "\n%{http_code}"])
-        .arg(format!(
-            "https://127.0.0.1:{port}/api/v0/meta/cluster_status"
-        ))
-        .secret_stdin(SecretString::from(user))
-        .title("ask MSR for the health of its replicas")
-        .timeout(Duration::from_secs(30));
-    Ok(match host.run(command).await {
-        Ok(output) => read(&output.stdout_text()),
-        Err(error) if error.is_connection_lost() => {
-            return Err(super::failure::explain("cannot ask MSR", &error));
-        }
-        Err(error) => Health::Trouble(MsrTrouble::Silent(last_words(&error))),
-    })
-}
-
-fn last_words(error: &rig::CommandError) -> String {
-    let said = error.exited().map(|(_, _, stderr)| stderr.trim());
-    let said = said.and_then(|said| said.lines().last());
-    said.map_or_else(|| error.to_string(), str::to_owned)
-}
-
-/// Reads an answer, and its status behind it.
-fn read(text: &str) -> Health {
-    let (body, status) = text.rsplit_once('\n').unwrap_or((text, ""));
-    let known = serde_json::from_str::<Status>(body);
-    match (status.trim(), known) {
-        ("200", Ok(known)) => Health::Known(known.members()),
-        ("401", _) => Health::Trouble(MsrTrouble::Login),
-        (status, _) => {
-            let said = format!("status {status}: {}", first_line(body));
-            Health::Trouble(match status.starts_with('5') {
-                true => MsrTrouble::CannotServe(said),
-                false => MsrTrouble::Silent(said),
-            })
-        }
-    }
-}
-
-fn first_line(text: &str) -> &str {
-    text.lines().next().unwrap_or_default().trim()
 }
 
 /// Waits until all replicas serve, that on a host among them, and each finds the others well. Takes note of who they
@@ -549,43 +426,4 @@ pub(super) fn is_outdated(shared: &Shared, found: Option<&MsrOnHost>) -> bool {
     let installed = found.and_then(|found| Version::parse(found.version.as_deref()?).ok());
     let wanted = wanted(shared).map(|msr| &msr.version);
     installed.is_some_and(|installed| wanted.is_some_and(|wanted| installed < *wanted))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_health_of_replicas_is_read() {
-        let well = r#"{"current_issues":[],"replica_health":{"a":"OK","b":"UNREACHABLE"}}"#;
-
-        let members = [("a".to_owned(), true), ("b".to_owned(), false)];
-        assert_eq!(read(&format!("{well}\n200")), Health::Known(members.into()));
-        assert_eq!(
-            read("{\"errors\":[]}\n500"),
-            Health::Trouble(MsrTrouble::CannotServe(
-                "status 500: {\"errors\":[]}".to_owned()
-            ))
-        );
-        assert_eq!(read("\n401"), Health::Trouble(MsrTrouble::Login));
-    }
-
-    #[test]
-    fn a_replica_that_an_issue_names_is_unhealthy() {
-        let issues = r#""current_issues": [
-            {"critical": false, "description": "The following servers are not reachable: dtr_rethinkdb_f2277ad178f7"},
-            {"type": "memory_error", "description": "dtr_rethinkdb_f3712d9c419a uses swap memory"}]"#;
-        let health = r#""replica_health": {"f2277ad178f7": "OK", "f3712d9c419a": "OK"}"#;
-        let members = [("f2277ad178f7", false), ("f3712d9c419a", true)];
-        let members = members.map(|(id, is_healthy)| (id.to_owned(), is_healthy));
-
-        for issues in [
-            issues.to_owned(),
-            format!(r#""rethink_system_tables": {{{issues}}}"#),
-        ] {
-            let answer = read(&format!("{{{issues}, {health}}}\n200"));
-
-            assert_eq!(answer, Health::Known(members.clone().into()));
-        }
-    }
 }

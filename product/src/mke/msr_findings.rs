@@ -6,7 +6,7 @@ use config::{MsrFit, Role, Version};
 use phase::Finding;
 
 use super::domain::Hosts;
-use super::facts::MsrTrouble;
+use super::facts::{Facts, MsrTrouble};
 use super::phase::{reconfigure_msr, remove_msr_replicas};
 use super::{msr, msr_certificate};
 
@@ -20,6 +20,7 @@ pub(super) fn findings(hosts: &Hosts) -> Vec<Finding> {
     found.extend(password(hosts));
     found.extend(health(hosts));
     found.extend(change_of_all(hosts));
+    found.extend(without_images(hosts));
     found.extend(msr_certificate::finding(hosts));
     found.extend(reconfigure_msr::finding(hosts));
     found.extend(parity(hosts));
@@ -139,6 +140,12 @@ fn password(hosts: &Hosts) -> Option<Finding> {
 
 /// Replicas that do not serve: nothing may be done to the others then.
 fn health(hosts: &Hosts) -> Vec<Finding> {
+    let shared = &hosts.shared;
+    let is_started = |id| shared.may_change(id) && hosts.facts_of(id).is_some_and(Facts::is_silent);
+    // The first plan starts stopped engines, and their replicas may restore the quorum.
+    if shared.registries().into_iter().any(is_started) {
+        return Vec::new();
+    }
     let has_lost_most = msr::has_lost_most(hosts);
     if has_lost_most && hosts.shared.inputs.repairs_msr {
         return Vec::new();
@@ -179,7 +186,7 @@ fn earlier_data(hosts: &Hosts) -> Vec<Finding> {
     if msr::existing(hosts).is_some() {
         return Vec::new();
     }
-    let finding = |(id, facts): (phase::HostId, &super::facts::Facts)| {
+    let finding = |(id, facts): (phase::HostId, &Facts)| {
         let volume = facts.msr_databases.first()?;
         Some(Finding::error(
             id,
@@ -207,6 +214,22 @@ fn parity(hosts: &Hosts) -> Option<Finding> {
             "use an odd number of hosts with the role `msr`",
         )
     })
+}
+
+/// A replica that is to be removed is upgraded with the others first, but only listed hosts get images from a bundle.
+fn without_images(hosts: &Hosts) -> Option<Finding> {
+    let shared = &hosts.shared;
+    shared.inputs.bundle.as_ref()?;
+    msr::hosts_of_msr(hosts).find(|(_, msr)| msr::is_outdated(shared, *msr))?;
+    let mut unlisted = remove_msr_replicas::strangers(hosts).into_iter();
+    let (id, _) = unlisted.find(|(_, answers)| *answers)?;
+    Some(Finding::error(
+        None,
+        format!(
+            "MSR cannot be upgraded from a bundle: the configuration has no host for its replica {id}"
+        ),
+        "first apply the change of the hosts with the installed version of MSR, then upgrade",
+    ))
 }
 
 /// The vendor's tool upgrades and reconfigures all replicas or none.

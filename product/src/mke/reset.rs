@@ -38,6 +38,7 @@ pub fn reset(connecting: Connecting) -> Manager<MkeDomain> {
             Box::new(RunHooks(Moment::AfterReset)),
             Box::new(ReportLeftovers),
         ],
+        repair: |_| None,
         closing: closing(),
     }
 }
@@ -69,6 +70,8 @@ impl Check<MkeDomain> for ValidateReset {
             let closed = facts.places.iter().filter(|place| place.is_read_only());
             found.extend(file_systems(id, closed));
         }
+        found.extend(unlisted_managers(hosts));
+        found.extend(unknown_nodes(hosts));
         found.extend(strangers::warnings(
             hosts,
             "it loses its cluster and is not cleaned up",
@@ -76,4 +79,34 @@ impl Check<MkeDomain> for ValidateReset {
         ));
         found
     }
+}
+
+/// Reports live managers that the configuration lacks: it is probably incomplete, or meant for another cluster.
+fn unlisted_managers(hosts: &Hosts) -> Vec<Finding> {
+    let nodes = hosts.cluster.nodes.iter();
+    let managers = nodes.filter(|(_, node)| node.role == "manager" && !node.is_down());
+    let unlisted = managers.filter(|(id, node)| {
+        !hosts
+            .facts()
+            .any(|(_, facts)| strangers::is_of(facts, id, node))
+    });
+    let finding = |(_, node)| {
+        Finding::error(
+            None,
+            format!("{}, and is a running manager", strangers::about(node)),
+            "check that the configuration is meant for this cluster, and add every manager to `spec.hosts`",
+        )
+    };
+    unlisted.map(finding).collect()
+}
+
+/// Warns that neither the name nor the managers of the cluster can be checked. A cluster without a quorum can still be reset.
+fn unknown_nodes(hosts: &Hosts) -> Option<Finding> {
+    (hosts.cluster.has_swarm() && hosts.cluster.nodes.is_empty()).then(|| {
+        Finding::warning(
+            None,
+            "the managers have no quorum, so the name of the cluster and its other nodes are unknown",
+            "check that the addresses in `spec.hosts` are those of the cluster that you want to destroy",
+        )
+    })
 }

@@ -48,6 +48,8 @@ pub struct RunInputs {
     pub forces_upgrade: bool,
     /// `--repair-msr`: make a registry of the replica that is left, if most are lost.
     pub repairs_msr: bool,
+    /// `--rename`: record the configured name in a cluster that has another.
+    pub renames: bool,
     /// Whether newer engines than those of the hosts are named, although nobody asks for them.
     pub names_newer_engines: bool,
     /// `--only`: the hosts that may be changed; all of them without it.
@@ -76,6 +78,7 @@ impl Default for RunInputs {
             forces_drain: false,
             forces_upgrade: false,
             repairs_msr: false,
+            renames: false,
             names_newer_engines: false,
             only: None,
             debug: false,

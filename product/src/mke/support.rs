@@ -16,6 +16,7 @@ pub fn support(connecting: Connecting) -> Manager<MkeDomain> {
         observe: phases,
         checks: Vec::new(),
         list: Vec::new(),
+        repair: |_| None,
         closing: closing(),
     }
 }

@@ -174,6 +174,9 @@ pub(super) fn write_plan(page: &mut Markup, history: &History) {
     if plan.steps.is_empty() {
         page.tags("<p>Nothing had to be changed.</p>\n");
     } else {
+        for line in crate::plan::consequences(plan) {
+            page.element("p", &line);
+        }
         page.tags(if history.work.is_empty() {
             "<details open>"
         } else {

@@ -153,6 +153,8 @@ impl History {
                 self.plan = Some(PlanReport {
                     steps: plan.steps.iter().map(without_change).collect(),
                     skipped: plan.skipped.clone(),
+                    sizes: plan.sizes.clone(),
+                    plan_again: plan.plan_again.clone(),
                 });
             }
             Event::PhaseStarted { phase } => {
@@ -417,14 +419,9 @@ pub(crate) fn disturbed(step: &PlannedStep) -> impl Iterator<Item = &str> {
 
 fn without_change(step: &PlannedStep) -> PlannedStep {
     PlannedStep {
-        phase: step.phase.clone(),
-        host: step.host.clone(),
-        what: step.what.clone(),
-        why: step.why.clone(),
-        disruption: step.disruption,
-        also: step.also.clone(),
         change: Value::Null,
         predicts: Vec::new(),
+        ..step.clone()
     }
 }
 

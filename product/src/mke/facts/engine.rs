@@ -121,6 +121,8 @@ pub(super) fn engine(facts: &mut Facts, part: &impl Fn(&str) -> Part) {
             .unwrap_or(false),
         is_leader: false,
         error: text("/Swarm/Error").map(str::to_owned),
+        has_autolock: value.pointer("/Swarm/Cluster/Spec/EncryptionConfig/AutoLockManagers")
+            == Some(&Value::Bool(true)),
         address_pools: value
             .pointer("/Swarm/Cluster/DefaultAddrPool")
             .and_then(|pools| serde_json::from_value(pools.clone()).ok())

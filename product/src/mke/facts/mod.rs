@@ -218,6 +218,9 @@ pub struct Facts {
     /// Whether dnf has no repository that it may use. Known only of a host that has something to install.
     #[serde(skip)]
     pub lacks_repositories: bool,
+    /// When a step last caused these facts to be read again, in seconds since the epoch.
+    #[serde(skip)]
+    pub refreshed_at: Option<f64>,
     /// Host names and texts that a plan must not show.
     #[serde(skip)]
     pub texts: Texts,
@@ -431,6 +434,9 @@ pub struct Swarm {
     /// Pools of addresses for its networks; only managers know them.
     #[serde(skip)]
     pub address_pools: Vec<String>,
+    /// Whether managers are locked after their engine restarts; only managers know it.
+    #[serde(skip)]
+    pub has_autolock: bool,
 }
 
 impl Swarm {
@@ -459,6 +465,13 @@ pub struct Node {
     pub leader: bool,
     /// `reachable` or `unreachable`; managers only.
     pub reachability: Option<String>,
+}
+
+impl Node {
+    /// Returns whether the managers do not reach the node.
+    pub fn is_down(&self) -> bool {
+        self.state == "down" || self.reachability.as_deref() == Some("unreachable")
+    }
 }
 
 /// MKE on one host.

@@ -58,6 +58,14 @@ pub enum Secret {
     Text(&'static str, SecretString),
 }
 
+impl Secret {
+    /// Returns its name and its value, for [`phase::Phase::values`].
+    pub fn exposed(&self) -> (&'static str, String) {
+        let (Self::Variable(name, value) | Self::Text(name, value)) = self;
+        (name, value.expose_secret().to_owned())
+    }
+}
+
 /// Flags of users that the installer of MKE also takes as variables (`--help` names them): arguments of a container
 /// can be seen on its host.
 const VARIABLES: [(&str, &str); 3] = [
@@ -89,6 +97,12 @@ pub enum Found {
 }
 
 impl Operation {
+    /// Returns everything that the installer gets, for [`phase::Phase::values`].
+    pub fn values(&self) -> serde_json::Value {
+        let secrets: Vec<_> = self.secrets.iter().map(Secret::exposed).collect();
+        serde_json::json!([self.name, self.image, self.flags, secrets])
+    }
+
     /// Compares the operation with the container that discovery has found.
     pub fn compare(&self, found: Option<&InstallerContainer>) -> Found {
         let Some(found) = found else {

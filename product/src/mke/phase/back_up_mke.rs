@@ -121,7 +121,7 @@ impl Phase<MkeDomain> for BackUpMke {
             Occasion::Request => "you asked for it",
             Occasion::Upgrade => "MKE will be upgraded, and there is no fresh backup",
         };
-        Plan::step(leader, change, why, Disruption::Live)
+        Plan::cluster_step(leader, change, why, Disruption::Live)
     }
 
     /// A backup changes nothing on the hosts.

@@ -8,6 +8,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use phase::{Context, Disruption, Event, Failure, HostId, Look, Phase, Plan, Polling, Scope, Step};
 use serde::Serialize;
+use serde_json::Value;
 use tokio::time::Instant;
 
 use crate::mke::cluster::Cluster;
@@ -87,7 +88,11 @@ impl Phase<MkeDomain> for CheckPorts {
             hosts: new,
         };
         let why = "nodes that do not reach each other make no cluster";
-        Plan::step(first, change, why, Disruption::None)
+        Plan::cluster_step(first, change, why, Disruption::None)
+    }
+
+    fn values(&self, _: &Step<&TestPorts>, _: &Hosts) -> Value {
+        Value::Null
     }
 
     fn predict(&self, _: &Step<&TestPorts>, _: &mut Hosts) {}

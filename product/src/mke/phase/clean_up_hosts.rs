@@ -11,6 +11,7 @@ use configurer::cleanup::OwnFiles;
 use configurer::environment::Edit;
 use phase::{Context, Disruption, Failure, Phase, Plan, Step};
 use serde::Serialize;
+use serde_json::Value;
 
 use crate::mke::actions::carry_out;
 use crate::mke::domain::{Aspect, Hosts, MkeDomain};
@@ -116,6 +117,11 @@ impl Phase<MkeDomain> for CleanUpHosts {
             let why = "the cluster is reset";
             (!is_clean).then(|| Step::new(id, change, why, Disruption::Live))
         })
+    }
+
+    /// It removes what the record lists, and the uninstallation of the engine shortens that list.
+    fn values(&self, _: &Step<&CleanUp>, _: &Hosts) -> Value {
+        Value::Null
     }
 
     fn predict(&self, step: &Step<&CleanUp>, hosts: &mut Hosts) {

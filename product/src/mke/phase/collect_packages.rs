@@ -3,7 +3,9 @@
 use std::fmt;
 
 use async_trait::async_trait;
-use phase::{Check, Context, Disruption, Failure, Finding, Phase, Plan, Rollout, Scope, Step};
+use phase::{
+    Check, Cleanup, Context, Disruption, Failure, Finding, Phase, Plan, Rollout, Scope, Step,
+};
 use serde::Serialize;
 
 use crate::mke::bundle_member::add;
@@ -61,7 +63,8 @@ impl Phase<MkeDomain> for CollectPackages {
                 system: host.facts.os.name.clone(),
             };
             let why = "hosts without internet install them";
-            Some(Step::new(id, change, why, Disruption::None))
+            let step = Step::new(id, change, why, Disruption::None);
+            Some(step.on_failure(Cleanup::Remove("remove the downloaded packages")))
         })
     }
 

@@ -7,6 +7,7 @@ use async_trait::async_trait;
 use configurer::secret_files::SecretFile;
 use phase::{Context, Disruption, Failure, Phase, Plan, Step};
 use serde::Serialize;
+use serde_json::{Value, json};
 
 use crate::mke::actions::carry_out;
 use crate::mke::domain::{Aspect, Hosts, MkeDomain};
@@ -69,6 +70,10 @@ impl Phase<MkeDomain> for ConfigureCloudProvider {
             };
             Some(Step::new(id, change, why, Disruption::Live))
         })
+    }
+
+    fn values(&self, step: &Step<&WriteCloudConfig>, hosts: &Hosts) -> Value {
+        json!(wanted(&hosts.shared, &hosts[step.host].facts).map(SecretFile::into_fact))
     }
 
     fn predict(&self, step: &Step<&WriteCloudConfig>, hosts: &mut Hosts) {

@@ -9,7 +9,7 @@ use configurer::{Owned, Platform, daemon_json};
 use phase::{Context, Disruption, Failure, HostId, Phase, Plan, Step};
 use secrecy::{ExposeSecret, SecretString};
 use serde::Serialize;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::mke::actions::carry_out;
 use crate::mke::domain::{Aspect, Hosts, MkeDomain};
@@ -193,6 +193,12 @@ impl Phase<MkeDomain> for ConfigureMcr {
             let why = "`mcrConfig` of the host differs";
             Some(Step::new(id, change, why, Disruption::Live))
         })
+    }
+
+    fn values(&self, step: &Step<&WriteDaemonJson>, hosts: &Hosts) -> Value {
+        let mut settings = hosts.shared.daemon_json(step.host, &hosts[step.host].facts);
+        settings.retain(|key, _| step.change.set.contains(key));
+        json!([settings, step.change.unset])
     }
 
     fn predict(&self, step: &Step<&WriteDaemonJson>, hosts: &mut Hosts) {

@@ -2,6 +2,7 @@
 
 use async_trait::async_trait;
 use phase::{Context, Disruption, Failure, Phase, Plan, Scope, Step};
+use serde_json::Value;
 
 use crate::mke::cluster::Cluster;
 use crate::mke::domain::{Hosts, MkeDomain};
@@ -44,7 +45,13 @@ impl Phase<MkeDomain> for FinishMkeUpgrade {
         let change = upgrade_mke::change(hosts, installed);
         let why = "the upgrade that an earlier run has started is not finished";
         let step = Step::new(host, change, why, Disruption::Restart);
-        Plan::Steps(vec![step.also_on(upgrade_mke::managers(hosts))])
+        step.for_cluster()
+            .also_on(upgrade_mke::managers(hosts))
+            .into()
+    }
+
+    fn values(&self, _: &Step<&Upgrade>, hosts: &Hosts) -> Value {
+        upgrade_mke::operation(&hosts.shared, &hosts.cluster).values()
     }
 
     fn predict(&self, step: &Step<&Upgrade>, hosts: &mut Hosts) {

@@ -3,11 +3,10 @@
 use std::fmt;
 
 use async_trait::async_trait;
-use phase::{Context, Disruption, Failure, Known, Phase, Plan, Scope, Step};
+use phase::{Cleanup, Context, Disruption, Domain as _, Failure, Known, Phase, Plan, Scope, Step};
 use serde::Serialize;
 
 use crate::mke::cluster::Cluster;
-use crate::mke::discovery::read_membership;
 use crate::mke::domain::{Aspect, Hosts, MkeDomain};
 use crate::mke::shared::Shared;
 use crate::mke::swarm;
@@ -76,7 +75,8 @@ impl Phase<MkeDomain> for InitSwarm {
                 then: mcr.swarm_update_commands.clone(),
             };
             let why = "no manager is in a swarm";
-            Some(Step::new(leader, change, why, Disruption::Live))
+            let step = Step::new(leader, change, why, Disruption::Live);
+            Some(step.on_failure(Cleanup::Remove("dissolve the new swarm")))
         })
     }
 
@@ -123,11 +123,11 @@ impl Phase<MkeDomain> for InitSwarm {
         step: &Step<&InitSwarmOnLeader>,
         hosts: &mut Hosts,
     ) -> Result<bool, Failure> {
-        let host = cx.shared.host(step.host)?;
         let facts = &mut hosts[step.host].facts;
         let platform = facts.platform()?;
-        read_membership(host, &*platform, facts).await?;
-        if !facts.swarm.is_member() {
+        MkeDomain::observe(cx, step.host, Aspect::Everything, facts).await?;
+        // A host that someone has joined to a swarm since the plan is not its only node.
+        if facts.nodes.len() != 1 {
             return Ok(false);
         }
         swarm::leave(cx, step.host, &*platform).await?;

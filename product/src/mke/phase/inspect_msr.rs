@@ -36,11 +36,9 @@ impl Observe<MkeDomain> for InspectMsr {
     }
 
     fn is_needed(&self, shared: &Shared, id: HostId, facts: &Facts) -> bool {
-        shared.role(id) == Role::Msr
-            && match facts.has_replica() {
-                true => msr::login(shared).is_some(),
-                false => facts.engine_runs() && facts.installers.is_empty() && facts.has_root(),
-            }
+        let is_idle = facts.engine_runs() && facts.installers.is_empty() && facts.has_root();
+        let may_have_volumes = shared.role(id) == Role::Msr && !facts.has_replica() && is_idle;
+        msr::can_ask(shared, id, facts) || may_have_volumes
     }
 
     async fn observe(

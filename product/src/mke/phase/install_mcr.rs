@@ -9,6 +9,7 @@ use configurer::mcr;
 use configurer::repository::Repository;
 use phase::{Context, Disruption, Failure, HostId, Known, Phase, Plan, Step};
 use serde::Serialize;
+use serde_json::{Value, json};
 
 use crate::mke::actions::carry_out_with_progress;
 use crate::mke::domain::{Aspect, Hosts, MkeDomain};
@@ -101,6 +102,16 @@ pub(super) fn change(shared: &Shared, facts: &Facts) -> Option<(InstallEngine, S
     Some((change, why))
 }
 
+/// Returns the values that decide which engine a host gets.
+pub(super) fn source(shared: &Shared) -> Value {
+    let mcr = &shared.config.mcr;
+    let installer = (&mcr.install_url_windows, &mcr.installer_sha256);
+    match shared.inputs.bundle {
+        Some(_) => json!([mcr.channel, "bundle"]),
+        None => json!([mcr.channel, mcr.repo_url, mcr.repo_keys, installer]),
+    }
+}
+
 /// Writes down that the host knows the repository of the channel.
 pub(super) fn predict_repository(shared: &Shared, facts: &mut Facts) {
     if shared.inputs.bundle.is_some() {
@@ -181,10 +192,16 @@ impl Phase<MkeDomain> for InstallMcr {
             let (change, why) = change(&hosts.shared, &host.facts)?;
             let disruption = match host.facts.capabilities().install_reboots {
                 true => Disruption::Reboot,
+                // Completing an installation restarts the engine that runs.
+                false if host.facts.swarm.is_member() => Disruption::Restart,
                 false => Disruption::Live,
             };
             Some(Step::new(id, change, why, disruption))
         })
+    }
+
+    fn values(&self, _: &Step<&InstallEngine>, hosts: &Hosts) -> Value {
+        source(&hosts.shared)
     }
 
     fn predict(&self, step: &Step<&InstallEngine>, hosts: &mut Hosts) {

@@ -6,6 +6,7 @@ use async_trait::async_trait;
 use configurer::secret_files::SecretFile;
 use phase::{Context, Disruption, Failure, Phase, Plan, Step};
 use serde::Serialize;
+use serde_json::{Value, json};
 
 use crate::mke::actions::carry_out;
 use crate::mke::domain::{Aspect, Hosts, MkeDomain};
@@ -62,6 +63,10 @@ impl Phase<MkeDomain> for InstallMcrLicense {
             let change = WriteLicense { path: file.path };
             Some(Step::new(id, change, why, Disruption::Live))
         })
+    }
+
+    fn values(&self, step: &Step<&WriteLicense>, hosts: &Hosts) -> Value {
+        json!(wanted(&hosts.shared, &hosts[step.host].facts).map(|file| file.sha256()))
     }
 
     fn predict(&self, step: &Step<&WriteLicense>, hosts: &mut Hosts) {

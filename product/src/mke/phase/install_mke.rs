@@ -4,9 +4,10 @@ use std::fmt;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use phase::{Context, Disruption, Failure, Look, Phase, Plan, Polling, Scope, Step};
+use phase::{Cleanup, Context, Disruption, Failure, Look, Phase, Plan, Polling, Scope, Step};
 use secrecy::{ExposeSecret, SecretString};
 use serde::Serialize;
+use serde_json::{Value, json};
 
 use crate::mke::actions::carry_out;
 use crate::mke::ca::cluster_ca;
@@ -150,7 +151,17 @@ impl Phase<MkeDomain> for InstallMke {
         } else {
             "MKE is not installed"
         };
-        Plan::step(leader, change, why, Disruption::Live)
+        let step = Step::new(leader, change, why, Disruption::Live).for_cluster();
+        step.on_failure(Cleanup::Remove("remove what the installer has created"))
+            .into()
+    }
+
+    fn values(&self, _: &Step<&Install>, hosts: &Hosts) -> Value {
+        let config = hosts.shared.config.mke.config_data.as_ref();
+        json!([
+            operation(&hosts.shared).values(),
+            config.map(ExposeSecret::expose_secret)
+        ])
     }
 
     fn predict(&self, step: &Step<&Install>, hosts: &mut Hosts) {

@@ -9,6 +9,7 @@ use phase::{Context, Disruption, Failure, Phase, Plan, Scope, Step};
 use rig::hash::sha256;
 use secrecy::{ExposeSecret, SecretString};
 use serde::Serialize;
+use serde_json::Value;
 
 use crate::mke::certificates;
 use crate::mke::cluster::{Cluster, Mke};
@@ -96,6 +97,14 @@ impl Phase<MkeDomain> for InstallMkeCertificates {
             .collect();
         steps.sort_by_key(|step| Some(step.host) == hosts.cluster.leader);
         Plan::steps_or_skip(steps, "the server certificate is in its place")
+    }
+
+    fn values(&self, _: &Step<&WriteCertificates>, hosts: &Hosts) -> Value {
+        wanted(&hosts.shared)
+            .unwrap_or_default()
+            .values()
+            .map(hash)
+            .collect()
     }
 
     fn predict(&self, step: &Step<&WriteCertificates>, hosts: &mut Hosts) {

@@ -5,6 +5,7 @@ use std::fmt;
 use async_trait::async_trait;
 use phase::{Context, Disruption, Failure, Phase, Plan, Scope, Step};
 use serde::Serialize;
+use serde_json::Value;
 
 use crate::mke::cluster::{Cluster, Mke};
 use crate::mke::domain::{Aspect, Hosts, MkeDomain};
@@ -103,7 +104,12 @@ impl Phase<MkeDomain> for InstallMsr {
             true => "the installer of an earlier run is there",
             false => "MSR is not installed",
         };
-        Plan::step(first, change, why, Disruption::Live)
+        let step = Step::new(first, change, why, Disruption::Live);
+        step.on_failure(msr::CLEANUP).into()
+    }
+
+    fn values(&self, _: &Step<&Install>, hosts: &Hosts) -> Value {
+        msr::values(&hosts.shared)
     }
 
     fn predict(&self, step: &Step<&Install>, hosts: &mut Hosts) {

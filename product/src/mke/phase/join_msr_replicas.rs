@@ -3,8 +3,9 @@
 use std::fmt;
 
 use async_trait::async_trait;
-use phase::{Context, Disruption, Failure, HostId, Phase, Plan, Scope, Step};
+use phase::{Context, Disruption, Failure, HostId, LossKind, Phase, Plan, Scope, Step};
 use serde::Serialize;
+use serde_json::{Value, json};
 
 use crate::mke::cluster::Cluster;
 use crate::mke::domain::{Aspect, Hosts, MkeDomain};
@@ -78,9 +79,24 @@ impl Phase<MkeDomain> for JoinMsrReplicas {
                 replica: numbers.next(),
                 former: former.cloned(),
             };
-            Step::new(id, change, "the host has no replica", disruption)
+            let step = Step::new(id, change, "the host has no replica", disruption);
+            let step = step.on_failure(msr::CLEANUP);
+            match former {
+                Some(former) => {
+                    let host = hosts.shared.name(id);
+                    step.losing(
+                        LossKind::Data,
+                        format!("the volumes of the former MSR replica {former} on {host}"),
+                    )
+                }
+                None => step,
+            }
         });
         Plan::steps_or_skip(steps.collect(), "every host of MSR has a replica")
+    }
+
+    fn values(&self, step: &Step<&Join>, hosts: &Hosts) -> Value {
+        json!([step.change.former, msr::values(&hosts.shared)])
     }
 
     fn predict(&self, step: &Step<&Join>, hosts: &mut Hosts) {

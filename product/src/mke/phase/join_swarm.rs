@@ -104,13 +104,14 @@ impl Phase<MkeDomain> for JoinSwarm {
     }
 
     fn predict(&self, step: &Step<&Join>, hosts: &mut Hosts) {
+        let swarm_id = hosts.cluster.swarm_id.clone();
         let host = &mut hosts[step.host];
         host.facts.swarm.state = "active".to_owned();
         host.facts.swarm.node_id = Some(Known::AfterApply);
         if step.change.as_manager {
             host.notes.mke_disturbed = true;
             host.facts.swarm.is_manager = true;
-            host.facts.swarm.cluster_id = Some(Known::AfterApply);
+            host.facts.swarm.cluster_id = swarm_id;
         }
     }
 

@@ -10,6 +10,7 @@ use phase::{
     ConcurrencyClass, Context, Disruption, Failure, HostId, Phase, Plan, Rollout, Scope, Step,
 };
 use serde::Serialize;
+use serde_json::{Value, json};
 
 use crate::mke::cluster::Cluster;
 use crate::mke::domain::{Hosts, MkeDomain};
@@ -119,6 +120,11 @@ impl Phase<MkeDomain> for LabelNodes {
             let why = "labels are missing or differ";
             (!change.labels.is_empty()).then(|| Step::new(id, change, why, Disruption::Live))
         })
+    }
+
+    /// All labels: MKE sets some of them itself when a node joins.
+    fn values(&self, step: &Step<&SetLabels>, hosts: &Hosts) -> Value {
+        json!(missing(&hosts.shared, step.host, &BTreeMap::new()))
     }
 
     /// Only the managers know the labels of a node.

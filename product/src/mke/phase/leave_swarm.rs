@@ -4,7 +4,9 @@ use std::fmt;
 
 use async_trait::async_trait;
 use config::Role;
-use phase::{ConcurrencyClass, Context, Disruption, Failure, Phase, Plan, Rollout, Scope, Step};
+use phase::{
+    ConcurrencyClass, Context, Disruption, Failure, LossKind, Phase, Plan, Rollout, Scope, Step,
+};
 use serde::Serialize;
 
 use crate::mke::cluster::Cluster;
@@ -12,7 +14,7 @@ use crate::mke::domain::{Aspect, Hosts, MkeDomain};
 use crate::mke::facts::{EngineState, Facts};
 use crate::mke::shared::Shared;
 use crate::mke::strangers::strangers;
-use crate::mke::swarm::leave;
+use crate::mke::swarm::{LABEL_MSR, leave};
 
 /// Takes the hosts with one role out of the swarm; managers once the workers have left.
 pub struct LeaveSwarm(pub Role);
@@ -31,6 +33,30 @@ impl fmt::Display for Leave {
 fn is_in(facts: &Facts) -> bool {
     facts.engine.state == EngineState::Running
         && !matches!(facts.swarm.state.as_str(), "" | "inactive")
+}
+
+/// Describes the loss of the nodes that are not in the configuration, if there are any.
+fn unlisted_loss(hosts: &Hosts) -> Option<String> {
+    let unlisted = strangers(hosts);
+    let mut names: Vec<&str> = unlisted.iter().map(|node| node.hostname.as_str()).collect();
+    names.sort_unstable();
+    let nodes = match names.len() {
+        0 => return None,
+        1 => "1 node that is".to_owned(),
+        count => format!("{count} nodes that are"),
+    };
+    let names = phase::fold::some(&names);
+    let has_msr = unlisted
+        .iter()
+        .any(|node| node.labels.contains_key(LABEL_MSR));
+    let msr = if has_msr {
+        ". MSR runs there, and its images become unavailable"
+    } else {
+        ""
+    };
+    Some(format!(
+        "the membership of {nodes} not in the configuration: {names}{msr}"
+    ))
 }
 
 #[async_trait]
@@ -68,10 +94,23 @@ impl Phase<MkeDomain> for LeaveSwarm {
             // What manages the swarm leaves last, whatever its role is in the configuration.
             is_in(facts) && (self.0 == Role::Manager || !facts.swarm.is_manager)
         };
+        let unlisted = (self.0 == Role::Manager)
+            .then(|| unlisted_loss(hosts))
+            .flatten();
+        let step = |id| {
+            let step = Step::new(id, Leave, "the cluster is reset", Disruption::Destroy);
+            let step = step.losing(
+                LossKind::Cluster,
+                "the swarm, with its services, configs and secrets",
+            );
+            unlisted
+                .iter()
+                .fold(step, |step, loss| step.losing(LossKind::Cluster, loss))
+        };
         let mut steps: Vec<Step<Leave>> = hosts
             .facts()
             .filter(|(_, facts)| leaves(facts))
-            .map(|(id, _)| Step::new(id, Leave, "the cluster is reset", Disruption::Destroy))
+            .map(|(id, _)| step(id))
             .collect();
         steps.sort_by_key(|step| Some(step.host) == hosts.cluster.leader);
         Plan::steps_or_skip(steps, "no host is in a swarm")

@@ -64,7 +64,7 @@ impl Phase<MkeDomain> for ListMkeImages {
         Plan::for_each(hosts, "there is no manager", |leader, _| {
             let image = hosts.shared.mke_installer();
             let change = AskInstaller { image };
-            Some(Step::new(leader, change, why, Disruption::Live))
+            Some(Step::new(leader, change, why, Disruption::Live).for_cluster())
         })
     }
 

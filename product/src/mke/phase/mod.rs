@@ -34,6 +34,7 @@ pub mod pull_mke_images;
 pub mod pull_msr_images;
 pub mod read_images;
 pub mod reconfigure_msr;
+pub mod record_cluster_name;
 pub mod remove_msr_replicas;
 pub mod remove_nodes;
 pub mod repair_msr;

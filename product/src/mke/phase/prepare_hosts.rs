@@ -11,6 +11,7 @@ use configurer::family::Needed;
 use phase::{Context, Disruption, Failure, HostId, Phase, Plan, Step};
 use secrecy::{ExposeSecret, SecretString};
 use serde::Serialize;
+use serde_json::{Value, json};
 
 use crate::mke::actions::carry_out;
 use crate::mke::domain::{Aspect, Hosts, MkeDomain};
@@ -145,6 +146,10 @@ impl Phase<MkeDomain> for PrepareHosts {
             };
             Some(Step::new(id, change, why, Disruption::Live))
         })
+    }
+
+    fn values(&self, step: &Step<&Prepare>, hosts: &Hosts) -> Value {
+        json!([step.change, hosts.shared.environment(step.host)])
     }
 
     fn predict(&self, step: &Step<&Prepare>, hosts: &mut Hosts) {

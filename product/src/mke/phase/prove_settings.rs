@@ -7,6 +7,7 @@ use async_trait::async_trait;
 use config::Version;
 use phase::{Context, Disruption, Failure, HostId, Phase, Plan, Scope, Step};
 use serde::Serialize;
+use serde_json::Value;
 
 use crate::mke::cluster::Cluster;
 use crate::mke::domain::{Aspect, Hosts, MkeDomain};
@@ -110,14 +111,22 @@ impl Phase<MkeDomain> for ProveSettings {
         )
     }
 
+    fn values(&self, step: &Step<&Prove>, hosts: &Hosts) -> Value {
+        match step.change {
+            Prove::Write(change) => ConfigureMcr.values(&step.with_change(change), hosts),
+            Prove::Restart(_) => Value::Null,
+            Prove::Install(change) => InstallMcr.values(&step.with_change(change), hosts),
+        }
+    }
+
     fn predict(&self, step: &Step<&Prove>, hosts: &mut Hosts) {
         match step.change {
-            Prove::Write(change) => ConfigureMcr.predict(&of(step, change), hosts),
+            Prove::Write(change) => ConfigureMcr.predict(&step.with_change(change), hosts),
             Prove::Restart(change) => {
                 let role = hosts.shared.role(step.host);
-                RestartMcr(role).predict(&of(step, change), hosts);
+                RestartMcr(role).predict(&step.with_change(change), hosts);
             }
-            Prove::Install(change) => InstallMcr.predict(&of(step, change), hosts),
+            Prove::Install(change) => InstallMcr.predict(&step.with_change(change), hosts),
         }
     }
 
@@ -132,17 +141,14 @@ impl Phase<MkeDomain> for ProveSettings {
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
         match step.change {
-            Prove::Write(change) => ConfigureMcr.run(cx, &of(step, change), hosts).await,
+            Prove::Write(change) => ConfigureMcr.run(cx, &step.with_change(change), hosts).await,
             Prove::Restart(change) => {
                 let role = cx.shared.role(step.host);
-                RestartMcr(role).run(cx, &of(step, change), hosts).await
+                RestartMcr(role)
+                    .run(cx, &step.with_change(change), hosts)
+                    .await
             }
-            Prove::Install(change) => InstallMcr.run(cx, &of(step, change), hosts).await,
+            Prove::Install(change) => InstallMcr.run(cx, &step.with_change(change), hosts).await,
         }
     }
-}
-
-/// Returns a step as the phase knows it that does the same on every host.
-fn of<'c, C>(step: &Step<&Prove>, change: &'c C) -> Step<&'c C> {
-    Step::new(step.host, change, step.why.clone(), step.disruption)
 }

@@ -8,6 +8,7 @@ use std::fmt;
 use async_trait::async_trait;
 use phase::{Context, Disruption, Failure, Finding, Phase, Plan, Scope, Step};
 use serde::Serialize;
+use serde_json::{Value, json};
 
 use crate::mke::cluster::{Cluster, Mke};
 use crate::mke::domain::{Hosts, MkeDomain};
@@ -122,7 +123,11 @@ impl Phase<MkeDomain> for ReconfigureMsr {
             has_new_mke_ca: trusts_cluster_ca(&hosts.shared) && gets_new_mke_ca(hosts),
         };
         let step = Step::new(leader, change, why, Disruption::Restart);
-        Plan::Steps(vec![step.also_on(hosts.shared.registries())])
+        step.for_cluster().also_on(hosts.shared.registries()).into()
+    }
+
+    fn values(&self, step: &Step<&Reconfigure>, hosts: &Hosts) -> Value {
+        json!([step.change, msr::values(&hosts.shared)])
     }
 
     fn predict(&self, step: &Step<&Reconfigure>, hosts: &mut Hosts) {

@@ -1,11 +1,12 @@
 //! Takes replicas out of MSR that no host of the configuration has: lost ones, and those of hosts that are to be
-//! removed. That comes before other replicas are disturbed, and before new ones join.
+//! removed. That comes before new replicas join.
 
 use std::fmt;
 
 use async_trait::async_trait;
-use phase::{Context, Disruption, Failure, Finding, Phase, Plan, Scope, Step};
+use phase::{Context, Disruption, Failure, Finding, LossKind, Phase, Plan, Scope, Step};
 use serde::Serialize;
+use serde_json::Value;
 
 use crate::mke::cluster::Cluster;
 use crate::mke::domain::{Hosts, MkeDomain};
@@ -102,9 +103,14 @@ impl Phase<MkeDomain> for RemoveMsrReplicas {
                 is_lost: !answers,
             };
             let why = "no host of the configuration has it";
-            Step::new(leader, change, why, Disruption::Destroy)
+            let step = Step::new(leader, change, why, Disruption::Destroy).for_node(id);
+            step.losing(LossKind::MsrReplica, format!("the MSR replica {id}"))
         });
         Plan::steps_or_skip(steps.collect(), "no replica is to be removed")
+    }
+
+    fn values(&self, _: &Step<&RemoveReplica>, _: &Hosts) -> Value {
+        Value::Null
     }
 
     fn predict(&self, step: &Step<&RemoveReplica>, hosts: &mut Hosts) {

@@ -4,8 +4,10 @@
 use std::fmt;
 
 use async_trait::async_trait;
-use phase::{Context, Disruption, Failure, Finding, HostId, Phase, Plan, Scope, Step};
+use config::Role;
+use phase::{Context, Disruption, Failure, Finding, HostId, LossKind, Phase, Plan, Scope, Step};
 use serde::Serialize;
+use serde_json::{Value, json};
 
 use crate::mke::cluster::Cluster;
 use crate::mke::domain::{Aspect, Hosts, MkeDomain};
@@ -16,11 +18,17 @@ use crate::mke::msr;
 use crate::mke::node_changes::Change;
 use crate::mke::nodes;
 use crate::mke::shared::Shared;
-use crate::mke::strangers::{about, unlisted};
+use crate::mke::strangers::{about, orphans};
 use crate::mke::swarm::{LABEL_MANAGED, LABEL_MSR};
 
 /// Removes nodes.
-pub struct RemoveNodes;
+pub enum RemoveNodes {
+    /// Only managers that are down, which count against the majority, and the old nodes of wiped hosts, whose names
+    /// the new nodes get.
+    Lost,
+    /// All nodes that are to be removed.
+    All,
+}
 
 /// Remove a node from the cluster.
 #[derive(Debug, Serialize)]
@@ -66,61 +74,99 @@ fn is_ours(node: &Node) -> bool {
         .is_some_and(|value| value == "true")
 }
 
-/// Returns the nodes to remove, in their order: workers, managers that are down, other managers.
+/// Returns the nodes to remove, in their order: workers, managers that are down, other managers, the leader.
 fn wanted(hosts: &Hosts) -> Vec<(&str, &Node)> {
-    if !hosts.shared.config.cluster.prune {
+    if !hosts.shared.prunes() {
         return Vec::new();
     }
-    let mut found: Vec<(&str, &Node)> = unlisted(hosts);
+    let mut found = orphans(hosts);
     found.retain(|(_, node)| is_ours(node));
-    found.sort_by_key(|(_, node)| (node.role == "manager", !is_down(node)));
+    found.sort_by_key(|(_, node)| (node.role == "manager", !is_gone(hosts, node), node.leader));
     found
 }
 
-fn is_down(node: &Node) -> bool {
-    node.state == "down" || node.reachability.as_deref() == Some("unreachable")
+/// Returns the host that has the address of a node which it no longer is: the host was wiped, or has left the swarm.
+fn wiped_host(hosts: &Hosts, node: &Node) -> Option<HostId> {
+    let mut all = hosts.facts();
+    let found = all.find(|(id, facts)| hosts.shared.advertise_address(*id, facts) == node.address);
+    found.map(|(id, _)| id)
 }
 
-/// Says what becomes of nodes that are not in the configuration, and stops where removing one would cost the
-/// cluster its quorum or a replica of MSR.
+fn is_in_another_swarm(hosts: &Hosts, host: HostId) -> bool {
+    let facts = &hosts[host].facts;
+    let node = facts.node_id().filter(|_| facts.swarm.is_member());
+    node.is_some_and(|node| !hosts.cluster.nodes.contains_key(node))
+}
+
+/// Returns whether a node is down, even if the managers have not noticed it yet.
+fn is_gone(hosts: &Hosts, node: &Node) -> bool {
+    node.is_down() || wiped_host(hosts, node).is_some()
+}
+
+fn is_lost(hosts: &Hosts, node: &Node) -> bool {
+    (node.role == "manager" && node.is_down()) || wiped_host(hosts, node).is_some()
+}
+
+/// Returns whether the run has a node for [`RemoveNodes::Lost`].
+pub(in crate::mke) fn removes_lost_node(hosts: &Hosts) -> bool {
+    wanted(hosts).iter().any(|(_, node)| is_lost(hosts, node))
+}
+
+/// Reports what happens to nodes that are not in the configuration.
 pub(super) fn findings(hosts: &Hosts) -> Vec<Finding> {
-    let wanted = wanted(hosts);
-    let mut found: Vec<Finding> = unlisted(hosts)
-        .into_iter()
-        .filter(|(id, _)| !wanted.iter().any(|(other, _)| other == id))
-        .map(|(_, node)| stays(hosts, node))
-        .collect();
-    let nodes = hosts.cluster.nodes.values();
-    let mut managers: Vec<&Node> = nodes.filter(|node| node.role == "manager").collect();
-    for (_, node) in wanted {
-        // With a replica that is left, those of other hosts are removed before their nodes.
-        let is_last = node.labels.contains_key(LABEL_MSR) && msr::existing(hosts).is_none();
-        if is_last && hosts.shared.registries().is_empty() {
-            found.push(Finding::error(
-                None,
-                format!("{}, and has a replica of MSR", about(node)),
-                "add the host to the configuration with the role `msr`, or remove MSR first, as docs/msr.md says",
-            ));
+    let prunes = hosts.shared.config.cluster.prune;
+    // With a replica that is left, those of other hosts are removed before their nodes.
+    let has_no_replica = msr::existing(hosts).is_none() && hosts.shared.registries().is_empty();
+    let finding = |(_, node): (&str, &Node)| {
+        let is_removed = prunes && is_ours(node);
+        match wiped_host(hosts, node) {
+            // A node of another swarm is reported as such.
+            Some(host) if is_in_another_swarm(hosts, host) => None,
+            // `--only` suspends the removal, but not the join.
+            Some(host) if !is_removed || !hosts.shared.prunes() => Some(old_node(hosts, host, node)),
+            None if !is_removed => Some(stays(hosts, node)),
+            _ => (has_no_replica && node.labels.contains_key(LABEL_MSR)).then(|| {
+                Finding::error(
+                    None,
+                    format!("{}, and has a replica of MSR", about(node)),
+                    "add the host to the configuration with the role `msr`, or remove MSR first, as docs/msr.md says",
+                )
+            }),
         }
-        if node.role != "manager" {
-            continue;
+    };
+    orphans(hosts).into_iter().filter_map(finding).collect()
+}
+
+/// Reports the old node of a wiped host. A manager must not join beside it: both would count against the majority.
+/// Nor must a replica: the vendor's tool chooses its node by name.
+fn old_node(hosts: &Hosts, host: HostId, node: &Node) -> Finding {
+    let facts = &hosts[host].facts;
+    let is_member = facts.swarm.is_member();
+    let state = match is_member {
+        true => "has joined as a new node",
+        false => "has lost its swarm state",
+    };
+    let (role, name) = (&node.role, &node.hostname);
+    let message =
+        format!("the host {state}, and its old {role} node `{name}` is still in the swarm");
+    let hint = match (is_ours(node), hosts.shared.config.cluster.prune) {
+        (false, _) => {
+            "check the address of the host. If it was reinstalled, find the id of the old node with `docker node ls`, \
+             and remove it with `docker node demote` and `docker node rm`: launchpad did not add it"
         }
-        managers.retain(|manager| !std::ptr::eq(*manager, node));
-        let well = managers.iter().filter(|manager| !is_down(manager)).count();
-        if well <= managers.len() / 2 {
-            found.push(Finding::error(
-                None,
-                format!(
-                    "{}, and cannot be removed: {well} of the other {} managers answer, and more than \
-                     half have to",
-                    about(node),
-                    managers.len()
-                ),
-                "repair the other managers first, or add a manager",
-            ));
+        (true, true) => "run without `--only`: that removes the old node first",
+        (true, false) => {
+            "check the address of the host. If it was reinstalled, set `spec.cluster.prune: true`, which removes \
+             the old node, and other nodes that launchpad added and the configuration omits"
         }
+    };
+    let joins_as_manager = node.role == "manager" && !is_member;
+    let gets_replica = hosts.shared.role(host) == Role::Msr && !facts.has_replica();
+    let is_in_the_way = joins_as_manager || (gets_replica && facts.hostname == node.hostname);
+    match is_in_the_way && hosts.shared.may_change(host) {
+        true => Finding::error(host, message, hint),
+        false => Finding::warning(host, message, hint),
     }
-    found
 }
 
 fn stays(hosts: &Hosts, node: &Node) -> Finding {
@@ -131,7 +177,8 @@ fn stays(hosts: &Hosts, node: &Node) -> Finding {
     };
     let hint = match is_ours {
         true => {
-            "add the host to the configuration, or set `spec.cluster.prune: true` to have the node removed"
+            "add the host to the configuration. To remove the node from the cluster and stop its workloads, set \
+             `spec.cluster.prune: true`"
         }
         false => {
             "add the host to the configuration, or take the node out of the cluster by hand: drain it, let \
@@ -153,7 +200,7 @@ impl Phase<MkeDomain> for RemoveNodes {
         "Remove nodes"
     }
 
-    /// Who is missing can be told only when all hosts are there.
+    /// Finding unlisted nodes requires the facts of all hosts.
     fn scope(&self, shared: &Shared, _: &Cluster) -> Scope {
         Scope::Together(match shared.prunes() {
             true => shared.ids().collect(),
@@ -165,26 +212,52 @@ impl Phase<MkeDomain> for RemoveNodes {
         let Some(leader) = hosts.cluster.leader else {
             return Plan::skip("there is no manager");
         };
-        let steps = wanted(hosts).into_iter().map(|(id, node)| {
+        let mut nodes = wanted(hosts);
+        nodes.retain(|(_, node)| matches!(self, Self::All) || is_lost(hosts, node));
+        let steps = nodes.into_iter().map(|(id, node)| {
             let change = RemoveNode {
                 node: id.to_owned(),
                 hostname: node.hostname.clone(),
                 address: node.address.clone(),
                 is_manager: node.role == "manager",
-                is_down: is_down(node),
+                is_down: is_gone(hosts, node),
             };
-            Step::new(
-                leader,
-                change,
-                "it is not in the configuration",
-                Disruption::Destroy,
-            )
+            let kind = match change.is_manager {
+                true => LossKind::Manager,
+                false => LossKind::Worker,
+            };
+            let loss = format!(
+                "the {} node `{}` ({})",
+                node.role, node.hostname, node.address
+            );
+            let why = match wiped_host(hosts, node) {
+                Some(_) => "its host has lost its swarm state",
+                None => "it is not in the configuration",
+            };
+            let cleanup = (!change.is_down).then_some(drain::RETURN);
+            let step = Step::new(leader, change, why, Disruption::Destroy);
+            Step {
+                cleanup,
+                ..step.for_node(id).losing(kind, loss)
+            }
         });
         Plan::steps_or_skip(steps.collect(), "no node is to be removed")
     }
 
+    fn values(&self, step: &Step<&RemoveNode>, _: &Hosts) -> Value {
+        json!(step.change.is_manager)
+    }
+
     fn predict(&self, step: &Step<&RemoveNode>, hosts: &mut Hosts) {
-        hosts[step.host].facts.nodes.remove(&step.change.node);
+        // Any manager may lead the next steps.
+        for id in hosts.shared.managers() {
+            if hosts
+                .facts_of(id)
+                .is_some_and(|facts| facts.nodes.contains_key(&step.change.node))
+            {
+                hosts[id].facts.nodes.remove(&step.change.node);
+            }
+        }
     }
 
     fn changes(&self) -> Option<Aspect> {
@@ -230,9 +303,6 @@ impl Phase<MkeDomain> for RemoveNodes {
         step: &Step<&RemoveNode>,
         hosts: &mut Hosts,
     ) -> Result<bool, Failure> {
-        if step.change.is_down {
-            return Ok(false);
-        }
         let node = step.change.seen_by(step.host);
         node.bring_back(cx, step.host, hosts).await.map(|()| true)
     }

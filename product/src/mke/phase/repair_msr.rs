@@ -3,7 +3,7 @@
 use std::fmt;
 
 use async_trait::async_trait;
-use phase::{Context, Disruption, Failure, Phase, Plan, Scope, Step};
+use phase::{Context, Disruption, Failure, LossKind, Phase, Plan, Scope, Step};
 use serde::Serialize;
 
 use crate::mke::cluster::Cluster;
@@ -67,7 +67,9 @@ impl Phase<MkeDomain> for RepairMsr {
             version: msr.version.clone().unwrap_or_default(),
         };
         let why = "most replicas are lost, and `--repair-msr` asks for it";
-        Plan::step(id, change, why, Disruption::Destroy)
+        let loss = format!("all MSR replicas except {replica}, and the data that only they have");
+        let step = Step::new(id, change, why, Disruption::Destroy).for_cluster();
+        step.losing(LossKind::Registry, loss).into()
     }
 
     fn predict(&self, step: &Step<&Repair>, hosts: &mut Hosts) {

@@ -7,6 +7,7 @@ use async_trait::async_trait;
 use configurer::mcr::CONTAINERD;
 use phase::{Context, Disruption, Failure, Known, Phase, Plan, Scope, Step};
 use serde::Serialize;
+use serde_json::Value;
 
 use crate::mke::cluster::Cluster;
 use crate::mke::domain::{Hosts, MkeDomain};
@@ -28,7 +29,10 @@ pub struct Leftovers {
 impl fmt::Display for Leftovers {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let left: Vec<&str> = self.left.keys().map(String::as_str).collect();
-        write!(f, "report what is left: {}", left.join("; "))
+        match left.is_empty() {
+            true => f.write_str("report what is left"),
+            false => write!(f, "report what is left: {}", left.join("; ")),
+        }
     }
 }
 
@@ -126,6 +130,10 @@ impl Phase<MkeDomain> for ReportLeftovers {
                 let names = all.entry(what).or_default();
                 names.push(hosts.shared.name(id).to_owned());
             }
+            // Only the removal of the engine's data shows what others keep beside it.
+            if host.facts.has_engine_data == Known::AfterApply {
+                first.get_or_insert(id);
+            }
             for node in &host.notes.lost_nodes {
                 first.get_or_insert(id);
                 let what =
@@ -136,10 +144,14 @@ impl Phase<MkeDomain> for ReportLeftovers {
         match first {
             Some(first) => {
                 let why = "the reset cannot remove it safely";
-                Plan::step(first, Leftovers { left: all }, why, Disruption::None)
+                Plan::cluster_step(first, Leftovers { left: all }, why, Disruption::None)
             }
             None => Plan::skip(kept(hosts).unwrap_or_else(|| "nothing is left".to_owned())),
         }
+    }
+
+    fn values(&self, _: &Step<&Leftovers>, _: &Hosts) -> Value {
+        Value::Null
     }
 
     fn predict(&self, _: &Step<&Leftovers>, _: &mut Hosts) {}

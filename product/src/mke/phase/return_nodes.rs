@@ -6,6 +6,7 @@ use std::fmt;
 use async_trait::async_trait;
 use phase::{Context, Disruption, Failure, Phase, Plan, Scope, Step};
 use serde::Serialize;
+use serde_json::Value;
 
 use crate::mke::cluster::Cluster;
 use crate::mke::domain::{Aspect, Hosts, MkeDomain};
@@ -61,7 +62,12 @@ impl Phase<MkeDomain> for ReturnNodes {
             return Plan::skip("no run has left a node out of service");
         };
         let why = "an earlier run was cut off";
-        Plan::step(leader, LetWork { nodes }, why, Disruption::Live)
+        Plan::cluster_step(leader, LetWork { nodes }, why, Disruption::Live)
+    }
+
+    /// More nodes may have become ready since the plan.
+    fn values(&self, _: &Step<&LetWork>, _: &Hosts) -> Value {
+        Value::Null
     }
 
     fn predict(&self, step: &Step<&LetWork>, hosts: &mut Hosts) {

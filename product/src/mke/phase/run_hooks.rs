@@ -10,6 +10,7 @@ use phase::{Context, Disruption, Failure, Phase, Plan, Step};
 use rig::Host;
 use rig::command::{Command, Effect};
 use serde::Serialize;
+use serde_json::{Value, json};
 
 use crate::mke::domain::{Hosts, MkeDomain};
 use crate::mke::failure::{explain, last_lines};
@@ -89,6 +90,14 @@ impl Phase<MkeDomain> for RunHooks {
             let why = "hooks run every time";
             (count > 0).then(|| Step::new(id, change, why, Disruption::None))
         })
+    }
+
+    fn values(&self, step: &Step<&RunHooksOfHost>, hosts: &Hosts) -> Value {
+        let shared = &hosts.shared;
+        json!([
+            self.commands(shared.host_config(step.host)),
+            shared.environment(step.host)
+        ])
     }
 
     fn predict(&self, _: &Step<&RunHooksOfHost>, _: &mut Hosts) {}

@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use configurer::mcr::CONTAINERD;
 use configurer::removal::{self, Removal};
 use configurer::repository::Installer;
-use phase::{Context, Disruption, Failure, Known, Phase, Plan, Step};
+use phase::{Context, Disruption, Failure, Known, LossKind, Phase, Plan, Step};
 use serde::Serialize;
 
 use crate::mke::actions::carry_out_with_progress;
@@ -75,8 +75,18 @@ impl Phase<MkeDomain> for UninstallMcr {
                 prune,
                 containerd: removes_containerd(facts, prune),
             };
+            let (kind, loss) = match prune {
+                true => (
+                    LossKind::Data,
+                    "the container engines, with all their images, containers and volumes",
+                ),
+                false => (
+                    LossKind::Software,
+                    "the container engines, but not their data",
+                ),
+            };
             (is_there || has_data || is_half_way)
-                .then(|| Step::new(id, change, why, Disruption::Destroy))
+                .then(|| Step::new(id, change, why, Disruption::Destroy).losing(kind, loss))
         })
     }
 

@@ -5,7 +5,7 @@ use std::fmt;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use phase::{Context, Disruption, Failure, HostId, Phase, Plan, Scope, Step};
+use phase::{Context, Disruption, Failure, HostId, LossKind, Phase, Plan, Scope, Step};
 use serde::Serialize;
 
 use crate::mke::cluster::Cluster;
@@ -84,7 +84,9 @@ impl Phase<MkeDomain> for UninstallMke {
             version,
             cluster_id,
         };
-        Plan::step(leader, change, why, Disruption::Destroy)
+        let step = Step::new(leader, change, why, Disruption::Destroy).for_cluster();
+        let loss = "MKE, with its users, its settings and all Kubernetes workloads";
+        step.losing(LossKind::Cluster, loss).into()
     }
 
     fn predict(&self, _: &Step<&Uninstall>, hosts: &mut Hosts) {

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use async_trait::async_trait;
-use phase::{Context, Disruption, Failure, Phase, Plan, Step};
+use phase::{Context, Disruption, Failure, LossKind, Phase, Plan, Step};
 use serde::Serialize;
 
 use crate::mke::domain::{Aspect, Hosts, MkeDomain};
@@ -50,12 +50,8 @@ impl Phase<MkeDomain> for UninstallMsr {
             let change = Uninstall {
                 version: msr.version.clone(),
             };
-            Some(Step::new(
-                id,
-                change,
-                "the cluster is reset",
-                Disruption::Destroy,
-            ))
+            let step = Step::new(id, change, "the cluster is reset", Disruption::Destroy);
+            Some(step.losing(LossKind::Registry, "MSR, and all images in the registry"))
         })
     }
 

@@ -9,6 +9,7 @@ use async_trait::async_trait;
 use config::{Role, Version};
 use phase::{Context, Disruption, Failure, HostId, Known, Phase, Plan, Scope, Step};
 use serde::Serialize;
+use serde_json::{Value, json};
 
 use crate::mke::cluster::Cluster;
 use crate::mke::domain::{Aspect, Hosts, MkeDomain};
@@ -126,6 +127,13 @@ impl Phase<MkeDomain> for UpgradeMcr {
         // The raft leader is the last manager to be disturbed: one election is enough.
         steps.sort_by_key(|step| hosts[step.host].facts.swarm.is_leader);
         Plan::steps_or_skip(steps, "no engine is to be upgraded")
+    }
+
+    fn values(&self, step: &Step<&Visit<ReplaceEngine>>, hosts: &Hosts) -> Value {
+        match step.change {
+            Visit::Change(change) => json!([change.to, install_mcr::source(&hosts.shared)]),
+            Visit::Drain | Visit::Return => json!(step.change),
+        }
     }
 
     fn predict(&self, step: &Step<&Visit<ReplaceEngine>>, hosts: &mut Hosts) {

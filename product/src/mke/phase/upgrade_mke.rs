@@ -14,6 +14,7 @@ use phase::{
 };
 use secrecy::SecretString;
 use serde::Serialize;
+use serde_json::Value;
 
 use crate::mke::cluster::{Cluster, Mke};
 use crate::mke::discovery::{gather, tell_versions};
@@ -150,7 +151,11 @@ impl Phase<MkeDomain> for UpgradeMke {
         };
         let why = format!("MKE {from} is installed");
         let step = Step::new(leader, change(hosts, from), why, Disruption::Restart);
-        Plan::Steps(vec![step.also_on(managers(hosts))])
+        step.for_cluster().also_on(managers(hosts)).into()
+    }
+
+    fn values(&self, _: &Step<&Upgrade>, hosts: &Hosts) -> Value {
+        operation(&hosts.shared, &hosts.cluster).values()
     }
 
     fn predict(&self, step: &Step<&Upgrade>, hosts: &mut Hosts) {

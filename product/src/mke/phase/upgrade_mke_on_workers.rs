@@ -8,6 +8,7 @@ use async_trait::async_trait;
 use config::Role;
 use phase::{Context, Domain as _, Failure, HostId, Look, Phase, Plan, Polling, Scope, Step};
 use serde::Serialize;
+use serde_json::{Value, json};
 
 use crate::mke::cluster::Cluster;
 use crate::mke::domain::{Aspect, Hosts, MkeDomain};
@@ -92,6 +93,13 @@ impl Phase<MkeDomain> for UpgradeMkeOnWorkers {
         let held = hosts.facts().filter(|(_, facts)| is_held(hosts, facts));
         let steps = held.flat_map(steps).collect();
         Plan::steps_or_skip(steps, "no worker waits for an upgrade of MKE")
+    }
+
+    fn values(&self, step: &Step<&Visit<ReleaseWorker>>, _: &Hosts) -> Value {
+        match step.change {
+            Visit::Change(change) => json!([change.to]),
+            Visit::Drain | Visit::Return => json!(step.change),
+        }
     }
 
     fn predict(&self, step: &Step<&Visit<ReleaseWorker>>, hosts: &mut Hosts) {

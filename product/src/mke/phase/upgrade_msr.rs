@@ -6,6 +6,7 @@ use async_trait::async_trait;
 use config::Version;
 use phase::{Context, Disruption, Failure, HostId, Phase, Plan, Scope, Step};
 use serde::Serialize;
+use serde_json::Value;
 
 use crate::mke::cluster::Cluster;
 use crate::mke::domain::{Aspect, Hosts, MkeDomain};
@@ -65,7 +66,11 @@ impl Phase<MkeDomain> for UpgradeMsr {
         };
         let why = format!("MSR {from} is installed");
         let step = Step::new(leader, change, why, Disruption::Restart);
-        Plan::Steps(vec![step.also_on(hosts.shared.registries())])
+        step.for_cluster().also_on(hosts.shared.registries()).into()
+    }
+
+    fn values(&self, _: &Step<&Upgrade>, hosts: &Hosts) -> Value {
+        msr::values(&hosts.shared)
     }
 
     fn predict(&self, step: &Step<&Upgrade>, hosts: &mut Hosts) {

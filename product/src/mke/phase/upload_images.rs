@@ -9,6 +9,7 @@ use configurer::docker;
 use phase::{Context, Disruption, Failure, HostId, Phase, Plan, Rollout, Scope, Step};
 use rig::transfer::Part;
 use serde::Serialize;
+use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::mke::cluster::Cluster;
@@ -115,6 +116,12 @@ impl Phase<MkeDomain> for UploadImages {
                 Some(Step::new(id, change, why, Disruption::Live))
             },
         )
+    }
+
+    fn values(&self, step: &Step<&LoadImages>, hosts: &Hosts) -> Value {
+        let files = hosts[step.host].facts.image_files.iter();
+        let images = files.flat_map(|file| &file.images);
+        images.map(|image| json!([image.id, image.names])).collect()
     }
 
     fn predict(&self, step: &Step<&LoadImages>, hosts: &mut Hosts) {

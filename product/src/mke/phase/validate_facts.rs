@@ -7,6 +7,7 @@ use config::{Hop, Role, Version};
 use phase::{Check, Finding, HostId};
 
 use crate::mke::cluster::Mke;
+use crate::mke::cluster_name;
 use crate::mke::domain::{Hosts, MkeDomain};
 use crate::mke::drain;
 use crate::mke::engine_findings;
@@ -52,6 +53,7 @@ impl Check<MkeDomain> for ValidateFacts {
         found.extend(packages_in_the_way(hosts));
         found.extend(swarm_state(hosts));
         found.extend(leader(hosts));
+        found.extend(cluster_name::finding(hosts));
         found.extend(remove_nodes::findings(hosts));
         found.extend(msr_findings::findings(hosts));
         found.extend(windows_findings::findings(hosts));

@@ -86,7 +86,7 @@ impl Phase<MkeDomain> for ValidateMkeHealth {
         } else {
             "not every manager answered when the facts were gathered"
         };
-        Plan::step(leader, change, why, Disruption::None)
+        Plan::cluster_step(leader, change, why, Disruption::None)
     }
 
     fn predict(&self, _: &Step<&WaitForMke>, hosts: &mut Hosts) {

@@ -1,0 +1,43 @@
+//! The plan as the permission of a run: each of its steps allows one execution, and nothing else runs.
+
+use std::collections::BTreeMap;
+
+use crate::plan::{PlanReport, PlannedStep};
+use crate::step::Loss;
+
+/// The steps of a plan that have not been used yet, by phase and target.
+pub struct Permissions<'a>(BTreeMap<(String, String), Vec<&'a PlannedStep>>);
+
+impl<'a> Permissions<'a> {
+    /// Returns the permissions of a plan.
+    pub fn of(plan: &'a PlanReport) -> Self {
+        let mut unused: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for step in &plan.steps {
+            let key = (step.phase.clone(), step.target.clone());
+            unused.entry(key).or_default().push(step);
+        }
+        Self(unused)
+    }
+
+    /// Returns whether an unused step has the phase and the target of `step`.
+    pub(crate) fn expects(&self, step: &PlannedStep) -> bool {
+        let unused = self.0.get(&(step.phase.clone(), step.target.clone()));
+        unused.is_some_and(|unused| !unused.is_empty())
+    }
+
+    /// Uses up the planned step with the same phase, target and digest. Returns false if there is none, or if it
+    /// announced less than `step` would disrupt or destroy.
+    pub fn take(&mut self, step: &PlannedStep) -> bool {
+        let allows = |planned: &&PlannedStep| {
+            let is_announced = |loss: &Loss| planned.losses.iter().any(|it| it.kind == loss.kind);
+            planned.digest == step.digest
+                && step.disruption <= planned.disruption
+                && step.losses.iter().all(is_announced)
+        };
+        let Some(unused) = self.0.get_mut(&(step.phase.clone(), step.target.clone())) else {
+            return false;
+        };
+        let found = unused.iter().position(allows);
+        found.map(|index| unused.remove(index)).is_some()
+    }
+}
