@@ -1,8 +1,10 @@
 //! Single phases on simulated hosts: one that drains workers, a few at a time, as one file and one
-//! line in the list; the one that removes MKE; and one that runs a second installer.
+//! line in the list; careless ones; the one that removes MKE; and one that runs a second installer.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "tests")]
 
+#[path = "rollouts/careless.rs"]
+mod careless;
 #[path = "rollouts/renew_engines.rs"]
 mod renew_engines;
 #[path = "rollouts/uninstall_mke.rs"]
@@ -55,23 +57,28 @@ impl Sink for Recorder {
     }
 }
 
-/// One manager, and workers.
+/// Simulated hosts, and their configuration.
 struct Cluster {
     fleet: Fleet,
     config: String,
 }
 
 impl Cluster {
+    /// One manager, and workers.
     fn bare() -> Self {
+        let workers = ["worker"; WORKERS as usize];
+        Self::of(&[&["manager"][..], &workers].concat())
+    }
+
+    fn of(roles: &[&str]) -> Self {
         let fleet = hosts::fleet(1, Duration::from_secs(1_795_000_000));
         fleet.add_archive();
         fleet.add_engine_repository("https://repos.mirantis.com", "stable-25.0");
         fleet.add_registry("docker.io");
         let mut hosts = String::new();
-        for last in 0..=WORKERS {
+        for (last, role) in (0..).zip(roles) {
             let spec = HostSpec::new(&format!("h{last}"), [10, 77, 1, last + 1].into());
             fleet.add_host(&spec).unwrap();
-            let role = if last == 0 { "manager" } else { "worker" };
             hosts += &format!(
                 "  - {{role: {role}, ssh: {{address: 10.77.1.{}, user: ubuntu}}}}\n",
                 last + 1

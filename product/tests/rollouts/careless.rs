@@ -1,0 +1,179 @@
+//! Phases that take no care. The phase manager stops each of them, by the rule that it breaks.
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use async_trait::async_trait;
+use phase::{Context, Disruption, Ending, Failure, HostId, Known, Phase, Plan, Scope, Step};
+use product::mke::facts::Facts;
+use product::mke::shared::Shared;
+use product::mke::{Aspect, Hosts, MkeDomain};
+use rig::{Command, Effect};
+
+use crate::Cluster;
+
+const STOP: &str = "systemctl stop docker.socket docker.service";
+
+/// Runs a script on some hosts, one after the other, and waits for nothing.
+struct Careless {
+    hosts: &'static [usize],
+    script: &'static str,
+    disruption: Disruption,
+    predict: fn(&mut Facts),
+    /// If set, the values of the step differ each time it is planned.
+    plans: Option<AtomicUsize>,
+}
+
+fn careless(hosts: &'static [usize], script: &'static str) -> Careless {
+    Careless {
+        hosts,
+        script,
+        disruption: Disruption::Restart,
+        predict: |_| {},
+        plans: None,
+    }
+}
+
+#[async_trait]
+impl Phase<MkeDomain> for Careless {
+    type Change = String;
+
+    fn id(&self) -> &'static str {
+        "careless"
+    }
+
+    fn title(&self) -> &'static str {
+        "Take no care"
+    }
+
+    fn scope(&self, shared: &Shared, _: &product::mke::cluster::Cluster) -> Scope {
+        Scope::Together(shared.ids().collect())
+    }
+
+    fn plan(&self, _: &Hosts) -> Plan<String> {
+        let plans = self.plans.as_ref();
+        let number = plans.map_or(0, |plans| plans.fetch_add(1, Ordering::Relaxed));
+        let step = |host: &usize| {
+            let change = format!("run script {number}");
+            Step::new(HostId(*host), change, "a test", self.disruption)
+        };
+        Plan::Steps(self.hosts.iter().map(step).collect())
+    }
+
+    fn predict(&self, step: &Step<&String>, hosts: &mut Hosts) {
+        (self.predict)(&mut hosts[step.host].facts);
+    }
+
+    fn changes(&self) -> Option<Aspect> {
+        Some(Aspect::Everything)
+    }
+
+    async fn run(
+        &self,
+        cx: &Context<MkeDomain>,
+        step: &Step<&String>,
+        _: &mut Hosts,
+    ) -> Result<(), Failure> {
+        let command = Command::script(self.script, Effect::Change).elevated();
+        cx.shared.host(step.host)?.run(command).await.unwrap();
+        Ok(())
+    }
+}
+
+async fn installed(roles: &[&str]) -> Cluster {
+    let mut cluster = Cluster::of(roles);
+    if roles.contains(&"msr") {
+        cluster.config += "  msr: {version: 2.9.28}\n";
+    }
+    let (report, _) = cluster.apply(|_| {}).await;
+    assert_eq!(report.ending, Ending::Done, "{:?}", report.failures);
+    tokio::time::sleep(Duration::from_secs(60)).await;
+    cluster
+}
+
+/// Runs a phase that must be stopped for `reason`; returns how many of its steps have started.
+async fn stopped(cluster: &Cluster, phase: Careless, reason: &str) -> usize {
+    let applied = cluster.apply(|manager| manager.list = vec![Box::new(phase)]);
+    let (report, events) = applied.await;
+    assert_eq!(report.ending, Ending::Failed);
+    let failure = report.failures[0].to_string();
+    assert!(failure.contains(reason), "{failure}");
+    let is_start = |event: &&phase::Event| matches!(event, phase::Event::StepStarted { .. });
+    events.iter().filter(is_start).count()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_second_swarm_is_refused_in_the_plan() {
+    let cluster = installed(&["manager"]).await;
+    let phase = Careless {
+        disruption: Disruption::Live,
+        predict: |facts| facts.swarm.cluster_id = Some(Known::AfterApply),
+        ..careless(&[0], "docker swarm leave --force && docker swarm init")
+    };
+
+    assert_eq!(stopped(&cluster, phase, "a new swarm").await, 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_that_comes_back_without_its_id_stops_the_run() {
+    let cluster = installed(&["manager", "worker", "worker"]).await;
+    let phase = Careless {
+        predict: |facts| facts.engine.started = Some(Known::AfterApply),
+        ..careless(&[1, 2], "docker swarm leave")
+    };
+
+    assert_eq!(stopped(&cluster, phase, "is no longer node").await, 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_second_of_three_managers_is_not_stopped() {
+    let cluster = installed(&["manager"; 3]).await;
+
+    let started = stopped(&cluster, careless(&[2, 1], STOP), "only 1 of 3 managers").await;
+
+    assert_eq!(started, 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_second_of_three_replicas_is_not_stopped() {
+    let cluster = installed(&["manager", "msr", "msr", "msr"]).await;
+
+    let reason = "only 1 of 3 MSR replicas";
+    let started = stopped(&cluster, careless(&[1, 2], STOP), reason).await;
+
+    assert_eq!(started, 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn data_is_removed_only_by_a_step_that_declares_it() {
+    let cluster = installed(&["manager", "worker"]).await;
+    let remove = || careless(&[1], "rm -rf /var/lib/docker");
+    let predicted = Careless {
+        predict: |facts| facts.has_engine_data = Known::Is(false),
+        ..remove()
+    };
+    let destroying = Careless {
+        disruption: Disruption::Destroy,
+        ..remove()
+    };
+
+    let reason = "loses the data of its engine";
+    assert_eq!(stopped(&cluster, predicted, reason).await, 0);
+    let reason = "does not declare what it destroys";
+    assert_eq!(stopped(&cluster, destroying, reason).await, 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_step_with_other_values_than_in_the_plan_does_not_run() {
+    let cluster = installed(&["manager"]).await;
+    // A check that was announced is not left out silently either.
+    for disruption in [Disruption::Live, Disruption::None] {
+        let phase = Careless {
+            disruption,
+            plans: Some(AtomicUsize::new(0)),
+            ..careless(&[0], "true")
+        };
+
+        assert_eq!(stopped(&cluster, phase, "did not announce").await, 0);
+    }
+}
