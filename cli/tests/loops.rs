@@ -1,10 +1,13 @@
-//! Every command and phase, put through everything that can go wrong, on three managers and a
-//! worker: whatever happens, the same command converges to what an undisturbed run comes to.
+//! Random trials on simulated hosts. Every run has to keep the invariants of `cli::simulate::invariants`.
 //!
-//! Each seed is one trial: it chooses the order of hosts, a command, one event, and where in the
-//! run it happens. `SIMULATE_SEEDS=FROM..TO` runs other seeds than those of `./dev test`
-//! (`./dev simulate --seeds N`). A trial that fails prints its seed and the scenario that repeats
-//! it.
+//! Each seed is one trial of each kind:
+//!
+//! - `trial`: a command on three managers and a worker, with one fault. The same command then has to converge to the
+//!   result of an undisturbed run.
+//! - `changes`: random changes of a healthy or damaged cluster, with or without a fault.
+//!
+//! `SIMULATE_SEEDS=FROM..TO` runs other seeds than those of `./dev test` (`./dev simulate --seeds N`). A trial that
+//! fails prints its seed and what it drew.
 
 #![cfg(feature = "fleet")]
 #![allow(
@@ -14,14 +17,22 @@
     reason = "tests"
 )]
 
+#[path = "loops/changes.rs"]
+mod changes;
 #[path = "loops/cluster.rs"]
 mod cluster;
+#[path = "loops/draft.rs"]
+mod draft;
 #[path = "loops/event.rs"]
 mod event;
 #[path = "loops/good.rs"]
 mod good;
+#[path = "loops/judge.rs"]
+mod judge;
 #[path = "loops/mended.rs"]
 mod mended;
+#[path = "loops/mutation.rs"]
+mod mutation;
 #[path = "loops/openrc.rs"]
 mod openrc;
 #[path = "loops/trial.rs"]
@@ -46,6 +57,15 @@ fn seeds() -> Range<u64> {
 
 #[test]
 fn whatever_happens_the_same_command_converges() {
+    run_trials(trial::run);
+}
+
+#[test]
+fn whatever_changes_the_invariants_hold() {
+    run_trials(changes::run);
+}
+
+fn run_trials(trial: fn(u64) -> Result<(), String>) {
     let seeds = seeds();
     let count = seeds.end - seeds.start;
     let parts = std::thread::available_parallelism().map_or(2, |count| count.get() as u64);
@@ -55,7 +75,7 @@ fn whatever_happens_the_same_command_converges() {
                 let seeds = seeds.clone();
                 let work = move || {
                     let mine = seeds.filter(|seed| seed % parts == part);
-                    mine.filter_map(|seed| trial::run(seed).err())
+                    mine.filter_map(|seed| trial(seed).err())
                         .collect::<Vec<String>>()
                 };
                 std::thread::Builder::new()

@@ -60,6 +60,18 @@ fn without_real_time(text: &str) -> String {
 }
 
 #[test]
+fn a_rehearsal_that_breaks_an_invariant_fails() {
+    // The hook takes the worker out of the swarm again, so the run succeeds and does not converge.
+    let home = home("\"true\"], after: [\"sudo docker swarm leave\"");
+
+    let (out, error, status) = rehearse(&home, &[]);
+
+    assert_eq!(status, 1, "{out}{error}");
+    assert!(out.contains("It would break a safety rule"), "{out}");
+    assert!(out.contains("convergence: the next plan has"), "{out}");
+}
+
+#[test]
 fn an_install_is_rehearsed() {
     let home = home("\"true\"");
 

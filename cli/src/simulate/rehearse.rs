@@ -17,6 +17,7 @@ use crate::configuration;
 use crate::error::{self, CliError};
 use crate::limited::read_file;
 use crate::reading;
+use crate::simulate::invariants::Judge;
 use crate::simulate::rehearsal::{self, Place, Problem, Setting, Summary, Tape, Watch, copied};
 use crate::world::{Stream, World};
 
@@ -430,6 +431,7 @@ async fn rehearse(job: Job) -> Result<(u8, Summary), CliError> {
     );
     world.listeners.push(Arc::new(tape.clone()));
     let words: Vec<std::ffi::OsString> = job.words.iter().map(Into::into).collect();
+    let judge = Judge::attach(&fleet, &mut world, &words).await;
     let status = crate::run(world, words).await;
     let mut summary = rehearsal::summarise(&fleet, &tape, &watch, started.elapsed());
     let come = scenario.events.iter();
@@ -441,7 +443,11 @@ async fn rehearse(job: Job) -> Result<(u8, Summary), CliError> {
         .into_iter()
         .cloned()
         .collect();
-    Ok((status, summary))
+    summary.violations = judge.verdict().await;
+    match summary.violations.is_empty() {
+        true => Ok((status, summary)),
+        false => Ok((error::FAILED, summary)),
+    }
 }
 
 /// Returns why hosts cannot be simulated, each with its place in the configuration or the scenario.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use cli::simulate::invariants::Judge;
 use cli::simulate::rehearsal::{self, Setting};
 use cli::world::{Capture, Stream};
 use fleet::build::HostSpec;
@@ -13,7 +14,7 @@ use phase::{Envelope, Sink};
 use tokio::sync::mpsc::UnboundedReceiver;
 
 /// A time, as any other.
-const EPOCH: Duration = Duration::from_secs(1_795_000_000);
+pub(crate) const EPOCH: Duration = Duration::from_secs(1_795_000_000);
 
 /// What must be seen nowhere.
 pub(crate) const SECRET: &str = "correct-horse-battery";
@@ -230,44 +231,13 @@ impl Cluster {
         )
     }
 
-    /// Runs a command; it is given six hours of its time.
+    /// Runs a command with the configuration of the cluster, as [`run`] does.
     pub(crate) async fn run(
         &self,
         words: &[&str],
         signals: Option<UnboundedReceiver<i32>>,
     ) -> Result<Ran, String> {
-        let printed = Capture::default();
-        let told = Tape::default();
-        let setting = Setting {
-            environment: BTreeMap::new(),
-            home: None,
-            current_dir: "/".into(),
-            config: Some(self.config()),
-            stdout: Stream::in_memory(printed.clone()),
-            stderr: Stream::in_memory(printed.clone()),
-            seed: self.fleet.elapsed().as_millis() as u64,
-            signals,
-        };
-        let mut world = rehearsal::world(&self.fleet, setting);
-        world.listeners.push(Arc::new(told.clone()));
-        let mut line = vec!["launchpad"];
-        line.extend(words);
-        line.extend(["-c", "-"]);
-        let line: Vec<std::ffi::OsString> = line.iter().map(Into::into).collect();
-        let running = cli::run(world, line);
-        let limit = Duration::from_secs(6 * 3600);
-        let status = tokio::time::timeout(limit, running).await;
-        let printed = printed.text();
-        match status {
-            Ok(status) => Ok(Ran {
-                status,
-                printed,
-                told: told.text(),
-            }),
-            Err(_) => Err(format!(
-                "{words:?} did not end within six hours:\n{printed}"
-            )),
-        }
+        run(&self.fleet, self.config(), words, signals).await
     }
 
     /// Returns how many commands each host was sent since the last [`Fleet::forget_counts`].
@@ -282,6 +252,62 @@ impl Cluster {
         };
         (0..HOSTS.len()).map(count).collect()
     }
+}
+
+/// Returns the world of a command that reads its configuration from standard input.
+pub(crate) fn world(
+    fleet: &Fleet,
+    config: String,
+    printed: &Capture,
+    signals: Option<UnboundedReceiver<i32>>,
+) -> cli::World {
+    let setting = Setting {
+        environment: BTreeMap::new(),
+        home: None,
+        current_dir: "/".into(),
+        config: Some(config),
+        stdout: Stream::in_memory(printed.clone()),
+        stderr: Stream::in_memory(printed.clone()),
+        seed: fleet.elapsed().as_millis() as u64,
+        signals,
+    };
+    rehearsal::world(fleet, setting)
+}
+
+/// Runs a command. Fails if it takes more than six hours of simulated time, or breaks an invariant.
+pub(crate) async fn run(
+    fleet: &Fleet,
+    config: String,
+    words: &[&str],
+    signals: Option<UnboundedReceiver<i32>>,
+) -> Result<Ran, String> {
+    let printed = Capture::default();
+    let told = Tape::default();
+    let mut world = world(fleet, config, &printed, signals);
+    world.listeners.push(Arc::new(told.clone()));
+    let line = [&["launchpad", words[0], "-c", "-"], &words[1..]].concat();
+    let line: Vec<std::ffi::OsString> = line.iter().map(Into::into).collect();
+    let judge = Judge::attach(fleet, &mut world, &line).await;
+    let limit = Duration::from_secs(6 * 3600);
+    let status = tokio::time::timeout(limit, cli::run(world, line)).await;
+    let printed = printed.text();
+    let Ok(status) = status else {
+        return Err(format!(
+            "{words:?} did not end within six hours:\n{printed}"
+        ));
+    };
+    let violations = judge.verdict().await;
+    if !violations.is_empty() {
+        let lines = violations
+            .iter()
+            .map(|one| format!("broken invariant: {one}\n"));
+        return Err(lines.chain([printed]).collect());
+    }
+    Ok(Ran {
+        status,
+        printed,
+        told: told.text(),
+    })
 }
 
 /// Keeps what sinks are told.

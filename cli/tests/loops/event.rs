@@ -199,13 +199,32 @@ fn event(rng: &mut SmallRng, fleet: &Fleet, host: HostId, number: u64) -> Event 
     }
 }
 
-impl Plan {
-    /// Prepares the event; returns the signals that the user will send.
-    pub(crate) fn prepare(&self, cluster: &Cluster) -> Option<UnboundedReceiver<i32>> {
-        let fleet = &cluster.fleet;
-        match &self.event {
-            Event::Nothing => None,
-            Event::Strike(event) => {
+/// The signals that the user will send.
+pub(crate) type Signals = Option<UnboundedReceiver<i32>>;
+
+/// Waits until the faults of a run have passed, and cancels those that have not happened.
+pub(crate) async fn end_faults(fleet: &Fleet) {
+    tokio::time::sleep(Duration::from_secs(300)).await;
+    fleet.forget_faults();
+    fleet.end_troubles();
+    fleet.set_bootstrapper_faults(std::collections::BTreeMap::new());
+}
+
+impl Event {
+    /// Returns the scenario that repeats it with `launchpad rehearse`, as far as there is one.
+    pub(crate) fn scenario(&self, host: &str, number: u64) -> String {
+        match self {
+            Self::Nothing => "events: []".to_owned(),
+            Self::Strike(event) => scenario::text_of(&[&**event]),
+            Self::Abort(times) => format!("# {times} times Ctrl-C at command {number} of {host}"),
+        }
+    }
+
+    /// Schedules the event. Ctrl-C comes when `host` is sent its command of that `number`.
+    pub(crate) fn prepare(&self, fleet: &Fleet, (host, number): (HostId, u64)) -> Signals {
+        match self {
+            Self::Nothing => None,
+            Self::Strike(event) => {
                 let scenario = Scenario {
                     events: vec![*event.clone()],
                     ..Scenario::default()
@@ -213,9 +232,9 @@ impl Plan {
                 scenario.apply(fleet).unwrap();
                 None
             }
-            Event::Abort(times) => {
+            Self::Abort(times) => {
                 let (sender, receiver) = unbounded_channel();
-                let sent = fleet.when_sent(self.host, self.number);
+                let sent = fleet.when_sent(host, number);
                 let times = *times;
                 tokio::spawn(async move {
                     if sent.await.is_ok() {
@@ -251,14 +270,7 @@ impl fmt::Display for Plan {
 impl Plan {
     /// Returns the scenario that repeats it with `launchpad rehearse`, as far as there is one.
     pub(crate) fn scenario(&self) -> String {
-        match &self.event {
-            Event::Nothing => "events: []".to_owned(),
-            Event::Strike(event) => scenario::text_of(&[&**event]),
-            Event::Abort(times) => {
-                let (number, host) = (self.number, HOSTS[self.host.0].0);
-                format!("# {times} times Ctrl-C at command {number} of {host}")
-            }
-        }
+        self.event.scenario(HOSTS[self.host.0].0, self.number)
     }
 }
 

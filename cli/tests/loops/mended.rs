@@ -256,3 +256,10 @@ fn a_lock_that_a_reboot_took_is_told_as_such() {
         "10.0.0.11: the run lock is gone: another run has taken it over, or the host was rebooted";
     assert!(ran.printed.contains(told), "{}", ran.printed);
 }
+
+#[test]
+fn a_run_that_joins_a_killed_installer_leaves_nothing_that_blocks_the_next_install() {
+    for seed in [275, 295] {
+        crate::trial::run(seed).unwrap();
+    }
+}

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use cli::simulate::rehearsal::Watch;
+use fleet::Fleet;
 use fleet::scenario::{EventSpec, What};
 use fleet::snapshot::{Snapshot, differences};
 use fleet::traffic::Kind;
@@ -11,7 +12,7 @@ use crate::cluster::{Cluster, Ran, SECRET, settle};
 use crate::event::{self, Event, Plan, Undisturbed, Work};
 
 /// How often the same command may have to be given until it is through.
-const TRIES: usize = 3;
+pub(crate) const TRIES: usize = 3;
 
 /// How long an election may take: when the leader goes, no manager answers before there is another.
 const ELECTION: Duration = Duration::from_secs(21);
@@ -66,7 +67,7 @@ async fn undisturbed(
         length: cluster.fleet.elapsed() - started,
     };
     settle().await;
-    check_always(&cluster, &Event::Nothing, &ran)?;
+    check_always(&cluster.fleet, &ran)?;
     let snapshots = cluster.fleet.snapshots();
     Ok((cluster, run, snapshots))
 }
@@ -102,25 +103,19 @@ async fn dry_run(cluster: &Cluster, work: Work) -> Result<(), String> {
 
 async fn disturbed(plan: &Plan, expected: &Snapshot) -> Result<(), String> {
     let cluster = prepared(plan.seed, &plan.order, plan.work).await?;
-    let signals = plan.prepare(&cluster);
+    let signals = plan.event.prepare(&cluster.fleet, (plan.host, plan.number));
     let watch = Watch::start(&cluster.fleet, 443);
     let first = cluster.run(plan.work.words(), signals).await?;
-    check_always(&cluster, &plan.event, &first)?;
+    check_always(&cluster.fleet, &first)?;
     if plan.event == Event::Nothing || is_survived(plan, &first) {
         must_succeed(&first)?;
     }
     check_api(&cluster, plan, &watch, &first)?;
-    // What was set off goes on for a while; then nothing goes wrong any more.
-    tokio::time::sleep(Duration::from_secs(300)).await;
-    cluster.fleet.forget_faults();
-    cluster.fleet.end_troubles();
-    cluster
-        .fleet
-        .set_bootstrapper_faults(std::collections::BTreeMap::new());
+    event::end_faults(&cluster.fleet).await;
     let mut last = first;
     for _ in 0..TRIES {
         last = cluster.run(plan.work.words(), None).await?;
-        check_always(&cluster, &plan.event, &last)?;
+        check_always(&cluster.fleet, &last)?;
         if last.status == 0 {
             break;
         }
@@ -185,7 +180,7 @@ async fn nothing_to_do(cluster: &Cluster, plan: &Plan) -> Result<(), String> {
     Ok(())
 }
 
-fn must_succeed(ran: &Ran) -> Result<(), String> {
+pub(crate) fn must_succeed(ran: &Ran) -> Result<(), String> {
     if ran.status == 0 {
         return Ok(());
     }
@@ -196,8 +191,7 @@ fn must_succeed(ran: &Ran) -> Result<(), String> {
 }
 
 /// What is never so, whatever happens.
-fn check_always(cluster: &Cluster, event: &Event, ran: &Ran) -> Result<(), String> {
-    let fleet = &cluster.fleet;
+pub(crate) fn check_always(fleet: &Fleet, ran: &Ran) -> Result<(), String> {
     let unknown = fleet.not_simulated();
     if !unknown.is_empty() {
         return Err(format!("not simulated: {unknown:?}"));
@@ -218,22 +212,6 @@ fn check_always(cluster: &Cluster, event: &Event, ran: &Ran) -> Result<(), Strin
     }
     if ran.printed.contains("panicked") {
         return Err(format!("it panicked:\n{}", ran.printed));
-    }
-    let quorum = fleet.quorum();
-    // Two managers of which one is struck have none, whoever looks on.
-    let takes_managers = [
-        What::Reboot,
-        What::KillEngine,
-        What::HangEngine,
-        What::Freeze,
-        What::Part,
-    ];
-    let is_struck = matches!(event, Event::Strike(event) if takes_managers.contains(&event.what));
-    if quorum.lost > 0 && !is_struck && !ran.told.contains("\"command\":\"reset\"") {
-        return Err(format!(
-            "the quorum was lost {} times:\n{}",
-            quorum.lost, ran.printed
-        ));
     }
     Ok(())
 }

@@ -130,14 +130,18 @@ pub(crate) async fn install(fleet: &Fleet, setting: Setting, words: &[&str]) -> 
         ..setting
     };
     if run(fleet, setting, words).await != error::DONE {
-        let text = said.text();
-        let error = text.lines().find_map(|line| line.split_once(" ERROR "));
-        let first = error.map(|(_, error)| error).or(text.lines().next());
-        return Err(first.unwrap_or("nothing was said").to_owned());
+        return Err(first_error(&said.text()));
     }
     tokio::time::sleep(AGE).await;
     fleet.forget_counts();
     Ok(())
+}
+
+/// Returns the first error in the output of a command, or else its first line.
+pub(crate) fn first_error(text: &str) -> String {
+    let error = text.lines().find_map(|line| line.split_once(" ERROR "));
+    let first = error.map(|(_, error)| error).or(text.lines().next());
+    first.unwrap_or("nothing was said").to_owned()
 }
 
 /// Returns a time as people say it: `4m 32s`, `850 ms`.

@@ -16,6 +16,7 @@ use report::table::Table;
 
 use super::said;
 use super::watch::{Outage, Watch};
+use crate::simulate::invariants::Violation;
 
 /// How many characters the bars of the timeline have.
 const BAR: usize = 40;
@@ -134,6 +135,8 @@ pub struct Summary {
     pub titles: Titles,
     /// What failed, hosts that were excluded among it.
     pub failures: Vec<Failure>,
+    /// The invariants that the run has broken.
+    pub violations: Vec<Violation>,
     /// How many warnings the run gave.
     pub warnings: usize,
     /// How many steps were carried out or begun.
@@ -236,6 +239,7 @@ pub fn summarise(fleet: &Fleet, tape: &Tape, watch: &Watch, real: Duration) -> S
         command: state.command.clone(),
         titles: state.titles.clone(),
         failures: state.failures.clone(),
+        violations: Vec::new(),
         warnings: state.warnings,
         steps: state.steps.len(),
         rebooted,
@@ -302,6 +306,9 @@ impl Summary {
             count => format!("{count} warnings, see above"),
         };
         let how = match ending {
+            _ if !self.violations.is_empty() => {
+                style.paint(Tone::Bad, "It would break a safety rule")
+            }
             Some(Ending::Done | Ending::Planned) if self.warnings == 0 => {
                 style.paint(Tone::Good, "No problems found")
             }
@@ -324,6 +331,15 @@ impl Summary {
             "\n{how}: {length} of simulated time, rehearsed in {}.",
             said(self.real)
         );
+        let by_rule = |one: &Violation, other: &Violation| one.invariant == other.invariant;
+        for violations in self.violations.chunk_by(by_rule) {
+            for violation in violations.iter().take(MOST_FAILURES) {
+                let _ = writeln!(text, "  {violation}");
+            }
+            if let Some(more @ 1..) = violations.len().checked_sub(MOST_FAILURES) {
+                let _ = writeln!(text, "  … and {more} more");
+            }
+        }
         let groups = errors::group(&self.failures);
         for group in groups.iter().take(MOST_FAILURES) {
             for line in errors::block(group, &self.titles) {

@@ -1,0 +1,160 @@
+//! The configuration and flags of the judged `apply`, and the plan that follows it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::OsString;
+use std::io::{self, Cursor, Read as _};
+use std::time::Duration;
+
+use clap::FromArgMatches as _;
+use config::{Config, Reads, Role, Share};
+use fleet::{Fleet, HostId};
+use phase::{Bound, Disruption, Ending, Mode, PlannedStep};
+use product::mke::shared::RunInputs;
+use product::mke::supported::Purpose;
+
+use super::{Invariant, Violations};
+use crate::arguments::{self, ApplyArguments, Arguments, Command, on};
+use crate::commands::bundle;
+use crate::configuration;
+use crate::session::{self, Request};
+use crate::simulate::rehearsal::{self, Setting};
+use crate::world::{Capture, Stream, World};
+
+/// An `apply` that changes hosts.
+pub(super) struct Apply {
+    arguments: Box<ApplyArguments>,
+    config: Config,
+    /// A copy of the world of the run, which shows nothing to the user.
+    world: World,
+    printed: Capture,
+}
+
+/// The simulated hosts of the configuration.
+pub(super) struct Layout {
+    /// The hosts, by their names in events.
+    pub(super) hosts: BTreeMap<String, HostId>,
+    /// The hosts with the role `worker`.
+    pub(super) workers: BTreeSet<HostId>,
+    /// How many of those may be unavailable at the same time.
+    pub(super) window: usize,
+    /// When the run began, as time since the start of the fleet.
+    pub(super) began: Duration,
+}
+
+impl Apply {
+    /// Reads the command line and the configuration as the run will. Returns `None` for other commands, and for input
+    /// that the run is going to reject.
+    pub(super) async fn read(fleet: &Fleet, run: &mut World, words: &[OsString]) -> Option<Self> {
+        let words = arguments::normalise(words.to_vec());
+        let matches = arguments::command().try_get_matches_from(words).ok()?;
+        let parsed = Arguments::from_arg_matches(&matches).ok()?.settled();
+        let Command::Apply(arguments) = parsed.command else {
+            return None;
+        };
+        let mut input = Vec::new();
+        run.stdin.read_to_end(&mut input).ok()?;
+        run.stdin = Box::new(Cursor::new(input.clone()));
+        let printed = Capture::default();
+        let setting = Setting {
+            environment: run.environment.clone(),
+            home: run.home.clone(),
+            current_dir: run.current_dir.clone(),
+            config: String::from_utf8(input).ok(),
+            stdout: Stream::in_memory(io::sink()),
+            stderr: Stream::in_memory(printed.clone()),
+            seed: 0,
+            signals: None,
+        };
+        let mut world = rehearsal::world(fleet, setting);
+        world.is_rehearsal = run.is_rehearsal;
+        configuration::read_compatibility(&mut world, &arguments.releases).ok()?;
+        let loaded = configuration::load_quietly(&mut world, &arguments.cluster, Reads::Everything);
+        Some(Self {
+            config: loaded.await.ok()?.config,
+            arguments: arguments.into(),
+            world,
+            printed,
+        })
+    }
+
+    pub(super) fn layout(&self, fleet: &Fleet) -> Layout {
+        let (mut hosts, mut workers) = (BTreeMap::new(), BTreeSet::new());
+        for (name, host) in self.config.host_names().into_iter().zip(&self.config.hosts) {
+            if let Some(id) = fleet.world(|world| world.host_at(host.address())) {
+                hosts.insert(name, id);
+                workers.extend((host.role == Role::Worker).then_some(id));
+            }
+        }
+        let configured = self.config.update.max_unavailable.map(|share| match share {
+            Share::Hosts(count) => Bound::Hosts(count as usize),
+            Share::Percent(percent) => Bound::Percent(percent),
+        });
+        let window = match self.arguments.run.concurrency.or(configured) {
+            Some(bound) => bound.of(workers.len()),
+            None => (workers.len() / 10).min(5),
+        };
+        Layout {
+            hosts,
+            workers,
+            window: window.max(1),
+            began: fleet.elapsed(),
+        }
+    }
+
+    /// Plans once more after a successful run. A fault excuses only the steps on the host that it has struck.
+    pub(super) async fn check_next_plan(
+        self,
+        fleet: &Fleet,
+        layout: &Layout,
+        violations: &mut Violations,
+    ) {
+        if !self.arguments.only.is_empty() {
+            return;
+        }
+        let planned = fleet.uncounted(self.plan()).await;
+        let struck: BTreeSet<HostId> = fleet.world(|world| {
+            let blows = world.struck.iter();
+            let recent = blows.filter(|one| one.ended.is_none_or(|end| end >= layout.began));
+            recent.map(|one| one.host).collect()
+        });
+        let is_left = |step: &&PlannedStep| {
+            let host = layout.hosts.get(&step.host);
+            step.disruption > Disruption::None && host.is_none_or(|host| !struck.contains(host))
+        };
+        let mut add = |what| violations.add(Invariant::Convergence, what);
+        match planned {
+            Ok(steps) => steps.iter().filter(is_left).for_each(|step| {
+                add(format!(
+                    "the next plan has a step for {}: {}",
+                    step.host, step.what
+                ));
+            }),
+            Err(why) if struck.is_empty() => add(format!("the next plan fails: {why}")),
+            Err(_) => {}
+        }
+    }
+
+    async fn plan(mut self) -> Result<Vec<PlannedStep>, String> {
+        let (world, arguments) = (&mut self.world, &mut self.arguments);
+        // Without a home directory, the plan leaves no run directory.
+        world.home = None;
+        arguments.cluster.confirm = None;
+        let bundle = bundle::open(world, arguments.bundle.as_deref()).await;
+        let request = Request {
+            mode: Mode::Plan,
+            purpose: Some(Purpose::Install),
+            inputs: RunInputs {
+                forces_upgrade: on(arguments.force_upgrade),
+                bundle: bundle.map_err(|error| error.text())?,
+                ..RunInputs::default()
+            },
+            ..Request::observing("apply", &arguments.common, &arguments.cluster)
+        };
+        let finished = session::run(world, &request, self.config, product::mke::apply::apply);
+        let report = finished.await.map_err(|error| error.text())?.report;
+        match report.ending {
+            Ending::Planned | Ending::Done => Ok(report.plan.steps),
+            _ => Err(rehearsal::first_error(&self.printed.text())),
+        }
+    }
+}

@@ -1,0 +1,253 @@
+//! Majorities, and the window of workers: replays the history of each swarm.
+//!
+//! The run is judged whenever it takes a node away, by what it could know when the step began. A fault therefore excuses
+//! a lost majority only if it strikes during that step, or if the majority is lost without the run.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use fleet::HostId;
+use fleet::engine::swarm::history::{Happening, Record};
+use fleet::engine::swarm::node::Availability as Scheduling;
+use fleet::world::World;
+
+use super::apply::Layout;
+use super::inventory::Inventory;
+use super::steps::{Started, Steps};
+use super::{Invariant, Violations};
+
+/// How old the facts may be with which a step begins.
+const FACTS_AGE: Duration = Duration::from_secs(5);
+
+/// The label by which a later run finds a node that has to return to service.
+const MARKER: &str = "com.mirantis.launchpad.drained";
+
+/// The swarms of a fleet, in their order.
+pub(super) struct Availability(Vec<Swarm>);
+
+#[derive(Default)]
+struct Swarm {
+    /// How many records of its history were replayed.
+    replayed: usize,
+    nodes: BTreeMap<String, Node>,
+    /// How many managers it had when the run began.
+    managers: usize,
+    /// How many replicas of MSR it had then.
+    replicas: usize,
+}
+
+struct Node {
+    host: HostId,
+    is_manager: bool,
+    down: Option<Down>,
+    service: Service,
+    /// How the administrator wants it; `None` if it was not a working member when the run began.
+    wanted: Option<Service>,
+}
+
+#[derive(Clone, Copy)]
+struct Down {
+    since: Duration,
+    is_by_run: bool,
+}
+
+/// Whether a node takes work.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Service {
+    scheduling: Scheduling,
+    is_cordoned: bool,
+}
+
+const IN_SERVICE: Service = Service {
+    scheduling: Scheduling::Active,
+    is_cordoned: false,
+};
+
+impl Availability {
+    /// Returns the state before the first step.
+    pub(super) fn of(world: &World, layout: &Layout, inventory: &Inventory) -> Self {
+        let swarms = world.engines.swarms.iter().enumerate();
+        let swarms = swarms.map(|(index, real)| {
+            let mut swarm = Swarm::default();
+            real.history.iter().for_each(|one| swarm.replay(one, false));
+            swarm.nodes.retain(|id, _| real.nodes.contains_key(id));
+            for (id, node) in &mut swarm.nodes {
+                let real = &real.nodes[id];
+                node.service.scheduling = real.availability;
+                let wanted = match real.labels.contains_key(MARKER) {
+                    true => IN_SERVICE,
+                    false => node.service,
+                };
+                let is_listed = layout.hosts.values().any(|host| *host == node.host);
+                let is_member = inventory.was_member(index, id);
+                node.wanted =
+                    (is_member && (is_listed || wanted == node.service)).then_some(wanted);
+            }
+            swarm.managers = real.managers().count();
+            swarm.replicas = inventory.replicas(index);
+            swarm
+        });
+        Self(swarms.collect())
+    }
+
+    /// Judges what has happened since the last call.
+    pub(super) fn follow(
+        &mut self,
+        world: &World,
+        layout: &Layout,
+        steps: &Steps,
+        violations: &mut Violations,
+    ) {
+        let swarms = &world.engines.swarms;
+        self.0.resize_with(swarms.len(), Swarm::default);
+        for (swarm, real) in self.0.iter_mut().zip(swarms) {
+            for record in &real.history[swarm.replayed..] {
+                swarm.judge(record, world, layout, steps, violations);
+            }
+        }
+    }
+
+    /// Checks that each node takes work as it did before. A run that has failed may leave a node out of service, if the
+    /// next run can find it.
+    pub(super) fn check_returned(&self, world: &World, is_done: bool, violations: &mut Violations) {
+        for (swarm, real) in self.0.iter().zip(&world.engines.swarms) {
+            for (id, node) in &swarm.nodes {
+                let Some(real) = real.nodes.get(id) else {
+                    continue;
+                };
+                let is_marked = real.labels.contains_key(MARKER);
+                if node.is_displaced() && (is_done || !is_marked) {
+                    let (name, service) = (&real.host_name, node.service);
+                    let state = match service.is_cordoned {
+                        true => "cordoned".to_owned(),
+                        false => format!("with availability `{}`", service.scheduling.name()),
+                    };
+                    violations.add(Invariant::Availability, format!("{name} was left {state}"));
+                }
+            }
+        }
+    }
+}
+
+impl Swarm {
+    fn judge(
+        &mut self,
+        record: &Record,
+        world: &World,
+        layout: &Layout,
+        steps: &Steps,
+        violations: &mut Violations,
+    ) {
+        let Some(node) = self.nodes.get(&record.node) else {
+            return self.replay(record, false);
+        };
+        let (host, was_unavailable) = (node.host, node.is_unavailable(layout));
+        let (name, step) = (&world.hosts[host.0].name, steps.latest_on(host));
+        let is_stopped = matches!(record.what, Happening::Stopped | Happening::Left);
+        if is_stopped && node.down.is_none() {
+            for lost in self.lost_without(node, step, record.at) {
+                violations.add(Invariant::Majority, format!("stopping {name} left {lost}"));
+            }
+        }
+        // What hooks do to workers is up to their author.
+        let is_hook = step.is_some_and(|step| step.is_hook);
+        self.replay(record, !is_hook);
+        let Some(node) = self.nodes.get_mut(&record.node) else {
+            return;
+        };
+        if steps.is_hook_running() && step.is_none_or(|step| step.is_hook) {
+            node.wanted = node.wanted.map(|_| node.service);
+        }
+        if !was_unavailable && node.is_unavailable(layout) {
+            let nodes = self.nodes.values();
+            let count = nodes.filter(|node| node.is_unavailable(layout)).count();
+            if count > layout.window {
+                let window = layout.window;
+                let what =
+                    format!("{count} workers were unavailable at once; the limit is {window}");
+                violations.add(Invariant::Availability, what);
+            }
+        }
+    }
+
+    /// Returns the majorities that are lost, and were not announced to be, if a step stops a node.
+    fn lost_without(&self, node: &Node, step: Option<&Started>, now: Duration) -> Vec<String> {
+        let known = step.map_or(now, |step| step.at).saturating_sub(FACTS_AGE);
+        let seems_up = |node: &Node| {
+            let down = node.down;
+            down.is_none_or(|down| !down.is_by_run && down.since > known)
+        };
+        // Only a group that began too small for a majority may announce an outage.
+        let is_announced = step.is_some_and(|step| step.has_outage || step.is_hook);
+        let is_exempt = |size: usize| size <= 2 && is_announced;
+        let mut groups = Vec::new();
+        if node.is_manager && !is_exempt(self.managers) {
+            let managers = self.nodes.values().filter(|node| node.is_manager);
+            groups.push(("managers", managers.map(seems_up).collect::<Vec<bool>>()));
+        }
+        let replicas = step.map_or(&[][..], |step| &step.replicas);
+        let is_replica = replicas
+            .iter()
+            .any(|one| one.host == node.host && !one.is_broken);
+        if is_replica && !is_exempt(self.replicas) {
+            let is_up = |host| {
+                self.nodes
+                    .values()
+                    .any(|one| one.host == host && seems_up(one))
+            };
+            let states = replicas.iter().map(|one| !one.is_broken && is_up(one.host));
+            groups.push(("replicas of MSR", states.collect()));
+        }
+        let lost = groups.into_iter().filter_map(|(name, states)| {
+            let (up, all) = (states.iter().filter(|is_up| **is_up).count(), states.len());
+            (up == all / 2 + 1).then(|| format!("{} of {all} {name} running", up - 1))
+        });
+        lost.collect()
+    }
+
+    /// `is_by_run`: whether the run is responsible if the record is about a stopped engine.
+    fn replay(&mut self, record: &Record, is_by_run: bool) {
+        self.replayed += 1;
+        if let Happening::Joined(host, is_manager) = record.what {
+            let node = Node {
+                host,
+                is_manager,
+                down: None,
+                service: IN_SERVICE,
+                wanted: None,
+            };
+            self.nodes.insert(record.node.clone(), node);
+        }
+        let Some(node) = self.nodes.get_mut(&record.node) else {
+            return;
+        };
+        let down = |is_by_run| {
+            let since = record.at;
+            node.down.or(Some(Down { since, is_by_run }))
+        };
+        match record.what {
+            Happening::Stopped | Happening::Left => node.down = down(is_by_run),
+            Happening::ManagerDown | Happening::WorkerDown => node.down = down(false),
+            Happening::ManagerUp | Happening::WorkerUp => node.down = None,
+            Happening::Promoted => node.is_manager = true,
+            Happening::Demoted => node.is_manager = false,
+            Happening::AvailabilitySet(scheduling) => node.service.scheduling = scheduling,
+            Happening::Cordoned(is_cordoned) => node.service.is_cordoned = is_cordoned,
+            Happening::Removed => drop(self.nodes.remove(&record.node)),
+            Happening::Joined(..) | Happening::QuorumLost => {}
+        }
+    }
+}
+
+impl Node {
+    fn is_displaced(&self) -> bool {
+        self.wanted.is_some_and(|wanted| wanted != self.service)
+    }
+
+    /// Returns whether it is a worker that takes a place in the window. Faults during the run take none.
+    fn is_unavailable(&self, layout: &Layout) -> bool {
+        let counts = |down: Down| down.is_by_run || down.since < layout.began;
+        let is_worker = self.wanted.is_some() && layout.workers.contains(&self.host);
+        is_worker && (self.is_displaced() || self.down.is_some_and(counts))
+    }
+}

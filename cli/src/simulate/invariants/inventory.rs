@@ -1,0 +1,324 @@
+//! The ids and the data that must survive a run, and the canaries that stand for a user's data.
+//!
+//! Canaries run nothing and exist only during the run, so they do not change its course.
+
+use phase::LossKind;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use fleet::HostId;
+use fleet::daemon::disk::disk;
+use fleet::daemon::mke::kubernetes;
+use fleet::daemon::swarm::{objects, service};
+use fleet::daemon::{lifecycle, msr, volume};
+use fleet::engine::swarm::objects::Kind;
+use fleet::engine::{Volume, container, swarm};
+use fleet::world::World;
+use rand::SeedableRng as _;
+use rand::rngs::SmallRng;
+
+use super::apply::Layout;
+use super::steps::{Steps, Target};
+use super::{Invariant, Violations};
+
+/// The name of every canary.
+const CANARY: &str = "canary";
+
+/// The config with the state of MKE. Each installation creates its own.
+const MKE_STATE: &str = "ucp-cluster-state";
+
+/// The prefix of the volumes of MSR.
+const MSR_VOLUMES: &str = "dtr-";
+
+/// The prefix of the volumes with the images of MSR.
+const MSR_IMAGES: &str = "dtr-registry-";
+
+/// What existed before the first step.
+pub(super) struct Inventory {
+    /// How many swarms the fleet had.
+    swarms: usize,
+    /// The swarms that hosts of the configuration belong to, by index.
+    clusters: BTreeMap<usize, Cluster>,
+}
+
+struct Cluster {
+    mke: Option<String>,
+    /// Canaries in the swarm, and everything in Kubernetes.
+    objects: BTreeSet<String>,
+    nodes: BTreeMap<String, Node>,
+    /// The hosts of the replicas of MSR.
+    replicas: Vec<HostId>,
+}
+
+struct Node {
+    host: HostId,
+    /// What its engine holds; `None` if the host has lost its state, or has left.
+    data: Option<BTreeSet<Data>>,
+}
+
+/// Data on a host. A volume that was created again has another time.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Data {
+    Container,
+    Volume(String, Duration),
+}
+
+/// A member of the registry.
+#[derive(Clone)]
+pub(super) struct Replica {
+    pub(super) host: HostId,
+    /// Whether its database is stopped or gone, although its engine runs.
+    pub(super) is_broken: bool,
+}
+
+impl Inventory {
+    /// Plants the canaries, and lists what must survive.
+    pub(super) fn take(world: &mut World, layout: &Layout, now: Duration) -> Self {
+        let hosts = layout.hosts.values();
+        let swarms = hosts.filter_map(|host| Some(membership(world, *host, now)?.0));
+        let swarms: BTreeSet<usize> = swarms.collect();
+        // The ids of canaries must not use up random numbers of the run.
+        let rng = std::mem::replace(&mut world.rng, SmallRng::seed_from_u64(u64::MAX));
+        let clusters = swarms.into_iter();
+        let clusters = clusters.map(|swarm| (swarm, Cluster::take(world, swarm, now)));
+        let clusters = clusters.collect();
+        world.rng = rng;
+        Self {
+            swarms: world.engines.swarms.len(),
+            clusters,
+        }
+    }
+
+    /// Returns whether a node had an engine that knew of it.
+    pub(super) fn was_member(&self, swarm: usize, node: &str) -> bool {
+        let node = self
+            .clusters
+            .get(&swarm)
+            .and_then(|one| one.nodes.get(node));
+        node.is_some_and(|node| node.data.is_some())
+    }
+
+    /// Returns how many replicas of MSR a swarm had.
+    pub(super) fn replicas(&self, swarm: usize) -> usize {
+        self.clusters
+            .get(&swarm)
+            .map_or(0, |one| one.replicas.len())
+    }
+
+    pub(super) fn check(&self, world: &World, steps: &Steps, violations: &mut Violations) {
+        if steps.declares(LossKind::Cluster) {
+            return;
+        }
+        if !self.clusters.is_empty() && world.engines.swarms.len() > self.swarms {
+            let what = "the run created a new swarm, although the cluster had one";
+            violations.add(Invariant::Identity, what.to_owned());
+        }
+        for (swarm, cluster) in &self.clusters {
+            if cluster.mke.is_some() && cluster.mke != mke_id(world, *swarm) {
+                violations.add(
+                    Invariant::Identity,
+                    "MKE was removed or replaced".to_owned(),
+                );
+            }
+            for object in cluster.objects.difference(&objects_of(world, *swarm)) {
+                violations.add(Invariant::Data, format!("the {object} is gone"));
+            }
+            for (id, node) in &cluster.nodes {
+                node.check(world, *swarm, id, steps, violations);
+            }
+            if !steps.declares(LossKind::Registry) && cluster.has_lost_images(world) {
+                violations.add(Invariant::Data, "the images in MSR are gone".to_owned());
+            }
+        }
+    }
+
+    pub(super) fn remove_canaries(&self, world: &mut World, now: Duration) {
+        let how = || lifecycle::Removal {
+            is_forced: true,
+            with_volumes: false,
+        };
+        // A canary that is gone was reported, or its loss was declared.
+        for (swarm, cluster) in &self.clusters {
+            let _ = service::remove(world, *swarm, CANARY, now);
+            let _ = objects::remove(world, *swarm, Kind::Config, CANARY, now);
+            for node in cluster.nodes.values().filter(|node| node.data.is_some()) {
+                let _ = lifecycle::remove(world, node.host, CANARY, how(), now);
+                let _ = volume::remove(world, node.host, CANARY, true, now);
+            }
+        }
+    }
+}
+
+impl Cluster {
+    fn take(world: &mut World, swarm: usize, now: Duration) -> Self {
+        let spec = swarm::service::Spec {
+            name: CANARY.to_owned(),
+            image: "busybox".to_owned(),
+            replicas: Some(0),
+            ..swarm::service::Spec::default()
+        };
+        // These fail only if the names are taken, and then those objects are the canaries.
+        let _ = service::create(world, swarm, spec, now);
+        let labels = BTreeMap::new();
+        let _ = objects::create(
+            world,
+            swarm,
+            Kind::Config,
+            CANARY,
+            CANARY.into(),
+            labels,
+            now,
+        );
+        let nodes = world.swarm(swarm).nodes.values();
+        let nodes: Vec<_> = nodes.map(|node| (node.id.clone(), node.host)).collect();
+        let replicas = nodes.iter().map(|(_, host)| replicas(world, *host));
+        let replicas = replicas.max_by_key(Vec::len).unwrap_or_default();
+        let nodes = nodes.into_iter().map(|(id, host)| {
+            let is_member = membership(world, host, now) == Some((swarm, id.clone()));
+            let data = is_member.then(|| {
+                plant(world, host, now);
+                data_of(world, host)
+            });
+            (id, Node { host, data })
+        });
+        Self {
+            nodes: nodes.collect(),
+            mke: mke_id(world, swarm),
+            objects: objects_of(world, swarm),
+            replicas: replicas.iter().map(|replica| replica.host).collect(),
+        }
+    }
+
+    /// Returns whether no replica has kept the volume with its images.
+    fn has_lost_images(&self, world: &World) -> bool {
+        let nodes = self.nodes.values();
+        let nodes = nodes.filter(|node| self.replicas.contains(&node.host));
+        let data = nodes.flat_map(|node| node.data.iter().flatten().map(|data| (node.host, data)));
+        let mut images = data
+            .filter(|(_, data)| data.is_volume(MSR_IMAGES))
+            .peekable();
+        images.peek().is_some() && !images.any(|(host, data)| data_of(world, host).contains(data))
+    }
+}
+
+impl Node {
+    fn check(
+        &self,
+        world: &World,
+        swarm: usize,
+        id: &str,
+        steps: &Steps,
+        violations: &mut Violations,
+    ) {
+        let declares = |kind| {
+            steps.declares_for(kind, Target::Node(id.to_owned()))
+                || steps.declares_for(kind, Target::Host(self.host))
+        };
+        let name = &world.hosts[self.host.0].name;
+        let is_given_up = declares(LossKind::Manager) || declares(LossKind::Worker);
+        if !is_given_up && !world.swarm(swarm).nodes.contains_key(id) {
+            let what = format!("the node of {name} was removed from the swarm");
+            violations.add(Invariant::Identity, what);
+        }
+        let Some(before) = &self.data else { return };
+        let own = world.engine(self.host).membership.as_ref();
+        if !is_given_up && own.is_none_or(|own| own.node != id) {
+            violations.add(Invariant::Identity, format!("{name} has lost its node id"));
+        }
+        if declares(LossKind::Data) {
+            return;
+        }
+        // A replica is removed through another one, so the step does not always name this host.
+        let may_lose_msr =
+            steps.declares(LossKind::MsrReplica) || steps.declares(LossKind::Registry);
+        for data in before.difference(&data_of(world, self.host)) {
+            let what = match data {
+                _ if may_lose_msr && data.is_volume(MSR_VOLUMES) => continue,
+                Data::Container => "a user's container".to_owned(),
+                Data::Volume(name, _) if name == CANARY => "a user's volume".to_owned(),
+                Data::Volume(name, _) => format!("the volume `{name}`"),
+            };
+            violations.add(Invariant::Data, format!("{name} has lost {what}"));
+        }
+    }
+}
+
+impl Data {
+    fn is_volume(&self, prefix: &str) -> bool {
+        matches!(self, Self::Volume(name, _) if name.starts_with(prefix))
+    }
+}
+
+/// Returns the members of the registry, if `host` has containers of a replica.
+pub(super) fn replicas(world: &World, host: HostId) -> Vec<Replica> {
+    let database = |host: HostId| {
+        let mut containers = world.engine(host).containers.values();
+        containers.find(|one| one.name.starts_with("dtr-rethinkdb-"))
+    };
+    if database(host).is_none() {
+        return Vec::new();
+    }
+    let members = msr::members(world, host).0.into_values();
+    let hosts = members.filter_map(|one| world.hosts.iter().position(|host| host.name == one.node));
+    let replica = |host: HostId| Replica {
+        host,
+        is_broken: world.engine(host).is_running
+            && database(host).is_none_or(|one| !one.state.status.is_alive()),
+    };
+    hosts.map(HostId).map(replica).collect()
+}
+
+/// Returns the swarm and the node of a host, if the swarm and the disk of the host both know that node.
+fn membership(world: &mut World, host: HostId, now: Duration) -> Option<(usize, String)> {
+    let own = world.engine(host).membership.clone()?;
+    let is_known = world.swarm(own.swarm).nodes.contains_key(&own.node);
+    let is_stored = disk(world, host, now).has("swarm/docker-state.json");
+    (is_known && is_stored).then_some((own.swarm, own.node))
+}
+
+/// Creates a volume and a stopped container. A host with a full disk gets neither.
+fn plant(world: &mut World, host: HostId, now: Duration) {
+    let canary = Volume {
+        name: CANARY.to_owned(),
+        labels: BTreeMap::new(),
+        created: now,
+        is_anonymous: false,
+    };
+    let _ = volume::create(world, host, canary, now);
+    let image = world.engine(host).images.iter().next();
+    let spec = container::Spec {
+        image: image.map_or(CANARY, |local| &local.image.id).to_owned(),
+        ..container::Spec::default()
+    };
+    if let Ok(id) = lifecycle::create(world, host, Some(CANARY), spec, now)
+        && let Some(container) = world.engine_mut(host).containers.get_mut(&id)
+    {
+        // With the labels of its image, it would look like a part of MKE.
+        container.spec.labels.clear();
+    }
+}
+
+fn data_of(world: &World, host: HostId) -> BTreeSet<Data> {
+    let engine = world.engine(host);
+    let volumes = engine.volumes.values();
+    let volumes = volumes.filter(|one| one.name == CANARY || one.name.starts_with(MSR_VOLUMES));
+    let volumes = volumes.map(|one| Data::Volume(one.name.clone(), one.created));
+    let container = engine.find(CANARY).map(|_| Data::Container);
+    volumes.chain(container).collect()
+}
+
+fn objects_of(world: &World, swarm: usize) -> BTreeSet<String> {
+    let state = world.swarm(swarm);
+    let canaries = [
+        state.find_service(CANARY).map(|_| "service"),
+        state.find_object(Kind::Config, CANARY).map(|_| "config"),
+    ];
+    let canaries = canaries.into_iter().flatten();
+    let canaries = canaries.map(|kind| format!("{kind} of a user"));
+    canaries.chain(kubernetes::objects(world, swarm)).collect()
+}
+
+fn mke_id(world: &World, swarm: usize) -> Option<String> {
+    let state = world.swarm(swarm).find_object(Kind::Config, MKE_STATE);
+    state.ok().map(|config| config.id)
+}

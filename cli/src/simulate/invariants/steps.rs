@@ -1,0 +1,135 @@
+//! Planned and started steps, and the losses that they declare.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use fleet::HostId;
+use fleet::world::World;
+use phase::{Disruption, LossKind, PlanReport, PlannedStep};
+
+use super::apply::Layout;
+use super::inventory::{Replica, replicas};
+use super::{Invariant, Violations};
+
+/// The steps of a run.
+#[derive(Default)]
+pub(super) struct Steps {
+    /// What the displayed plans permit, by phase and target.
+    shown: BTreeMap<(String, String), Permission>,
+    /// The latest step on each host.
+    latest: BTreeMap<HostId, Started>,
+    /// The hooks that are running, by phase and host.
+    hooks: BTreeSet<(String, String)>,
+    /// The declared losses of the steps that have started: kind and target.
+    losses: BTreeSet<(LossKind, Target)>,
+}
+
+#[derive(Default, Clone)]
+struct Permission {
+    disruption: Disruption,
+    losses: BTreeSet<LossKind>,
+    has_outage: bool,
+}
+
+/// What a step changes.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Target {
+    Cluster,
+    Host(HostId),
+    Node(String),
+}
+
+/// A step that has started.
+#[derive(Clone)]
+pub(super) struct Started {
+    /// When, as time since the start of the fleet.
+    pub(super) at: Duration,
+    /// Whether it runs commands of the user.
+    pub(super) is_hook: bool,
+    /// Whether the plan announces the loss of a majority.
+    pub(super) has_outage: bool,
+    /// The replicas of MSR at that time, if the host has one.
+    pub(super) replicas: Vec<Replica>,
+}
+
+impl Steps {
+    pub(super) fn show(&mut self, plan: &PlanReport) {
+        for step in &plan.steps {
+            let key = (step.phase.clone(), step.target.clone());
+            let known = self.shown.entry(key).or_default();
+            known.disruption = known.disruption.max(step.disruption);
+            known
+                .losses
+                .extend(step.losses.iter().map(|loss| loss.kind));
+            known.has_outage |= step.outage.is_some();
+        }
+    }
+
+    pub(super) fn start(
+        &mut self,
+        step: &PlannedStep,
+        world: &World,
+        layout: Option<&Layout>,
+        now: Duration,
+        violations: &mut Violations,
+    ) {
+        let key = (step.phase.clone(), step.target.clone());
+        let shown = self.shown.get(&key).cloned();
+        let shown = shown.filter(|shown| step.disruption <= shown.disruption);
+        if shown.is_none() {
+            let what = format!("no plan showed this step for {}: {}", step.host, step.what);
+            violations.add(Invariant::Plan, what);
+        }
+        let (shown, Some(layout)) = (shown.unwrap_or_default(), layout) else {
+            return;
+        };
+        let is_hook = step.disruption == Disruption::None;
+        if is_hook {
+            self.hooks.insert((step.phase.clone(), step.host.clone()));
+        }
+        let names = std::iter::once(&step.host).chain(&step.also);
+        let hosts: Vec<HostId> = names
+            .filter_map(|name| layout.hosts.get(name).copied())
+            .collect();
+        for host in &hosts {
+            let started = Started {
+                at: now,
+                is_hook,
+                has_outage: shown.has_outage,
+                replicas: replicas(world, *host),
+            };
+            self.latest.insert(*host, started);
+        }
+        let targets = match step.target.strip_prefix("node:") {
+            Some(node) => vec![Target::Node(node.to_owned())],
+            None if step.target == "cluster" => vec![Target::Cluster],
+            None => hosts.into_iter().map(Target::Host).collect(),
+        };
+        for kind in shown.losses {
+            let losses = targets.iter().map(|target| (kind, target.clone()));
+            self.losses.extend(losses);
+        }
+    }
+
+    pub(super) fn finish(&mut self, phase: &str, host: &str) {
+        self.hooks.remove(&(phase.to_owned(), host.to_owned()));
+    }
+
+    pub(super) fn latest_on(&self, host: HostId) -> Option<&Started> {
+        self.latest.get(&host)
+    }
+
+    pub(super) fn is_hook_running(&self) -> bool {
+        !self.hooks.is_empty()
+    }
+
+    /// Returns whether a step has declared a loss of this kind.
+    pub(super) fn declares(&self, kind: LossKind) -> bool {
+        self.losses.iter().any(|(declared, _)| *declared == kind)
+    }
+
+    /// Returns whether a step has declared a loss of this kind for a target.
+    pub(super) fn declares_for(&self, kind: LossKind, target: Target) -> bool {
+        self.losses.contains(&(kind, target))
+    }
+}

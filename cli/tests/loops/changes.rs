@@ -1,0 +1,287 @@
+//! One trial of a running cluster. Its seed draws three things independently: a start state, one to three changes of the
+//! configuration, and a fault.
+//!
+//! Every run has to keep the invariants. Without a fault, `apply` succeeds at the first try, or refuses before any change.
+//! It may refuse only a damaged cluster, or a change that is not legal.
+
+use std::fmt;
+
+use fleet::build::HostSpec;
+use fleet::daemon::mke::kubernetes::{Budget, Kind, Limit, Workload};
+use fleet::scenario::{self, Place};
+use fleet::{Fleet, HostId};
+use rand::rngs::SmallRng;
+use rand::seq::IndexedRandom as _;
+use rand::{Rng as _, SeedableRng as _};
+use serde_json::Value;
+
+use crate::cluster::{self, EPOCH, Ran, in_its_own_time, settle};
+use crate::draft::{BALANCER, Draft, Machine};
+use crate::event::{self, Event};
+use crate::mutation::{self, MIRROR, NEWER_CHANNEL, PROXY, REGISTRY};
+use crate::trial::{TRIES, check_always, must_succeed};
+
+/// The state of the cluster before the change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Start {
+    Healthy,
+    /// A manager has no power.
+    Dead,
+    /// The engine of a manager was stopped.
+    Stopped,
+    /// A host was reinstalled; its old node is still in the swarm.
+    Wiped,
+}
+
+struct Trial {
+    seed: u64,
+    /// The configuration that is installed first.
+    before: String,
+    /// How many of the machines it has.
+    installed: usize,
+    leader: HostId,
+    start: Start,
+    damaged: HostId,
+    draft: Draft,
+    changes: Vec<String>,
+    event: Event,
+    /// The host and the number of the command at which the event happens.
+    place: (HostId, u64),
+}
+
+/// Runs the trial of a seed.
+pub(crate) fn run(seed: u64) -> Result<(), String> {
+    in_its_own_time(async {
+        let (trial, fleet) = Trial::draw(seed);
+        let result = trial.run(&fleet).await;
+        result.map_err(|why| format!("{trial}\n{why}\nagain: ./dev simulate --seed {seed}"))
+    })
+}
+
+impl Trial {
+    fn draw(seed: u64) -> (Self, Fleet) {
+        let mut seeds = SmallRng::seed_from_u64(seed);
+        let [shape, mut state, mut faults] = [(); 3].map(|()| SmallRng::from_rng(&mut seeds));
+        let mut draft = Draft::new(shape);
+        let (before, installed) = (draft.document.to_string(), draft.machines.len());
+        // The managers are the first machines.
+        let managers = draft.count("manager");
+        let leader = HostId(state.random_range(0..managers));
+        let damage = [Start::Dead, Start::Stopped, Start::Wiped];
+        let start = match state.random_bool(0.5) {
+            true => Start::Healthy,
+            false => *damage.choose(&mut state).unwrap(),
+        };
+        let candidates = if start == Start::Wiped {
+            installed
+        } else {
+            managers
+        };
+        let damaged = HostId(state.random_range(0..candidates));
+        if start != Start::Healthy {
+            draft.damaged = Some(draft.machines[damaged.0].address.clone());
+        }
+        let count = draft.rng.random_range(1..=3);
+        let changes = (0..count).map(|_| mutation::mutate(&mut draft)).collect();
+        // A cluster is found only through a manager that stays, and a registry is joined only through a replica.
+        for role in ["manager", "msr"] {
+            let old = draft.machines[..installed]
+                .iter()
+                .filter(|one| one.role == role);
+            let kept: Vec<bool> = old.map(|one| draft.lists(one)).collect();
+            draft.may_be_refused |= !kept.is_empty() && !kept.contains(&true);
+        }
+        let fleet = fleet_of(seed, &draft.machines);
+        let (event, place) = draw_fault(&mut faults, &fleet, &draft.machines);
+        let trial = Self {
+            seed,
+            before,
+            installed,
+            leader,
+            start,
+            damaged,
+            draft,
+            changes,
+            event,
+            place,
+        };
+        (trial, fleet)
+    }
+
+    async fn run(&self, fleet: &Fleet) -> Result<(), String> {
+        self.prepare(fleet).await?;
+        let signals = self.event.prepare(fleet, self.place);
+        let mut ran = self.apply(fleet, signals).await?;
+        let may_be_refused = self.start != Start::Healthy || self.draft.may_be_refused;
+        if self.event == Event::Nothing {
+            return match may_be_refused && (is_refusal(&ran) || is_denied(&ran)) {
+                true => Ok(()),
+                false => must_succeed(&ran),
+            };
+        }
+        event::end_faults(fleet).await;
+        for _ in 0..TRIES {
+            ran = self.apply(fleet, None).await?;
+            if ran.status == 0 || may_be_refused && (is_refusal(&ran) || is_denied(&ran)) {
+                return Ok(());
+            }
+            settle().await;
+        }
+        must_succeed(&ran)
+    }
+
+    async fn apply(&self, fleet: &Fleet, signals: event::Signals) -> Result<Ran, String> {
+        let config = self.draft.document.to_string();
+        let ran = cluster::run(fleet, config, &["apply"], signals).await?;
+        check_always(fleet, &ran).map(|()| ran)
+    }
+
+    /// Installs the cluster, and brings it into its start state.
+    async fn prepare(&self, fleet: &Fleet) -> Result<(), String> {
+        let run = async |words: &[&str]| {
+            must_succeed(&cluster::run(fleet, self.before.clone(), words, None).await?)
+        };
+        run(&["apply"]).await?;
+        settle().await;
+        // With a wiped worker, a second pod may have nowhere to go, and would rightly block the drain.
+        let workload = Workload {
+            replicas: if self.start == Start::Wiped { 1 } else { 2 },
+            ..Workload::new(Kind::ReplicaSet, "web")
+        };
+        fleet.run_pods(
+            &workload,
+            Some(&Budget::new("web", Limit::MaxUnavailable(1))),
+        );
+        fleet.kubernetes(self.leader, |_| ());
+        fleet.world(|world| {
+            let node = world.engine(self.leader).membership.clone().unwrap().node;
+            world.swarm_mut(0).leader = Some(node);
+        });
+        let machine = &self.draft.machines[self.damaged.0];
+        match self.start {
+            Start::Healthy => {}
+            Start::Dead => fleet.power_off(self.damaged),
+            Start::Stopped => {
+                let stop = "systemctl stop docker.socket docker.service";
+                run(&[
+                    "exec",
+                    "--target",
+                    &machine.address,
+                    "--sudo",
+                    "sh",
+                    "-c",
+                    stop,
+                ])
+                .await?;
+            }
+            Start::Wiped => {
+                fleet.power_off(self.damaged);
+                let spare = hosts::fleet(self.seed + 1, EPOCH);
+                spare.add_host(&spec_of(machine)).unwrap();
+                let fresh = spare.world(|world| world.hosts.remove(0));
+                fleet.world(|world| world.hosts[self.damaged.0] = fresh);
+            }
+        }
+        // The load balancer prefers the managers that will work throughout.
+        let machines = self.draft.machines.iter().enumerate();
+        let mut managers: Vec<_> = machines.filter(|(_, one)| one.role == "manager").collect();
+        let is_damaged = |one: &Machine| self.draft.damaged.as_ref() == Some(&one.address);
+        managers.sort_by_key(|(_, one)| is_damaged(one) || !self.draft.lists(one));
+        fleet.balance(
+            BALANCER,
+            managers.iter().map(|(index, _)| HostId(*index)).collect(),
+        );
+        settle().await;
+        fleet.forget_counts();
+        Ok(())
+    }
+}
+
+/// Returns whether a run has ended with an error before the first step of its last plan.
+fn is_refusal(ran: &Ran) -> bool {
+    let mut has_begun = false;
+    let mut plans_again = false;
+    for line in ran.told.lines() {
+        let event: Value = serde_json::from_str(line).unwrap();
+        match event["event"].as_str().unwrap() {
+            "planned" => plans_again = event["plan"]["plan_again"].is_string(),
+            "step-started" => has_begun |= !plans_again,
+            "step-finished" => has_begun |= event["ok"] == false,
+            _ => {}
+        }
+    }
+    ran.status != 0 && !has_begun
+}
+
+/// Returns whether MKE has rejected changed credentials. A run learns that only at the first step that needs them.
+fn is_denied(ran: &Ran) -> bool {
+    ran.printed.contains("MKE does not accept the password")
+}
+
+fn spec_of(machine: &Machine) -> HostSpec {
+    HostSpec::new(&machine.name, machine.address.parse().unwrap())
+}
+
+/// Returns bare hosts, with all sites that a mutation can name.
+fn fleet_of(seed: u64, machines: &[Machine]) -> Fleet {
+    let fleet = hosts::fleet(seed, EPOCH);
+    let mut managers = Vec::new();
+    for machine in machines {
+        let host = fleet.add_host(&spec_of(machine)).unwrap();
+        managers.extend((machine.role == "manager").then_some(host));
+    }
+    fleet.add_archive();
+    for repository in [config::REPO_URL, MIRROR] {
+        fleet.add_engine_repository(repository, "stable-25.0");
+        fleet.add_engine_repository(repository, NEWER_CHANNEL);
+    }
+    fleet.add_registry("docker.io");
+    fleet.add_registry(REGISTRY);
+    fleet.add_proxy(PROXY);
+    fleet.balance(BALANCER, managers);
+    fleet
+}
+
+/// Draws a fault for half of the trials. Early commands are more likely, because every run sends them.
+fn draw_fault(rng: &mut SmallRng, fleet: &Fleet, machines: &[Machine]) -> (Event, (HostId, u64)) {
+    let host = rng.random_range(0..machines.len());
+    let latest = *[8, 20, 50].choose(rng).unwrap();
+    let command = rng.random_range(1..=latest);
+    let mut others: Vec<String> = machines.iter().map(|one| one.name.clone()).collect();
+    let place = Place {
+        host: others.remove(host),
+        command,
+    };
+    let event = match rng.random_range(0..20) {
+        0..10 => Event::Nothing,
+        10 => Event::Abort(rng.random_range(1..=2)),
+        _ => Event::Strike(Box::new(scenario::draw(rng, fleet, place, &others))),
+    };
+    (event, (HostId(host), command))
+}
+
+impl fmt::Display for Trial {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let machines = &self.draft.machines;
+        let names = machines[..self.installed]
+            .iter()
+            .map(|one| one.name.as_str());
+        let names = names.collect::<Vec<_>>().join(" ");
+        let name = |host: HostId| &machines[host.0].name;
+        write!(
+            f,
+            "seed {}: {names}, led by {}",
+            self.seed,
+            name(self.leader)
+        )?;
+        if self.start != Start::Healthy {
+            write!(f, "; {:?}: {}", self.start, name(self.damaged))?;
+        }
+        writeln!(f, "\nchanges: {}", self.changes.join("; "))?;
+        f.write_str(
+            self.event
+                .scenario(name(self.place.0), self.place.1)
+                .trim_end(),
+        )
+    }
+}

@@ -1,0 +1,226 @@
+//! The judge notices each broken invariant. The tests play a careless run: they send its events, and change the hosts.
+
+use std::time::Duration;
+
+use cli::simulate::invariants::Judge;
+use cli::world::Capture;
+use fleet::fault::Blow;
+use fleet::{Fleet, HostId};
+use phase::{Emitter, Ending, Event};
+use serde_json::{Value, json};
+
+use crate::cluster::{self, EPOCH, in_its_own_time, settle};
+use crate::trial::must_succeed;
+
+const STOP: &str = "systemctl stop docker.socket docker.service";
+
+/// The hosts: each has the address `10.0.0.<position + 1>`.
+const HOSTS: [(&str, &str); 8] = [
+    ("m1", "manager"),
+    ("m2", "manager"),
+    ("m3", "manager"),
+    ("w1", "worker"),
+    ("w2", "worker"),
+    ("r1", "msr"),
+    ("r2", "msr"),
+    ("r3", "msr"),
+];
+
+struct Run {
+    fleet: Fleet,
+    config: String,
+    events: Emitter,
+}
+
+/// Installs the first `count` hosts, plays a run that ends with `ending`, and returns its violations.
+fn judge(count: usize, ending: Ending, play: impl AsyncFnOnce(&Run)) -> Vec<String> {
+    in_its_own_time(async {
+        let hosts = HOSTS[..count]
+            .iter()
+            .zip(1..)
+            .map(|((name, role), number)| {
+                let ssh = json!({"address": format!("10.0.0.{number}"), "user": "ubuntu"});
+                json!({"name": name, "role": role, "ssh": ssh})
+            });
+        let mut document = json!({
+            "apiVersion": "launchpad.mirantis.com/mke/v1.6",
+            "kind": "mke",
+            "spec": {
+                "hosts": hosts.collect::<Vec<Value>>(),
+                "mcr": {"channel": "stable-25.0"},
+                "mke": {"version": "3.8.8", "adminUsername": "admin", "adminPassword": "password"},
+            },
+        });
+        if count > 5 {
+            document["spec"]["msr"] = json!({"version": "2.9.28", "replicaIDs": "sequential"});
+        }
+        let config = document.to_string();
+        let fleet = hosts::fleet(1, EPOCH);
+        for ((name, _), number) in HOSTS[..count].iter().zip(1..) {
+            let spec = fleet::build::HostSpec::new(name, [10, 0, 0, number].into());
+            fleet.add_host(&spec).unwrap();
+        }
+        fleet.add_archive();
+        fleet.add_engine_repository(config::REPO_URL, "stable-25.0");
+        fleet.add_registry("docker.io");
+        let installed = cluster::run(&fleet, config.clone(), &["apply"], None).await;
+        must_succeed(&installed.unwrap()).unwrap();
+        settle().await;
+        let mut world = cluster::world(&fleet, config.clone(), &Capture::default(), None);
+        let words = ["launchpad", "apply", "-c", "-"].map(Into::into);
+        let judge = Judge::attach(&fleet, &mut world, &words).await;
+        let run = Run {
+            fleet,
+            config,
+            events: Emitter::new(world.listeners),
+        };
+        play(&run).await;
+        run.events.emit(Event::RunFinished {
+            ending,
+            steps_done: 0,
+            excluded: Vec::new(),
+            duration_ms: 0,
+        });
+        let violations = judge.verdict().await;
+        violations.iter().map(ToString::to_string).collect()
+    })
+}
+
+fn step(host: &str) -> Value {
+    json!({
+        "phase": "toy", "host": host, "target": format!("host:{host}"), "what": "play", "why": "",
+        "disruption": "restart", "change": null, "predicts": [],
+    })
+}
+
+fn with(mut step: Value, key: &str, value: Value) -> Value {
+    step[key] = value;
+    step
+}
+
+impl Run {
+    fn emit(&self, event: Value) {
+        self.events.emit(serde_json::from_value(event).unwrap());
+    }
+
+    /// Shows a plan with a step, and starts it.
+    fn start(&self, step: &Value) {
+        self.emit(json!({"event": "planned", "plan": {"steps": [step], "skipped": []}}));
+        self.emit(json!({"event": "step-started", "step": step}));
+    }
+
+    async fn exec(&self, host: &str, script: &str) {
+        let words = ["exec", "--target", host, "--sudo", "sh", "-c", script];
+        let ran = cluster::run(&self.fleet, self.config.clone(), &words, None).await;
+        must_succeed(&ran.unwrap()).unwrap();
+    }
+
+    /// Runs a script as a planned step that declares nothing.
+    async fn step(&self, host: &str, script: &str) {
+        self.start(&step(host));
+        self.exec(host, script).await;
+    }
+}
+
+#[test]
+fn a_replaced_swarm_breaks_identity_and_data() {
+    let found = judge(1, Ending::Failed, async |run| {
+        let script = "docker swarm leave --force && docker swarm init && docker rm canary";
+        run.start(&with(
+            step("m1"),
+            "outage",
+            json!("the only manager restarts"),
+        ));
+        run.exec("m1", script).await;
+    });
+
+    assert_eq!(
+        found,
+        [
+            "identity: m1 has lost its node id",
+            "identity: the node of m1 was removed from the swarm",
+            "identity: the run created a new swarm, although the cluster had one",
+            "data: m1 has lost a user's container",
+        ]
+    );
+}
+
+#[test]
+fn only_a_declared_loss_may_remove_data() {
+    let found = judge(2, Ending::Failed, async |run| {
+        run.step("m1", "docker volume rm canary && docker config rm canary")
+            .await;
+        let losses = json!([{"kind": "data", "what": "a volume"}]);
+        run.start(&with(step("m2"), "losses", losses));
+        run.exec("m2", "docker volume rm canary").await;
+    });
+
+    let expected = [
+        "data: m1 has lost a user's volume",
+        "data: the config of a user is gone",
+    ];
+    assert_eq!(found, expected);
+}
+
+#[test]
+fn a_fault_before_the_step_does_not_excuse_a_lost_majority() {
+    let found = judge(3, Ending::Failed, async |run| {
+        run.step("m1", "true").await;
+        run.fleet.strike(HostId(2), Blow::PowerOff(None)).await;
+        tokio::time::sleep(Duration::from_secs(30)).await;
+        run.step("m2", STOP).await;
+    });
+
+    assert_eq!(
+        found,
+        ["majority: stopping m2 left 1 of 3 managers running"]
+    );
+}
+
+#[test]
+fn a_fault_during_the_step_excuses_a_lost_majority() {
+    let found = judge(3, Ending::Failed, async |run| {
+        run.start(&step("m2"));
+        run.fleet.strike(HostId(2), Blow::PowerOff(None)).await;
+        tokio::time::sleep(Duration::from_secs(30)).await;
+        run.exec("m2", STOP).await;
+    });
+
+    assert_eq!(found, [""; 0]);
+}
+
+#[test]
+fn replicas_keep_their_majority_and_workers_their_window() {
+    let found = judge(8, Ending::Failed, async |run| {
+        run.step("m1", "docker node update --availability drain w1")
+            .await;
+        for host in ["w2", "r1", "r2"] {
+            run.step(host, STOP).await;
+        }
+    });
+
+    assert_eq!(
+        found,
+        [
+            "majority: stopping r2 left 1 of 3 replicas of MSR running",
+            "availability: 2 workers were unavailable at once; the limit is 1",
+            "availability: w1 was left with availability `drain`",
+        ]
+    );
+}
+
+#[test]
+fn a_step_needs_a_plan_and_success_needs_an_empty_next_plan() {
+    let found = judge(4, Ending::Done, async |run| {
+        run.emit(json!({"event": "step-started", "step": step("w1")}));
+        let script = "docker node update --label-rm com.mirantis.launchpad.managed w1";
+        run.exec("m1", script).await;
+    });
+
+    assert_eq!(found.len(), 2, "{found:#?}");
+    assert_eq!(found[0], "plan: no plan showed this step for w1: play");
+    assert!(
+        found[1].starts_with("convergence: the next plan has a step"),
+        "{found:#?}"
+    );
+}
