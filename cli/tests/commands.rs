@@ -5,12 +5,13 @@
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
-use std::io::Cursor;
+use std::io::{Cursor, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use cli::simulate::invariants::Judge;
 use cli::simulate::rehearsal::{self, Setting};
 use cli::world::{Ask, Capture, Stream};
 use fleet::build::HostSpec;
@@ -34,6 +35,10 @@ mod check;
 mod cleanups;
 #[path = "commands/client_config.rs"]
 mod client_config;
+#[path = "commands/cluster_name.rs"]
+mod cluster_name;
+#[path = "commands/damaged.rs"]
+mod damaged;
 #[path = "commands/describe.rs"]
 mod describe;
 #[path = "commands/disks.rs"]
@@ -50,6 +55,8 @@ mod failed_queries;
 mod images;
 #[path = "commands/init.rs"]
 mod init;
+#[path = "commands/losses.rs"]
+mod losses;
 #[path = "commands/migrate.rs"]
 mod migrate;
 #[path = "commands/msr.rs"]
@@ -66,6 +73,8 @@ mod notify;
 mod only;
 #[path = "commands/packages.rs"]
 mod packages;
+#[path = "commands/pinned.rs"]
+mod pinned;
 #[path = "commands/ports.rs"]
 mod ports;
 #[path = "commands/registries.rs"]
@@ -80,6 +89,8 @@ mod runs;
 mod secret_files;
 #[path = "commands/settings.rs"]
 mod settings;
+#[path = "commands/site.rs"]
+mod site;
 #[path = "commands/support_bundle.rs"]
 mod support_bundle;
 #[path = "commands/unread.rs"]
@@ -159,6 +170,8 @@ struct Ran {
     status: u8,
     stdout: String,
     stderr: String,
+    /// The questions on the terminal.
+    asked: String,
     home: tempfile::TempDir,
 }
 
@@ -218,15 +231,16 @@ struct Given {
 /// What ends the input of a terminal.
 const END: &str = "\u{4}";
 
-/// Types the same at each question.
-struct Typed(&'static str);
+/// Types the same at each question, and keeps the questions.
+struct Typed(&'static str, Capture);
 
 impl Ask for Typed {
     fn secret(&self, _: &str) -> std::io::Result<Option<SecretString>> {
         Ok(Some(self.0.into()))
     }
 
-    fn line(&self, _: &str) -> std::io::Result<Option<String>> {
+    fn line(&self, question: &str) -> std::io::Result<Option<String>> {
+        self.1.clone().write_all(question.as_bytes())?;
         Ok((self.0 != END).then(|| self.0.to_owned()))
     }
 }
@@ -247,7 +261,8 @@ async fn on_all(hosts: &Fleet, script: &str) -> String {
     ran.stdout
 }
 
-/// Runs a command as on a machine of its own: with files, and without the marks of a rehearsal.
+/// Runs a command as on a machine of its own: with files, and without the marks of a rehearsal. Fails the test if
+/// the command breaks an invariant.
 async fn run_words(fleet: &Fleet, config: &str, words: &[&str], given: Given) -> Ran {
     let home = given.home.unwrap_or_else(|| tempfile::tempdir().unwrap());
     let (stdout, stderr) = (Capture::default(), Capture::default());
@@ -268,16 +283,21 @@ async fn run_words(fleet: &Fleet, config: &str, words: &[&str], given: Given) ->
     let mut world = rehearsal::world(fleet, setting);
     world.stdin = Box::new(Cursor::new(given.stdin));
     world.is_rehearsal = false;
+    let asked = Capture::default();
     if let Some(answer) = given.answer {
-        world.ask = Arc::new(Typed(answer));
+        world.ask = Arc::new(Typed(answer, asked.clone()));
     }
     let words = std::iter::once("launchpad").chain(words.iter().copied());
     let words: Vec<OsString> = words.map(Into::into).collect();
+    let judge = Judge::attach(fleet, &mut world, &words).await;
     let status = cli::run(world, words).await;
+    let violations = judge.verdict().await;
+    assert!(violations.is_empty(), "{violations:#?}\n{}", stderr.text());
     Ran {
         status,
         stdout: stdout.text(),
         stderr: stderr.text(),
+        asked: asked.text(),
         home,
     }
 }

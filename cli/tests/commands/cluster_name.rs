@@ -1,0 +1,53 @@
+//! The recorded name keeps the configuration of one cluster from destroying another.
+
+use crate::site::{Site, assert_has};
+
+const LABEL: &str = "com.mirantis.launchpad.cluster";
+
+async fn assert_name(site: &Site, manager: &str, name: &str) {
+    let labels = "docker node inspect --format '{{json .Spec.Labels}}' self";
+    let script = format!("{labels} | grep -qF '\"{LABEL}\":\"{name}\"'");
+    site.on(manager, &script).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn another_name_removes_nothing() {
+    let mut site = Site::installed(&["m1", "w1"], &[]).await;
+    (site.name, site.cluster) = ("other", "prune: true");
+    site.hosts.remove("w1");
+
+    for command in ["apply", "apply --rename", "reset --force"] {
+        site.expect_refusal(command, "belong to the cluster `toy`")
+            .await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn other_changes_warn_and_only_a_rename_changes_the_name() {
+    let mut site = Site::installed(&["m1"], &["m2"]).await;
+    site.name = "other";
+    site.hosts.insert("m2", "");
+
+    let warned = site.expect("apply", 0).await;
+    assert_has(&warned.stderr, "belong to the cluster `toy`");
+    assert_name(&site, "m2", "toy").await;
+
+    site.expect("apply --rename", 0).await;
+    for manager in ["m1", "m2"] {
+        assert_name(&site, manager, "other").await;
+    }
+    site.expect("plan --rename", 0).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_missing_name_is_recorded_with_the_next_change() {
+    let mut site = Site::installed(&["m1"], &[]).await;
+    let remove = format!("docker node update --label-rm {LABEL} m1");
+    site.on("m1", &remove).await;
+
+    site.expect("plan", 0).await;
+    site.hosts.insert("m1", "environment: {SITE: east}");
+    site.expect("apply", 0).await;
+
+    assert_name(&site, "m1", "toy").await;
+}

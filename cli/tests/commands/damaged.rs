@@ -1,0 +1,171 @@
+//! A damaged cluster is repaired first, or refused before any change. The harness checks the invariants of each run.
+
+use crate::site::{Site, assert_has, settle};
+
+const MANAGERS: [&str; 3] = ["m1", "m2", "m3"];
+const STOP: &str = "systemctl stop docker.socket docker.service";
+const IS_UPGRADED: &str = "docker version --format '{{.Server.Version}}' | grep -q ^26";
+
+/// Returns three managers, of which `m3` is lost and not in the configuration, and newer engines to install.
+async fn with_lost_manager() -> Site {
+    let mut site = Site::installed(&MANAGERS, &["m4"]).await;
+    site.fleet.power_off(site.id("m3"));
+    settle().await;
+    site.hosts.remove("m3");
+    site.channel = "stable-26.1";
+    site
+}
+
+#[tokio::test(start_paused = true)]
+async fn engines_are_not_restarted_beside_a_lost_manager() {
+    let mut site = with_lost_manager().await;
+
+    for command in ["plan", "apply"] {
+        let reason = "only 1 of 3 managers would be available, and a quorum needs 2 (down: m3)";
+        site.expect_refusal(command, reason).await;
+    }
+    // A swarm that shrinks to two during the run is not exempt.
+    site.cluster = "prune: true";
+    site.expect_refusal("apply", "only 1 of 2 managers").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lost_manager_is_replaced_before_engines_are_upgraded() {
+    let mut site = with_lost_manager().await;
+    site.hosts.insert("m4", "");
+    site.cluster = "prune: true";
+    // The new release of MKE needs the new engines first, and the new manager needs that release.
+    site.mke = "3.8.12";
+    site.expect_refusal("apply", "only 1 of 2 managers").await;
+    site.mke = "3.8.8";
+
+    site.expect("apply", 0).await;
+
+    site.assert_nodes("m1 m2 m4").await;
+    site.on("m1", IS_UPGRADED).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stopped_engine_is_started_by_a_first_plan_and_upgraded_by_a_second() {
+    let mut site = Site::installed(&MANAGERS, &[]).await;
+    site.on("m2", STOP).await;
+    settle().await;
+    site.channel = "stable-26.1";
+
+    let plan = site.expect("plan", 3).await;
+    let ran = site.expect("apply", 0).await;
+
+    assert_has(&plan.stdout, "plan again: the engine does not run on m2");
+    assert!(!plan.stdout.contains("upgrade MCR"), "{}", plan.stdout);
+    assert_has(&ran.stderr, "New plan: 3 hosts change");
+    site.on("m2", IS_UPGRADED).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn managers_with_autolock_are_not_restarted() {
+    let mut site = Site::installed(&MANAGERS, &[]).await;
+    site.on("m1", "docker swarm update --autolock=true").await;
+    site.channel = "stable-26.1";
+
+    site.expect_refusal("apply", "autolock enabled").await;
+    site.on("m1", "docker swarm update --autolock=false").await;
+    site.expect("apply", 0).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_locked_manager_is_refused() {
+    let mut site = Site::installed(&MANAGERS, &[]).await;
+    let lock = "docker swarm update --autolock=true && systemctl restart docker";
+    site.on("m2", lock).await;
+    settle().await;
+    site.channel = "stable-26.1";
+
+    let refused = site.expect_refusal("apply", "docker swarm unlock").await;
+
+    assert!(!refused.stderr.contains("prune"), "{}", refused.stderr);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_wiped_manager_joins_only_after_its_old_node_is_removed() {
+    let mut site = Site::installed(&MANAGERS, &[]).await;
+    site.wipe("m2").await;
+
+    let reason = "its old manager node `m2` is still in the swarm";
+    site.expect_refusal("apply", reason).await;
+    site.cluster = "prune: true";
+    site.expect_refusal("apply --only m2", "run without `--only`")
+        .await;
+    site.expect("apply", 0).await;
+
+    site.assert_nodes("m1 m2 m3").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_leader_is_removed_with_another_manager() {
+    let mut site = Site::installed(&MANAGERS, &[]).await;
+    site.make_leader("m3");
+    site.hosts.retain(|name, _| *name == "m1");
+    site.cluster = "prune: true";
+
+    site.expect("apply", 0).await;
+
+    site.assert_nodes("m1").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lost_replica_is_replaced_before_engines_are_upgraded() {
+    let mut site = Site::installed(&["m1", "r1", "r2", "r3"], &[]).await;
+    site.wipe("r1").await;
+    site.channel = "stable-26.1";
+    let reason = "its old worker node `r1` is still in the swarm";
+    site.expect_refusal("apply", reason).await;
+    site.cluster = "prune: true";
+
+    site.expect("apply", 0).await;
+
+    let (_, healthy, all) = crate::msr::status(&site.fleet, &site.config()).await;
+    assert_eq!((healthy, all), (3, 3));
+    site.on("r2", IS_UPGRADED).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_healthy_replica_is_removed_after_the_upgrade_of_msr() {
+    let mut site = Site::installed(&["m1", "r1", "r2", "r3"], &["r4"]).await;
+    site.hosts.remove("r3");
+    site.hosts.insert("r4", "");
+    (site.msr, site.cluster) = ("2.9.28", "prune: true");
+
+    site.expect("apply", 0).await;
+
+    let status = crate::msr::status(&site.fleet, &site.config()).await;
+    assert_eq!(status, ("2.9.28".to_owned(), 3, 3));
+}
+
+#[tokio::test(start_paused = true)]
+async fn stopped_engines_of_most_replicas_are_started() {
+    let site = Site::installed(&["m1", "r1", "r2", "r3"], &[]).await;
+    for host in ["r2", "r3"] {
+        site.on(host, STOP).await;
+    }
+    settle().await;
+
+    site.expect("apply", 0).await;
+
+    let (_, healthy, all) = crate::msr::status(&site.fleet, &site.config()).await;
+    assert_eq!((healthy, all), (3, 3));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replica_that_a_reset_has_left_does_not_pass_for_a_new_registry() {
+    let site = Site::installed(&["m1", "r1"], &[]).await;
+    site.on("r1", STOP).await;
+    site.expect("reset --force", 1).await;
+
+    let stopped = site.expect("apply", 1).await;
+
+    assert_has(&stopped.stderr, "of an earlier MSR");
+    let remove = "docker rm -f $(docker ps -aq --filter name=dtr-) && \
+                  docker volume rm $(docker volume ls -q --filter name=dtr-)";
+    site.on("r1", remove).await;
+    site.expect("apply", 0).await;
+}

@@ -1,0 +1,162 @@
+//! An installed cluster of named hosts, whose configuration a test changes.
+
+use super::*;
+
+/// Simulated hosts, and the configuration of the next command.
+pub(crate) struct Site {
+    pub(crate) fleet: Fleet,
+    /// The names of all hosts, in the order of the fleet. The first letter gives the role: `m`, `w` or `r`.
+    names: Vec<&'static str>,
+    /// The hosts of the configuration, with more keys for each.
+    pub(crate) hosts: BTreeMap<&'static str, &'static str>,
+    pub(crate) name: &'static str,
+    pub(crate) channel: &'static str,
+    pub(crate) mke: &'static str,
+    pub(crate) msr: &'static str,
+    /// The keys of `spec.cluster`.
+    pub(crate) cluster: &'static str,
+}
+
+impl Site {
+    /// Installs a cluster on some hosts, and leaves the `spare` ones bare.
+    pub(crate) async fn installed(names: &[&'static str], spare: &[&'static str]) -> Self {
+        let site = Self {
+            fleet: nobody(),
+            names: [names, spare].concat(),
+            hosts: names.iter().map(|name| (*name, "")).collect(),
+            name: "toy",
+            channel: "stable-25.0",
+            mke: "3.8.8",
+            msr: "2.9.27",
+            cluster: "",
+        };
+        for name in &site.names {
+            site.fleet.add_host(&spec(name)).unwrap();
+        }
+        site.fleet.add_archive();
+        for channel in ["stable-25.0", "stable-26.1"] {
+            site.fleet.add_engine_repository(config::REPO_URL, channel);
+        }
+        site.fleet.add_registry("docker.io");
+        site.expect("apply", 0).await;
+        settle().await;
+        site
+    }
+
+    pub(crate) fn config(&self) -> String {
+        let host = |(name, more): (&&str, &&str)| {
+            let (role, address) = place(name);
+            let address = std::net::IpAddr::from(address);
+            format!(
+                "{{name: {name}, role: {role}, ssh: {{address: {address}, user: lab}}, {more}}}"
+            )
+        };
+        let hosts: Vec<String> = self.hosts.iter().map(host).collect();
+        let has_msr = self.hosts.keys().any(|name| name.starts_with('r'));
+        let msr = has_msr.then(|| format!("msr: {{version: {}}}", self.msr));
+        let msr = msr.unwrap_or_default();
+        let Self {
+            name,
+            channel,
+            mke,
+            cluster,
+            ..
+        } = self;
+        format!(
+            "apiVersion: launchpad.mirantis.com/mke/v1.6
+kind: mke
+metadata: {{name: {name}}}
+spec:
+  hosts: [{}]
+  mcr: {{channel: {channel}}}
+  mke: {{version: {mke}, adminUsername: admin, adminPassword: {PASSWORD}, installFlags: [--san=10.77.1.1]}}
+  cluster: {{{cluster}}}
+  {msr}
+",
+            hosts.join(", ")
+        )
+    }
+
+    pub(crate) fn id(&self, name: &str) -> HostId {
+        HostId(self.names.iter().position(|one| *one == name).unwrap())
+    }
+
+    /// Runs a command that has to end with `status`.
+    pub(crate) async fn expect(&self, line: &str, status: u8) -> Ran {
+        self.expect_with(Given::default(), line, status).await
+    }
+
+    pub(crate) async fn expect_with(&self, given: Given, line: &str, status: u8) -> Ran {
+        self.fleet.forget_counts();
+        let words: Vec<&str> = line.split(' ').collect();
+        let ran = run_words(&self.fleet, &self.config(), &words, given).await;
+        assert_eq!(ran.status, status, "{line}: {}{}", ran.stdout, ran.stderr);
+        ran
+    }
+
+    /// Runs a command that has to fail for `reason` before any change.
+    pub(crate) async fn expect_refusal(&self, line: &str, reason: &str) -> Ran {
+        let ran = self.expect(line, 1).await;
+        assert_has(&ran.stderr, reason);
+        assert_eq!(sent(&self.fleet).1, 0, "{}", ran.stderr);
+        ran
+    }
+
+    /// Runs a script as root, which has to succeed.
+    pub(crate) async fn on(&self, name: &str, script: &str) {
+        let status = self.fleet.run_script(self.id(name), script).await;
+        assert_eq!(status, 0, "{name}: {script}");
+    }
+
+    /// Checks the nodes of the swarm, as the first manager sees them.
+    pub(crate) async fn assert_nodes(&self, names: &str) {
+        let list = "docker node ls --format '{{.Hostname}}' | sort | tr '\\n' ' '";
+        let manager = self.hosts.keys().next().unwrap();
+        self.on(manager, &format!("test \"$({list})\" = '{names} '"))
+            .await;
+    }
+
+    pub(crate) fn make_leader(&self, name: &str) {
+        self.fleet.world(|world| {
+            let node = world.engine(self.id(name)).membership.clone().unwrap().node;
+            world.swarm_mut(0).leader = Some(node);
+        });
+    }
+
+    /// Replaces a host with a bare one at the same address.
+    pub(crate) async fn wipe(&self, name: &str) {
+        self.fleet.power_off(self.id(name));
+        let spare = hosts::fleet(2, EPOCH);
+        spare.add_host(&spec(name)).unwrap();
+        let fresh = spare.world(|world| world.hosts.remove(0));
+        self.fleet
+            .world(|world| world.hosts[self.id(name).0] = fresh);
+        settle().await;
+    }
+}
+
+/// Returns the role and the address of a host.
+fn place(name: &str) -> (&'static str, [u8; 4]) {
+    let (role, first) = match &name[..1] {
+        "m" => ("manager", 0),
+        "w" => ("worker", 10),
+        _ => ("msr", 20),
+    };
+    (role, [10, 77, 1, first + name[1..].parse::<u8>().unwrap()])
+}
+
+fn spec(name: &str) -> HostSpec {
+    let mut spec = HostSpec::new(name, place(name).1.into());
+    "lab".clone_into(&mut spec.login);
+    spec
+}
+
+/// Gives the managers the time to notice a change.
+pub(crate) async fn settle() {
+    tokio::time::sleep(Duration::from_secs(60)).await;
+}
+
+#[track_caller]
+pub(crate) fn assert_has(text: &str, part: &str) {
+    assert!(text.contains(part), "`{part}` is not in:\n{text}");
+}
