@@ -54,6 +54,8 @@ pub(crate) struct Lab {
     pub(crate) images: Images,
     /// The running hosts, in the order they were started.
     pub(crate) hosts: Vec<Host>,
+    /// The hosts that a test case has destroyed.
+    pub(crate) lost: Vec<Host>,
     /// Keys, known hosts, home directory of this run.
     dir: PathBuf,
     /// The fingerprint of the key that signs the lab's packages in the vendor's place.
@@ -85,6 +87,7 @@ impl Lab {
             signer: images.keys.fingerprint()?,
             images,
             hosts: Vec::new(),
+            lost: Vec::new(),
             dir: dir.to_owned(),
         })
     }
@@ -126,6 +129,7 @@ impl Lab {
             signer: images.keys.fingerprint()?,
             images,
             hosts,
+            lost: Vec::new(),
             dir: dir.to_owned(),
         })
     }
@@ -160,11 +164,20 @@ impl Lab {
         Ok(())
     }
 
+    /// Destroys a host without telling its cluster.
+    pub(crate) async fn lose(&mut self, host: &Host) -> Result<()> {
+        host.remove().await?;
+        self.hosts.retain(|other| other.name != host.name);
+        self.lost.push(host.clone());
+        Ok(())
+    }
+
     /// Removes all hosts, so that others can be started under their names.
     pub(crate) async fn remove_hosts(&mut self) -> Result<()> {
         thaw().await;
         let removed = join_all(self.hosts.iter().map(Host::remove)).await;
         self.hosts.clear();
+        self.lost.clear();
         // New hosts on the same addresses have other keys.
         crate::cache::remove(&self.dir.join("known_hosts"))?;
         crate::cache::remove(&self.home())?;

@@ -13,6 +13,9 @@ use crate::lab::cluster::{self, SANS};
 /// The label of every node that Launchpad manages.
 const MANAGED: &str = "com.mirantis.launchpad.managed";
 
+/// The label of managers that holds the name of the cluster.
+const CLUSTER: &str = "com.mirantis.launchpad.cluster";
+
 /// How long the API may take after the last change of its nodes.
 const HEALTHY: Duration = Duration::from_secs(60);
 
@@ -25,6 +28,16 @@ pub(crate) async fn check(scene: &mut Scene, version: &str) -> Result<Trust> {
     let ca = check_hosts(scene, &hosts, "", version).await?;
     check_repositories(scene, &hosts, 1).await?;
     Ok(ca)
+}
+
+/// Checks the name of the cluster that every manager has recorded; workers have none.
+pub(crate) async fn check_name(scene: &mut Scene, name: Option<&str>) -> Result<()> {
+    for node in cluster::nodes(scene.lab.managers()[0]).await? {
+        let what = format!("label {CLUSTER} of {}", node.hostname);
+        let found = node.labels.get(CLUSTER).map(String::as_str);
+        scene.check_equal(&what, found, name.filter(|_| node.role == "manager"));
+    }
+    Ok(())
 }
 
 /// Checks how many repositories of the product each host has.
@@ -109,6 +122,10 @@ async fn check_nodes(scene: &mut Scene, hosts: &[Host], domain: &str, leader: &H
         let mut sans = node.labels.get(SANS).map(|sans| names(sans));
         if let Some(sans) = &mut sans {
             sans.remove(&node.hostname);
+            // Certificates keep the names that they have.
+            for lost in &scene.lab.lost {
+                sans.remove(&lost.ip.to_string());
+            }
         }
         let wanted = (node.role == "manager").then(|| addresses.clone());
         scene.check_equal(&format!("label {SANS} of {}", node.hostname), sans, wanted);

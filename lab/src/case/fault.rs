@@ -147,6 +147,38 @@ END
         moment: "after-engines",
         about: "a worker takes no work after the upgrade of its engine",
         sign: "the nodes of the swarm",
+        // Any other manager may be the lost one.
+        plant: |lab| Box::pin(on(lab, "m4", "docker node update --availability drain w2")),
+    },
+    Fault {
+        name: "volume-lost",
+        case: "upgrade",
+        moment: "after-data-root",
+        about: "a worker loses a volume",
+        sign: "the node id and the volume of w1",
+        plant: |lab| Box::pin(on(lab, "w1", "docker volume rm canary")),
+    },
+    Fault {
+        name: "majority-lost",
+        case: "upgrade",
+        moment: "manager-stopped",
+        about: "the running managers are restarted while the third is down",
+        sign: "the majority was lost",
+        plant: |lab| {
+            Box::pin(async {
+                for host in lab.managers() {
+                    host.sh("systemctl try-restart docker").await?;
+                }
+                Ok(())
+            })
+        },
+    },
+    Fault {
+        name: "worker-of-seven-left-drained",
+        case: "hard/upgrade",
+        moment: "after-engines",
+        about: "a worker takes no work after the upgrade of its engine",
+        sign: "the nodes of the swarm",
         plant: |lab| Box::pin(on(lab, "m1", "docker node update --availability drain w2")),
     },
     Fault {

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::Scene;
 use crate::lab::services::MSR_VERSIONS;
-use crate::lab::{Config, Flavour, Host, Name};
+use crate::lab::{Config, Flavour, Host};
 use crate::talk::seconds;
 
 /// The hosts of MSR beside the Ubuntu one that the test case starts with.
@@ -33,10 +33,8 @@ pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     apply(scene, MSR_VERSIONS[1], "the upgrade of MSR").await?;
     check(scene, MSR_VERSIONS[1]).await?;
 
-    let lost: Name = OTHERS[1].0.parse()?;
-    let index = scene.lab.hosts.iter().position(|host| host.name == lost);
-    let lost = scene.lab.hosts.remove(index.context("the host is gone")?);
-    lost.remove().await?;
+    let lost = scene.lab.host(OTHERS[1].0)?.clone();
+    scene.lab.lose(&lost).await?;
     let new = [NEW.parse()?];
     scene.lab.add_hosts(&new, Flavour::Bare).await?;
     apply(scene, MSR_VERSIONS[1], "the replacement of a lost host").await?;

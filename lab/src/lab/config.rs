@@ -11,6 +11,9 @@ use super::services::MKE_VERSIONS;
 use crate::paths::write_mode;
 use crate::recipe::packages::OLD_CHANNEL;
 
+/// The name of the lab's cluster.
+pub(crate) const NAME: &str = "lab";
+
 /// The administrator of the lab's MKE.
 pub(crate) const ADMIN: &str = "admin";
 
@@ -49,7 +52,7 @@ impl Config {
         Self(json!({
             "apiVersion": "launchpad.mirantis.com/mke/v1.6",
             "kind": "mke",
-            "metadata": { "name": "lab" },
+            "metadata": { "name": NAME },
             "spec": {
                 "hosts": hosts,
                 "mcr": { "channel": OLD_CHANNEL, "repoURL": "https://repos.mirantis.com" },

@@ -1,0 +1,57 @@
+//! What a cluster loses if it is replaced by a new one, which would look healthy, too.
+
+use anyhow::Result;
+
+use crate::case::Scene;
+use crate::lab::Host;
+
+/// Creates a volume with a file.
+const PLANT: &str = r#"set -e
+    docker volume create canary
+    hostname >"$(docker volume inspect --format '{{.Mountpoint}}' canary)/name""#;
+
+/// Prints the id of the node, and the file in the volume.
+const OF_HOST: &str = r#"docker info --format '{{.Swarm.NodeID}}'
+    cat "$(docker volume inspect --format '{{.Mountpoint}}' canary)/name" || true"#;
+
+/// Prints the id of the swarm, and that of the config.
+const OF_SWARM: &str = "docker info --format '{{.Swarm.Cluster.ID}}'
+    docker config inspect --format '{{.ID}}' canary || true";
+
+/// The id of the swarm, a config in it, and the node id and a volume of each host.
+pub(super) struct Canaries {
+    swarm: String,
+    hosts: Vec<(Host, String)>,
+}
+
+impl Canaries {
+    /// Creates the config and the volumes.
+    pub(super) async fn plant(scene: &Scene) -> Result<Self> {
+        let manager = scene.lab.managers()[0];
+        let config = "echo alive | docker config create canary -";
+        manager.sh(config).await?;
+        let swarm = manager.sh(OF_SWARM).await?.stdout;
+        let mut hosts = Vec::new();
+        for host in &scene.lab.hosts {
+            host.sh(PLANT).await?;
+            hosts.push((host.clone(), host.sh(OF_HOST).await?.stdout));
+        }
+        Ok(Self { swarm, hosts })
+    }
+
+    /// Notes what is gone from the hosts that the lab still has.
+    pub(super) async fn check(&self, scene: &mut Scene, when: &str) -> Result<()> {
+        for host in scene.lab.hosts.clone() {
+            let name = host.name;
+            if name.is_manager() {
+                let what = format!("{when}, the swarm id and the config on {name}");
+                scene.check_equal(&what, &host.sh(OF_SWARM).await?.stdout, &self.swarm);
+            }
+            if let Some((_, planted)) = self.hosts.iter().find(|(one, _)| one.name == name) {
+                let what = format!("{when}, the node id and the volume of {name}");
+                scene.check_equal(&what, &host.sh(OF_HOST).await?.stdout, planted);
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,188 @@
+//! Clients that ask managers and workers while a run changes them.
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, bail};
+use futures_util::future::join_all;
+use tokio::io::AsyncReadExt;
+use tokio::net::TcpStream;
+use tokio::sync::watch;
+use tokio::task::JoinHandle;
+
+use crate::case::Scene;
+use crate::lab::Host;
+use crate::lab::cluster::{self, Health, HealthWatch};
+use crate::lab::services::MKE_VERSIONS;
+use crate::talk::seconds;
+
+/// The port that an engine listens on only while it is a manager of a swarm.
+const RAFT_PORT: u16 = 2377;
+
+/// How long the service may take to start.
+const START: Duration = Duration::from_secs(90);
+
+/// The port that each worker serves on.
+const PORT: u16 = 8099;
+
+/// A service with a task on each worker. Its program is the host's own perl: the registry of the lab has images of
+/// MKE only.
+const SERVE: &str = r#"docker service create --detach --name web --mode global --constraint node.role==worker \
+    --publish mode=host,target=8099,published=8099 \
+    --mount type=bind,src=/usr,dst=/usr,ro --mount type=bind,src=/usr/lib,dst=/lib,ro \
+    --mount type=bind,src=/usr/lib64,dst=/lib64,ro --entrypoint /usr/bin/perl \
+    mirantis/ucp-agent:3.8.8 -MIO::Socket::INET -e \
+    '$s = IO::Socket::INET->new(LocalPort => 8099, Listen => 64, ReuseAddr => 1) or die;
+     while ($c = $s->accept) { print $c "here\n"; close $c }'"#;
+
+/// For how long no manager may answer: an election, and one more where its first candidate fails.
+const ELECTION: Duration = Duration::from_secs(20);
+
+/// Starts a service, and waits until it answers on every worker.
+pub(super) async fn serve(scene: &Scene) -> Result<()> {
+    scene.lab.managers()[0].sh(SERVE).await?;
+    let started = Instant::now();
+    while Group::Workers.silent(&scene.lab.hosts).await > 0 {
+        if started.elapsed() > START {
+            bail!("the service does not answer on every worker");
+        }
+        tokio::time::sleep(Duration::from_millis(200)).await;
+    }
+    Ok(())
+}
+
+/// Clients of MKE's API, of the swarm's managers, and of the service.
+pub(super) struct Clients {
+    api: HealthWatch,
+    managers: SilenceWatch,
+    workers: SilenceWatch,
+}
+
+impl Clients {
+    /// Starts asking all hosts; the CA of the cluster comes from a manager that runs.
+    pub(super) async fn start(scene: &Scene, manager: &Host) -> Result<Self> {
+        let ca = cluster::ca(manager, MKE_VERSIONS[0]).await?;
+        let managers: Vec<Host> = scene.lab.managers().into_iter().cloned().collect();
+        Ok(Self {
+            api: HealthWatch::start(&managers, &ca),
+            managers: SilenceWatch::start(Group::Managers, scene.lab.hosts.clone()),
+            workers: SilenceWatch::start(Group::Workers, scene.lab.hosts.clone()),
+        })
+    }
+
+    /// Stops asking. Notes a problem if the majority was lost, or if more than `most` workers were silent at once.
+    pub(super) async fn check(self, scene: &mut Scene, most: usize, what: &str) -> Result<()> {
+        let health = self.api.stop().await?;
+        let (down, silent) = (self.managers.stop().await?, self.workers.stop().await?);
+        let managers = health.len();
+        scene.check(managers - down > managers / 2, || {
+            format!("{what}: the majority was lost: {down} of {managers} managers were down at the same time")
+        });
+        scene.check(silent <= most, || {
+            format!("{what}: {silent} workers were silent at the same time, and {most} may be")
+        });
+        let away = all_away(&health);
+        scene.check(away <= ELECTION, || {
+            format!("{what}: no manager answered for {}", seconds(away))
+        });
+        let asked: usize = health.iter().map(|one| one.good + one.bad.len()).sum();
+        scene.say(format!(
+            "{what}: at most {down} managers were down and {silent} workers silent, and no manager answered for {} \
+             at most; {asked} questions",
+            seconds(away)
+        ));
+        Ok(())
+    }
+}
+
+/// Returns the longest time in which every manager has failed to answer, as far as it was asked.
+fn all_away(health: &[Health]) -> Duration {
+    /// Questions that are closer than this belong to one outage.
+    const APART: Duration = Duration::from_secs(2);
+    let [first, others @ ..] = health else {
+        return Duration::ZERO;
+    };
+    let is_shared = |at: &Duration| {
+        others.iter().all(|one| {
+            let mut bad = one.bad.iter();
+            bad.any(|(other, _)| at.abs_diff(*other) < APART)
+        })
+    };
+    let shared: Vec<Duration> = first
+        .bad
+        .iter()
+        .map(|(at, _)| *at)
+        .filter(is_shared)
+        .collect();
+    let mut longest = Duration::ZERO;
+    let mut start = shared.first().copied().unwrap_or_default();
+    for pair in shared.windows(2) {
+        if pair[1] - pair[0] > APART {
+            start = pair[1];
+        }
+        longest = longest.max(pair[1] - start);
+    }
+    longest
+}
+
+/// Hosts that are asked the same question.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Group {
+    Managers,
+    Workers,
+}
+
+impl Group {
+    /// Returns how many of the hosts belong to the group and do not answer.
+    async fn silent(self, hosts: &[Host]) -> usize {
+        let is_member = |host: &&Host| host.name.is_manager() == (self == Self::Managers);
+        let asked = hosts.iter().filter(is_member).map(|host| async move {
+            let answered = tokio::time::timeout(Duration::from_secs(3), self.ask(host.ip)).await;
+            !matches!(answered, Ok(Ok(true)))
+        });
+        let answers = join_all(asked).await;
+        answers.into_iter().filter(|is_silent| *is_silent).count()
+    }
+
+    async fn ask(self, ip: Ipv4Addr) -> std::io::Result<bool> {
+        let connect = |port| TcpStream::connect(SocketAddr::from((ip, port)));
+        match self {
+            Self::Managers => connect(RAFT_PORT).await.map(|_| true),
+            Self::Workers => {
+                let mut answer = String::new();
+                connect(PORT).await?.read_to_string(&mut answer).await?;
+                Ok(answer == "here\n")
+            }
+        }
+    }
+}
+
+/// Asks a group again and again.
+struct SilenceWatch {
+    stop: watch::Sender<bool>,
+    task: JoinHandle<usize>,
+}
+
+impl SilenceWatch {
+    fn start(group: Group, hosts: Vec<Host>) -> Self {
+        let (stop, mut stopped) = watch::channel(false);
+        let task = tokio::spawn(async move {
+            let mut most = 0;
+            loop {
+                most = most.max(group.silent(&hosts).await);
+                let stop = stopped.wait_for(|is_stopped| *is_stopped);
+                let pause = Duration::from_millis(100);
+                if tokio::time::timeout(pause, stop).await.is_ok() {
+                    return most;
+                }
+            }
+        });
+        Self { stop, task }
+    }
+
+    /// Returns how many hosts were silent at the same time.
+    async fn stop(self) -> Result<usize> {
+        self.stop.send_replace(true);
+        self.task.await.context("a watch of hosts has panicked")
+    }
+}
