@@ -7,7 +7,7 @@ use serde_json::json;
 use super::{Scene, again, converged};
 use crate::lab::Host;
 use crate::lab::cluster;
-use crate::lab::config::{ADMIN, ADMIN_PASSWORD};
+use crate::lab::config::{ADMIN, ADMIN_PASSWORD, NAME};
 use crate::lab::services::MKE_VERSIONS;
 use crate::recipe::packages::OLD_CHANNEL;
 
@@ -46,6 +46,7 @@ pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     let plan = scene.launchpad()?.run(&["plan", "-c", &path]).await?;
     scene.check_equal("the exit status of a plan for it", plan.code, 0);
     again::check(scene, &path).await?;
+    converged::check_name(scene, None).await?;
 
     let worker = scene.lab.host("w1")?.clone();
     let changed = config
@@ -54,6 +55,8 @@ pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     let path = scene.save(&changed)?;
     let run = scene.launchpad()?.run(&["apply", "-c", &path]).await?;
     run.expect(0)?;
+    // The first change records the name.
+    converged::check_name(scene, Some(NAME)).await?;
     let settings = worker.sh("cat /etc/docker/daemon.json").await?.stdout;
     for key in ["max-size", "debug"] {
         scene.check(settings.contains(key), || {

@@ -6,6 +6,7 @@ use anyhow::Result;
 use futures_util::future::try_join_all;
 
 use super::{Scene, converged};
+use crate::lab::config::NAME;
 use crate::lab::inventory::{BY_ITSELF, Compare, listed};
 use crate::lab::services::MKE_VERSIONS;
 use crate::talk::seconds;
@@ -23,6 +24,7 @@ pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     scene.say(format!("a fresh apply took {}", seconds(started.elapsed())));
     scene.moment("after-apply").await?;
     converged::check(scene, MKE_VERSIONS[0]).await?;
+    converged::check_name(scene, Some(NAME)).await?;
     converged::check_clean(scene, "after an apply").await
 }
 

@@ -90,12 +90,16 @@ async fn leader_without_engine(scene: &mut Scene, path: &str) -> Result<()> {
     let other = other.context("there is one manager only")?;
     let elected = "docker node ls --format '{{.ManagerStatus}}' | grep -qx Leader";
     wait_for(other, elected).await?;
-    scene
+    let run = scene
         .launchpad()?
         .run(&["apply", "-c", path])
         .await?
         .expect(0)
         .context("with a dead engine on the leader")?;
+    let text = run.text();
+    scene.check(text.contains("Then plan again"), || {
+        format!("with a dead engine, launchpad does not announce a second plan:\n{text}")
+    });
     scene.moment("after-restart").await?;
     for (host, before) in others.iter().zip(starts) {
         let added = host.engine_starts().await? - before;

@@ -1,13 +1,19 @@
 //! A reset takes back what an apply has done, twice without complaint, and leaves hosts that can be used again.
 
+use std::time::Duration;
+
 use anyhow::{Context, Result};
 use futures_util::future::try_join_all;
 use serde_json::json;
 
+use super::refusal::{Before, Refusal, refused};
 use super::{Scene, converged};
-use crate::lab::Config;
 use crate::lab::inventory::{AFTER_RESET, BY_ITSELF, Compare, Ignored, Inventory, ignored, listed};
 use crate::lab::services::MKE_VERSIONS;
+use crate::lab::{Config, cluster};
+
+/// How long a reset may take to refuse.
+const REFUSING: Duration = Duration::from_secs(40);
 
 /// What stays without `prune`: the engine's data and settings.
 const DATA: &[Ignored] = &[
@@ -36,7 +42,39 @@ pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
         let config = scene.lab.config().with("/spec/mcr/prune", json!(prune));
         cycle(scene, &config, prune, &before).await?;
     }
-    Ok(())
+    wrong_files(scene).await
+}
+
+/// Resets with the name of another cluster, and without a running manager: both are refused.
+async fn wrong_files(scene: &mut Scene) -> Result<()> {
+    let renamed = scene.lab.config().with("/metadata/name", json!("other"));
+    let mut hosts = scene.lab.hosts.clone();
+    hosts.retain(|host| host.name.to_string() != "m3");
+    let partial = scene.lab.signed(Config::of(&hosts, &scene.lab.key()));
+    cluster::wait_named(scene.lab.managers()[0]).await?;
+    let before = Before::of(&scene.lab.hosts).await?;
+    for (config, when, says) in [
+        (
+            renamed,
+            "with another name",
+            ["belong to the cluster `lab`", "`metadata.name`"],
+        ),
+        (
+            partial,
+            "without m3 in the file",
+            ["`m3`", "is a running manager"],
+        ),
+    ] {
+        let refusal = Refusal {
+            when,
+            within: REFUSING,
+            says: &says,
+            never_says: &[],
+        };
+        let path = scene.save(&config)?;
+        refused(scene, &["reset", "--force", "-c", &path], &refusal).await?;
+    }
+    before.check_unchanged(scene, "in a refused reset").await
 }
 
 /// Applies, resets twice, and applies again after the last reset.
