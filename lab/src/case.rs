@@ -78,16 +78,6 @@ enum Tool {
 /// All test cases, in the order they run.
 const CASES: &[Case] = &[
     Case {
-        name: "smoke",
-        about: "the lab itself: hosts, packages, registries, a swarm, reboots, inventories, counts",
-        hosts: &["m1", "m2", "w1"],
-        flavour: Flavour::Bare,
-        from: State::Bare,
-        leaves: State::Used,
-        tool: Tool::Lab,
-        run: |scene| Box::pin(smoke::run(scene)),
-    },
-    Case {
         name: "install",
         about: "a plan changes nothing, an apply makes a healthy cluster of bare hosts",
         hosts: &["m1", "m2", "m3", "w1", "w2"],
@@ -118,17 +108,6 @@ const CASES: &[Case] = &[
         run: |scene| Box::pin(change::run(scene)),
     },
     Case {
-        name: "outages",
-        about: "a dead engine, a frozen host, a new host key, another swarm, a slow way, a reboot",
-        // As `change` leaves them.
-        hosts: &["m1", "m2", "m3", "w1", "w2", "w3"],
-        flavour: Flavour::Bare,
-        from: State::Installed,
-        leaves: State::Used,
-        tool: Tool::Launchpad,
-        run: |scene| Box::pin(outages::run(scene)),
-    },
-    Case {
         name: "upgrade",
         about: "a changed data-root is refused; upgrades with a stopped and a lost manager keep the cluster",
         hosts: &["m1", "m2", "m3", "w1", "w2"],
@@ -137,16 +116,6 @@ const CASES: &[Case] = &[
         leaves: State::Used,
         tool: Tool::Launchpad,
         run: |scene| Box::pin(upgrade::run(scene)),
-    },
-    Case {
-        name: "adopted",
-        about: "a cluster of the Go Launchpad: plan, change, reset with and without prune",
-        hosts: &["m1", "m2", "w1"],
-        flavour: Flavour::Bare,
-        from: State::Bare,
-        leaves: State::Used,
-        tool: Tool::Launchpad,
-        run: |scene| Box::pin(adopted::run(scene)),
     },
     Case {
         name: "interrupted",
@@ -179,67 +148,6 @@ const CASES: &[Case] = &[
         run: |scene| Box::pin(secrets::run(scene)),
     },
     Case {
-        name: "logins",
-        about: "login shells that are not Bourne's and chat, few sessions, sudo that refuses, doas",
-        hosts: &["m1", "w1", "w2", "w3"],
-        flavour: Flavour::Bare,
-        from: State::Bare,
-        leaves: State::Used,
-        tool: Tool::Launchpad,
-        run: |scene| Box::pin(logins::run(scene)),
-    },
-    Case {
-        name: "shortage",
-        about: "no packages, no room, a registry that refuses, one with a CA of its own",
-        hosts: &["m1", "w1"],
-        flavour: Flavour::Bare,
-        from: State::Bare,
-        leaves: State::Used,
-        tool: Tool::Launchpad,
-        run: |scene| Box::pin(shortage::run(scene)),
-    },
-    Case {
-        name: "ports",
-        about: "firewalls between hosts are named before an engine is installed, and no port stays open",
-        hosts: &["m1", "w1", "w2"],
-        flavour: Flavour::Bare,
-        from: State::Bare,
-        leaves: State::Used,
-        tool: Tool::Launchpad,
-        run: |scene| Box::pin(ports::run(scene)),
-    },
-    Case {
-        name: "images",
-        about: "images of an archive leave this machine once, and hosts copy them from each other",
-        hosts: &["m1", "w1", "w2", "w3", "w4", "w5", "w6", "w7"],
-        flavour: Flavour::Engine,
-        from: State::Bare,
-        leaves: State::Used,
-        tool: Tool::Launchpad,
-        run: |scene| Box::pin(images::run(scene)),
-    },
-    Case {
-        name: "air-gap",
-        about: "a cluster without internet is installed from a bundle",
-        // It starts the others itself.
-        hosts: &["m1", "w1"],
-        flavour: Flavour::Bare,
-        from: State::Bare,
-        leaves: State::Used,
-        tool: Tool::Launchpad,
-        run: |scene| Box::pin(air_gap::run(scene)),
-    },
-    Case {
-        name: "ways",
-        about: "bastions, names that only they resolve, IPv6, a second interface",
-        hosts: &["m1", "w1", "w2", "w9"],
-        flavour: Flavour::Bare,
-        from: State::Bare,
-        leaves: State::Used,
-        tool: Tool::Launchpad,
-        run: |scene| Box::pin(ways::run(scene)),
-    },
-    Case {
         name: "mixed",
         about: "Ubuntu, Rocky Linux and SLES in one cluster: an apply, one with nothing to do, a reset",
         // It starts those of the other systems itself.
@@ -249,6 +157,87 @@ const CASES: &[Case] = &[
         leaves: State::Used,
         tool: Tool::Launchpad,
         run: |scene| Box::pin(mixed::run(scene)),
+    },
+    Case {
+        name: "hard/smoke",
+        about: "the lab itself: hosts, packages, registries, a swarm, reboots, inventories, counts",
+        hosts: &["m1", "m2", "w1"],
+        flavour: Flavour::Bare,
+        from: State::Bare,
+        leaves: State::Used,
+        tool: Tool::Lab,
+        run: |scene| Box::pin(smoke::run(scene)),
+    },
+    Case {
+        name: "hard/outages",
+        about: "a dead engine, a frozen host, a new host key, another swarm, a slow way, a reboot",
+        // As `change` leaves them: `lab run change hard/outages` installs only once.
+        hosts: &["m1", "m2", "m3", "w1", "w2", "w3"],
+        flavour: Flavour::Bare,
+        from: State::Installed,
+        leaves: State::Used,
+        tool: Tool::Launchpad,
+        run: |scene| Box::pin(outages::run(scene)),
+    },
+    Case {
+        name: "hard/adopted",
+        about: "a cluster of the Go Launchpad: plan, change, reset with and without prune",
+        hosts: &["m1", "m2", "w1"],
+        flavour: Flavour::Bare,
+        from: State::Bare,
+        leaves: State::Used,
+        tool: Tool::Launchpad,
+        run: |scene| Box::pin(adopted::run(scene)),
+    },
+    Case {
+        name: "hard/logins",
+        about: "login shells that are not Bourne's and chat, few sessions, sudo that refuses, doas",
+        hosts: &["m1", "w1", "w2", "w3"],
+        flavour: Flavour::Bare,
+        from: State::Bare,
+        leaves: State::Used,
+        tool: Tool::Launchpad,
+        run: |scene| Box::pin(logins::run(scene)),
+    },
+    Case {
+        name: "hard/shortage",
+        about: "no packages, no room, a registry that refuses, one with a CA of its own",
+        hosts: &["m1", "w1"],
+        flavour: Flavour::Bare,
+        from: State::Bare,
+        leaves: State::Used,
+        tool: Tool::Launchpad,
+        run: |scene| Box::pin(shortage::run(scene)),
+    },
+    Case {
+        name: "hard/ports",
+        about: "firewalls between hosts are named before an engine is installed, and no port stays open",
+        hosts: &["m1", "w1", "w2"],
+        flavour: Flavour::Bare,
+        from: State::Bare,
+        leaves: State::Used,
+        tool: Tool::Launchpad,
+        run: |scene| Box::pin(ports::run(scene)),
+    },
+    Case {
+        name: "hard/images",
+        about: "images of an archive leave this machine once, and hosts copy them from each other",
+        hosts: &["m1", "w1", "w2", "w3", "w4", "w5", "w6", "w7"],
+        flavour: Flavour::Engine,
+        from: State::Bare,
+        leaves: State::Used,
+        tool: Tool::Launchpad,
+        run: |scene| Box::pin(images::run(scene)),
+    },
+    Case {
+        name: "hard/ways",
+        about: "bastions, names that only they resolve, IPv6, a second interface",
+        hosts: &["m1", "w1", "w2", "w9"],
+        flavour: Flavour::Bare,
+        from: State::Bare,
+        leaves: State::Used,
+        tool: Tool::Launchpad,
+        run: |scene| Box::pin(ways::run(scene)),
     },
     Case {
         name: "hard/twelve",
@@ -336,14 +325,14 @@ const CASES: &[Case] = &[
     },
     Case {
         name: "hard/air-gap",
-        about: "the same as `air-gap`, then engines and MKE are upgraded",
+        about: "a cluster without internet is installed from a bundle, and upgraded from a second one",
         // It starts the others itself.
         hosts: &["m1", "w1"],
         flavour: Flavour::Bare,
         from: State::Bare,
         leaves: State::Used,
         tool: Tool::Launchpad,
-        run: |scene| Box::pin(air_gap::upgrade(scene)),
+        run: |scene| Box::pin(air_gap::run(scene)),
     },
     Case {
         name: "hard/frozen",
@@ -586,7 +575,7 @@ pub(crate) fn select_faults(names: &[String]) -> Result<Vec<&'static Fault>> {
 pub(crate) fn list() -> String {
     let cases = CASES
         .iter()
-        .map(|case| format!("{:<14} {}\n", case.name, case.about));
+        .map(|case| format!("{:<16} {}\n", case.name, case.about));
     let faults = fault::FAULTS
         .iter()
         .map(|fault| format!("{:<26} ({}) {}\n", fault.name, fault.case, fault.about));
@@ -628,6 +617,14 @@ mod tests {
         assert_eq!(
             names(&["hard"]),
             [
+                "hard/smoke",
+                "hard/outages",
+                "hard/adopted",
+                "hard/logins",
+                "hard/shortage",
+                "hard/ports",
+                "hard/images",
+                "hard/ways",
                 "hard/twelve",
                 "hard/thirty",
                 "hard/often",

@@ -22,16 +22,11 @@ const CONNECTED: [(&str, Flavour); 2] = [("w9", Flavour::Engine), ("w8", Flavour
 /// The services that stand for the internet.
 const OUTSIDE: &str = "10.77.255.0/24";
 
-/// Installs a cluster.
-pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
-    let (cluster, _) = install(scene).await?;
-    scene.moment("after-install").await?;
-    check(scene, &cluster, MKE_VERSIONS[0]).await
-}
-
 /// Installs a cluster, then upgrades its engines and MKE.
-pub(crate) async fn upgrade(scene: &mut Scene) -> Result<()> {
+pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     let (cluster, config) = install(scene).await?;
+    scene.moment("after-install").await?;
+    check(scene, &cluster, MKE_VERSIONS[0]).await?;
     let newer = config
         .with("/spec/mcr/channel", json!(NEW_CHANNEL))
         .with("/spec/mke/version", json!(MKE_VERSIONS[1]));

@@ -26,7 +26,7 @@ pub(crate) struct Fault {
 pub(crate) const FAULTS: &[Fault] = &[
     Fault {
         name: "registry-down",
-        case: "smoke",
+        case: "hard/smoke",
         moment: "before-pull",
         about: "the registry is stopped before the hosts pull from it",
         sign: "mirantis/ucp:3.8.8",
@@ -34,7 +34,7 @@ pub(crate) const FAULTS: &[Fault] = &[
     },
     Fault {
         name: "file-rewritten",
-        case: "smoke",
+        case: "hard/smoke",
         moment: "between-inventories",
         about: "a file is replaced by a copy of itself while nothing should change",
         sign: "/etc/hostname.lab: written again",
@@ -199,7 +199,7 @@ END
     },
     Fault {
         name: "other-engine-restarted",
-        case: "outages",
+        case: "hard/outages",
         moment: "after-restart",
         about: "the engine of a worker is restarted, where only that of the leader was dead",
         sign: "engine starts on w2",
@@ -231,7 +231,7 @@ END
     },
     Fault {
         name: "name-taken-away",
-        case: "adopted",
+        case: "hard/adopted",
         moment: "before-plan",
         about: "the certificates of a manager lack a name that the configuration has",
         sign: "the exit status of a plan for it",
@@ -320,7 +320,7 @@ END
     },
     Fault {
         name: "refusal-changes-a-host",
-        case: "logins",
+        case: "hard/logins",
         moment: "after-refusal",
         about: "a run that refuses has updated the package lists of one host",
         sign: "without a way to become root, launchpad has changed m1",
@@ -328,7 +328,7 @@ END
     },
     Fault {
         name: "refusal-writes-a-file",
-        case: "shortage",
+        case: "hard/shortage",
         moment: "after-refusal",
         about: "a run that refuses has written the settings of an engine",
         sign: "without its package repository, launchpad has changed w1",
@@ -339,7 +339,7 @@ END
     },
     Fault {
         name: "port-left-open",
-        case: "ports",
+        case: "hard/ports",
         moment: "after-test",
         about: "a host goes on listening after the test of its ports",
         sign: "ports left open on w1",
@@ -350,7 +350,7 @@ END
     },
     Fault {
         name: "no-ssh",
-        case: "images",
+        case: "hard/images",
         moment: "before-apply",
         about: "two hosts have no program to copy with",
         sign: "was sent more than once",
@@ -363,7 +363,7 @@ END
     },
     Fault {
         name: "repository-asked",
-        case: "air-gap",
+        case: "hard/air-gap",
         moment: "after-install",
         about: "a host of the closed network asks for packages",
         sign: "packets of w1 to package repositories",
@@ -392,7 +392,7 @@ END
     },
     Fault {
         name: "direct-way",
-        case: "ways",
+        case: "hard/ways",
         moment: "after-apply",
         about: "a run tries the direct way to a host behind a bastion",
         sign: "packets of this machine that were dropped by m1",
