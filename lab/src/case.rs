@@ -118,16 +118,6 @@ const CASES: &[Case] = &[
         run: |scene| Box::pin(upgrade::run(scene)),
     },
     Case {
-        name: "interrupted",
-        about: "Ctrl-C at four points, kill -9, a cut connection, two applies at once",
-        hosts: &["m1", "m2", "m3", "w1"],
-        flavour: Flavour::Bare,
-        from: State::Bare,
-        leaves: State::Used,
-        tool: Tool::Launchpad,
-        run: |scene| Box::pin(interrupted::run(scene)),
-    },
-    Case {
         name: "reset",
         about: "reset with and without prune leaves hosts as they were, twice, and usable",
         hosts: &["m1", "m2", "m3", "w1"],
@@ -178,6 +168,16 @@ const CASES: &[Case] = &[
         leaves: State::Used,
         tool: Tool::Launchpad,
         run: |scene| Box::pin(outages::run(scene)),
+    },
+    Case {
+        name: "hard/interrupted",
+        about: "Ctrl-C at four points, kill -9, a cut connection, two applies at once",
+        hosts: &["m1", "m2", "m3", "w1"],
+        flavour: Flavour::Bare,
+        from: State::Bare,
+        leaves: State::Used,
+        tool: Tool::Launchpad,
+        run: |scene| Box::pin(interrupted::run(scene)),
     },
     Case {
         name: "hard/adopted",
@@ -619,6 +619,7 @@ mod tests {
             [
                 "hard/smoke",
                 "hard/outages",
+                "hard/interrupted",
                 "hard/adopted",
                 "hard/logins",
                 "hard/shortage",

@@ -242,7 +242,7 @@ END
     },
     Fault {
         name: "temporary-file-left",
-        case: "interrupted",
+        case: "hard/interrupted",
         moment: "after-interrupt",
         about: "an interrupted run leaves a temporary file beside its target",
         sign: "/etc/docker/daemon.json.tmp",
@@ -256,7 +256,7 @@ END
     },
     Fault {
         name: "installer-removed",
-        case: "interrupted",
+        case: "hard/interrupted",
         moment: "held",
         about: "the installer at work is replaced by a new one",
         sign: "installer",
