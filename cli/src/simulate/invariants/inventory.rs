@@ -27,6 +27,9 @@ const CANARY: &str = "canary";
 /// The config with the state of MKE. Each installation creates its own.
 const MKE_STATE: &str = "ucp-cluster-state";
 
+/// The service that runs MKE on every node.
+const MKE_AGENT: &str = "ucp-agent";
+
 /// The prefix of the volumes of MSR.
 const MSR_VOLUMES: &str = "dtr-";
 
@@ -318,7 +321,9 @@ fn objects_of(world: &World, swarm: usize) -> BTreeSet<String> {
     canaries.chain(kubernetes::objects(world, swarm)).collect()
 }
 
+/// Returns the id of MKE, if it is installed. An installer writes the state before it deploys the agent.
 fn mke_id(world: &World, swarm: usize) -> Option<String> {
+    world.swarm(swarm).find_service(MKE_AGENT).ok()?;
     let state = world.swarm(swarm).find_object(Kind::Config, MKE_STATE);
     state.ok().map(|config| config.id)
 }
