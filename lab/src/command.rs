@@ -3,7 +3,7 @@
 use std::ffi::{OsStr, OsString};
 use std::path::Path;
 use std::process::{ExitStatus, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use tokio::io::AsyncWriteExt;
@@ -32,7 +32,6 @@ pub(crate) struct Finished {
     pub(crate) status: ExitStatus,
     pub(crate) stdout: String,
     pub(crate) stderr: String,
-    pub(crate) took: Duration,
 }
 
 impl Finished {
@@ -125,7 +124,6 @@ impl Cmd {
     /// Runs the program to its end, whatever its exit status is.
     pub(crate) async fn finish(self) -> Result<Finished> {
         let shown = self.shown();
-        let started = Instant::now();
         let mut child = self
             .command()
             .stdin(if self.input.is_some() {
@@ -156,7 +154,6 @@ impl Cmd {
             status: output.status,
             stdout: String::from_utf8_lossy(&output.stdout).into_owned(),
             stderr: String::from_utf8_lossy(&output.stderr).into_owned(),
-            took: started.elapsed(),
         })
     }
 
@@ -185,7 +182,6 @@ impl Cmd {
     pub(crate) async fn pipe_into(self, next: Self) -> Result<Finished> {
         let (shown, next_shown) = (self.shown(), next.shown());
         let deadline = self.deadline.max(next.deadline);
-        let started = Instant::now();
         let mut first = self
             .command()
             .stdin(Stdio::null())
@@ -223,7 +219,6 @@ impl Cmd {
             status: output.status,
             stdout: String::from_utf8_lossy(&output.stdout).into_owned(),
             stderr,
-            took: started.elapsed(),
         })
     }
 

@@ -61,9 +61,9 @@ impl Paths {
         target(&self.root).join("debug/launchpad")
     }
 
-    /// Returns the directory of the fake MKE, built for the hosts.
-    pub(crate) fn fake_mke_target(&self) -> PathBuf {
-        target(&self.root).join("lab")
+    /// Returns the binary of the fake MKE.
+    pub(crate) fn fake_mke(&self) -> PathBuf {
+        target(&self.root).join("debug/ucp")
     }
 }
 

@@ -30,7 +30,7 @@ impl Image {
     ///
     /// Links are given as pairs of path and target. The same input is the same image.
     pub(crate) fn of(
-        files: &[(PathBuf, &str)],
+        files: &[(PathBuf, String)],
         links: &[(String, &str)],
         directories: &[&str],
         entrypoint: &[&str],
@@ -235,7 +235,7 @@ mod tests {
         std::fs::write(&file, "one").unwrap();
         let make = || {
             Image::of(
-                &[(file.clone(), "bin/program")],
+                &[(file.clone(), "bin/program".to_owned())],
                 &[],
                 &["tmp"],
                 &["/bin/program"],

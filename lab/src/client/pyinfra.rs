@@ -347,7 +347,6 @@ mod tests {
             status: std::process::ExitStatus::default(),
             stdout: String::new(),
             stderr: table.to_owned(),
-            took: std::time::Duration::ZERO,
         };
 
         assert_eq!(

@@ -187,7 +187,7 @@ fn write_password(dir: &Path, password: &str) -> Result<std::path::PathBuf> {
 /// Puts the images into the registry.
 async fn fill(images: &Images) -> Result<()> {
     let mut registry = connect(&images.keys.ca(), REGISTRY, "registry.lab").await?;
-    let ucp = Image::of(&[(images.ucp.clone(), "ucp")], &[], &["tmp"], &["/ucp"])?;
+    let ucp = Image::of(&images.ucp, &[], &["tmp"], &["/ucp"])?;
     let references: Vec<String> = MKE_VERSIONS
         .iter()
         .flat_map(|version| {
@@ -197,8 +197,7 @@ async fn fill(images: &Images) -> Result<()> {
         })
         .collect();
     registry.push(&ucp, &references).await?;
-    let file = (images.ucp.clone(), "ucp");
-    let dtr = Image::of(&[file], &[], &["tmp"], &["/ucp", "dtr"])?.told_its_name();
+    let dtr = Image::of(&images.ucp, &[], &["tmp"], &["/ucp", "dtr"])?.told_its_name();
     let references: Vec<String> = MSR_IMAGES
         .into_iter()
         .flat_map(|name| MSR_VERSIONS.map(|version| format!("mirantis/{name}:{version}")))
@@ -215,7 +214,7 @@ async fn fill(images: &Images) -> Result<()> {
         .map(|applet| (format!("bin/{applet}"), "busybox"))
         .collect();
     let busybox = Image::of(
-        &[(images.packages.busybox(), "bin/busybox")],
+        &[(images.packages.busybox(), "bin/busybox".to_owned())],
         &links,
         &["tmp"],
         &[],

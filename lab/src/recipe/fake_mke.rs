@@ -1,49 +1,24 @@
-//! The bootstrapper of the fake MKE, linked statically so that its image needs nothing else.
+//! The files in the images of the fake MKE: the binary that cargo has built, and its shared libraries.
 
 use std::path::PathBuf;
-use std::time::Duration;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result};
 
 use crate::command::Cmd;
 use crate::paths::Paths;
-use crate::talk::Talk;
 
-/// What the fake MKE is built for; naming it keeps build scripts and macros out of the static linking.
-const TARGET: &str = "x86_64-unknown-linux-gnu";
-
-/// The environment variable that names a fake MKE to use instead of building one.
+/// The environment variable that names another binary of the fake MKE.
 const OTHER: &str = "LAUNCHPAD_LAB_UCP";
 
-/// Builds the fake MKE (cargo does nothing when it is up to date) and returns the binary.
-pub(crate) async fn ensure(paths: &Paths, talk: Talk) -> Result<PathBuf> {
-    if let Some(binary) = std::env::var_os(OTHER).filter(|binary| !binary.is_empty()) {
-        return Ok(binary.into());
-    }
-    let target = paths.fake_mke_target();
-    let built = Cmd::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
-        .args([
-            "build",
-            "--quiet",
-            "-p",
-            "ucp",
-            "--target",
-            TARGET,
-            "--target-dir",
-        ])
-        .arg(&target)
-        .env("RUSTFLAGS", "-C target-feature=+crt-static")
-        .inside(&paths.root)
-        .within(Duration::from_secs(1200))
-        .run()
-        .await
-        .context("cannot build the fake MKE")?;
-    if built.took > Duration::from_secs(5) {
-        talk.say("the fake MKE is built");
-    }
-    let binary = target.join(TARGET).join("debug/ucp");
-    if !binary.is_file() {
-        bail!("cargo built no `{}`", binary.display());
-    }
-    Ok(binary)
+/// Returns each file on this machine, with its path in the image.
+pub(crate) async fn files(paths: &Paths) -> Result<Vec<(PathBuf, String)>> {
+    let other = std::env::var_os(OTHER).filter(|binary| !binary.is_empty());
+    let binary = other.map_or_else(|| paths.fake_mke(), PathBuf::from);
+    let listed = Cmd::new("ldd").arg(&binary).run().await;
+    let listed = listed.context("cannot read the fake MKE: build it with `./dev lab images`")?;
+    // Without `ld.so.cache`, the loader still searches the directories that these libraries come from.
+    let words = listed.stdout.split_whitespace();
+    let libraries =
+        words.filter_map(|word| Some((word.into(), word.strip_prefix('/')?.to_owned())));
+    Ok(libraries.chain([(binary, "ucp".to_owned())]).collect())
 }

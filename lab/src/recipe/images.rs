@@ -35,8 +35,8 @@ pub(crate) struct Images {
     pub(crate) sles: String,
     /// The image of the services.
     pub(crate) services: String,
-    /// The binary of the fake MKE.
-    pub(crate) ucp: PathBuf,
+    /// The files of the fake MKE, with their paths in its images.
+    pub(crate) ucp: Vec<(PathBuf, String)>,
 }
 
 /// Makes what is missing.
@@ -46,7 +46,7 @@ pub(crate) async fn ensure(paths: &Paths, talk: Talk) -> Result<Images> {
     let (base, packages, ucp) = tokio::try_join!(
         base::ensure(&cache, paths, talk),
         packages::ensure(&cache, paths, &keys, talk),
-        fake_mke::ensure(paths, talk),
+        fake_mke::files(paths),
     )?;
     let hosts = host::ids(&base.id, &keys, &packages);
     let services = services::id(&base.id);
