@@ -198,7 +198,7 @@ pub(crate) static MKE: Block = Block {
             "nodesHealthRetry",
             Kind::Number(0, u32::MAX),
             "above 0: after a change, wait until MKE itself calls every node ready. The number sets \
-             how long: 30 seconds for 1 and 2, then about twice as long for each step, up to 10. \
+             how long: 10 seconds for each retry, and at least 30 seconds. \
              Needs `adminUsername` and `adminPassword`",
         )
         .value("0")
