@@ -227,7 +227,7 @@ fn imports_of_the_product() -> BTreeMap<PathBuf, BTreeSet<PathBuf>> {
 #[test]
 fn modules_of_the_product_have_no_circular_imports() {
     let mut imports = imports_of_the_product();
-    assert!(imports[Path::new("domain")].contains(Path::new("shared")));
+    assert!(imports[Path::new("domain_impl")].contains(Path::new("shared")));
 
     // A module is in a circle only if it imports a remaining module, and one imports it.
     loop {

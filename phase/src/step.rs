@@ -27,6 +27,8 @@ pub struct Step<C> {
     pub cleanup: Option<Cleanup>,
     /// Whether the step is planned only together with other changes.
     pub is_incidental: bool,
+    /// The name of an operation that outlives runs. If an earlier run has left it running, the step only waits for it.
+    pub joins: Option<&'static str>,
 }
 
 impl<C> Step<C> {
@@ -42,6 +44,7 @@ impl<C> Step<C> {
             losses: Vec::new(),
             cleanup: None,
             is_incidental: false,
+            joins: None,
         }
     }
 
@@ -64,6 +67,13 @@ impl<C> Step<C> {
     #[must_use]
     pub fn for_node(mut self, id: impl Into<String>) -> Self {
         self.target = Target::Node(id.into());
+        self
+    }
+
+    /// Declares the operation that the step [joins](Self::joins).
+    #[must_use]
+    pub fn joining(mut self, operation: &'static str) -> Self {
+        self.joins = Some(operation);
         self
     }
 
@@ -99,6 +109,7 @@ impl<C> Step<C> {
             losses: self.losses.clone(),
             cleanup: self.cleanup,
             is_incidental: self.is_incidental,
+            joins: self.joins,
         }
     }
 

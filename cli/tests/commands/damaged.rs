@@ -62,6 +62,88 @@ async fn a_stopped_engine_is_started_by_a_first_plan_and_upgraded_by_a_second() 
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_hanging_manager_is_restarted_only_after_a_stopped_one_is_back() {
+    let site = Site::installed(&MANAGERS, &[]).await;
+    site.make_leader("m3");
+    site.on("m2", STOP).await;
+    site.hang_engine("m1").await;
+
+    let first = site.expect("apply", 1).await;
+    site.expect("apply", 0).await;
+
+    let reason = "cannot make the second plan: the engine does not run on m1";
+    assert_has(&first.stderr, reason);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_hanging_manager_is_not_restarted_beside_a_lost_one() {
+    let site = with_lost_manager().await;
+    site.make_leader("m1");
+    site.hang_engine("m2").await;
+
+    site.expect_refusal("apply", "only 1 of 3 managers").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_hanging_manager_with_autolock_is_not_restarted() {
+    let site = Site::installed(&MANAGERS, &[]).await;
+    site.on("m1", "docker swarm update --autolock=true").await;
+    site.hang_engine("m2").await;
+
+    site.expect_refusal("apply", "autolock enabled").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_hanging_replica_is_not_restarted_beside_a_lost_one() {
+    let mut site = Site::installed(&["m1", "r1", "r2", "r3"], &[]).await;
+    site.fleet.power_off(site.id("r3"));
+    site.hosts.remove("r3");
+    site.hang_engine("r2").await;
+
+    site.expect_refusal("apply", "MSR replicas would be available")
+        .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stopped_manager_that_is_configured_as_a_worker_is_reported() {
+    let mut site = Site::installed(&MANAGERS, &[]).await;
+    site.on("m3", STOP).await;
+    settle().await;
+    site.edits = vec![("m3, role: manager", "m3, role: worker")];
+
+    let ran = site.expect("apply", 1).await;
+
+    let reason = "the node is a manager of the swarm, and a worker in the configuration";
+    assert_has(&ran.stderr, reason);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_health_check_does_not_wait_for_a_node_that_the_run_removes() {
+    let mut site = Site::installed(&["m1", "w1"], &[]).await;
+    site.fleet.power_off(site.id("w1"));
+    settle().await;
+    site.hosts.remove("w1");
+    (site.channel, site.cluster) = ("stable-26.1", "prune: true");
+    site.edits = vec![("mke: {", "mke: {nodesHealthRetry: 3, ")];
+
+    site.expect("apply", 0).await;
+
+    site.assert_nodes("m1").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_install_of_msr_with_an_outdated_password_names_the_setting() {
+    let mut site = Site::installed(&["m1"], &["r1"]).await;
+    site.hosts.insert("r1", "");
+    site.edits = vec![("adminPassword: ", "adminPassword: old-")];
+
+    let ran = site.expect("apply", 1).await;
+
+    assert_has(&ran.stderr, "MKE does not accept the password of `admin`");
+    assert_has(&ran.stderr, "`spec.mke.adminPassword`");
+}
+
+#[tokio::test(start_paused = true)]
 async fn managers_with_autolock_are_not_restarted() {
     let mut site = Site::installed(&MANAGERS, &[]).await;
     site.on("m1", "docker swarm update --autolock=true").await;

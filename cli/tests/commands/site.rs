@@ -1,5 +1,7 @@
 //! An installed cluster of named hosts, whose configuration a test changes.
 
+use fleet::fault::{Blow, When};
+
 use super::*;
 
 /// Simulated hosts, and the configuration of the next command.
@@ -15,6 +17,8 @@ pub(crate) struct Site {
     pub(crate) msr: &'static str,
     /// The keys of `spec.cluster`.
     pub(crate) cluster: &'static str,
+    /// Replacements in the text of the configuration.
+    pub(crate) edits: Vec<(&'static str, &'static str)>,
 }
 
 impl Site {
@@ -29,6 +33,7 @@ impl Site {
             mke: "3.8.8",
             msr: "2.9.27",
             cluster: "",
+            edits: Vec::new(),
         };
         for name in &site.names {
             site.fleet.add_host(&spec(name)).unwrap();
@@ -62,7 +67,7 @@ impl Site {
             cluster,
             ..
         } = self;
-        format!(
+        let text = format!(
             "apiVersion: launchpad.mirantis.com/mke/v1.6
 kind: mke
 metadata: {{name: {name}}}
@@ -74,7 +79,11 @@ spec:
   {msr}
 ",
             hosts.join(", ")
-        )
+        );
+        self.edits.iter().fold(text, |text, (old, new)| {
+            assert_has(&text, old);
+            text.replace(old, new)
+        })
     }
 
     pub(crate) fn id(&self, name: &str) -> HostId {
@@ -121,6 +130,14 @@ spec:
             let node = world.engine(self.id(name)).membership.clone().unwrap().node;
             world.swarm_mut(0).leader = Some(node);
         });
+    }
+
+    /// Makes an engine accept queries without answering them. Its node keeps working.
+    pub(crate) async fn hang_engine(&self, name: &str) {
+        let now = When::At(self.fleet.elapsed());
+        self.fleet
+            .plan_blow(self.id(name), now, Blow::HangEngine(None));
+        settle().await;
     }
 
     /// Replaces a host with a bare one at the same address.

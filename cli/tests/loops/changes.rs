@@ -5,6 +5,7 @@
 //! It may refuse only a damaged cluster, or a change that is not legal.
 
 use std::fmt;
+use std::time::Duration;
 
 use fleet::build::HostSpec;
 use fleet::daemon::mke::kubernetes::{Budget, Kind, Limit, Workload};
@@ -20,6 +21,9 @@ use crate::draft::{BALANCER, Draft, Machine};
 use crate::event::{self, Event};
 use crate::mutation::{self, MIRROR, NEWER_CHANNEL, PROXY, REGISTRY};
 use crate::trial::{TRIES, check_always, must_succeed};
+
+/// How long the fake MKE counts an interrupted backup as running. The hint tells the operator to wait.
+const BACKUP_EXPIRY: Duration = Duration::from_secs(3600);
 
 /// The state of the cluster before the change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -124,6 +128,9 @@ impl Trial {
             ran = self.apply(fleet, None).await?;
             if ran.status == 0 || may_be_refused && (is_refusal(&ran) || is_denied(&ran)) {
                 return Ok(());
+            }
+            if ran.printed.contains("another backup is running") {
+                tokio::time::sleep(BACKUP_EXPIRY).await;
             }
             settle().await;
         }

@@ -179,7 +179,7 @@ fn restores(step: &AnyStep) -> bool {
     matches!(step.cleanup, Some(Cleanup::Restore(_)))
 }
 
-/// Carries a step out; once more where the connection to a host was lost over it.
+/// Runs a step, and retries it if the connection to a host is lost.
 async fn run_step<D: Domain>(
     cx: &Context<D>,
     phase: &dyn AnyPhase<D>,

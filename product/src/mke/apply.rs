@@ -135,10 +135,17 @@ fn repair(hosts: &Hosts) -> Option<Repair<MkeDomain>> {
 fn first_plan(hosts: &Hosts) -> Option<FirstPlan> {
     let shared = &hosts.shared;
     let is_unknown = |facts: &Facts| facts.is_silent() || presumed_node(hosts, facts).is_some();
-    let stopped = hosts
+    let unknown = hosts
         .facts()
         .filter(|(id, facts)| shared.may_change(*id) && is_unknown(facts));
-    let stopped: BTreeSet<HostId> = stopped.map(|(id, _)| id).collect();
+    let (hanging, stopped): (Vec<_>, Vec<_>) = unknown.partition(|(_, facts)| facts.is_hanging());
+    // A member whose engine hangs may be needed for the majority until the stopped ones are back.
+    let is_needed = |id: HostId| {
+        let role = shared.role(id);
+        role != Role::Worker && stopped.iter().any(|(other, _)| shared.role(*other) == role)
+    };
+    let restarted = hanging.iter().filter(|(id, _)| !is_needed(*id));
+    let stopped: BTreeSet<HostId> = restarted.chain(&stopped).map(|(id, _)| *id).collect();
     let names: Vec<&str> = stopped.iter().map(|id| shared.name(*id)).collect();
     (!stopped.is_empty()).then(|| FirstPlan {
         reason: format!("the engine does not run on {}", phase::fold::some(&names)),

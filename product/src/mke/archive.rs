@@ -51,7 +51,10 @@ pub(super) async fn take(
         false => Some("the vendor's tool has failed"),
     };
     if let Some(problem) = problem {
-        let failure = Failure::new(format!("cannot back up MKE: {problem}"));
+        let failure = Failure::new(format!("cannot back up MKE: {problem}")).hint(
+            "check that MKE is healthy, then run again. If the tool reports another backup, wait until that one ends: \
+             an interrupted backup counts as running until it expires",
+        );
         return Err(failure.command(ended.as_failed(format!("docker run {image} backup"))));
     }
     copy.draft.keep().await.map_err(cannot_write)

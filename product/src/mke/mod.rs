@@ -10,7 +10,7 @@
 //! | [`discovery`] | runs that script |
 //! | [`host_findings`] | checks of a single host that several commands share |
 //! | [`cluster`] | what is known of the cluster, derived from its hosts |
-//! | `domain` | MKE as the phase manager sees it |
+//! | `domain` `domain_impl` | MKE as the phase manager sees it |
 //! | `safety` | the rules that every step is checked against |
 //! | `cluster_name` | the name that is recorded in the cluster |
 //! | [`ports`] | whether hosts reach the ports of each other |
@@ -91,6 +91,7 @@ pub mod connect;
 pub mod describe;
 pub mod discovery;
 mod domain;
+mod domain_impl;
 mod drain;
 mod engine;
 mod engine_findings;

@@ -10,13 +10,14 @@ use rig::Command;
 use rig::shell::quote;
 use secrecy::SecretString;
 
-use super::ca::cluster_ca;
+use super::ca::{self, cluster_ca};
 use super::cluster::Cluster;
 use super::domain::{Hosts, MkeDomain};
 use super::facts::{Facts, MsrOnHost, MsrTrouble};
 use super::installer;
 use super::installer::operation::{Operation, Secret};
 use super::installer::tool::MSR;
+use super::login::{Credentials, LoginError, log_in};
 pub(super) use super::msr_health::{Health, ask, can_ask, login, port, wanted};
 use super::msr_health::{last_words, no_password};
 use super::shared::Shared;
@@ -27,6 +28,9 @@ const OPERATION: Duration = Duration::from_secs(4 * 60 * 60);
 
 /// How long all replicas may take to be well again.
 pub(super) const GATE: Duration = Duration::from_secs(600);
+
+/// How long MKE may take to answer a login.
+const LOGIN: Duration = Duration::from_secs(10);
 
 /// The cleanup of a step that creates a replica.
 pub(super) const CLEANUP: Cleanup =
@@ -307,7 +311,30 @@ pub(super) async fn operate(
         let ca = SecretString::from(cluster_ca(cx, leader, hosts).await?);
         operation.secrets.push(Secret::Text("UCP_CA", ca));
     }
-    installer::run(cx, id, &operation, &mut hosts[id].facts).await
+    let Err(failure) = installer::run(cx, id, &operation, &mut hosts[id].facts).await else {
+        return Ok(());
+    };
+    if failure.unreachable || cx.stop.is_stopping() {
+        return Err(failure);
+    }
+    // The vendor's tool does not say which setting is wrong.
+    Err(match rejected_login(cx, hosts).await {
+        Some(error) => Failure {
+            hint: error.hint(),
+            ..failure.caused_by(&error)
+        },
+        None => failure,
+    })
+}
+
+/// Returns the error with which MKE rejects the credentials that the vendor's tool gets, if it does.
+async fn rejected_login(cx: &Context<MkeDomain>, hosts: &Hosts) -> Option<LoginError> {
+    let (username, password) = &login(&cx.shared)?;
+    let leader = hosts.cluster.leader?;
+    let api = ca::client(cx, leader, hosts).await.ok()?;
+    let credentials = Credentials { username, password };
+    let result = log_in(&api, cx.shared.host(leader).ok()?, credentials, LOGIN).await;
+    result.err().filter(LoginError::is_final)
 }
 
 /// Waits until all replicas serve, that on a host among them, and each finds the others well. Takes note of who they

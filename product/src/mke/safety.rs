@@ -10,10 +10,12 @@
 
 mod quorum;
 
+use config::Role;
 use phase::{AnyStep, Disruption, Hazard, HostId, Known, LossKind, Target, Verdict};
 
 use self::quorum::Quorum;
 use super::facts::{EngineState, Facts};
+use super::strangers::presumed_node;
 use super::{Hosts, cluster_name};
 
 /// Returns the hosts that know whether the groups which a step disturbs keep their majority.
@@ -31,15 +33,14 @@ pub(super) fn witnesses(step: &AnyStep, hosts: &Hosts) -> Vec<HostId> {
             None => (false, true),
         },
         Target::Host | Target::Cluster => {
-            // Starting an engine that is down takes nothing away.
-            let running = || {
-                let facts = disturbed(step).filter_map(|id| hosts.facts_of(id));
-                facts.filter(|facts| facts.engine_runs())
-            };
-            (
-                running().any(|facts| facts.swarm.is_manager || facts.is_returning()),
-                running().any(Facts::has_replica),
-            )
+            let each = disturbed(step).filter_map(|id| Some((id, hosts.facts_of(id)?)));
+            let (mut has_manager, mut has_replica) = (false, false);
+            for (id, facts) in each {
+                has_manager |= may_run_manager(hosts, facts);
+                has_replica |= facts.engine_runs() && facts.has_replica()
+                    || facts.is_hanging() && shared.role(id) == Role::Msr;
+            }
+            (has_manager, has_replica)
         }
     };
     let mut witnesses = Vec::new();
@@ -53,12 +54,20 @@ pub(super) fn witnesses(step: &AnyStep, hosts: &Hosts) -> Vec<HostId> {
     witnesses
 }
 
+/// Returns whether a host may count towards the majority. Starting a stopped engine takes nothing away, but one that
+/// hangs can still vote.
+fn may_run_manager(hosts: &Hosts, facts: &Facts) -> bool {
+    match facts.is_hanging() {
+        true => presumed_node(hosts, facts).is_some_and(|node| node.role == "manager"),
+        false => facts.engine_runs() && (facts.swarm.is_manager || facts.is_returning()),
+    }
+}
+
 /// Returns whether a step only follows the vendor's tool, which an interrupted run has left running. The tool is already
 /// restarting the members, so waiting until all are up would protect nothing.
 fn joins_installer(step: &AnyStep, hosts: &Hosts) -> bool {
-    let facts = hosts.facts_of(step.host);
-    let mut installers = facts.iter().flat_map(|facts| facts.installers.values());
-    step.target == Target::Cluster && installers.any(|installer| installer.running)
+    let installer = || hosts.facts_of(step.host)?.installers.get(step.joins?);
+    installer().is_some_and(|installer| installer.running)
 }
 
 fn disturbed(step: &AnyStep) -> impl Iterator<Item = HostId> {
@@ -132,7 +141,7 @@ pub(super) fn check_transition(
 ) -> Result<(), Hazard> {
     let declares = |kind| step.is_some_and(|step| step.loses(kind));
     if let Some(step) = step {
-        check_restart(step, before, after)?;
+        check_restart(step, start, before, after)?;
     }
     if !declares(LossKind::Cluster) {
         check_identity(start, before, after)?;
@@ -179,10 +188,17 @@ fn undeclared(what: String) -> Hazard {
 }
 
 /// Judges a step that is predicted to restart the running engine of a node.
-fn check_restart(step: &AnyStep, before: &Facts, after: &Facts) -> Result<(), Hazard> {
+fn check_restart(
+    step: &AnyStep,
+    start: &Hosts,
+    before: &Facts,
+    after: &Facts,
+) -> Result<(), Hazard> {
     let restarts = after.engine.started == Some(Known::AfterApply)
         && before.engine.started != after.engine.started;
-    if !restarts || !before.engine_runs() || !before.swarm.is_member() {
+    let is_manager = may_run_manager(start, before);
+    let is_node = is_manager || before.engine_runs() && before.swarm.is_member();
+    if !restarts || !is_node {
         return Ok(());
     }
     if step.disruption < Disruption::Restart {
@@ -191,7 +207,7 @@ fn check_restart(step: &AnyStep, before: &Facts, after: &Facts) -> Result<(), Ha
             "this is a bug in launchpad; please report it",
         ));
     }
-    if before.swarm.has_autolock {
+    if is_manager && start.facts().any(|(_, facts)| facts.swarm.has_autolock) {
         return Err(Hazard::new(
             "the swarm has autolock enabled, so the manager would stay locked after its engine restarts",
             "run `docker swarm update --autolock=false` on a manager, run again, then enable autolock again, \

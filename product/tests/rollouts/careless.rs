@@ -4,7 +4,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use phase::{Context, Disruption, Ending, Failure, HostId, Known, Phase, Plan, Scope, Step};
+use phase::{
+    Context, Disruption, Ending, Failure, HostId, Known, Phase, Plan, Scope, Step, Target,
+};
 use product::mke::facts::Facts;
 use product::mke::shared::Shared;
 use product::mke::{Aspect, Hosts, MkeDomain};
@@ -19,6 +21,7 @@ struct Careless {
     hosts: &'static [usize],
     script: &'static str,
     disruption: Disruption,
+    target: Target,
     predict: fn(&mut Facts),
     /// If set, the values of the step differ each time it is planned.
     plans: Option<AtomicUsize>,
@@ -29,6 +32,7 @@ fn careless(hosts: &'static [usize], script: &'static str) -> Careless {
         hosts,
         script,
         disruption: Disruption::Restart,
+        target: Target::Host,
         predict: |_| {},
         plans: None,
     }
@@ -55,7 +59,10 @@ impl Phase<MkeDomain> for Careless {
         let number = plans.map_or(0, |plans| plans.fetch_add(1, Ordering::Relaxed));
         let step = |host: &usize| {
             let change = format!("run script {number}");
-            Step::new(HostId(*host), change, "a test", self.disruption)
+            Step {
+                target: self.target.clone(),
+                ..Step::new(HostId(*host), change, "a test", self.disruption)
+            }
         };
         Plan::Steps(self.hosts.iter().map(step).collect())
     }
@@ -93,7 +100,11 @@ async fn installed(roles: &[&str]) -> Cluster {
 
 /// Runs a phase that must be stopped for `reason`; returns how many of its steps have started.
 async fn stopped(cluster: &Cluster, phase: Careless, reason: &str) -> usize {
-    let applied = cluster.apply(|manager| manager.list = vec![Box::new(phase)]);
+    let applied = cluster.apply(|manager| {
+        manager.list = vec![Box::new(phase)];
+        manager.checks.clear();
+        manager.repair = |_| None;
+    });
     let (report, events) = applied.await;
     assert_eq!(report.ending, Ending::Failed);
     let failure = report.failures[0].to_string();
@@ -132,6 +143,22 @@ async fn the_second_of_three_managers_is_not_stopped() {
     let started = stopped(&cluster, careless(&[2, 1], STOP), "only 1 of 3 managers").await;
 
     assert_eq!(started, 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_running_installer_does_not_exempt_other_steps() {
+    let cluster = installed(&["manager"; 3]).await;
+    let installer = "docker run -d --name ucp nginx";
+    for (host, script) in [(1, installer), (2, STOP)] {
+        let host = fleet::HostId(host);
+        assert_eq!(cluster.fleet.run_script(host, script).await, 0);
+    }
+    let phase = Careless {
+        target: Target::Cluster,
+        ..careless(&[1], STOP)
+    };
+
+    assert_eq!(stopped(&cluster, phase, "only 1 of 3 managers").await, 0);
 }
 
 #[tokio::test(start_paused = true)]

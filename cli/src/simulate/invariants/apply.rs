@@ -101,7 +101,7 @@ impl Apply {
         }
     }
 
-    /// Plans once more after a successful run. A fault excuses only the steps on the host that it has struck.
+    /// Plans once more after a successful run. A fault excuses only the steps on the host that it affects.
     pub(super) async fn check_next_plan(
         self,
         fleet: &Fleet,
@@ -112,14 +112,14 @@ impl Apply {
             return;
         }
         let planned = fleet.uncounted(self.plan()).await;
-        let struck: BTreeSet<HostId> = fleet.world(|world| {
+        let affected: BTreeSet<HostId> = fleet.world(|world| {
             let blows = world.struck.iter();
             let recent = blows.filter(|one| one.ended.is_none_or(|end| end >= layout.began));
             recent.map(|one| one.host).collect()
         });
         let is_left = |step: &&PlannedStep| {
             let host = layout.hosts.get(&step.host);
-            step.disruption > Disruption::None && host.is_none_or(|host| !struck.contains(host))
+            step.disruption > Disruption::None && host.is_none_or(|host| !affected.contains(host))
         };
         let mut add = |what| violations.add(Invariant::Convergence, what);
         match planned {
@@ -129,7 +129,7 @@ impl Apply {
                     step.host, step.what
                 ));
             }),
-            Err(why) if struck.is_empty() => add(format!("the next plan fails: {why}")),
+            Err(why) if affected.is_empty() => add(format!("the next plan fails: {why}")),
             Err(_) => {}
         }
     }

@@ -103,6 +103,7 @@ pub(super) fn engine(facts: &mut Facts, part: &impl Fn(&str) -> Part) {
         has_containerd_store: lists("DriverStatus", "io.containerd.snapshotter"),
         has_edited_settings: !owns_settings(facts) && is_younger(&part("daemon-json"), times),
         layout: None,
+        has_timed_out: matches!(answers.status, 124 | 137),
         needs_restart: state == EngineState::Running && changed_since(facts, &part, &unit, times),
         age_seconds: times.map(|times| times.now - times.started),
         state,

@@ -372,6 +372,9 @@ impl std::fmt::Debug for Texts {
 pub struct Engine {
     /// Whether it is there, and answers.
     pub state: EngineState,
+    /// Whether the query timed out, instead of being refused.
+    #[serde(skip)]
+    pub has_timed_out: bool,
     /// Version of the engine, where it answers.
     pub version: Option<Known<String>>,
     /// Directory of its data.
@@ -634,6 +637,11 @@ impl Facts {
     /// Returns whether there is an engine that does not answer.
     pub fn is_silent(&self) -> bool {
         matches!(self.engine.state, EngineState::Silent(_))
+    }
+
+    /// Returns whether the engine accepts queries without answering them. Its node and containers may still work.
+    pub fn is_hanging(&self) -> bool {
+        self.is_silent() && self.engine.has_timed_out
     }
 
     /// Returns what somebody on the host types about the engine: `start`, `restart`, `status`.

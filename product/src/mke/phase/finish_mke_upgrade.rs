@@ -46,6 +46,7 @@ impl Phase<MkeDomain> for FinishMkeUpgrade {
         let why = "the upgrade that an earlier run has started is not finished";
         let step = Step::new(host, change, why, Disruption::Restart);
         step.for_cluster()
+            .joining(MKE.container)
             .also_on(upgrade_mke::managers(hosts))
             .into()
     }

@@ -123,7 +123,8 @@ impl Phase<MkeDomain> for ReconfigureMsr {
             has_new_mke_ca: trusts_cluster_ca(&hosts.shared) && gets_new_mke_ca(hosts),
         };
         let step = Step::new(leader, change, why, Disruption::Restart);
-        step.for_cluster().also_on(hosts.shared.registries()).into()
+        let step = step.for_cluster().joining(MSR.container);
+        step.also_on(hosts.shared.registries()).into()
     }
 
     fn values(&self, step: &Step<&Reconfigure>, hosts: &Hosts) -> Value {

@@ -85,6 +85,12 @@ fn wanted(hosts: &Hosts) -> Vec<(&str, &Node)> {
     found
 }
 
+/// Returns the ids of the nodes that the run removes. `hosts` must be all hosts.
+pub(super) fn removed(hosts: &Hosts) -> Vec<String> {
+    let nodes = wanted(hosts).into_iter();
+    nodes.map(|(id, _)| id.to_owned()).collect()
+}
+
 /// Returns the host that has the address of a node which it no longer is: the host was wiped, or has left the swarm.
 fn wiped_host(hosts: &Hosts, node: &Node) -> Option<HostId> {
     let mut all = hosts.facts();

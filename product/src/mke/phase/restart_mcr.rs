@@ -112,7 +112,8 @@ impl Phase<MkeDomain> for RestartMcr {
         };
         let is_last = !hosts.facts().any(is_down);
         let swarm = restart(cx, step.host, hosts, is_last).await?;
-        match swarm.is_manager {
+        // If a started engine turns out to have another role, the checks of the second plan report that.
+        match swarm.is_manager && cx.shared.is_manager(step.host) {
             true if is_last => health::gate(cx, step.host, hosts).await,
             true => Ok(()),
             false => msr::gate_after_restart(cx, step.host, hosts).await,

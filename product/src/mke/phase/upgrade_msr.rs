@@ -66,7 +66,8 @@ impl Phase<MkeDomain> for UpgradeMsr {
         };
         let why = format!("MSR {from} is installed");
         let step = Step::new(leader, change, why, Disruption::Restart);
-        step.for_cluster().also_on(hosts.shared.registries()).into()
+        let step = step.for_cluster().joining(MSR.container);
+        step.also_on(hosts.shared.registries()).into()
     }
 
     fn values(&self, _: &Step<&Upgrade>, hosts: &Hosts) -> Value {

@@ -186,7 +186,7 @@ fn mke_state(hosts: &Hosts) -> Vec<Finding> {
                     "no manager's engine answers, so it is unknown whether MKE is installed: {}",
                     silences(hosts)
                 ),
-                if is_any_slow(hosts) {
+                if hosts.facts().any(|(_, facts)| facts.is_hanging()) {
                     format!(
                         "the swarm may be electing a leader: run again in a minute; if that does \
                          not help, restart the engines (`{}`) one by one",
@@ -237,14 +237,6 @@ fn silences(hosts: &Hosts) -> String {
         )
         .collect();
     said.join("; ")
-}
-
-/// Returns whether an engine runs into its time limit instead of refusing: it is not dead.
-fn is_any_slow(hosts: &Hosts) -> bool {
-    let mut states = hosts.facts().map(|(_, facts)| &facts.engine.state);
-    states.any(
-        |state| matches!(state, EngineState::Silent(said) if said.contains("no answer within")),
-    )
 }
 
 fn is_silent(facts: Option<&Facts>) -> bool {

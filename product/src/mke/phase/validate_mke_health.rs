@@ -15,6 +15,7 @@ use crate::mke::cluster::{Cluster, Mke};
 use crate::mke::domain::{Hosts, MkeDomain};
 use crate::mke::health::tell;
 use crate::mke::login::{Credentials, LoginError, log_in};
+use crate::mke::phase::remove_nodes;
 use crate::mke::shared::Shared;
 
 /// How long every manager may take to answer after something has changed or was restarted.
@@ -37,6 +38,9 @@ pub struct WaitForMke {
     /// How long every manager may take to answer.
     #[serde(skip)]
     pub limit: Duration,
+    /// The ids of the nodes that the run removes later. They need not be ready.
+    #[serde(skip)]
+    pub removed: Vec<String>,
 }
 
 impl fmt::Display for WaitForMke {
@@ -58,7 +62,12 @@ impl Phase<MkeDomain> for ValidateMkeHealth {
     }
 
     fn scope(&self, shared: &Shared, _: &Cluster) -> Scope {
-        Scope::Together(shared.managers())
+        // Finding the nodes that are removed requires the facts of all hosts.
+        let checks_nodes = shared.config.mke.nodes_health_retry > 0;
+        Scope::Together(match checks_nodes && shared.prunes() {
+            true => shared.ids().collect(),
+            false => shared.managers(),
+        })
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<WaitForMke> {
@@ -66,11 +75,12 @@ impl Phase<MkeDomain> for ValidateMkeHealth {
         let (Mke::Installed(_), Some(leader)) = (&cluster.mke, cluster.leader) else {
             return Plan::skip("MKE is not installed");
         };
-        let all_answer = hosts.facts().all(|(_, facts)| facts.mke.ping == Some(200));
+        let all_answer = managers(hosts).all(|id| hosts[id].facts.mke.ping == Some(200));
         if all_answer && !cluster.is_disturbed {
             return Plan::skip("MKE answered on every manager when the facts were gathered");
         }
-        let restarts = hosts.facts().any(|(_, facts)| {
+        let restarts = managers(hosts).any(|id| {
+            let facts = &hosts[id].facts;
             let age = facts.engine.age_seconds;
             facts.mke.ping != Some(200) && age.is_none_or(|age| age < ANSWER.as_secs_f64())
         });
@@ -80,6 +90,7 @@ impl Phase<MkeDomain> for ValidateMkeHealth {
                 true => ANSWER,
                 false => SETTLED,
             },
+            removed: remove_nodes::removed(hosts),
         };
         let why = if cluster.is_disturbed {
             "the run has changed something"
@@ -104,7 +115,7 @@ impl Phase<MkeDomain> for ValidateMkeHealth {
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
         let api = ca::client(cx, step.host, hosts).await?;
-        let managers: Vec<HostId> = hosts.ids().collect();
+        let managers: Vec<HostId> = managers(hosts).collect();
         let what = "MKE to answer on every manager";
         let polling = Polling {
             longest: EVERY,
@@ -129,9 +140,13 @@ impl Phase<MkeDomain> for ValidateMkeHealth {
     }
 }
 
+fn managers(hosts: &Hosts) -> impl Iterator<Item = HostId> {
+    hosts.ids().filter(|id| hosts.shared.is_manager(*id))
+}
+
 /// Writes down that MKE answers on every manager.
 fn answer_well(hosts: &mut Hosts) {
-    let managers: Vec<HostId> = hosts.ids().collect();
+    let managers: Vec<HostId> = managers(hosts).collect();
     for id in managers {
         hosts[id].facts.mke.ping = Some(200);
     }
@@ -162,6 +177,8 @@ async fn ping_all(
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct ApiNode {
+    #[serde(rename = "ID", default)]
+    id: String,
     description: Option<Description>,
     status: Option<Status>,
 }
@@ -209,18 +226,21 @@ async fn nodes_ready(
                 Ok(answer) => serde_json::from_slice::<Vec<ApiNode>>(&answer.body).ok(),
                 Err(error) => return Ok(Look::NotYet(chain(&error))),
             };
-            Ok(match nodes.map(|nodes| not_ready(&nodes)) {
-                None => Look::NotYet("the list of nodes cannot be read".to_owned()),
-                Some(None) => Look::Done(()),
-                Some(Some(trouble)) => Look::NotYet(trouble),
-            })
+            Ok(
+                match nodes.map(|nodes| not_ready(&nodes, &step.change.removed)) {
+                    None => Look::NotYet("the list of nodes cannot be read".to_owned()),
+                    Some(None) => Look::Done(()),
+                    Some(Some(trouble)) => Look::NotYet(trouble),
+                },
+            )
         },
     )
     .await
 }
 
-fn not_ready(nodes: &[ApiNode]) -> Option<String> {
-    nodes.iter().find_map(|node| {
+fn not_ready(nodes: &[ApiNode], removed: &[String]) -> Option<String> {
+    let mut kept = nodes.iter().filter(|node| !removed.contains(&node.id));
+    kept.find_map(|node| {
         let state = node
             .status
             .as_ref()

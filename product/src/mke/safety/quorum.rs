@@ -6,6 +6,7 @@ use phase::{Hazard, HostId, Known, Verdict};
 
 use crate::mke::Hosts;
 use crate::mke::facts::Facts;
+use crate::mke::strangers::is_of;
 
 /// The largest group that cannot keep a majority while one member restarts.
 const TOO_SMALL: usize = 2;
@@ -54,11 +55,14 @@ impl Quorum {
         let view = views.max_by_key(|(_, facts)| facts.swarm.is_leader);
         let nodes = view.into_iter().flat_map(|(_, facts)| &facts.nodes);
         let managers = nodes.filter(|(_, node)| node.role == "manager");
+        let hanging = start.facts().filter(|(_, facts)| facts.is_hanging());
+        let hanging: Vec<_> = hanging.collect();
         let mut members: BTreeMap<String, Member> = managers
             .map(|(id, node)| {
+                let host = hanging.iter().find(|(_, facts)| is_of(facts, id, node));
                 let member = Member {
                     name: node.hostname.clone(),
-                    host: None,
+                    host: host.map(|(host, _)| *host),
                     is_up: !node.is_down(),
                 };
                 (id.clone(), member)
@@ -130,6 +134,17 @@ impl Quorum {
                     is_up: will_join || msr.is_some_and(|msr| msr.ping == Some(200)),
                 };
                 members.insert(name, member);
+            }
+        }
+        // An engine that hangs does not name its replica: assume that it has one of those that are up.
+        for host in shared.registries() {
+            let is_mapped = members.values().any(|member| member.host == Some(host));
+            if is_mapped || !start.facts_of(host).is_some_and(Facts::is_hanging) {
+                continue;
+            }
+            let unmapped = members.values_mut().filter(|member| member.host.is_none());
+            if let Some(member) = unmapped.max_by_key(|member| member.is_up) {
+                member.host = Some(host);
             }
         }
         let kind = &MSR;
