@@ -22,12 +22,10 @@ use async_trait::async_trait;
 use config::{Config, LARGEST_DOCUMENT, Source};
 use phase::fold::fold;
 use phase::{Emitter, HostId, Roster};
-use product::mke::Hosts;
-use product::mke::connect::Connecting;
-use product::mke::facts::Facts;
-use product::mke::facts::Question;
-use product::mke::facts::parse::parse;
-use product::mke::shared::{Clock, RunInputs, Shared};
+use product::facts::parse::parse;
+use product::facts::{Facts, Question};
+use product::run::connect::Connecting;
+use product::run::{Clock, Hosts, RunInputs, Shared};
 
 mod figures;
 #[path = "figures/peak.rs"]
@@ -363,7 +361,7 @@ impl rig::Connector for Nowhere {
 
 fn plan(shared: &Arc<Shared>, facts: &BTreeMap<HostId, Facts>) {
     let connecting = Connecting::new(Arc::new(Nowhere), Emitter::new(Vec::new()));
-    let manager = product::mke::apply::apply(connecting);
+    let manager = product::commands::apply::apply(connecting);
     let hosts = Hosts::new(Arc::clone(shared), facts.clone());
     let roster = Roster::new(shared.names().iter().cloned());
     let folded = fold(&manager.course(&hosts), &roster, &hosts);

@@ -1,8 +1,9 @@
 //! Loads the configuration for a command, and reports its problems.
 
 use config::{Code, Compatibility, Config, Diagnostic, Loaded, Reads};
+use product::commands::supported;
+use product::commands::supported::Purpose;
 use product::mke::server_certificates;
-use product::mke::supported::{self, Purpose};
 
 use crate::arguments::{ClusterOptions, ReleaseOptions};
 use crate::error::CliError;

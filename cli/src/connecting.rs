@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use config::{Config, Endpoint};
 use phase::{Emitter, Mode};
-use product::mke::connect::Connecting;
-use product::mke::shared::RegistryLogin;
+use product::run::RegistryLogin;
+use product::run::connect::Connecting;
 use rig::connection::Unprepared;
 use rig::redact::Redactor;
 use rig::retry::Backoff;

@@ -1,7 +1,7 @@
 //! Data for standard output: plans, and JSON.
 
 use phase::PlannedStep;
-use product::mke::shared::Conduct;
+use product::run::Conduct;
 use report::plan::Detail;
 
 use crate::arguments::{OutputFormat, PlanPrinting};

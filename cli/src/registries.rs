@@ -1,7 +1,7 @@
 //! Credentials of registries, from the environment. MKE and MSR may have a registry each.
 
 use config::Config;
-use product::mke::shared::RegistryLogin;
+use product::run::RegistryLogin;
 use secrecy::SecretString;
 
 use crate::error::CliError;

@@ -7,7 +7,7 @@ use config::Config;
 use hmac::{Hmac, KeyInit, Mac};
 use phase::permission::Permissions;
 use phase::{Consent, Failure, PlanReport, PlannedStep};
-use product::mke::shared::{Conduct, Shared};
+use product::run::{Conduct, Shared};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use sha2::Sha256;

@@ -8,12 +8,11 @@ use phase::{
     Emitter, Ending, Event, Limits, Manager, Mode, Options, Roster, RunReport, Stage, Stop,
     StopReason,
 };
-use product::mke::MkeDomain;
-use product::mke::backups::Kept;
-use product::mke::connect::Connecting;
-use product::mke::lock::HostLocks;
-use product::mke::shared::{Clock, Conduct, RunInputs, Shared};
-use product::mke::supported::Purpose;
+use product::backup::store::Kept;
+use product::commands::supported::Purpose;
+use product::run::connect::Connecting;
+use product::run::lock::HostLocks;
+use product::run::{Clock, Conduct, MkeDomain, RunInputs, Shared};
 use report::fold::Titles;
 use report::{FinishReport, Output, RunDirectory, Sinks, SinksOptions, Style, Verbosity};
 

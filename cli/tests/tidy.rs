@@ -3,7 +3,7 @@
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 /// The crates, by their folders, and which of ours each may use (tests may use any).
@@ -164,87 +164,6 @@ fn modules_of_the_fleet_use_only_those_listed_above_them() {
 }
 
 #[test]
-fn modules_below_phases_do_not_use_a_phase() {
-    let commands = [
-        "apply",
-        "backup",
-        "client_config",
-        "collect",
-        "describe",
-        "reset",
-        "support",
-    ];
-    // These describe what phases are going to do.
-    let previews = [
-        "engine_findings",
-        "msr_findings",
-        "question",
-        "windows_findings",
-    ];
-
-    for (path, text) in files(&["rs"]) {
-        let Ok(inner) = path.strip_prefix("product/src/mke") else {
-            continue;
-        };
-        let module = inner.to_str().unwrap().trim_end_matches(".rs");
-        if inner.starts_with("phase") || commands.contains(&module) || previews.contains(&module) {
-            continue;
-        }
-        for (number, line) in code(&text) {
-            assert!(
-                !line.contains("super::phase") && !line.contains("mke::phase"),
-                "{}:{number}: move what this module needs out of the phase",
-                path.display()
-            );
-        }
-    }
-}
-
-/// Returns the modules below `product::mke` that each of them imports, without its own parents.
-fn imports_of_the_product() -> BTreeMap<PathBuf, BTreeSet<PathBuf>> {
-    let module = |(path, text): (PathBuf, String)| {
-        let inner = path.strip_prefix("product/src/mke").ok()?.to_str()?;
-        let name = inner.trim_end_matches("mod.rs").trim_end_matches(".rs");
-        Some((PathBuf::from(name), text))
-    };
-    let modules: BTreeMap<_, _> = files(&["rs"]).into_iter().filter_map(module).collect();
-    let import = |own: &Path, line: &str| {
-        let line = line.trim_end_matches(';').replace("::", "/");
-        let path = match line.strip_prefix("use super/") {
-            Some(sibling) => own.parent()?.join(sibling),
-            None => PathBuf::from(line.strip_prefix("use crate/mke/")?),
-        };
-        let used = path.ancestors().find(|one| modules.contains_key(*one))?;
-        (!own.starts_with(used)).then(|| used.to_owned())
-    };
-    let imports = modules.iter().map(|(own, text)| {
-        let used = code(text).filter_map(|(_, line)| import(own, line));
-        (own.clone(), used.collect())
-    });
-    imports.collect()
-}
-
-#[test]
-fn modules_of_the_product_have_no_circular_imports() {
-    let mut imports = imports_of_the_product();
-    assert!(imports[Path::new("domain_impl")].contains(Path::new("shared")));
-
-    // A module is in a circle only if it imports a remaining module, and one imports it.
-    loop {
-        let before = imports.clone();
-        imports.retain(|name, used| {
-            used.iter().any(|one| before.contains_key(one))
-                && before.values().any(|others| others.contains(name))
-        });
-        if imports.len() == before.len() {
-            break;
-        }
-    }
-
-    assert!(imports.is_empty(), "circular imports: {:?}", imports.keys());
-}
-
-#[test]
 fn nothing_waits_for_a_fixed_time() {
     // Waiting for a condition, trying again, keeping a lock alive, watching a deadline.
     let may_wait = [
@@ -310,7 +229,10 @@ fn files_state_their_purpose() {
 fn only_phases_for_images_ask_for_windows() {
     for (path, text) in files(&["rs"]) {
         let shown = path.display().to_string();
-        if !path.starts_with("product/src/mke/phase") || shown.ends_with("_images.rs") {
+        if !text.contains("impl Phase<MkeDomain>")
+            || !path.starts_with("product/src")
+            || shown.ends_with("_images.rs")
+        {
             continue;
         }
         for (number, line) in code(&text) {

@@ -23,9 +23,8 @@ use phase::{
     Bound, Emitter, Ending, Envelope, Event, Known, Limits, Manager, Mode, Options, Roster,
     RunReport, Sink, Stage, Stop,
 };
-use product::mke::MkeDomain;
-use product::mke::connect::Connecting;
-use product::mke::shared::{Clock, RunInputs, Shared};
+use product::run::connect::Connecting;
+use product::run::{Clock, MkeDomain, RunInputs, Shared};
 use renew_engines::RenewEngines;
 
 const WORKERS: u8 = 6;
@@ -97,7 +96,7 @@ impl Cluster {
         &self,
         change: impl FnOnce(&mut Manager<MkeDomain>),
     ) -> (RunReport<MkeDomain>, Vec<Event>) {
-        self.run(product::mke::apply::apply, change).await
+        self.run(product::commands::apply::apply, change).await
     }
 
     /// Does the same with the phases of any command.

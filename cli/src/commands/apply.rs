@@ -2,9 +2,9 @@
 
 use config::Reads;
 use phase::{Ending, Mode};
-use product::mke::apply::apply;
-use product::mke::shared::RunInputs;
-use product::mke::supported::Purpose;
+use product::commands::apply::apply;
+use product::commands::supported::Purpose;
+use product::run::RunInputs;
 
 use crate::arguments::{ApplyArguments, on};
 use crate::backups::{Prompt, prepare};

@@ -2,8 +2,8 @@
 
 use config::Reads;
 use phase::Mode;
-use product::mke::backup::backup;
-use product::mke::shared::RunInputs;
+use product::commands::backup::backup;
+use product::run::RunInputs;
 
 use crate::arguments::BackupArguments;
 use crate::backups::{Prompt, prepare};

@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use config::{Config, Endpoint, Host, Reads, Role, SshEndpoint};
 use phase::{Ending, Mode};
-use product::mke::collect::collect;
-use product::mke::offline_bundle::{Draft, OfflineBundle};
-use product::mke::shared::RunInputs;
-use product::mke::supported::Purpose;
+use product::archive::offline_bundle::{Draft, OfflineBundle};
+use product::commands::bundle::collect;
+use product::commands::supported::Purpose;
+use product::run::RunInputs;
 use tokio::sync::Mutex;
 
 use crate::arguments::BundleArguments;

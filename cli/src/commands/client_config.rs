@@ -5,9 +5,9 @@ use std::time::SystemTime;
 
 use config::{Code, Config, Reads, Role};
 use jiff::Timestamp;
-use product::mke::client_bundle::{ClientBundle, KUBE_YML};
-use product::mke::client_config::client_config;
-use product::mke::kubeconfig::{self, Access, CurrentContext};
+use product::client_bundle::kubeconfig::{Access, CurrentContext};
+use product::client_bundle::{ClientBundle, KUBE_YML, kubeconfig};
+use product::commands::client_config::client_config;
 use product::mke::login::Credentials;
 use report::directory::bundle_directory;
 use secrecy::ExposeSecret as _;

@@ -1,10 +1,10 @@
 //! `launchpad describe`: the state of the cluster, or the configuration as launchpad reads it.
 
 use config::{Reads, Secrets};
-use product::mke::describe::{
+use product::commands::describe::{
     HostRow, MkeStatus, MsrStatus, describe, gaps, host_rows, mke_status, msr_status,
 };
-use product::mke::strangers::{about, strangers};
+use product::swarm::unlisted_nodes::{about, strangers};
 use report::Table;
 use report::errors;
 

@@ -2,12 +2,12 @@
 
 use config::{Reads, Version};
 use phase::{Ending, Mode};
-use product::mke::apply::apply;
-use product::mke::describe::describe;
+use product::commands::apply::apply;
+use product::commands::describe::describe;
+use product::commands::supported::Purpose;
+use product::discovery::snapshot::Snapshot;
 use product::mke::hops::{HopRow, hops};
-use product::mke::shared::RunInputs;
-use product::mke::snapshot::Snapshot;
-use product::mke::supported::Purpose;
+use product::run::RunInputs;
 use report::Table;
 
 use crate::arguments::{OutputFormat, PlanArguments, on};

@@ -2,8 +2,8 @@
 
 use config::Reads;
 use phase::{Ending, Mode};
-use product::mke::reset::{kept, reset};
-use product::mke::supported::Purpose;
+use product::commands::reset::{kept, reset};
+use product::commands::supported::Purpose;
 
 use crate::arguments::{ResetArguments, on};
 use crate::configuration;

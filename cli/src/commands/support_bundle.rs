@@ -6,10 +6,10 @@ use std::sync::Arc;
 
 use config::{Config, Reads, Secrets};
 use phase::Ending;
-use product::mke::shared::RunInputs;
-use product::mke::snapshot::Snapshot;
-use product::mke::support::support;
-use product::mke::support_bundle::{SupportBundle, directory_of};
+use product::commands::support_bundle::support;
+use product::discovery::snapshot::Snapshot;
+use product::run::RunInputs;
+use product::support_bundle::{SupportBundle, directory_of};
 use report::errors::one_line;
 use report::runs::KeptRun;
 use rig::redact::Redactor;

@@ -1,7 +1,7 @@
 //! `launchpad validate`: what is wrong with configurations, without connecting to anything.
 
 use config::{Code, Config, Diagnostic, Diagnostics, Endpoint, Severity};
-use product::mke::supported::{Purpose, not_yet_supported};
+use product::commands::supported::{Purpose, not_yet_supported};
 use serde_json::json;
 
 use crate::arguments::{OutputFormat, ValidateArguments};

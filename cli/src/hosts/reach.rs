@@ -7,7 +7,7 @@ use std::time::Duration;
 use config::{Config, Reads};
 use futures_util::StreamExt as _;
 use phase::{Emitter, Envelope, Event, Failure, HostId, Mode, Sink};
-use product::mke::connect::{Connecting, HostAccess};
+use product::run::connect::{Connecting, HostAccess};
 use rig::command::{Command, Effect};
 use rig::os::OsRelease;
 use rig::{ConnectError, Dialect, Host};

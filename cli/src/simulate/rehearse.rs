@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use config::{Code, Config, Diagnostic, Loaded, Reads, Secrets};
 use fleet::scenario::{Position, Scenario};
-use product::mke::snapshot::Snapshot;
+use product::discovery::snapshot::Snapshot;
 use report::style::Style;
 use tokio::sync::mpsc::unbounded_channel;
 

@@ -13,7 +13,7 @@ use crate::lab::launchpad::Launchpad;
 use crate::recipe::host::USER;
 
 /// What asks a host for its facts.
-const DISCOVER: &str = include_str!("../../../product/src/mke/facts/discover.sh");
+const DISCOVER: &str = include_str!("../../../product/src/facts/discover.sh");
 
 /// How often each thing is measured; the median counts.
 const TIMES: usize = 5;

@@ -5,11 +5,11 @@ use std::time::Duration;
 use phase::{Context, Failure, HostId};
 use secrecy::ExposeSecret;
 
-use super::api::Api;
-use super::domain::{Hosts, MkeDomain};
-use super::installer;
-use super::installer::tool::MKE;
-use super::pull::pull;
+use crate::images::pull::pull;
+use crate::installer;
+use crate::mke::api::Api;
+use crate::run::{Hosts, MkeDomain};
+use crate::tool::MKE;
 
 /// How long the installer's own image may take to come.
 const PULL: Duration = Duration::from_secs(30 * 60);
@@ -20,7 +20,7 @@ const PULL: Duration = Duration::from_secs(30 * 60);
 /// # Errors
 ///
 /// Fails where the installer does not print it.
-pub(super) async fn cluster_ca(
+pub(crate) async fn cluster_ca(
     cx: &Context<MkeDomain>,
     leader: HostId,
     hosts: &Hosts,
@@ -42,7 +42,7 @@ pub(super) async fn cluster_ca(
 /// # Errors
 ///
 /// As [`cluster_ca`].
-pub(super) async fn client(
+pub(crate) async fn client(
     cx: &Context<MkeDomain>,
     leader: HostId,
     hosts: &Hosts,

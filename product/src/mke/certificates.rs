@@ -6,8 +6,8 @@ use phase::Failure;
 use rig::{Command, Effect};
 use secrecy::SecretString;
 
-use super::failure::explain;
-use super::linux_host::LinuxHost;
+use crate::run::failure::explain;
+use crate::run::linux_host::LinuxHost;
 
 /// Makes the volume if it is not there and writes one of its files atomically; the content comes
 /// on stdin. $1 name of the file. Prints its hash as it is on the disk.
@@ -17,7 +17,7 @@ const WRITE: &str = include_str!("scripts/write_certificate.sh");
 const RELOAD: &str = include_str!("scripts/reload_certificate.sh");
 
 /// Writes one file; returns its hash as it is on the disk.
-pub(super) async fn write(
+pub(crate) async fn write(
     manager: &LinuxHost,
     name: &str,
     text: SecretString,
@@ -39,7 +39,7 @@ pub(super) async fn write(
 }
 
 /// Restarts the controller of MKE, which reads its certificate then.
-pub(super) async fn reload(manager: &LinuxHost) -> Result<(), Failure> {
+pub(crate) async fn reload(manager: &LinuxHost) -> Result<(), Failure> {
     let command = Command::script(RELOAD, Effect::Change)
         .title("let MKE read its certificate again")
         .timeout(Duration::from_secs(180))

@@ -4,8 +4,8 @@ use config::{Fit, Version};
 use phase::{Finding, HostId};
 use serde::Serialize;
 
-use super::cluster::Mke;
-use super::domain::Hosts;
+use crate::run::Hosts;
+use crate::run::cluster::Mke;
 
 /// One upgrade on the way.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -49,7 +49,7 @@ pub fn hops(hosts: &Hosts, to: &Version) -> Result<Vec<HopRow>, Finding> {
 
 /// Returns the hosts whose engines the installer of a release refuses, each with its engine and the oldest one that is
 /// accepted.
-pub(in crate::mke) fn outdated<'h>(
+pub(crate) fn outdated<'h>(
     hosts: &'h Hosts,
     mke: &'h Version,
 ) -> impl Iterator<Item = (HostId, Version, Version)> + 'h {

@@ -6,11 +6,11 @@ use phase::Failure;
 use rig::{Command, CommandError, Effect};
 use secrecy::SecretString;
 
-use super::failure::explain_or;
-use super::linux_host::LinuxHost;
+use crate::run::failure::explain_or;
+use crate::run::linux_host::LinuxHost;
 
 /// The name that the installer looks for.
-pub(super) const NAME: &str = "com.docker.ucp.config";
+pub(crate) const NAME: &str = "com.docker.ucp.config";
 
 /// $1 name; the content comes on stdin.
 const CREATE: &str = include_str!("scripts/create_config.sh");
@@ -20,7 +20,7 @@ const CREATE: &str = include_str!("scripts/create_config.sh");
 /// # Errors
 ///
 /// Fails where somebody else has made a config of that name: it would be lost.
-pub(super) async fn create(manager: &LinuxHost, data: SecretString) -> Result<(), Failure> {
+pub(crate) async fn create(manager: &LinuxHost, data: SecretString) -> Result<(), Failure> {
     let command = Command::script(CREATE, Effect::Change)
         .arg(NAME)
         .secret_stdin(data)
@@ -36,7 +36,7 @@ pub(super) async fn create(manager: &LinuxHost, data: SecretString) -> Result<()
 }
 
 /// Removes the configuration again: it may hold secrets.
-pub(super) async fn remove(manager: &LinuxHost) -> Result<(), CommandError> {
+pub(crate) async fn remove(manager: &LinuxHost) -> Result<(), CommandError> {
     let command = Command::change("docker")
         .args(["config", "rm", NAME])
         .timeout(Duration::from_secs(60))

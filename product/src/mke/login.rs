@@ -9,7 +9,7 @@ use rig::Host;
 use secrecy::{ExposeSecret, SecretString};
 use serde::Deserialize;
 
-use super::api::{Answer, Api, ApiError};
+use crate::mke::api::{Answer, Api, ApiError};
 
 /// How much of what MKE says about an error is shown, in characters.
 const SAID: usize = 200;
@@ -56,7 +56,7 @@ impl LoginError {
     }
 
     /// Returns the failure of what needs the login, with the next step.
-    pub(super) fn explain(&self, what: &str) -> Failure {
+    pub(crate) fn explain(&self, what: &str) -> Failure {
         let failure = Failure::new(what).caused_by(self);
         self.hint().into_iter().fold(failure, Failure::hint)
     }

@@ -5,10 +5,10 @@ use std::time::Duration;
 use phase::{ConcurrencyClass, Context, Failure, HostId};
 use rig::{Command, Effect};
 
-use super::domain::{Hosts, MkeDomain};
-use super::facts::Facts;
-use super::failure::explain;
-use super::linux_host::LinuxHost;
+use crate::facts::Facts;
+use crate::run::failure::explain;
+use crate::run::linux_host::LinuxHost;
+use crate::run::{Hosts, MkeDomain};
 
 /// Removes the services of MKE and its uninstaller, or swarm would make their containers again.
 const REMOVE_SERVICES: &str = include_str!("scripts/remove_mke_services.sh");
@@ -18,7 +18,7 @@ const REMOVE_SERVICES: &str = include_str!("scripts/remove_mke_services.sh");
 /// # Errors
 ///
 /// Fails where the containers of a host cannot be removed. Services that stay are a warning.
-pub(super) async fn remove(
+pub(crate) async fn remove(
     cx: &Context<MkeDomain>,
     leader: HostId,
     hosts: &Hosts,

@@ -7,9 +7,8 @@ use async_trait::async_trait;
 use phase::{
     Context, Disruption, Ending, Failure, HostId, Known, Phase, Plan, Scope, Step, Target,
 };
-use product::mke::facts::Facts;
-use product::mke::shared::Shared;
-use product::mke::{Aspect, Hosts, MkeDomain};
+use product::facts::Facts;
+use product::run::{Aspect, Hosts, MkeDomain, Shared};
 use rig::{Command, Effect};
 
 use crate::Cluster;
@@ -50,7 +49,7 @@ impl Phase<MkeDomain> for Careless {
         "Take no care"
     }
 
-    fn scope(&self, shared: &Shared, _: &product::mke::cluster::Cluster) -> Scope {
+    fn scope(&self, shared: &Shared, _: &product::run::Cluster) -> Scope {
         Scope::Together(shared.ids().collect())
     }
 

@@ -8,10 +8,8 @@ use async_trait::async_trait;
 use phase::{
     Bound, Context, Disruption, Failure, HostId, Known, Phase, Plan, Rollout, Scope, Step,
 };
-use product::mke::cluster::Cluster;
-use product::mke::shared::Shared;
-use product::mke::swarm::run_with_retry;
-use product::mke::{Aspect, Hosts, MkeDomain};
+use product::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
+use product::swarm::run_with_retry;
 use rig::Command;
 use serde::Serialize;
 

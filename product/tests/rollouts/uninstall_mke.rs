@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use fleet::HostId;
 use phase::{Ending, Manager};
-use product::mke::MkeDomain;
+use product::run::MkeDomain;
 
 use crate::{Cluster, WORKERS};
 
@@ -38,7 +38,7 @@ async fn a_failed_uninstaller_leaves_no_container_of_mke_or_kubernetes() {
         .set_bootstrapper_faults(BTreeMap::from([fails]));
 
     let (report, _) = cluster
-        .run(product::mke::reset::reset, only_uninstall)
+        .run(product::commands::reset::reset, only_uninstall)
         .await;
 
     assert_eq!(report.ending, Ending::Done, "{:?}", report.failures);
@@ -62,7 +62,7 @@ async fn the_uninstaller_is_told_that_the_network_plugin_is_the_users_own() {
 
         let (told, (report, _)) = tokio::join!(
             cluster.fleet.run_script(HostId(0), is_told),
-            cluster.run(product::mke::reset::reset, only_uninstall),
+            cluster.run(product::commands::reset::reset, only_uninstall),
         );
 
         assert_eq!(report.ending, Ending::Done, "{:?}", report.failures);

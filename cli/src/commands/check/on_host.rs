@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use phase::Failure;
-use product::mke::connect::unreachable;
-use product::mke::failure::explain_briefly;
+use product::run::connect::unreachable;
+use product::run::failure::explain_briefly;
 use rig::access::{self, Access, AccessError};
 use rig::sessions::Sessions;
 use rig::{CommandError, ConnectError, ConnectionDetails, Host};

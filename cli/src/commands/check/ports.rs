@@ -6,11 +6,12 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use config::Reads;
 use phase::{Failure, HostId};
-use product::mke::connect::unreachable;
-use product::mke::facts::Facts;
-use product::mke::ports::{self, Closed, Party, Tested, Untested};
-use product::mke::shared::{Clock, RunInputs, Shared};
-use product::mke::{discovery, host_findings};
+use product::discovery;
+use product::facts::Facts;
+use product::host;
+use product::ports::{self, Closed, Party, Tested, Untested};
+use product::run::connect::unreachable;
+use product::run::{Clock, RunInputs, Shared};
 use report::phrases::name_hosts;
 use rig::observer::OutputStream;
 use rig::{ConnectError, Host};
@@ -161,7 +162,7 @@ fn prepare(
         match facts {
             Some(Ok(facts)) => {
                 checked.address = Some(shared.advertise_address(id, &facts));
-                let troubles = host_findings::troubles(shared, id, &facts);
+                let troubles = host::checks::troubles(shared, id, &facts);
                 let found = troubles.into_iter().map(|(class, trouble)| {
                     let mut failure = Failure::new(trouble.message);
                     failure.hint = trouble.hint;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use phase::Stop;
-use product::mke::failure::explain_briefly;
+use product::run::failure::explain_briefly;
 use rig::CommandError;
 use rig::attached::Attached;
 use rig::command::{Command, Effect};

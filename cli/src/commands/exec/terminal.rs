@@ -2,7 +2,7 @@
 
 use std::os::unix::process::ExitStatusExt as _;
 
-use product::mke::failure::explain_briefly;
+use product::run::failure::explain_briefly;
 use rig::connection::{Interactive, Process, Terminal};
 use rig::{CommandError, ConnectionError, ExitStatus};
 use tokio::io::AsyncWriteExt as _;

@@ -9,8 +9,8 @@ use clap::FromArgMatches as _;
 use config::{Config, Reads, Role, Share};
 use fleet::{Fleet, HostId};
 use phase::{Bound, Disruption, Ending, Mode, PlannedStep};
-use product::mke::shared::RunInputs;
-use product::mke::supported::Purpose;
+use product::commands::supported::Purpose;
+use product::run::RunInputs;
 
 use super::{Invariant, Violations};
 use crate::arguments::{self, ApplyArguments, Arguments, Command, on};
@@ -150,7 +150,12 @@ impl Apply {
             },
             ..Request::observing("apply", &arguments.common, &arguments.cluster)
         };
-        let finished = session::run(world, &request, self.config, product::mke::apply::apply);
+        let finished = session::run(
+            world,
+            &request,
+            self.config,
+            product::commands::apply::apply,
+        );
         let report = finished.await.map_err(|error| error.text())?.report;
         match report.ending {
             Ending::Planned | Ending::Done => Ok(report.plan.steps),

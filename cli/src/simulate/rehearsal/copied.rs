@@ -6,7 +6,7 @@ use config::{Compatibility, Config, Endpoint, Fit, Hooks, Host, Role, Version};
 use fleet::Fleet;
 use fleet::profile::release;
 use fleet::scenario::{HostTraits, Scenario};
-use product::mke::snapshot::{FORMAT, HostSnapshot, Snapshot};
+use product::discovery::snapshot::{FORMAT, HostSnapshot, Snapshot};
 use serde_json::{Value, json};
 
 /// What a host has on its disk beside what is free, in bytes: about what a node of MKE needs.

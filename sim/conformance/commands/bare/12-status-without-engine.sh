@@ -1,4 +1,4 @@
 # from: install-mke: status of the installer
-# script: product/src/mke/installer/status.sh
+# script: product/src/installer/status.sh
 # user: root
 # args: 'ucp'

@@ -1,4 +1,4 @@
 # from: lock: renew
-# script: product/src/mke/scripts/renew_lock.sh
+# script: product/src/run/scripts/renew_lock.sh
 # user: root
 # args: '0a1b2c3d'

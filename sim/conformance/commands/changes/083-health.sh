@@ -1,4 +1,4 @@
 # from: validate-mke-health: ask the manager how it is
-# script: product/src/mke/scripts/probe_manager.sh
+# script: product/src/swarm/scripts/probe_manager.sh
 # user: root
 # args: '443'

@@ -1,4 +1,4 @@
 # from: uninstall-mke: follow the installer
-# script: product/src/mke/installer/follow.sh
+# script: product/src/installer/follow.sh
 # user: root
 # args: 'ucp'

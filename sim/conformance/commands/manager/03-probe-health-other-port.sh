@@ -1,4 +1,4 @@
 # from: join-managers: ask the manager how it is
-# script: product/src/mke/scripts/probe_manager.sh
+# script: product/src/swarm/scripts/probe_manager.sh
 # user: root
 # args: '444'

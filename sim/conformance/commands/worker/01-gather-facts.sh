@@ -1,4 +1,4 @@
 # from: gather-facts
-# script: product/src/mke/facts/discover.sh
+# script: product/src/facts/discover.sh
 # user: lab
 # args: 'launchpad-0a1b2c3d' 'detect' '443' '' 'ucp'

@@ -1,3 +1,3 @@
 # from: join-managers: read the join tokens
-# script: product/src/mke/scripts/read_join_tokens.sh
+# script: product/src/swarm/scripts/read_join_tokens.sh
 # user: root

@@ -1,0 +1,169 @@
+//! Backs MKE up, before its managers change or because the user asks for it.
+
+use std::fmt;
+
+use async_trait::async_trait;
+use phase::{Check, Context, Disruption, Failure, Finding, Known, Phase, Plan, Scope, Step};
+use serde::Serialize;
+
+use crate::backup::store::{Backups, Found};
+use crate::backup::stream::take;
+use crate::run::{Cluster, Hosts, MkeDomain, Shared};
+
+/// Backs MKE up.
+pub struct BackUpMke(pub Occasion);
+
+/// Why a backup is made.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Occasion {
+    /// The user asks for one.
+    Request,
+    /// MKE will be upgraded; a fresh backup is as good.
+    Upgrade,
+}
+
+/// Back MKE up.
+#[derive(Debug, Serialize)]
+pub struct BackUp {
+    /// The release that is installed: only this one can restore the backup.
+    pub version: String,
+    /// The image of the vendor's tool.
+    pub image: String,
+}
+
+impl fmt::Display for BackUp {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "back up MKE {} to this machine", self.version)
+    }
+}
+
+/// Returns the id of the swarm, which tells clusters of the same name apart.
+fn id_of(cluster: &Cluster) -> &str {
+    let id = cluster.swarm_id.as_ref().and_then(Known::get);
+    id.map_or("unknown", String::as_str)
+}
+
+/// Returns the files that are named like fresh backups of an MKE that is to be upgraded.
+fn candidates<'a>(shared: &'a Shared, cluster: &'a Cluster) -> impl Iterator<Item = &'a Found> {
+    let version = cluster.outdated_mke(shared);
+    let all = shared.inputs.backups.iter().flat_map(|one| &one.fresh);
+    all.filter(move |found| {
+        found.cluster == id_of(cluster) && Some(found.version.as_str()) == version
+    })
+}
+
+/// Returns the existing backup that an upgrade relies on.
+fn usable<'a>(shared: &'a Shared, cluster: &'a Cluster) -> Option<&'a Found> {
+    candidates(shared, cluster).find(|found| found.problem.is_none())
+}
+
+/// Names the existing backup that an upgrade relies on, or else the files that are ignored.
+fn existing(shared: &Shared, cluster: &Cluster) -> Vec<Finding> {
+    if let Some(Found { file, .. }) = usable(shared, cluster) {
+        let message = format!("the upgrade relies on the backup `{file}`, and makes no new one");
+        let backup = shared.config.command_line("backup");
+        let hint = format!("make sure that you have its passphrase, or run `{backup}` first");
+        return vec![Finding::warning(None, message, hint)];
+    }
+    let ignored = candidates(shared, cluster).filter_map(|Found { file, problem, .. }| {
+        let message = format!("the backup `{file}` is ignored: {}", problem.as_ref()?);
+        let hint = "do not restore from it; `apply` makes a new backup before the upgrade";
+        Some(Finding::warning(None, message, hint))
+    });
+    ignored.collect()
+}
+
+impl Occasion {
+    /// Returns the release to back up and where the backup goes, if one is due.
+    fn due<'a>(self, shared: &'a Shared, cluster: &'a Cluster) -> Option<(&'a str, &'a Backups)> {
+        let backups = shared.inputs.backups.as_ref()?;
+        let version = match self {
+            Self::Request => cluster.mke_version()?,
+            Self::Upgrade if usable(shared, cluster).is_some() => return None,
+            Self::Upgrade => cluster.outdated_mke(shared)?,
+        };
+        Some((version, backups))
+    }
+}
+
+#[async_trait]
+impl Phase<MkeDomain> for BackUpMke {
+    type Change = BackUp;
+
+    fn id(&self) -> &'static str {
+        "back-up-mke"
+    }
+
+    fn title(&self) -> &'static str {
+        "Back up MKE"
+    }
+
+    fn scope(&self, shared: &Shared, cluster: &Cluster) -> Scope {
+        Scope::Together(match self.0.due(shared, cluster) {
+            Some(_) => shared.managers(),
+            None => Vec::new(),
+        })
+    }
+
+    fn plan(&self, hosts: &Hosts) -> Plan<BackUp> {
+        let (shared, cluster) = (&hosts.shared, &hosts.cluster);
+        let due = self.0.due(shared, cluster);
+        let (Some((version, _)), Some(leader)) = (due, cluster.leader) else {
+            return Plan::skip("no backup is needed");
+        };
+        let change = BackUp {
+            version: version.to_owned(),
+            image: format!("{}/ucp:{version}", shared.config.mke.image_repo),
+        };
+        let why = match self.0 {
+            Occasion::Request => "you asked for it",
+            Occasion::Upgrade => "MKE will be upgraded, and there is no fresh backup",
+        };
+        Plan::cluster_step(leader, change, why, Disruption::Live)
+    }
+
+    /// A backup changes nothing on the hosts.
+    fn predict(&self, _: &Step<&BackUp>, _: &mut Hosts) {}
+
+    async fn run(
+        &self,
+        cx: &Context<MkeDomain>,
+        step: &Step<&BackUp>,
+        hosts: &mut Hosts,
+    ) -> Result<(), Failure> {
+        let backups = cx.shared.inputs.backups.as_ref();
+        let backups = backups.ok_or_else(|| Failure::new("backups are switched off"))?;
+        let BackUp { version, image } = step.change;
+        let selinux = hosts[step.host].facts.selinux_enforcing;
+        let shelf = &*backups.shelf;
+        let cluster = id_of(&hosts.cluster).to_owned();
+        let kept = take(cx, step.host, image, (&cluster, version), selinux, shelf).await?;
+        cx.progress(step.host, format!("the backup is in `{}`", kept.file));
+        Ok(())
+    }
+}
+
+/// Makes sure that a backup can be made and kept.
+impl Check<MkeDomain> for BackUpMke {
+    fn id(&self) -> &'static str {
+        "validate-backup"
+    }
+
+    fn title(&self) -> &'static str {
+        "Validate backup"
+    }
+
+    fn check(&self, hosts: &Hosts) -> Vec<Finding> {
+        let due = self.0.due(&hosts.shared, &hosts.cluster);
+        match due.map(|(_, backups)| &backups.obstacle) {
+            Some(Some((message, hint))) => vec![Finding::error(None, message, hint)],
+            None if self.0 == Occasion::Request => vec![Finding::error(
+                None,
+                "there is nothing to back up: MKE is not installed, or no manager answers",
+                "see `launchpad describe mke`",
+            )],
+            Some(None) if self.0 == Occasion::Request => Vec::new(),
+            Some(None) | None => existing(&hosts.shared, &hosts.cluster),
+        }
+    }
+}

@@ -1,0 +1,82 @@
+//! Backups of MKE: streamed from a manager to the machine of the operator, never onto the disk of a host.
+
+use std::io;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use phase::{Context, Failure, HostId};
+use rig::command::{Command, Effect};
+
+use crate::backup::check::BackupCheck;
+use crate::backup::store::{Draft, Kept, Shelf};
+use crate::run::MkeDomain;
+use crate::run::receive::{Subject, Taker, receive};
+
+/// $1 image, $2 SELinux option or nothing; the passphrase comes in the environment.
+const BACK_UP: &str = include_str!("scripts/back_up_mke.sh");
+/// How long the vendor's tool may print nothing: it copies databases first.
+const SILENCE: Duration = Duration::from_secs(20 * 60);
+
+/// Streams a backup of MKE from a manager to its shelf.
+pub(crate) async fn take(
+    cx: &Context<MkeDomain>,
+    host: HostId,
+    image: &str,
+    (cluster, version): (&str, &str),
+    selinux: bool,
+    shelf: &dyn Shelf,
+) -> Result<Kept, Failure> {
+    let draft = shelf.open(cluster, version).await.map_err(cannot_write)?;
+    // It works through the engine's socket.
+    let option = if selinux {
+        "--security-opt=label=disable"
+    } else {
+        ""
+    };
+    let command = Command::script(BACK_UP, Effect::Change)
+        .args([image, option])
+        .secret_env("LAUNCHPAD_PASSPHRASE", shelf.passphrase())
+        .title("back up MKE")
+        .docker();
+    let subject = Subject {
+        name: "backup",
+        failed: "cannot back up MKE",
+        silence: SILENCE,
+    };
+    let check = BackupCheck::default();
+    let mut copy = Copy { draft, check };
+    let ended = receive(cx, host, command, &subject, &mut copy).await?;
+    let problem = match ended.status.success() {
+        true => copy.check.problem(),
+        false => Some("the vendor's tool has failed"),
+    };
+    if let Some(problem) = problem {
+        let failure = Failure::new(format!("cannot back up MKE: {problem}")).hint(
+            "check that MKE is healthy, then run again. If the tool reports another backup, wait until that one ends: \
+             an interrupted backup counts as running until it expires",
+        );
+        return Err(failure.command(ended.as_failed(format!("docker run {image} backup"))));
+    }
+    copy.draft.keep().await.map_err(cannot_write)
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "what `map_err` calls")]
+fn cannot_write(error: io::Error) -> Failure {
+    Failure::new("cannot write the backup on this machine")
+        .caused_by(&error)
+        .hint("name another directory with `--backup-dir`")
+}
+
+/// A backup on its way to its shelf.
+struct Copy {
+    draft: Box<dyn Draft>,
+    check: BackupCheck,
+}
+
+#[async_trait]
+impl Taker for Copy {
+    async fn take(&mut self, piece: &[u8]) -> Result<(), Failure> {
+        self.check.update(piece);
+        self.draft.write(piece).await.map_err(cannot_write)
+    }
+}

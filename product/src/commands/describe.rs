@@ -1,0 +1,219 @@
+//! What `describe` tells, worked out from facts: rows of values, `None` where a host is silent.
+
+use config::Version;
+use phase::{Failure, Finding, Manager};
+use serde::Serialize;
+
+use crate::commands::apply::{closing, observe};
+use crate::discovery::gather_facts::Use;
+use crate::facts::EngineState;
+use crate::host::checks::privilege;
+use crate::msr;
+use crate::run::cluster::Mke;
+use crate::run::connect::Connecting;
+use crate::run::{Hosts, MkeDomain};
+use crate::swarm;
+
+/// Returns the phases of `describe`: they only look.
+pub fn describe(connecting: Connecting) -> Manager<MkeDomain> {
+    Manager {
+        observe: observe(connecting, Use::Report),
+        checks: Vec::new(),
+        list: Vec::new(),
+        repair: |_| None,
+        closing: closing(),
+    }
+}
+
+/// What is told of one host.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct HostRow {
+    /// Its name in the configuration, if it has one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    /// Its address in the configuration.
+    pub address: String,
+    /// Its internal address.
+    pub internal_address: Option<String>,
+    /// Its host name.
+    pub hostname: Option<String>,
+    /// Its role.
+    pub role: String,
+    /// Its operating system.
+    pub os: Option<String>,
+    /// The version of its engine; `-` where there is none, `no sudo` where only root may ask it, and commands
+    /// cannot become root.
+    pub engine: Option<String>,
+    /// Its state in the swarm, as the managers see it (`ready`, `down`).
+    pub node: Option<String>,
+}
+
+/// What is told of MKE.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct MkeStatus {
+    /// Whether it is installed: `installed`, `not installed`, `partly installed`, `unknown`.
+    pub state: String,
+    /// The version that is installed.
+    pub version: Option<String>,
+    /// The version that the configuration wants.
+    pub wanted_version: String,
+    /// Where it is reached.
+    pub url: String,
+    /// How many managers answered `/_ping` with 200.
+    pub managers_healthy: usize,
+    /// How many managers the configuration has.
+    pub managers: usize,
+    /// How many nodes are ready.
+    pub nodes_ready: usize,
+    /// How many nodes there are.
+    pub nodes: usize,
+}
+
+/// What is told of MSR.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct MsrStatus {
+    /// Whether it is installed: `installed`, `not installed`, `unknown`.
+    pub state: String,
+    /// The version that is installed: the oldest, while replicas differ.
+    pub version: Option<String>,
+    /// The version that the configuration wants.
+    pub wanted_version: Option<String>,
+    /// Where it is reached.
+    pub url: Option<String>,
+    /// How many replicas answered `/_ping` with 200.
+    pub replicas_healthy: usize,
+    /// How many replicas the hosts have.
+    pub replicas: usize,
+}
+
+/// Returns what is told of MSR.
+pub fn msr_status(hosts: &Hosts) -> MsrStatus {
+    let all = || msr::hosts_of_msr(hosts).filter_map(|(_, msr)| msr);
+    let replicas = || all().filter(|msr| msr.replica.is_some());
+    let versions = replicas().filter_map(|msr| msr.version.clone());
+    let version = versions.min_by_key(|version| Version::parse(version).ok());
+    let registries = hosts.shared.registries();
+    let state = match replicas().next() {
+        Some(_) => "installed",
+        None if all().count() < registries.len() => "unknown",
+        None => "not installed",
+    };
+    MsrStatus {
+        state: state.to_owned(),
+        version,
+        wanted_version: hosts
+            .shared
+            .config
+            .msr
+            .as_ref()
+            .map(|msr| msr.version.to_string()),
+        url: hosts.shared.config.msr_url(),
+        replicas_healthy: replicas().filter(|msr| msr.ping == Some(200)).count(),
+        replicas: replicas().count(),
+    }
+}
+
+/// Returns a row for every host of the configuration.
+pub fn host_rows(hosts: &Hosts) -> Vec<HostRow> {
+    let (shared, cluster) = (&hosts.shared, &hosts.cluster);
+    let addresses = shared.config.host_addresses();
+    shared
+        .ids()
+        .zip(addresses)
+        .map(|(id, address)| {
+            let config = shared.host_config(id);
+            let known = hosts.facts_of(id);
+            let engine = known.and_then(|facts| match &facts.engine.state {
+                EngineState::Silent(_) if !facts.has_root() => Some("no sudo".to_owned()),
+                EngineState::Running => facts.engine_version().map(str::to_owned),
+                EngineState::Absent => Some("-".to_owned()),
+                EngineState::Silent(_) => Some("not answering".to_owned()),
+            });
+            HostRow {
+                name: config.name.clone(),
+                address,
+                internal_address: known.map(|facts| facts.internal_address.clone()),
+                hostname: known.map(|facts| facts.hostname.clone()),
+                role: config.role.to_string(),
+                os: known.map(|facts| facts.os.name.clone()),
+                engine,
+                node: known.and_then(|facts| {
+                    let mut nodes = cluster.nodes.iter();
+                    let own =
+                        nodes.find(|(id, node)| swarm::unlisted_nodes::is_of(facts, id, node));
+                    own.map(|(_, node)| node.state.clone())
+                }),
+            }
+        })
+        .collect()
+}
+
+/// Returns what is told of MKE.
+pub fn mke_status(hosts: &Hosts) -> MkeStatus {
+    let (shared, cluster) = (&hosts.shared, &hosts.cluster);
+    let state = match &cluster.mke {
+        Mke::Installed(_) => "installed",
+        Mke::Absent if hosts.is_empty() => "unknown",
+        Mke::Absent => "not installed",
+        Mke::Partial => "partly installed",
+        Mke::Unknown => "unknown",
+    };
+    MkeStatus {
+        state: state.to_owned(),
+        version: cluster.mke_version().map(str::to_owned),
+        wanted_version: shared.config.mke.version.to_string(),
+        url: shared.config.mke_url(),
+        managers_healthy: hosts
+            .facts()
+            .filter(|(_, facts)| facts.mke.ping == Some(200))
+            .count(),
+        managers: shared.managers().len(),
+        nodes_ready: cluster
+            .nodes
+            .values()
+            .filter(|node| node.state == "ready")
+            .count(),
+        nodes: cluster.nodes.len(),
+    }
+}
+
+/// Returns why rows do not tell how the cluster is, and what to do about each.
+pub fn gaps(hosts: &Hosts) -> Vec<Failure> {
+    let shared = &hosts.shared;
+    let unasked = hosts
+        .facts()
+        .filter(|(_, facts)| facts.is_silent() && !facts.has_root());
+    let findings = unasked.flat_map(|(id, facts)| privilege(id, facts));
+    let findings = findings.chain(swarm::without_leader(hosts));
+    let failure = |finding: Finding| {
+        let mut failure = Failure::new(finding.message);
+        failure.host = finding.host.map(|id| shared.name(id).to_owned());
+        failure.hint = finding.hint;
+        failure
+    };
+    findings.map(failure).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_is_not_known_is_not_made_up() {
+        let row = serde_json::to_value(HostRow {
+            name: None,
+            address: "10.0.0.1".into(),
+            internal_address: None,
+            hostname: None,
+            role: "worker".into(),
+            os: None,
+            engine: None,
+            node: None,
+        });
+
+        assert_eq!(
+            row.ok().and_then(|row| row.get("engine").cloned()),
+            Some(serde_json::Value::Null)
+        );
+    }
+}

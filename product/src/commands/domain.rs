@@ -1,0 +1,126 @@
+//! Gives the phase manager the facts and the safety rules of the product.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use config::Role;
+use phase::{AnyStep, Context, Domain, Failure, Hazard, HostId, States, Verdict};
+
+use crate::discovery::{gather, read_membership, tell_versions};
+use crate::facts::{Facts, Notes};
+use crate::msr;
+use crate::msr::health::Health;
+use crate::run::retry::retry;
+use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared, cluster};
+use crate::safety;
+
+#[async_trait]
+impl Domain for MkeDomain {
+    type Shared = Shared;
+    type Facts = Facts;
+    type Notes = Notes;
+    type Cluster = Cluster;
+    type Aspect = Aspect;
+
+    const HEALTH: Aspect = Aspect::Health;
+
+    fn summarise(shared: &Shared, hosts: &States<Self>) -> Cluster {
+        cluster::summarise(shared, hosts)
+    }
+
+    fn may_be_excluded(shared: &Shared, host: HostId) -> bool {
+        match shared.role(host) {
+            Role::Manager => false,
+            Role::Worker | Role::Msr => true,
+        }
+    }
+
+    fn may_be_changed(shared: &Shared, host: HostId) -> bool {
+        shared.may_change(host)
+    }
+
+    /// A node that its managers do not reach, or whose engine does not answer.
+    fn is_down(cluster: &Cluster, facts: &Facts) -> bool {
+        let node = facts.node_id().and_then(|id| cluster.nodes.get(id));
+        facts.is_silent() || node.is_some_and(|node| node.state == "down")
+    }
+
+    fn witnesses(step: &AnyStep, hosts: &Hosts) -> Vec<HostId> {
+        safety::witnesses(step, hosts)
+    }
+
+    fn hazard(step: &AnyStep, start: &Hosts, witnesses: &Hosts) -> Verdict {
+        safety::hazard(step, start, witnesses)
+    }
+
+    fn check_transition(
+        step: Option<&AnyStep>,
+        start: &Hosts,
+        before: &Facts,
+        after: &Facts,
+    ) -> Result<(), Hazard> {
+        safety::check_transition(step, start, before, after)
+    }
+
+    fn sizes(hosts: &Hosts) -> Vec<(&'static str, usize)> {
+        safety::sizes(hosts)
+    }
+
+    async fn observe(
+        cx: &Context<Self>,
+        host: HostId,
+        aspect: Aspect,
+        facts: &mut Facts,
+    ) -> Result<(), Failure> {
+        match aspect {
+            Aspect::Membership => {
+                let handle = cx.shared.host(host)?;
+                let platform = facts.platform()?;
+                let (platform, known) = (&*platform, &*facts);
+                let read = || async move {
+                    let mut facts = known.clone();
+                    read_membership(handle, platform, &mut facts).await?;
+                    Ok(facts)
+                };
+                *facts = retry(cx, host, "read the swarm membership", read).await?;
+                Ok(())
+            }
+            Aspect::Health => {
+                Self::observe(cx, host, Aspect::Everything, facts).await?;
+                facts.msr_members.clear();
+                if msr::health::can_ask(&cx.shared, host, facts) {
+                    let port = msr::health::port(&cx.shared, facts.msr.as_ref());
+                    match msr::health::ask(cx, host, port).await? {
+                        Health::Known(members) => facts.msr_members = members,
+                        Health::Trouble(trouble) => facts.msr_trouble = Some(trouble),
+                    }
+                }
+                Ok(())
+            }
+            Aspect::Everything => {
+                // What was probed before the first change is not asked again.
+                let unreachable_sources = std::mem::take(&mut facts.unreachable_sources);
+                let missing_channel = facts.missing_channel.take();
+                let newest_engine = facts.newest_engine.take();
+                let images = std::mem::take(&mut facts.images);
+                let image_files = Arc::clone(&facts.image_files);
+                let msr_members = std::mem::take(&mut facts.msr_members);
+                let msr_certificate = facts.msr_certificate.take();
+                let seen = gather(&cx.shared, host).await?;
+                tell_versions(cx, host, facts, &seen);
+                *facts = Facts {
+                    unreachable_sources,
+                    missing_channel,
+                    newest_engine,
+                    images,
+                    image_files,
+                    msr_members,
+                    msr_certificate,
+                    refreshed_at: Some(cx.shared.clock.now()),
+                    ..seen
+                };
+                Ok(())
+            }
+        }
+    }
+}

@@ -1,0 +1,16 @@
+//! The phases of each command, and the checks that combine several subjects.
+
+pub mod apply;
+pub mod backup;
+pub mod bundle;
+pub mod client_config;
+pub mod describe;
+pub(crate) mod domain;
+pub mod report_leftovers;
+pub mod reset;
+pub(crate) mod selection;
+pub mod support_bundle;
+pub mod supported;
+pub mod validate_facts;
+pub mod validate_hosts;
+pub(crate) mod windows_checks;

@@ -1,0 +1,174 @@
+//! Names what a reset had to leave on the hosts, and ends it with an error: somebody has to know.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use async_trait::async_trait;
+use configurer::mcr::CONTAINERD;
+use phase::{Context, Disruption, Failure, Known, Phase, Plan, Scope, Step};
+use serde::Serialize;
+use serde_json::Value;
+
+use crate::facts::Facts;
+use crate::run::{Cluster, Hosts, MkeDomain, Shared};
+
+type HostState = phase::HostState<MkeDomain>;
+
+/// Reports what is left.
+pub struct ReportLeftovers;
+
+/// Name what is left.
+#[derive(Debug, Serialize)]
+pub struct Leftovers {
+    /// What is left, with the names of the hosts.
+    pub left: BTreeMap<String, Vec<String>>,
+}
+
+impl fmt::Display for Leftovers {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let left: Vec<&str> = self.left.keys().map(String::as_str).collect();
+        match left.is_empty() {
+            true => f.write_str("report what is left"),
+            false => write!(f, "report what is left: {}", left.join("; ")),
+        }
+    }
+}
+
+/// Returns what a reset does not remove from a host, although the configuration asks for it.
+fn left(prune: bool, host: &HostState) -> Vec<String> {
+    let facts = &host.facts;
+    let mut left = Vec::new();
+    if prune && facts.packages.contains_key(CONTAINERD) && !facts.containerd_users.is_empty() {
+        let users: Vec<String> = facts.containerd_users.iter().map(quoted).collect();
+        left.push(format!(
+            "{CONTAINERD} and its data (containers in the namespace {} use them)",
+            users.join(", ")
+        ));
+    }
+    if let Some(why) = &facts.unreadable_record {
+        left.push(format!(
+            "files, variables and packages that are recorded in {} ({why})",
+            facts.paths().record
+        ));
+    }
+    if !facts.owned.other.is_empty() {
+        let keys: Vec<String> = facts.owned.other.keys().map(quoted).collect();
+        left.push(format!(
+            "what a newer version of launchpad has recorded as {} in {}",
+            keys.join(", "),
+            facts.paths().record
+        ));
+    }
+    let notes = &host.notes;
+    if notes.unseen_data {
+        left.push(
+            "containers and volumes of MKE and MSR, as the engine did not run (another `reset` with \
+             `spec.mcr.prune: true` removes them with all other data of the engine)"
+                .to_owned(),
+        );
+    }
+    left.extend(
+        notes
+            .foreign_data
+            .iter()
+            .map(|path| format!("{}, which no engine has made", quoted(path))),
+    );
+    left
+}
+
+/// Returns what a reset leaves because the configuration does not ask for more, with the hosts.
+pub(crate) fn kept(hosts: &Hosts) -> Option<String> {
+    if hosts.shared.config.mcr.prune {
+        return None;
+    }
+    let has_data = |facts: &Facts| {
+        facts.has_engine_data == Known::Is(true) || facts.files.daemon_json.is_some()
+    };
+    let names = hosts.facts().filter(|(_, facts)| has_data(facts));
+    let names: Vec<&str> = names.map(|(id, _)| hosts.shared.name(id)).collect();
+    let count = match names.as_slice() {
+        [] => return None,
+        [one] => (*one).to_owned(),
+        several => format!("{} hosts", several.len()),
+    };
+    Some(format!(
+        "the data and the settings of the engine stay on {count} (images, volumes, daemon.json): they go \
+         with `spec.mcr.prune: true`"
+    ))
+}
+
+fn quoted(name: &String) -> String {
+    format!("`{name}`")
+}
+
+#[async_trait]
+impl Phase<MkeDomain> for ReportLeftovers {
+    type Change = Leftovers;
+
+    fn id(&self) -> &'static str {
+        "report-leftovers"
+    }
+
+    fn title(&self) -> &'static str {
+        "Report leftovers"
+    }
+
+    /// All hosts: the error comes when each has been reset.
+    fn scope(&self, shared: &Shared, _: &Cluster) -> Scope {
+        Scope::Together(shared.ids().collect())
+    }
+
+    fn plan(&self, hosts: &Hosts) -> Plan<Leftovers> {
+        let prune = hosts.shared.config.mcr.prune;
+        let mut all: BTreeMap<String, Vec<String>> = BTreeMap::new();
+        let mut first = None;
+        for (id, host) in hosts.iter() {
+            for what in left(prune, host) {
+                first.get_or_insert(id);
+                let names = all.entry(what).or_default();
+                names.push(hosts.shared.name(id).to_owned());
+            }
+            // Only the removal of the engine's data shows what others keep beside it.
+            if host.facts.has_engine_data == Known::AfterApply {
+                first.get_or_insert(id);
+            }
+            for node in &host.notes.lost_nodes {
+                first.get_or_insert(id);
+                let what =
+                    format!("the engine of the node {node}, which is not in the configuration");
+                all.entry(what).or_default();
+            }
+        }
+        match first {
+            Some(first) => {
+                let why = "the reset cannot remove it safely";
+                Plan::cluster_step(first, Leftovers { left: all }, why, Disruption::None)
+            }
+            None => Plan::skip(kept(hosts).unwrap_or_else(|| "nothing is left".to_owned())),
+        }
+    }
+
+    fn values(&self, _: &Step<&Leftovers>, _: &Hosts) -> Value {
+        Value::Null
+    }
+
+    fn predict(&self, _: &Step<&Leftovers>, _: &mut Hosts) {}
+
+    async fn run(
+        &self,
+        _: &Context<MkeDomain>,
+        step: &Step<&Leftovers>,
+        _: &mut Hosts,
+    ) -> Result<(), Failure> {
+        let mut failure =
+            Failure::new("the cluster was reset, but not everything could be removed");
+        for (what, names) in &step.change.left {
+            failure.causes.push(match names.as_slice() {
+                [] => format!("left: {what}"),
+                names => format!("left on {}: {what}", names.join(", ")),
+            });
+        }
+        Err(failure
+            .hint("check what it holds, and remove it by hand only if you no longer need it"))
+    }
+}

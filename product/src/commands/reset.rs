@@ -1,0 +1,116 @@
+//! The phases of `reset`.
+//!
+//! It works on hosts that are only half installed, without internet, and twice: every phase does
+//! what is left to do, and nothing is needed from outside.
+
+use config::Role;
+use phase::{Check, Finding, Manager};
+
+use crate::commands::apply::{closing, observe};
+use crate::commands::report_leftovers;
+use crate::commands::report_leftovers::ReportLeftovers;
+use crate::commands::validate_facts::{Purpose, one_swarm};
+use crate::commands::validate_hosts::{file_systems, package_database, system};
+use crate::discovery::gather_facts::Use;
+use crate::engine::uninstall_mcr::UninstallMcr;
+use crate::host::checks::privilege;
+use crate::host::clean_up_hosts::CleanUpHosts;
+use crate::host::run_hooks::{Moment, RunHooks};
+use crate::mke::uninstall_mke::UninstallMke;
+use crate::msr::uninstall_msr::UninstallMsr;
+use crate::run::connect::Connecting;
+use crate::run::{Hosts, MkeDomain};
+use crate::swarm;
+use crate::swarm::leave_swarm::LeaveSwarm;
+
+/// Returns the phases of `reset`.
+pub fn reset(connecting: Connecting) -> Manager<MkeDomain> {
+    Manager {
+        observe: observe(connecting, Use::Run),
+        checks: vec![Box::new(ValidateReset)],
+        list: vec![
+            Box::new(RunHooks(Moment::BeforeReset)),
+            Box::new(UninstallMsr),
+            Box::new(UninstallMke),
+            Box::new(LeaveSwarm(Role::Worker)),
+            Box::new(LeaveSwarm(Role::Manager)),
+            Box::new(UninstallMcr),
+            Box::new(CleanUpHosts),
+            Box::new(RunHooks(Moment::AfterReset)),
+            Box::new(ReportLeftovers),
+        ],
+        repair: |_| None,
+        closing: closing(),
+    }
+}
+
+/// Returns what a reset has left on the hosts on purpose, as a phrase; nothing if it has taken all.
+pub fn kept(hosts: &Hosts) -> Option<String> {
+    report_leftovers::kept(hosts)
+}
+
+/// Judges whether the hosts can be reset: what would go wrong half way is refused before.
+struct ValidateReset;
+
+impl Check<MkeDomain> for ValidateReset {
+    fn id(&self) -> &'static str {
+        "validate-hosts"
+    }
+
+    fn title(&self) -> &'static str {
+        "Validate hosts"
+    }
+
+    fn check(&self, hosts: &Hosts) -> Vec<Finding> {
+        let mut found = one_swarm(hosts, Purpose::Reset);
+        for (id, facts) in hosts.facts() {
+            found.extend(system(id, facts));
+            found.extend(privilege(id, facts));
+            found.extend(package_database(id, facts));
+            // A full one gets room by the reset itself.
+            let closed = facts.places.iter().filter(|place| place.is_read_only());
+            found.extend(file_systems(id, closed));
+        }
+        found.extend(unlisted_managers(hosts));
+        found.extend(unknown_nodes(hosts));
+        found.extend(swarm::unlisted_nodes::warnings(
+            hosts,
+            "it loses its cluster and is not cleaned up",
+            "add the host to the configuration, or clean it up by hand",
+        ));
+        found
+    }
+}
+
+/// Reports live managers that the configuration lacks: it is probably incomplete, or meant for another cluster.
+fn unlisted_managers(hosts: &Hosts) -> Vec<Finding> {
+    let nodes = hosts.cluster.nodes.iter();
+    let managers = nodes.filter(|(_, node)| node.role == "manager" && !node.is_down());
+    let unlisted = managers.filter(|(id, node)| {
+        !hosts
+            .facts()
+            .any(|(_, facts)| swarm::unlisted_nodes::is_of(facts, id, node))
+    });
+    let finding = |(_, node)| {
+        Finding::error(
+            None,
+            format!(
+                "{}, and is a running manager",
+                swarm::unlisted_nodes::about(node)
+            ),
+            "check that the configuration is meant for this cluster, and add every manager to `spec.hosts`",
+        )
+    };
+    unlisted.map(finding).collect()
+}
+
+/// Warns that neither the name nor the managers of the cluster can be checked. A cluster without a quorum can still be reset.
+fn unknown_nodes(hosts: &Hosts) -> Option<Finding> {
+    (hosts.cluster.has_swarm() && hosts.cluster.nodes.is_empty()).then(|| {
+        Finding::warning(
+            None,
+            "the managers have no quorum, so the name of the cluster and its other nodes are unknown",
+            "check that the addresses in `spec.hosts` are those of the cluster that you want to destroy",
+        )
+    })
+}

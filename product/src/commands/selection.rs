@@ -1,0 +1,41 @@
+//! `--only`: a run that changes some hosts, and looks at all of them.
+
+use phase::Finding;
+
+use crate::run::Hosts;
+use crate::run::cluster::Mke;
+
+/// Returns why hosts cannot be changed alone: what is to be done first concerns the whole cluster.
+pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
+    let (shared, cluster) = (&hosts.shared, &hosts.cluster);
+    if shared.inputs.only.is_none() {
+        return Vec::new();
+    }
+    let whole = shared.config.command_line("apply");
+    if cluster.install_under_way.is_some() || cluster.has_upgrade_under_way {
+        let message = "an earlier run has not finished its work on MKE, which concerns every host";
+        let hint = format!("let it finish first: `{whole}`");
+        return vec![Finding::error(None, message, hint)];
+    }
+    let (message, hint) = match &cluster.mke {
+        Mke::Absent | Mke::Partial => (
+            "MKE is not installed, and `--only` changes hosts of an installed cluster".to_owned(),
+            format!("install it first: `{whole}`"),
+        ),
+        Mke::Unknown => (
+            "no manager can say whether MKE is installed".to_owned(),
+            format!("bring the managers back first: `{whole}`"),
+        ),
+        Mke::Installed(_) => match cluster.outdated_mke(shared) {
+            None => return Vec::new(),
+            Some(from) => (
+                format!(
+                    "MKE {from} is to become {}, which `--only` cannot do: it changes every host",
+                    shared.config.mke.version
+                ),
+                format!("upgrade first (`{whole}`), or set `spec.mke.version` to {from}"),
+            ),
+        },
+    };
+    vec![Finding::error(None, message, hint)]
+}

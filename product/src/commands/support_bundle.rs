@@ -1,0 +1,22 @@
+//! The phases of `launchpad support-bundle`.
+
+use phase::Manager;
+
+use crate::commands::apply::{closing, observe};
+use crate::discovery::gather_facts::Use;
+use crate::run::MkeDomain;
+use crate::run::connect::Connecting;
+use crate::support_bundle::collect_logs::CollectLogs;
+
+/// Returns the phases of `support-bundle`: they only look.
+pub fn support(connecting: Connecting) -> Manager<MkeDomain> {
+    let mut phases = observe(connecting, Use::Report);
+    phases.push(Box::new(CollectLogs));
+    Manager {
+        observe: phases,
+        checks: Vec::new(),
+        list: Vec::new(),
+        repair: |_| None,
+        closing: closing(),
+    }
+}

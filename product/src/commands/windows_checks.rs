@@ -1,0 +1,90 @@
+//! Judges whether the cluster can have the workers with Windows that it gets.
+
+use config::Role;
+use phase::{Finding, HostId};
+
+use crate::engine::probe_sources::needs_engine;
+use crate::facts::Facts;
+use crate::run::cluster::Mke;
+use crate::run::{Hosts, Shared};
+
+/// Returns every problem.
+pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
+    let windows = hosts.facts().filter(|(_, facts)| facts.is_windows());
+    let windows: Vec<(HostId, &Facts)> = windows.collect();
+    let roles = windows.iter().filter_map(|(id, _)| role(hosts, *id));
+    let mut found: Vec<Finding> = roles.collect();
+    let is_needed = |(id, facts): &(HostId, &Facts)| needs_engine(&hosts.shared, *id, facts);
+    if hosts.shared.inputs.bundle.is_none() && windows.iter().any(is_needed) {
+        found.extend(installer(&hosts.shared));
+    }
+    found.extend(data_plane(hosts, &windows));
+    found
+}
+
+fn role(hosts: &Hosts, id: HostId) -> Option<Finding> {
+    let role = match hosts.shared.role(id) {
+        Role::Manager => "manager",
+        Role::Msr => "msr",
+        Role::Worker => return None,
+    };
+    let message = format!("the host has Windows, and the role `{role}` is for hosts with Linux");
+    let hint = "use a host with Linux, or set `role: worker`";
+    Some(Finding::error(id, message, hint))
+}
+
+/// Returns the problem of an installer that comes neither by HTTPS nor from this machine: hosts run it as administrator.
+pub(crate) fn installer(shared: &Shared) -> Option<Finding> {
+    let source = shared.engine_source();
+    let url = source.installer.url.as_deref()?;
+    let is_safe = url.to_lowercase().starts_with("https://");
+    (!is_safe).then(|| {
+        let url = config::without_password(url);
+        Finding::error(
+            None,
+            format!("Windows hosts would fetch their installer without encryption, from `{url}`"),
+            "set `spec.mcr.installURLWindows` to an address with `https://`, or to a file of this machine",
+        )
+    })
+}
+
+/// Pods on Windows need VXLAN, which only the install of MKE can choose.
+fn data_plane(hosts: &Hosts, windows: &[(HostId, &Facts)]) -> Option<Finding> {
+    let flags = &hosts.shared.config.mke.install_flags;
+    let has_calico = !flags.has("--swarm-only") && !flags.has("--unmanaged-cni");
+    let is_chosen = match flags.value("--calico-vxlan") {
+        Some(value) => matches!(value.to_lowercase().as_str(), "" | "true" | "1" | "t"),
+        None => flags.has("--calico-vxlan"),
+    };
+    let joins = windows.iter().any(|(_, facts)| !facts.swarm.is_member());
+    if !has_calico || !joins {
+        return None;
+    }
+    if is_chosen {
+        let shared = &hosts.shared;
+        let before = shared.install_flags_digest_without(&["--calico-vxlan"]);
+        let mut recorded = hosts
+            .facts()
+            .map(|(_, facts)| &facts.owned.mke_install_flags);
+        let is_late = recorded.any(|recorded| recorded.as_ref() == Some(&before));
+        return is_late.then(|| {
+            let message = "MKE was installed without `--calico-vxlan`, so pods on Windows workers would have no network";
+            let hint = "remove the Windows hosts and the flag from the configuration. Otherwise, the cluster has to be \
+                        installed again, and the `reset` before that destroys it with its workloads";
+            Finding::error(None, message, hint)
+        });
+    }
+    let hint = "add `--calico-vxlan=true` to `spec.mke.installFlags`";
+    Some(match hosts.cluster.mke {
+        Mke::Absent => {
+            let message = "pods on Windows workers need VXLAN between nodes, which cannot be chosen after the install of MKE";
+            Finding::error(None, message, hint)
+        }
+        Mke::Installed(_) | Mke::Partial | Mke::Unknown => Finding::warning(
+            None,
+            "pods on Windows workers have no network if MKE was installed without `--calico-vxlan`",
+            "if it was installed with it, add it to `spec.mke.installFlags`, too; otherwise, only a new cluster can have \
+             such workers",
+        ),
+    })
+}

@@ -1,0 +1,129 @@
+//! Reads the facts of a host, before the plan and after steps.
+
+pub mod gather_facts;
+pub mod snapshot;
+
+use configurer::Platform;
+use phase::{Context, Domain, Event, Failure, HostId};
+use rig::Host;
+use rig::privilege::Privilege;
+use serde_json::json;
+
+use crate::facts::parse::parse;
+use crate::facts::{Discovery, Facts, Question};
+use crate::run::Shared;
+use crate::run::failure::explain;
+
+/// Sends the discovery script to a host and reads its answer.
+///
+/// # Errors
+///
+/// Fails if the host does not answer in time, or not as a host with a shell would.
+pub async fn gather(shared: &Shared, id: HostId) -> Result<Facts, Failure> {
+    let host = shared.host(id)?;
+    let config = shared.host_config(id);
+    let mark = format!("launchpad-{}", shared.run_id);
+    let discovery = Discovery {
+        mark: &mark,
+        takes_sudo: config.sudooverride,
+        controller_port: shared.config.mke.controller_port(),
+        replica_port: shared.replica_port(),
+        data_root: shared.data_root(id),
+    };
+    let asked_at = shared.clock.now();
+    let output = host
+        .run(discovery.command())
+        .await
+        .map_err(|error| explain("cannot gather the facts", &error))?;
+    let answered_at = shared.clock.now();
+    let wanted = shared.environment(id);
+    let variables: Vec<String> = wanted.keys().cloned().collect();
+    let question = Question {
+        mark: &mark,
+        variables: &variables,
+        private_interface: config.private_interface.as_deref(),
+        address: config.address(),
+        now: f64::midpoint(asked_at, answered_at),
+        doubt: (answered_at - asked_at).abs() / 2.0,
+    };
+    let facts = parse(&output.stdout_text(), &question).map_err(|error| {
+        Failure::new("cannot read the facts")
+            .caused_by(&error)
+            .hint("run `launchpad check hosts` for this host: it shows what the login finds")
+    })?;
+    let found = Privilege::parse(&facts.privilege);
+    host.adopt_privilege(found.ok_or_else(|| facts.no_privilege.clone().unwrap_or_default()));
+    if let Ok(platform) = facts.platform() {
+        let environment = facts.texts.environment.as_deref();
+        let outdated = platform.outdated_proxies(environment, &wanted, &facts.owned);
+        host.unset(outdated);
+    }
+    shared.note_lock(id, &facts);
+    shared.note_installer(&facts);
+    Ok(facts)
+}
+
+/// Reads the membership of the local node into its facts.
+///
+/// # Errors
+///
+/// Fails where the engine does not answer.
+pub async fn read_membership(
+    host: &Host,
+    platform: &dyn Platform,
+    facts: &mut Facts,
+) -> Result<(), Failure> {
+    let output = host
+        .run(platform.membership())
+        .await
+        .map_err(|error| explain("cannot read the swarm membership", &error))?;
+    let text = output.stdout_text();
+    let words: Vec<&str> = text.trim().splitn(5, ' ').collect();
+    let known = |index: usize| {
+        words
+            .get(index)
+            .filter(|word| !word.is_empty())
+            .map(|word| phase::Known::Is((*word).to_owned()))
+    };
+    if words.first() == Some(&"inactive") {
+        facts.forget_swarm();
+        return Ok(());
+    }
+    facts.swarm.state = words.first().copied().unwrap_or_default().to_owned();
+    facts.swarm.node_id = known(1);
+    facts.swarm.cluster_id = known(2);
+    facts.swarm.is_manager = words.get(3) == Some(&"true");
+    facts.swarm.error = words.get(4).map(|error| (*error).to_owned());
+    Ok(())
+}
+
+/// Tells which software a host has, as far as that is not known yet.
+pub(crate) fn tell_versions(cx: &Context<impl Domain>, id: HostId, known: &Facts, facts: &Facts) {
+    // That of a host without an engine is told, too.
+    if known.hostname.is_empty() || known.engine.version != facts.engine.version {
+        let engine = serde_json::to_value(&facts.engine).unwrap_or_default();
+        tell(cx, id, "engine", engine);
+    }
+    let msr = |facts: &Facts| facts.msr.as_ref().and_then(|msr| msr.version.clone());
+    for (name, before, now) in [
+        (
+            "mke",
+            known.mke.proxy_version.clone(),
+            facts.mke.proxy_version.clone(),
+        ),
+        ("msr", msr(known), msr(facts)),
+    ] {
+        if before != now {
+            tell(cx, id, name, json!({ "version": now }));
+        }
+    }
+}
+
+/// Emits one fact of a host as an event.
+pub(crate) fn tell(cx: &Context<impl Domain>, id: HostId, fact: &str, value: serde_json::Value) {
+    cx.emit(Event::FactGathered {
+        host: Some(cx.roster.name(id).to_owned()),
+        fact: fact.to_owned(),
+        value,
+    });
+}

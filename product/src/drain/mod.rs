@@ -1,0 +1,354 @@
+//! Takes nodes out of service, in the swarm and in Kubernetes, and lets them come back.
+
+pub(crate) mod kubernetes;
+pub mod return_nodes;
+
+use std::fmt;
+use std::time::Duration;
+
+use config::DrainPolicy;
+use phase::{Cleanup, Context, Disruption, Failure, Finding, HostId, Look, Polling, Step};
+use rig::{Command, Effect};
+use serde::Serialize;
+
+use crate::drain::kubernetes::{Kubernetes, KubernetesError};
+use crate::run::{Hosts, MkeDomain};
+use crate::swarm::node_changes::{Change, LABEL_DRAINED};
+use crate::swarm::{nodes, run_with_retry};
+
+/// Prints the tasks that still run on a node.
+const TASKS: &str = include_str!("scripts/read_running_tasks.sh");
+
+/// How many tasks and pods a message names.
+const NAMED: usize = 3;
+
+/// How long Kubernetes may take to find a node ready after its engine has started: it looks every 10 s, and
+/// networks come up first.
+const READY: Duration = Duration::from_secs(300);
+
+/// The cleanup of a step that drains a node.
+pub(crate) const RETURN: Cleanup = Cleanup::Restore("return the node to service");
+
+/// The cleanup of a change of a drained node, which may be broken after a failure.
+const REPORT: Cleanup = Cleanup::Restore("report that the node stays drained");
+
+const RETURN_HINT: &str =
+    "correct the cause, then run `apply` again: it returns the node to service once it is ready";
+
+/// Names the nodes that an earlier run has drained and that cannot return to service yet.
+pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
+    let nodes = hosts.cluster.nodes.values();
+    let drained = nodes.filter(|node| node.labels.contains_key(LABEL_DRAINED));
+    drained
+        .filter(|node| node.state != "ready")
+        .map(|node| {
+            let message = format!(
+                "the node `{}` stays drained from an earlier run while it is {}",
+                node.hostname, node.state
+            );
+            Finding::warning(None, message, RETURN_HINT)
+        })
+        .collect()
+}
+
+/// From what a node is taken out of service.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Reach {
+    /// From the swarm and Kubernetes: its engine stops.
+    Everything,
+    /// From Kubernetes only. Services of the swarm run on, those of MKE among them.
+    Pods,
+}
+
+/// One step of a phase that changes nodes while they are out of service.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Visit<C> {
+    /// Move what runs on the node to others.
+    Drain,
+    /// Change it.
+    Change(C),
+    /// Let it take work again.
+    Return,
+}
+
+impl<C: fmt::Display> fmt::Display for Visit<C> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Drain => f.write_str("drain the node"),
+            Self::Change(change) => change.fmt(f),
+            Self::Return => f.write_str("return the node to service"),
+        }
+    }
+}
+
+impl<C> Visit<C> {
+    /// Returns the steps that change a node while it is out of service.
+    pub(crate) fn around(host: HostId, change: C, why: &str) -> Vec<Step<Self>> {
+        vec![
+            Step::new(host, Self::Drain, why, Disruption::Restart).on_failure(RETURN),
+            Step::new(host, Self::Change(change), why, Disruption::Restart).on_failure(REPORT),
+            Step::new(host, Self::Return, why, Disruption::Live),
+        ]
+    }
+
+    /// Carries out a step that is not the change itself; returns that one.
+    ///
+    /// # Errors
+    ///
+    /// Fails as [`Node::drain`] and [`Node::bring_back`] do.
+    pub(crate) async fn leave_or_return<'s>(
+        step: &Step<&'s Self>,
+        cx: &Context<MkeDomain>,
+        reach: Reach,
+        hosts: &Hosts,
+    ) -> Result<Option<&'s C>, Failure> {
+        let node = || Node::of(cx, step.host, hosts);
+        match step.change {
+            Self::Drain => node()?.drain(cx, step.host, reach, hosts).await?,
+            Self::Return => node()?.bring_back(cx, step.host, hosts).await?,
+            Self::Change(change) => return Ok(Some(change)),
+        }
+        Ok(None)
+    }
+
+    /// Returns a node to service that could not be drained, and returns whether it did. A node whose change has
+    /// failed may be broken: it stays drained, and is named.
+    ///
+    /// # Errors
+    ///
+    /// Fails as [`Node::bring_back`] does.
+    pub(crate) async fn clean_up(
+        step: &Step<&Self>,
+        cx: &Context<MkeDomain>,
+        hosts: &Hosts,
+    ) -> Result<bool, Failure> {
+        let facts = &hosts[step.host].facts;
+        match step.change {
+            Self::Drain => {
+                let node = Node::of(cx, step.host, hosts)?;
+                node.bring_back(cx, step.host, hosts).await.map(|()| true)
+            }
+            Self::Change(_) => {
+                let message = format!("the node `{}` stays drained", facts.hostname);
+                cx.warn(Some(step.host), message, Some(RETURN_HINT));
+                Ok(false)
+            }
+            Self::Return => Ok(false),
+        }
+    }
+}
+
+/// A node, as its managers know it.
+pub(crate) struct Node {
+    /// Who is asked.
+    pub(crate) leader: HostId,
+    /// Its id in the swarm.
+    pub(crate) id: String,
+    /// Its host name; in Kubernetes it has small letters.
+    pub(crate) hostname: String,
+}
+
+impl Node {
+    /// Returns the node of a host.
+    ///
+    /// # Errors
+    ///
+    /// Fails where there is no swarm, or the host is not in it.
+    pub(crate) fn of(
+        cx: &Context<MkeDomain>,
+        host: HostId,
+        hosts: &Hosts,
+    ) -> Result<Self, Failure> {
+        let facts = &hosts[host].facts;
+        let leader = hosts.cluster.leader;
+        let leader = leader.ok_or_else(|| Failure::new("there is no swarm"))?;
+        let name = cx.roster.name(host);
+        let id = facts.node_id();
+        let id = id.ok_or_else(|| Failure::new(format!("{name} is not a node of the swarm")))?;
+        Ok(Self {
+            leader,
+            id: id.to_owned(),
+            hostname: facts.hostname.clone(),
+        })
+    }
+
+    /// Moves what runs on the node to others. The events name `host`.
+    ///
+    /// # Errors
+    ///
+    /// Fails where something still runs there when the time is over, naming some of it, unless that was
+    /// allowed.
+    pub(crate) async fn drain(
+        &self,
+        cx: &Context<MkeDomain>,
+        host: HostId,
+        reach: Reach,
+        hosts: &Hosts,
+    ) -> Result<(), Failure> {
+        let kubernetes = Kubernetes::connect(cx, self.leader, hosts).await?;
+        let manager = cx.shared.manager(self.leader)?;
+        let change = match reach {
+            Reach::Everything => Change::Drain,
+            Reach::Pods => Change::Mark,
+        };
+        nodes::change(cx, host, &self.id, &manager, &change).await?;
+        let polling = Polling::until(cx.shared.drain_timeout());
+        let emptied = cx.wait_until(host, "the node to be empty", polling, || async {
+            let tasks = match reach {
+                Reach::Everything => match self.running_tasks(cx).await {
+                    Ok(tasks) => tasks,
+                    Err(failure) if failure.unreachable => return Err(failure),
+                    // An election can outlast the retries of the query.
+                    Err(failure) => return Ok(Look::NotYet(failure.to_string())),
+                },
+                Reach::Pods => Some(Vec::new()),
+            };
+            // Nothing can end on a node that is down: it is started elsewhere.
+            let Some(tasks) = tasks else {
+                return Ok(Look::Done(()));
+            };
+            let mut left = match &kubernetes {
+                Some(kubernetes) => match kubernetes.drain(&self.name()).await {
+                    Ok(left) => left,
+                    Err(error) => return Ok(Look::NotYet(said(&error))),
+                },
+                None => Vec::new(),
+            };
+            let tasks = tasks.into_iter();
+            left.extend(tasks.map(|task| format!("the task {task} still runs")));
+            Ok(match left.as_slice() {
+                [] => Look::Done(()),
+                left => Look::NotYet(some_of(left)),
+            })
+        });
+        let emptied = tokio::select! {
+            emptied = emptied => emptied,
+            () = cx.stop.stopping() => {
+                return Err(Failure::new("not drained: the run is stopping").sparing_others());
+            }
+        };
+        let Err(failure) = emptied else {
+            return Ok(());
+        };
+        match cx.shared.drain_policy() {
+            DrainPolicy::Force => {
+                let message = format!("{failure}; continuing, and stopping what is left there");
+                cx.warn(Some(host), message, None);
+                Ok(())
+            }
+            DrainPolicy::Skip => Err(failure
+                .hint("free resources on other nodes, or relax what keeps it there, then run again")
+                .sparing_others()),
+            DrainPolicy::Stop => Err(failure.hint(
+                "free resources on other nodes, or relax what keeps it there; `--drain-timeout` \
+                 gives it more time, and `--force-drain` stops what is left",
+            )),
+        }
+    }
+
+    /// Lets the node take work again, if it was launchpad that has drained it. Waits until Kubernetes finds
+    /// it ready.
+    ///
+    /// # Errors
+    ///
+    /// Fails where the managers refuse or do not answer, and where the node does not become ready.
+    pub(crate) async fn bring_back(
+        &self,
+        cx: &Context<MkeDomain>,
+        host: HostId,
+        hosts: &Hosts,
+    ) -> Result<(), Failure> {
+        let kubernetes = self.uncordon_and_activate(cx, host, hosts).await;
+        let kubernetes = kubernetes.map_err(|mut failure| {
+            let message = format!("cannot return the node `{}` to service", self.hostname);
+            let cause = std::mem::replace(&mut failure.message, message);
+            failure.causes.insert(0, cause);
+            failure.hint.get_or_insert_with(|| RETURN_HINT.to_owned());
+            failure
+        })?;
+        let Some(kubernetes) = kubernetes else {
+            return Ok(());
+        };
+        let what = format!("the node `{}` to be ready in Kubernetes", self.hostname);
+        cx.wait_until(host, &what, Polling::until(READY), || async {
+            Ok(match kubernetes.bring_back(&self.name()).await {
+                Ok(true) => Look::Done(()),
+                Ok(false) => Look::NotYet("its kubelet has not reported it yet".to_owned()),
+                Err(error) => Look::NotYet(said(&error)),
+            })
+        })
+        .await
+    }
+
+    /// Undoes the drain, and returns the session with Kubernetes. The marker goes last, in the same update that
+    /// activates the node: the next run finds an unfinished node only by that label.
+    async fn uncordon_and_activate(
+        &self,
+        cx: &Context<MkeDomain>,
+        host: HostId,
+        hosts: &Hosts,
+    ) -> Result<Option<Kubernetes>, Failure> {
+        let kubernetes = Kubernetes::connect(cx, self.leader, hosts).await?;
+        if let Some(kubernetes) = &kubernetes {
+            let what = "Kubernetes to uncordon the node";
+            let uncordoned = cx.wait_until(host, what, Polling::until(READY), || async {
+                Ok(match kubernetes.bring_back(&self.name()).await {
+                    Ok(_) => Look::Done(()),
+                    Err(error) => Look::NotYet(said(&error)),
+                })
+            });
+            uncordoned.await?;
+        }
+        let manager = cx.shared.manager(self.leader)?;
+        nodes::change(cx, host, &self.id, &manager, &Change::Return).await?;
+        Ok(kubernetes)
+    }
+
+    /// Returns its name in Kubernetes.
+    fn name(&self) -> String {
+        self.hostname.to_lowercase()
+    }
+
+    /// Returns the tasks that run on the node; nothing if it is down.
+    async fn running_tasks(&self, cx: &Context<MkeDomain>) -> Result<Option<Vec<String>>, Failure> {
+        let command = Command::script(TASKS, Effect::Read)
+            .arg(&self.id)
+            .title("read the tasks of the node")
+            .timeout(Duration::from_secs(60))
+            .docker();
+        let failed = "cannot read the tasks of the node";
+        let output = run_with_retry(cx, self.leader, failed, command).await?;
+        let text = output.stdout_text();
+        let is_down = text.trim() == "down";
+        Ok((!is_down).then(|| text.lines().map(str::to_owned).collect()))
+    }
+}
+
+fn said(error: &KubernetesError) -> String {
+    Failure::new(error.to_string())
+        .caused_by(error)
+        .causes
+        .join(": ")
+}
+
+fn some_of(left: &[String]) -> String {
+    let mut text = left[..left.len().min(NAMED)].join("; ");
+    if left.len() > NAMED {
+        text.push_str(&format!("; and {} more", left.len() - NAMED));
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_few_of_many_are_named() {
+        let left = ["a runs", "b runs", "c runs", "d runs", "e runs"].map(str::to_owned);
+
+        assert_eq!(some_of(&left[..1]), "a runs");
+        assert_eq!(some_of(&left), "a runs; b runs; c runs; and 2 more");
+    }
+}

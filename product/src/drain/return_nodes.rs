@@ -1,0 +1,105 @@
+//! Lets nodes take work again that a run has taken out of service and left so, because it was cut off. All of them come
+//! back before any node is drained: what runs on that one needs a place.
+
+use std::fmt;
+
+use async_trait::async_trait;
+use phase::{Context, Disruption, Failure, Phase, Plan, Scope, Step};
+use serde::Serialize;
+use serde_json::Value;
+
+use crate::drain;
+use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
+use crate::swarm::node_changes::LABEL_DRAINED;
+
+/// Returns nodes.
+pub struct ReturnNodes;
+
+/// Let nodes take work again.
+#[derive(Debug, Serialize)]
+pub struct LetWork {
+    /// Their ids, with their host names.
+    nodes: Vec<(String, String)>,
+}
+
+impl fmt::Display for LetWork {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let names: Vec<&str> = self.nodes.iter().map(|(_, name)| name.as_str()).collect();
+        write!(f, "return nodes to service: {}", names.join(", "))
+    }
+}
+
+#[async_trait]
+impl Phase<MkeDomain> for ReturnNodes {
+    type Change = LetWork;
+
+    fn id(&self) -> &'static str {
+        "return-nodes"
+    }
+
+    fn title(&self) -> &'static str {
+        "Return nodes"
+    }
+
+    fn scope(&self, _: &Shared, cluster: &Cluster) -> Scope {
+        Scope::Together(cluster.leader.into_iter().collect())
+    }
+
+    fn plan(&self, hosts: &Hosts) -> Plan<LetWork> {
+        // One that is down comes back when its engine is upgraded or restarted.
+        let marked =
+            hosts.cluster.nodes.iter().filter(|(_, node)| {
+                node.labels.contains_key(LABEL_DRAINED) && node.state == "ready"
+            });
+        let mut nodes: Vec<(String, String)> = marked
+            .map(|(id, node)| (id.clone(), node.hostname.clone()))
+            .collect();
+        nodes.sort_by(|one, other| one.1.cmp(&other.1));
+        let leader = hosts.cluster.leader.filter(|_| !nodes.is_empty());
+        let Some(leader) = leader else {
+            return Plan::skip("no run has left a node out of service");
+        };
+        let why = "an earlier run was cut off";
+        Plan::cluster_step(leader, LetWork { nodes }, why, Disruption::Live)
+    }
+
+    /// More nodes may have become ready since the plan.
+    fn values(&self, _: &Step<&LetWork>, _: &Hosts) -> Value {
+        Value::Null
+    }
+
+    fn predict(&self, step: &Step<&LetWork>, hosts: &mut Hosts) {
+        let nodes = &mut hosts[step.host].facts.nodes;
+        for (id, _) in &step.change.nodes {
+            if let Some(node) = nodes.get_mut(id) {
+                node.labels.remove(LABEL_DRAINED);
+                "active".clone_into(&mut node.availability);
+            }
+        }
+    }
+
+    fn changes(&self) -> Option<Aspect> {
+        Some(Aspect::Everything)
+    }
+
+    fn serves_others(&self) -> bool {
+        true
+    }
+
+    async fn run(
+        &self,
+        cx: &Context<MkeDomain>,
+        step: &Step<&LetWork>,
+        hosts: &mut Hosts,
+    ) -> Result<(), Failure> {
+        for (id, hostname) in &step.change.nodes {
+            let node = drain::Node {
+                leader: step.host,
+                id: id.clone(),
+                hostname: hostname.clone(),
+            };
+            node.bring_back(cx, step.host, hosts).await?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,94 @@
+//! Reads where an engine keeps its data, if this run restarts it with settings that may point elsewhere.
+
+use async_trait::async_trait;
+use configurer::storage::{Layout, Settings};
+use phase::{Context, Failure, Finding, HostId, Observe};
+
+use crate::engine::storage::Change;
+use crate::engine::{configure_mcr, storage};
+use crate::facts::{EngineState, Facts};
+use crate::host::prepare_hosts;
+use crate::maintenance::upgrade_mcr;
+use crate::run::failure::explain;
+use crate::run::{Hosts, MkeDomain, Shared};
+
+/// Inspects the storage of engines.
+pub struct InspectEngineStorage;
+
+/// Returns the settings that this run starts an existing engine with, if it does.
+fn next_settings(shared: &Shared, id: HostId, facts: &Facts) -> Option<Settings> {
+    if facts.engine.state == EngineState::Absent || !shared.may_change(id) || !facts.has_root() {
+        return None;
+    }
+    if let Some(change) = configure_mcr::change(shared, id, facts) {
+        return Settings::of_file(Some(change.text()));
+    }
+    let restarts = facts.is_silent()
+        || facts.engine.needs_restart
+        || !facts.broken_packages.is_empty()
+        || upgrade_mcr::outdated(shared, id, facts).is_some()
+        || prepare_hosts::changes_proxies(shared, id, facts);
+    restarts.then(|| Settings::of_file(facts.texts.daemon_json.as_deref()))?
+}
+
+/// Refuses settings with which a node would lose its data.
+pub(crate) fn findings(hosts: &Hosts, id: HostId, facts: &Facts) -> Vec<Finding> {
+    let Some(next) = next_settings(&hosts.shared, id, facts) else {
+        return Vec::new();
+    };
+    // If neither the engine nor its disk tells whether it is a node, the managers do.
+    if facts.is_silent() && facts.engine.layout.is_none() {
+        let mut nodes = hosts.cluster.nodes.values();
+        if !nodes.any(|node| node.hostname.eq_ignore_ascii_case(&facts.hostname)) {
+            return Vec::new();
+        }
+    }
+    let finding = |change: &Change| Finding::error(id, change.message(), change.hint(facts));
+    let changes = storage::changes(facts, &next);
+    changes.iter().map(finding).collect()
+}
+
+#[async_trait]
+impl Observe<MkeDomain> for InspectEngineStorage {
+    fn id(&self) -> &'static str {
+        "inspect-engine-storage"
+    }
+
+    fn title(&self) -> &'static str {
+        "Inspect engine storage"
+    }
+
+    fn is_needed(&self, shared: &Shared, id: HostId, facts: &Facts) -> bool {
+        next_settings(shared, id, facts).is_some_and(|next| {
+            facts.is_silent() || facts.has_drop_ins || !storage::changes(facts, &next).is_empty()
+        })
+    }
+
+    async fn observe(
+        &self,
+        cx: &Context<MkeDomain>,
+        id: HostId,
+        facts: &mut Facts,
+    ) -> Result<(), Failure> {
+        // A host without a platform is refused by the validation.
+        let (Some(next), Ok(platform)) = (next_settings(&cx.shared, id, facts), facts.platform())
+        else {
+            return Ok(());
+        };
+        // The flags in the first answer may name another directory.
+        for _ in 0..2 {
+            let roots = storage::roots(facts, &next);
+            let Some(command) = platform.read_storage(&roots) else {
+                break;
+            };
+            let output = cx.shared.host(id)?.run(command).await;
+            let output = output
+                .map_err(|error| explain("cannot read where the engine keeps its data", &error))?;
+            facts.engine.layout = Some(Layout::parse(&output.stdout_text(), &roots));
+            if storage::roots(facts, &next) == roots {
+                break;
+            }
+        }
+        Ok(())
+    }
+}

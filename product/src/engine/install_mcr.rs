@@ -1,0 +1,239 @@
+//! Installs the engine where there is none, or where an installation was cut off.
+
+use std::fmt;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use configurer::family::Needed;
+use configurer::mcr;
+use configurer::repository::Repository;
+use phase::{Context, Disruption, Failure, HostId, Known, Phase, Plan, Step};
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use crate::engine::refused_setting;
+use crate::facts::{EngineState, Facts, text_hash};
+use crate::host::actions::carry_out_with_progress;
+use crate::run::upload::{Sent, upload};
+use crate::run::{Aspect, Hosts, MkeDomain, Shared};
+
+/// Installs the engine.
+pub struct InstallMcr;
+
+/// Install the engine.
+#[derive(Debug, Serialize)]
+pub struct InstallEngine {
+    /// The channel that it comes from; it decides the version.
+    pub channel: String,
+    /// The repository that it comes from.
+    pub repository: String,
+    /// Packages of the distribution that come along, because it or MKE needs them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub packages: Vec<String>,
+    /// Packages of the distribution that it takes the place of.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub replaces: Vec<String>,
+}
+
+impl fmt::Display for InstallEngine {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "install MCR from channel {} of {}",
+            self.channel, self.repository
+        )?;
+        if !self.packages.is_empty() {
+            write!(f, ", with {}", self.packages.join(", "))?;
+        }
+        if !self.replaces.is_empty() {
+            let names = self.replaces.join(", ");
+            write!(f, ", which removes {names} and packages that need them")?;
+        }
+        Ok(())
+    }
+}
+
+/// Returns why the engine has to be installed, if it has to.
+fn why_install(facts: &Facts) -> Option<String> {
+    if !facts.broken_packages.is_empty() {
+        return Some(format!(
+            "the installation of {} was cut off",
+            facts.broken_packages.join(", ")
+        ));
+    }
+    (facts.engine.state == EngineState::Absent).then(|| "there is no engine".to_owned())
+}
+
+/// Returns packages of the distribution that are needed and not there.
+fn needed(shared: &Shared, facts: &Facts) -> Vec<String> {
+    // Hosts without a platform are refused before anything is changed.
+    let Ok(platform) = facts.platform() else {
+        return Vec::new();
+    };
+    let mut missing = platform.missing_packages(Needed::ForEngine, &facts.packages);
+    if shared.inputs.bundle.is_some() {
+        missing.extend(platform.missing_packages(Needed::ForRepository, &facts.packages));
+    }
+    missing.into_iter().map(str::to_owned).collect()
+}
+
+/// Returns packages of the distribution that the package manager removes without a question.
+fn replaced(facts: &Facts) -> Vec<String> {
+    let names = mcr::REPLACED.iter().map(|name| (*name).to_owned());
+    names
+        .filter(|name| facts.packages.contains_key(name))
+        .collect()
+}
+
+/// Returns the install of the engine, and why, if a host needs one.
+pub(crate) fn change(shared: &Shared, facts: &Facts) -> Option<(InstallEngine, String)> {
+    let why = why_install(facts)?;
+    let mcr = &shared.config.mcr;
+    let change = InstallEngine {
+        channel: mcr.channel.clone(),
+        repository: match shared.inputs.bundle {
+            Some(_) => "the bundle".to_owned(),
+            None => config::without_password(&mcr.repo_url),
+        },
+        packages: needed(shared, facts),
+        replaces: replaced(facts),
+    };
+    Some((change, why))
+}
+
+/// Returns the values that decide which engine a host gets.
+pub(crate) fn source(shared: &Shared) -> Value {
+    let mcr = &shared.config.mcr;
+    let installer = (&mcr.install_url_windows, &mcr.installer_sha256);
+    match shared.inputs.bundle {
+        Some(_) => json!([mcr.channel, "bundle"]),
+        None => json!([mcr.channel, mcr.repo_url, mcr.repo_keys, installer]),
+    }
+}
+
+/// Writes down that the host knows the repository of the channel.
+pub(crate) fn predict_repository(shared: &Shared, facts: &mut Facts) {
+    if shared.inputs.bundle.is_some() {
+        return;
+    }
+    // Hosts without a platform are refused before anything is changed.
+    if let Ok(platform) = facts.platform() {
+        let repository = platform.repository(&shared.engine_source());
+        facts.files.repository = Some(text_hash(&repository.text));
+        facts.texts.repository = Some(repository.text);
+    }
+}
+
+/// Installs the engine of the channel, or brings an older one to it.
+///
+/// # Errors
+///
+/// Fails where the package manager does, or the engine does not start.
+pub(crate) async fn install(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    facts: &Facts,
+) -> Result<(), Failure> {
+    let platform = facts.platform()?;
+    let config = &cx.shared.config.mcr;
+    let mut owned = facts.owned.clone();
+    let actions = if let Some(bundle) = &cx.shared.inputs.bundle {
+        let system = platform.support().system;
+        let found = bundle.packages(&system, &config.channel);
+        let (packages, _) =
+            found.ok_or_else(|| Failure::new("the bundle has no packages for this host"))?;
+        let receive = platform.receive_packages(&cx.shared.run_id);
+        let failed = "cannot send the packages of the bundle";
+        let sent = Sent::new(packages.size);
+        upload(cx, id, receive, "receive packages", packages, &sent, failed).await?;
+        let installer = cx.shared.engine_source().installer;
+        platform.install_received_engine(&cx.shared.run_id, installer, &facts.packages, &mut owned)
+    } else {
+        let repository = repository(&cx.shared, facts).await?;
+        platform.install_engine(&repository, &facts.packages, &mut owned)
+    };
+    let text = facts.texts.daemon_json.as_deref().unwrap_or_default();
+    let configured = &cx.shared.host_config(id).mcr_config;
+    let installed = carry_out_with_progress(cx, id, &actions).await;
+    let place = facts.paths().daemon_json;
+    installed.map_err(|failure| refused_setting::hinted(failure, text, place, configured))
+}
+
+/// Returns the repository of the engine, with the installer if the host needs one.
+///
+/// # Errors
+///
+/// Fails if the installer is a file of this machine that cannot be read.
+pub(crate) async fn repository(shared: &Shared, facts: &Facts) -> Result<Repository, Failure> {
+    let mut source = shared.engine_source();
+    let installer;
+    if facts.capabilities().uses_installer {
+        installer = shared.installer().await?;
+        source.installer = &installer;
+    }
+    Ok(facts.platform()?.repository(&source))
+}
+
+#[async_trait]
+impl Phase<MkeDomain> for InstallMcr {
+    type Change = InstallEngine;
+
+    fn id(&self) -> &'static str {
+        "install-mcr"
+    }
+
+    fn title(&self) -> &'static str {
+        "Install MCR"
+    }
+
+    fn plan(&self, hosts: &Hosts) -> Plan<InstallEngine> {
+        Plan::for_each(hosts, "every host has an engine", |id, host| {
+            let (change, why) = change(&hosts.shared, &host.facts)?;
+            let disruption = match host.facts.capabilities().install_reboots {
+                true => Disruption::Reboot,
+                // Completing an installation restarts the engine that runs.
+                false if host.facts.swarm.is_member() => Disruption::Restart,
+                false => Disruption::Live,
+            };
+            Some(Step::new(id, change, why, disruption))
+        })
+    }
+
+    fn values(&self, _: &Step<&InstallEngine>, hosts: &Hosts) -> Value {
+        source(&hosts.shared)
+    }
+
+    fn predict(&self, step: &Step<&InstallEngine>, hosts: &mut Hosts) {
+        let shared = Arc::clone(&hosts.shared);
+        let facts = &mut hosts[step.host].facts;
+        facts.engine.state = EngineState::Running;
+        facts.engine.version = Some(Known::AfterApply);
+        facts.engine.started = Some(Known::AfterApply);
+        facts.engine.needs_restart = false;
+        facts.broken_packages.clear();
+        for name in &step.change.packages {
+            let version = phase::plan::KNOWN_AFTER_APPLY.to_owned();
+            facts.packages.insert(name.clone(), version);
+        }
+        for name in &step.change.replaces {
+            facts.packages.remove(name);
+        }
+        if facts.swarm.state.is_empty() {
+            facts.swarm.state = "inactive".to_owned();
+        }
+        predict_repository(&shared, facts);
+    }
+
+    fn changes(&self) -> Option<Aspect> {
+        Some(Aspect::Everything)
+    }
+
+    async fn run(
+        &self,
+        cx: &Context<MkeDomain>,
+        step: &Step<&InstallEngine>,
+        hosts: &mut Hosts,
+    ) -> Result<(), Failure> {
+        install(cx, step.host, &hosts[step.host].facts).await
+    }
+}

@@ -1,0 +1,95 @@
+//! Puts the license of the engine into the directory of its data. The engine reads it when it starts.
+
+use std::fmt;
+
+use async_trait::async_trait;
+use configurer::secret_files::SecretFile;
+use phase::{Context, Disruption, Failure, Phase, Plan, Step};
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use crate::facts::Facts;
+use crate::host::actions::carry_out;
+use crate::run::{Aspect, Hosts, MkeDomain, Shared};
+
+/// Installs the license.
+pub struct InstallMcrLicense;
+
+/// Write the license.
+#[derive(Debug, Serialize)]
+pub struct WriteLicense {
+    /// The file.
+    pub path: String,
+}
+
+impl fmt::Display for WriteLicense {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "write the license of the engine to {}", self.path)
+    }
+}
+
+/// Returns the file that a host shall have, if a license is given.
+fn wanted(shared: &Shared, facts: &Facts) -> Option<SecretFile> {
+    let license = shared.config.mcr.license.clone()?;
+    // Hosts without a platform are refused before anything is changed.
+    let platform = facts.platform().ok()?;
+    Some(platform.license(&facts.engine_data(), license))
+}
+
+#[async_trait]
+impl Phase<MkeDomain> for InstallMcrLicense {
+    type Change = WriteLicense;
+
+    fn id(&self) -> &'static str {
+        "install-mcr-license"
+    }
+
+    fn title(&self) -> &'static str {
+        "Install MCR license"
+    }
+
+    fn plan(&self, hosts: &Hosts) -> Plan<WriteLicense> {
+        if hosts.shared.config.mcr.license.is_none() {
+            return Plan::skip("no license of the engine is configured");
+        }
+        Plan::for_each(hosts, "every engine has its license", |id, host| {
+            let file = wanted(&hosts.shared, &host.facts)?;
+            let why = match host.facts.secret_files.get(&file.path) {
+                Some(hash) if *hash == file.sha256() => return None,
+                Some(_) => "the engine has another license",
+                None => "the engine has no license",
+            };
+            let change = WriteLicense { path: file.path };
+            Some(Step::new(id, change, why, Disruption::Live))
+        })
+    }
+
+    fn values(&self, step: &Step<&WriteLicense>, hosts: &Hosts) -> Value {
+        json!(wanted(&hosts.shared, &hosts[step.host].facts).map(|file| file.sha256()))
+    }
+
+    fn predict(&self, step: &Step<&WriteLicense>, hosts: &mut Hosts) {
+        let file = wanted(&hosts.shared, &hosts[step.host].facts);
+        let facts = &mut hosts[step.host].facts;
+        facts.secret_files.extend(file.map(SecretFile::into_fact));
+    }
+
+    fn changes(&self) -> Option<Aspect> {
+        Some(Aspect::Everything)
+    }
+
+    async fn run(
+        &self,
+        cx: &Context<MkeDomain>,
+        step: &Step<&WriteLicense>,
+        hosts: &mut Hosts,
+    ) -> Result<(), Failure> {
+        let facts = &hosts[step.host].facts;
+        let Some(file) = wanted(&cx.shared, facts) else {
+            return Ok(());
+        };
+        let mut owned = facts.owned.clone();
+        let actions = file.write(&*facts.platform()?, &mut owned);
+        carry_out(cx, step.host, &actions).await
+    }
+}

@@ -1,0 +1,13 @@
+//! Mirantis Container Runtime on one host. Restarts and upgrades of nodes are in [`crate::maintenance`].
+
+pub(crate) mod checks;
+pub mod configure_mcr;
+pub mod inspect_engine_storage;
+pub mod install_mcr;
+pub mod install_mcr_license;
+pub(crate) mod offers;
+pub mod probe_sources;
+pub(crate) mod refused_setting;
+pub(crate) mod restart;
+pub(crate) mod storage;
+pub mod uninstall_mcr;

@@ -1,0 +1,151 @@
+//! Looks whether a host that has something to install reaches the places it comes from, and which engines
+//! there are, before anything is changed anywhere.
+
+use std::collections::BTreeMap;
+
+use async_trait::async_trait;
+use configurer::channel::Offer;
+use configurer::sources::{Seen, Sources};
+use futures_util::future::try_join;
+use phase::{Context, Failure, HostId, Observe};
+
+use crate::engine::offers::Interest;
+use crate::facts::{EngineState, Facts};
+use crate::images::has_release;
+use crate::maintenance::upgrade_mcr::{is_upgraded, outdated};
+use crate::run::failure::explain;
+use crate::run::{MkeDomain, Shared};
+
+/// The host of the registry of Docker Hub.
+const DOCKER_HUB: &str = "registry-1.docker.io";
+
+/// Probes repositories and registries.
+pub struct ProbeSources;
+
+/// Returns what a host has to reach, and the name by which a finding speaks of each place.
+fn sources(shared: &Shared, id: HostId, facts: &Facts) -> (Sources, BTreeMap<String, String>) {
+    // A host without a platform is refused, whatever it reaches.
+    let Ok(platform) = facts.platform() else {
+        return Default::default();
+    };
+    let mut names = BTreeMap::new();
+    let bundle = &shared.inputs.bundle;
+    if needs_engine(shared, id, facts) && bundle.is_none() {
+        let repository = platform.repository(&shared.engine_source());
+        let shown = config::without_password(&repository.first_url);
+        names.insert(repository.first_url, shown);
+    }
+    let mke = &shared.config.mke;
+    let is_outdated = shared.has_other_release(facts);
+    let pulls = (!facts.swarm.is_member() || is_outdated)
+        && shared.gets_images(id, facts)
+        && !has_release(shared, facts);
+    // An engine that is told to use a mirror or a proxy of its own goes another way than curl.
+    let goes_another_way = ["registry-mirrors", "proxies", "insecure-registries"]
+        .iter()
+        .any(|key| shared.host_config(id).mcr_config.contains_key(*key));
+    // What a bundle lacks is told by its own check; a registry of the site may have it.
+    let is_outside = bundle.is_some() && !mke.has_custom_repo();
+    if pulls && !goes_another_way && !is_outside {
+        let registry = mke.registry().unwrap_or(DOCKER_HUB);
+        names.insert(format!("https://{registry}/v2/"), registry.to_owned());
+    }
+    let places = names.keys().cloned().collect();
+    (Sources { places }, names)
+}
+
+/// Returns whether an engine will be installed on a host, or replaced.
+pub(crate) fn needs_engine(shared: &Shared, id: HostId, facts: &Facts) -> bool {
+    facts.engine.state == EngineState::Absent || outdated(shared, id, facts).is_some()
+}
+
+/// Returns why it matters what the channel has for a host, if it does.
+fn interest(shared: &Shared, id: HostId, facts: &Facts) -> Option<Interest> {
+    facts.platform().ok()?;
+    if needs_engine(shared, id, facts) {
+        return Some(Interest::Needed);
+    }
+    if !is_upgraded(shared, id) {
+        return None;
+    }
+    match shared.wants_newest_engines() {
+        true => Some(Interest::Needed),
+        false => shared.inputs.names_newer_engines.then_some(Interest::News),
+    }
+}
+
+/// Asks which of the sources the host reaches, if there are any.
+async fn probe(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    facts: &Facts,
+    sources: &Sources,
+) -> Result<Seen, Failure> {
+    if sources.places.is_empty() {
+        return Ok(Seen::default());
+    }
+    let environment = cx.shared.environment(id);
+    let command = facts.platform()?.probe(sources, &environment);
+    let output = cx.shared.host(id)?.run(command).await;
+    let output =
+        output.map_err(|error| explain("cannot probe repositories and registries", &error))?;
+    Ok(sources.read(&output.stdout_text()))
+}
+
+#[async_trait]
+impl Observe<MkeDomain> for ProbeSources {
+    fn id(&self) -> &'static str {
+        "probe-sources"
+    }
+
+    fn title(&self) -> &'static str {
+        "Probe repositories and registries"
+    }
+
+    fn is_needed(&self, shared: &Shared, id: HostId, facts: &Facts) -> bool {
+        interest(shared, id, facts).is_some() || sources(shared, id, facts).0 != Sources::default()
+    }
+
+    async fn observe(
+        &self,
+        cx: &Context<MkeDomain>,
+        id: HostId,
+        facts: &mut Facts,
+    ) -> Result<(), Failure> {
+        let (sources, names) = sources(&cx.shared, id, facts);
+        let is_bundled = cx.shared.inputs.bundle.is_some();
+        if facts.capabilities().uses_installer && !is_bundled && needs_engine(&cx.shared, id, facts)
+        {
+            // A file that is not there is told before anything is changed.
+            cx.shared.installer().await?;
+        }
+        let known = &*facts;
+        let bundled = || {
+            let bundle = cx.shared.inputs.bundle.as_ref()?;
+            let system = known.platform().ok()?.support().system;
+            let (_, engine) = bundle.packages(&system, &cx.shared.config.mcr.channel)?;
+            Some(Offer {
+                newest: engine.map(str::to_owned),
+                missing: None,
+            })
+        };
+        let offer = async {
+            if is_bundled {
+                return Ok(bundled().unwrap_or_default());
+            }
+            match interest(&cx.shared, id, known) {
+                Some(interest) => cx.shared.offer(id, known, interest).await,
+                None => Ok(Offer::default()),
+            }
+        };
+        let (offer, seen) = try_join(offer, probe(cx, id, known, &sources)).await?;
+        for (url, trouble) in seen.unreachable {
+            let name = names.get(&url).cloned().unwrap_or(url);
+            facts.unreachable_sources.insert(name, trouble);
+        }
+        facts.missing_channel = offer.missing;
+        facts.newest_engine = offer.newest;
+        facts.lacks_repositories = seen.lacks_repositories;
+        Ok(())
+    }
+}

@@ -1,0 +1,118 @@
+//! What phases that stop engines have in common: how they go through the hosts, and the wait until an engine
+//! is back.
+
+use std::cmp::Ordering;
+use std::time::Duration;
+
+use config::{Role, Version};
+use configurer::Platform;
+use phase::{Context, Failure, HostId, Look, Polling, Rollout, Scope};
+use rig::Host;
+
+use crate::discovery::read_membership;
+use crate::facts::{Facts, Swarm};
+use crate::host::actions::follow;
+use crate::run::failure::explain;
+use crate::run::{Cluster, MkeDomain, Shared};
+
+/// How long an engine may take to answer, and its node to be back in the swarm.
+const START: Duration = Duration::from_secs(300);
+
+/// Returns how a phase goes through the engines of one role that it stops for a while: managers one after
+/// the other, and hosts of MSR; workers a few at a time.
+pub(crate) fn disturbed(shared: &Shared, cluster: &Cluster, role: Role) -> Scope {
+    let with_replica = &cluster.workers_with_replica;
+    match role {
+        Role::Manager => Scope::Together(shared.managers()),
+        // Most replicas have to answer at any time: one host after the other, whatever the window.
+        Role::Msr => {
+            let registries = shared.registries().into_iter();
+            Scope::Together(registries.chain(with_replica.iter().copied()).collect())
+        }
+        Role::Worker => Scope::EachHost(Rollout {
+            hosts: Some(&shared.plain_workers() - with_replica),
+            max_unavailable: Some(shared.window()),
+            ..Rollout::default()
+        }),
+    }
+}
+
+/// Restarts an engine that is still the former one: packages do so themselves, but not those of every system.
+/// Waits until it is back in its swarm; returns its membership. `expected` is the version that it should have.
+///
+/// # Errors
+///
+/// Fails where the engine does not start, or is still older than expected, or than those of the channel.
+pub(crate) async fn renew(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    platform: &dyn Platform,
+    expected: Option<&str>,
+) -> Result<Swarm, Failure> {
+    let host = cx.shared.host(id)?;
+    let (installed, running) = versions(host, platform).await?;
+    if running.as_ref() != Some(&installed) {
+        let restarted = configurer::run(host, &platform.restart_engine()).await;
+        let next = restarted.map_err(|error| explain("the new engine does not start", &error))?;
+        follow(cx, id, next).await?;
+    }
+    let mcr = &cx.shared.config.mcr;
+    let parse = |text: &str| Version::parse(text).ok();
+    let is_older = match (parse(&installed), expected.and_then(parse)) {
+        (Some(installed), Some(expected)) => installed.release() < expected,
+        _ => false,
+    };
+    if is_older || mcr.compare(&installed) == Some(Ordering::Less) {
+        let message = format!(
+            "the engine is still {installed}: the package manager found no newer one in the channel `{}`",
+            mcr.channel
+        );
+        return Err(Failure::new(message).hint(
+            "see which repositories of the host have the package `docker-ee`, and whether it is held back",
+        ));
+    }
+    come_back(cx, id, platform, true).await
+}
+
+/// Waits until the engine of a host answers, and until it is back in its swarm if `has_quorum`; returns its
+/// membership.
+///
+/// # Errors
+///
+/// Fails where that takes longer than engines need.
+pub(crate) async fn come_back(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    platform: &dyn Platform,
+    has_quorum: bool,
+) -> Result<Swarm, Failure> {
+    let host = cx.shared.host(id)?;
+    let what = "the engine to answer";
+    cx.wait_until(id, what, Polling::until(START), || async {
+        let mut facts = Facts::default();
+        Ok(match read_membership(host, platform, &mut facts).await {
+            Ok(()) if facts.swarm.state == "pending" && has_quorum => {
+                Look::NotYet("the node is coming back to its swarm".to_owned())
+            }
+            Ok(()) => Look::Done(facts.swarm),
+            Err(failure) => Look::NotYet(failure.to_string()),
+        })
+    })
+    .await
+}
+
+/// Returns the version of the engine that is installed, and of the one that runs.
+async fn versions(
+    host: &Host,
+    platform: &dyn Platform,
+) -> Result<(String, Option<String>), Failure> {
+    let output = host.run(platform.engine_versions()).await;
+    let output =
+        output.map_err(|error| explain("cannot read the version of the engine", &error))?;
+    let text = output.stdout_text();
+    let mut lines = text.lines().map(str::to_owned);
+    let installed = lines.next();
+    let installed =
+        installed.ok_or_else(|| Failure::new("the installed engine does not tell its version"))?;
+    Ok((installed, lines.next()))
+}

@@ -1,0 +1,326 @@
+//! Finds settings with which an engine would no longer find its data after a restart. Pure.
+
+use config::Version;
+use configurer::storage::{Layout, Settings};
+
+use crate::facts::Facts;
+
+/// The storage drivers that engines choose by default.
+const DEFAULT_DRIVERS: [&str; 3] = ["overlay2", "overlayfs", "windowsfilter"];
+
+/// The first major version that uses the containerd image store by default.
+const CONTAINERD_STORE_SINCE: u64 = 29;
+
+const DATA_ROOT: &str = "data-root";
+const USERNS_REMAP: &str = "userns-remap";
+pub(crate) const DRIVER: &str = "storage-driver";
+const CONTAINERD_STORE: &str = "features.containerd-snapshotter";
+
+/// A setting whose effective value would change.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Change {
+    key: &'static str,
+    from: String,
+    to: String,
+}
+
+/// How an engine stores its data now.
+struct Storage {
+    root: String,
+    is_remapped: bool,
+    driver: Option<String>,
+    has_containerd_store: bool,
+}
+
+/// Returns the data directories that matter: with the current daemon.json, with the next one, and by default.
+pub(crate) fn roots(facts: &Facts, next: &Settings) -> Vec<String> {
+    let default = facts.paths().data_root;
+    let roots = [current(facts), with_flags(facts, next.clone())].map(|one| one.data_root);
+    let roots = roots.into_iter().chain([None]);
+    roots
+        .map(|root| root.unwrap_or_else(|| default.to_owned()))
+        .collect()
+}
+
+/// Returns the settings that would change if the engine of a swarm node were started with the `next` daemon.json.
+pub(crate) fn changes(facts: &Facts, next: &Settings) -> Vec<Change> {
+    let (current, next) = (current(facts), with_flags(facts, next.clone()));
+    let now = match facts.engine_runs() {
+        true => reported(facts),
+        false => on_disk(facts, &current, &next),
+    };
+    let Some(now) = now else {
+        return Vec::new();
+    };
+    let changes = [
+        data_root(facts, &now, &next),
+        userns_remap(&now, &current, &next),
+        // Each image store has its own drivers.
+        containerd_store(facts, &now, &current, &next)
+            .or_else(|| driver(facts, &now, &current, &next)),
+    ];
+    // Only the service manager knows the value of a variable.
+    let changes = changes.into_iter().flatten();
+    changes.filter(|one| !one.to.contains('$')).collect()
+}
+
+fn current(facts: &Facts) -> Settings {
+    // An engine with a broken file has stopped, and its data shows how it ran.
+    let file = Settings::of_file(facts.texts.daemon_json.as_deref());
+    with_flags(facts, file.unwrap_or_default())
+}
+
+fn with_flags(facts: &Facts, file: Settings) -> Settings {
+    match &facts.engine.layout {
+        Some(layout) => file.or(&layout.flags),
+        None => file,
+    }
+}
+
+/// Returns what a running engine reports, if it is a node.
+fn reported(facts: &Facts) -> Option<Storage> {
+    let engine = &facts.engine;
+    let root = engine.root_dir.as_deref()?;
+    // With remapped users, the engine reports the subdirectory `UID.GID`.
+    let parent = root.rsplit_once('/').filter(|_| engine.remaps_users);
+    (!matches!(facts.swarm.state.as_str(), "" | "inactive")).then(|| Storage {
+        root: parent.map_or(root, |(parent, _)| parent).to_owned(),
+        is_remapped: engine.remaps_users,
+        driver: engine.storage_driver.clone(),
+        has_containerd_store: engine.has_containerd_store,
+    })
+}
+
+/// Returns how a stopped engine has stored its data, if it is a node. Without a layout, its settings are trusted.
+fn on_disk(facts: &Facts, current: &Settings, next: &Settings) -> Option<Storage> {
+    let roots = roots(facts, next);
+    let is_remapped = current.userns_remap.is_some();
+    let Some(Layout { directories, .. }) = &facts.engine.layout else {
+        return Some(Storage {
+            root: roots.into_iter().next()?,
+            is_remapped,
+            driver: current.driver.clone(),
+            has_containerd_store: current.containerd_store == Some(true),
+        });
+    };
+    let mut found = roots.iter().filter_map(|root| directories.get(root));
+    let directory = found.find(|directory| !directory.nodes.is_empty())?;
+    let nodes = directory.nodes.iter();
+    let node = nodes.max_by_key(|node| node.is_remapped == is_remapped)?;
+    let has_containerd_store = current.containerd_store.unwrap_or(node.drivers.is_empty());
+    let mut named = [&current.driver, &next.driver].into_iter().flatten();
+    let driver = match has_containerd_store {
+        true => Some(current.driver.as_deref().unwrap_or("overlayfs")),
+        false => named
+            .find(|driver| node.drivers.contains(driver))
+            .or(node.drivers.first())
+            .map(String::as_str),
+    };
+    Some(Storage {
+        root: directory.path.clone(),
+        is_remapped: node.is_remapped,
+        driver: driver.map(str::to_owned),
+        has_containerd_store,
+    })
+}
+
+fn data_root(facts: &Facts, now: &Storage, next: &Settings) -> Option<Change> {
+    let root = next.data_root.as_deref();
+    let root = root.unwrap_or(facts.paths().data_root);
+    let layout = facts.engine.layout.as_ref();
+    let resolved = layout.and_then(|layout| layout.directories.get(root));
+    let resolved = resolved.map_or(root, |directory| &directory.path);
+    let normal = |path: &str| {
+        let path = match facts.is_windows() {
+            true => path.to_lowercase().replace('\\', "/"),
+            false => path.to_owned(),
+        };
+        path.trim_end_matches('/').to_owned()
+    };
+    let is_same = [root, resolved].map(normal).contains(&normal(&now.root));
+    (!is_same).then(|| change(DATA_ROOT, &now.root, root))
+}
+
+fn userns_remap(now: &Storage, current: &Settings, next: &Settings) -> Option<Change> {
+    let (before, after) = (&current.userns_remap, &next.userns_remap);
+    let is_other_user = before.is_some() && after.is_some() && before != after;
+    let differs = now.is_remapped != after.is_some() || now.is_remapped && is_other_user;
+    let from = match now.is_remapped {
+        true => before.as_deref().unwrap_or("USER"),
+        false => "\"\"",
+    };
+    differs.then(|| change(USERNS_REMAP, from, after.as_deref().unwrap_or("\"\"")))
+}
+
+fn containerd_store(
+    facts: &Facts,
+    now: &Storage,
+    current: &Settings,
+    next: &Settings,
+) -> Option<Change> {
+    let version = facts.engine_version().map(Version::parse);
+    let is_optional = version.is_some_and(|version| {
+        version.is_ok_and(|version| version.major() < CONTAINERD_STORE_SINCE)
+    });
+    // Without the setting, newer engines keep the store that they chose at their first start.
+    let is_kept = !is_optional && current.containerd_store.is_none();
+    let will_have = next.containerd_store;
+    let will_have = will_have.unwrap_or(now.has_containerd_store && is_kept);
+    (will_have != now.has_containerd_store).then(|| {
+        let [from, to] = [!will_have, will_have].map(|value| value.to_string());
+        change(CONTAINERD_STORE, &from, &to)
+    })
+}
+
+fn driver(facts: &Facts, now: &Storage, current: &Settings, next: &Settings) -> Option<Change> {
+    let from = now.driver.as_deref()?;
+    if let Some(to) = &next.driver {
+        return (to != from).then(|| change(DRIVER, from, to));
+    }
+    // An engine that has chosen its driver itself does so again.
+    let is_removed = current.driver.is_some() || facts.engine.has_edited_settings;
+    (is_removed && !DEFAULT_DRIVERS.contains(&from)).then(|| change(DRIVER, from, "overlay2"))
+}
+
+fn change(key: &'static str, from: &str, to: &str) -> Change {
+    Change {
+        key,
+        from: from.to_owned(),
+        to: to.to_owned(),
+    }
+}
+
+impl Change {
+    /// Returns what would happen.
+    pub(crate) fn message(&self) -> String {
+        let Self { key, from, to } = self;
+        let lost = match *key {
+            DRIVER | CONTAINERD_STORE => "its containers and images",
+            _ => "its swarm membership, volumes, containers and images",
+        };
+        format!(
+            "`{key}` would change from `{from}` to `{to}` when this run restarts the engine, and the node would \
+             lose {lost}"
+        )
+    }
+
+    /// Returns how to keep the setting, and how to change it.
+    pub(crate) fn hint(&self, facts: &Facts) -> String {
+        let Self { key, from, to } = self;
+        let setting = match key.split_once('.') {
+            Some((outer, inner)) => format!("{outer}: {{{inner}: {from}}}"),
+            None => format!("{key}: {from}"),
+        };
+        let way = match *key {
+            DATA_ROOT => format!(
+                "first move the data, on one host at a time: run `{}`, move `{from}` to `{to}`, set the new \
+                 value in {}, and run `{}`; then run again. Or {REPLACE}",
+                match facts.init.as_str() {
+                    // The socket would start the engine again.
+                    "systemd" => "systemctl stop docker.socket docker".to_owned(),
+                    _ => facts.engine_command("stop"),
+                },
+                facts.paths().daemon_json,
+                facts.engine_command("start"),
+            ),
+            USERNS_REMAP => REPLACE.to_owned(),
+            _ => switch_image_store(facts, key, to),
+        };
+        format!(
+            "to keep the data in use, set `{setting}` in `mcrConfig`. To change the setting, {way}"
+        )
+    }
+}
+
+const REPLACE: &str =
+    "replace the host: add a new one with the new setting, and then remove this one";
+
+/// Returns how to change the storage driver or the image store of a node.
+pub(crate) fn switch_image_store(facts: &Facts, key: &str, value: &str) -> String {
+    // Nothing would recreate the containers of a replica.
+    if facts.has_replica() {
+        return REPLACE.to_owned();
+    }
+    format!(
+        "first change it by hand, on one host at a time: drain the node if it is a worker, set `{key}` to \
+         `{value}` in {} and in `mcrConfig`, remove `storage-opts` of the old driver, run `{}`, and activate \
+         the node; then run again. This discards the containers and images of the host, and keeps its \
+         volumes. Or {REPLACE}",
+        facts.paths().daemon_json,
+        facts.engine_command("restart"),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use phase::Known;
+
+    use super::*;
+    use crate::facts::EngineState;
+
+    const STORE: &str = r#"{"features": {"containerd-snapshotter": true}}"#;
+    const REMAP: &str = r#"{"userns-remap": "default"}"#;
+
+    fn node(version: &str, driver: &str, file: &str) -> Facts {
+        let mut facts = Facts::default();
+        facts.swarm.state = "active".to_owned();
+        facts.texts.daemon_json = Some(file.to_owned());
+        facts.engine.state = EngineState::Running;
+        facts.engine.version = Some(Known::Is(version.to_owned()));
+        facts.engine.root_dir = Some("/var/lib/docker".to_owned());
+        facts.engine.storage_driver = Some(driver.to_owned());
+        facts.engine.has_containerd_store = driver == "overlayfs";
+        facts
+    }
+
+    fn changed(facts: &Facts, next: &str) -> Vec<&'static str> {
+        let next = Settings::of_file(Some(next)).unwrap();
+        changes(facts, &next).iter().map(|one| one.key).collect()
+    }
+
+    #[test]
+    fn remapped_users_must_stay_the_same() {
+        let mut facts = node("25.0.14", "overlay2", REMAP);
+        facts.engine.remaps_users = true;
+        facts.engine.root_dir = Some("/var/lib/docker/100000.100000".to_owned());
+
+        assert!(changed(&facts, REMAP).is_empty());
+        assert_eq!(changed(&facts, "{}"), [USERNS_REMAP]);
+        let other = REMAP.replace("default", "ann");
+        assert_eq!(changed(&facts, &other), [USERNS_REMAP]);
+    }
+
+    #[test]
+    fn the_image_store_must_stay_the_same() {
+        let driver = r#"{"storage-driver": "overlay2"}"#;
+        for (version, file, next, expected) in [
+            ("25.0.14", STORE, STORE, &[][..]),
+            ("25.0.14", STORE, "{}", &[CONTAINERD_STORE]),
+            ("25.0.14", "{}", "{}", &[CONTAINERD_STORE]),
+            ("29.2.0", "{}", "{}", &[]),
+            ("29.2.0", "{}", STORE, &[]),
+            ("29.2.0", "{}", driver, &[DRIVER]),
+        ] {
+            let facts = node(version, "overlayfs", file);
+
+            assert_eq!(changed(&facts, next), expected, "{version} {file} {next}");
+        }
+    }
+
+    #[test]
+    fn a_driver_that_the_engine_chose_is_kept_unless_the_file_was_edited() {
+        let mut facts = node("25.0.14", "btrfs", "{}");
+        assert!(changed(&facts, "{}").is_empty());
+
+        facts.engine.has_edited_settings = true;
+        assert_eq!(changed(&facts, "{}"), [DRIVER]);
+    }
+
+    #[test]
+    fn an_engine_outside_a_swarm_may_change() {
+        let mut facts = node("25.0.14", "overlay2", "{}");
+        facts.forget_swarm();
+
+        assert!(changed(&facts, REMAP).is_empty());
+    }
+}

@@ -1,0 +1,74 @@
+//! The certificate of a server, as a fact.
+
+use std::fmt;
+use std::time::Duration;
+
+use rig::hash::sha256;
+use rustls::pki_types::CertificateDer;
+use serde::{Serialize, Serializer};
+use x509_cert::certificate::{CertificateInner, Raw};
+use x509_cert::der::Decode as _;
+
+/// A certificate, as far as it is compared and shown.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Certificate {
+    /// SHA-256 of all of it.
+    fingerprint: String,
+    /// The common name, or else the whole subject.
+    name: String,
+    subject: String,
+    issuer: String,
+    /// Since the epoch.
+    issued: Duration,
+    expires: Duration,
+    last_day: String,
+}
+
+impl fmt::Display for Certificate {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let short = self.fingerprint.get(..12).unwrap_or_default();
+        write!(
+            f,
+            "`{}`, valid until {}, SHA-256 {short}",
+            self.name, self.last_day
+        )
+    }
+}
+
+impl Serialize for Certificate {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(self)
+    }
+}
+
+impl Certificate {
+    /// Reads a certificate; `None` if it is none.
+    pub(crate) fn read(der: &CertificateDer<'_>) -> Option<Self> {
+        let read = CertificateInner::<Raw>::from_der(der).ok()?;
+        let read = read.tbs_certificate();
+        let validity = read.validity();
+        let last = validity.not_after.to_date_time();
+        let subject = read.subject().to_string();
+        let name = read.subject().common_name().ok().flatten();
+        Some(Self {
+            fingerprint: sha256(der),
+            name: name.map_or_else(|| subject.clone(), |name| name.value().into_owned()),
+            subject,
+            issuer: read.issuer().to_string(),
+            issued: validity.not_before.to_unix_duration(),
+            expires: validity.not_after.to_unix_duration(),
+            last_day: format!("{}-{:02}-{:02}", last.year(), last.month(), last.day()),
+        })
+    }
+
+    /// Returns whether this is an earlier certificate of the same server, from the same issuer.
+    pub(crate) fn precedes(&self, other: &Self) -> bool {
+        let of = |one: &Self| (one.subject.clone(), one.issuer.clone());
+        of(self) == of(other) && self.issued < other.issued
+    }
+
+    /// Returns until when it is valid, since the epoch.
+    pub(crate) fn expires(&self) -> Duration {
+        self.expires
+    }
+}

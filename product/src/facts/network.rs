@@ -1,0 +1,187 @@
+//! Which addresses a host has, and by which one the other nodes reach it.
+
+use std::net::IpAddr;
+
+use crate::facts::part::Question;
+use crate::facts::{Facts, InterfaceAddress};
+
+/// Reads `ip -o addr show`: `2: eth0    inet 10.0.0.1/24 brd ...`.
+pub(super) fn addresses(lines: &[String]) -> Vec<InterfaceAddress> {
+    lines
+        .iter()
+        .filter_map(|line| {
+            let mut words = line.split_whitespace().skip(1);
+            let interface = words.next()?.split('@').next()?.to_owned();
+            let family = words.next()?;
+            let address = words.next()?.split('/').next()?.parse().ok()?;
+            family
+                .starts_with("inet")
+                .then_some(InterfaceAddress { interface, address })
+        })
+        .collect()
+}
+
+/// Finds the private interface and the internal address.
+///
+/// The rules of the seed, without its slips: the configured interface; else the interface of the
+/// first route to a private network; else that of the default route. On it the first IPv4 address
+/// that is not the connection address, else the connection address itself. Addresses that may move to another host
+/// count only if there is no other one.
+pub(super) fn internal(facts: &mut Facts, lines: &[String], question: &Question<'_>) {
+    let interface = question
+        .private_interface
+        .map(str::to_owned)
+        .or_else(|| private_route(lines))
+        .or_else(|| default_route(lines));
+    let mut candidates: Vec<IpAddr> = facts
+        .addresses
+        .iter()
+        .filter(|one| Some(&one.interface) == interface.as_ref() && one.address.is_ipv4())
+        .map(|one| one.address)
+        .collect();
+    let floating = floating(lines);
+    if candidates.iter().any(|address| !floating.contains(address)) {
+        candidates.retain(|address| !floating.contains(address));
+    }
+    let connection: Option<IpAddr> = question.address.parse().ok();
+    facts.internal_address = candidates
+        .iter()
+        .find(|address| Some(**address) != connection)
+        .or_else(|| candidates.first())
+        .map_or_else(|| question.address.to_owned(), ToString::to_string);
+    facts.private_interface = interface;
+}
+
+/// Returns the addresses that keepalived and its like add to an interface, and take away again: they are the second of
+/// their network, or have a network of their own. Some clouds give all hosts addresses of the latter kind.
+fn floating(lines: &[String]) -> Vec<IpAddr> {
+    let lines = lines.iter().map(|line| line.split_whitespace());
+    lines
+        .filter_map(|mut words| {
+            let (address, prefix) = words.by_ref().nth(3)?.split_once('/')?;
+            let is_floating = prefix == "32" || words.any(|word| word == "secondary");
+            address.parse().ok().filter(|_| is_floating)
+        })
+        .collect()
+}
+
+fn device(route: &str) -> Option<String> {
+    let mut words = route.split_whitespace();
+    words.find(|word| *word == "dev")?;
+    words.next().map(str::to_owned)
+}
+
+/// Interfaces that container engines and cluster networks make for themselves.
+fn is_made_by_software(interface: &str) -> bool {
+    // Administrators have bridges of their own: `br-lan`.
+    let of_engine = interface.strip_prefix("br-");
+    let is_id = |id: &str| id.len() == 12 && id.bytes().all(|byte| byte.is_ascii_hexdigit());
+    let others = [
+        "docker", "veth", "cni", "flannel", "vxlan", "cali", "tunl", "kube", "virbr", "lxc",
+    ];
+    of_engine.is_some_and(is_id) || others.iter().any(|prefix| interface.starts_with(prefix))
+}
+
+fn private_route(routes: &[String]) -> Option<String> {
+    routes.iter().find_map(|route| {
+        let network = route.split_whitespace().next()?.split('/').next()?;
+        let network: std::net::Ipv4Addr = network.parse().ok()?;
+        let device = device(route)?;
+        (network.is_private() && !is_made_by_software(&device)).then_some(device)
+    })
+}
+
+fn default_route(routes: &[String]) -> Option<String> {
+    routes
+        .iter()
+        .find(|route| route.starts_with("default"))
+        .and_then(|route| device(route))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_private_network_may_be_behind_a_bridge() {
+        for (routes, interface) in [
+            (
+                &[
+                    "172.18.0.0/16 dev br-0123456789ab",
+                    "10.0.0.0/8 via 10.1.0.1 dev br-lan",
+                ][..],
+                Some("br-lan"),
+            ),
+            (
+                &["172.17.0.0/16 dev docker0", "10.0.0.0/24 dev eth0"],
+                Some("eth0"),
+            ),
+            (
+                &["172.17.0.0/16 dev docker0", "203.0.113.0/24 dev eth0"],
+                None,
+            ),
+        ] {
+            let routes: Vec<String> = routes.iter().map(ToString::to_string).collect();
+
+            assert_eq!(private_route(&routes).as_deref(), interface, "{routes:?}");
+        }
+    }
+
+    #[test]
+    fn an_address_that_moves_between_hosts_is_not_the_internal_one() {
+        let route = "10.0.0.0/24 dev eth0 proto kernel scope link src 10.0.0.11";
+        for (reached_at, lines, internal) in [
+            // keepalived, with and without a prefix length.
+            (
+                "10.0.0.11",
+                &["inet 10.0.0.11/24 brd 10.0.0.255", "inet 10.0.0.100/32"][..],
+                "10.0.0.11",
+            ),
+            (
+                "10.0.0.11",
+                &[
+                    "inet 10.0.0.11/24",
+                    "inet 10.0.0.100/24 scope global secondary",
+                ],
+                "10.0.0.11",
+            ),
+            (
+                "10.0.0.100",
+                &["inet 10.0.0.100/32", "inet 10.0.0.11/24"],
+                "10.0.0.11",
+            ),
+            // A second network on the same interface.
+            (
+                "203.0.113.5",
+                &["inet 203.0.113.5/24", "inet 10.0.0.11/24"],
+                "10.0.0.11",
+            ),
+            // A cloud whose hosts have no other kind.
+            ("198.51.100.7", &["inet 10.0.0.11/32"], "10.0.0.11"),
+            // Nothing that MKE could use.
+            ("fd00::11", &["inet6 fd00::11/64"], "fd00::11"),
+        ] {
+            let mut lines: Vec<String> = lines
+                .iter()
+                .map(|line| format!("2: eth0    {line} scope global eth0"))
+                .collect();
+            lines.push(route.to_owned());
+            let mut facts = Facts {
+                addresses: addresses(&lines),
+                ..Facts::default()
+            };
+            let question = Question {
+                mark: "",
+                private_interface: None,
+                variables: &[],
+                address: reached_at,
+                now: 0.0,
+                doubt: 0.0,
+            };
+
+            crate::facts::network::internal(&mut facts, &lines, &question);
+
+            assert_eq!(facts.internal_address, internal, "{lines:?}");
+        }
+    }
+}

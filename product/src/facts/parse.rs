@@ -1,0 +1,319 @@
+//! Reads what the discovery script printed. Never fails on a part: what cannot be read is a fact
+//! that is missing; only an answer without its frame is an error.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use configurer::Owned;
+use configurer::paths::LINUX;
+use configurer::ports::Firewall;
+use phase::Known;
+use phase::lock::LockRecord;
+use rig::access::Place;
+use rig::privilege::Privilege;
+
+use crate::facts::engine::engine;
+use crate::facts::part::{Part, Question, hashes, os, text_hash, with_newline};
+use crate::facts::{Facts, Files, LockSeen, Machine, Texts, network, windows};
+
+/// Why an answer could not be read at all.
+#[derive(Debug, thiserror::Error, PartialEq, Eq)]
+pub enum ParseError {
+    /// The script did not get to its end.
+    #[error("the discovery script ended early, after part `{last}`")]
+    Truncated {
+        /// The last part that was printed.
+        last: String,
+    },
+    /// No line of the script was found in the output.
+    #[error("the host printed nothing that the discovery script prints")]
+    NoAnswer,
+}
+
+/// Reads the answer of one host.
+///
+/// # Errors
+///
+/// Fails where the output does not hold the whole answer: the script was cut off.
+pub fn parse(output: &str, question: &Question<'_>) -> Result<Facts, ParseError> {
+    let parts = parts(output, question.mark)?;
+    if let Some(part) = parts.get("windows") {
+        return windows::parse(part.first(), question).ok_or(ParseError::NoAnswer);
+    }
+    let part = |name: &str| parts.get(name).cloned().unwrap_or_default();
+    let containerd_users = containerd_users(&part("containerd"));
+    let places = places(&part("places"), &part("disks"));
+    let mut facts = Facts {
+        privilege: part("privilege").first().to_owned(),
+        no_privilege: Privilege::detected(&with_newline(&part("privilege").lines)).err(),
+        login: part("login").first().to_owned(),
+        hostname: part("hostname").first().to_owned(),
+        fqdn: part("fqdn").good().first().cloned(),
+        boot_id: part("boot-id").first().to_owned(),
+        init: part("init").first().to_owned(),
+        selinux_enforcing: part("selinux").first().eq_ignore_ascii_case("enforcing"),
+        is_container: part("container")
+            .good()
+            .iter()
+            .any(|line| line == "container=docker"),
+        localhost_resolves: part("localhost").status == 0,
+        has_drop_ins: part("drop-ins").status == 0,
+        machine: machine(&part("machine"), places.first()),
+        places,
+        addresses: network::addresses(part("network").good()),
+        listening: ports(&part("ports")),
+        firewall: firewall(&part("network-services")),
+        manages_pod_interfaces: part("network-services")
+            .good()
+            .iter()
+            .any(|line| line == "NetworkManager"),
+        packages: packages(&part("packages")),
+        package_trouble: package_trouble(&part("packages")),
+        broken_packages: broken_packages(&part("packages")),
+        has_engine_data: Known::Is(has_engine_data(&part("engine-data"), &containerd_users)),
+        containerd_users,
+        leftovers: part("leftovers").good().to_vec(),
+        last_run: part("last-run").good().first().cloned(),
+        lock: lock(&part("lock")),
+        ..Facts::default()
+    };
+    if let [_, kernel, architecture, ..] = part("kernel")
+        .first()
+        .split(' ')
+        .collect::<Vec<_>>()
+        .as_slice()
+    {
+        (*kernel).clone_into(&mut facts.kernel);
+        (*architecture).clone_into(&mut facts.architecture);
+    }
+    facts.texts.os_release = with_newline(part("os-release").good());
+    facts.os = os(&facts.texts.os_release);
+    read_files(&mut facts, &part);
+    network::internal(&mut facts, part("network").good(), question);
+    facts.clock_doubt_seconds = question.doubt;
+    facts.clock_skew_seconds = skew(&part("clock"), question.now);
+    engine(&mut facts, &part);
+    Ok(facts)
+}
+
+fn parts(output: &str, mark: &str) -> Result<BTreeMap<String, Part>, ParseError> {
+    let mut parts: BTreeMap<String, Part> = BTreeMap::new();
+    let mut current: Option<String> = None;
+    let mut ended = false;
+    for line in output.lines() {
+        if let Some((name, status)) = header(line, mark) {
+            ended |= name == "end";
+            let lines = Vec::new();
+            parts.insert(name.to_owned(), Part { status, lines });
+            current = Some(name.to_owned());
+        } else if let Some(name) = &current
+            && let Some(part) = parts.get_mut(name)
+        {
+            part.lines.push(line.trim_end_matches('\r').to_owned());
+        }
+    }
+    match current {
+        _ if ended => Ok(parts),
+        Some(last) => Err(ParseError::Truncated { last }),
+        None => Err(ParseError::NoAnswer),
+    }
+}
+
+/// Reads `<mark> <part> <exit status>`.
+fn header<'a>(line: &'a str, mark: &str) -> Option<(&'a str, i32)> {
+    let rest = line.strip_prefix(mark)?.strip_prefix(' ')?;
+    let (name, status) = rest.split_once(' ')?;
+    Some((name, status.trim_end().parse().ok()?))
+}
+
+fn machine(machine: &Part, data: Option<&Place>) -> Machine {
+    let memory = machine
+        .lines
+        .iter()
+        .find_map(|line| line.strip_prefix("MemTotal:"));
+    let memory = memory.and_then(|rest| rest.split_whitespace().next()?.parse().ok());
+    let free = data.and_then(|data| data.free_kib);
+    let bytes = |kib: Option<u64>| kib.unwrap_or(0).saturating_mul(1024);
+    Machine {
+        processors: machine.first().parse().unwrap_or(0),
+        memory_bytes: bytes(memory),
+        free_disk_bytes: bytes(free),
+    }
+}
+
+/// Reads `rw /var/lib` for each place, and behind a header what `df` says of each, in the same order.
+fn places(places: &Part, disks: &Part) -> Vec<Place> {
+    let place = |line: &String| {
+        let (access, path) = line.split_once(' ')?;
+        Some(Place {
+            path: path.to_owned(),
+            exists: true,
+            is_writable: access == "rw",
+            options: vec![access.to_owned()],
+            ..Place::default()
+        })
+    };
+    let mut places: Vec<Place> = places.good().iter().filter_map(place).collect();
+    let disks = disks.good().get(1..).unwrap_or_default();
+    if disks.len() == places.len() {
+        for (place, disk) in places.iter_mut().zip(disks) {
+            read_disk(place, disk);
+        }
+    }
+    places
+}
+
+/// Reads `/dev/vda1 100 60 40 60% 640 320 /`: size, used, free, share, inodes, free ones, mount.
+fn read_disk(place: &mut Place, line: &str) {
+    let words: Vec<&str> = line.split_whitespace().collect();
+    let [device, _, _, free, _, inodes, free_inodes, mount @ ..] = words.as_slice() else {
+        return;
+    };
+    (*device).clone_into(&mut place.device);
+    place.mount = mount.join(" ");
+    place.free_kib = free.parse().ok();
+    // Some file systems make as many as are wanted, and say 0 of 0.
+    place.free_inodes = free_inodes
+        .parse()
+        .ok()
+        .filter(|_| !matches!(*inodes, "0" | "-"));
+}
+
+fn firewall(part: &Part) -> Option<Firewall> {
+    part.good().iter().find_map(|line| match line.as_str() {
+        "firewalld" => Some(Firewall::Firewalld),
+        "ufw" => Some(Firewall::Ufw),
+        _ => None,
+    })
+}
+
+/// Reads `ss -Htln state listening`: the local address is the third column.
+fn ports(part: &Part) -> Vec<u16> {
+    let mut ports: Vec<u16> = part
+        .good()
+        .iter()
+        .filter_map(|line| {
+            line.split_whitespace()
+                .nth(2)?
+                .rsplit(':')
+                .next()?
+                .parse()
+                .ok()
+        })
+        .collect();
+    ports.sort_unstable();
+    ports.dedup();
+    ports
+}
+
+fn packages(part: &Part) -> BTreeMap<String, String> {
+    part.good()
+        .iter()
+        .filter_map(|line| {
+            let mut words = line.split_whitespace();
+            let (name, version, status) = (words.next()?, words.next()?, words.next()?);
+            (status == "installed").then(|| (name.to_owned(), version.to_owned()))
+        })
+        .collect()
+}
+
+/// Returns what the package manager says of a database that it cannot read. rpm lists nothing then, as on
+/// a bare host; the last line has the place.
+fn package_trouble(part: &Part) -> Option<String> {
+    if matches!(part.status, 124 | 137) {
+        return Some("no answer within 10 s".to_owned());
+    }
+    let of_dpkg = part.first().starts_with("dpkg-query: error: ");
+    let is_of_rpm = |line: &&String| line.starts_with("error: ") && line.contains("database in ");
+    match of_dpkg {
+        true => Some(part.lines.join(" ")),
+        false => part.lines.iter().rfind(is_of_rpm).cloned(),
+    }
+}
+
+/// Packages that dpkg has begun with and not brought to an end.
+fn broken_packages(part: &Part) -> Vec<String> {
+    let is_broken = |status: &str| {
+        matches!(
+            status,
+            "unpacked" | "half-installed" | "half-configured" | "triggers-awaited"
+        )
+    };
+    part.good()
+        .iter()
+        .filter_map(|line| {
+            let mut words = line.split_whitespace();
+            let (name, status) = (words.next()?, words.next_back()?);
+            is_broken(status).then(|| name.to_owned())
+        })
+        .collect()
+}
+
+fn read_files(facts: &mut Facts, part: &impl Fn(&str) -> Part) {
+    let without_first = |part: Part| {
+        (part.status == 0).then(|| with_newline(part.lines.get(1..).unwrap_or_default()))
+    };
+    let texts = Texts {
+        daemon_json: without_first(part("daemon-json")),
+        environment: part("environment").text(),
+        proxy_drop_in: without_first(part("proxy-drop-in")),
+        repository: without_first(part("repository")),
+        os_release: std::mem::take(&mut facts.texts.os_release),
+    };
+    let hash = |text: &Option<String>| text.as_deref().map(text_hash);
+    facts.files = Files {
+        daemon_json: hash(&texts.daemon_json),
+        environment: hash(&texts.environment),
+        proxy_drop_in: hash(&texts.proxy_drop_in),
+        repository: hash(&texts.repository),
+    };
+    facts.texts = texts;
+    // Status 3 is a file that does not exist.
+    let is_unreadable = |name: &str| !matches!(part(name).status, 0 | 3);
+    let files = [
+        ("daemon-json", LINUX.daemon_json),
+        ("environment", LINUX.environment),
+        ("proxy-drop-in", "the proxy drop-in of docker.service"),
+        ("owned", LINUX.record),
+    ];
+    let unreadable = files.into_iter().filter(|(name, _)| is_unreadable(name));
+    facts.unreadable_files = unreadable.map(|(_, path)| path).collect();
+    facts.secret_files = ["secret-files", "license"]
+        .iter()
+        .flat_map(|name| hashes(&part(name)))
+        .collect();
+    match part("owned").text().map(|text| Owned::parse(&text)) {
+        Some(Ok(owned)) => facts.owned = owned,
+        Some(Err(error)) => facts.unreadable_record = Some(error.to_string()),
+        None => {}
+    }
+}
+
+/// Whether there is data that goes with the engine: that of containerd stays where others use it.
+fn has_engine_data(directories: &Part, containerd_users: &BTreeSet<String>) -> bool {
+    let has = |path: &str| directories.lines.iter().any(|line| line == path);
+    has("/var/lib/docker") || has("/var/lib/containerd") && containerd_users.is_empty()
+}
+
+/// Reads the namespace of every task of containerd.
+fn containerd_users(part: &Part) -> BTreeSet<String> {
+    let of_engine = |name: &str| matches!(name, "moby" | "plugins.moby");
+    let namespaces = part.good().iter().filter(|name| !of_engine(name));
+    namespaces.cloned().collect()
+}
+
+fn lock(part: &Part) -> Option<LockSeen> {
+    let age_seconds = part.good().first()?.trim().parse().unwrap_or(0);
+    let record: LockRecord = serde_json::from_str(part.good().get(1)?).ok()?;
+    Some(LockSeen {
+        age_seconds,
+        record,
+    })
+}
+
+fn skew(clock: &Part, now: f64) -> f64 {
+    clock
+        .first()
+        .trim()
+        .parse::<f64>()
+        .map_or(0.0, |theirs| theirs - now)
+}

@@ -1,0 +1,339 @@
+//! Reads the facts of a Windows host, which are JSON. What the engine answers is the same as on Linux.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+use configurer::{Owned, environment};
+use phase::Known;
+use rig::access::Place;
+use rig::privilege::{NoPrivilege, Privilege};
+use serde::Deserialize;
+
+use crate::facts::engine::engine;
+use crate::facts::part::{Part, Question, os, text_hash};
+use crate::facts::{Facts, Files, InterfaceAddress, Machine, Texts};
+
+/// What `discover.ps1` prints.
+#[derive(Deserialize, Default)]
+#[serde(default)]
+struct Seen {
+    login: String,
+    is_administrator: bool,
+    hostname: String,
+    fqdn: Option<String>,
+    finds_itself: bool,
+    caption: String,
+    version: String,
+    architecture: String,
+    now: f64,
+    booted: i64,
+    processors: u64,
+    memory: u64,
+    places: Vec<SeenPlace>,
+    addresses: Vec<SeenAddress>,
+    listening: Vec<u16>,
+    has_engine: bool,
+    started: Option<f64>,
+    settings: Option<String>,
+    settings_changed: Option<f64>,
+    proxies_changed: Option<f64>,
+    repository: Option<String>,
+    environment: BTreeMap<String, String>,
+    owned: Option<String>,
+    licenses: BTreeMap<String, String>,
+    has_data: bool,
+    leftovers: Vec<String>,
+    answers: Vec<String>,
+}
+
+#[derive(Deserialize, Default)]
+#[serde(default)]
+struct SeenPlace {
+    path: String,
+    drive: String,
+    free: u64,
+}
+
+#[derive(Deserialize)]
+struct SeenAddress {
+    interface: String,
+    address: IpAddr,
+    #[serde(default)]
+    has_gateway: bool,
+}
+
+/// Reads the facts; nothing where they are no JSON.
+pub(super) fn parse(text: &str, question: &Question<'_>) -> Option<Facts> {
+    let seen: Seen = serde_json::from_str(text).ok()?;
+    let os_release = format!(
+        "ID={}\nVERSION_ID=\"{}\"\nPRETTY_NAME=\"{}\"\n",
+        configurer::windows::ID,
+        seen.version,
+        seen.caption.trim()
+    );
+    let privilege = match seen.is_administrator {
+        true => "administrator",
+        false => "none",
+    };
+    let places: Vec<Place> = seen.places.iter().map(place).collect();
+    let mut facts = Facts {
+        privilege: privilege.to_owned(),
+        no_privilege: Privilege::parse(privilege).is_none().then(|| NoPrivilege {
+            is_windows: true,
+            ..NoPrivilege::default()
+        }),
+        login: seen.login.clone(),
+        os: os(&os_release),
+        architecture: match seen.architecture.as_str() {
+            "AMD64" => "x86_64".to_owned(),
+            other => other.to_lowercase(),
+        },
+        kernel: seen.version.clone(),
+        hostname: seen.hostname.clone(),
+        fqdn: seen.fqdn.clone().filter(|name| !name.is_empty()),
+        boot_id: seen.booted.to_string(),
+        machine: Machine {
+            processors: seen.processors,
+            memory_bytes: seen.memory,
+            free_disk_bytes: seen.places.first().map_or(0, |data| data.free),
+        },
+        places,
+        clock_skew_seconds: seen.now - question.now,
+        clock_doubt_seconds: question.doubt,
+        init: "windows".to_owned(),
+        localhost_resolves: seen.finds_itself,
+        listening: seen.listening.clone(),
+        has_engine_data: Known::Is(seen.has_data),
+        secret_files: seen.licenses.clone(),
+        leftovers: seen.leftovers.clone(),
+        ..Facts::default()
+    };
+    match seen.owned.as_deref().map(Owned::parse) {
+        Some(Ok(owned)) => facts.owned = owned,
+        Some(Err(error)) => facts.unreadable_record = Some(error.to_string()),
+        None => {}
+    }
+    facts.texts = Texts {
+        daemon_json: seen.settings.clone(),
+        environment: Some(variables(&seen.environment, question, &facts.owned)),
+        proxy_drop_in: None,
+        repository: seen.repository.clone(),
+        os_release,
+    };
+    let hash = |text: &Option<String>| text.as_deref().map(text_hash);
+    facts.files = Files {
+        daemon_json: hash(&facts.texts.daemon_json),
+        environment: hash(&facts.texts.environment),
+        proxy_drop_in: None,
+        repository: hash(&facts.texts.repository),
+    };
+    network(&mut facts, &seen.addresses, question);
+    engine(&mut facts, &|name| part(&seen, name));
+    facts.engine.needs_restart |= is_younger(seen.proxies_changed, &seen);
+    Some(facts)
+}
+
+fn place(seen: &SeenPlace) -> Place {
+    Place {
+        path: seen.path.clone(),
+        exists: true,
+        is_writable: true,
+        mount: seen.drive.clone(),
+        device: seen.drive.clone(),
+        free_kib: Some(seen.free / 1024),
+        free_inodes: None,
+        options: vec!["rw".to_owned()],
+    }
+}
+
+/// Returns the variables of the machine that the configuration or the record names, as lines. Others may be secret.
+/// Names have no case.
+fn variables(found: &BTreeMap<String, String>, question: &Question<'_>, owned: &Owned) -> String {
+    let mut known = BTreeSet::new();
+    let names = question.variables.iter().chain(owned.environment.keys());
+    known.extend(names.map(|name| name.to_ascii_uppercase()));
+    let found = found
+        .iter()
+        .map(|(name, value)| (name.as_str(), value.as_str()));
+    environment::to_text(found.filter(|(name, _)| known.contains(&name.to_ascii_uppercase())))
+}
+
+/// Finds the address by which other nodes reach the host: the first one of the configured interface that is not the
+/// address of the connection, else one of a private network.
+///
+/// An engine in a swarm takes the addresses of an interface over, and gives them to one of its own.
+fn network(facts: &mut Facts, seen: &[SeenAddress], question: &Question<'_>) {
+    let plain = |name: &str| {
+        let inner = name.strip_prefix("vEthernet (");
+        let inner = inner.and_then(|rest| rest.strip_suffix(')'));
+        inner.unwrap_or(name).to_owned()
+    };
+    facts.addresses = seen
+        .iter()
+        .map(|one| InterfaceAddress {
+            interface: plain(&one.interface),
+            address: one.address,
+        })
+        .collect();
+    let is_of_engine = |name: &str| name.starts_with("HNS") || name == "nat";
+    let usable = seen
+        .iter()
+        .filter(|one| !is_of_engine(&plain(&one.interface)));
+    let is_private = |one: &&SeenAddress| match one.address {
+        IpAddr::V4(address) => address.is_private(),
+        IpAddr::V6(_) => false,
+    };
+    let private = usable.clone().find(is_private);
+    let found = private.or_else(|| usable.clone().find(|one| one.has_gateway));
+    let interface = question
+        .private_interface
+        .map(plain)
+        .or_else(|| found.map(|one| plain(&one.interface)));
+    let connection: Option<IpAddr> = question.address.parse().ok();
+    let mut candidates: Vec<IpAddr> = facts
+        .addresses
+        .iter()
+        .filter(|one| Some(&one.interface) == interface.as_ref() && one.address.is_ipv4())
+        .map(|one| one.address)
+        .collect();
+    candidates.sort_by_key(|address| Some(*address) == connection);
+    let internal = candidates.first().map(ToString::to_string);
+    facts.internal_address = internal.unwrap_or_else(|| question.address.to_owned());
+    facts.private_interface = interface;
+}
+
+/// Returns a part as a host with Linux would tell it.
+fn part(seen: &Seen, name: &str) -> Part {
+    let good = |lines: Vec<String>| Part { status: 0, lines };
+    let absent = Part {
+        status: 3,
+        lines: Vec::new(),
+    };
+    match name {
+        "engine" if seen.started.is_some() => good(seen.answers.clone()),
+        // As curl says it where nothing listens.
+        "engine" => Part {
+            status: 7,
+            lines: Vec::new(),
+        },
+        "engine-unit" if seen.has_engine => {
+            let started = seen.started.map(|at| format!("StartedAt={at:.9}"));
+            good(
+                std::iter::once("LoadState=loaded".to_owned())
+                    .chain(started)
+                    .collect(),
+            )
+        }
+        "dockerd" if seen.has_engine => good(Vec::new()),
+        "clock" => good(vec![format!("{:.9}", seen.now), "0".to_owned()]),
+        "daemon-json" => match seen.settings_changed {
+            Some(changed) => good(vec![format!("{changed:.9}")]),
+            None => absent,
+        },
+        _ => absent,
+    }
+}
+
+/// Returns whether something was changed since the engine was started. A time that is yet to come was written by another
+/// clock, and says nothing.
+fn is_younger(changed: Option<f64>, seen: &Seen) -> bool {
+    let (Some(changed), Some(started)) = (changed, seen.started) else {
+        return false;
+    };
+    changed > started && changed <= seen.now
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+    use crate::facts::EngineState;
+
+    fn seen() -> Value {
+        json!({
+            "login": "W1\\Administrator", "is_administrator": true, "hostname": "W1",
+            "caption": "Microsoft Windows Server 2022 Datacenter", "version": "10.0.20348",
+            "architecture": "AMD64", "now": 1_795_000_100.5, "booted": 1_795_000_000,
+            "places": [{ "path": "C:\\ProgramData\\docker", "drive": "C:\\", "free": 50_000_000_000_u64 }],
+            "addresses": [
+                { "interface": "vEthernet (nat)", "address": "172.29.0.1" },
+                { "interface": "vEthernet (Ethernet 2)", "address": "10.0.0.30", "has_gateway": true },
+                { "interface": "Ethernet", "address": "203.0.113.30" },
+            ],
+            "environment": { "https_proxy": "http://proxy:3128", "Path": "C:\\Windows" },
+            "has_engine": true, "started": 1_795_000_050.25,
+            "answers": [
+                "{\"ServerVersion\":\"25.0.14\",\"DockerRootDir\":\"C:\\\\ProgramData\\\\docker\",\
+                 \"Swarm\":{\"LocalNodeState\":\"active\",\"NodeID\":\"abc\"}}",
+                "200 http://localhost/info", "[]", "200 http://localhost/containers/json?all=1",
+            ],
+        })
+    }
+
+    fn read(seen: &Value, private_interface: Option<&str>) -> Facts {
+        let question = Question {
+            mark: "M",
+            private_interface,
+            address: "203.0.113.30",
+            variables: &["HTTPS_PROXY".to_owned()],
+            now: 1_795_000_100.0,
+            doubt: 0.1,
+        };
+        parse(&seen.to_string(), &question).unwrap()
+    }
+
+    #[test]
+    fn an_answer_becomes_the_facts_of_a_host() {
+        let facts = read(&seen(), None);
+
+        assert!(facts.is_windows() && facts.has_root());
+        assert_eq!(
+            facts.platform().unwrap().support().machine,
+            "Windows Server 2022"
+        );
+        assert_eq!(facts.engine.state, EngineState::Running);
+        assert_eq!(facts.engine_version(), Some("25.0.14"));
+        assert_eq!(facts.node_id(), Some("abc"));
+        assert_eq!(facts.engine_data(), r"C:\ProgramData\docker");
+        assert_eq!(
+            facts.texts.environment.as_deref(),
+            Some("https_proxy=http://proxy:3128\n")
+        );
+    }
+
+    #[test]
+    fn the_internal_address_is_found_although_the_engine_has_taken_it() {
+        for (configured, interface, address) in [
+            (None, "Ethernet 2", "10.0.0.30"),
+            (Some("Ethernet 2"), "Ethernet 2", "10.0.0.30"),
+            (Some("vEthernet (Ethernet 2)"), "Ethernet 2", "10.0.0.30"),
+            (Some("Ethernet"), "Ethernet", "203.0.113.30"),
+        ] {
+            let facts = read(&seen(), configured);
+
+            assert_eq!(facts.private_interface.as_deref(), Some(interface));
+            assert_eq!(facts.internal_address, address);
+        }
+    }
+
+    #[test]
+    fn an_engine_is_restarted_for_proxies_that_it_does_not_have_yet() {
+        let mut seen = seen();
+        seen["proxies_changed"] = json!(1_795_000_060.0);
+        assert!(read(&seen, None).engine.needs_restart);
+
+        seen["started"] = json!(1_795_000_061.0);
+        assert!(!read(&seen, None).engine.needs_restart);
+    }
+
+    #[test]
+    fn an_engine_that_does_not_run_is_silent_and_one_that_is_not_there_is_absent() {
+        let mut seen = seen();
+        seen["started"] = Value::Null;
+        assert!(read(&seen, None).is_silent());
+
+        seen["has_engine"] = json!(false);
+        assert_eq!(read(&seen, None).engine.state, EngineState::Absent);
+    }
+}

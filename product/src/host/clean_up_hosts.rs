@@ -1,0 +1,168 @@
+//! Removes the rest of what is ours on a host: environment, proxy settings, licenses, the package
+//! repository, the record itself.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use async_trait::async_trait;
+use configurer::Owned;
+use configurer::action::Action;
+use configurer::cleanup::OwnFiles;
+use configurer::environment::Edit;
+use phase::{Context, Disruption, Failure, Phase, Plan, Step};
+use serde::Serialize;
+use serde_json::Value;
+
+use crate::facts::{Facts, text_hash};
+use crate::host::actions::carry_out;
+use crate::run::{Aspect, Hosts, MkeDomain};
+
+/// Cleans up.
+pub struct CleanUpHosts;
+
+/// Remove the rest of what is ours.
+#[derive(Debug, Serialize)]
+pub struct CleanUp {
+    /// Variables that are removed from /etc/environment.
+    pub unset: Vec<String>,
+    /// Files that are removed.
+    pub files: Vec<String>,
+    /// The change of the environment.
+    #[serde(skip)]
+    environment: Option<Edit>,
+    /// What has the variables, as a phrase.
+    #[serde(skip)]
+    place: &'static str,
+    /// What is ours afterwards.
+    #[serde(skip)]
+    owned: Owned,
+    /// Which of the files are what.
+    #[serde(skip)]
+    own_files: OwnFiles,
+    /// Whether the record stays although nothing is known to be ours: it cannot be read.
+    #[serde(skip)]
+    keeps_record: bool,
+}
+
+impl fmt::Display for CleanUp {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut parts = Vec::new();
+        if !self.files.is_empty() {
+            parts.push(format!("remove {}", self.files.join(", ")));
+        }
+        if !self.unset.is_empty() {
+            parts.push(format!(
+                "remove {} from {}",
+                self.unset.join(", "),
+                self.place
+            ));
+        }
+        if parts.is_empty() {
+            parts.push("remove the record of what is ours".to_owned());
+        }
+        f.write_str(&parts.join(", "))
+    }
+}
+
+fn decide(facts: &Facts) -> CleanUp {
+    let mut owned = facts.owned.clone();
+    let texts = &facts.texts;
+    let (edit, own_files) = match facts.platform() {
+        Ok(platform) => {
+            let (text, wanted) = (texts.environment.as_deref(), BTreeMap::new());
+            let edit = platform.plan_environment(text, &wanted, &mut owned.environment);
+            let repository = texts.repository.as_deref();
+            let files = platform.own_files(repository, texts.proxy_drop_in.as_deref(), &owned);
+            (edit, files)
+        }
+        // Refused before anything is changed.
+        Err(_) => (None, OwnFiles::default()),
+    };
+    let mut files = own_files.repository.clone();
+    files.extend(own_files.proxies.clone());
+    files.extend(owned.own_secret_files(&facts.secret_files));
+    files.extend(facts.leftovers.iter().cloned());
+    // What the engine's data directory still holds of ours is that of a later apply.
+    owned.files.clear();
+    owned.mke_install_flags = None;
+    CleanUp {
+        unset: edit.iter().flat_map(|edit| edit.unset.clone()).collect(),
+        files,
+        environment: edit,
+        place: facts.paths().environment,
+        owned,
+        own_files,
+        keeps_record: facts.unreadable_record.is_some(),
+    }
+}
+
+#[async_trait]
+impl Phase<MkeDomain> for CleanUpHosts {
+    type Change = CleanUp;
+
+    fn id(&self) -> &'static str {
+        "clean-up"
+    }
+
+    fn title(&self) -> &'static str {
+        "Clean up"
+    }
+
+    fn plan(&self, hosts: &Hosts) -> Plan<CleanUp> {
+        Plan::for_each(hosts, "nothing of launchpad is on the hosts", |id, host| {
+            let change = decide(&host.facts);
+            let is_clean = change.unset.is_empty()
+                && change.files.is_empty()
+                && change.owned == host.facts.owned;
+            let why = "the cluster is reset";
+            (!is_clean).then(|| Step::new(id, change, why, Disruption::Live))
+        })
+    }
+
+    /// It removes what the record lists, and the uninstallation of the engine shortens that list.
+    fn values(&self, _: &Step<&CleanUp>, _: &Hosts) -> Value {
+        Value::Null
+    }
+
+    fn predict(&self, step: &Step<&CleanUp>, hosts: &mut Hosts) {
+        let facts = &mut hosts[step.host].facts;
+        let own_files = &step.change.own_files;
+        if let Some(edit) = &step.change.environment {
+            facts.files.environment = Some(text_hash(&edit.text));
+            facts.texts.environment = Some(edit.text.clone());
+        }
+        if own_files.proxies.is_some() {
+            facts.files.proxy_drop_in = None;
+            facts.texts.proxy_drop_in = None;
+        }
+        if !own_files.repository.is_empty() {
+            facts.files.repository = None;
+            facts.texts.repository = None;
+        }
+        let is_kept = |path: &String, _: &mut String| !step.change.files.contains(path);
+        facts.secret_files.retain(is_kept);
+        facts.leftovers.clear();
+        facts.owned = step.change.owned.clone();
+    }
+
+    fn changes(&self) -> Option<Aspect> {
+        Some(Aspect::Everything)
+    }
+
+    async fn run(
+        &self,
+        cx: &Context<MkeDomain>,
+        step: &Step<&CleanUp>,
+        hosts: &mut Hosts,
+    ) -> Result<(), Failure> {
+        let change = step.change;
+        let platform = hosts[step.host].facts.platform()?;
+        let environment = change.environment.as_ref();
+        let environment = environment.map(|edit| platform.write_environment(edit));
+        let mut actions: Vec<Action> = environment.into_iter().collect();
+        // `reset` names a record that cannot be read at its end.
+        let record = (!change.keeps_record).then_some(&change.owned);
+        actions.extend(platform.clean_up(&change.files, record));
+        carry_out(cx, step.host, &actions).await
+    }
+}

@@ -1,0 +1,8 @@
+//! The operating system of a host: checks, preparation, hooks, reboots and cleanup.
+
+pub mod actions;
+pub mod checks;
+pub mod clean_up_hosts;
+pub mod prepare_hosts;
+pub(crate) mod reboot;
+pub mod run_hooks;

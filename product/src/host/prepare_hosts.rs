@@ -1,0 +1,210 @@
+//! Prepares a host: environment, proxy settings of the engine, packages that have to be there, and
+//! what a run that was killed has left.
+
+use std::fmt;
+
+use async_trait::async_trait;
+use configurer::Owned;
+use configurer::action::Action;
+use configurer::environment::Edit;
+use configurer::family::Needed;
+use phase::{Context, Disruption, Failure, HostId, Phase, Plan, Step};
+use secrecy::{ExposeSecret, SecretString};
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use crate::facts::{EngineState, Facts, text_hash};
+use crate::host::actions::carry_out;
+use crate::run::{Aspect, Hosts, MkeDomain, Shared};
+
+/// Prepares hosts.
+pub struct PrepareHosts;
+
+/// Prepare a host.
+#[derive(Debug, Default, Serialize)]
+pub struct Prepare {
+    /// Variables of /etc/environment that are set.
+    pub set: Vec<String>,
+    /// Variables of /etc/environment that are removed.
+    pub unset: Vec<String>,
+    /// Whether the engine's proxy settings change.
+    pub proxies: bool,
+    /// Packages that are installed.
+    pub packages: Vec<String>,
+    /// Directories of a run that was killed.
+    pub leftovers: Vec<String>,
+    /// The change of the environment.
+    #[serde(skip)]
+    environment: Option<Edit>,
+    /// The new text of the engine's proxy settings; the inner `None` removes them.
+    #[serde(skip)]
+    proxy_settings: Option<Option<SecretString>>,
+    /// What is ours afterwards.
+    #[serde(skip)]
+    owned: Owned,
+    /// What has the variables, as a phrase.
+    #[serde(skip)]
+    place: &'static str,
+}
+
+impl fmt::Display for Prepare {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut parts = Vec::new();
+        if !self.packages.is_empty() {
+            parts.push(format!("install {}", self.packages.join(", ")));
+        }
+        if !self.set.is_empty() {
+            parts.push(format!("set {} in {}", self.set.join(", "), self.place));
+        }
+        if !self.unset.is_empty() {
+            parts.push(format!(
+                "remove {} from {}",
+                self.unset.join(", "),
+                self.place
+            ));
+        }
+        if self.proxies {
+            parts.push("change the proxy settings of the engine".to_owned());
+        }
+        if !self.leftovers.is_empty() {
+            parts.push("clean up after a killed run".to_owned());
+        }
+        f.write_str(&parts.join(", "))
+    }
+}
+
+/// Returns whether the proxy settings of the engine change, which restarts it.
+pub(crate) fn changes_proxies(shared: &Shared, id: HostId, facts: &Facts) -> bool {
+    decide(shared, id, facts).proxies
+}
+
+/// Decides; pure.
+fn decide(shared: &Shared, id: HostId, facts: &Facts) -> Prepare {
+    let wanted = shared.environment(id);
+    let mut owned = facts.owned.clone();
+    // Hosts without a platform are refused before anything is changed.
+    let platform = facts.platform().ok();
+    let edit = platform.as_ref().and_then(|platform| {
+        let text = facts.texts.environment.as_deref();
+        platform.plan_environment(text, &wanted, &mut owned.environment)
+    });
+    let proxies = facts.texts.proxy_drop_in.as_deref();
+    let proxy_settings = platform
+        .as_ref()
+        .and_then(|platform| platform.plan_proxies(proxies, &wanted, &mut owned));
+    let changes_proxies = match (&platform, &edit) {
+        (Some(platform), Some(edit)) => platform.restarts_engine_for(edit),
+        _ => false,
+    };
+    let packages = match (&facts.engine.state, &platform) {
+        // From a bundle, all packages come with the engine.
+        (EngineState::Absent, Some(platform)) if shared.inputs.bundle.is_none() => {
+            let missing = platform.missing_packages(Needed::ForRepository, &facts.packages);
+            missing.into_iter().map(str::to_owned).collect()
+        }
+        // What it takes to install the engine is there where the engine is.
+        _ => Vec::new(),
+    };
+    let Edit { set, unset, .. } = edit.clone().unwrap_or_default();
+    Prepare {
+        set,
+        unset,
+        proxies: proxy_settings.is_some() || changes_proxies,
+        packages,
+        leftovers: facts.leftovers.clone(),
+        environment: edit,
+        place: facts.paths().environment,
+        proxy_settings: proxy_settings.map(|edit| edit.text.map(SecretString::from)),
+        owned,
+    }
+}
+
+#[async_trait]
+impl Phase<MkeDomain> for PrepareHosts {
+    type Change = Prepare;
+
+    fn id(&self) -> &'static str {
+        "prepare-hosts"
+    }
+
+    fn title(&self) -> &'static str {
+        "Prepare hosts"
+    }
+
+    fn plan(&self, hosts: &Hosts) -> Plan<Prepare> {
+        Plan::for_each(hosts, "every host is prepared", |id, host| {
+            let change = decide(&hosts.shared, id, &host.facts);
+            let why = if !change.packages.is_empty() {
+                "the repository of the engine is set up with them"
+            } else if change.proxies || !change.set.is_empty() || !change.unset.is_empty() {
+                "`environment` of the host differs"
+            } else if !change.leftovers.is_empty() {
+                "a run was killed"
+            } else {
+                return None;
+            };
+            Some(Step::new(id, change, why, Disruption::Live))
+        })
+    }
+
+    fn values(&self, step: &Step<&Prepare>, hosts: &Hosts) -> Value {
+        json!([step.change, hosts.shared.environment(step.host)])
+    }
+
+    fn predict(&self, step: &Step<&Prepare>, hosts: &mut Hosts) {
+        let facts = &mut hosts[step.host].facts;
+        if let Some(edit) = &step.change.environment {
+            facts.files.environment = Some(text_hash(&edit.text));
+            facts.texts.environment = Some(edit.text.clone());
+        }
+        if let Some(text) = &step.change.proxy_settings {
+            let text = text.as_ref().map(ExposeSecret::expose_secret);
+            facts.files.proxy_drop_in = text.map(text_hash);
+            facts.texts.proxy_drop_in = text.map(str::to_owned);
+        }
+        if step.change.proxies {
+            facts.engine.needs_restart |= facts.engine.state == EngineState::Running;
+        }
+        for name in &step.change.packages {
+            let version = phase::plan::KNOWN_AFTER_APPLY.to_owned();
+            facts.packages.insert(name.clone(), version);
+        }
+        facts.leftovers.clear();
+        facts.owned = step.change.owned.clone();
+    }
+
+    fn changes(&self) -> Option<Aspect> {
+        Some(Aspect::Everything)
+    }
+
+    async fn run(
+        &self,
+        cx: &Context<MkeDomain>,
+        step: &Step<&Prepare>,
+        hosts: &mut Hosts,
+    ) -> Result<(), Failure> {
+        let actions = actions(&hosts[step.host].facts, step.change)?;
+        carry_out(cx, step.host, &actions).await
+    }
+}
+
+/// Returns what to do, the record of what is ours first.
+fn actions(facts: &Facts, change: &Prepare) -> Result<Vec<Action>, Failure> {
+    let platform = facts.platform()?;
+    let mut actions = Vec::new();
+    if change.owned != facts.owned {
+        actions.push(platform.record(&change.owned));
+    }
+    actions.extend(platform.remove_files(&change.leftovers));
+    if let Some(edit) = &change.environment {
+        actions.push(platform.write_environment(edit));
+    }
+    if let Some(text) = &change.proxy_settings {
+        actions.extend(platform.write_proxies(text.clone()));
+    }
+    if !change.packages.is_empty() {
+        let names: Vec<&str> = change.packages.iter().map(String::as_str).collect();
+        actions.extend(platform.install_packages(&names));
+    }
+    Ok(actions)
+}

@@ -1,0 +1,53 @@
+//! Reboots Windows hosts whose installers need that. It is over when the host tells another time of its boot.
+
+use std::time::Duration;
+
+use config::Endpoint;
+use configurer::{Boot, windows};
+use phase::{Context, Failure, HostId, Look, Polling};
+
+use crate::run::MkeDomain;
+use crate::run::failure::explain;
+
+/// How long a host may take to be back: it installs a feature of the system while it boots.
+const BACK: Duration = Duration::from_secs(30 * 60);
+
+/// Reboots a host, if it does not do so already, and waits until it is back.
+///
+/// # Errors
+///
+/// Fails if the host is the machine that runs launchpad, if it refuses, and if it does not come back in time.
+pub(crate) async fn reboot(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    booted: Boot,
+    has_begun: bool,
+) -> Result<(), Failure> {
+    if matches!(cx.shared.host_config(id).connection, Endpoint::Local) {
+        let failure = Failure::new("the host needs a reboot, and it runs launchpad");
+        return Err(failure.hint("reboot it, then run the same command again"));
+    }
+    let host = cx.shared.host(id)?;
+    if !has_begun {
+        cx.progress(id, "rebooting");
+        let requested = host.run(windows::request_reboot()).await;
+        requested.map_err(|error| explain("cannot reboot the host", &error))?;
+    }
+    // What is left of the connection does not outlive the reboot.
+    host.close().await;
+    let what = "the host to be back after its reboot";
+    cx.wait_until(id, what, Polling::until(BACK), || async {
+        let asked = host.run(windows::read_boot()).await;
+        Ok(
+            match asked.map(|output| Boot::read(&output.stdout_text())) {
+                Ok(Some(now)) if now.is_after(booted) => Look::Done(()),
+                Ok(_) => {
+                    host.close().await;
+                    Look::NotYet("it has not gone down yet".to_owned())
+                }
+                Err(error) => Look::NotYet(explain("it does not answer", &error).to_string()),
+            },
+        )
+    })
+    .await
+}

@@ -1,0 +1,175 @@
+//! Runs the user's hooks of a host, before or after an action.
+
+use std::fmt;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use configurer::docker;
+use phase::failure::FailedCommand;
+use phase::{Context, Disruption, Failure, Phase, Plan, Step};
+use rig::Host;
+use rig::command::{Command, Effect};
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use crate::run::failure::{explain, last_lines};
+use crate::run::{Hosts, MkeDomain};
+
+/// How long one hook may take.
+const LIMIT: Duration = Duration::from_secs(30 * 60);
+
+/// When hooks run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Moment {
+    /// Before `apply`.
+    BeforeApply,
+    /// After `apply`.
+    AfterApply,
+    /// Before `reset`.
+    BeforeReset,
+    /// After `reset`.
+    AfterReset,
+}
+
+/// Runs the hooks of one moment.
+pub struct RunHooks(pub Moment);
+
+/// Run the hooks of one host, in their order.
+#[derive(Debug, Serialize)]
+pub struct RunHooksOfHost {
+    /// How many there are; their text may hold secrets.
+    pub count: usize,
+}
+
+impl fmt::Display for RunHooksOfHost {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.count {
+            1 => f.write_str("run 1 hook"),
+            count => write!(f, "run {count} hooks"),
+        }
+    }
+}
+
+impl RunHooks {
+    fn commands<'a>(&self, host: &'a config::Host) -> &'a [String] {
+        match self.0 {
+            Moment::BeforeApply => &host.hooks.apply.before,
+            Moment::AfterApply => &host.hooks.apply.after,
+            Moment::BeforeReset => &host.hooks.reset.before,
+            Moment::AfterReset => &host.hooks.reset.after,
+        }
+    }
+}
+
+#[async_trait]
+impl Phase<MkeDomain> for RunHooks {
+    type Change = RunHooksOfHost;
+
+    fn id(&self) -> &'static str {
+        match self.0 {
+            Moment::BeforeApply => "run-before-apply-hooks",
+            Moment::AfterApply => "run-after-apply-hooks",
+            Moment::BeforeReset => "run-before-reset-hooks",
+            Moment::AfterReset => "run-after-reset-hooks",
+        }
+    }
+
+    fn title(&self) -> &'static str {
+        match self.0 {
+            Moment::BeforeApply => "Run hooks before apply",
+            Moment::AfterApply => "Run hooks after apply",
+            Moment::BeforeReset => "Run hooks before reset",
+            Moment::AfterReset => "Run hooks after reset",
+        }
+    }
+
+    fn plan(&self, hosts: &Hosts) -> Plan<RunHooksOfHost> {
+        Plan::for_each(hosts, "no host has such hooks", |id, _| {
+            let count = self.commands(hosts.shared.host_config(id)).len();
+            let change = RunHooksOfHost { count };
+            let why = "hooks run every time";
+            (count > 0).then(|| Step::new(id, change, why, Disruption::None))
+        })
+    }
+
+    fn values(&self, step: &Step<&RunHooksOfHost>, hosts: &Hosts) -> Value {
+        let shared = &hosts.shared;
+        json!([
+            self.commands(shared.host_config(step.host)),
+            shared.environment(step.host)
+        ])
+    }
+
+    fn predict(&self, _: &Step<&RunHooksOfHost>, _: &mut Hosts) {}
+
+    /// Only the user knows whether their commands may run twice.
+    fn is_repeatable(&self) -> bool {
+        false
+    }
+
+    async fn run(
+        &self,
+        cx: &Context<MkeDomain>,
+        step: &Step<&RunHooksOfHost>,
+        hosts: &mut Hosts,
+    ) -> Result<(), Failure> {
+        let id = step.host;
+        let is_restricted = hosts[id].facts.capabilities().restricts_engine_socket;
+        let host = cx.shared.host(id)?;
+        let commands = self.commands(cx.shared.host_config(id));
+        for (index, text) in commands.iter().enumerate() {
+            let number = index + 1;
+            // As after the next login: this connection may be older than /etc/environment.
+            let environment = cx.shared.environment(id).into_iter();
+            let command = environment
+                .fold(
+                    Command::raw(text, Effect::Change),
+                    |command, (name, value)| command.env(name, value),
+                )
+                .title(format!("hook {number} of {}", commands.len()))
+                .timeout(LIMIT);
+            let command =
+                match is_restricted && command.is_users_docker() && !may_use_engine(host).await? {
+                    true => command.elevated(),
+                    false => command,
+                };
+            let mut show = |line: &str| cx.progress(id, format!("hook {number}: {line}"));
+            let ended = host
+                .stream(command, &mut show)
+                .await
+                .map_err(|error| explain(&format!("hook {number} could not be run"), &error))?;
+            if !ended.status.success() {
+                return Err(Failure::new(format!("hook {number} failed"))
+                    .command(FailedCommand {
+                        command: format!("hook {number} of {}", commands.len()),
+                        status: ended.status.to_string(),
+                        stderr_tail: last_lines(&ended.stderr),
+                    })
+                    .hint(hint(&ended.stderr)));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns whether the login user may use the container engine without becoming root.
+async fn may_use_engine(host: &Host) -> Result<bool, Failure> {
+    match host.run(docker::test_access()).await {
+        Ok(_) => Ok(true),
+        Err(error) if error.exited().is_some() => Ok(false),
+        Err(error) => Err(explain(
+            "cannot ask for the rights of the login user",
+            &error,
+        )),
+    }
+}
+
+/// Returns what helps a user whose hook has failed.
+fn hint(stderr: &str) -> &'static str {
+    // Every version of the client has its own words around these.
+    if stderr.contains("permission denied") && stderr.contains("docker.sock") {
+        "the login user may not use the container engine: write `sudo docker` in the hook"
+    } else {
+        "check `hooks` of this host"
+    }
+}

@@ -1,0 +1,116 @@
+//! Asks the installer on the leader which images MKE needs.
+
+use std::fmt;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use phase::{Context, Disruption, Failure, Phase, Plan, Scope, Step};
+use serde::Serialize;
+
+use crate::images::parse_listing;
+use crate::images::pull::pull;
+use crate::installer;
+use crate::run::cluster::Mke;
+use crate::run::{Cluster, Hosts, MkeDomain, Shared};
+use crate::tool::MKE;
+
+/// How long the installer's own image may take to come.
+const PULL: Duration = Duration::from_secs(30 * 60);
+
+/// Lists the images of MKE.
+pub struct ListMkeImages;
+
+/// Pull the installer and ask it for the list.
+#[derive(Debug, Serialize)]
+pub struct AskInstaller {
+    /// The image of the installer.
+    pub image: String,
+}
+
+impl fmt::Display for AskInstaller {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "pull `{}` and list the images of MKE", self.image)
+    }
+}
+
+#[async_trait]
+impl Phase<MkeDomain> for ListMkeImages {
+    type Change = AskInstaller;
+
+    fn id(&self) -> &'static str {
+        "list-mke-images"
+    }
+
+    fn title(&self) -> &'static str {
+        "List MKE images"
+    }
+
+    fn scope(&self, _: &Shared, cluster: &Cluster) -> Scope {
+        Scope::Together(cluster.leader.into_iter().collect())
+    }
+
+    fn plan(&self, hosts: &Hosts) -> Plan<AskInstaller> {
+        let cluster = &hosts.cluster;
+        let install = cluster.mke == Mke::Absent && cluster.install_under_way.is_none();
+        let join = matches!(cluster.mke, Mke::Installed(_)) && cluster.hosts_to_join;
+        let upgrade = cluster.outdated_mke(&hosts.shared).is_some();
+        let why = match (install, upgrade, join) {
+            (true, _, _) => "MKE is not installed",
+            (false, true, _) => "MKE will be upgraded",
+            (false, false, true) => "hosts will join",
+            (false, false, false) => return Plan::skip("no host needs images"),
+        };
+        Plan::for_each(hosts, "there is no manager", |leader, _| {
+            let image = hosts.shared.mke_installer();
+            let change = AskInstaller { image };
+            Some(Step::new(leader, change, why, Disruption::Live).for_cluster())
+        })
+    }
+
+    /// What the list will hold, only the run can tell.
+    fn predict(&self, _: &Step<&AskInstaller>, _: &mut Hosts) {}
+
+    fn serves_others(&self) -> bool {
+        true
+    }
+
+    async fn run(
+        &self,
+        cx: &Context<MkeDomain>,
+        step: &Step<&AskInstaller>,
+        hosts: &mut Hosts,
+    ) -> Result<(), Failure> {
+        let host = cx.shared.host(step.host)?;
+        let has_windows = hosts.facts().any(|(_, facts)| facts.is_windows());
+        let leader = &mut hosts[step.host];
+        pull(
+            &cx.shared,
+            host,
+            &MKE,
+            leader.notes.logged_in,
+            std::slice::from_ref(&step.change.image),
+            PULL,
+        )
+        .await?;
+        let mut arguments = vec!["images", "--list"];
+        if cx.shared.config.mke.install_flags.has("--swarm-only") {
+            arguments.push("--swarm-only");
+        }
+        let selinux = leader.facts.selinux_enforcing;
+        let image = &step.change.image;
+        let listed = installer::ask(host, &MKE, image, selinux, &arguments).await?;
+        leader.notes.images = parse_listing(&listed.unwrap_or_default());
+        if has_windows {
+            arguments.push("--enable-windows");
+            let listed = installer::ask(host, &MKE, image, selinux, &arguments).await?;
+            let mut images = parse_listing(&listed.unwrap_or_default());
+            images.retain(|image| !leader.notes.images.contains(image));
+            leader.notes.windows_images = images;
+        }
+        if leader.notes.images.is_empty() {
+            return Err(Failure::new("the MKE installer listed no image")
+                .hint("check that `spec.mke.version` names a released version"));
+        }
+        Ok(())
+    }
+}

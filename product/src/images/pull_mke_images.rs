@@ -1,0 +1,113 @@
+//! Pulls the images of MKE to the hosts that need them.
+
+use std::fmt;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use phase::limits::ConcurrencyClass;
+use phase::{Context, Disruption, Failure, HostState, Phase, Plan, Rollout, Scope, Step};
+use serde::Serialize;
+
+use crate::images::{in_repository, needed, needs_images, pull, vendor_name};
+use crate::run::failure::explain;
+use crate::run::{Cluster, Hosts, MkeDomain, Shared};
+use crate::tool::MKE;
+
+/// How long all images of one host may take.
+const LIMIT: Duration = Duration::from_secs(2 * 60 * 60);
+
+/// Pulls images.
+pub struct PullMkeImages;
+
+/// Pull the images of MKE.
+#[derive(Debug, Serialize)]
+pub struct PullImages {
+    /// The version of MKE.
+    pub version: String,
+    /// The repository they come from.
+    pub repository: String,
+}
+
+impl fmt::Display for PullImages {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "pull the images of MKE {} from {}",
+            self.version, self.repository
+        )
+    }
+}
+
+#[async_trait]
+impl Phase<MkeDomain> for PullMkeImages {
+    type Change = PullImages;
+
+    fn id(&self) -> &'static str {
+        "pull-mke-images"
+    }
+
+    fn title(&self) -> &'static str {
+        "Pull MKE images"
+    }
+
+    fn scope(&self, _: &Shared, _: &Cluster) -> Scope {
+        Scope::EachHost(Rollout {
+            class: ConcurrencyClass::Pull,
+            ..Rollout::default()
+        })
+    }
+
+    fn plan(&self, hosts: &Hosts) -> Plan<PullImages> {
+        let mke = &hosts.shared.config.mke;
+        Plan::for_each(hosts, "no host needs images", |id, _| {
+            let change = PullImages {
+                version: mke.version.to_string(),
+                repository: mke.image_repo.clone(),
+            };
+            let why = "the host will run this release of MKE";
+            needs_images(hosts, id).then(|| Step::new(id, change, why, Disruption::Live))
+        })
+    }
+
+    fn predict(&self, step: &Step<&PullImages>, hosts: &mut Hosts) {
+        hosts[step.host].notes.images_pulled = true;
+    }
+
+    async fn run(
+        &self,
+        cx: &Context<MkeDomain>,
+        step: &Step<&PullImages>,
+        hosts: &mut Hosts,
+    ) -> Result<(), Failure> {
+        let host = cx.shared.host(step.host)?;
+        let mke = &cx.shared.config.mke;
+        let custom = mke.has_custom_repo();
+        let HostState { facts, notes, .. } = &hosts[step.host];
+        let listed = match facts.is_windows() {
+            true => &hosts.cluster.windows_images,
+            false => &hosts.cluster.images,
+        };
+        let images: Vec<String> = needed(&cx.shared, step.host, facts, listed)
+            .into_iter()
+            .map(|image| match custom {
+                true => in_repository(&mke.image_repo, image),
+                false => image.to_owned(),
+            })
+            .collect();
+        if images.is_empty() {
+            return Ok(());
+        }
+        let platform = facts.platform()?;
+        let login_of = notes.logged_in.then_some(cx.shared.run_id.as_str());
+        let pull = platform.pull(login_of, &images).timeout(LIMIT);
+        pull::run(host, &MKE, pull).await?;
+        if custom {
+            let listed = listed.iter().map(|image| vendor_name(image));
+            let names: Vec<(String, String)> = images.into_iter().zip(listed).collect();
+            host.run(platform.tag(&names))
+                .await
+                .map_err(|error| explain("cannot name the images as MKE knows them", &error))?;
+        }
+        Ok(())
+    }
+}

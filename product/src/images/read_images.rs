@@ -1,0 +1,100 @@
+//! Looks which images a host that needs some has, and which it may get from this machine.
+
+use std::path::Path;
+use std::sync::{Arc, PoisonError};
+
+use async_trait::async_trait;
+use configurer::docker;
+use phase::{Context, Failure, HostId, Observe};
+
+use crate::archive;
+use crate::archive::images::{ImageFile, SavedImage, names_and_ids};
+use crate::facts::{EngineState, Facts};
+use crate::images::needs_new_images;
+use crate::run::failure::explain;
+use crate::run::{MkeDomain, Shared};
+
+/// Reads which images there are.
+pub struct ReadImages;
+
+#[async_trait]
+impl Observe<MkeDomain> for ReadImages {
+    fn id(&self) -> &'static str {
+        "read-images"
+    }
+
+    fn title(&self) -> &'static str {
+        "Read image archives"
+    }
+
+    fn is_needed(&self, shared: &Shared, id: HostId, facts: &Facts) -> bool {
+        let may_have_some =
+            facts.engine.state == EngineState::Running && shared.gets_images(id, facts);
+        match needs_new_images(shared, id, facts) {
+            true => has_files(shared, id) || may_have_some,
+            // A node that has just joined does not run MKE yet, and cannot tell the release.
+            false => has_files(shared, id) && facts.mke.proxy_version.is_none(),
+        }
+    }
+
+    async fn observe(
+        &self,
+        cx: &Context<MkeDomain>,
+        id: HostId,
+        facts: &mut Facts,
+    ) -> Result<(), Failure> {
+        if let Some(directory) = &cx.shared.host_config(id).image_dir {
+            facts.image_files = files(&cx.shared, directory).await?;
+        }
+        if facts.is_windows() {
+            let is_for_windows = |image: &SavedImage| {
+                let mut names = image.names.iter();
+                names.any(|name| name.contains("-win:"))
+            };
+            let files = Arc::make_mut(&mut facts.image_files);
+            files.retain(|file| file.images.iter().any(is_for_windows));
+        }
+        if let Some(bundle) = &cx.shared.inputs.bundle
+            && let Ok(platform) = facts.platform()
+        {
+            let machine = platform.support().machine;
+            let images = bundle.images(cx.shared.role(id), &machine);
+            Arc::make_mut(&mut facts.image_files).extend(images.cloned());
+        }
+        if facts.engine.state == EngineState::Running && needs_new_images(&cx.shared, id, facts) {
+            let listed = cx.shared.host(id)?.run(docker::list_images()).await;
+            let listed = listed.map_err(|error| explain("cannot list the images", &error))?;
+            facts.images = names_and_ids(&listed.stdout_text());
+        }
+        Ok(())
+    }
+}
+
+/// Returns whether there may be images for a host on this machine.
+fn has_files(shared: &Shared, id: HostId) -> bool {
+    shared.host_config(id).image_dir.is_some() || shared.inputs.bundle.is_some()
+}
+
+/// Opens the archives of a directory, once for all hosts.
+async fn files(shared: &Shared, directory: &Path) -> Result<Arc<Vec<ImageFile>>, Failure> {
+    let cell = {
+        let mut known = shared
+            .image_files
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        Arc::clone(known.entry(directory.to_owned()).or_default())
+    };
+    let read = || async {
+        let path = directory.to_owned();
+        // Compressed archives are read to their end.
+        let read = tokio::task::spawn_blocking(move || archive::images::read(&path)).await;
+        let what = "cannot use the images in `imageDir`";
+        let read = read.map_err(|error| Failure::new(what).caused_by(&error))?;
+        let files = read.map_err(|error| {
+            let hint = "put archives there that `docker save` has written, or remove `imageDir`";
+            Failure::new(what).caused_by(&error).hint(hint)
+        })?;
+        Ok(Arc::new(files))
+    };
+    cell.get_or_try_init(read).await.cloned()
+}

@@ -1,0 +1,259 @@
+//! Loads images from archives of this machine into the engines of hosts that lack them. The first host gets an upload, and
+//! the others copy from it where they can.
+
+use std::fmt;
+use std::path::PathBuf;
+
+use async_trait::async_trait;
+use configurer::docker;
+use phase::{Context, Disruption, Failure, HostId, Phase, Plan, Rollout, Scope, Step};
+use rig::transfer::Part;
+use serde::Serialize;
+use serde_json::{Value, json};
+use tokio::time::Instant;
+
+use crate::archive::images::{ImageFile, LOAD_LIMIT, SavedImage};
+use crate::facts::Facts;
+use crate::images::needs_new_images;
+use crate::images::sharing::{Route, Source, is_shareable};
+use crate::ports::free_between_hosts;
+use crate::run::upload::{Sent, megabytes, upload};
+use crate::run::{Cluster, Hosts, MkeDomain, Shared};
+
+/// Uploads images.
+pub struct UploadImages;
+
+/// Load archives of images.
+#[derive(Debug, Serialize)]
+pub struct LoadImages {
+    /// The archives.
+    files: Vec<PathBuf>,
+    /// How many images they hold.
+    images: usize,
+    /// How many bytes they have.
+    bytes: u64,
+    /// Where each of them is.
+    #[serde(skip)]
+    parts: Vec<Part>,
+}
+
+impl fmt::Display for LoadImages {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let size = megabytes(self.bytes);
+        match self.files.as_slice() {
+            [file] => write!(
+                f,
+                "load {} images from `{}` ({size} MB)",
+                self.images,
+                file.display()
+            ),
+            files => write!(
+                f,
+                "load {} images from {} archives ({size} MB)",
+                self.images,
+                files.len()
+            ),
+        }
+    }
+}
+
+/// Returns whether the engine of a host has an image.
+fn has(facts: &Facts, image: &SavedImage) -> bool {
+    // Engines that leave images to containerd know them by another id.
+    let knows_ids = facts.engine.storage_driver.as_deref() != Some("overlayfs");
+    let is_there = |name: &String| {
+        let id = facts.images.get(name);
+        id.is_some_and(|id| !knows_ids || *id == image.id)
+    };
+    !image.names.is_empty() && image.names.iter().all(is_there)
+}
+
+fn change(hosts: &Hosts, id: HostId, facts: &Facts) -> Option<LoadImages> {
+    let (shared, cluster) = (&hosts.shared, &hosts.cluster);
+    // An engine that has just started does not run MKE yet, and cannot tell the release.
+    let is_upgraded = facts.mke.proxy_version.is_none()
+        && (cluster.holds_workers || cluster.outdated_mke(shared).is_some());
+    if !is_upgraded && !needs_new_images(shared, id, facts) {
+        return None;
+    }
+    let lacks_some = |file: &&ImageFile| file.images.iter().any(|image| !has(facts, image));
+    let files: Vec<&ImageFile> = facts.image_files.iter().filter(lacks_some).collect();
+    (!files.is_empty()).then(|| LoadImages {
+        images: files.iter().map(|file| file.images.len()).sum(),
+        bytes: files.iter().map(|file| file.part.size).sum(),
+        files: files.iter().map(|file| file.part.path.clone()).collect(),
+        parts: files.into_iter().map(|file| file.part.clone()).collect(),
+    })
+}
+
+#[async_trait]
+impl Phase<MkeDomain> for UploadImages {
+    type Change = LoadImages;
+
+    fn id(&self) -> &'static str {
+        "upload-images"
+    }
+
+    fn title(&self) -> &'static str {
+        "Upload images"
+    }
+
+    fn scope(&self, _: &Shared, _: &Cluster) -> Scope {
+        // Uploads wait for their turn themselves: hosts that copy do not count.
+        Scope::EachHost(Rollout::default())
+    }
+
+    fn plan(&self, hosts: &Hosts) -> Plan<LoadImages> {
+        Plan::for_each(
+            hosts,
+            "no host needs images from this machine",
+            |id, host| {
+                let change = change(hosts, id, &host.facts);
+                let change = change.filter(|_| !host.notes.images_loaded)?;
+                let why = "the host does not have them";
+                Some(Step::new(id, change, why, Disruption::Live))
+            },
+        )
+    }
+
+    fn values(&self, step: &Step<&LoadImages>, hosts: &Hosts) -> Value {
+        let files = hosts[step.host].facts.image_files.iter();
+        let images = files.flat_map(|file| &file.images);
+        images.map(|image| json!([image.id, image.names])).collect()
+    }
+
+    fn predict(&self, step: &Step<&LoadImages>, hosts: &mut Hosts) {
+        hosts[step.host].notes.images_loaded = true;
+    }
+
+    async fn run(
+        &self,
+        cx: &Context<MkeDomain>,
+        step: &Step<&LoadImages>,
+        hosts: &mut Hosts,
+    ) -> Result<(), Failure> {
+        let sent = Sent::new(step.change.bytes);
+        let facts = &hosts[step.host].facts;
+        let is_wanted = |file: &&ImageFile| step.change.parts.contains(&file.part);
+        for file in facts.image_files.iter().filter(is_wanted) {
+            match is_shareable(file) && facts.capabilities().shares_images {
+                true => get(cx, step.host, facts, file, &sent).await?,
+                false => load(cx, step.host, &file.part, &sent).await?,
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Loads an archive from this machine, or copies its images from a host that has them.
+async fn get(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    facts: &Facts,
+    file: &ImageFile,
+    sent: &Sent,
+) -> Result<(), Failure> {
+    let sharing = &cx.shared.image_sharing;
+    let source = Source {
+        address: cx.shared.advertise_address(id, facts),
+        ports: free_between_hosts(&cx.shared, id, facts),
+    };
+    loop {
+        let turn = tokio::select! {
+            biased;
+            turn = sharing.turn(id, &source, &file.part) => turn,
+            () = cx.stop.stopping() => {
+                return Err(Failure::new("no images loaded: the run is stopping").sparing_others());
+            }
+        };
+        let Some(turn) = turn else {
+            sent.spare(file.part.size);
+            return Ok(());
+        };
+        let Route::Copy(from) = turn.route else {
+            load(cx, id, &file.part, sent).await?;
+            turn.loaded();
+            return Ok(());
+        };
+        match copy(cx, from, id, facts, file).await {
+            Ok(()) => {
+                sent.spare(file.part.size);
+                turn.loaded();
+                return Ok(());
+            }
+            Err(failure) => {
+                let (name, from) = (file.part.path.display(), cx.roster.name(from));
+                cx.progress(id, format!("cannot copy `{name}` from {from}: {failure}"));
+            }
+        }
+    }
+}
+
+/// Copies the images of an archive from another host.
+async fn copy(
+    cx: &Context<MkeDomain>,
+    from: HostId,
+    to: HostId,
+    facts: &Facts,
+    file: &ImageFile,
+) -> Result<(), Failure> {
+    let (started, size) = (Instant::now(), megabytes(file.part.size));
+    let (name, source) = (file.part.path.display(), cx.roster.name(from));
+    cx.progress(to, format!("copies `{name}` ({size} MB) from {source}"));
+    let shared = &cx.shared;
+    let (server, client) = (shared.host(from)?, shared.host(to)?);
+    let images = shared
+        .image_sharing
+        .copy(from, server, client, file)
+        .await?;
+    let facts = Facts {
+        images,
+        ..facts.clone()
+    };
+    if let Some(image) = file.images.iter().find(|image| !has(&facts, image)) {
+        let names = image.names.join("`, `");
+        return Err(Failure::new(format!("`{names}` has not arrived")));
+    }
+    let seconds = started.elapsed().as_secs_f64();
+    let text = format!("copied `{name}` ({size} MB) from {source} in {seconds:.0} s");
+    cx.progress(to, text);
+    Ok(())
+}
+
+async fn load(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    part: &Part,
+    sent: &Sent,
+) -> Result<(), Failure> {
+    let title = format!("docker load of `{}`", part.path.display());
+    let failed = "cannot load images from this machine";
+    let loading = upload(cx, id, docker::load_images(), &title, part, sent, failed);
+    let loaded = tokio::time::timeout(LOAD_LIMIT, loading).await;
+    loaded.unwrap_or_else(|_| {
+        Err(Failure::new(format!(
+            "{title} did not finish within 6 hours"
+        )))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_image_is_there_by_its_name_and_id() {
+        let image = SavedImage {
+            names: vec!["mirantis/ucp:3.8.8".to_owned()],
+            id: "abc".to_owned(),
+        };
+        let mut facts = Facts::default();
+        let name = "mirantis/ucp:3.8.8".to_owned();
+
+        assert!(!has(&facts, &image));
+        facts.images.insert(name, "other".to_owned());
+        assert!(!has(&facts, &image));
+        facts.engine.storage_driver = Some("overlayfs".to_owned());
+        assert!(has(&facts, &image));
+    }
+}

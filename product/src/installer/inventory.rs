@@ -1,0 +1,111 @@
+//! Lists what a product has on a host, so that a cleanup removes only what a failed step created.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use phase::{Context, Failure, HostId, Look, Polling};
+use rig::{Command, Effect};
+
+use crate::facts::{Inventory, Object};
+use crate::run::MkeDomain;
+use crate::swarm::run_with_retry;
+
+const LIST: &str = include_str!("scripts/list_objects.sh");
+
+/// Timeout for a removal. Agents that are being stopped may still create containers.
+const REMOVAL: Duration = Duration::from_secs(300);
+
+/// The kinds of objects in the order of their removal: each may use or recreate the later ones.
+const KINDS: [&str; 5] = ["service", "container", "volume", "config", "secret"];
+
+/// A product whose objects are listed. Its hosts run Linux.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Product {
+    /// MKE, on a manager.
+    Mke,
+    /// MSR, on the host of a replica.
+    Msr,
+}
+
+impl Product {
+    fn owns(self, name: &str) -> bool {
+        let (installer, prefixes) = match self {
+            Self::Mke => ("ucp", &["ucp-", "k8s_", "com.docker.ucp"][..]),
+            Self::Msr => ("dtr", &["dtr-"][..]),
+        };
+        name == installer || prefixes.iter().any(|prefix| name.starts_with(prefix))
+    }
+}
+
+/// Lists the objects on a host that are named like those of a product.
+///
+/// # Errors
+///
+/// Fails if the engine does not list all of them.
+pub(crate) async fn list(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    product: Product,
+) -> Result<Inventory, Failure> {
+    let command = Command::script(LIST, Effect::Read)
+        .arg(match product {
+            Product::Mke => "swarm",
+            Product::Msr => "host",
+        })
+        .title("list containers and volumes")
+        .timeout(Duration::from_secs(60))
+        .docker();
+    let output = run_with_retry(cx, id, "cannot list containers and volumes", command).await?;
+    let object = |line: &str| {
+        let (kind, names) = line.split_once(' ')?;
+        let kind = KINDS.into_iter().find(|known| *known == kind)?;
+        // A linked container has several names.
+        let name = names.split(',').find(|name| !name.contains('/'))?;
+        let name = name.to_owned();
+        product.owns(&name).then_some(Object { kind, name })
+    };
+    Ok(output.stdout_text().lines().filter_map(object).collect())
+}
+
+/// Removes the objects of a product that `selects` chooses, and logs their names. Returns whether there were any.
+///
+/// # Errors
+///
+/// Fails if objects cannot be listed or removed.
+pub(crate) async fn remove(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    product: Product,
+    selects: impl Fn(&Object) -> bool + Sync,
+) -> Result<bool, Failure> {
+    let selected = || async {
+        let all = list(cx, id, product).await?.into_iter();
+        Ok::<Inventory, Failure>(all.filter(&selects).collect())
+    };
+    if selected().await?.is_empty() {
+        return Ok(false);
+    }
+    let what = "containers and volumes to be removed";
+    let removed = cx.wait_until(id, what, Polling::until(REMOVAL), || async {
+        let left = selected().await?;
+        let names = |kind: &str| -> BTreeSet<&str> {
+            let of_kind = left.iter().filter(|object| object.kind == kind);
+            of_kind.map(|object| object.name.as_str()).collect()
+        };
+        let Some(kind) = KINDS.into_iter().find(|kind| !names(kind).is_empty()) else {
+            return Ok(Look::Done(true));
+        };
+        let listed = Vec::from_iter(names(kind)).join(", ");
+        cx.progress(id, format!("removing {kind}s: {listed}"));
+        let command = match kind {
+            "container" => Command::change("docker").args(["rm", "--force"]),
+            _ => Command::change("docker").args([kind, "rm"]),
+        };
+        let command = command.args(names(kind)).timeout(REMOVAL).docker();
+        Ok(Look::NotYet(match cx.shared.host(id)?.run(command).await {
+            Ok(_) => format!("{kind}s were removed"),
+            Err(error) => error.to_string(),
+        }))
+    });
+    removed.await
+}

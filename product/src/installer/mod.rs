@@ -1,0 +1,343 @@
+//! Runs the installers of vendors: detached, followed, joined again.
+//!
+//! | module | holds |
+//! |---|---|
+//! | [`operation`] | one operation of an installer, its secrets, its labels |
+//! | [`log`] | the lines that installers print |
+//!
+//! A long operation runs in a container without `--rm`, with labels that say what it is and a hash
+//! of what was asked. Its log and its exit status are read to the end, then it is removed: by this
+//! run, or by the next one after a lost connection. Nothing here knows which installer it is.
+
+pub(crate) mod inventory;
+pub mod log;
+pub mod operation;
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use phase::{Context, Failure, HostId, Look, Polling, wait_until};
+use rig::Host;
+use rig::command::{Command, Effect};
+use rig::redact::REDACTED;
+use secrecy::SecretString;
+
+use crate::discovery::gather;
+use crate::facts::{Facts, InstallerContainer};
+use crate::installer::log::{Level, parse_line};
+use crate::installer::operation::{Found, LABEL_OPERATION, LABEL_VERSION, Operation};
+use crate::run::MkeDomain;
+use crate::run::failure::explain;
+use crate::swarm::run_with_retry;
+use crate::tool::Tool;
+
+/// How many lines of the log a failure shows.
+const TAIL: usize = 20;
+
+/// Follows the log of the container $1 from its start. The engine closes it when the container has
+/// ended.
+const FOLLOW: &str = include_str!("follow.sh");
+
+/// Prints `running` or `exited <status>`, or `absent`, for the container $1.
+const STATUS: &str = include_str!("status.sh");
+
+/// Asks in the foreground. $1 image, $2.. options of `docker run`, image, operation and flags.
+/// Status 44: the image is not on the host; it is never pulled from here, as this only looks.
+const ASK: &str = include_str!("ask.sh");
+
+/// Runs an operation on a manager, or joins the one that is running, until it has ended.
+///
+/// The first Ctrl-C leaves the container running: the vendor would roll back otherwise. The next
+/// run joins it again.
+///
+/// # Errors
+///
+/// Fails where the operation ends with a status other than 0 or says something fatal, where
+/// another operation is running, and where it takes longer than its deadline.
+pub async fn run(
+    cx: &Context<MkeDomain>,
+    host_id: HostId,
+    operation: &Operation,
+    facts: &mut Facts,
+) -> Result<(), Failure> {
+    let host = cx.shared.host(host_id)?;
+    let name = operation.tool.container;
+    let mut found = operation.compare(facts.installers.get(name));
+    if found == Found::Nothing {
+        match start(host, operation, facts).await {
+            Ok(()) => {}
+            // It was started, and the connection was lost before the answer came.
+            Err(failure) if says(&failure, "is already in use by container") => {
+                *facts = gather(&cx.shared, host_id).await?;
+                found = operation.compare(facts.installers.get(name));
+            }
+            Err(failure) => return Err(failure),
+        }
+    }
+    match found {
+        Found::Same => cx.progress(host_id, format!("joining the running `{}`", operation.name)),
+        Found::Nothing => {}
+        Found::EndedOther => {
+            remove(cx, host_id, operation.tool).await?;
+            start(host, operation, facts).await?;
+        }
+        Found::RunningOther => {
+            return Err(running_other(operation.tool, facts.installers.get(name)));
+        }
+    }
+    let status = tokio::select! {
+        status = follow(cx, host_id, host, operation) => status,
+        () = cx.stop.interrupted() => return Err(left_running(operation)),
+    };
+    let (status, transcript) = status?;
+    remove(cx, host_id, operation.tool).await?;
+    facts.installers.remove(name);
+    conclude(operation, status, &transcript)
+}
+
+/// Runs a short operation in the foreground and returns its output (`images --list`,
+/// `dump-certs`); `None` where the host does not have the image.
+///
+/// # Errors
+///
+/// Fails where the container ends with a status other than 0 or says something fatal.
+pub async fn ask(
+    host: &Host,
+    tool: &Tool,
+    image: &str,
+    selinux_enforcing: bool,
+    arguments: &[&str],
+) -> Result<Option<String>, Failure> {
+    let question = arguments.join(" ");
+    let what = format!("cannot ask {tool} for `{question}`");
+    let command = Command::script(ASK, Effect::Read)
+        .arg(image)
+        .args(tool.options(selinux_enforcing))
+        .arg(image)
+        .args(arguments.iter().copied())
+        .title(format!("ask {tool} for {question}"))
+        .timeout(Duration::from_secs(300))
+        .docker();
+    let output = match host.run(command).await {
+        Ok(output) => output,
+        Err(error)
+            if error
+                .exited()
+                .is_some_and(|(_, status, _)| status.code() == Some(44)) =>
+        {
+            return Ok(None);
+        }
+        Err(error) => return Err(explain(&what, &error)),
+    };
+    let text = output.stdout_text().into_owned();
+    let fatal = text
+        .lines()
+        .map(parse_line)
+        .find(|line| line.level == Level::Fatal);
+    match fatal {
+        Some(line) => {
+            let mut failure = Failure::new(what);
+            failure.causes.push(line.message.into_owned());
+            Err(failure)
+        }
+        None => Ok(Some(text)),
+    }
+}
+
+/// What the log of an operation said.
+#[derive(Debug, Default)]
+struct Transcript {
+    fatal: Option<String>,
+    tail: VecDeque<String>,
+    lines: u64,
+}
+
+impl Transcript {
+    fn take(&mut self, cx: &Context<MkeDomain>, host: HostId, operation: &Operation, line: &str) {
+        self.lines += 1;
+        let mut parsed = parse_line(line);
+        let words = operation.tool.before_password;
+        let split = words.and_then(|words| Some((words, parsed.message.split_once(words)?)));
+        if let Some((words, (before, password))) = split {
+            let hidden = format!("{before}{words}{REDACTED}");
+            cx.shared
+                .keep_generated_password(SecretString::from(password.trim()));
+            parsed.message = hidden.into();
+        }
+        if parsed.level == Level::Fatal {
+            self.fatal
+                .get_or_insert_with(|| parsed.message.clone().into_owned());
+        }
+        if self.tail.len() == TAIL {
+            self.tail.pop_front();
+        }
+        self.tail.push_back(parsed.message.clone().into_owned());
+        let said = format!(
+            "{} {}: {}",
+            operation.tool.product, operation.name, parsed.message
+        );
+        match parsed.level {
+            Level::Debug => {}
+            Level::Warning => cx.warn(Some(host), said, None),
+            Level::Info | Level::Error | Level::Fatal => cx.progress(host, said),
+        }
+    }
+}
+
+/// Returns whether the docker command has said some words before it failed.
+fn says(failure: &Failure, words: &str) -> bool {
+    let mut lines = failure.command.iter().flat_map(|one| &one.stderr_tail);
+    lines.any(|line| line.contains(words))
+}
+
+fn conclude(operation: &Operation, status: i64, transcript: &Transcript) -> Result<(), Failure> {
+    let Operation { tool, name, .. } = operation;
+    if status == 0 && transcript.fatal.is_none() {
+        return Ok(());
+    }
+    let mut failure = Failure::new(format!("{tool} failed: {name}"));
+    if let Some(fatal) = &transcript.fatal {
+        failure.causes.push(fatal.clone());
+    }
+    Err(failure.command(phase::failure::FailedCommand {
+        command: format!("docker run {} {name}", operation.image),
+        status: format!("exit status {status}"),
+        stderr_tail: transcript.tail.iter().cloned().collect(),
+    }))
+}
+
+fn left_running(operation: &Operation) -> Failure {
+    let Operation { tool, name, .. } = operation;
+    Failure::new(format!("{tool} is still running: {name}"))
+        .hint("run the same command again to pick up where it left off")
+}
+
+fn running_other(tool: &Tool, found: Option<&InstallerContainer>) -> Failure {
+    let label = |name| found.map_or("unknown", |found| found.label(name));
+    let container = tool.container;
+    Failure::new(format!(
+        "{tool} is already running in the container `{container}` (operation `{}`, version `{}`)",
+        label(LABEL_OPERATION),
+        label(LABEL_VERSION)
+    ))
+    .hint(format!(
+        "wait until it has ended (`docker logs -f {container}` on this host), then run again"
+    ))
+}
+
+async fn start(host: &Host, operation: &Operation, facts: &mut Facts) -> Result<(), Failure> {
+    let tool = operation.tool;
+    host.run(operation.start_command(facts.selinux_enforcing))
+        .await
+        .map_err(|error| explain(&format!("cannot start {tool}"), &error))?;
+    facts.installers.insert(tool.container, operation.started());
+    Ok(())
+}
+
+/// Follows the log to its end; a broken connection is taken up again from the line it broke at.
+async fn follow(
+    cx: &Context<MkeDomain>,
+    host_id: HostId,
+    host: &Host,
+    operation: &Operation,
+) -> Result<(i64, Transcript), Failure> {
+    let mut transcript = Transcript::default();
+    let what = format!("the end of `{}`", operation.name);
+    let transcript_cell = tokio::sync::Mutex::new(&mut transcript);
+    let polling = Polling::until(operation.deadline);
+    let status = wait_until(&what, polling, || async {
+        let mut transcript = transcript_cell.lock().await;
+        let seen_before = transcript.lines;
+        let mut line_number = 0;
+        let mut sink = |line: &str| {
+            line_number += 1;
+            if line_number > seen_before {
+                transcript.take(cx, host_id, operation, line);
+            }
+        };
+        let command = Command::script(FOLLOW, Effect::Read)
+            .arg(operation.tool.container)
+            .title(format!("follow {}", operation.tool))
+            .sensitive_output()
+            .docker();
+        if let Err(error) = host.stream(command, &mut sink).await {
+            return Ok(Look::NotYet(error.to_string()));
+        }
+        read_status(cx, host, operation.tool).await
+    })
+    .await?;
+    Ok((status, transcript))
+}
+
+async fn read_status(
+    cx: &Context<MkeDomain>,
+    host: &Host,
+    tool: &Tool,
+) -> Result<Look<i64>, Failure> {
+    let command = Command::script(STATUS, Effect::Read)
+        .arg(tool.container)
+        .title(format!("status of {tool}"))
+        .timeout(Duration::from_secs(30))
+        .docker();
+    let text = match host.run(command).await {
+        Ok(output) => output.stdout_text().trim().to_owned(),
+        Err(error) => return Ok(Look::NotYet(error.to_string())),
+    };
+    match text
+        .strip_prefix("exited ")
+        .and_then(|status| status.parse().ok())
+    {
+        Some(status) => Ok(Look::Done(status)),
+        None if text == "absent" => Err(Failure::new(format!(
+            "the container of {tool} was removed while it was running"
+        ))
+        .hint(format!(
+            "run `{}` to see the state of the cluster",
+            cx.shared.config.command_line("plan")
+        ))),
+        None => Ok(Look::NotYet(text)),
+    }
+}
+
+/// Removes the container. Its status is known then, and nowhere else: a lost connection or an engine that
+/// restarts must not end that.
+async fn remove(cx: &Context<MkeDomain>, host: HostId, tool: &Tool) -> Result<(), Failure> {
+    let command = Command::change("docker")
+        .args(["rm", "--force", tool.container])
+        .timeout(Duration::from_secs(60))
+        .docker();
+    let failed = format!("cannot remove the container of {tool}");
+    match run_with_retry(cx, host, &failed, command).await {
+        // Removed, and the answer was lost.
+        Err(failure) if says(&failure, "No such container") => Ok(()),
+        removed => removed.map(drop),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tool::MKE;
+
+    #[test]
+    fn a_status_other_than_0_and_a_fatal_line_both_fail() {
+        let operation = Operation {
+            tool: &MKE,
+            name: "install",
+            image: MKE.image("docker.io/mirantis", "3.8.8"),
+            version: "3.8.8".into(),
+            flags: Vec::new(),
+            secrets: Vec::new(),
+            deadline: Duration::from_secs(60),
+        };
+        let quiet = Transcript::default();
+        let fatal = Transcript {
+            fatal: Some("no".into()),
+            ..Transcript::default()
+        };
+
+        assert!(conclude(&operation, 0, &quiet).is_ok());
+        assert!(conclude(&operation, 3, &quiet).is_err());
+        assert!(conclude(&operation, 0, &fatal).is_err());
+    }
+}

@@ -1,0 +1,184 @@
+//! Restarts engines whose configuration has changed: those of managers one at a time, the leader
+//! last, each followed by a health gate; those of workers a few at a time.
+
+use std::fmt;
+
+use async_trait::async_trait;
+use config::Role;
+use configurer::Platform;
+use phase::{Context, Disruption, Failure, HostId, Known, Phase, Plan, Scope, Step};
+use rig::CommandError;
+use serde::Serialize;
+
+use crate::engine::{self, configure_mcr, refused_setting};
+use crate::facts::{EngineState, Facts, Swarm};
+use crate::host::actions::follow;
+use crate::msr;
+use crate::run::failure::explain_or;
+use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
+use crate::swarm::health;
+
+/// Restarts the engines of the hosts with one role.
+pub struct RestartMcr(pub Role);
+
+/// Restart the engine.
+#[derive(Debug, Serialize)]
+pub struct RestartEngine;
+
+impl fmt::Display for RestartEngine {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("restart the container engine")
+    }
+}
+
+/// Returns why the engine of a host has to be restarted, if it has to.
+fn why_restart(facts: &Facts) -> Option<String> {
+    match &facts.engine.state {
+        EngineState::Running if facts.engine.needs_restart => {
+            Some("its configuration has changed since it was started".to_owned())
+        }
+        EngineState::Silent(said) => Some(format!("it does not answer: {said}")),
+        EngineState::Running | EngineState::Absent => None,
+    }
+}
+
+#[async_trait]
+impl Phase<MkeDomain> for RestartMcr {
+    type Change = RestartEngine;
+
+    fn id(&self) -> &'static str {
+        match self.0 {
+            Role::Manager => "restart-mcr",
+            Role::Worker => "restart-mcr-on-workers",
+            Role::Msr => "restart-mcr-on-msr",
+        }
+    }
+
+    fn title(&self) -> &'static str {
+        match self.0 {
+            Role::Manager => "Restart MCR on managers",
+            Role::Worker => "Restart MCR on workers",
+            Role::Msr => "Restart MCR on MSR hosts",
+        }
+    }
+
+    fn scope(&self, shared: &Shared, cluster: &Cluster) -> Scope {
+        engine::restart::disturbed(shared, cluster, self.0)
+    }
+
+    fn plan(&self, hosts: &Hosts) -> Plan<RestartEngine> {
+        let mut steps: Vec<Step<RestartEngine>> = hosts
+            .facts()
+            .filter_map(|(host, facts)| Some((host, why_restart(facts)?)))
+            .map(|(host, why)| Step::new(host, RestartEngine, why, Disruption::Restart))
+            .collect();
+        // Managers that are down come first, as others may lack their quorum without them; the raft
+        // leader is always the last manager to be disturbed.
+        steps.sort_by_key(|step| {
+            let facts = &hosts[step.host].facts;
+            (!facts.is_silent(), facts.swarm.is_leader)
+        });
+        Plan::steps_or_skip(steps, "every engine runs with its configuration")
+    }
+
+    fn predict(&self, step: &Step<&RestartEngine>, hosts: &mut Hosts) {
+        let host = &mut hosts[step.host];
+        host.notes.mke_disturbed = true;
+        host.facts.engine.needs_restart = false;
+        host.facts.engine.started = Some(Known::AfterApply);
+        if host.facts.engine.state != EngineState::Running {
+            host.facts.engine.state = EngineState::Running;
+            host.facts.engine.version = Some(Known::AfterApply);
+        }
+    }
+
+    fn changes(&self) -> Option<Aspect> {
+        Some(Aspect::Everything)
+    }
+
+    async fn run(
+        &self,
+        cx: &Context<MkeDomain>,
+        step: &Step<&RestartEngine>,
+        hosts: &mut Hosts,
+    ) -> Result<(), Failure> {
+        // Without the others that are down there may be no quorum: the last of them waits for it.
+        let is_down = |(id, facts): (HostId, &Facts)| {
+            id != step.host && cx.shared.is_manager(id) && facts.is_silent()
+        };
+        let is_last = !hosts.facts().any(is_down);
+        let swarm = restart(cx, step.host, hosts, is_last).await?;
+        // If a started engine turns out to have another role, the checks of the second plan report that.
+        match swarm.is_manager && cx.shared.is_manager(step.host) {
+            true if is_last => health::gate(cx, step.host, hosts).await,
+            true => Ok(()),
+            false => msr::gate_after_restart(cx, step.host, hosts).await,
+        }
+    }
+}
+
+/// Restarts the engine of a host and waits until it answers, and until it is back in its swarm if
+/// `has_quorum`; returns its membership.
+async fn restart(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    hosts: &Hosts,
+    has_quorum: bool,
+) -> Result<Swarm, Failure> {
+    let host = cx.shared.host(id)?;
+    let platform = hosts[id].facts.platform()?;
+    let platform = &*platform;
+    // It was restarted already where the connection was lost over it.
+    if why_restart(&hosts[id].facts).is_some() {
+        match configurer::run(host, &platform.restart_engine()).await {
+            Ok(next) => follow(cx, id, next).await?,
+            Err(error) => return Err(does_not_start(cx, id, hosts, platform, &error).await),
+        }
+    }
+    engine::restart::come_back(cx, id, platform, has_quorum).await
+}
+
+/// Explains why an engine does not start. If this run has changed its settings, it gets the former ones
+/// back, and is started with them.
+async fn does_not_start(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    hosts: &Hosts,
+    platform: &dyn Platform,
+    error: &CommandError,
+) -> Failure {
+    let said = error.exited().map(|(_, _, stderr)| stderr);
+    let state = &hosts[id];
+    if let Some(hint) = said.and_then(|said| platform.restart_hint(said)) {
+        return explain_or("the engine does not start", error, hint);
+    }
+    let text = state.facts.texts.daemon_json.as_deref().unwrap_or_default();
+    let configured = &cx.shared.host_config(id).mcr_config;
+    let hint = refused_setting::next_move(
+        text,
+        state.facts.paths().daemon_json,
+        configured,
+        said.unwrap_or_default(),
+    );
+    let former = state.notes.former_settings.as_ref();
+    let Some(former) = former.filter(|_| said.is_some()) else {
+        return explain_or("the engine does not start", error, hint);
+    };
+    cx.progress(id, "restoring the former settings of the engine");
+    let what = match configure_mcr::give_back(cx, id, platform, former).await {
+        Ok(()) => match cx.shared.host(id) {
+            Ok(host) if host.run(platform.restart_engine()).await.is_ok() => {
+                "the engine does not start with its new settings; it runs with the former ones again"
+            }
+            _ => {
+                "the engine does not start, neither with its new settings nor with the former ones"
+            }
+        },
+        Err(failure) => {
+            let message = format!("cannot restore the former settings of the engine: {failure}");
+            cx.warn(Some(id), message, None);
+            "the engine does not start with its new settings"
+        }
+    };
+    explain_or(what, error, hint)
+}

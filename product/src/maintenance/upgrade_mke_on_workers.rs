@@ -1,0 +1,196 @@
+//! Lets MKE upgrade workers that were held back, a few at a time, each without pods that can go elsewhere: its
+//! new kubelet may restart all of them.
+
+use std::fmt;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use config::Role;
+use phase::{Context, Domain as _, Failure, HostId, Look, Phase, Plan, Polling, Scope, Step};
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use crate::drain::{Reach, Visit};
+use crate::engine;
+use crate::facts::{Facts, MkeOnHost};
+use crate::mke::upgrade_mke;
+use crate::msr;
+use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
+use crate::swarm::node_changes::{Change, LABEL_HELD};
+use crate::swarm::nodes;
+
+/// How long MKE may take to upgrade a worker: it pulls images there.
+const UPGRADE: Duration = Duration::from_secs(20 * 60);
+
+/// Upgrades MKE on the workers with one role.
+pub struct UpgradeMkeOnWorkers(pub Role);
+
+/// Let MKE upgrade a worker.
+#[derive(Debug, Serialize)]
+pub struct ReleaseWorker {
+    /// The release that the worker has, if it tells one.
+    from: Option<String>,
+    /// The release that it is upgraded to.
+    to: String,
+}
+
+impl fmt::Display for ReleaseWorker {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.from {
+            Some(from) => write!(f, "upgrade MKE {from} → {}", self.to),
+            None => write!(f, "upgrade MKE to {}", self.to),
+        }
+    }
+}
+
+/// Returns whether a worker waits to be upgraded, or will wait once the managers are upgraded.
+fn is_held(hosts: &Hosts, facts: &Facts) -> bool {
+    let node = facts.node_id().and_then(|id| hosts.cluster.nodes.get(id));
+    let is_worker = facts.swarm.is_member() && !facts.swarm.is_manager;
+    // An upgrade that was rolled back leaves labels on workers that have the same release as the managers.
+    let wanted = hosts.shared.config.mke.version.as_str();
+    let is_old = facts.mke.proxy_version.as_deref() != Some(wanted);
+    let has_label = is_old && node.is_some_and(|node| node.labels.contains_key(LABEL_HELD));
+    is_worker && (has_label || hosts.cluster.holds_workers)
+}
+
+#[async_trait]
+impl Phase<MkeDomain> for UpgradeMkeOnWorkers {
+    type Change = Visit<ReleaseWorker>;
+
+    fn id(&self) -> &'static str {
+        match self.0 {
+            Role::Manager | Role::Worker => "upgrade-mke-on-workers",
+            Role::Msr => "upgrade-mke-on-msr",
+        }
+    }
+
+    fn title(&self) -> &'static str {
+        match self.0 {
+            Role::Manager | Role::Worker => "Upgrade MKE on workers",
+            Role::Msr => "Upgrade MKE on MSR hosts",
+        }
+    }
+
+    fn scope(&self, shared: &Shared, cluster: &Cluster) -> Scope {
+        engine::restart::disturbed(shared, cluster, self.0)
+    }
+
+    fn plan(&self, hosts: &Hosts) -> Plan<Visit<ReleaseWorker>> {
+        let mke = &hosts.shared.config.mke;
+        if !upgrade_mke::releases_workers(&hosts.shared) {
+            return Plan::skip("`upgradeFlags` leave the workers to you");
+        }
+        let steps = |(id, facts): (HostId, &Facts)| {
+            let change = ReleaseWorker {
+                from: facts.mke.proxy_version.clone(),
+                to: mke.version.to_string(),
+            };
+            Visit::around(id, change, "the managers have a newer release")
+        };
+        let held = hosts.facts().filter(|(_, facts)| is_held(hosts, facts));
+        let steps = held.flat_map(steps).collect();
+        Plan::steps_or_skip(steps, "no worker waits for an upgrade of MKE")
+    }
+
+    fn values(&self, step: &Step<&Visit<ReleaseWorker>>, _: &Hosts) -> Value {
+        match step.change {
+            Visit::Change(change) => json!([change.to]),
+            Visit::Drain | Visit::Return => json!(step.change),
+        }
+    }
+
+    fn predict(&self, step: &Step<&Visit<ReleaseWorker>>, hosts: &mut Hosts) {
+        if let Visit::Change(change) = step.change {
+            hosts[step.host].facts.mke.proxy_version = Some(change.to.clone());
+        }
+    }
+
+    fn changes(&self) -> Option<Aspect> {
+        Some(Aspect::Everything)
+    }
+
+    async fn run(
+        &self,
+        cx: &Context<MkeDomain>,
+        step: &Step<&Visit<ReleaseWorker>>,
+        hosts: &mut Hosts,
+    ) -> Result<(), Failure> {
+        let visit = Visit::leave_or_return(step, cx, Reach::Pods, hosts);
+        match visit.await? {
+            Some(change) => {
+                release(cx, step.host, change, hosts).await?;
+                msr::gate_after_restart(cx, step.host, hosts).await
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// A worker that could not be drained serves on.
+    async fn clean_up(
+        &self,
+        cx: &Context<MkeDomain>,
+        step: &Step<&Visit<ReleaseWorker>>,
+        hosts: &mut Hosts,
+    ) -> Result<bool, Failure> {
+        Visit::clean_up(step, cx, hosts).await
+    }
+}
+
+/// Lets MKE upgrade a worker, and waits until it has.
+async fn release(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    change: &ReleaseWorker,
+    hosts: &Hosts,
+) -> Result<(), Failure> {
+    let facts = &hosts[id].facts;
+    let leader = hosts.cluster.leader;
+    let leader = leader.ok_or_else(|| Failure::new("there is no swarm"))?;
+    let manager = cx.shared.manager(leader)?;
+    let node = facts.node_id().unwrap_or_default();
+    nodes::change(cx, id, node, &manager, &Change::Release).await?;
+    let what = format!("MKE {} to run on the worker", change.to);
+    let upgraded = cx.wait_until(id, &what, Polling::until(UPGRADE), || async {
+        let mut seen = facts.clone();
+        let looked = MkeDomain::observe(cx, id, Aspect::Everything, &mut seen).await;
+        Ok(match looked {
+            Ok(()) => is_upgraded(&seen.mke, &change.to),
+            Err(failure) => Look::NotYet(failure.to_string()),
+        })
+    });
+    upgraded.await.map_err(|failure| {
+        failure.hint("see `docker ps -a` on the worker, then run the same command again")
+    })
+}
+
+/// Judges whether a worker runs a release for good: its old agent ends a moment after the new one has begun, and may put
+/// the old containers back until then.
+fn is_upgraded(seen: &MkeOnHost, to: &str) -> Look<()> {
+    match seen.proxy_version.as_deref() {
+        Some(version) if version != to => Look::NotYet(format!("it runs MKE {version}")),
+        Some(_) if seen.agents > 1 => Look::NotYet("the old agent of MKE still runs".to_owned()),
+        Some(_) => Look::Done(()),
+        None => Look::NotYet("the containers of MKE are being replaced".to_owned()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_worker_is_upgraded_once_its_old_agent_has_ended() {
+        let seen = |proxy: Option<&str>, agents| MkeOnHost {
+            proxy_version: proxy.map(str::to_owned),
+            agents,
+            ..MkeOnHost::default()
+        };
+        let is_done = |seen: MkeOnHost| matches!(is_upgraded(&seen, "3.8.9"), Look::Done(()));
+
+        assert!(is_done(seen(Some("3.8.9"), 1)));
+        assert!(!is_done(seen(Some("3.8.9"), 2)));
+        assert!(!is_done(seen(Some("3.8.8"), 1)));
+        assert!(!is_done(seen(None, 1)));
+    }
+}

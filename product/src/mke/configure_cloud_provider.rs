@@ -1,0 +1,102 @@
+//! Gives hosts the file by which Kubernetes reaches the cloud. Its kubelet does not start without it, so each host
+//! has it before MKE comes there.
+
+use std::fmt;
+
+use async_trait::async_trait;
+use configurer::secret_files::SecretFile;
+use phase::{Context, Disruption, Failure, Phase, Plan, Step};
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use crate::facts::Facts;
+use crate::host::actions::carry_out;
+use crate::run::{Aspect, Hosts, MkeDomain, Shared};
+
+/// Configures the cloud provider.
+pub struct ConfigureCloudProvider;
+
+/// Write the configuration of the provider.
+#[derive(Debug, Serialize)]
+pub struct WriteCloudConfig {
+    /// The provider.
+    pub provider: String,
+    /// The file.
+    pub path: String,
+}
+
+impl fmt::Display for WriteCloudConfig {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "write {} for the cloud `{}`", self.path, self.provider)
+    }
+}
+
+/// Returns the file that a host shall have, if there is one.
+fn wanted(shared: &Shared, facts: &Facts) -> Option<SecretFile> {
+    let cloud = shared.config.mke.cloud.as_ref()?;
+    // Hosts without a platform are refused before anything is changed.
+    let platform = facts.platform().ok()?;
+    platform.cloud_config(&cloud.provider, cloud.config_data.clone()?)
+}
+
+#[async_trait]
+impl Phase<MkeDomain> for ConfigureCloudProvider {
+    type Change = WriteCloudConfig;
+
+    fn id(&self) -> &'static str {
+        "configure-cloud-provider"
+    }
+
+    fn title(&self) -> &'static str {
+        "Configure the cloud provider"
+    }
+
+    fn plan(&self, hosts: &Hosts) -> Plan<WriteCloudConfig> {
+        let cloud = hosts.shared.config.mke.cloud.as_ref();
+        let Some(cloud) = cloud.filter(|cloud| cloud.config_data.is_some()) else {
+            return Plan::skip("no cloud configuration is given");
+        };
+        Plan::for_each(hosts, "every host has the configuration", |id, host| {
+            let file = wanted(&hosts.shared, &host.facts)?;
+            let why = match host.facts.secret_files.get(&file.path) {
+                Some(hash) if *hash == file.sha256() => return None,
+                Some(_) => "the configuration differs",
+                None => "the host does not have it",
+            };
+            let change = WriteCloudConfig {
+                provider: cloud.provider.clone(),
+                path: file.path,
+            };
+            Some(Step::new(id, change, why, Disruption::Live))
+        })
+    }
+
+    fn values(&self, step: &Step<&WriteCloudConfig>, hosts: &Hosts) -> Value {
+        json!(wanted(&hosts.shared, &hosts[step.host].facts).map(SecretFile::into_fact))
+    }
+
+    fn predict(&self, step: &Step<&WriteCloudConfig>, hosts: &mut Hosts) {
+        let file = wanted(&hosts.shared, &hosts[step.host].facts);
+        let facts = &mut hosts[step.host].facts;
+        facts.secret_files.extend(file.map(SecretFile::into_fact));
+    }
+
+    fn changes(&self) -> Option<Aspect> {
+        Some(Aspect::Everything)
+    }
+
+    async fn run(
+        &self,
+        cx: &Context<MkeDomain>,
+        step: &Step<&WriteCloudConfig>,
+        hosts: &mut Hosts,
+    ) -> Result<(), Failure> {
+        let facts = &hosts[step.host].facts;
+        let Some(file) = wanted(&cx.shared, facts) else {
+            return Ok(());
+        };
+        let mut owned = facts.owned.clone();
+        let actions = file.write(&*facts.platform()?, &mut owned);
+        carry_out(cx, step.host, &actions).await
+    }
+}

@@ -1,0 +1,69 @@
+//! Joins an upgrade of MKE that an earlier run has left, before anything else is changed.
+
+use async_trait::async_trait;
+use phase::{Context, Disruption, Failure, Phase, Plan, Scope, Step};
+use serde_json::Value;
+
+use crate::installer::operation::Found;
+use crate::mke::upgrade_mke;
+use crate::mke::upgrade_mke::Upgrade;
+use crate::run::{Cluster, Hosts, MkeDomain, Shared};
+use crate::tool::MKE;
+
+/// Finishes an upgrade of MKE.
+pub struct FinishMkeUpgrade;
+
+#[async_trait]
+impl Phase<MkeDomain> for FinishMkeUpgrade {
+    type Change = Upgrade;
+
+    fn id(&self) -> &'static str {
+        "finish-mke-upgrade"
+    }
+
+    fn title(&self) -> &'static str {
+        "Finish MKE upgrade"
+    }
+
+    fn scope(&self, shared: &Shared, cluster: &Cluster) -> Scope {
+        Scope::Together(match cluster.has_upgrade_under_way {
+            true => shared.ids().collect(),
+            false => Vec::new(),
+        })
+    }
+
+    fn plan(&self, hosts: &Hosts) -> Plan<Upgrade> {
+        let operation = upgrade_mke::operation(&hosts.shared, &hosts.cluster);
+        let mut found = hosts.facts().filter(|(_, facts)| {
+            operation.compare(facts.installers.get(MKE.container)) == Found::Same
+        });
+        let Some((host, _)) = found.next() else {
+            return Plan::skip("no upgrade of MKE is under way");
+        };
+        let installed = hosts.cluster.mke_version().unwrap_or("?");
+        let change = upgrade_mke::change(hosts, installed);
+        let why = "the upgrade that an earlier run has started is not finished";
+        let step = Step::new(host, change, why, Disruption::Restart);
+        step.for_cluster()
+            .joining(MKE.container)
+            .also_on(upgrade_mke::managers(hosts))
+            .into()
+    }
+
+    fn values(&self, _: &Step<&Upgrade>, hosts: &Hosts) -> Value {
+        upgrade_mke::operation(&hosts.shared, &hosts.cluster).values()
+    }
+
+    fn predict(&self, step: &Step<&Upgrade>, hosts: &mut Hosts) {
+        upgrade_mke::predict(step, hosts);
+    }
+
+    async fn run(
+        &self,
+        cx: &Context<MkeDomain>,
+        step: &Step<&Upgrade>,
+        hosts: &mut Hosts,
+    ) -> Result<(), Failure> {
+        upgrade_mke::run(cx, step, hosts).await
+    }
+}

@@ -1,0 +1,259 @@
+//! Installs MKE with the vendor's installer, on the leader.
+
+use std::fmt;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use phase::{Cleanup, Context, Disruption, Failure, Look, Phase, Plan, Polling, Scope, Step};
+use secrecy::{ExposeSecret, SecretString};
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use crate::discovery::gather;
+use crate::facts::{Attempt, Facts, Object};
+use crate::host::actions::carry_out;
+use crate::installer::inventory::Product;
+use crate::installer::operation::{Found, Operation, Secret, take_secrets};
+use crate::installer::{self, inventory};
+use crate::mke::ca::cluster_ca;
+use crate::mke::installer_config;
+use crate::run::cluster::Mke;
+use crate::run::{Cluster, Hosts, MkeDomain, Shared};
+use crate::tool::MKE;
+
+/// How long the installer may take.
+const INSTALL: Duration = Duration::from_secs(60 * 60);
+/// How long the proxy may take to appear once the installer has ended.
+const SETTLE: Duration = Duration::from_secs(300);
+
+/// Installs MKE.
+pub struct InstallMke;
+
+/// Install MKE, or join the install that is under way.
+#[derive(Debug, Serialize)]
+pub struct Install {
+    /// The version.
+    pub version: String,
+    /// The image of the installer.
+    pub image: String,
+    /// The flags, without secrets.
+    pub flags: Vec<String>,
+    /// Whether it is under way already.
+    pub is_under_way: bool,
+}
+
+impl fmt::Display for Install {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.is_under_way {
+            write!(
+                f,
+                "join the install of MKE {} that is under way",
+                self.version
+            )
+        } else {
+            write!(f, "install MKE {}", self.version)
+        }
+    }
+}
+
+/// Returns the operation, without starting it; pure.
+pub fn operation(shared: &Shared) -> Operation {
+    let mke = &shared.config.mke;
+    let mut given = shared.install_flags();
+    let mut secrets = take_secrets(&mut given);
+    let mut flags = given.shell_words();
+    if shared.inputs.debug && !mke.install_flags.has("--debug") {
+        flags.push("--debug".to_owned());
+    }
+    if mke.config_data.is_some() && !mke.install_flags.has("--existing-config") {
+        flags.push("--existing-config".to_owned());
+    }
+    if mke.certificates.is_some() && !mke.install_flags.has("--external-server-cert") {
+        flags.push("--external-server-cert".to_owned());
+    }
+    if mke.has_custom_repo() && !mke.install_flags.has("--pull") {
+        flags.push("--pull never".to_owned());
+    }
+    if let Some(username) = &mke.admin_username {
+        let username = SecretString::from(username.clone());
+        secrets.push(Secret::Variable("UCP_ADMIN_USER", username));
+    }
+    if let Some(password) = &mke.admin_password {
+        secrets.push(Secret::Variable("UCP_ADMIN_PASSWORD", password.clone()));
+    }
+    if let Some(license) = mke
+        .license
+        .as_ref()
+        .filter(|_| !mke.install_flags.has("--license"))
+    {
+        secrets.push(Secret::Variable("UCP_LICENSE", in_one_line(license)));
+    }
+    Operation {
+        tool: &MKE,
+        name: "install",
+        image: shared.mke_installer(),
+        version: mke.version.to_string(),
+        flags,
+        secrets,
+        deadline: INSTALL,
+    }
+}
+
+/// An environment file has a line for each variable. A license is JSON, which needs no line breaks.
+fn in_one_line(license: &SecretString) -> SecretString {
+    let lines = license.expose_secret().lines().map(str::trim);
+    SecretString::from(lines.collect::<String>())
+}
+
+#[async_trait]
+impl Phase<MkeDomain> for InstallMke {
+    type Change = Install;
+
+    fn id(&self) -> &'static str {
+        "install-mke"
+    }
+
+    fn title(&self) -> &'static str {
+        "Install MKE"
+    }
+
+    fn scope(&self, _: &Shared, cluster: &Cluster) -> Scope {
+        Scope::Together(cluster.leader.into_iter().collect())
+    }
+
+    fn plan(&self, hosts: &Hosts) -> Plan<Install> {
+        let Some((leader, facts)) = hosts.facts().next() else {
+            return Plan::skip("there is no manager");
+        };
+        let operation = operation(&hosts.shared);
+        let found = operation.compare(facts.installers.get(MKE.container));
+        let is_under_way = found == Found::Same;
+        if !is_under_way {
+            match &hosts.cluster.mke {
+                Mke::Absent => {}
+                Mke::Installed(version) => {
+                    return Plan::skip(format!("MKE {version} is already installed"));
+                }
+                // Both are refused by the validation, before anything is changed.
+                Mke::Unknown => return Plan::skip("cannot determine whether MKE is installed"),
+                Mke::Partial => return Plan::skip("MKE is partially installed"),
+            }
+        }
+        let change = Install {
+            version: operation.version,
+            image: operation.image,
+            flags: operation.flags,
+            is_under_way,
+        };
+        let why = if is_under_way {
+            "the installer of an earlier run is there"
+        } else {
+            "MKE is not installed"
+        };
+        let step = Step::new(leader, change, why, Disruption::Live).for_cluster();
+        step.on_failure(Cleanup::Remove("remove what the installer has created"))
+            .into()
+    }
+
+    fn values(&self, _: &Step<&Install>, hosts: &Hosts) -> Value {
+        let config = hosts.shared.config.mke.config_data.as_ref();
+        json!([
+            operation(&hosts.shared).values(),
+            config.map(ExposeSecret::expose_secret)
+        ])
+    }
+
+    fn predict(&self, step: &Step<&Install>, hosts: &mut Hosts) {
+        let leader = &mut hosts[step.host];
+        leader.notes.mke_disturbed = true;
+        leader.facts.mke.proxy_version = Some(step.change.version.clone());
+        leader.facts.mke.services = vec![phase::plan::KNOWN_AFTER_APPLY.to_owned()];
+        leader.facts.installers.remove(MKE.container);
+    }
+
+    async fn run(
+        &self,
+        cx: &Context<MkeDomain>,
+        step: &Step<&Install>,
+        hosts: &mut Hosts,
+    ) -> Result<(), Failure> {
+        let manager = cx.shared.manager(step.host)?;
+        let operation = operation(&cx.shared);
+        if hosts[step.host].notes.mke_install == Attempt::NotStarted {
+            let mut before = inventory::list(cx, step.host, Product::Mke).await?;
+            if step.change.is_under_way {
+                // The installer has created objects before this run, and they would block the next
+                // install. Volumes and the configuration may be the user's, so they are kept.
+                before.retain(|old| old.kind == "volume" || old.name == installer_config::NAME);
+            }
+            hosts[step.host].notes.mke_install = Attempt::Started(before);
+        }
+        let config = cx.shared.config.mke.config_data.clone();
+        if let Some(data) = config.clone().filter(|_| !step.change.is_under_way) {
+            installer_config::create(&manager, data).await?;
+        }
+        let facts = &mut hosts[step.host].facts;
+        // Before the installer, as every record: afterwards nobody would write it any more.
+        facts.owned.mke_install_flags = Some(cx.shared.install_flags_digest());
+        carry_out(cx, step.host, &[facts.owned.record()]).await?;
+        let facts = &mut hosts[step.host].facts;
+        let result = installer::run(cx, step.host, &operation, facts).await;
+        let is_over = !facts.installers.contains_key(MKE.container);
+        if config.is_some()
+            && is_over
+            && let Err(error) = installer_config::remove(&manager).await
+        {
+            let name = installer_config::NAME;
+            let warning = format!("the swarm config `{name}` is still there: {error}");
+            cx.warn(Some(step.host), warning, None);
+        }
+        result?;
+        hosts[step.host].notes.mke_install = Attempt::Succeeded;
+        // The health check will want the CA, when the hosts are busy with joining; it says what is wrong
+        // where there is none.
+        let (settled, _ca) = tokio::join!(settle(cx, step), cluster_ca(cx, step.host, hosts));
+        hosts[step.host].facts = settled?;
+        Ok(())
+    }
+
+    async fn clean_up(
+        &self,
+        cx: &Context<MkeDomain>,
+        step: &Step<&Install>,
+        hosts: &mut Hosts,
+    ) -> Result<bool, Failure> {
+        let leader = &hosts[step.host];
+        // An installer that is still running or has succeeded may yet lead to a working MKE.
+        let Attempt::Started(before) = &leader.notes.mke_install else {
+            return Ok(false);
+        };
+        if leader.facts.installers.contains_key(MKE.container) || hosts.cluster.mke != Mke::Absent {
+            return Ok(false);
+        }
+        // The answer to its start may have been lost.
+        let now = inventory::list(cx, step.host, Product::Mke).await?;
+        if now.iter().any(|object| object.name == MKE.container) {
+            return Ok(false);
+        }
+        // Volumes and configs of a partial install would block the next one.
+        let is_new = |object: &Object| !before.contains(object);
+        inventory::remove(cx, step.host, Product::Mke, is_new).await
+    }
+}
+
+/// Waits until the leader runs MKE's proxy in the wanted version; returns what was read then.
+async fn settle(cx: &Context<MkeDomain>, step: &Step<&Install>) -> Result<Facts, Failure> {
+    let wanted = &step.change.version;
+    let what = format!("MKE {wanted} to run on the leader");
+    cx.wait_until(step.host, &what, Polling::until(SETTLE), || async {
+        let facts = gather(&cx.shared, step.host).await?;
+        Ok(match &facts.mke.proxy_version {
+            Some(version) if version == wanted && !facts.mke.services.is_empty() => {
+                Look::Done(facts)
+            }
+            Some(version) => Look::NotYet(format!("version {version}")),
+            None => Look::NotYet("no container ucp-proxy".to_owned()),
+        })
+    })
+    .await
+}

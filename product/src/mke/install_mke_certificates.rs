@@ -1,0 +1,137 @@
+//! Puts the user's server certificate where MKE's controllers look for it. Where MKE runs already
+//! it reads the new one, one manager after the other.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use async_trait::async_trait;
+use phase::{Context, Disruption, Failure, Phase, Plan, Scope, Step};
+use rig::hash::sha256;
+use secrecy::{ExposeSecret, SecretString};
+use serde::Serialize;
+use serde_json::Value;
+
+use crate::facts::Facts;
+use crate::mke::certificates;
+use crate::run::cluster::Mke;
+use crate::run::{Cluster, Hosts, MkeDomain, Shared};
+use crate::swarm::health;
+
+/// Writes the server certificate.
+pub struct InstallMkeCertificates;
+
+/// Write the server certificate.
+#[derive(Debug, Serialize)]
+pub struct WriteCertificates {
+    /// The files that are missing or differ, with their hashes.
+    pub files: BTreeMap<String, String>,
+}
+
+impl fmt::Display for WriteCertificates {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let names: Vec<&str> = self.files.keys().map(String::as_str).collect();
+        write!(f, "write the server certificate ({})", names.join(", "))
+    }
+}
+
+fn hash(text: &SecretString) -> String {
+    sha256(text.expose_secret())
+}
+
+/// Returns the three files, where all of them are given.
+fn wanted(shared: &Shared) -> Option<BTreeMap<&'static str, SecretString>> {
+    let certificates = shared.config.mke.certificates.as_ref()?;
+    Some(BTreeMap::from([
+        ("ca.pem", certificates.ca.clone()),
+        ("cert.pem", certificates.cert.clone()),
+        ("key.pem", certificates.key.clone()),
+    ]))
+}
+
+/// Returns the files of a manager that are missing or differ, with the hashes they shall have.
+fn missing(shared: &Shared, facts: &Facts) -> BTreeMap<String, String> {
+    wanted(shared)
+        .unwrap_or_default()
+        .iter()
+        .map(|(name, text)| ((*name).to_owned(), hash(text)))
+        .filter(|(name, hash)| facts.certificates.get(name) != Some(hash))
+        .collect()
+}
+
+/// Returns whether a manager gets the certificate of another CA.
+pub(crate) fn replaces_ca(shared: &Shared, facts: &Facts) -> bool {
+    missing(shared, facts).contains_key("ca.pem")
+}
+
+#[async_trait]
+impl Phase<MkeDomain> for InstallMkeCertificates {
+    type Change = WriteCertificates;
+
+    fn id(&self) -> &'static str {
+        "install-mke-certificates"
+    }
+
+    fn title(&self) -> &'static str {
+        "Install MKE certificates"
+    }
+
+    fn scope(&self, shared: &Shared, _: &Cluster) -> Scope {
+        Scope::Together(shared.managers())
+    }
+
+    fn plan(&self, hosts: &Hosts) -> Plan<WriteCertificates> {
+        if wanted(&hosts.shared).is_none() {
+            return Plan::skip("no server certificate is configured");
+        }
+        let disruption = match hosts.cluster.mke {
+            Mke::Installed(_) => Disruption::Restart,
+            Mke::Absent | Mke::Unknown | Mke::Partial => Disruption::Live,
+        };
+        let why = "the server certificate differs";
+        let mut steps: Vec<Step<WriteCertificates>> = hosts
+            .facts()
+            .map(|(host, facts)| (host, missing(&hosts.shared, facts)))
+            .filter(|(_, files)| !files.is_empty())
+            .map(|(host, files)| Step::new(host, WriteCertificates { files }, why, disruption))
+            .collect();
+        steps.sort_by_key(|step| Some(step.host) == hosts.cluster.leader);
+        Plan::steps_or_skip(steps, "the server certificate is in its place")
+    }
+
+    fn values(&self, _: &Step<&WriteCertificates>, hosts: &Hosts) -> Value {
+        wanted(&hosts.shared)
+            .unwrap_or_default()
+            .values()
+            .map(hash)
+            .collect()
+    }
+
+    fn predict(&self, step: &Step<&WriteCertificates>, hosts: &mut Hosts) {
+        let host = &mut hosts[step.host];
+        host.notes.mke_disturbed = true;
+        host.facts.certificates.extend(step.change.files.clone());
+    }
+
+    async fn run(
+        &self,
+        cx: &Context<MkeDomain>,
+        step: &Step<&WriteCertificates>,
+        hosts: &mut Hosts,
+    ) -> Result<(), Failure> {
+        let manager = cx.shared.manager(step.host)?;
+        for (name, text) in wanted(&cx.shared).unwrap_or_default() {
+            if !step.change.files.contains_key(name) {
+                continue;
+            }
+            let seen = certificates::write(&manager, name, text).await?;
+            let facts = &mut hosts[step.host].facts;
+            facts.certificates.insert(name.to_owned(), seen);
+        }
+        let containers = &hosts[step.host].facts.mke.containers;
+        if !containers.iter().any(|name| name == "ucp-controller") {
+            return Ok(());
+        }
+        certificates::reload(&manager).await?;
+        health::gate(cx, step.host, hosts).await
+    }
+}

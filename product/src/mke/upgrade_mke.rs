@@ -1,0 +1,418 @@
+//! Upgrades MKE with the vendor's installer, on the leader.
+//!
+//! All hosts take part, so that no label, setting or certificate of MKE changes while it is upgraded.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use async_trait::async_trait;
+use phase::{
+    Context, Disruption, Domain as _, Failure, HostId, Known, Look, Phase, Plan, Polling, Scope,
+    Step,
+};
+use secrecy::SecretString;
+use serde::Serialize;
+use serde_json::Value;
+
+use crate::discovery::{gather, tell_versions};
+use crate::facts::Facts;
+use crate::installer;
+use crate::installer::operation::{
+    FORCE_BACKUP, Operation, Secret, UPGRADE_OPERATION, take_secrets,
+};
+use crate::run::cluster::Mke;
+use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
+use crate::swarm::node_changes::{Change, LABEL_HELD};
+use crate::swarm::unlisted_nodes::{about, unlisted};
+use crate::swarm::{health, nodes};
+use crate::tool::MKE;
+
+/// How long the upgrade of all nodes may take.
+const UPGRADE: Duration = Duration::from_secs(6 * 60 * 60);
+/// How long the managers may take to run the new release once the installer has ended.
+const SETTLE: Duration = Duration::from_secs(300);
+/// The flag by which workers keep their release until the user releases them.
+const MANUAL: &str = "--manual-worker-upgrade";
+
+/// Upgrades MKE.
+pub struct UpgradeMke;
+
+/// Upgrade MKE.
+#[derive(Debug, Serialize)]
+pub struct Upgrade {
+    /// The release that is installed.
+    pub from: String,
+    /// The release that it is upgraded to.
+    pub to: String,
+    /// The image of the installer.
+    pub image: String,
+    /// The flags, without secrets.
+    pub flags: Vec<String>,
+}
+
+impl fmt::Display for Upgrade {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.from == self.to {
+            // The managers are there already, and the vendor's tool has not ended.
+            true => write!(f, "finish the upgrade to MKE {}", self.to),
+            false => write!(f, "upgrade MKE {} → {}", self.from, self.to),
+        }
+    }
+}
+
+/// Returns whether launchpad lets workers be upgraded, a few at a time. With the flag, that is up to the user.
+pub(crate) fn releases_workers(shared: &Shared) -> bool {
+    !shared.config.mke.upgrade_flags.has(MANUAL)
+}
+
+/// Returns the operation, without starting it; pure.
+pub(crate) fn operation(shared: &Shared, cluster: &Cluster) -> Operation {
+    let mke = &shared.config.mke;
+    let given = &mke.upgrade_flags;
+    let mut own = given.clone();
+    let secrets = take_secrets(&mut own);
+    let mut flags = own.shell_words();
+    if shared.inputs.debug && !given.has("--debug") {
+        flags.push("--debug".to_owned());
+    }
+    let id = cluster.swarm_id.as_ref().and_then(Known::get);
+    if let Some(id) = id.filter(|_| !given.has("--id")) {
+        flags.push(format!("--id={id}"));
+    }
+    if shared.inputs.backups.is_none() && !given.has(FORCE_BACKUP) {
+        flags.push(FORCE_BACKUP.to_owned());
+    }
+    if mke.has_custom_repo() && !given.has("--pull") {
+        flags.push("--pull=never".to_owned());
+    }
+    if releases_workers(shared) && !shared.workers().is_empty() {
+        flags.push(MANUAL.to_owned());
+    }
+    let username = mke.admin_username.clone().map(SecretString::from);
+    let username = username.map(|name| Secret::Variable("UCP_ADMIN_USER", name));
+    let password = mke.admin_password.clone();
+    let password = password.map(|password| Secret::Variable("UCP_ADMIN_PASSWORD", password));
+    Operation {
+        tool: &MKE,
+        name: UPGRADE_OPERATION,
+        image: shared.mke_installer(),
+        version: mke.version.to_string(),
+        flags,
+        secrets: secrets
+            .into_iter()
+            .chain(username)
+            .chain(password)
+            .collect(),
+        deadline: UPGRADE,
+    }
+}
+
+/// Returns what upgrades MKE from a release to the one that is wanted.
+pub(crate) fn change(hosts: &Hosts, from: &str) -> Upgrade {
+    let operation = operation(&hosts.shared, &hosts.cluster);
+    Upgrade {
+        from: from.to_owned(),
+        to: operation.version,
+        image: operation.image,
+        flags: operation.flags,
+    }
+}
+
+#[async_trait]
+impl Phase<MkeDomain> for UpgradeMke {
+    type Change = Upgrade;
+
+    fn id(&self) -> &'static str {
+        "upgrade-mke"
+    }
+
+    fn title(&self) -> &'static str {
+        "Upgrade MKE"
+    }
+
+    fn scope(&self, shared: &Shared, cluster: &Cluster) -> Scope {
+        Scope::Together(match cluster.outdated_mke(shared) {
+            Some(_) => shared.ids().collect(),
+            None => cluster.leader.into_iter().collect(),
+        })
+    }
+
+    fn plan(&self, hosts: &Hosts) -> Plan<Upgrade> {
+        let (shared, cluster) = (&hosts.shared, &hosts.cluster);
+        let (Some(from), Some(leader)) = (cluster.outdated_mke(shared), cluster.leader) else {
+            return Plan::skip(match &cluster.mke {
+                Mke::Installed(version) => format!("MKE {version} is already installed"),
+                Mke::Absent | Mke::Unknown | Mke::Partial => "MKE is not installed".to_owned(),
+            });
+        };
+        let why = format!("MKE {from} is installed");
+        let step = Step::new(leader, change(hosts, from), why, Disruption::Restart);
+        step.for_cluster().also_on(managers(hosts)).into()
+    }
+
+    fn values(&self, _: &Step<&Upgrade>, hosts: &Hosts) -> Value {
+        operation(&hosts.shared, &hosts.cluster).values()
+    }
+
+    fn predict(&self, step: &Step<&Upgrade>, hosts: &mut Hosts) {
+        predict(step, hosts);
+    }
+
+    async fn run(
+        &self,
+        cx: &Context<MkeDomain>,
+        step: &Step<&Upgrade>,
+        hosts: &mut Hosts,
+    ) -> Result<(), Failure> {
+        run(cx, step, hosts).await
+    }
+}
+
+/// Writes what an upgrade leads to on the managers. Workers can be held back.
+pub(crate) fn predict(step: &Step<&Upgrade>, hosts: &mut Hosts) {
+    let holds_workers = !hosts.shared.workers().is_empty();
+    hosts[step.host].notes.mke_disturbed = true;
+    hosts[step.host].notes.holds_workers = holds_workers;
+    hosts[step.host].facts.installers.remove(MKE.container);
+    for manager in managers(hosts) {
+        hosts[manager].facts.mke.proxy_version = Some(step.change.to.clone());
+    }
+}
+
+/// Runs the installer or joins it, and makes sure that every manager runs the new release.
+pub(crate) async fn run(
+    cx: &Context<MkeDomain>,
+    step: &Step<&Upgrade>,
+    hosts: &mut Hosts,
+) -> Result<(), Failure> {
+    let proxy = health::proxy_id(cx, step.host).await;
+    let operation = operation(&cx.shared, &hosts.cluster);
+    let managers = managers(hosts);
+    let facts = &mut hosts[step.host].facts;
+    let upgrade = installer::run(cx, step.host, &operation, facts);
+    let ended = health::observed(cx, &managers, upgrade).await;
+    if hosts[step.host]
+        .facts
+        .installers
+        .contains_key(MKE.container)
+    {
+        // It continues without us, and the next run joins it.
+        return ended;
+    }
+    if let Err(failure) = ended {
+        if failure.unreachable {
+            return Err(failure);
+        }
+        let has_changed = proxy.is_some() && health::proxy_id(cx, step.host).await != proxy;
+        return Err(explained(cx, step, hosts, has_changed, failure).await);
+    }
+    settle(cx, step, hosts).await?;
+    // From here on, the labels tell.
+    hosts[step.host].notes.holds_workers = false;
+    if let Some((message, hint)) = held_back(hosts) {
+        cx.warn(None, message, Some(&hint));
+    }
+    release_strangers(cx, step.host, hosts).await
+}
+
+/// Lets MKE upgrade workers that are not in the configuration: nobody else would.
+async fn release_strangers(
+    cx: &Context<MkeDomain>,
+    leader: HostId,
+    hosts: &Hosts,
+) -> Result<(), Failure> {
+    if !releases_workers(&cx.shared) {
+        return Ok(());
+    }
+    let manager = cx.shared.manager(leader)?;
+    let nodes = &hosts[leader].facts.nodes;
+    let is_stranger = |id: &str| unlisted(hosts).iter().any(|(other, _)| *other == id);
+    for (id, node) in nodes.iter().filter(|(id, _)| is_stranger(id)) {
+        if node.labels.contains_key(LABEL_HELD) {
+            let message = format!("{}: MKE upgrades it at once", about(node));
+            cx.warn(None, message, None);
+            nodes::change(cx, leader, id, &manager, &Change::Release).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns the managers of the swarm: the installer restarts MKE on all of them.
+pub(crate) fn managers(hosts: &Hosts) -> Vec<HostId> {
+    let managers = hosts.facts().filter(|(_, facts)| facts.swarm.is_manager);
+    managers.map(|(id, _)| id).collect()
+}
+
+/// Reads the facts of all managers again.
+async fn look(cx: &Context<MkeDomain>, hosts: &Hosts) -> Result<Vec<(HostId, Facts)>, Failure> {
+    let looks = managers(hosts).into_iter().map(|id| {
+        let mut facts = hosts[id].facts.clone();
+        async move {
+            MkeDomain::observe(cx, id, Aspect::Everything, &mut facts).await?;
+            Ok((id, facts))
+        }
+    });
+    futures_util::future::try_join_all(looks).await
+}
+
+/// Waits until every manager runs the new release, and keeps what was read then.
+async fn settle(
+    cx: &Context<MkeDomain>,
+    step: &Step<&Upgrade>,
+    hosts: &mut Hosts,
+) -> Result<(), Failure> {
+    let Upgrade { from, to, .. } = step.change;
+    let known = &*hosts;
+    let what = format!("MKE {to} to run on every manager");
+    let polling = Polling::until(SETTLE);
+    let seen = cx.wait_until(step.host, &what, polling, || async {
+        let seen = match look(cx, known).await {
+            Ok(seen) => seen,
+            Err(failure) if failure.unreachable => return Ok(Look::NotYet(failure.to_string())),
+            Err(failure) => return Err(failure),
+        };
+        let late = seen
+            .iter()
+            .find(|(_, facts)| facts.mke.proxy_version.as_ref() != Some(to));
+        let Some((id, facts)) = late else {
+            return Ok(Look::Done(seen));
+        };
+        let version = facts.mke.proxy_version.as_deref().unwrap_or("no MKE");
+        Ok(Look::NotYet(format!("{}: {version}", cx.roster.name(*id))))
+    });
+    let seen = seen.await.map_err(|failure| {
+        failure.hint(format!(
+            "the installer ended without an error; if MKE {from} still runs, it was rolled back: see \
+             `docker ps` on the managers, then run the same command again"
+        ))
+    })?;
+    for (id, facts) in seen {
+        hosts[id].facts = facts;
+    }
+    Ok(())
+}
+
+/// Waits until every manager runs a release again: the agents continue a rollback after the installer has ended.
+/// Returns the last facts of the managers that answered.
+async fn wait_for_rollback(
+    cx: &Context<MkeDomain>,
+    leader: HostId,
+    release: &str,
+    hosts: &Hosts,
+) -> BTreeMap<HostId, Facts> {
+    let last = Mutex::new(BTreeMap::new());
+    let what = format!("the rollback to MKE {release}");
+    let rolled_back = cx.wait_until(leader, &what, Polling::until(SETTLE), || async {
+        let read = |id| async move { Some((id, gather(&cx.shared, id).await.ok()?)) };
+        let seen = futures_util::future::join_all(managers(hosts).into_iter().map(read)).await;
+        let seen: BTreeMap<HostId, Facts> = seen.into_iter().flatten().collect();
+        let look = match all_run(hosts, &seen, release) {
+            true => Look::Done(()),
+            false => Look::NotYet(releases(hosts, &seen)),
+        };
+        *last.lock().unwrap_or_else(PoisonError::into_inner) = seen;
+        Ok(look)
+    });
+    // After a timeout, the last facts are the result.
+    let _ = rolled_back.await;
+    last.into_inner().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Returns whether every manager runs a release, and the swarm is not about to replace it.
+fn all_run(hosts: &Hosts, seen: &BTreeMap<HostId, Facts>, release: &str) -> bool {
+    let runs_it = |facts: &Facts| {
+        let deployed = facts.mke.deployed_version.as_deref();
+        facts.mke.proxy_version.as_deref() == Some(release)
+            && deployed.is_none_or(|deployed| deployed == release)
+    };
+    let managers = managers(hosts);
+    managers.iter().all(|id| seen.get(id).is_some_and(runs_it))
+}
+
+/// Lists the release of each manager.
+fn releases(hosts: &Hosts, seen: &BTreeMap<HostId, Facts>) -> String {
+    let describe = |id: HostId| {
+        let name = hosts.shared.name(id);
+        let facts = seen.get(&id).filter(|facts| facts.engine_runs());
+        match facts.map(|facts| facts.mke.proxy_version.as_deref()) {
+            Some(release) => format!("{name} runs {}", release.unwrap_or("no MKE")),
+            None => format!("{name} does not answer"),
+        }
+    };
+    let all: Vec<String> = managers(hosts).into_iter().map(describe).collect();
+    all.join(", ")
+}
+
+/// Adds to a failure of the installer which release each manager runs after the rollback.
+async fn explained(
+    cx: &Context<MkeDomain>,
+    step: &Step<&Upgrade>,
+    hosts: &Hosts,
+    has_changed: bool,
+    failure: Failure,
+) -> Failure {
+    let Upgrade { from, to, .. } = step.change;
+    let seen = wait_for_rollback(cx, step.host, from, hosts).await;
+    for (id, facts) in &seen {
+        tell_versions(cx, *id, &hosts[*id].facts, facts);
+    }
+    let outcome = match (all_run(hosts, &seen, from), has_changed) {
+        (true, _) if from == to => "failed after the managers were upgraded".to_owned(),
+        (true, true) => format!("failed, and the vendor's tool has rolled back to {from}"),
+        (true, false) => format!("did not begin: MKE {from} runs as before"),
+        (false, _) => format!(
+            "failed, and was not rolled back within {} s",
+            SETTLE.as_secs()
+        ),
+    };
+    let releases = releases(hosts, &seen);
+    let message = format!("the upgrade to MKE {to} {outcome} ({releases})");
+    let hint = "correct the cause, then run the same command again";
+    let mut causes = vec![failure.message];
+    causes.extend(failure.causes);
+    Failure {
+        message,
+        causes,
+        hint: failure.hint.or_else(|| Some(hint.to_owned())),
+        ..failure
+    }
+}
+
+/// Returns the workers that an upgrade has left out so far. One that was rolled back leaves labels, too.
+pub(crate) fn held(hosts: &Hosts) -> Vec<&str> {
+    // A leader that was asked again knows labels that the cluster does not yet.
+    let leader = hosts.cluster.leader.and_then(|id| hosts.facts_of(id));
+    let nodes = leader.map_or(&hosts.cluster.nodes, |facts| &facts.nodes);
+    let installed = leader.and_then(|facts| facts.mke.proxy_version.as_ref());
+    let is_upgraded = |node: &str| {
+        let mut all = hosts.facts();
+        all.any(|(_, facts)| {
+            facts.node_id() == Some(node) && facts.mke.proxy_version.as_ref() == installed
+        })
+    };
+    let held = nodes
+        .iter()
+        .filter(|(id, node)| node.labels.contains_key(LABEL_HELD) && !is_upgraded(id));
+    held.map(|(_, node)| node.hostname.as_str()).collect()
+}
+
+/// Returns which workers wait for the user to upgrade them, and how that is done. Nothing where launchpad does it.
+pub(crate) fn held_back(hosts: &Hosts) -> Option<(String, String)> {
+    if releases_workers(&hosts.shared) {
+        return None;
+    }
+    let held = held(hosts);
+    let first = held.first()?;
+    let count = match held.len() {
+        1 => "1 worker keeps its release of MKE until you release it".to_owned(),
+        many => format!("{many} workers keep their release of MKE until you release them"),
+    };
+    Some((
+        format!("{count} (`{MANUAL}`): {}", held.join(", ")),
+        format!(
+            "drain each worker, then run `docker node update --label-rm {LABEL_HELD} {first}` on a manager"
+        ),
+    ))
+}

@@ -1,0 +1,254 @@
+//! Makes sure that MKE answers on every manager, verified with the CA of the cluster.
+
+use std::fmt;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use phase::failure::chain;
+use phase::{Context, Disruption, Failure, HostId, Look, Phase, Plan, Polling, Scope, Step};
+use secrecy::ExposeSecret;
+use serde::{Deserialize, Serialize};
+
+use crate::maintenance::remove_nodes;
+use crate::mke::api::Api;
+use crate::mke::ca;
+use crate::mke::login::{Credentials, LoginError, log_in};
+use crate::run::cluster::Mke;
+use crate::run::{Cluster, Hosts, MkeDomain, Shared};
+use crate::swarm::health::tell;
+
+/// How long every manager may take to answer after something has changed or was restarted.
+const ANSWER: Duration = Duration::from_secs(600);
+/// How long it may take where nothing has: what does not answer then will not by itself.
+const SETTLED: Duration = Duration::from_secs(30);
+/// How often to look at last: one request to each manager, while everybody waits.
+const EVERY: Duration = Duration::from_secs(1);
+/// How long one request may take.
+const REQUEST: Duration = Duration::from_secs(10);
+
+/// Validates the health of MKE.
+pub struct ValidateMkeHealth;
+
+/// Wait until MKE answers on every manager.
+#[derive(Debug, Serialize)]
+pub struct WaitForMke {
+    /// How many rounds `nodesHealthRetry` asks for; 0 leaves the nodes out.
+    pub node_rounds: u32,
+    /// How long every manager may take to answer.
+    #[serde(skip)]
+    pub limit: Duration,
+    /// The ids of the nodes that the run removes later. They need not be ready.
+    #[serde(skip)]
+    pub removed: Vec<String>,
+}
+
+impl fmt::Display for WaitForMke {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("wait until MKE answers on every manager")
+    }
+}
+
+#[async_trait]
+impl Phase<MkeDomain> for ValidateMkeHealth {
+    type Change = WaitForMke;
+
+    fn id(&self) -> &'static str {
+        "validate-mke-health"
+    }
+
+    fn title(&self) -> &'static str {
+        "Check MKE health"
+    }
+
+    fn scope(&self, shared: &Shared, _: &Cluster) -> Scope {
+        // Finding the nodes that are removed requires the facts of all hosts.
+        let checks_nodes = shared.config.mke.nodes_health_retry > 0;
+        Scope::Together(match checks_nodes && shared.prunes() {
+            true => shared.ids().collect(),
+            false => shared.managers(),
+        })
+    }
+
+    fn plan(&self, hosts: &Hosts) -> Plan<WaitForMke> {
+        let cluster = &hosts.cluster;
+        let (Mke::Installed(_), Some(leader)) = (&cluster.mke, cluster.leader) else {
+            return Plan::skip("MKE is not installed");
+        };
+        let all_answer = managers(hosts).all(|id| hosts[id].facts.mke.ping == Some(200));
+        if all_answer && !cluster.is_disturbed {
+            return Plan::skip("MKE answered on every manager when the facts were gathered");
+        }
+        let restarts = managers(hosts).any(|id| {
+            let facts = &hosts[id].facts;
+            let age = facts.engine.age_seconds;
+            facts.mke.ping != Some(200) && age.is_none_or(|age| age < ANSWER.as_secs_f64())
+        });
+        let change = WaitForMke {
+            node_rounds: hosts.shared.config.mke.nodes_health_retry,
+            limit: match cluster.is_disturbed || restarts {
+                true => ANSWER,
+                false => SETTLED,
+            },
+            removed: remove_nodes::removed(hosts),
+        };
+        let why = if cluster.is_disturbed {
+            "the run has changed something"
+        } else {
+            "not every manager answered when the facts were gathered"
+        };
+        Plan::cluster_step(leader, change, why, Disruption::None)
+    }
+
+    fn predict(&self, _: &Step<&WaitForMke>, hosts: &mut Hosts) {
+        answer_well(hosts);
+    }
+
+    fn serves_others(&self) -> bool {
+        true
+    }
+
+    async fn run(
+        &self,
+        cx: &Context<MkeDomain>,
+        step: &Step<&WaitForMke>,
+        hosts: &mut Hosts,
+    ) -> Result<(), Failure> {
+        let api = ca::client(cx, step.host, hosts).await?;
+        let managers: Vec<HostId> = managers(hosts).collect();
+        let what = "MKE to answer on every manager";
+        let polling = Polling {
+            longest: EVERY,
+            ..Polling::until(step.change.limit)
+        };
+        cx.wait_until(step.host, what, polling, || async {
+            Ok(match ping_all(cx, &api, &managers).await? {
+                None => Look::Done(()),
+                Some(trouble) => Look::NotYet(trouble),
+            })
+        })
+        .await
+        .map_err(|failure| {
+            failure.hint("see `docker ps -a` and `docker logs ucp-controller` on that manager")
+        })?;
+        managers.iter().for_each(|id| tell(cx, *id, "well"));
+        answer_well(hosts);
+        if step.change.node_rounds > 0 {
+            nodes_ready(cx, step, &api).await?;
+        }
+        Ok(())
+    }
+}
+
+fn managers(hosts: &Hosts) -> impl Iterator<Item = HostId> {
+    hosts.ids().filter(|id| hosts.shared.is_manager(*id))
+}
+
+/// Writes down that MKE answers on every manager.
+fn answer_well(hosts: &mut Hosts) {
+    let managers: Vec<HostId> = managers(hosts).collect();
+    for id in managers {
+        hosts[id].facts.mke.ping = Some(200);
+    }
+}
+
+/// Asks every manager once; returns what is wrong with the first that is not well.
+async fn ping_all(
+    cx: &Context<MkeDomain>,
+    api: &Api,
+    managers: &[HostId],
+) -> Result<Option<String>, Failure> {
+    let answers = futures_util::future::join_all(managers.iter().map(|&id| async move {
+        let host = cx.shared.host(id)?;
+        Ok::<_, Failure>(api.get(host, "/_ping", None, REQUEST).await)
+    }))
+    .await;
+    for (id, answer) in managers.iter().zip(answers) {
+        let trouble = match answer? {
+            Ok(answer) if answer.status.as_u16() == 200 => continue,
+            Ok(answer) => format!("status {}", answer.status.as_u16()),
+            Err(error) => chain(&error),
+        };
+        return Ok(Some(format!("{}: {trouble}", cx.roster.name(*id))));
+    }
+    Ok(None)
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct ApiNode {
+    #[serde(rename = "ID", default)]
+    id: String,
+    description: Option<Description>,
+    status: Option<Status>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Description {
+    hostname: Option<String>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Status {
+    state: Option<String>,
+}
+
+/// Waits until MKE itself calls every node ready (`nodesHealthRetry`).
+///
+/// Each round stands for 10 s, with a first look at once and frequent ones after it.
+async fn nodes_ready(
+    cx: &Context<MkeDomain>,
+    step: &Step<&WaitForMke>,
+    api: &Api,
+) -> Result<(), Failure> {
+    let host = cx.shared.host(step.host)?;
+    let refused =
+        |error: LoginError| error.explain("cannot ask MKE for its nodes (`nodesHealthRetry`)");
+    let credentials = Credentials::of(&cx.shared.config.mke).map_err(refused)?;
+    let rounds = step.change.node_rounds;
+    let deadline = (Duration::from_secs(10) * rounds).max(Duration::from_secs(30));
+    cx.wait_until(
+        step.host,
+        "every node to be ready",
+        Polling::until(deadline),
+        || async {
+            let token = match log_in(api, host, credentials, REQUEST).await {
+                Ok(token) => token,
+                Err(error) if error.is_final() => return Err(refused(error)),
+                Err(error) => return Ok(Look::NotYet(chain(&error))),
+            };
+            let nodes = match api
+                .get(host, "/nodes", Some(token.expose_secret()), REQUEST * 3)
+                .await
+            {
+                Ok(answer) => serde_json::from_slice::<Vec<ApiNode>>(&answer.body).ok(),
+                Err(error) => return Ok(Look::NotYet(chain(&error))),
+            };
+            Ok(
+                match nodes.map(|nodes| not_ready(&nodes, &step.change.removed)) {
+                    None => Look::NotYet("the list of nodes cannot be read".to_owned()),
+                    Some(None) => Look::Done(()),
+                    Some(Some(trouble)) => Look::NotYet(trouble),
+                },
+            )
+        },
+    )
+    .await
+}
+
+fn not_ready(nodes: &[ApiNode], removed: &[String]) -> Option<String> {
+    let mut kept = nodes.iter().filter(|node| !removed.contains(&node.id));
+    kept.find_map(|node| {
+        let state = node
+            .status
+            .as_ref()
+            .and_then(|status| status.state.as_deref());
+        let name = node
+            .description
+            .as_ref()
+            .and_then(|about| about.hostname.as_deref());
+        (state != Some("ready"))
+            .then(|| format!("{} is {}", name.unwrap_or("?"), state.unwrap_or("unknown")))
+    })
+}

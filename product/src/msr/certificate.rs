@@ -1,0 +1,161 @@
+//! The certificate that replicas of MSR serve, and the one that the configuration has for them.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use phase::{Context, Failure, Finding, HostId, Look, Polling};
+use rig::Host;
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, ServerName};
+use secrecy::ExposeSecret;
+
+use crate::facts::Certificate;
+use crate::msr;
+use crate::run::{Hosts, MkeDomain, Shared};
+
+/// How long a replica may take to show its certificate.
+const LIMIT: Duration = Duration::from_secs(15);
+
+/// How long all replicas may take to serve a new one.
+const CHANGED: Duration = Duration::from_secs(120);
+
+/// Returns the certificate that the configuration has for MSR, if it comes with its key.
+pub(crate) fn configured(shared: &Shared) -> Option<Certificate> {
+    let parts = &msr::wanted(shared)?.certificates;
+    let text = parts
+        .cert
+        .data
+        .as_ref()
+        .filter(|_| parts.key.data.is_some())?;
+    let first = CertificateDer::from_pem_slice(text.expose_secret().as_bytes());
+    Certificate::read(&first.ok()?)
+}
+
+/// Returns the certificate that replicas are to serve instead of theirs, and one that they serve; `None` if there is
+/// nothing to change, or the configuration has an earlier one.
+pub(crate) fn renewal(hosts: &Hosts) -> Option<(Certificate, &Certificate)> {
+    let configured = configured(&hosts.shared)?;
+    let mut others = served_by_hosts(hosts).filter(|served| **served != configured);
+    let served = others.next()?;
+    (!configured.precedes(served)).then_some((configured, served))
+}
+
+fn served_by_hosts(hosts: &Hosts) -> impl Iterator<Item = &Certificate> {
+    hosts
+        .facts()
+        .filter_map(|(_, facts)| facts.msr_certificate.as_ref())
+}
+
+/// Judges the configured certificate, if MSR does not serve it yet.
+pub(crate) fn finding(hosts: &Hosts) -> Option<Finding> {
+    let configured = configured(&hosts.shared)?;
+    let newer = served_by_hosts(hosts).find(|served| configured.precedes(served));
+    if let Some(served) = newer {
+        return Some(Finding::warning(
+            None,
+            format!(
+                "MSR serves a newer certificate ({served}) than the configuration has: it stays"
+            ),
+            "put the newer certificate and its key into `spec.msr`",
+        ));
+    }
+    let is_used = msr::existing(hosts).is_none() || renewal(hosts).is_some();
+    let now = Duration::from_secs_f64(hosts.shared.clock.now().max(0.0));
+    let is_over = configured.expires() < now;
+    (is_used && is_over).then(|| {
+        Finding::error(
+            None,
+            format!("the certificate for MSR has expired: {configured}"),
+            "set `spec.msr.certPath` and `spec.msr.keyPath` to a valid certificate and its key",
+        )
+    })
+}
+
+/// Waits until all replicas serve a certificate, and takes note of it.
+///
+/// # Errors
+///
+/// Fails at the deadline, naming the host that serves another one.
+pub(crate) async fn wait(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    hosts: &mut Hosts,
+    wanted: &Certificate,
+) -> Result<(), Failure> {
+    let all = with_replica(hosts);
+    let what = "MSR to serve the new certificate";
+    cx.wait_until(id, what, Polling::until(CHANGED), || async {
+        let trouble = trouble(cx, &all, wanted).await?;
+        Ok(trouble.map_or(Look::Done(()), Look::NotYet))
+    })
+    .await?;
+    for (id, _) in all {
+        hosts[id].facts.msr_certificate = Some(wanted.clone());
+    }
+    Ok(())
+}
+
+/// Returns whether all replicas serve a certificate; false if there is none to look for.
+///
+/// # Errors
+///
+/// Fails if a host is not connected.
+pub(crate) async fn is_served(
+    cx: &Context<MkeDomain>,
+    hosts: &Hosts,
+    wanted: Option<&Certificate>,
+) -> Result<bool, Failure> {
+    let Some(wanted) = wanted else {
+        return Ok(false);
+    };
+    let trouble = trouble(cx, &with_replica(hosts), wanted).await?;
+    Ok(trouble.is_none())
+}
+
+/// Returns the first host that does not serve a certificate, with what it does.
+async fn trouble(
+    cx: &Context<MkeDomain>,
+    all: &[(HostId, u16)],
+    wanted: &Certificate,
+) -> Result<Option<String>, Failure> {
+    for (id, port) in all {
+        let said = match served(cx.shared.host(*id)?, *port).await {
+            Ok(served) if served == *wanted => continue,
+            Ok(served) => format!("it serves {served}"),
+            Err(trouble) => trouble,
+        };
+        return Ok(Some(format!("{}: {said}", cx.roster.name(*id))));
+    }
+    Ok(None)
+}
+
+/// Returns the hosts that have a replica, with its port.
+pub(crate) fn with_replica(hosts: &Hosts) -> Vec<(HostId, u16)> {
+    let all = msr::hosts_of_msr(hosts).filter(|(_, msr)| msr::replica(hosts, *msr).is_some());
+    all.map(|(id, msr)| (id, msr::port(&hosts.shared, msr)))
+        .collect()
+}
+
+/// Returns the certificate that the replica on a host serves.
+///
+/// # Errors
+///
+/// Returns the reason if it shows none.
+pub(crate) async fn served(host: &Host, port: u16) -> Result<Certificate, String> {
+    let shown = tokio::time::timeout(LIMIT, show(host, port)).await;
+    shown.unwrap_or_else(|_| Err(format!("no answer within {} s", LIMIT.as_secs())))
+}
+
+async fn show(host: &Host, port: u16) -> Result<Certificate, String> {
+    let stream = host.dial("127.0.0.1", port).await;
+    let stream = stream.map_err(|error| error.to_string())?;
+    // The connection is closed after the handshake, and nothing is sent over it.
+    let tls = rig::tls::unverified().map_err(|error| error.to_string())?;
+    let name = ServerName::IpAddress(std::net::IpAddr::from([127, 0, 0, 1]).into());
+    let connector = tokio_rustls::TlsConnector::from(Arc::new(tls));
+    let stream = connector.connect(name, stream).await;
+    let stream = stream.map_err(|error| error.to_string())?;
+    let chain = stream.get_ref().1.peer_certificates().unwrap_or_default();
+    let read = chain.first().and_then(Certificate::read);
+    read.ok_or_else(|| "the certificate cannot be read".to_owned())
+}

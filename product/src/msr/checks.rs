@@ -1,0 +1,309 @@
+//! Judges what is known of MSR: whether it can become what the configuration says.
+
+use std::cmp::Ordering;
+
+use config::{MsrFit, Role, Version};
+use phase::Finding;
+
+use crate::facts::{Facts, MsrTrouble};
+use crate::msr::{self, certificate, reconfigure_msr, remove_msr_replicas};
+use crate::run::Hosts;
+
+/// Returns every problem.
+pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
+    if msr::wanted(&hosts.shared).is_none() {
+        return unmanaged(hosts);
+    }
+    let mut found = fit(hosts);
+    found.extend(version(hosts));
+    found.extend(password(hosts));
+    found.extend(health(hosts));
+    found.extend(change_of_all(hosts));
+    found.extend(without_images(hosts));
+    found.extend(certificate::finding(hosts));
+    found.extend(reconfigure_msr::finding(hosts));
+    found.extend(parity(hosts));
+    found.extend(ports(hosts));
+    found.extend(elsewhere(hosts));
+    found.extend(earlier_data(hosts));
+    found.extend(remove_msr_replicas::findings(hosts));
+    found
+}
+
+/// Whether the version runs on the MKE and the engines that the hosts will have.
+fn fit(hosts: &Hosts) -> Vec<Finding> {
+    let shared = &hosts.shared;
+    let compatibility = &shared.inputs.compatibility;
+    let Some(msr) = msr::wanted(shared) else {
+        return Vec::new();
+    };
+    let misfit = shared.config.msr_misfit(compatibility);
+    let misfit = misfit.map(|misfit| match misfit.is_refused {
+        true => Finding::error(None, misfit.message, misfit.hint),
+        false => Finding::warning(None, misfit.message, misfit.hint),
+    });
+    // Replicas that are there are upgraded after the engines: their version has to run on the new ones, too.
+    let installed = msr::hosts_of_msr(hosts).filter_map(|(_, msr)| msr?.version.as_deref());
+    let installed = installed.filter_map(|version| Version::parse(version).ok());
+    let too_old = installed
+        .filter(|installed| *installed < msr.version)
+        .find_map(|installed| {
+            let engine = shared.config.mcr.newest_engine()?;
+            let fit = compatibility.fits_msr(&installed, Some(&engine), &shared.config.mke.version);
+            match fit {
+                MsrFit::NewEngine(until) => Some((installed, until)),
+                MsrFit::Yes | MsrFit::OldEngine(_) | MsrFit::OldMke(_) => None,
+            }
+        })
+        .filter(|(_, until)| {
+            let engines = hosts
+                .facts()
+                .filter_map(|(_, facts)| facts.engine_version());
+            let mut engines = engines.filter_map(|version| Version::parse(version).ok());
+            engines.any(|engine| engine.release() < *until)
+        });
+    let order = too_old.map(|(installed, engine)| {
+        Finding::error(
+            None,
+            format!(
+                "MSR {installed} does not run on MCR {}, which the hosts would get first",
+                engine.major()
+            ),
+            format!(
+                "upgrade MSR to {} first: keep `spec.mcr.channel` as it was, apply, then change the channel",
+                msr.version
+            ),
+        )
+    });
+    misfit.into_iter().chain(order).collect()
+}
+
+/// Whether one upgrade leads from the version that is installed to the one that is wanted.
+fn version(hosts: &Hosts) -> Vec<Finding> {
+    let Some(msr) = msr::wanted(&hosts.shared) else {
+        return Vec::new();
+    };
+    let wanted = &msr.version;
+    let installed = msr::hosts_of_msr(hosts);
+    let installed = installed.filter_map(|(id, msr)| Some((id, msr?.version.as_deref()?)));
+    let judge = |(id, text): (_, &str)| {
+        let Ok(installed) = Version::parse(text) else {
+            return Some(Finding::error(
+                id,
+                format!("the installed version of MSR, `{text}`, is not a version"),
+                "see the containers of MSR on the host: `docker ps -a`",
+            ));
+        };
+        let is_next =
+            installed.major() == wanted.major() && wanted.minor() <= installed.minor() + 1;
+        match wanted.cmp(&installed) {
+            Ordering::Less => Some(Finding::error(
+                id,
+                format!("MSR cannot be downgraded from {installed} to {wanted}"),
+                format!("set `spec.msr.version: {installed}`"),
+            )),
+            Ordering::Greater if !is_next => {
+                let next = format!("{}.{}", installed.major(), installed.minor() + 1);
+                Some(Finding::error(
+                    id,
+                    format!("MSR {installed} cannot be upgraded to {wanted} in one step"),
+                    format!(
+                        "set `spec.msr.version` to the newest patch of {next}, and apply that first"
+                    ),
+                ))
+            }
+            Ordering::Equal | Ordering::Greater => None,
+        }
+    };
+    installed.filter_map(judge).take(1).collect()
+}
+
+/// The vendor's tool gets into the cluster as its administrator.
+fn password(hosts: &Hosts) -> Option<Finding> {
+    let shared = &hosts.shared;
+    let lacks_one = |(_, msr): (_, Option<&crate::facts::MsrOnHost>)| {
+        msr.is_none_or(|found| found.replica.is_none()) || msr::is_outdated(shared, msr)
+    };
+    // An install of MKE can make one up.
+    let will_be_known = hosts.cluster.mke_version().is_none();
+    let is_missing = msr::login(shared).is_none() && !will_be_known;
+    let is_needed = msr::hosts_of_msr(hosts).any(lacks_one) || reconfigure_msr::is_needed(hosts);
+    (is_missing && is_needed).then(|| {
+        Finding::error(
+            None,
+            "MSR needs the password of MKE's administrator",
+            "set `spec.mke.adminPassword`",
+        )
+    })
+}
+
+/// Replicas that do not serve: nothing may be done to the others then.
+fn health(hosts: &Hosts) -> Vec<Finding> {
+    let shared = &hosts.shared;
+    let is_started = |id| shared.may_change(id) && hosts.facts_of(id).is_some_and(Facts::is_silent);
+    // The first plan starts stopped engines, and their replicas may restore the quorum.
+    if shared.registries().into_iter().any(is_started) {
+        return Vec::new();
+    }
+    let has_lost_most = msr::has_lost_most(hosts);
+    if has_lost_most && hosts.shared.inputs.repairs_msr {
+        return Vec::new();
+    }
+    let is_without_quorum = msr::is_without_quorum(hosts);
+    let finding = |(id, trouble): (phase::HostId, &MsrTrouble)| {
+        let hint = match trouble {
+            MsrTrouble::CannotServe(_) if has_lost_most => {
+                "start the hosts of the other replicas: more than half of them have to answer. If \
+                 they are lost permanently, `--repair-msr` rebuilds the registry from one \
+                 remaining replica, and deletes the data of all others"
+            }
+            MsrTrouble::CannotServe(_) if is_without_quorum => {
+                "most replicas are not lost: their hosts or containers are still there, so \
+                 `--repair-msr` does not apply. On each MSR host, start the engine and the containers \
+                 that `docker ps -a --filter name=dtr-` lists, and check the network between the hosts"
+            }
+            MsrTrouble::Login if hosts.shared.config.mke.certificates.is_some() => {
+                "check `spec.mke.adminUsername` and `spec.mke.adminPassword`. If they are correct, MSR may not know the \
+                 CA of MKE's certificate: run the vendor's `reconfigure` with `--ucp-ca`"
+            }
+            MsrTrouble::Login => {
+                "set `spec.mke.adminUsername` and `spec.mke.adminPassword` to those that MKE has now"
+            }
+            MsrTrouble::CannotServe(_) | MsrTrouble::Silent(_) => {
+                "see `docker ps -a --filter name=dtr-` on the host, and start the stopped \
+                 containers"
+            }
+        };
+        let message = format!("the replica of MSR on this host does not serve: {trouble}");
+        Finding::error(id, message, hint)
+    };
+    msr::troubled(hosts).map(finding).collect()
+}
+
+/// A new, empty registry must not take the place of one that can be rebuilt from its volumes.
+fn earlier_data(hosts: &Hosts) -> Vec<Finding> {
+    if msr::existing(hosts).is_some() {
+        return Vec::new();
+    }
+    let finding = |(id, facts): (phase::HostId, &Facts)| {
+        let volume = facts.msr_databases.first()?;
+        Some(Finding::error(
+            id,
+            format!(
+                "the host has the database of an earlier MSR (volume `{volume}`), but not its containers"
+            ),
+            "to bring that registry back, run the vendor's `emergency-repair`. To install an empty one instead, \
+             remove the volumes that `docker volume ls --filter name=dtr-` lists: this deletes the images and \
+             the database of the earlier registry",
+        ))
+    };
+    hosts.facts().filter_map(finding).collect()
+}
+
+/// More than half of the replicas have to answer.
+fn parity(hosts: &Hosts) -> Option<Finding> {
+    let count = hosts.shared.registries().len();
+    (count > 0 && count.is_multiple_of(2)).then(|| {
+        Finding::warning(
+            None,
+            format!(
+                "{count} replicas of MSR tolerate no more failures than {}",
+                count - 1
+            ),
+            "use an odd number of hosts with the role `msr`",
+        )
+    })
+}
+
+/// A replica that is to be removed is upgraded with the others first, but only listed hosts get images from a bundle.
+fn without_images(hosts: &Hosts) -> Option<Finding> {
+    let shared = &hosts.shared;
+    shared.inputs.bundle.as_ref()?;
+    msr::hosts_of_msr(hosts).find(|(_, msr)| msr::is_outdated(shared, *msr))?;
+    let mut unlisted = remove_msr_replicas::strangers(hosts).into_iter();
+    let (id, _) = unlisted.find(|(_, answers)| *answers)?;
+    Some(Finding::error(
+        None,
+        format!(
+            "MSR cannot be upgraded from a bundle: the configuration has no host for its replica {id}"
+        ),
+        "first apply the change of the hosts with the installed version of MSR, then upgrade",
+    ))
+}
+
+/// The vendor's tool upgrades and reconfigures all replicas or none.
+fn change_of_all(hosts: &Hosts) -> Option<Finding> {
+    let is_outdated = |(_, msr)| msr::is_outdated(&hosts.shared, msr);
+    let change = match msr::hosts_of_msr(hosts).any(is_outdated) {
+        true => "upgraded",
+        false if reconfigure_msr::is_needed(hosts) => "reconfigured",
+        false => return None,
+    };
+    let removed = remove_msr_replicas::strangers(hosts);
+    let mut members = msr::members(hosts).into_iter();
+    let (id, _) = members.find(|one| !one.1 && !removed.iter().any(|(id, _)| *id == one.0))?;
+    Some(Finding::error(
+        None,
+        format!("MSR cannot be {change}: its replica {id} does not answer"),
+        "start the host of this replica. If it is lost, remove the host from the configuration: `apply` then \
+         removes the replica first, with the images that only it stores",
+    ))
+}
+
+/// Ports of replicas that are not those of the configuration.
+fn ports(hosts: &Hosts) -> Vec<Finding> {
+    let wanted = hosts.shared.replica_port();
+    let warning = |(id, msr): (phase::HostId, Option<&crate::facts::MsrOnHost>)| {
+        let port = msr?.port.filter(|port| *port != wanted)?;
+        Some(Finding::warning(
+            id,
+            format!("the replica of MSR on this host has the port {port}, and not {wanted}"),
+            "`installFlags` are read only by the install. Use the vendor's `reconfigure` to change the port",
+        ))
+    };
+    msr::hosts_of_msr(hosts).filter_map(warning).collect()
+}
+
+/// Replicas that this configuration says nothing of.
+fn unmanaged(hosts: &Hosts) -> Vec<Finding> {
+    if !hosts.shared.registries().is_empty() {
+        return Vec::new();
+    }
+    let warning = |id: &phase::HostId| {
+        Finding::warning(
+            *id,
+            "there is a replica of MSR on this host, and no host of the configuration has the role `msr`: it stays",
+            "set `role: msr` for the hosts of MSR, and `spec.msr.version`, to have it upgraded and its replicas watched",
+        )
+    };
+    hosts
+        .cluster
+        .workers_with_replica
+        .iter()
+        .map(warning)
+        .collect()
+}
+
+/// MSR is there, and none of the hosts that the configuration has for it has a replica.
+fn elsewhere(hosts: &Hosts) -> Option<Finding> {
+    let has_label = |node: &&crate::facts::Node| node.labels.contains_key(crate::swarm::LABEL_MSR);
+    let here = |id: &String| {
+        let mut all = hosts.facts();
+        all.any(|(host, facts)| {
+            facts.node_id() == Some(id.as_str()) && hosts.shared.role(host) == Role::Msr
+        })
+    };
+    let mut nodes = hosts.cluster.nodes.iter();
+    let (_, node) = nodes.find(|(id, node)| has_label(node) && !here(id))?;
+    let has_none = msr::existing(hosts).is_none();
+    has_none.then(|| {
+        Finding::error(
+            None,
+            format!(
+                "the replicas of MSR are on nodes that the configuration has no host for, `{}` among them",
+                node.hostname
+            ),
+            "add one of these hosts to the configuration: new replicas need one that exists",
+        )
+    })
+}

@@ -1,0 +1,201 @@
+//! Asks a replica of MSR for the health of all replicas.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use config::{Msr, Role};
+use phase::{Context, Domain, Failure, HostId};
+use rig::Command;
+use secrecy::{ExposeSecret as _, SecretString};
+use serde::Deserialize;
+
+use crate::facts::{Facts, MsrOnHost, MsrTrouble};
+use crate::run::Shared;
+use crate::run::linux_host::LinuxHost;
+
+/// The administrator whom MKE has if none is named.
+const ADMIN: &str = "admin";
+
+/// Returns the configuration of MSR, if there are hosts for it.
+pub(crate) fn wanted(shared: &Shared) -> Option<&Msr> {
+    let msr = shared.config.msr.as_ref();
+    msr.filter(|_| !shared.registries().is_empty())
+}
+
+/// Returns the port of a replica: that which it has, else that of the configuration.
+pub(crate) fn port(shared: &Shared, msr: Option<&MsrOnHost>) -> u16 {
+    let port = msr.and_then(|msr| msr.port);
+    port.unwrap_or_else(|| shared.replica_port())
+}
+
+/// Returns the name and the password of the administrator, by which MSR reaches MKE.
+pub(crate) fn login(shared: &Shared) -> Option<(String, SecretString)> {
+    let (mke, flags) = (&shared.config.mke, &wanted(shared)?.install_flags);
+    let username = flags.value("--ucp-username").map(str::to_owned);
+    let username = username.or_else(|| mke.admin_username.clone());
+    let password = flags.value("--ucp-password").map(SecretString::from);
+    let password = password.or_else(|| mke.admin_password.clone());
+    let password = password.or_else(|| shared.generated_password().cloned());
+    Some((username.unwrap_or_else(|| ADMIN.to_owned()), password?))
+}
+
+/// Returns whether a host has a replica that can be asked for the health of all of them.
+pub(crate) fn can_ask(shared: &Shared, id: HostId, facts: &Facts) -> bool {
+    facts.has_replica() && shared.role(id) == Role::Msr && login(shared).is_some()
+}
+
+/// Says that the administrator's password is missing.
+pub(crate) fn no_password() -> Failure {
+    Failure::new("MSR needs the password of MKE's administrator")
+        .hint("set `spec.mke.adminPassword`")
+}
+
+/// What a replica knows of the others.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Health {
+    /// The replicas, and whether each is well.
+    Known(BTreeMap<String, bool>),
+    /// It does not tell, for this reason.
+    Trouble(MsrTrouble),
+}
+
+#[derive(Deserialize)]
+struct Status {
+    replica_health: BTreeMap<String, String>,
+    /// The vendor's documentation shows the issues here; clients of the API read them from the system tables.
+    current_issues: Option<Vec<Issue>>,
+    rethink_system_tables: Option<SystemTables>,
+}
+
+#[derive(Deserialize)]
+struct SystemTables {
+    current_issues: Option<Vec<Issue>>,
+}
+
+/// A problem that the database of MSR reports.
+#[derive(Deserialize)]
+struct Issue {
+    #[serde(default, rename = "type")]
+    kind: String,
+    #[serde(default)]
+    description: String,
+}
+
+impl Status {
+    /// Returns the replicas, and whether each is healthy. One that the database cannot reach may still be `OK`.
+    fn members(self) -> BTreeMap<String, bool> {
+        let nested = self.rethink_system_tables;
+        let nested = nested.and_then(|tables| tables.current_issues);
+        let issues = self.current_issues.into_iter().chain(nested).flatten();
+        // A server that uses swap space still serves, and must not be removed as lost.
+        let issues: Vec<Issue> = issues.filter(|one| one.kind != "memory_error").collect();
+        let member = |(id, health): (String, String)| {
+            let is_named = issues.iter().any(|one| one.description.contains(&id));
+            (id, health == "OK" && !is_named)
+        };
+        self.replica_health.into_iter().map(member).collect()
+    }
+}
+
+/// Asks the replica on a host how all of them are.
+///
+/// # Errors
+///
+/// Fails where the host does not answer, or the password is not known.
+pub(crate) async fn ask(
+    cx: &Context<impl Domain<Shared = Shared>>,
+    id: HostId,
+    port: u16,
+) -> Result<Health, Failure> {
+    let (username, password) = login(&cx.shared).ok_or_else(no_password)?;
+    let host: LinuxHost = cx.shared.registry(id)?;
+    let escaped = |text: &str| text.replace('\\', "\\\\").replace('"', "\\\"");
+    let user = format!(
+        "user = \"{}:{}\"\n",
+        escaped(&username),
+        escaped(password.expose_secret())
+    );
+    // The certificate need not name the host itself, and nothing leaves it.
+    let command = Command::read("curl")
+        .args(["-ksS", "--noproxy", "*", "-m", "15", "--config", "-"])
+        .args(["-w", "\n%{http_code}"])
+        .arg(format!(
+            "https://127.0.0.1:{port}/api/v0/meta/cluster_status"
+        ))
+        .secret_stdin(SecretString::from(user))
+        .title("ask MSR for the health of its replicas")
+        .timeout(Duration::from_secs(30));
+    Ok(match host.run(command).await {
+        Ok(output) => read(&output.stdout_text()),
+        Err(error) if error.is_connection_lost() => {
+            return Err(crate::run::failure::explain("cannot ask MSR", &error));
+        }
+        Err(error) => Health::Trouble(MsrTrouble::Silent(last_words(&error))),
+    })
+}
+
+pub(crate) fn last_words(error: &rig::CommandError) -> String {
+    let said = error.exited().map(|(_, _, stderr)| stderr.trim());
+    let said = said.and_then(|said| said.lines().last());
+    said.map_or_else(|| error.to_string(), str::to_owned)
+}
+
+/// Reads an answer, and its status behind it.
+fn read(text: &str) -> Health {
+    let (body, status) = text.rsplit_once('\n').unwrap_or((text, ""));
+    let known = serde_json::from_str::<Status>(body);
+    match (status.trim(), known) {
+        ("200", Ok(known)) => Health::Known(known.members()),
+        ("401", _) => Health::Trouble(MsrTrouble::Login),
+        (status, _) => {
+            let said = format!("status {status}: {}", first_line(body));
+            Health::Trouble(match status.starts_with('5') {
+                true => MsrTrouble::CannotServe(said),
+                false => MsrTrouble::Silent(said),
+            })
+        }
+    }
+}
+
+fn first_line(text: &str) -> &str {
+    text.lines().next().unwrap_or_default().trim()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_health_of_replicas_is_read() {
+        let well = r#"{"current_issues":[],"replica_health":{"a":"OK","b":"UNREACHABLE"}}"#;
+
+        let members = [("a".to_owned(), true), ("b".to_owned(), false)];
+        assert_eq!(read(&format!("{well}\n200")), Health::Known(members.into()));
+        assert_eq!(
+            read("{\"errors\":[]}\n500"),
+            Health::Trouble(MsrTrouble::CannotServe(
+                "status 500: {\"errors\":[]}".to_owned()
+            ))
+        );
+        assert_eq!(read("\n401"), Health::Trouble(MsrTrouble::Login));
+    }
+
+    #[test]
+    fn a_replica_that_an_issue_names_is_unhealthy() {
+        let issues = r#""current_issues": [
+            {"critical": false, "description": "The following servers are not reachable: dtr_rethinkdb_f2277ad178f7"},
+            {"type": "memory_error", "description": "dtr_rethinkdb_f3712d9c419a uses swap memory"}]"#;
+        let health = r#""replica_health": {"f2277ad178f7": "OK", "f3712d9c419a": "OK"}"#;
+        let members = [("f2277ad178f7", false), ("f3712d9c419a", true)];
+        let members = members.map(|(id, is_healthy)| (id.to_owned(), is_healthy));
+
+        for issues in [
+            issues.to_owned(),
+            format!(r#""rethink_system_tables": {{{issues}}}"#),
+        ] {
+            let answer = read(&format!("{{{issues}, {health}}}\n200"));
+
+            assert_eq!(answer, Health::Known(members.clone().into()));
+        }
+    }
+}

@@ -1,0 +1,146 @@
+//! Installs the first replica of MSR with the vendor's installer.
+
+use std::fmt;
+
+use async_trait::async_trait;
+use phase::{Context, Disruption, Failure, Phase, Plan, Scope, Step};
+use serde::Serialize;
+use serde_json::Value;
+
+use crate::installer::operation::{Found, Operation};
+use crate::msr::{self, Numbers, new_replica};
+use crate::run::cluster::Mke;
+use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
+use crate::tool::MSR;
+
+/// Installs MSR.
+pub struct InstallMsr;
+
+/// Install MSR, or join the install that is under way.
+#[derive(Debug, Serialize)]
+pub struct Install {
+    /// The version.
+    pub version: String,
+    /// The image of the installer.
+    pub image: String,
+    /// The flags, without secrets.
+    pub flags: Vec<String>,
+    /// The id of the replica, if it is chosen here.
+    pub replica: Option<String>,
+    /// Whether it is under way already.
+    pub is_under_way: bool,
+}
+
+impl fmt::Display for Install {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.is_under_way {
+            true => write!(f, "join the install of MSR {}", self.version),
+            false => write!(f, "install MSR {}", self.version),
+        }
+    }
+}
+
+/// Returns the operation, without what only the run knows; pure.
+fn operation(hosts: &Hosts, node: &str, replica: Option<&str>) -> Option<Operation> {
+    let msr = msr::wanted(&hosts.shared)?;
+    let given = msr::install_flags(msr);
+    let mut flags = given.shell_words();
+    if !given.has("--ucp-node") {
+        flags.push(msr::flag("--ucp-node", node));
+    }
+    if let Some(id) = replica.filter(|_| !given.has("--replica-id")) {
+        flags.push(msr::flag("--replica-id", id));
+    }
+    msr::operation(hosts, "install", msr.version.as_str(), flags)
+}
+
+#[async_trait]
+impl Phase<MkeDomain> for InstallMsr {
+    type Change = Install;
+
+    fn id(&self) -> &'static str {
+        "install-msr"
+    }
+
+    fn title(&self) -> &'static str {
+        "Install MSR"
+    }
+
+    fn scope(&self, shared: &Shared, cluster: &Cluster) -> Scope {
+        Scope::Together(msr::participants(shared, cluster))
+    }
+
+    fn plan(&self, hosts: &Hosts) -> Plan<Install> {
+        let shared = &hosts.shared;
+        let Some(msr) = msr::wanted(shared) else {
+            return Plan::skip("no host has the role `msr`");
+        };
+        if msr::existing(hosts).is_some() {
+            return Plan::skip("MSR is already installed");
+        }
+        let Some((first, _)) = msr::hosts_of_msr(hosts).next() else {
+            return Plan::skip("no host with the role `msr` is part of this run");
+        };
+        if hosts.cluster.mke == Mke::Unknown {
+            return Plan::skip("cannot determine whether MKE is installed");
+        }
+        let facts = &hosts[first].facts;
+        let replica = Numbers::after(hosts).next();
+        let Some(operation) = operation(hosts, &facts.hostname, replica.as_deref()) else {
+            return Plan::skip("no host has the role `msr`");
+        };
+        let found = operation.compare(facts.installers.get(MSR.container));
+        let is_under_way = found == Found::Same;
+        let change = Install {
+            version: msr.version.to_string(),
+            image: operation.image,
+            flags: operation.flags,
+            replica,
+            is_under_way,
+        };
+        let why = match is_under_way {
+            true => "the installer of an earlier run is there",
+            false => "MSR is not installed",
+        };
+        let step = Step::new(first, change, why, Disruption::Live);
+        step.on_failure(msr::CLEANUP).into()
+    }
+
+    fn values(&self, _: &Step<&Install>, hosts: &Hosts) -> Value {
+        msr::values(&hosts.shared)
+    }
+
+    fn predict(&self, step: &Step<&Install>, hosts: &mut Hosts) {
+        let Install {
+            replica, version, ..
+        } = step.change;
+        msr::predict_replica(&mut hosts[step.host].facts, replica.as_ref(), version);
+    }
+
+    fn changes(&self) -> Option<Aspect> {
+        Some(Aspect::Everything)
+    }
+
+    async fn run(
+        &self,
+        cx: &Context<MkeDomain>,
+        step: &Step<&Install>,
+        hosts: &mut Hosts,
+    ) -> Result<(), Failure> {
+        let node = &hosts[step.host].facts.hostname;
+        let mut operation = operation(hosts, node, step.change.replica.as_deref());
+        if let Some(operation) = &mut operation {
+            operation.secrets.extend(msr::certificates(&cx.shared));
+        }
+        new_replica::create(cx, step.host, hosts, operation).await
+    }
+
+    async fn clean_up(
+        &self,
+        cx: &Context<MkeDomain>,
+        step: &Step<&Install>,
+        hosts: &mut Hosts,
+    ) -> Result<bool, Failure> {
+        new_replica::clean_up(cx, step.host, None, hosts).await
+    }
+}

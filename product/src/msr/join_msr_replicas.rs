@@ -1,0 +1,165 @@
+//! Adds replicas of MSR, one at a time, each after all others are well.
+
+use std::fmt;
+
+use async_trait::async_trait;
+use phase::{Context, Disruption, Failure, HostId, LossKind, Phase, Plan, Scope, Step};
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use crate::facts::{Attempt, Object};
+use crate::installer::inventory;
+use crate::installer::inventory::Product;
+use crate::msr::{self, Numbers, new_replica};
+use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
+
+/// Adds replicas.
+pub struct JoinMsrReplicas;
+
+/// Add a replica.
+#[derive(Debug, Serialize)]
+pub struct Join {
+    /// The version.
+    pub version: String,
+    /// Its id, if it is chosen here.
+    pub replica: Option<String>,
+    /// The replica that the host had, and that the others have forgotten.
+    pub former: Option<String>,
+}
+
+impl fmt::Display for Join {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.former {
+            None => write!(f, "add a replica of MSR {}", self.version),
+            Some(id) => write!(
+                f,
+                "replace the replica {id}, which MSR no longer knows, with a new one of MSR {}",
+                self.version
+            ),
+        }
+    }
+}
+
+#[async_trait]
+impl Phase<MkeDomain> for JoinMsrReplicas {
+    type Change = Join;
+
+    fn id(&self) -> &'static str {
+        "join-msr-replicas"
+    }
+
+    fn title(&self) -> &'static str {
+        "Join MSR replicas"
+    }
+
+    fn scope(&self, shared: &Shared, cluster: &Cluster) -> Scope {
+        Scope::Together(msr::participants(shared, cluster))
+    }
+
+    fn plan(&self, hosts: &Hosts) -> Plan<Join> {
+        let Some(msr) = msr::wanted(&hosts.shared) else {
+            return Plan::skip("no host has the role `msr`");
+        };
+        if msr::existing(hosts).is_none() {
+            return Plan::skip("there is no replica to join");
+        }
+        let mut numbers = Numbers::after(hosts);
+        let new = msr::hosts_of_msr(hosts).filter_map(|(id, msr)| Some((id, msr?)));
+        let new = new.filter(|(_, msr)| msr::replica(hosts, Some(msr)).is_none());
+        let steps = new.map(|(id, found)| {
+            let former = found.replica.as_ref().and_then(|replica| replica.get());
+            let disruption = match former {
+                Some(_) => Disruption::Destroy,
+                None => Disruption::Live,
+            };
+            let change = Join {
+                version: msr.version.to_string(),
+                replica: numbers.next(),
+                former: former.cloned(),
+            };
+            let step = Step::new(id, change, "the host has no replica", disruption);
+            let step = step.on_failure(msr::CLEANUP);
+            match former {
+                Some(former) => {
+                    let host = hosts.shared.name(id);
+                    step.losing(
+                        LossKind::Data,
+                        format!("the volumes of the former MSR replica {former} on {host}"),
+                    )
+                }
+                None => step,
+            }
+        });
+        Plan::steps_or_skip(steps.collect(), "every host of MSR has a replica")
+    }
+
+    fn values(&self, step: &Step<&Join>, hosts: &Hosts) -> Value {
+        json!([step.change.former, msr::values(&hosts.shared)])
+    }
+
+    fn predict(&self, step: &Step<&Join>, hosts: &mut Hosts) {
+        let Join {
+            replica, version, ..
+        } = step.change;
+        msr::predict_replica(&mut hosts[step.host].facts, replica.as_ref(), version);
+    }
+
+    fn changes(&self) -> Option<Aspect> {
+        Some(Aspect::Everything)
+    }
+
+    async fn run(
+        &self,
+        cx: &Context<MkeDomain>,
+        step: &Step<&Join>,
+        hosts: &mut Hosts,
+    ) -> Result<(), Failure> {
+        // The host itself has none that the others know.
+        let (other, existing) = msr::known(hosts)?;
+        // The vendor's tool refuses others that are not well, and must not be told otherwise.
+        msr::gate(cx, other, hosts).await?;
+        // If the step is retried, the new replica may have the same id.
+        let is_first_attempt = hosts[step.host].notes.msr_install == Attempt::NotStarted;
+        if let Some(former) = step.change.former.as_deref().filter(|_| is_first_attempt) {
+            remove_former(cx, step.host, former, hosts).await?;
+        }
+        let node = &hosts[step.host].facts.hostname;
+        let msr =
+            msr::wanted(&cx.shared).ok_or_else(|| Failure::new("no host has the role `msr`"))?;
+        let mut flags = msr::join_flags(msr);
+        flags.push(msr::flag("--ucp-node", node));
+        flags.push(msr::flag("--existing-replica-id", &existing));
+        if let Some(id) = &step.change.replica {
+            flags.push(msr::flag("--replica-id", id));
+        }
+        let operation = msr::operation(hosts, "join", &step.change.version, flags);
+        new_replica::create(cx, step.host, hosts, operation).await
+    }
+
+    /// The remains of a failed join would block the next attempt.
+    async fn clean_up(
+        &self,
+        cx: &Context<MkeDomain>,
+        step: &Step<&Join>,
+        hosts: &mut Hosts,
+    ) -> Result<bool, Failure> {
+        let (other, _) = msr::known(hosts)?;
+        new_replica::clean_up(cx, step.host, Some(other), hosts).await
+    }
+}
+
+/// Removes the containers and volumes of a replica that the healthy others do not know.
+async fn remove_former(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    former: &str,
+    hosts: &Hosts,
+) -> Result<(), Failure> {
+    if msr::members(hosts).contains_key(former) {
+        let message = format!("the replica {former} is a member of MSR again, and is not replaced");
+        return Err(Failure::new(message).hint("run the same command again"));
+    }
+    let is_of_former = |object: &Object| new_replica::replica_of(object) == Some(former);
+    let removed = inventory::remove(cx, id, Product::Msr, is_of_former).await;
+    removed.map(drop)
+}

@@ -1,0 +1,107 @@
+//! Creates a replica of MSR, and cleans up after an attempt that did not lead to one.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use phase::{Context, Failure, HostId, Look, Polling};
+
+use crate::facts::{Attempt, Object};
+use crate::installer::inventory;
+use crate::installer::inventory::Product;
+use crate::installer::operation::Operation;
+use crate::msr::{self, Health};
+use crate::run::{Hosts, MkeDomain};
+use crate::tool::MSR;
+
+/// Timeout for a replica to list the members of MSR after a failed attempt.
+const MEMBERS: Duration = Duration::from_secs(120);
+
+/// Runs `install` or `join` on a host, and waits until all replicas are healthy.
+///
+/// # Errors
+///
+/// Fails if the installer fails, or a replica is not healthy in time.
+pub(crate) async fn create(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    hosts: &mut Hosts,
+    operation: Option<Operation>,
+) -> Result<(), Failure> {
+    if hosts[id].notes.msr_install == Attempt::NotStarted {
+        let before = inventory::list(cx, id, Product::Msr).await?;
+        hosts[id].notes.msr_install = Attempt::Started(before);
+    }
+    if hosts[id].notes.msr_install != Attempt::Succeeded {
+        msr::operate(cx, id, hosts, operation).await?;
+        hosts[id].notes.msr_install = Attempt::Succeeded;
+    }
+    msr::gate(cx, id, hosts).await
+}
+
+/// Removes what a failed installer created, unless the replica is or may be a member of MSR. Returns whether it
+/// removed anything. `existing` is the host of the replica that it was to join.
+///
+/// # Errors
+///
+/// Fails if the objects cannot be listed or removed.
+pub(crate) async fn clean_up(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    existing: Option<HostId>,
+    hosts: &Hosts,
+) -> Result<bool, Failure> {
+    let Attempt::Started(before) = &hosts[id].notes.msr_install else {
+        return Ok(false);
+    };
+    if hosts[id].facts.installers.contains_key(MSR.container) {
+        return Ok(false);
+    }
+    let now = inventory::list(cx, id, Product::Msr).await?;
+    // The answer to the start of the installer may have been lost.
+    if now.iter().any(|object| object.name == MSR.container) {
+        return Ok(false);
+    }
+    let replicas: BTreeSet<&str> = now.difference(before).filter_map(replica_of).collect();
+    if !replicas.is_empty() {
+        let is_member =
+            |members: &BTreeSet<String>| replicas.iter().any(|id| members.contains(*id));
+        let why = match members(cx, existing.unwrap_or(id), hosts).await {
+            Ok(members) if is_member(&members) => Some("it is a member of MSR".to_owned()),
+            // Removing one of two members would cost the other one its majority.
+            Err(failure) if existing.is_some() || failure.unreachable => {
+                Some(format!("it may be a member of MSR: {failure}"))
+            }
+            Ok(_) | Err(_) => None,
+        };
+        if let Some(why) = why {
+            let hint = "correct the cause of the failure, then run the same command again";
+            let message = format!("the new replica is kept, because {why}");
+            cx.warn(Some(id), message, Some(hint));
+            return Ok(false);
+        }
+    }
+    inventory::remove(cx, id, Product::Msr, |object| !before.contains(object)).await
+}
+
+/// Returns the id of the replica that a container or a volume belongs to: its name ends with it.
+pub(crate) fn replica_of(object: &Object) -> Option<&str> {
+    let (_, id) = object.name.rsplit_once('-')?;
+    (id.len() == 12 && id.bytes().all(|byte| byte.is_ascii_hexdigit())).then_some(id)
+}
+
+/// Asks the replica on a host for the members of MSR.
+async fn members(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    hosts: &Hosts,
+) -> Result<BTreeSet<String>, Failure> {
+    let port = msr::port(&cx.shared, hosts[id].facts.msr.as_ref());
+    let what = "MSR to list its replicas";
+    let members = cx.wait_until(id, what, Polling::until(MEMBERS), || async {
+        Ok(match msr::ask(cx, id, port).await? {
+            Health::Known(members) => Look::Done(members.into_keys().collect()),
+            Health::Trouble(trouble) => Look::NotYet(trouble.to_string()),
+        })
+    });
+    members.await
+}

@@ -1,0 +1,145 @@
+//! Pulls the images of MSR to the hosts that need them.
+
+use std::fmt;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use phase::{Context, Disruption, Failure, HostId, Phase, Plan, Rollout, Scope, Step};
+use serde::Serialize;
+
+use crate::archive::images::plain_name;
+use crate::images::{in_repository, needs_msr_images, parse_listing, pull};
+use crate::installer;
+use crate::installer::operation::Operation;
+use crate::msr;
+use crate::run::failure::explain;
+use crate::run::{Cluster, Hosts, MkeDomain, Shared};
+use crate::tool::MSR;
+
+/// How long all images of one host may take.
+const LIMIT: Duration = Duration::from_secs(2 * 60 * 60);
+
+/// Pulls images.
+pub struct PullMsrImages;
+
+/// Pull the images of MSR.
+#[derive(Debug, Serialize)]
+pub struct PullImages {
+    /// The version of MSR.
+    pub version: String,
+    /// The repository that they come from.
+    pub repository: String,
+}
+
+impl fmt::Display for PullImages {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self {
+            version,
+            repository,
+        } = self;
+        write!(f, "pull the images of MSR {version} from {repository}")
+    }
+}
+
+#[async_trait]
+impl Phase<MkeDomain> for PullMsrImages {
+    type Change = PullImages;
+
+    fn id(&self) -> &'static str {
+        "pull-msr-images"
+    }
+
+    fn title(&self) -> &'static str {
+        "Pull MSR images"
+    }
+
+    fn scope(&self, shared: &Shared, _: &Cluster) -> Scope {
+        Scope::EachHost(Rollout {
+            hosts: Some(shared.registries().into_iter().collect()),
+            ..Rollout::default()
+        })
+    }
+
+    fn plan(&self, hosts: &Hosts) -> Plan<PullImages> {
+        let Some(msr) = msr::wanted(&hosts.shared) else {
+            return Plan::skip("no host has the role `msr`");
+        };
+        Plan::for_each(hosts, "no host needs images of MSR", |id, host| {
+            let needs_them =
+                !host.notes.msr_images_pulled && needs_msr_images(&hosts.shared, id, &host.facts);
+            let change = PullImages {
+                version: msr.version.to_string(),
+                repository: msr.image_repo.clone(),
+            };
+            let why = "the host will run this version of MSR";
+            needs_them.then(|| Step::new(id, change, why, Disruption::Live))
+        })
+    }
+
+    fn predict(&self, step: &Step<&PullImages>, hosts: &mut Hosts) {
+        hosts[step.host].notes.msr_images_pulled = true;
+    }
+
+    async fn run(
+        &self,
+        cx: &Context<MkeDomain>,
+        step: &Step<&PullImages>,
+        hosts: &mut Hosts,
+    ) -> Result<(), Failure> {
+        let PullImages {
+            version,
+            repository,
+        } = step.change;
+        let image = MSR.image(repository, version);
+        pull(cx, step.host, hosts, std::slice::from_ref(&image)).await?;
+        let host = cx.shared.host(step.host)?;
+        let facts = &hosts[step.host].facts;
+        let arguments = ["images"];
+        let listed = installer::ask(host, &MSR, &image, facts.selinux_enforcing, &arguments);
+        let names = parse_listing(&listed.await?.unwrap_or_default());
+        if names.is_empty() {
+            return Err(Failure::new("the MSR installer names no images"));
+        }
+        let sources = names.iter().map(|name| in_repository(repository, name));
+        let sources: Vec<String> = sources.collect();
+        pull(cx, step.host, hosts, &sources).await?;
+        // The vendor's tool knows them by the names that it has told.
+        let pairs = sources.into_iter().zip(names);
+        let renamed = pairs.filter(|(source, name)| plain_name(source) != plain_name(name));
+        let renamed: Vec<(String, String)> = renamed.collect();
+        if renamed.is_empty() {
+            return Ok(());
+        }
+        let tag = facts.platform()?.tag(&renamed);
+        let tagged = host.run(tag).await.map(drop);
+        tagged.map_err(|error| explain("cannot name the images as MSR knows them", &error))
+    }
+}
+
+/// Pulls the vendor's tool for an operation, unless it is there.
+pub(crate) async fn pull_tool(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    hosts: &Hosts,
+    operation: Option<&Operation>,
+) -> Result<(), Failure> {
+    let image = operation.map(|operation| std::slice::from_ref(&operation.image));
+    pull(cx, id, hosts, image.unwrap_or_default()).await
+}
+
+/// Pulls images that are not there.
+async fn pull(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    hosts: &Hosts,
+    images: &[String],
+) -> Result<(), Failure> {
+    let state = &hosts[id];
+    let login_of = state.notes.logged_in.then_some(cx.shared.run_id.as_str());
+    let command = state
+        .facts
+        .platform()?
+        .pull(login_of, images)
+        .timeout(LIMIT);
+    pull::run(cx.shared.host(id)?, &MSR, command).await
+}

@@ -1,0 +1,185 @@
+//! Gives MSR its new certificate, and the CA of MKE's new one, with the vendor's tool.
+//!
+//! MSR verifies MKE at every login. It therefore learns the new CA before MKE serves a certificate of it, and trusts
+//! both until it is reconfigured again.
+
+use std::fmt;
+
+use async_trait::async_trait;
+use phase::{Context, Disruption, Failure, Finding, Phase, Plan, Scope, Step};
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use crate::facts::Certificate;
+use crate::installer::operation::Found;
+use crate::mke::install_mke_certificates;
+use crate::msr::{self, certificate, pull_msr_images};
+use crate::run::cluster::Mke;
+use crate::run::{Cluster, Hosts, MkeDomain, Shared};
+use crate::tool::MSR;
+
+/// Reconfigures MSR.
+pub struct ReconfigureMsr;
+
+/// Reconfigure all replicas.
+#[derive(Debug, Serialize)]
+pub struct Reconfigure {
+    /// The version that is installed.
+    pub version: String,
+    /// The certificate that the replicas are to serve, if it is a new one.
+    pub certificate: Option<Certificate>,
+    /// Whether the certificate of MKE gets another CA.
+    pub has_new_mke_ca: bool,
+}
+
+impl fmt::Display for Reconfigure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("reconfigure MSR with ")?;
+        match (&self.certificate, self.has_new_mke_ca) {
+            (Some(new), false) => write!(f, "the certificate {new}"),
+            (Some(new), true) => write!(f, "the certificate {new} and the new CA of MKE"),
+            (None, _) => f.write_str("the new CA of MKE"),
+        }
+    }
+}
+
+/// Returns whether MKE is about to serve a certificate of another CA.
+fn gets_new_mke_ca(hosts: &Hosts) -> bool {
+    let mut managers = hosts
+        .facts()
+        .filter(|(id, _)| hosts.shared.managers().contains(id));
+    let is_installed = matches!(hosts.cluster.mke, Mke::Installed(_));
+    is_installed
+        && managers.any(|(_, facts)| install_mke_certificates::replaces_ca(&hosts.shared, facts))
+}
+
+/// Returns whether MSR verifies MKE with the CA that launchpad gives it.
+fn trusts_cluster_ca(shared: &Shared) -> bool {
+    let flags = msr::wanted(shared).map(|msr| &msr.install_flags);
+    flags.is_some_and(|flags| !flags.has("--ucp-ca") && !flags.has("--ucp-insecure-tls"))
+}
+
+/// Returns whether the replicas have to be reconfigured.
+pub(crate) fn is_needed(hosts: &Hosts) -> bool {
+    let has_new_mke_ca = || trusts_cluster_ca(&hosts.shared) && gets_new_mke_ca(hosts);
+    msr::existing(hosts).is_some() && (certificate::renewal(hosts).is_some() || has_new_mke_ca())
+}
+
+/// Warns if MSR will not be able to verify MKE.
+pub(crate) fn finding(hosts: &Hosts) -> Option<Finding> {
+    let flags = &msr::wanted(&hosts.shared)?.install_flags;
+    let is_left_behind = flags.has("--ucp-ca") && gets_new_mke_ca(hosts);
+    (is_left_behind && msr::existing(hosts).is_some()).then(|| {
+        Finding::warning(
+            None,
+            "the certificate of MKE gets another CA, and MSR keeps the one in `--ucp-ca`",
+            "remove `--ucp-ca` from `spec.msr.installFlags`: MSR then gets the CA of the cluster",
+        )
+    })
+}
+
+#[async_trait]
+impl Phase<MkeDomain> for ReconfigureMsr {
+    type Change = Reconfigure;
+
+    fn id(&self) -> &'static str {
+        "reconfigure-msr"
+    }
+
+    fn title(&self) -> &'static str {
+        "Reconfigure MSR"
+    }
+
+    fn scope(&self, shared: &Shared, cluster: &Cluster) -> Scope {
+        Scope::Together(msr::participants(shared, cluster))
+    }
+
+    fn plan(&self, hosts: &Hosts) -> Plan<Reconfigure> {
+        if msr::wanted(&hosts.shared).is_none() {
+            return Plan::skip("no host has the role `msr`");
+        }
+        let Some((leader, _)) = msr::existing(hosts) else {
+            return Plan::skip("MSR is not installed");
+        };
+        if !is_needed(hosts) {
+            return Plan::skip("MSR has its certificate and the CA of MKE");
+        }
+        let renewal = certificate::renewal(hosts);
+        let why = match &renewal {
+            Some((_, served)) => format!("MSR serves the certificate {served}"),
+            None => "MSR verifies the certificate of MKE, which gets another CA".to_owned(),
+        };
+        let version = hosts[leader]
+            .facts
+            .msr
+            .as_ref()
+            .and_then(|msr| msr.version.clone());
+        let change = Reconfigure {
+            version: version.unwrap_or_default(),
+            certificate: renewal.map(|(configured, _)| configured),
+            has_new_mke_ca: trusts_cluster_ca(&hosts.shared) && gets_new_mke_ca(hosts),
+        };
+        let step = Step::new(leader, change, why, Disruption::Restart);
+        let step = step.for_cluster().joining(MSR.container);
+        step.also_on(hosts.shared.registries()).into()
+    }
+
+    fn values(&self, step: &Step<&Reconfigure>, hosts: &Hosts) -> Value {
+        json!([step.change, msr::values(&hosts.shared)])
+    }
+
+    fn predict(&self, step: &Step<&Reconfigure>, hosts: &mut Hosts) {
+        hosts[step.host].facts.installers.remove(MSR.container);
+        let Some(certificate) = &step.change.certificate else {
+            return;
+        };
+        for (id, _) in certificate::with_replica(hosts) {
+            hosts[id].facts.msr_certificate = Some(certificate.clone());
+        }
+    }
+
+    async fn run(
+        &self,
+        cx: &Context<MkeDomain>,
+        step: &Step<&Reconfigure>,
+        hosts: &mut Hosts,
+    ) -> Result<(), Failure> {
+        let certificate = step.change.certificate.as_ref();
+        let found = reconfigure(cx, step, hosts).await?;
+        // An earlier run may have started it with another certificate.
+        if found == Found::Same && !certificate::is_served(cx, hosts, certificate).await? {
+            reconfigure(cx, step, hosts).await?;
+        }
+        match certificate {
+            Some(certificate) => certificate::wait(cx, step.host, hosts, certificate).await,
+            None => Ok(()),
+        }
+    }
+}
+
+/// Runs the vendor's tool, or joins it if it is running, and waits until all replicas are healthy. Returns what there
+/// was of it before.
+async fn reconfigure(
+    cx: &Context<MkeDomain>,
+    step: &Step<&Reconfigure>,
+    hosts: &mut Hosts,
+) -> Result<Found, Failure> {
+    let (_, existing) = msr::known(hosts)?;
+    let flags = vec![msr::flag("--existing-replica-id", &existing)];
+    let mut operation = msr::operation(hosts, "reconfigure", &step.change.version, flags);
+    if let Some(operation) = operation
+        .as_mut()
+        .filter(|_| step.change.certificate.is_some())
+    {
+        operation.secrets.extend(msr::certificates(&cx.shared));
+    }
+    let host = step.host;
+    let installer = hosts[host].facts.installers.get(MSR.container);
+    let found = operation
+        .as_ref()
+        .map(|operation| operation.compare(installer));
+    pull_msr_images::pull_tool(cx, host, hosts, operation.as_ref()).await?;
+    msr::operate(cx, host, hosts, operation).await?;
+    msr::gate(cx, host, hosts).await?;
+    Ok(found.unwrap_or(Found::Nothing))
+}

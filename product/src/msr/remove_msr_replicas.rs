@@ -1,0 +1,145 @@
+//! Takes replicas out of MSR that no host of the configuration has: lost ones, and those of hosts that are to be
+//! removed. That comes before new replicas join.
+
+use std::fmt;
+
+use async_trait::async_trait;
+use phase::{Context, Disruption, Failure, Finding, LossKind, Phase, Plan, Scope, Step};
+use serde::Serialize;
+use serde_json::Value;
+
+use crate::facts::Facts;
+use crate::msr::{self, pull_msr_images};
+use crate::run::{Cluster, Hosts, MkeDomain, Shared};
+
+/// Removes replicas.
+pub struct RemoveMsrReplicas;
+
+/// Remove a replica.
+#[derive(Debug, Serialize)]
+pub struct RemoveReplica {
+    /// Its id.
+    pub replica: String,
+    /// The version that is installed.
+    pub version: String,
+    /// Whether it does not answer.
+    pub is_lost: bool,
+}
+
+impl fmt::Display for RemoveReplica {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let lost = if self.is_lost { "lost " } else { "" };
+        write!(f, "remove the {lost}replica {} of MSR", self.replica)
+    }
+}
+
+/// Returns the replicas that no host of the configuration has, and whether each answers. None where a host of MSR does
+/// not say whether it has one: it may be any of them.
+pub(crate) fn strangers(hosts: &Hosts) -> Vec<(&str, bool)> {
+    let known = msr::hosts_of_msr(hosts).filter(|(_, msr)| msr.is_some());
+    if known.count() < hosts.shared.registries().len() {
+        return Vec::new();
+    }
+    let members = msr::members(hosts).into_iter();
+    let is_here = |id: &str| msr::on_hosts(hosts).any(|known| known == id);
+    members.filter(|(id, _)| !is_here(id)).collect()
+}
+
+/// Warns of replicas that stay although no host of the configuration has them.
+pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
+    if hosts.shared.config.cluster.prune {
+        return Vec::new();
+    }
+    let healthy = strangers(hosts).into_iter().filter(|(_, answers)| *answers);
+    let warning = |(id, _): (&str, bool)| {
+        let message = format!("no host with the role `msr` has the replica {id} of MSR: it stays");
+        let has_it = |facts: &Facts| facts.replica_id().is_some_and(|replica| replica == id);
+        let host = hosts.facts().find(|(_, facts)| has_it(facts));
+        let hint = match host {
+            Some(_) => {
+                "set `role: msr` for this host, or `spec.cluster.prune: true` to delete the replica with the images that only it stores"
+            }
+            None => {
+                "add its host to the configuration, or set `spec.cluster.prune: true` to delete the replica with the images that only it stores"
+            }
+        };
+        Finding::warning(host.map(|(id, _)| id), message, hint)
+    };
+    healthy.map(warning).collect()
+}
+
+#[async_trait]
+impl Phase<MkeDomain> for RemoveMsrReplicas {
+    type Change = RemoveReplica;
+
+    fn id(&self) -> &'static str {
+        "remove-msr-replicas"
+    }
+
+    fn title(&self) -> &'static str {
+        "Remove MSR replicas"
+    }
+
+    fn scope(&self, shared: &Shared, cluster: &Cluster) -> Scope {
+        Scope::Together(msr::participants(shared, cluster))
+    }
+
+    fn plan(&self, hosts: &Hosts) -> Plan<RemoveReplica> {
+        let Some((leader, _)) = msr::existing(hosts) else {
+            return Plan::skip("MSR is not installed");
+        };
+        let msr = hosts[leader].facts.msr.as_ref();
+        let version = msr.and_then(|msr| msr.version.clone()).unwrap_or_default();
+        let prunes = hosts.shared.prunes();
+        let unwanted = strangers(hosts).into_iter();
+        let unwanted = unwanted.filter(|(_, answers)| !answers || prunes);
+        let steps = unwanted.map(|(id, answers)| {
+            let change = RemoveReplica {
+                replica: id.to_owned(),
+                version: version.clone(),
+                is_lost: !answers,
+            };
+            let why = "no host of the configuration has it";
+            let step = Step::new(leader, change, why, Disruption::Destroy).for_node(id);
+            step.losing(LossKind::MsrReplica, format!("the MSR replica {id}"))
+        });
+        Plan::steps_or_skip(steps.collect(), "no replica is to be removed")
+    }
+
+    fn values(&self, _: &Step<&RemoveReplica>, _: &Hosts) -> Value {
+        Value::Null
+    }
+
+    fn predict(&self, step: &Step<&RemoveReplica>, hosts: &mut Hosts) {
+        let all: Vec<_> = hosts.ids().collect();
+        for id in all {
+            if hosts[id]
+                .facts
+                .msr_members
+                .contains_key(&step.change.replica)
+            {
+                hosts[id].facts.msr_members.remove(&step.change.replica);
+            }
+        }
+    }
+
+    async fn run(
+        &self,
+        cx: &Context<MkeDomain>,
+        step: &Step<&RemoveReplica>,
+        hosts: &mut Hosts,
+    ) -> Result<(), Failure> {
+        let (_, existing) = msr::known(hosts)?;
+        let flags = vec![
+            msr::flag("--existing-replica-id", &existing),
+            msr::flag("--replica-ids", &step.change.replica),
+        ];
+        let operation = msr::operation(hosts, "remove", &step.change.version, flags);
+        pull_msr_images::pull_tool(cx, step.host, hosts, operation.as_ref()).await?;
+        msr::operate(cx, step.host, hosts, operation).await?;
+        let mut left = hosts[step.host].facts.msr_members.clone();
+        left.remove(&step.change.replica);
+        msr::keep(hosts, &left);
+        Ok(())
+    }
+}

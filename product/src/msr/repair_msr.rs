@@ -1,0 +1,97 @@
+//! Makes a cluster of the one replica of MSR that is left, where most of them are lost: only if the user asks for it.
+
+use std::fmt;
+
+use async_trait::async_trait;
+use phase::{Context, Disruption, Failure, LossKind, Phase, Plan, Scope, Step};
+use serde::Serialize;
+
+use crate::msr::{self, pull_msr_images};
+use crate::run::{Cluster, Hosts, MkeDomain, Shared};
+
+/// Repairs MSR.
+pub struct RepairMsr;
+
+/// Forget the other replicas.
+#[derive(Debug, Serialize)]
+pub struct Repair {
+    /// The replica that is kept.
+    pub replica: String,
+    /// The version that is installed.
+    pub version: String,
+}
+
+impl fmt::Display for Repair {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "rebuild the registry from the replica {} alone, without the others",
+            self.replica
+        )
+    }
+}
+
+#[async_trait]
+impl Phase<MkeDomain> for RepairMsr {
+    type Change = Repair;
+
+    fn id(&self) -> &'static str {
+        "repair-msr"
+    }
+
+    fn title(&self) -> &'static str {
+        "Repair MSR"
+    }
+
+    fn scope(&self, shared: &Shared, cluster: &Cluster) -> Scope {
+        Scope::Together(match shared.inputs.repairs_msr {
+            true => msr::participants(shared, cluster),
+            false => Vec::new(),
+        })
+    }
+
+    fn plan(&self, hosts: &Hosts) -> Plan<Repair> {
+        let left = msr::troubled(hosts).next();
+        let Some((id, _)) = left.filter(|_| msr::has_lost_most(hosts)) else {
+            return Plan::skip("MSR has not lost most of its replicas");
+        };
+        let facts = &hosts[id].facts;
+        let Some((msr, replica)) = facts.msr.as_ref().zip(facts.replica_id()) else {
+            return Plan::skip("no replica reports its id");
+        };
+        let change = Repair {
+            replica: replica.clone(),
+            version: msr.version.clone().unwrap_or_default(),
+        };
+        let why = "most replicas are lost, and `--repair-msr` asks for it";
+        let loss = format!("all MSR replicas except {replica}, and the data that only they have");
+        let step = Step::new(id, change, why, Disruption::Destroy).for_cluster();
+        step.losing(LossKind::Registry, loss).into()
+    }
+
+    fn predict(&self, step: &Step<&Repair>, hosts: &mut Hosts) {
+        let facts = &mut hosts[step.host].facts;
+        facts.msr_trouble = None;
+        facts.msr_members = [(step.change.replica.clone(), true)].into();
+    }
+
+    async fn run(
+        &self,
+        cx: &Context<MkeDomain>,
+        step: &Step<&Repair>,
+        hosts: &mut Hosts,
+    ) -> Result<(), Failure> {
+        let Repair { replica, version } = step.change;
+        let flags = vec![
+            msr::flag("--existing-replica-id", replica),
+            "--yes".to_owned(),
+        ];
+        let operation = msr::operation(hosts, "emergency-repair", version, flags);
+        pull_msr_images::pull_tool(cx, step.host, hosts, operation.as_ref()).await?;
+        msr::operate(cx, step.host, hosts, operation).await?;
+        let port = msr::port(&cx.shared, hosts[step.host].facts.msr.as_ref());
+        let members = msr::wait(cx, step.host, &[(step.host, port)]).await?;
+        msr::keep(hosts, &members);
+        Ok(())
+    }
+}

@@ -1,0 +1,80 @@
+//! Removes the replicas of MSR with their data. That needs neither MKE nor the other replicas.
+
+use std::fmt;
+
+use async_trait::async_trait;
+use phase::{Context, Disruption, Failure, LossKind, Phase, Plan, Step};
+use serde::Serialize;
+
+use crate::facts::MsrOnHost;
+use crate::run::failure::explain;
+use crate::run::{Aspect, Hosts, MkeDomain};
+use crate::tool::MSR;
+
+/// Removes MSR.
+pub struct UninstallMsr;
+
+/// Remove what there is of MSR on a host.
+#[derive(Debug, Serialize)]
+pub struct Uninstall {
+    /// The version of its replica, if there is one.
+    pub version: Option<String>,
+}
+
+impl fmt::Display for Uninstall {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.version {
+            Some(version) => write!(f, "remove MSR {version} with all its images"),
+            None => f.write_str("remove the remains of MSR"),
+        }
+    }
+}
+
+#[async_trait]
+impl Phase<MkeDomain> for UninstallMsr {
+    type Change = Uninstall;
+
+    fn id(&self) -> &'static str {
+        "uninstall-msr"
+    }
+
+    fn title(&self) -> &'static str {
+        "Uninstall MSR"
+    }
+
+    fn plan(&self, hosts: &Hosts) -> Plan<Uninstall> {
+        Plan::for_each(hosts, "MSR is not installed", |id, host| {
+            let has_installer = host.facts.installers.contains_key(MSR.container);
+            let msr = host.facts.msr.as_ref();
+            let msr = msr.filter(|msr| msr.containers > 0 || has_installer)?;
+            let change = Uninstall {
+                version: msr.version.clone(),
+            };
+            let step = Step::new(id, change, "the cluster is reset", Disruption::Destroy);
+            Some(step.losing(LossKind::Registry, "MSR, and all images in the registry"))
+        })
+    }
+
+    fn predict(&self, step: &Step<&Uninstall>, hosts: &mut Hosts) {
+        let facts = &mut hosts[step.host].facts;
+        facts.installers.remove(MSR.container);
+        facts.msr = Some(MsrOnHost::default());
+    }
+
+    fn changes(&self) -> Option<Aspect> {
+        Some(Aspect::Everything)
+    }
+
+    async fn run(
+        &self,
+        cx: &Context<MkeDomain>,
+        step: &Step<&Uninstall>,
+        hosts: &mut Hosts,
+    ) -> Result<(), Failure> {
+        let platform = hosts[step.host].facts.platform()?;
+        let removed = cx.shared.host(step.host)?.run(platform.remove_msr()).await;
+        removed
+            .map(drop)
+            .map_err(|error| explain("the containers of MSR cannot be removed", &error))
+    }
+}

@@ -1,0 +1,287 @@
+//! Lets connected hosts with an engine pull the images of MKE and MSR, and takes them from there.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use configurer::docker;
+use phase::{Check, Context, Disruption, Failure, Finding, HostId, Phase, Plan, Scope, Step};
+use rig::Host;
+use serde::Serialize;
+
+use crate::archive::offline_bundle::Supply;
+use crate::facts::{EngineState, Facts};
+use crate::images::authenticate_docker::log_in;
+use crate::images::pull::pull;
+use crate::images::{in_repository, parse_listing, pull, vendor_name};
+use crate::installer;
+use crate::offline_bundle::member::add;
+use crate::run::failure::explain;
+use crate::run::{Cluster, Hosts, MkeDomain, Shared};
+use crate::tool::{MKE, MSR, Tool};
+
+/// How long all images of a product may take.
+const LIMIT: Duration = Duration::from_secs(2 * 60 * 60);
+
+/// Collects images.
+pub struct CollectImages;
+
+/// Pull images, and take them to this machine.
+#[derive(Debug, Serialize)]
+pub struct Collect {
+    /// The products and their versions.
+    pub products: Vec<String>,
+}
+
+impl fmt::Display for Collect {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "collect the images of {}", self.products.join(" and "))
+    }
+}
+
+/// Returns the hosts that pull, one for each machine that images are made for: first the one with Linux, which lists the
+/// images for all of them.
+fn collectors(hosts: &Hosts) -> Vec<HostId> {
+    let runs = hosts
+        .facts()
+        .filter(|(_, facts)| facts.engine.state == EngineState::Running);
+    let (on_windows, on_linux): (Vec<_>, Vec<_>) = runs.partition(|(_, facts)| facts.is_windows());
+    let Some((lister, _)) = on_linux.first() else {
+        return Vec::new();
+    };
+    let mut machines = BTreeSet::new();
+    let is_first = |(_, facts): &(HostId, &Facts)| {
+        machine(facts).is_some_and(|machine| machines.insert(machine))
+    };
+    let on_windows = on_windows.into_iter().filter(is_first).map(|(id, _)| id);
+    std::iter::once(*lister).chain(on_windows).collect()
+}
+
+/// Returns what the images of a host are made for.
+fn machine(facts: &Facts) -> Option<String> {
+    // Hosts without a platform are refused elsewhere.
+    let platform = facts.platform().ok()?;
+    Some(platform.support().machine)
+}
+
+#[async_trait]
+impl Phase<MkeDomain> for CollectImages {
+    type Change = Collect;
+
+    fn id(&self) -> &'static str {
+        "collect-images"
+    }
+
+    fn title(&self) -> &'static str {
+        "Collect images"
+    }
+
+    fn scope(&self, shared: &Shared, _: &Cluster) -> Scope {
+        Scope::Together(shared.ids().collect())
+    }
+
+    fn plan(&self, hosts: &Hosts) -> Plan<Collect> {
+        let config = &hosts.shared.config;
+        let step = |id: HostId| {
+            let mut products = vec![format!("MKE {}", config.mke.version)];
+            // MSR runs on Linux only.
+            let msr = config.msr.iter().filter(|_| !hosts[id].facts.is_windows());
+            products.extend(msr.map(|msr| format!("MSR {}", msr.version)));
+            let why = "hosts without internet load them";
+            Step::new(id, Collect { products }, why, Disruption::None)
+        };
+        let steps = collectors(hosts).into_iter().map(step).collect();
+        Plan::steps_or_skip(steps, "no host has an engine")
+    }
+
+    /// Noted before the first login: whatever comes of it, its directory has to go at the end.
+    fn predict(&self, step: &Step<&Collect>, hosts: &mut Hosts) {
+        hosts[step.host].notes.logged_in = !hosts.shared.inputs.logins.is_empty();
+    }
+
+    async fn run(
+        &self,
+        cx: &Context<MkeDomain>,
+        step: &Step<&Collect>,
+        hosts: &mut Hosts,
+    ) -> Result<(), Failure> {
+        let host = cx.shared.host(step.host)?;
+        let platform = hosts[step.host].facts.platform()?;
+        let logins: Vec<_> = cx.shared.inputs.logins.iter().collect();
+        log_in(host, &*platform, &cx.shared.run_id, &logins).await?;
+        let before = names(host).await?;
+        // The installers, which list the images, run on Linux only.
+        let collected = match hosts[step.host].facts.is_windows() {
+            true => collect_for_windows(cx, step.host, hosts).await,
+            false => collect(cx, step.host, hosts).await,
+        };
+        // What was there before stays.
+        let pulled = names(host).await?;
+        let pulled: Vec<String> = pulled.difference(&before).cloned().collect();
+        if !pulled.is_empty()
+            && let Err(error) = host.run(docker::remove_images(&pulled)).await
+        {
+            let failure = explain("images that were pulled are left on the host", &error);
+            cx.warn(Some(step.host), failure.message, failure.hint.as_deref());
+        }
+        collected
+    }
+}
+
+async fn names(host: &Host) -> Result<BTreeSet<String>, Failure> {
+    let listed = host.run(docker::list_images()).await;
+    let listed = listed.map_err(|error| explain("cannot list the images", &error))?;
+    let text = listed.stdout_text();
+    let names = text.lines().filter_map(|line| line.split(' ').next());
+    let names = names.filter(|name| !name.contains("<none>"));
+    Ok(names.map(str::to_owned).collect())
+}
+
+/// Collects the images for Linux, and lists those for Windows if there are hosts that can pull them.
+async fn collect(cx: &Context<MkeDomain>, id: HostId, hosts: &mut Hosts) -> Result<(), Failure> {
+    let has_windows = collectors(hosts).len() > 1;
+    let facts = &hosts[id].facts;
+    let config = &cx.shared.config;
+    let mut question = vec!["images", "--list"];
+    if config.mke.install_flags.has("--swarm-only") {
+        question.push("--swarm-only");
+    }
+    let image = cx.shared.mke_installer();
+    let listed = list(cx, id, facts, (&MKE, &image), &question).await?;
+    let mut windows_images = Vec::new();
+    if has_windows {
+        question.push("--enable-windows");
+        windows_images = list(cx, id, facts, (&MKE, &image), &question).await?;
+        windows_images.retain(|image| !listed.contains(image));
+    }
+    let mut pairs = mke_pairs(&cx.shared, &listed);
+    pairs.push((image.clone(), image));
+    let version = config.mke.version.to_string();
+    take(cx, id, facts, pairs, (&MKE, version)).await?;
+    if let Some(msr) = &config.msr {
+        let version = msr.version.to_string();
+        let image = MSR.image(&msr.image_repo, &version);
+        let listed = list(cx, id, facts, (&MSR, &image), &["images"]).await?;
+        let pairs = listed.into_iter();
+        let pairs = pairs.map(|name| (in_repository(&msr.image_repo, &name), name));
+        let pairs = pairs.chain([(image.clone(), image)]).collect();
+        take(cx, id, facts, pairs, (&MSR, version)).await?;
+    }
+    hosts[id].notes.windows_images = windows_images;
+    Ok(())
+}
+
+/// Collects the images for Windows that the host with Linux has listed.
+async fn collect_for_windows(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    hosts: &Hosts,
+) -> Result<(), Failure> {
+    let mut lists = hosts.iter().map(|(_, host)| &host.notes.windows_images);
+    let listed = lists.find(|images| !images.is_empty());
+    let listed =
+        listed.ok_or_else(|| Failure::new("the MKE installer lists no image for Windows"))?;
+    let pairs = mke_pairs(&cx.shared, listed);
+    let version = cx.shared.config.mke.version.to_string();
+    take(cx, id, &hosts[id].facts, pairs, (&MKE, version)).await
+}
+
+/// Returns images of MKE by the names of the repository, which hosts ask for, and by those of the vendor, which MKE knows.
+fn mke_pairs(shared: &Shared, listed: &[String]) -> Vec<(String, String)> {
+    let mke = &shared.config.mke;
+    let pairs = listed.iter().map(|name| match mke.has_custom_repo() {
+        true => (in_repository(&mke.image_repo, name), vendor_name(name)),
+        false => (name.clone(), name.clone()),
+    });
+    pairs.collect()
+}
+
+fn has_login(shared: &Shared) -> bool {
+    !shared.inputs.logins.is_empty()
+}
+
+/// Asks the installer of a product which images it needs.
+async fn list(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    facts: &Facts,
+    (tool, image): (&Tool, &String),
+    question: &[&str],
+) -> Result<Vec<String>, Failure> {
+    let host = cx.shared.host(id)?;
+    let login = has_login(&cx.shared);
+    let images = std::slice::from_ref(image);
+    pull(&cx.shared, host, tool, login, images, LIMIT).await?;
+    let listed = installer::ask(host, tool, image, facts.selinux_enforcing, question).await?;
+    let names = parse_listing(&listed.unwrap_or_default());
+    match names.is_empty() {
+        true => Err(Failure::new(format!("`{image}` lists no image"))),
+        false => Ok(names),
+    }
+}
+
+/// Pulls images, names them as the product knows them, and adds them to the bundle.
+async fn take(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    facts: &Facts,
+    pairs: Vec<(String, String)>,
+    (tool, version): (&Tool, String),
+) -> Result<(), Failure> {
+    let host = cx.shared.host(id)?;
+    let platform = facts.platform()?;
+    let images: Vec<String> = pairs.iter().map(|(image, _)| image.clone()).collect();
+    cx.progress(id, format!("pulling {} images", images.len()));
+    let login_of = has_login(&cx.shared).then_some(cx.shared.run_id.as_str());
+    let pull = platform.pull(login_of, &images).timeout(LIMIT);
+    pull::run(host, tool, pull).await?;
+    let renamed = pairs.iter().filter(|(image, name)| image != name);
+    let renamed: Vec<(String, String)> = renamed.cloned().collect();
+    if !renamed.is_empty() {
+        let named = host.run(platform.tag(&renamed)).await;
+        named.map_err(|error| explain("cannot name the images", &error))?;
+    }
+    let all = pairs.into_iter().flat_map(|(image, name)| [image, name]);
+    let all: BTreeSet<String> = all.collect();
+    let all: Vec<String> = all.into_iter().collect();
+    let supply = Supply::Images {
+        product: tool.product.to_lowercase(),
+        version,
+        machine: platform.support().machine,
+    };
+    add(cx, id, docker::save_images(&all), supply).await
+}
+
+/// Makes sure that a host can pull images.
+impl Check<MkeDomain> for CollectImages {
+    fn id(&self) -> &'static str {
+        "validate-image-collector"
+    }
+
+    fn title(&self) -> &'static str {
+        "Validate the host that collects images"
+    }
+
+    fn check(&self, hosts: &Hosts) -> Vec<Finding> {
+        let collectors = collectors(hosts);
+        if collectors.is_empty() {
+            return vec![Finding::error(
+                None,
+                "no host of `--from` with Linux has a running engine that could pull the images",
+                "install Docker or MCR on one of them, or add a host that has it with another `--from`",
+            )];
+        }
+        let pulled = collectors.iter().map(|id| machine(&hosts[*id].facts));
+        let pulled: BTreeSet<Option<String>> = pulled.collect();
+        let without = hosts.facts().filter_map(|(id, facts)| {
+            let machine = machine(facts).filter(|_| facts.is_windows())?;
+            let message = format!("no running engine: the bundle will have no images for {machine}");
+            let hint = "install MCR on the host and run the command again, unless the workers get their images from a \
+                        registry of the site";
+            let is_missing = !pulled.contains(&Some(machine));
+            is_missing.then(|| Finding::warning(id, message, hint))
+        });
+        without.collect()
+    }
+}

@@ -1,0 +1,70 @@
+//! Adds an archive that a host sends to the offline bundle.
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+use phase::{Context, Failure, HostId};
+use rig::Command;
+use tokio::sync::{Mutex, MutexGuard};
+
+use crate::archive::offline_bundle::{Draft, Supply};
+use crate::run::MkeDomain;
+use crate::run::receive::{Subject, Taker, receive};
+
+/// How long a host may send nothing: it downloads everything first.
+const SILENCE: Duration = Duration::from_secs(45 * 60);
+
+/// Adds to the bundle what a command prints.
+///
+/// # Errors
+///
+/// Fails if the command does, or if the bundle cannot be written; then the archive is not part of it.
+pub(crate) async fn add(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    command: Command,
+    supply: Supply,
+) -> Result<(), Failure> {
+    let draft = cx.shared.inputs.draft.as_ref();
+    let draft = draft.ok_or_else(|| Failure::new("there is no bundle to write"))?;
+    let failed = format!("cannot collect {supply}");
+    let subject = Subject {
+        name: "collection",
+        failed: &failed,
+        silence: SILENCE,
+    };
+    let mut member = Member { draft, taken: None };
+    let ended = receive(cx, id, command, &subject, &mut member).await?;
+    match member.taken {
+        Some(mut draft) if ended.status.success() => draft.end(supply).await.map_err(cannot_write),
+        Some(_) | None => Err(Failure::new(&failed).command(ended.as_failed(failed))),
+    }
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "what `map_err` calls")]
+fn cannot_write(error: std::io::Error) -> Failure {
+    Failure::new("cannot write the bundle on this machine")
+        .caused_by(&error)
+        .hint("name a file on a larger disk with `--out`")
+}
+
+/// An archive on its way into the bundle. That is taken when something comes: until then, others write theirs.
+struct Member<'d> {
+    draft: &'d Mutex<Draft>,
+    taken: Option<MutexGuard<'d, Draft>>,
+}
+
+#[async_trait]
+impl Taker for Member<'_> {
+    async fn take(&mut self, piece: &[u8]) -> Result<(), Failure> {
+        let draft = match &mut self.taken {
+            Some(draft) => draft,
+            None => {
+                let mut draft = self.draft.lock().await;
+                draft.begin().await.map_err(cannot_write)?;
+                self.taken.insert(draft)
+            }
+        };
+        draft.write(piece).await.map_err(cannot_write)
+    }
+}

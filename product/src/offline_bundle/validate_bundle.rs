@@ -1,0 +1,86 @@
+//! Makes sure that the bundle of `--bundle` has all that the hosts will need, before anything is changed.
+
+use phase::{Check, Finding, HostId};
+
+use crate::archive::offline_bundle::OfflineBundle;
+use crate::engine::probe_sources::needs_engine;
+use crate::facts::Facts;
+use crate::images::{has_release, needs_msr_images, needs_new_images};
+use crate::msr;
+use crate::run::{Hosts, MkeDomain, Shared};
+
+/// Checks the bundle.
+pub struct ValidateBundle;
+
+impl Check<MkeDomain> for ValidateBundle {
+    fn id(&self) -> &'static str {
+        "validate-bundle"
+    }
+
+    fn title(&self) -> &'static str {
+        "Validate bundle"
+    }
+
+    fn check(&self, hosts: &Hosts) -> Vec<Finding> {
+        let shared = &hosts.shared;
+        let Some(bundle) = &shared.inputs.bundle else {
+            return Vec::new();
+        };
+        let found = hosts.facts().flat_map(|(id, facts)| {
+            let packages = packages(shared, bundle, id, facts);
+            packages
+                .into_iter()
+                .chain(images(shared, bundle, id, facts))
+        });
+        found.collect()
+    }
+}
+
+fn lacks(id: HostId, bundle: &OfflineBundle, what: &str, from: &str) -> Finding {
+    let supplies: Vec<String> = bundle.supplies().map(ToString::to_string).collect();
+    let message = format!("the bundle has no {what}; it has {}", supplies.join(", "));
+    let hint = format!(
+        "make a new one with `launchpad bundle --from HOST`, where HOST is a connected host with {from}"
+    );
+    Finding::error(id, message, hint)
+}
+
+/// Packages for a host that needs an engine.
+fn packages(shared: &Shared, bundle: &OfflineBundle, id: HostId, facts: &Facts) -> Option<Finding> {
+    // Hosts without a platform are refused elsewhere.
+    let support = facts.platform().ok()?.support();
+    let channel = &shared.config.mcr.channel;
+    if !needs_engine(shared, id, facts) || bundle.packages(&support.system, channel).is_some() {
+        return None;
+    }
+    let (name, architecture) = (&facts.os.name, &support.architecture);
+    let what = format!("packages of channel `{channel}` for {name} on {architecture}");
+    Some(lacks(id, bundle, &what, name))
+}
+
+/// Images for a host that will run other ones.
+fn images(shared: &Shared, bundle: &OfflineBundle, id: HostId, facts: &Facts) -> Vec<Finding> {
+    let Ok(platform) = facts.platform() else {
+        return Vec::new();
+    };
+    let machine = platform.support().machine;
+    let mke = &shared.config.mke;
+    let mut wanted = Vec::new();
+    // A registry of the site may have them.
+    let comes_from_outside = !mke.has_custom_repo() && !has_release(shared, facts);
+    if comes_from_outside && shared.gets_images(id, facts) && needs_new_images(shared, id, facts) {
+        wanted.push(("mke", mke.version.to_string()));
+    }
+    let msr = msr::wanted(shared).filter(|_| needs_msr_images(shared, id, facts));
+    wanted.extend(msr.map(|msr| ("msr", msr.version.to_string())));
+    let missing = wanted.into_iter().filter(|(product, version)| {
+        let loaded = *product == "mke" && has_release(shared, facts);
+        !loaded && !bundle.has_images(product, version, &machine)
+    });
+    let find = |(product, version): (&str, String)| {
+        let product = product.to_uppercase();
+        let what = format!("images of {product} {version} for {machine}");
+        lacks(id, bundle, &what, &format!("an engine, on {machine}"))
+    };
+    missing.map(find).collect()
+}

@@ -1,0 +1,177 @@
+//! Tests the ports between hosts before those join the swarm that are not in it yet.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use async_trait::async_trait;
+use phase::{Context, Disruption, Event, Failure, HostId, Look, Phase, Plan, Polling, Scope, Step};
+use serde::Serialize;
+use serde_json::Value;
+use tokio::time::Instant;
+
+use crate::facts::Facts;
+use crate::ports::{Closed, Party, test};
+use crate::run::{Cluster, Hosts, MkeDomain, Shared};
+
+/// How long closed ports are tested again: a network that was away for a moment is no firewall.
+const AGAIN: Duration = Duration::from_secs(30);
+
+/// The timeout of all repetitions. A test that is cut off leaves its ports open for some seconds, where the next run
+/// finds them, so the last one gets time to end.
+const LIMIT: Duration = Duration::from_secs(300);
+
+/// Tests the ports between hosts.
+pub struct CheckPorts;
+
+/// Test the ports between hosts.
+#[derive(Debug, Serialize)]
+pub struct TestPorts {
+    /// The hosts whose ports are tested.
+    #[serde(skip)]
+    hosts: BTreeSet<HostId>,
+    /// How many they are.
+    pub tested: usize,
+}
+
+impl fmt::Display for TestPorts {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.tested {
+            1 => f.write_str("test whether other hosts reach the ports of 1 host"),
+            tested => write!(
+                f,
+                "test whether other hosts reach the ports of {tested} hosts"
+            ),
+        }
+    }
+}
+
+fn is_new(facts: &Facts) -> bool {
+    !facts.swarm.is_member() && !facts.is_silent() && facts.capabilities().tests_ports
+}
+
+#[async_trait]
+impl Phase<MkeDomain> for CheckPorts {
+    type Change = TestPorts;
+
+    fn id(&self) -> &'static str {
+        "check-ports"
+    }
+
+    fn title(&self) -> &'static str {
+        "Check ports"
+    }
+
+    /// Nobody waits for the others where no host joins.
+    fn scope(&self, shared: &Shared, cluster: &Cluster) -> Scope {
+        Scope::Together(match !cluster.has_swarm() || cluster.hosts_to_join {
+            true => shared.ids().collect(),
+            false => Vec::new(),
+        })
+    }
+
+    fn plan(&self, hosts: &Hosts) -> Plan<TestPorts> {
+        let joins = |id, facts| hosts.shared.may_change(id) && is_new(facts);
+        let new = hosts.facts().filter(|(id, facts)| joins(*id, facts));
+        let new: BTreeSet<HostId> = new.map(|(id, _)| id).collect();
+        let Some(first) = new.first().copied() else {
+            return Plan::skip("every host is in the swarm");
+        };
+        if hosts.ids().count() < 2 {
+            return Plan::skip("there is one host");
+        }
+        let change = TestPorts {
+            tested: new.len(),
+            hosts: new,
+        };
+        let why = "nodes that do not reach each other make no cluster";
+        Plan::cluster_step(first, change, why, Disruption::None)
+    }
+
+    fn values(&self, _: &Step<&TestPorts>, _: &Hosts) -> Value {
+        Value::Null
+    }
+
+    fn predict(&self, _: &Step<&TestPorts>, _: &mut Hosts) {}
+
+    async fn run(
+        &self,
+        cx: &Context<MkeDomain>,
+        step: &Step<&TestPorts>,
+        hosts: &mut Hosts,
+    ) -> Result<(), Failure> {
+        let tested = test(&cx.shared, parties(cx, hosts, &step.change.hosts)?).await;
+        for untested in tested.untested {
+            let Failure { message, hint, .. } = untested.failure;
+            cx.warn(Some(untested.host), message, hint.as_deref());
+        }
+        let (vital, others): (Vec<Closed>, Vec<Closed>) =
+            tested.closed.into_iter().partition(|it| it.is_vital);
+        for closed in others {
+            let Failure { message, hint, .. } = closed.failure;
+            cx.warn(Some(closed.host), message, hint.as_deref());
+        }
+        let closed = stays_closed(cx, step.host, hosts, vital).await;
+        let mut failures: Vec<Failure> = closed
+            .into_iter()
+            .map(|closed| closed.failure.on_host(cx.roster.name(closed.host)))
+            .collect();
+        // All of them are told; the step can fail with one.
+        let last = failures.pop();
+        for failure in failures {
+            let failure = failure.in_phase(cx.phase);
+            cx.emit(Event::Failed { failure });
+        }
+        last.map_or(Ok(()), Err)
+    }
+}
+
+/// Returns all hosts as parties of a test of some of them.
+fn parties(
+    cx: &Context<MkeDomain>,
+    hosts: &Hosts,
+    tested: &BTreeSet<HostId>,
+) -> Result<Vec<Party>, Failure> {
+    let parties = hosts.facts().map(|(id, facts)| {
+        let party = Party::new(&cx.shared, id, facts)?;
+        Ok(match tested.contains(&id) {
+            true => party,
+            false => party.map(Party::dialling_only),
+        })
+    });
+    let parties: Result<Vec<Option<Party>>, Failure> = parties.collect();
+    parties.map(|parties| parties.into_iter().flatten().collect())
+}
+
+/// Tests hosts with closed ports again for a while, and returns what is closed at last.
+async fn stays_closed(
+    cx: &Context<MkeDomain>,
+    leader: HostId,
+    hosts: &Hosts,
+    closed: Vec<Closed>,
+) -> Vec<Closed> {
+    if closed.is_empty() {
+        return closed;
+    }
+    let left = Mutex::new(closed);
+    let lock = || left.lock().unwrap_or_else(PoisonError::into_inner);
+    let end = Instant::now() + AGAIN;
+    let look = || async {
+        let tested: BTreeSet<HostId> = lock().iter().map(|closed| closed.host).collect();
+        let found = test(&cx.shared, parties(cx, hosts, &tested)?).await;
+        let closed: Vec<Closed> = found.closed.into_iter().filter(|it| it.is_vital).collect();
+        let first = closed.first().map(|closed| {
+            let failure = closed.failure.clone();
+            failure.on_host(cx.roster.name(closed.host)).to_string()
+        });
+        *lock() = closed;
+        let first = first.filter(|_| Instant::now() < end);
+        Ok(first.map_or(Look::Done(()), Look::NotYet))
+    };
+    // What is closed is told, not that the time is over.
+    let _ = cx
+        .wait_until(leader, "open ports", Polling::until(LIMIT), look)
+        .await;
+    left.into_inner().unwrap_or_else(PoisonError::into_inner)
+}

@@ -1,0 +1,35 @@
+//! Removes this run's registry login from a host, whatever the end of the run.
+
+use async_trait::async_trait;
+use phase::{Closing, Context, Failure, HostId, HostState};
+
+use crate::run::domain::MkeDomain;
+use crate::run::failure::explain;
+
+/// Removes the login of this run.
+pub struct CloseConnection;
+
+#[async_trait]
+impl Closing<MkeDomain> for CloseConnection {
+    fn id(&self) -> &'static str {
+        "close-connection"
+    }
+
+    async fn close(
+        &self,
+        cx: &Context<MkeDomain>,
+        id: HostId,
+        state: &HostState<MkeDomain>,
+    ) -> Result<(), Failure> {
+        if !state.notes.logged_in {
+            return Ok(());
+        }
+        let command = state.facts.platform()?.log_out(&cx.shared.run_id);
+        cx.shared
+            .host(id)?
+            .run(command)
+            .await
+            .map(drop)
+            .map_err(|error| explain("the registry login could not be removed", &error))
+    }
+}

@@ -1,0 +1,42 @@
+//! Opens the connection to a host.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use phase::{Context, Failure, HostId, Observe};
+
+use crate::facts::Facts;
+use crate::run::connect::Connecting;
+use crate::run::domain::MkeDomain;
+
+/// Opens connections.
+pub struct Connect(pub Arc<Connecting>);
+
+#[async_trait]
+impl Observe<MkeDomain> for Connect {
+    fn id(&self) -> &'static str {
+        "connect"
+    }
+
+    fn title(&self) -> &'static str {
+        "Connect to hosts"
+    }
+
+    fn is_needed(&self, shared: &crate::run::Shared, id: HostId, _: &Facts) -> bool {
+        shared.host(id).is_err()
+    }
+
+    async fn observe(
+        &self,
+        cx: &Context<MkeDomain>,
+        id: HostId,
+        _facts: &mut Facts,
+    ) -> Result<(), Failure> {
+        let host = self
+            .0
+            .open(id, cx.shared.name(id), cx.shared.host_config(id))
+            .await?;
+        cx.shared.connected(id, host);
+        Ok(())
+    }
+}

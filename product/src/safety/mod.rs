@@ -1,0 +1,240 @@
+//! The safety rules of an MKE cluster. The phase manager applies them to every step.
+//!
+//! | rule | meaning |
+//! |---|---|
+//! | identity | A run that found a swarm never creates one, and a node keeps its id. |
+//! | swarm majority | A majority of the swarm's managers remains without the target of a step. |
+//! | MSR majority | The same for the replicas of MSR. |
+//! | data | Only a step that declares a loss removes a replica or the engine's data. |
+//! | consent to losses | A protected cluster, and one with another name, loses nothing. |
+
+mod quorum;
+
+use config::Role;
+use phase::{AnyStep, Disruption, Hazard, HostId, Known, LossKind, Target, Verdict};
+
+use crate::facts::{EngineState, Facts};
+use crate::run::Hosts;
+use crate::safety::quorum::Quorum;
+use crate::swarm::cluster_name;
+use crate::swarm::unlisted_nodes::presumed_node;
+
+/// Returns the hosts that know whether the groups which a step disturbs keep their majority.
+pub(crate) fn witnesses(step: &AnyStep, hosts: &Hosts) -> Vec<HostId> {
+    if step.disruption < Disruption::Restart || step.loses(LossKind::Cluster) {
+        return Vec::new();
+    }
+    if joins_installer(step, hosts) {
+        return Vec::new();
+    }
+    let (shared, cluster) = (&hosts.shared, &hosts.cluster);
+    let (has_manager, has_replica) = match &step.target {
+        Target::Node(id) => match cluster.nodes.get(id) {
+            Some(node) => (node.role == "manager", false),
+            None => (false, true),
+        },
+        Target::Host | Target::Cluster => {
+            let each = disturbed(step).filter_map(|id| Some((id, hosts.facts_of(id)?)));
+            let (mut has_manager, mut has_replica) = (false, false);
+            for (id, facts) in each {
+                has_manager |= may_run_manager(hosts, facts);
+                has_replica |= facts.engine_runs() && facts.has_replica()
+                    || facts.is_hanging() && shared.role(id) == Role::Msr;
+            }
+            (has_manager, has_replica)
+        }
+    };
+    let mut witnesses = Vec::new();
+    if has_manager {
+        witnesses.extend(shared.managers());
+    }
+    if has_replica && !step.loses(LossKind::Registry) {
+        witnesses.extend(shared.registries());
+        witnesses.extend(&cluster.workers_with_replica);
+    }
+    witnesses
+}
+
+/// Returns whether a host may count towards the majority. Starting a stopped engine takes nothing away, but one that
+/// hangs can still vote.
+fn may_run_manager(hosts: &Hosts, facts: &Facts) -> bool {
+    match facts.is_hanging() {
+        true => presumed_node(hosts, facts).is_some_and(|node| node.role == "manager"),
+        false => facts.engine_runs() && (facts.swarm.is_manager || facts.is_returning()),
+    }
+}
+
+/// Returns whether a step only follows the vendor's tool, which an interrupted run has left running. The tool is already
+/// restarting the members, so waiting until all are up would protect nothing.
+fn joins_installer(step: &AnyStep, hosts: &Hosts) -> bool {
+    let installer = || hosts.facts_of(step.host)?.installers.get(step.joins?);
+    installer().is_some_and(|installer| installer.running)
+}
+
+fn disturbed(step: &AnyStep) -> impl Iterator<Item = HostId> {
+    step.also.iter().copied().chain([step.host])
+}
+
+/// Judges whether a step may run now; see [`phase::Domain::hazard`].
+pub(crate) fn hazard(step: &AnyStep, start: &Hosts, witnesses: &Hosts) -> Verdict {
+    check_losses(step, start)?;
+    if witnesses.is_empty() {
+        return Ok(None);
+    }
+    for (id, now) in witnesses.facts() {
+        let checked = start
+            .facts_of(id)
+            .map(|was| check_identity(start, was, now));
+        checked.transpose().map_err(|hazard| Hazard {
+            reason: format!("{}: {}", start.shared.name(id), hazard.reason),
+            ..hazard
+        })?;
+    }
+    let mut outage = None;
+    for quorum in [Quorum::of_swarm, Quorum::of_msr] {
+        let (now, at_start) = (quorum(start, witnesses), quorum(start, start));
+        match &step.target {
+            Target::Node(id) => now.without_member(id)?,
+            Target::Host | Target::Cluster => {
+                for host in disturbed(step) {
+                    outage = now.during_restart(host, at_start.size())?.or(outage);
+                }
+            }
+        }
+    }
+    Ok(outage)
+}
+
+/// Returns the sizes of the groups that need a majority.
+pub(crate) fn sizes(hosts: &Hosts) -> Vec<(&'static str, usize)> {
+    vec![
+        ("managers", Quorum::of_swarm(hosts, hosts).size()),
+        ("MSR replicas", Quorum::of_msr(hosts, hosts).size()),
+    ]
+}
+
+/// Refuses every loss in a cluster that is protected, or that the configuration may not be meant for.
+fn check_losses(step: &AnyStep, start: &Hosts) -> Result<(), Hazard> {
+    let Some(loss) = step.losses.first() else {
+        return Ok(());
+    };
+    if start.shared.config.cluster.protect {
+        return Err(Hazard::new(
+            format!(
+                "`spec.cluster.protect` is set, and this would destroy {}",
+                loss.what
+            ),
+            "check the configuration; if the loss is intended, set `spec.cluster.protect: false` for one run",
+        ));
+    }
+    match cluster_name::mismatch(start) {
+        Some((reason, hint)) => Err(Hazard::new(reason, hint)),
+        None => Ok(()),
+    }
+}
+
+/// Returns what a host loses without a step that declares it; see [`phase::Domain::check_transition`].
+pub(crate) fn check_transition(
+    step: Option<&AnyStep>,
+    start: &Hosts,
+    before: &Facts,
+    after: &Facts,
+) -> Result<(), Hazard> {
+    let declares = |kind| step.is_some_and(|step| step.loses(kind));
+    if let Some(step) = step {
+        check_restart(step, start, before, after)?;
+    }
+    if !declares(LossKind::Cluster) {
+        check_identity(start, before, after)?;
+    }
+    check_earlier_registry(start, before, after)?;
+    let lost_replica = before.replica_id().filter(|id| {
+        // An engine that does not answer says nothing about its containers.
+        after.msr.is_some() && after.replica_id() != Some(id)
+    });
+    if let Some(id) = lost_replica
+        && !declares(LossKind::Registry)
+        && !declares(LossKind::Data)
+    {
+        return Err(undeclared(format!("the replica {id} of MSR")));
+    }
+    let had_data = before.has_engine_data == Known::Is(true);
+    if had_data && after.has_engine_data != Known::Is(true) && !declares(LossKind::Data) {
+        return Err(undeclared("the data of its engine".to_owned()));
+    }
+    Ok(())
+}
+
+/// Checks that a new engine has not started a replica that was left in its data: it would pass for the planned registry.
+fn check_earlier_registry(start: &Hosts, before: &Facts, after: &Facts) -> Result<(), Hazard> {
+    let is_new = before.engine.state == EngineState::Absent && !after.swarm.is_member();
+    let Some(id) = after.replica_id().filter(|_| is_new) else {
+        return Ok(());
+    };
+    if start.shared.registries().is_empty() || start.facts().any(|(_, facts)| facts.has_replica()) {
+        return Ok(());
+    }
+    Err(Hazard::new(
+        format!("the new engine has started the replica {id} of an earlier MSR"),
+        "check the address of the host. To delete that registry with its images, remove what `docker ps -a --filter \
+         name=dtr-` and `docker volume ls --filter name=dtr-` list on the host, then run again",
+    ))
+}
+
+fn undeclared(what: String) -> Hazard {
+    Hazard::new(
+        format!("the host loses {what}, which the plan does not declare"),
+        "see `docker info` and `docker volume ls` on the host before you run anything else",
+    )
+}
+
+/// Judges a step that is predicted to restart the running engine of a node.
+fn check_restart(
+    step: &AnyStep,
+    start: &Hosts,
+    before: &Facts,
+    after: &Facts,
+) -> Result<(), Hazard> {
+    let restarts = after.engine.started == Some(Known::AfterApply)
+        && before.engine.started != after.engine.started;
+    let is_manager = may_run_manager(start, before);
+    let is_node = is_manager || before.engine_runs() && before.swarm.is_member();
+    if !restarts || !is_node {
+        return Ok(());
+    }
+    if step.disruption < Disruption::Restart {
+        return Err(Hazard::new(
+            "the step restarts the engine of a node, and does not declare it",
+            "this is a bug in launchpad; please report it",
+        ));
+    }
+    if is_manager && start.facts().any(|(_, facts)| facts.swarm.has_autolock) {
+        return Err(Hazard::new(
+            "the swarm has autolock enabled, so the manager would stay locked after its engine restarts",
+            "run `docker swarm update --autolock=false` on a manager, run again, then enable autolock again, \
+             which creates a new unlock key",
+        ));
+    }
+    Ok(())
+}
+
+/// Checks that a node keeps its id, and that a manager belongs to the swarm that the run has found.
+fn check_identity(start: &Hosts, before: &Facts, after: &Facts) -> Result<(), Hazard> {
+    const HINT: &str = "do not run `launchpad apply` again yet: check with `docker info` that the engine uses the \
+                        same data directory and storage settings as before, and restore them";
+    if let Some(node) = before.node_id().filter(|_| before.swarm.is_member()) {
+        let is_another = after.node_id().is_some_and(|id| id != node);
+        if is_another || after.swarm.state == "inactive" {
+            let reason = format!("the host is no longer node {node} of the swarm");
+            return Err(Hazard::new(reason, HINT));
+        }
+    }
+    if let (Some(found @ Known::Is(id)), Some(swarm)) =
+        (&start.cluster.swarm_id, &after.swarm.cluster_id)
+        && swarm != found
+    {
+        let reason = format!("the host manages a new swarm in place of {id}");
+        return Err(Hazard::new(reason, HINT));
+    }
+    Ok(())
+}

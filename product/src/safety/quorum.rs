@@ -1,0 +1,232 @@
+//! Groups that work only while most of their members do: the managers of the swarm, and the replicas of MSR.
+
+use std::collections::BTreeMap;
+
+use phase::{Hazard, HostId, Known, Verdict};
+
+use crate::facts::Facts;
+use crate::run::Hosts;
+use crate::swarm::unlisted_nodes::is_of;
+
+/// The largest group that cannot keep a majority while one member restarts.
+const TOO_SMALL: usize = 2;
+
+/// The members of a group, by id: those of the cluster, whether or not the configuration lists their hosts.
+pub(super) struct Quorum {
+    kind: &'static Kind,
+    members: BTreeMap<String, Member>,
+}
+
+/// The words for a group.
+struct Kind {
+    member: &'static str,
+    members: &'static str,
+    service: &'static str,
+    /// How a member that is lost permanently is removed.
+    removal: &'static str,
+}
+
+const SWARM: Kind = Kind {
+    member: "manager",
+    members: "managers",
+    service: "the cluster's API",
+    removal: "replace its host in `spec.hosts`, set `spec.cluster.prune: true`, and run without `--only`: this \
+              removes its node",
+};
+
+const MSR: Kind = Kind {
+    member: "MSR replica",
+    members: "MSR replicas",
+    service: "the registry",
+    removal: "replace its host in `spec.hosts`, which removes its replica",
+};
+
+struct Member {
+    name: String,
+    host: Option<HostId>,
+    is_up: bool,
+}
+
+impl Quorum {
+    /// Returns the managers as the hosts in `now` know them. A host of `start` that `now` lacks is down.
+    pub(super) fn of_swarm(start: &Hosts, now: &Hosts) -> Self {
+        let shared = &start.shared;
+        let views = now.facts().filter(|(_, facts)| !facts.nodes.is_empty());
+        let view = views.max_by_key(|(_, facts)| facts.swarm.is_leader);
+        let nodes = view.into_iter().flat_map(|(_, facts)| &facts.nodes);
+        let managers = nodes.filter(|(_, node)| node.role == "manager");
+        let hanging = start.facts().filter(|(_, facts)| facts.is_hanging());
+        let hanging: Vec<_> = hanging.collect();
+        let mut members: BTreeMap<String, Member> = managers
+            .map(|(id, node)| {
+                let host = hanging.iter().find(|(_, facts)| is_of(facts, id, node));
+                let member = Member {
+                    name: node.hostname.clone(),
+                    host: host.map(|(host, _)| *host),
+                    is_up: !node.is_down(),
+                };
+                (id.clone(), member)
+            })
+            .collect();
+        for host in shared.managers() {
+            let answer = now.facts_of(host);
+            let in_swarm = |facts: &&Facts| facts.swarm.node_id.is_some();
+            let known = match answer.filter(|facts| !facts.is_silent()) {
+                Some(facts) => Some(facts).filter(in_swarm),
+                None => start.facts_of(host).filter(in_swarm),
+            };
+            let Some(known) = known else {
+                continue;
+            };
+            let name = shared.name(host).to_owned();
+            let node = known.node_id().and_then(|id| view?.1.nodes.get(id));
+            // The raft may not have noticed yet that an engine has stopped. The state of a node lags even more.
+            let is_reachable =
+                node.is_some_and(|node| node.reachability.as_deref() == Some("reachable"));
+            let is_active =
+                answer.is_some_and(|facts| facts.engine_runs() && facts.swarm.state == "active");
+            let will_join = known.swarm.node_id == Some(Known::AfterApply);
+            let id = known.node_id().map_or_else(|| name.clone(), str::to_owned);
+            let member = Member {
+                name,
+                host: Some(host),
+                is_up: will_join || (is_reachable && is_active),
+            };
+            members.insert(id, member);
+        }
+        let kind = &SWARM;
+        Self { kind, members }
+    }
+
+    /// Returns the replicas as the hosts in `now` know them. A replica is up only if nothing reports it as down.
+    pub(super) fn of_msr(start: &Hosts, now: &Hosts) -> Self {
+        let shared = &start.shared;
+        let mut members: BTreeMap<String, Member> = BTreeMap::new();
+        for (id, is_up) in now.facts().flat_map(|(_, facts)| &facts.msr_members) {
+            let member = members.entry(id.clone()).or_insert_with(|| Member {
+                name: id.clone(),
+                host: None,
+                is_up: true,
+            });
+            member.is_up &= is_up;
+        }
+        // Without a login, replicas do not list each other: then the hosts are counted.
+        let is_listed = !members.is_empty();
+        let workers = start.cluster.workers_with_replica.iter().copied();
+        for host in shared.registries().into_iter().chain(workers) {
+            let answer = now.facts_of(host).filter(|facts| facts.msr.is_some());
+            if answer.is_some_and(|facts| !facts.has_replica()) {
+                continue;
+            }
+            let name = shared.name(host).to_owned();
+            let id = answer.or(start.facts_of(host)).and_then(Facts::replica_id);
+            if let Some(member) = id.and_then(|id| members.get_mut(id)) {
+                member.is_up &= answer.is_some_and(|facts| facts.msr_trouble.is_none());
+                (member.name, member.host) = (name, Some(host));
+                continue;
+            }
+            let msr = answer.and_then(|facts| facts.msr.as_ref());
+            let will_join = msr.is_some_and(|msr| msr.replica == Some(Known::AfterApply));
+            if will_join || !is_listed {
+                let member = Member {
+                    name: name.clone(),
+                    host: Some(host),
+                    is_up: will_join || msr.is_some_and(|msr| msr.ping == Some(200)),
+                };
+                members.insert(name, member);
+            }
+        }
+        // An engine that hangs does not name its replica: assume that it has one of those that are up.
+        for host in shared.registries() {
+            let is_mapped = members.values().any(|member| member.host == Some(host));
+            if is_mapped || !start.facts_of(host).is_some_and(Facts::is_hanging) {
+                continue;
+            }
+            let unmapped = members.values_mut().filter(|member| member.host.is_none());
+            if let Some(member) = unmapped.max_by_key(|member| member.is_up) {
+                member.host = Some(host);
+            }
+        }
+        let kind = &MSR;
+        Self { kind, members }
+    }
+
+    /// Returns the number of members.
+    pub(super) fn size(&self) -> usize {
+        self.members.len()
+    }
+
+    /// Judges the removal of a member. It counts against the membership after it.
+    pub(super) fn without_member(&self, id: &str) -> Result<(), Hazard> {
+        if !self.members.contains_key(id) {
+            return Ok(());
+        }
+        let (up, size) = (self.up_except(id), self.size() - 1);
+        match up > size / 2 {
+            true => Ok(()),
+            false => Err(self.hazard(id, up, size)),
+        }
+    }
+
+    /// Judges the restart of a host in a group that had `size_at_start` members when the run began.
+    pub(super) fn during_restart(&self, host: HostId, size_at_start: usize) -> Verdict {
+        let mut members = self.members.iter();
+        let Some((id, _)) = members.find(|(_, member)| member.host == Some(host)) else {
+            return Ok(None);
+        };
+        let (up, size) = (self.up_except(id), self.size());
+        if up > size / 2 {
+            return Ok(None);
+        }
+        if size_at_start > TOO_SMALL || up + 1 < size {
+            return Err(self.hazard(id, up, size));
+        }
+        let Kind {
+            member,
+            members,
+            service,
+            ..
+        } = self.kind;
+        Ok(Some(match size {
+            1 => format!("{service} is unavailable while the only {member} restarts"),
+            _ => format!("{service} is unavailable while one of the {size} {members} restarts"),
+        }))
+    }
+
+    fn up_except(&self, id: &str) -> usize {
+        let others = self.members.iter().filter(|(other, _)| *other != id);
+        others.filter(|(_, member)| member.is_up).count()
+    }
+
+    fn hazard(&self, target: &str, up: usize, size: usize) -> Hazard {
+        let Kind {
+            member,
+            members,
+            removal,
+            ..
+        } = self.kind;
+        let others = self.members.iter().filter(|(id, _)| *id != target);
+        let down = others.filter(|(_, member)| !member.is_up);
+        let down: Vec<&str> = down.map(|(_, member)| member.name.as_str()).collect();
+        let needed = size / 2 + 1;
+        let reason = format!(
+            "only {up} of {size} {members} would be available, and a quorum needs {needed}"
+        );
+        if down.is_empty() {
+            let hint = format!(
+                "first apply only the change of the {members}, with the installed versions and settings, then \
+                 apply the rest"
+            );
+            return Hazard::new(
+                format!("{reason}, because this run removes {members} first"),
+                hint,
+            );
+        }
+        Hazard::new(
+            format!("{reason} (down: {})", down.join(", ")),
+            format!(
+                "start the {member} that is down, then run again. If it is lost permanently, {removal}"
+            ),
+        )
+    }
+}

@@ -1,0 +1,64 @@
+//! Collects what hosts show of themselves, for a support bundle.
+
+use async_trait::async_trait;
+use configurer::diagnostics::{Part, Parts};
+use phase::failure::chain;
+use phase::{ConcurrencyClass, Context, Failure, HostId, Observe};
+
+use crate::facts::Facts;
+use crate::run::MkeDomain;
+use crate::support_bundle::directory_of;
+
+/// Collects logs.
+pub struct CollectLogs;
+
+#[async_trait]
+impl Observe<MkeDomain> for CollectLogs {
+    fn id(&self) -> &'static str {
+        "collect-logs"
+    }
+
+    fn title(&self) -> &'static str {
+        "Collect logs"
+    }
+
+    fn class(&self) -> ConcurrencyClass {
+        ConcurrencyClass::Look
+    }
+
+    async fn observe(
+        &self,
+        cx: &Context<MkeDomain>,
+        id: HostId,
+        facts: &mut Facts,
+    ) -> Result<(), Failure> {
+        let Some(bundle) = &cx.shared.inputs.support else {
+            return Ok(());
+        };
+        let directory = directory_of(cx.roster.name(id));
+        let mark = format!("launchpad-{}", cx.shared.run_id);
+        let command = match facts.platform() {
+            Ok(platform) => platform.show_state(&mark, bundle.lines),
+            Err(failure) => {
+                bundle.lacks(&directory, &failure.to_string());
+                return Ok(());
+            }
+        };
+        let keep = |part: Option<Part>| {
+            if let Some(Part { name, text }) = part {
+                bundle.add(&format!("{directory}/{name}"), text.as_bytes());
+            }
+        };
+        let mut parts = Parts::default();
+        let mut take = |line: &str| keep(parts.take(&mark, line));
+        let ended = cx.shared.host(id)?.stream(command, &mut take).await;
+        keep(parts.end());
+        // What is missing here is no reason to leave out what the others have.
+        match ended {
+            Ok(ended) if ended.status.success() => {}
+            Ok(ended) => bundle.lacks(&directory, &format!("cut off: {}", ended.status)),
+            Err(error) => bundle.lacks(&directory, &format!("cut off: {}", chain(&error))),
+        }
+        Ok(())
+    }
+}

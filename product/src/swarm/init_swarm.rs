@@ -1,0 +1,135 @@
+//! Makes the swarm on the first manager, where there is none.
+
+use std::fmt;
+
+use async_trait::async_trait;
+use phase::{Cleanup, Context, Disruption, Domain as _, Failure, Known, Phase, Plan, Scope, Step};
+use serde::Serialize;
+
+use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
+use crate::swarm;
+
+/// Makes the swarm.
+pub struct InitSwarm;
+
+/// Make a swarm, led by this host.
+#[derive(Debug, Serialize)]
+pub struct InitSwarmOnLeader {
+    /// The address by which the host is known in the swarm, with its port.
+    pub advertise: String,
+    /// The user's flags.
+    pub flags: Vec<String>,
+    /// The address pool of its networks, where the default one has the addresses of pods.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pool: Option<String>,
+    /// The user's commands that follow; each is what comes after `docker`.
+    pub then: Vec<String>,
+}
+
+impl fmt::Display for InitSwarmOnLeader {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "create a swarm on {}", self.advertise)?;
+        match &self.pool {
+            Some(pool) => write!(
+                f,
+                " with the address pool {pool}, beside the network of pods"
+            ),
+            None => Ok(()),
+        }
+    }
+}
+
+#[async_trait]
+impl Phase<MkeDomain> for InitSwarm {
+    type Change = InitSwarmOnLeader;
+
+    fn id(&self) -> &'static str {
+        "init-swarm"
+    }
+
+    fn title(&self) -> &'static str {
+        "Initialize the swarm"
+    }
+
+    fn scope(&self, _: &Shared, cluster: &Cluster) -> Scope {
+        Scope::Together(cluster.leader.into_iter().collect())
+    }
+
+    fn plan(&self, hosts: &Hosts) -> Plan<InitSwarmOnLeader> {
+        if hosts.cluster.has_swarm() {
+            return Plan::skip("the swarm exists already");
+        }
+        let reason = "there is no manager that can say whether there is a swarm";
+        Plan::for_each(hosts, reason, |leader, host| {
+            // Its engine was down, and is asked when it has been started.
+            if host.facts.swarm.state.is_empty() {
+                return None;
+            }
+            let mcr = &hosts.shared.config.mcr;
+            let change = InitSwarmOnLeader {
+                advertise: hosts.shared.swarm_address(leader, &host.facts),
+                flags: mcr.swarm_install_flags.shell_words(),
+                pool: swarm::pool_beside_pods(hosts),
+                then: mcr.swarm_update_commands.clone(),
+            };
+            let why = "no manager is in a swarm";
+            let step = Step::new(leader, change, why, Disruption::Live);
+            Some(step.on_failure(Cleanup::Remove("dissolve the new swarm")))
+        })
+    }
+
+    fn predict(&self, step: &Step<&InitSwarmOnLeader>, hosts: &mut Hosts) {
+        let host = &mut hosts[step.host];
+        host.notes.mke_disturbed = true;
+        host.facts.swarm.state = "active".to_owned();
+        host.facts.swarm.is_manager = true;
+        host.facts.swarm.node_id = Some(Known::AfterApply);
+        host.facts.swarm.cluster_id = Some(Known::AfterApply);
+    }
+
+    fn changes(&self) -> Option<Aspect> {
+        Some(Aspect::Membership)
+    }
+
+    async fn run(
+        &self,
+        cx: &Context<MkeDomain>,
+        step: &Step<&InitSwarmOnLeader>,
+        hosts: &mut Hosts,
+    ) -> Result<(), Failure> {
+        let manager = cx.shared.manager(step.host)?;
+        let change = step.change;
+        // There is one already where the connection was lost after it was made.
+        if !hosts[step.host].facts.swarm.is_member() {
+            let pool = change.pool.iter();
+            let pool = pool.map(|pool| format!("--default-addr-pool={pool}"));
+            let flags: Vec<String> = change.flags.iter().cloned().chain(pool).collect();
+            cx.shared.image_sharing.leave(step.host).await;
+            swarm::init(&manager, &change.advertise, &flags).await?;
+        }
+        for text in &change.then {
+            swarm::run_users(&manager, text).await?;
+        }
+        Ok(())
+    }
+
+    /// Takes the swarm back where the user's commands failed: the next run would find one, and
+    /// never run the rest of them.
+    async fn clean_up(
+        &self,
+        cx: &Context<MkeDomain>,
+        step: &Step<&InitSwarmOnLeader>,
+        hosts: &mut Hosts,
+    ) -> Result<bool, Failure> {
+        let facts = &mut hosts[step.host].facts;
+        let platform = facts.platform()?;
+        MkeDomain::observe(cx, step.host, Aspect::Everything, facts).await?;
+        // A host that someone has joined to a swarm since the plan is not its only node.
+        if facts.nodes.len() != 1 {
+            return Ok(false);
+        }
+        swarm::leave(cx, step.host, &*platform).await?;
+        facts.forget_swarm();
+        Ok(true)
+    }
+}

@@ -1,0 +1,189 @@
+//! Joins hosts to the swarm: managers strictly one at a time, each followed by a health gate;
+//! workers many at a time.
+
+use std::fmt;
+
+use async_trait::async_trait;
+use config::Role;
+use phase::{
+    ConcurrencyClass, Context, Disruption, Failure, Known, Phase, Plan, Rollout, Scope, Step,
+};
+use serde::Serialize;
+
+use crate::facts::Facts;
+use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
+use crate::swarm::{Invitation, health, join, join_tokens, leave};
+
+/// Joins the hosts with one role.
+pub struct JoinSwarm(pub Role);
+
+/// Join the swarm.
+#[derive(Debug, Serialize)]
+pub struct Join {
+    /// The address by which the host is known in the swarm, with its port.
+    pub advertise: String,
+    /// Whether it joins as a manager.
+    #[serde(skip)]
+    pub as_manager: bool,
+    /// Whether an earlier attempt has to be given up first.
+    #[serde(skip)]
+    pub gives_up: bool,
+}
+
+impl fmt::Display for Join {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.as_manager {
+            return write!(f, "join the swarm as a manager, at {}", self.advertise);
+        }
+        // Nothing listens on the port of a worker.
+        let address = self.advertise.rsplit_once(':');
+        let address = address.map_or(self.advertise.as_str(), |(address, _port)| address);
+        write!(f, "join the swarm as a worker, with the address {address}")
+    }
+}
+
+/// Returns whether the engine of a host tries to join a swarm since an earlier run, and has not come
+/// to be a node. A node that comes back to its swarm has an id.
+fn is_stuck(facts: &Facts) -> bool {
+    facts.swarm.state == "pending" && facts.swarm.node_id.is_none()
+}
+
+#[async_trait]
+impl Phase<MkeDomain> for JoinSwarm {
+    type Change = Join;
+
+    fn id(&self) -> &'static str {
+        match self.0 {
+            Role::Manager => "join-managers",
+            Role::Worker | Role::Msr => "join-workers",
+        }
+    }
+
+    fn title(&self) -> &'static str {
+        match self.0 {
+            Role::Manager => "Join managers",
+            Role::Worker | Role::Msr => "Join workers",
+        }
+    }
+
+    fn scope(&self, shared: &Shared, _: &Cluster) -> Scope {
+        match self.0 {
+            Role::Manager => Scope::Together(shared.managers()),
+            Role::Worker | Role::Msr => Scope::EachHost(Rollout {
+                hosts: Some(shared.workers()),
+                class: ConcurrencyClass::Swarm,
+                ..Rollout::default()
+            }),
+        }
+    }
+
+    fn plan(&self, hosts: &Hosts) -> Plan<Join> {
+        let as_manager = match self.0 {
+            Role::Manager => true,
+            Role::Worker | Role::Msr => false,
+        };
+        Plan::for_each(hosts, "every host is in the swarm", |id, host| {
+            let is_stuck = is_stuck(&host.facts);
+            let change = Join {
+                advertise: hosts.shared.swarm_address(id, &host.facts),
+                as_manager,
+                gives_up: is_stuck,
+            };
+            let why = match is_stuck {
+                true => "an earlier attempt to join has not ended",
+                false => "the host is not in the swarm",
+            };
+            // An engine that was down is asked when it has been started.
+            let is_known = !host.facts.swarm.state.is_empty();
+            let joins = is_stuck || (is_known && !host.facts.swarm.is_member());
+            joins.then(|| Step::new(id, change, why, Disruption::Live))
+        })
+    }
+
+    fn predict(&self, step: &Step<&Join>, hosts: &mut Hosts) {
+        let swarm_id = hosts.cluster.swarm_id.clone();
+        let host = &mut hosts[step.host];
+        host.facts.swarm.state = "active".to_owned();
+        host.facts.swarm.node_id = Some(Known::AfterApply);
+        if step.change.as_manager {
+            host.notes.mke_disturbed = true;
+            host.facts.swarm.is_manager = true;
+            host.facts.swarm.cluster_id = swarm_id;
+        }
+    }
+
+    fn changes(&self) -> Option<Aspect> {
+        Some(Aspect::Membership)
+    }
+
+    async fn run(
+        &self,
+        cx: &Context<MkeDomain>,
+        step: &Step<&Join>,
+        hosts: &mut Hosts,
+    ) -> Result<(), Failure> {
+        let cluster = &hosts.cluster;
+        let no_swarm = || Failure::new("there is no swarm to join");
+        let tokens = join_tokens(cx, cluster.leader.ok_or_else(no_swarm)?).await?;
+        let leader = cluster.join_address.as_deref().unwrap_or_default();
+        let Join {
+            advertise,
+            as_manager,
+            gives_up,
+        } = step.change;
+        let platform = hosts[step.host].facts.platform()?;
+        // Read again after a lost connection: what is active by now has joined in this run.
+        if *gives_up && is_stuck(&hosts[step.host].facts) {
+            leave(cx, step.host, &*platform).await?;
+        }
+        let token = match as_manager {
+            true => &tokens.manager,
+            false => &tokens.worker,
+        };
+        let invitation = Invitation {
+            token,
+            advertise,
+            leader,
+        };
+        cx.shared.image_sharing.leave(step.host).await;
+        join(cx, step.host, &*platform, invitation).await?;
+        match as_manager {
+            true => health::gate_after_join(cx, step.host, hosts).await,
+            false => Ok(()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_managers_are_joined_at_a_port() {
+        for (advertise, as_manager, text) in [
+            (
+                "10.0.0.11:2377",
+                true,
+                "join the swarm as a manager, at 10.0.0.11:2377",
+            ),
+            (
+                "10.0.0.21:2377",
+                false,
+                "join the swarm as a worker, with the address 10.0.0.21",
+            ),
+            (
+                "[fd00::21]:2377",
+                false,
+                "join the swarm as a worker, with the address [fd00::21]",
+            ),
+        ] {
+            let change = Join {
+                advertise: advertise.to_owned(),
+                as_manager,
+                gives_up: false,
+            };
+
+            assert_eq!(change.to_string(), text);
+        }
+    }
+}

@@ -1,0 +1,139 @@
+//! Takes every host out of the swarm: workers first, then managers one by one, the leader last.
+
+use std::fmt;
+
+use async_trait::async_trait;
+use config::Role;
+use phase::{
+    ConcurrencyClass, Context, Disruption, Failure, LossKind, Phase, Plan, Rollout, Scope, Step,
+};
+use serde::Serialize;
+
+use crate::facts::{EngineState, Facts};
+use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
+use crate::swarm::unlisted_nodes::strangers;
+use crate::swarm::{LABEL_MSR, leave};
+
+/// Takes the hosts with one role out of the swarm; managers once the workers have left.
+pub struct LeaveSwarm(pub Role);
+
+/// Leave the swarm.
+#[derive(Debug, Serialize)]
+pub struct Leave;
+
+impl fmt::Display for Leave {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("leave the swarm")
+    }
+}
+
+/// Whether a node has to leave: also where its swarm is locked or has an error.
+fn is_in(facts: &Facts) -> bool {
+    facts.engine.state == EngineState::Running
+        && !matches!(facts.swarm.state.as_str(), "" | "inactive")
+}
+
+/// Describes the loss of the nodes that are not in the configuration, if there are any.
+fn unlisted_loss(hosts: &Hosts) -> Option<String> {
+    let unlisted = strangers(hosts);
+    let mut names: Vec<&str> = unlisted.iter().map(|node| node.hostname.as_str()).collect();
+    names.sort_unstable();
+    let nodes = match names.len() {
+        0 => return None,
+        1 => "1 node that is".to_owned(),
+        count => format!("{count} nodes that are"),
+    };
+    let names = phase::fold::some(&names);
+    let has_msr = unlisted
+        .iter()
+        .any(|node| node.labels.contains_key(LABEL_MSR));
+    let msr = if has_msr {
+        ". MSR runs there, and its images become unavailable"
+    } else {
+        ""
+    };
+    Some(format!(
+        "the membership of {nodes} not in the configuration: {names}{msr}"
+    ))
+}
+
+#[async_trait]
+impl Phase<MkeDomain> for LeaveSwarm {
+    type Change = Leave;
+
+    fn id(&self) -> &'static str {
+        match self.0 {
+            Role::Manager => "leave-swarm-as-managers",
+            Role::Worker | Role::Msr => "leave-swarm",
+        }
+    }
+
+    fn title(&self) -> &'static str {
+        match self.0 {
+            Role::Manager => "Remove managers from the swarm",
+            Role::Worker | Role::Msr => "Remove workers from the swarm",
+        }
+    }
+
+    fn scope(&self, shared: &Shared, _: &Cluster) -> Scope {
+        match self.0 {
+            // Everybody: the workers come when they have left.
+            Role::Manager => Scope::Together(shared.ids().collect()),
+            Role::Worker | Role::Msr => Scope::EachHost(Rollout {
+                hosts: Some(shared.workers()),
+                class: ConcurrencyClass::Swarm,
+                ..Rollout::default()
+            }),
+        }
+    }
+
+    fn plan(&self, hosts: &Hosts) -> Plan<Leave> {
+        let leaves = |facts: &Facts| {
+            // What manages the swarm leaves last, whatever its role is in the configuration.
+            is_in(facts) && (self.0 == Role::Manager || !facts.swarm.is_manager)
+        };
+        let unlisted = (self.0 == Role::Manager)
+            .then(|| unlisted_loss(hosts))
+            .flatten();
+        let step = |id| {
+            let step = Step::new(id, Leave, "the cluster is reset", Disruption::Destroy);
+            let step = step.losing(
+                LossKind::Cluster,
+                "the swarm, with its services, configs and secrets",
+            );
+            unlisted
+                .iter()
+                .fold(step, |step, loss| step.losing(LossKind::Cluster, loss))
+        };
+        let mut steps: Vec<Step<Leave>> = hosts
+            .facts()
+            .filter(|(_, facts)| leaves(facts))
+            .map(|(id, _)| step(id))
+            .collect();
+        steps.sort_by_key(|step| Some(step.host) == hosts.cluster.leader);
+        Plan::steps_or_skip(steps, "no host is in a swarm")
+    }
+
+    fn predict(&self, step: &Step<&Leave>, hosts: &mut Hosts) {
+        // Without its swarm nothing tells of them any more.
+        let lost = strangers(hosts).into_iter();
+        let lost = lost.filter(|node| node.state != "down");
+        let lost = lost.map(|node| format!("`{}` ({})", node.hostname, node.address));
+        hosts[step.host].notes.lost_nodes = lost.collect();
+        hosts[step.host].facts.forget_swarm();
+    }
+
+    fn changes(&self) -> Option<Aspect> {
+        Some(Aspect::Membership)
+    }
+
+    async fn run(
+        &self,
+        cx: &Context<MkeDomain>,
+        step: &Step<&Leave>,
+        hosts: &mut Hosts,
+    ) -> Result<(), Failure> {
+        let platform = hosts[step.host].facts.platform()?;
+        leave(cx, step.host, &*platform).await
+    }
+}

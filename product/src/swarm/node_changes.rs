@@ -1,0 +1,307 @@
+//! Changes of nodes. Those that are made at the same time go to the leader in one command: where 30
+//! nodes are labelled, 30 starts of the docker command cost a busy manager half a minute.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::mem;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use phase::Failure;
+use rig::{Command, Effect};
+use serde::Deserialize;
+use serde_json::{Map, Value};
+use tokio::sync::oneshot;
+
+use crate::run::failure::explain;
+use crate::run::linux_host::LinuxHost;
+
+/// $1.. ids of nodes. Prints an object for each.
+const READ: &str = include_str!("scripts/read_nodes.sh");
+
+/// Changes the nodes of stdin, and prints how that went.
+const UPDATE: &str = include_str!("scripts/update_nodes.sh");
+
+const FAILED: &str = "cannot change the node";
+
+/// Label of a node that launchpad has taken out of service, and lets come back.
+pub(crate) const LABEL_DRAINED: &str = "com.mirantis.launchpad.drained";
+
+/// Label of workers that keep their release of MKE while the managers are upgraded.
+pub(crate) const LABEL_HELD: &str = "com.docker.ucp.upgrade-hold";
+
+/// A change of what the swarm knows of a node. Everything else stays as it is.
+#[derive(Debug, Clone)]
+pub(crate) enum Change {
+    /// Sets labels.
+    Label(BTreeMap<String, String>),
+    /// Takes the node out of service and marks it, at once. One that an administrator has drained
+    /// gets no mark.
+    Drain,
+    /// Marks a node that is to lose its pods only, unless an administrator has taken it out of service.
+    Mark,
+    /// Lets a marked node take work again, and takes the mark away.
+    Return,
+    /// Lets MKE upgrade a worker that was held back.
+    Release,
+    /// Makes a worker of a manager.
+    Demote,
+}
+
+impl Change {
+    /// Makes the change in what a manager has told of a node; returns whether there was one to make.
+    fn make(&self, spec: &mut Map<String, Value>) -> bool {
+        let before = spec.clone();
+        let labels = spec.entry("Labels").or_insert(Value::Null);
+        if !labels.is_object() {
+            *labels = Value::Object(Map::new());
+        }
+        let is_marked = labels.get(LABEL_DRAINED).is_some();
+        match self {
+            Self::Label(wanted) => {
+                for (key, value) in wanted {
+                    labels[key] = Value::from(value.as_str());
+                }
+            }
+            Self::Drain if before.get("Availability") == Some(&Value::from("active")) => {
+                labels[LABEL_DRAINED] = Value::from("true");
+                spec.insert("Availability".to_owned(), Value::from("drain"));
+            }
+            Self::Mark if before.get("Availability") == Some(&Value::from("active")) => {
+                labels[LABEL_DRAINED] = Value::from("true");
+            }
+            Self::Release => {
+                labels
+                    .as_object_mut()
+                    .map(|labels| labels.remove(LABEL_HELD));
+            }
+            Self::Return if is_marked => {
+                labels
+                    .as_object_mut()
+                    .map(|labels| labels.remove(LABEL_DRAINED));
+                spec.insert("Availability".to_owned(), Value::from("active"));
+            }
+            Self::Demote => {
+                spec.insert("Role".to_owned(), Value::from("worker"));
+            }
+            Self::Drain | Self::Mark | Self::Return => return false,
+        }
+        *spec != before
+    }
+}
+
+/// Nodes that are to be changed.
+#[derive(Default)]
+pub(crate) struct NodeQueue {
+    jobs: Mutex<Vec<Job>>,
+    /// Held while a batch is sent.
+    turn: tokio::sync::Mutex<()>,
+}
+
+struct Job {
+    node: String,
+    change: Change,
+    answer: oneshot::Sender<Result<(), Failure>>,
+}
+
+/// A node, as `GET /nodes/{id}` tells of it.
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Node {
+    #[serde(rename = "ID")]
+    id: String,
+    version: Version,
+    /// All that can be set; sent back whole.
+    spec: Map<String, Value>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Version {
+    index: u64,
+}
+
+impl NodeQueue {
+    /// Queues a change, and sends the queue unless another host is already sending it.
+    pub(crate) async fn change(
+        &self,
+        leader: &LinuxHost,
+        node: &str,
+        change: &Change,
+    ) -> Result<(), Failure> {
+        loop {
+            let (answer, mut answered) = oneshot::channel();
+            self.jobs().push(Job {
+                node: node.to_owned(),
+                change: change.clone(),
+                answer,
+            });
+            let answer = tokio::select! {
+                biased;
+                answer = &mut answered => answer,
+                _turn = self.turn.lock() => {
+                    let jobs = mem::take(&mut *self.jobs());
+                    send(leader, jobs).await;
+                    answered.await
+                }
+            };
+            // There is none where another host had sent this node, and was interrupted.
+            if let Ok(answer) = answer {
+                return answer;
+            }
+        }
+    }
+
+    fn jobs(&self) -> MutexGuard<'_, Vec<Job>> {
+        self.jobs.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Changes nodes, and sends each job its result.
+async fn send(leader: &LinuxHost, jobs: Vec<Job>) {
+    if jobs.is_empty() {
+        return;
+    }
+    let mut results = update(leader, &jobs).await;
+    for job in jobs {
+        let result = match &mut results {
+            Ok(results) => results
+                .remove(&job.node)
+                .unwrap_or_else(|| Err(refused("it ended without an answer"))),
+            Err(failure) => Err(failure.clone()),
+        };
+        // The receiver is gone if its step was interrupted.
+        let _ = job.answer.send(result);
+    }
+}
+
+/// Returns the command that prints a JSON object for each of the nodes.
+pub(crate) fn read_nodes<'a>(nodes: impl IntoIterator<Item = &'a str>, limit: Duration) -> Command {
+    Command::script(READ, Effect::Read)
+        .args(nodes)
+        .title("read nodes of the swarm")
+        .timeout(limit)
+        .docker()
+}
+
+type Results = BTreeMap<String, Result<(), Failure>>;
+
+/// Reads nodes, and writes them back as they are to be: a manager refuses those that have
+/// changed in between.
+async fn update(leader: &LinuxHost, jobs: &[Job]) -> Result<Results, Failure> {
+    let nodes = jobs.iter().map(|job| job.node.as_str());
+    // Some 20 ms each; seconds where many nodes join at the same time and disks are busy.
+    let limit = Duration::from_secs(60 + 5 * jobs.len() as u64);
+    let read = leader.run(read_nodes(nodes, limit)).await;
+    let read = read.map_err(|error| explain(FAILED, &error))?;
+    let (request, mut results) = requests(jobs, &read.stdout_text());
+    if request.is_empty() {
+        return Ok(results);
+    }
+    let command = Command::script(UPDATE, Effect::Change)
+        .stdin(request)
+        .title("change nodes of the swarm")
+        .timeout(limit)
+        .docker();
+    let written = leader.run(command).await;
+    let written = written.map_err(|error| explain(FAILED, &error))?;
+    for line in written.stdout_text().lines() {
+        let (node, answer) = line.split_once(' ').unwrap_or((line, ""));
+        let result = match answer.trim_end().strip_suffix(" 200") {
+            Some(_) => Ok(()),
+            None => Err(refused(answer)),
+        };
+        results.insert(node.to_owned(), result);
+    }
+    Ok(results)
+}
+
+/// Returns what the leader is asked for, a line for each node that changes, and how it went for the others:
+/// those that are well already, and those that it did not tell of.
+fn requests(jobs: &[Job], read: &str) -> (String, Results) {
+    let mut request = String::new();
+    let mut results = Results::new();
+    for (job, line) in jobs.iter().zip(read.lines()) {
+        let Ok(mut node) = serde_json::from_str::<Node>(line) else {
+            results.insert(job.node.clone(), Err(refused(line)));
+            continue;
+        };
+        if !job.change.make(&mut node.spec) {
+            results.insert(job.node.clone(), Ok(()));
+            continue;
+        }
+        let (id, version, spec) = (&node.id, node.version.index, Value::Object(node.spec));
+        let _ = writeln!(request, "{id} {version} {spec}");
+    }
+    (request, results)
+}
+
+/// Explains an answer that is not the one hoped for: `{"message":"…"} 500`.
+fn refused(answer: &str) -> Failure {
+    let mut objects = serde_json::Deserializer::from_str(answer).into_iter::<Value>();
+    let object = objects.next().and_then(Result::ok).unwrap_or_default();
+    let said = object["message"].as_str().unwrap_or(answer.trim());
+    let mut failure = Failure::new(FAILED);
+    failure.causes.push(format!("the leader answered: {said}"));
+    failure
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn job(node: &str) -> Job {
+        Job {
+            node: node.to_owned(),
+            change: Change::Label(BTreeMap::from([("a".to_owned(), "b c".to_owned())])),
+            answer: oneshot::channel().0,
+        }
+    }
+
+    #[test]
+    fn a_node_keeps_what_is_not_changed() {
+        let read = r#"{"ID":"x1","Version":{"Index":7},"Spec":{"Name":"n","Labels":{"z":"1"},"Role":"worker"}}
+{"message":"node x2 not found"}
+{"ID":"x3","Version":{"Index":8},"Spec":{"Labels":null,"Availability":"drain"}}
+"#;
+
+        let (request, results) = requests(&[job("x1"), job("x2"), job("x3"), job("x4")], read);
+
+        assert_eq!(
+            request,
+            r#"x1 7 {"Labels":{"a":"b c","z":"1"},"Name":"n","Role":"worker"}
+x3 8 {"Availability":"drain","Labels":{"a":"b c"}}
+"#
+        );
+        assert_eq!(results.len(), 1);
+        let failure = results["x2"].as_ref().unwrap_err();
+        assert_eq!(failure.causes, ["the leader answered: node x2 not found"]);
+    }
+
+    #[test]
+    fn only_nodes_that_launchpad_has_drained_come_back() {
+        let made = |change: Change, spec: &str| {
+            let mut spec: Map<String, Value> = serde_json::from_str(spec).unwrap();
+            let is_changed = change.make(&mut spec);
+            is_changed.then(|| Value::Object(spec).to_string())
+        };
+        let marked = r#"{"Availability":"drain","Labels":{"a":"b","com.mirantis.launchpad.drained":"true"}}"#;
+        let active = r#"{"Availability":"active","Labels":{"a":"b"}}"#;
+
+        assert_eq!(made(Change::Drain, active).unwrap(), marked);
+        assert_eq!(made(Change::Return, marked).unwrap(), active);
+        let without_pods = marked.replace("drain\"", "active\"");
+        assert_eq!(made(Change::Mark, active).unwrap(), without_pods);
+        assert_eq!(made(Change::Return, &without_pods).unwrap(), active);
+        for (change, spec) in [
+            (Change::Drain, r#"{"Availability":"drain","Labels":{}}"#),
+            (Change::Drain, r#"{"Availability":"pause","Labels":{}}"#),
+            (Change::Drain, marked),
+            (Change::Mark, r#"{"Availability":"drain","Labels":{}}"#),
+            (Change::Return, r#"{"Availability":"drain","Labels":{}}"#),
+            (Change::Return, active),
+        ] {
+            assert_eq!(made(change.clone(), spec), None, "{change:?} {spec}");
+        }
+    }
+}

@@ -1,0 +1,105 @@
+//! Changes, demotes and removes nodes of the swarm, with retries.
+
+use std::time::Duration;
+
+use phase::{Context, Failure, HostId, Look, Polling};
+use rig::{Command, Effect};
+use serde_json::Value;
+
+use crate::run::MkeDomain;
+use crate::run::linux_host::LinuxHost;
+use crate::run::retry::retry;
+use crate::swarm::node_changes::{Change, read_nodes};
+use crate::swarm::run_with_retry;
+
+const REMOVE: &str = include_str!("scripts/remove_node.sh");
+
+/// How long a manager may take to give up its place: the leader tries every 5 s.
+const DEMOTION: Duration = Duration::from_secs(120);
+
+/// Changes the node of a host.
+///
+/// # Errors
+///
+/// Fails where the leader refuses, or does not answer.
+pub(crate) async fn change(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    node: &str,
+    leader: &LinuxHost,
+    change: &Change,
+) -> Result<(), Failure> {
+    let attempt = || cx.shared.nodes.change(leader, node, change);
+    retry(cx, id, "change the node", attempt).await
+}
+
+/// Waits until a node that was demoted is no manager any more: its place in the raft is given up later than
+/// the leader says so.
+///
+/// # Errors
+///
+/// Fails where that takes longer than a few rounds of the managers.
+pub(crate) async fn wait_for_demotion(
+    cx: &Context<MkeDomain>,
+    leader: HostId,
+    node: &str,
+) -> Result<(), Failure> {
+    let what = "the demotion of the manager";
+    cx.wait_until(leader, what, Polling::until(DEMOTION), || async {
+        let command = read_nodes([node], Duration::from_secs(60));
+        let read = run_with_retry(cx, leader, "cannot read the node", command).await?;
+        Ok(demotion(&read.stdout_text()))
+    })
+    .await
+}
+
+/// Reads from the answer of a manager whether a node has left the raft.
+fn demotion(answer: &str) -> Look<()> {
+    match serde_json::from_str::<Value>(answer) {
+        Ok(node) if node.get("ManagerStatus").is_some() => {
+            Look::NotYet("it is still a manager".to_owned())
+        }
+        Ok(node) if node.get("ID").is_some() => Look::Done(()),
+        _ => Look::NotYet(format!("the leader answered: {}", answer.trim())),
+    }
+}
+
+/// Removes a node from the swarm; one that is gone already is well.
+///
+/// # Errors
+///
+/// Fails where the managers refuse, or do not answer.
+pub(crate) async fn remove(
+    cx: &Context<MkeDomain>,
+    leader: HostId,
+    node: &str,
+) -> Result<(), Failure> {
+    let command = Command::script(REMOVE, Effect::Change)
+        .arg(node)
+        .title("remove a node from the swarm")
+        .timeout(Duration::from_secs(60))
+        .docker();
+    let removed = run_with_retry(cx, leader, "cannot remove the node", command).await;
+    removed.map(drop)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_error_is_not_a_finished_demotion() {
+        for (answer, is_done) in [
+            (r#"{"ID":"x"}"#, true),
+            (r#"{"ID":"x","ManagerStatus":{}}"#, false),
+            (r#"{"message":"The swarm does not have a leader."}"#, false),
+            ("", false),
+        ] {
+            assert_eq!(
+                matches!(demotion(answer), Look::Done(())),
+                is_done,
+                "{answer}"
+            );
+        }
+    }
+}

@@ -1,0 +1,103 @@
+//! Records the name of the cluster on its managers.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use async_trait::async_trait;
+use phase::{Context, Disruption, Failure, HostId, Phase, Plan, Scope, Step};
+use serde::Serialize;
+
+use crate::facts::Facts;
+use crate::run::{Cluster, Hosts, MkeDomain, Shared};
+use crate::swarm::cluster_name::LABEL;
+use crate::swarm::node_changes::Change;
+use crate::swarm::{cluster_name, nodes};
+
+/// Records the name of the cluster.
+pub struct RecordClusterName;
+
+/// Label the managers with the name of the cluster.
+#[derive(Debug, Serialize)]
+pub struct RecordName {
+    /// The name.
+    pub name: String,
+    /// Whether it replaces another name.
+    pub renames: bool,
+    /// The managers that get the label.
+    #[serde(skip)]
+    managers: Vec<HostId>,
+}
+
+impl fmt::Display for RecordName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "record `{}` as the name of the cluster", self.name)
+    }
+}
+
+#[async_trait]
+impl Phase<MkeDomain> for RecordClusterName {
+    type Change = RecordName;
+
+    fn id(&self) -> &'static str {
+        "record-cluster-name"
+    }
+
+    fn title(&self) -> &'static str {
+        "Record the cluster name"
+    }
+
+    fn scope(&self, shared: &Shared, _: &Cluster) -> Scope {
+        Scope::Together(shared.managers())
+    }
+
+    fn plan(&self, hosts: &Hosts) -> Plan<RecordName> {
+        let name = cluster_name::wanted(hosts);
+        let renames = hosts.shared.inputs.renames;
+        let lacks_name = |facts: &Facts| {
+            let node = facts.node_id().and_then(|id| hosts.cluster.nodes.get(id));
+            let recorded = node.and_then(|node| node.labels.get(LABEL));
+            facts.swarm.is_manager && recorded.is_none_or(|recorded| renames && recorded != name)
+        };
+        let managers = hosts.facts().filter(|(_, facts)| lacks_name(facts));
+        let managers: Vec<HostId> = managers.map(|(id, _)| id).collect();
+        let Some(leader) = hosts.cluster.leader.filter(|_| !managers.is_empty()) else {
+            return Plan::skip("every manager has the name of the cluster");
+        };
+        let why = match renames {
+            true => "`--rename` asks for it",
+            false => "it protects the cluster from the configuration of another one",
+        };
+        let name = name.to_owned();
+        let change = RecordName {
+            name,
+            renames,
+            managers,
+        };
+        let mut step = Step::new(leader, change, why, Disruption::Live).for_cluster();
+        // A missing name alone is no reason to change a cluster.
+        step.is_incidental = !renames;
+        step.into()
+    }
+
+    /// No later phase reads the label.
+    fn predict(&self, _: &Step<&RecordName>, _: &mut Hosts) {}
+
+    async fn run(
+        &self,
+        cx: &Context<MkeDomain>,
+        step: &Step<&RecordName>,
+        hosts: &mut Hosts,
+    ) -> Result<(), Failure> {
+        let leader = cx.shared.manager(step.host)?;
+        let label = (LABEL.to_owned(), step.change.name.clone());
+        let change = Change::Label(BTreeMap::from([label]));
+        let labelled = step.change.managers.iter().map(|&id| {
+            let (leader, change, node) = (&leader, &change, hosts[id].facts.node_id());
+            async move {
+                let node = node.ok_or_else(|| Failure::new("the host has no node id"))?;
+                nodes::change(cx, id, node, leader, change).await
+            }
+        });
+        futures_util::future::try_join_all(labelled).await.map(drop)
+    }
+}

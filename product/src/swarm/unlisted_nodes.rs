@@ -1,0 +1,87 @@
+//! Nodes that are in the cluster and not in the configuration.
+
+use std::collections::BTreeSet;
+
+use phase::{Finding, Known};
+
+use crate::facts::{Facts, Node};
+use crate::run::Hosts;
+
+/// Returns the nodes that no host of the configuration is; none where a host was not reached, as
+/// any of them may be that one.
+pub fn strangers(hosts: &Hosts) -> Vec<&Node> {
+    unlisted(hosts).into_iter().map(|(_, node)| node).collect()
+}
+
+/// Returns the same nodes with their ids.
+pub(crate) fn unlisted(hosts: &Hosts) -> Vec<(&str, &Node)> {
+    if hosts.shared.ids().any(|id| hosts.facts_of(id).is_none()) {
+        return Vec::new();
+    }
+    let nodes = hosts.cluster.nodes.iter();
+    nodes
+        .filter(|(id, node)| !hosts.facts().any(|(_, facts)| is_of(facts, id, node)))
+        .map(|(id, node)| (id.as_str(), node))
+        .collect()
+}
+
+/// Returns whether a node is a host. One whose engine does not answer does not know its node: its names
+/// tell.
+pub(crate) fn is_of(facts: &Facts, id: &str, node: &Node) -> bool {
+    match facts.node_id() {
+        Some(own) => own == id,
+        None => facts.hostname == node.hostname || facts.internal_address == node.address,
+    }
+}
+
+/// Returns the node that a host may turn out to be once its engine runs and reads its swarm state.
+pub(crate) fn presumed_node<'h>(hosts: &'h Hosts, facts: &Facts) -> Option<&'h Node> {
+    let has_data = facts.has_engine_data == Known::Is(true);
+    let may_return = match facts.swarm.state.as_str() {
+        "" => facts.is_silent() || has_data,
+        "locked" | "error" => true,
+        _ => false,
+    };
+    if !may_return {
+        return None;
+    }
+    let mut nodes = hosts.cluster.nodes.iter();
+    nodes
+        .find(|(id, node)| is_of(facts, id, node))
+        .map(|(_, node)| node)
+}
+
+/// Returns the nodes that no host of the configuration is or can become again. Unlike [`unlisted`], this includes the
+/// old node of a host that was wiped.
+pub(crate) fn orphans(hosts: &Hosts) -> Vec<(&str, &Node)> {
+    if hosts.shared.ids().any(|id| hosts.facts_of(id).is_none()) {
+        return Vec::new();
+    }
+    let listed: BTreeSet<&str> = hosts
+        .facts()
+        .filter_map(|(_, facts)| facts.node_id())
+        .collect();
+    let presumed = hosts
+        .facts()
+        .filter_map(|(_, facts)| presumed_node(hosts, facts));
+    let presumed: Vec<&Node> = presumed.collect();
+    let nodes = hosts.cluster.nodes.iter();
+    nodes
+        .map(|(id, node)| (id.as_str(), node))
+        .filter(|(id, node)| !listed.contains(id) && !presumed.contains(node))
+        .collect()
+}
+
+/// Warns of each of them: what becomes of the node, and what to do about it.
+pub(crate) fn warnings(hosts: &Hosts, fate: &str, hint: &str) -> Vec<Finding> {
+    let warning = |node| Finding::warning(None, format!("{}: {fate}", about(node)), hint);
+    strangers(hosts).into_iter().map(warning).collect()
+}
+
+/// Says which node it is.
+pub fn about(node: &Node) -> String {
+    format!(
+        "the node `{}` ({}) is in the cluster but not in the configuration",
+        node.hostname, node.address
+    )
+}
