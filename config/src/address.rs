@@ -1,26 +1,22 @@
-//! Names and addresses of hosts, and networks.
+//! Parsing and validation of host names, IP addresses and networks.
 
 use std::fmt;
 use std::net::IpAddr;
 
-/// Why a text cannot be the address of a host.
+/// The reason why a string is not a valid host address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum AddressError {
-    /// There is nothing.
     #[error("must not be empty")]
     Empty,
-    /// There is a port behind it.
     #[error("must not contain a port")]
     Port,
-    /// There are brackets around it.
     #[error("must be written without brackets")]
     Brackets,
-    /// It is neither.
     #[error("is neither a host name nor an IP address")]
     Other,
 }
 
-/// Checks that a text is a host name (RFC 1123) or an IP address.
+/// Checks that `text` is a host name (RFC 1123) or an IP address.
 pub(crate) fn check(text: &str) -> Result<(), AddressError> {
     if text.is_empty() {
         return Err(AddressError::Empty);
@@ -45,7 +41,7 @@ pub(crate) fn check(text: &str) -> Result<(), AddressError> {
     }
 }
 
-/// Returns whether a text has the letters of one part of a host name.
+/// Returns whether `text` is a valid DNS label. The length is not checked.
 pub fn is_label(text: &str) -> bool {
     let is_inner = |c: char| c.is_ascii_alphanumeric() || c == '-';
     !text.is_empty() && text.chars().all(is_inner) && !text.starts_with('-') && !text.ends_with('-')
@@ -59,13 +55,13 @@ fn is_host_name(text: &str) -> bool {
     text.len() <= 253 && text.split('.').all(is_label) && !is_number
 }
 
-/// Returns an address in the one form that equal addresses have.
+/// Normalizes an address so that equal addresses compare equal as strings.
 pub(crate) fn canonical(text: &str) -> String {
     text.parse::<IpAddr>()
         .map_or_else(|_| text.to_lowercase(), |address| address.to_string())
 }
 
-/// Returns an address as it stands in a URL.
+/// Formats an address for use in a URL, enclosing an IPv6 address in brackets.
 pub(crate) fn in_url(address: &str) -> String {
     match address.parse::<IpAddr>() {
         Ok(IpAddr::V6(address)) => format!("[{address}]"),
@@ -81,7 +77,7 @@ pub(crate) struct Network {
 }
 
 impl Network {
-    /// Reads a network.
+    /// Parses CIDR notation.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let (address, prefix) = text.split_once('/')?;
         let address: IpAddr = address.parse().ok()?;
@@ -91,13 +87,12 @@ impl Network {
         (prefix <= widest).then_some(Self { address, prefix })
     }
 
-    /// Makes a network of IPv4.
     pub(crate) fn v4(address: u32, prefix: u32) -> Self {
         let address = IpAddr::V4(address.into());
         Self { address, prefix }
     }
 
-    /// Makes the network that has one address.
+    /// Creates a network that contains only `address`.
     pub(crate) fn host(address: IpAddr) -> Self {
         let prefix = if address.is_ipv4() { 32 } else { 128 };
         Self { address, prefix }
@@ -163,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn networks_overlap_where_one_holds_the_other() {
+    fn networks_overlap_if_one_contains_the_other() {
         for (a, b, overlap) in [
             ("10.0.0.0/8", "10.244.0.0/16", true),
             ("10.244.0.0/16", "10.0.0.0/8", true),

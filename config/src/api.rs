@@ -1,4 +1,4 @@
-//! `apiVersion` and `kind`: which form the document has.
+//! Reads `apiVersion` and `kind`, which identify the format of the document.
 
 use crate::code::Code;
 use crate::migration::{FORMS, Form, bare_form, form};
@@ -7,24 +7,23 @@ use crate::problem::{Problem, Problems};
 use crate::shown::{nearest, one_of, quoted};
 use crate::source::Span;
 
-/// The version of the API that is read.
+/// The current API version.
 pub(crate) use crate::migration::CURRENT;
 
-/// The kinds of clusters.
+/// The valid values of `kind`.
 pub(crate) const KINDS: &[&str] = &["mke", "mke+msr"];
 
-/// What a document says of its form.
+/// The format version that a document declares.
 pub(crate) enum Version {
-    /// It has the current one, or none that is said: then it is taken for a current one, for the
-    /// sake of its other problems.
+    /// The current format. Also assumed if no version is declared, so that the other problems of
+    /// the document can be reported.
     Current,
-    /// It has the form of an older release.
+    /// The format of an older release.
     Older(&'static Form),
-    /// Nothing is known of it.
     Unknown,
 }
 
-/// Returns which form a document has.
+/// Detects the format version of a document.
 pub(crate) fn version(root: &Node, problems: &Problems) -> Version {
     if let Some(form) = bare_form(root) {
         return Version::Older(form);
@@ -49,8 +48,8 @@ pub(crate) fn version(root: &Node, problems: &Problems) -> Version {
     Version::Unknown
 }
 
-/// Says what to write instead of a version that is not known: the one that was meant only if its
-/// numbers are right.
+/// Returns the hint for an unknown version. A similar version is suggested only if it has the same
+/// digits.
 fn hint_for(version: &str) -> String {
     let names: Vec<&str> = FORMS
         .iter()
@@ -70,7 +69,7 @@ fn hint_for(version: &str) -> String {
     }
 }
 
-/// Returns the kind of cluster, which is never taken from the environment.
+/// Returns the cluster kind. Environment variables are never substituted in this field.
 pub(crate) fn kind(root: &Node, problems: &Problems) -> Option<String> {
     let hint = "add `kind: mke`, or `kind: mke+msr` with Mirantis Secure Registry";
     let (kind, span) = text(root, "kind", hint, problems)?;
@@ -87,7 +86,7 @@ pub(crate) fn kind(root: &Node, problems: &Problems) -> Option<String> {
     Some(kind)
 }
 
-/// Returns the text of a key at the top, with its place.
+/// Returns the string value of a top-level key and its span.
 fn text(root: &Node, key: &str, hint: &str, problems: &Problems) -> Option<(String, Span)> {
     let Some(entry) = root.field(key) else {
         let start = root.span.start;

@@ -1,4 +1,4 @@
-//! Certificates that the configuration gives as files or as text.
+//! TLS certificates, configured as file paths or inline.
 
 use std::path::PathBuf;
 
@@ -9,38 +9,32 @@ use crate::decode::Fields;
 /// A CA certificate, a certificate and its key.
 #[derive(Debug, Clone)]
 pub struct Certificates {
-    /// The certificate of the CA.
     pub ca: SecretString,
-    /// The certificate.
     pub cert: SecretString,
-    /// The private key.
     pub key: SecretString,
 }
 
-/// Certificates as they are given, each by itself.
+/// The certificate settings as configured. Each part is optional.
 #[derive(Debug, Clone, Default)]
 pub struct CertificateParts {
-    /// The certificate of the CA.
     pub ca: CertificatePart,
-    /// The certificate.
     pub cert: CertificatePart,
-    /// The private key.
     pub key: CertificatePart,
 }
 
-/// One of them.
+/// A single certificate or private key.
 #[derive(Debug, Clone, Default)]
 pub struct CertificatePart {
-    /// The file that it was read from, `~` expanded.
+    /// The source file, with `~` expanded.
     pub path: Option<PathBuf>,
-    /// The text; that of the file wins.
+    /// The content. The file takes precedence over inline data.
     pub data: Option<SecretString>,
-    /// Whether one of its keys is there, even if it could not be read.
+    /// Whether the path or data key is set, even if its value could not be read.
     is_given: bool,
 }
 
 impl CertificateParts {
-    /// Reads the six keys.
+    /// Decodes the path and data keys of all three parts.
     pub(crate) fn decode(fields: &mut Fields<'_>) -> Self {
         Self {
             ca: CertificatePart::decode(fields, "caCertPath", "caCertData"),
@@ -49,7 +43,7 @@ impl CertificateParts {
         }
     }
 
-    /// Returns all three, where all three are given.
+    /// Returns the certificates if all three parts are present.
     pub(crate) fn complete(&self) -> Option<Certificates> {
         Some(Certificates {
             ca: self.ca.data.clone()?,
@@ -58,7 +52,7 @@ impl CertificateParts {
         })
     }
 
-    /// Returns the names of the keys that are missing, where some are given.
+    /// Returns the path keys of the missing parts, or an empty list if no part is set.
     pub(crate) fn missing(&self) -> Vec<&'static str> {
         let parts = [
             (&self.ca, "caCertPath"),
@@ -95,7 +89,7 @@ impl CertificatePart {
     }
 }
 
-/// Returns the path of a key that names a file, with what the file holds.
+/// Reads the file that `key` refers to, and returns its path and content.
 pub(crate) fn file(fields: &mut Fields<'_>, key: &'static str) -> Option<(PathBuf, SecretString)> {
     let value = fields.take(key)?;
     let is_empty = value.is_scalar() && value.text().is_some_and(|text| text.is_empty());

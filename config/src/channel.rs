@@ -1,9 +1,11 @@
-//! What the name of a channel says about its engines: `stable-25.0` has the newest 25.0, `stable-25.0.14`
-//! that patch release, `stable` the newest of all, `stable-25.0.14/fips` those that are approved for FIPS.
+//! Parses MCR channel names.
+//!
+//! `stable-25.0` provides the latest 25.0 release, `stable-25.0.14` that patch release, `stable`
+//! the latest release overall, and `stable-25.0.14/fips` the FIPS-approved builds.
 
 use std::cmp::Ordering;
 
-/// Compares the version of an engine with the version in the name of a channel.
+/// Compares an engine version with the version in a channel name.
 pub(crate) fn compare(channel: &str, engine: &str) -> Option<Ordering> {
     let wanted: Vec<u64> = numbers(version_in(channel)?).collect();
     let engine: Vec<u64> = numbers(engine).take(wanted.len()).collect();
@@ -11,18 +13,18 @@ pub(crate) fn compare(channel: &str, engine: &str) -> Option<Ordering> {
     are_versions.then(|| engine.cmp(&wanted))
 }
 
-/// Returns whether the name of a channel is that of engines which are approved for FIPS.
+/// Returns whether the channel provides FIPS-approved engines.
 pub fn is_fips(channel: &str) -> bool {
     channel.ends_with("/fips")
 }
 
-/// Returns the version in the name of a channel (`25.0` of `stable-25.0/fips`).
+/// Returns the version in a channel name (`25.0` for `stable-25.0/fips`).
 pub(crate) fn version_in(channel: &str) -> Option<&str> {
     let name = channel.split('/').next()?;
     name.split_once('-').map(|(_, version)| version)
 }
 
-/// Returns the numbers at the start of a version: those of `20.10.24+dfsg1` are 20, 10, 24.
+/// Returns the leading numeric components of a version: 20, 10 and 24 for `20.10.24+dfsg1`.
 fn numbers(version: &str) -> impl Iterator<Item = u64> {
     let end = version.find(|letter: char| !letter.is_ascii_digit() && letter != '.');
     let plain = &version[..end.unwrap_or(version.len())];
@@ -34,7 +36,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_channel_is_as_exact_as_its_name() {
+    fn compares_only_the_components_in_the_channel_name() {
         for (channel, engine, order) in [
             ("stable-25.0", "25.0.8", Ordering::Equal),
             ("stable-25.0", "20.10.24+dfsg1", Ordering::Less),

@@ -1,4 +1,4 @@
-//! The configuration of a cluster, and what follows from it.
+//! The cluster configuration and the values derived from it.
 
 use std::fmt;
 use std::sync::Arc;
@@ -20,58 +20,54 @@ use crate::secret;
 use crate::source::{Position, Span, Text};
 use crate::update::Update;
 
-/// The shortest value of a variable that counts as a secret for its name.
-const SHORTEST_VARIABLE: usize = 6;
+/// Minimum value length for an environment variable to be treated as a secret based on its name.
+const MIN_SECRET_LENGTH: usize = 6;
 
-/// Whether secrets are shown.
+/// Whether output includes secrets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Secrets {
-    /// They are not.
     Masked,
-    /// They are: somebody has asked for it.
+    /// Used only on explicit request.
     Shown,
 }
 
-/// The configuration of a cluster. Nothing is wrong in what the command reads of it; see
+/// A cluster configuration. The sections that the current command uses are valid; see
 /// [`Reads`](crate::Reads).
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// The name of the cluster.
+    /// The cluster name.
     pub name: String,
-    /// The kind of cluster, `mke` or `mke+msr`.
+    /// The cluster kind: `mke` or `mke+msr`.
     pub kind: String,
-    /// The hosts, at least one manager among them.
+    /// The hosts, including at least one manager.
     pub hosts: Vec<Host>,
     /// The container runtime.
     pub mcr: Mcr,
-    /// MKE.
     pub mke: Mke,
-    /// MSR, if it is asked for.
     pub msr: Option<Msr>,
-    /// Settings of the cluster as a whole.
+    /// Cluster-wide settings.
     pub cluster: Cluster,
-    /// How hosts are changed that have work to do.
+    /// Rolling update settings.
     pub update: Update,
-    /// The document that it was read from.
+    /// The source document.
     pub(crate) document: Arc<Document>,
 }
 
-/// `spec.cluster`.
+/// Cluster-wide settings (`spec.cluster`).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Cluster {
-    /// Whether nodes that are not in the configuration are removed.
+    /// Whether to remove nodes that are not in the configuration.
     pub prune: bool,
-    /// Whether every plan with a loss is refused.
+    /// Whether to reject every plan that includes a loss.
     pub protect: bool,
 }
 
-/// A document after it was read, for messages about it.
+/// A parsed document, retained for later diagnostics.
 pub(crate) struct Document {
-    /// The text.
     pub(crate) text: Text,
-    /// The tree, variables of the environment put in.
+    /// The tree after variable substitution.
     pub(crate) root: Node,
-    /// What no message may show.
+    /// The spans to redact in messages.
     pub(crate) hidden: Vec<Span>,
 }
 
@@ -82,13 +78,14 @@ impl fmt::Debug for Document {
 }
 
 impl Config {
-    /// Returns where a path stands in the document (`spec.hosts[2].role`), or what of it is there.
+    /// Returns the position of a path such as `spec.hosts[2].role`, or of its closest existing
+    /// ancestor.
     pub fn position(&self, path: &str) -> Option<Position> {
         let span = node::find(&self.document.root, path)?;
         Some(self.document.text.position(span.start))
     }
 
-    /// Returns an error about the value at a path, with its line.
+    /// Builds an error diagnostic, including the source line, for the value at `path`.
     pub fn problem_at(&self, code: Code, path: &str, message: String) -> Diagnostic {
         let problem = match node::find(&self.document.root, path) {
             Some(span) => Problem::error(code, span, message),
@@ -101,13 +98,13 @@ impl Config {
         )
     }
 
-    /// Returns the command line by which a command of launchpad works on this cluster, to be pasted:
+    /// Returns a ready-to-paste command line that runs `command` on this cluster, for example
     /// `launchpad apply --config prod.yaml`.
     pub fn command_line(&self, command: &str) -> String {
         self.document.text.command_line(command)
     }
 
-    /// Returns the secrets that are known from the start, for what has to keep them out of texts.
+    /// Returns the secrets that are known at startup, for redaction.
     pub fn secrets(&self) -> Vec<SecretString> {
         let (mcr, mke, msr) = (&self.mcr, &self.mke, self.msr.as_ref());
         let whole = [
@@ -141,8 +138,8 @@ impl Config {
         for host in &self.hosts {
             for (name, value) in &host.environment {
                 match secret::is_secret_variable(name) {
-                    // `USE_AUTH: yes` is none.
-                    true if value.len() >= SHORTEST_VARIABLE => texts.push(value),
+                    // Short values, as in `USE_AUTH: yes`, are not secrets.
+                    true if value.len() >= MIN_SECRET_LENGTH => texts.push(value),
                     _ => texts.extend(secret::passwords(value)),
                 }
             }
@@ -155,13 +152,13 @@ impl Config {
         found
     }
 
-    /// Returns the managers, in the order of the configuration.
+    /// Returns the managers in configuration order.
     pub fn managers(&self) -> impl Iterator<Item = &Host> {
         self.hosts.iter().filter(|host| host.role == Role::Manager)
     }
 
-    /// Returns the names of all hosts in messages, each one its own: the one that the host was given, else
-    /// that of [`Config::host_addresses`].
+    /// Returns a unique display name for each host: its configured name, or else its entry in
+    /// [`Config::host_addresses`].
     pub fn host_names(&self) -> Vec<String> {
         let named = self.host_addresses().into_iter().zip(&self.hosts);
         named
@@ -169,12 +166,13 @@ impl Config {
             .collect()
     }
 
-    /// Returns the addresses of all hosts, each one its own: with the port where several hosts share one, and
-    /// with the way there where that is not enough.
+    /// Returns a unique address for each host. Duplicates are disambiguated by adding the port and,
+    /// if necessary, the bastion chain.
     pub fn host_addresses(&self) -> Vec<String> {
         let addresses = self.hosts.iter().map(|it| it.plain_address().to_owned());
         let mut names: Vec<String> = addresses.collect();
-        let longer: [fn(&Host) -> String; 2] = [Host::address_with_port, Host::address_with_way];
+        let longer: [fn(&Host) -> String; 2] =
+            [Host::address_with_port, Host::address_with_bastions];
         for longer in longer {
             let mut count = std::collections::HashMap::new();
             for name in &names {
@@ -189,8 +187,8 @@ impl Config {
         names
     }
 
-    /// Returns the address of MKE in a browser: that which MSR is told, else the first name of its
-    /// certificate, else the first manager.
+    /// Returns the URL of the MKE web UI. Uses MSR's `--ucp-url` if set, then the first `--san`,
+    /// then the address of the first manager.
     pub fn mke_url(&self) -> String {
         let flags = self.msr.as_ref().map(|msr| &msr.install_flags);
         if let Some(url) = flags.and_then(|flags| flags.value("--ucp-url")) {
@@ -201,14 +199,15 @@ impl Config {
             .into_iter()
             .flat_map(|value| value.split(','))
             .map(str::trim)
-            // What a host has to evaluate first is not known here.
+            // Skip shell expressions, which only the host can evaluate.
             .find(|name| address::check(name).is_ok());
         let first = self.managers().next().map(|host| &host.connection);
         let host = san.or(first.map(Endpoint::address)).unwrap_or_default();
         url_of(host, self.mke.controller_port())
     }
 
-    /// Returns the address of MSR in a browser: that which its installer is told, else that of its first host.
+    /// Returns the URL of the MSR web UI. Uses `--dtr-external-url` if set, otherwise the address
+    /// of the first MSR host.
     pub fn msr_url(&self) -> Option<String> {
         let msr = self.msr.as_ref()?;
         if let Some(url) = msr.install_flags.value("--dtr-external-url") {
@@ -227,7 +226,7 @@ fn url_of(host: &str, port: u16) -> String {
     }
 }
 
-/// Adds a scheme and a path where they are missing.
+/// Adds a scheme and a path if they are missing.
 fn complete_url(url: &str) -> String {
     let url = if url.contains("://") {
         url.to_owned()

@@ -1,4 +1,4 @@
-//! The administrator of MKE, who may be given as keys or as flags.
+//! MKE administrator credentials, which can be set as keys or as installer flags.
 
 use secrecy::{ExposeSecret as _, SecretString};
 
@@ -6,8 +6,8 @@ use crate::code::Code;
 use crate::decode::Value;
 use crate::flags::Flags;
 
-/// Moves a credential out of a list of flags: it becomes the value of the field, and its flag goes,
-/// so that no password is left for a command line. What is given twice has to be the same.
+/// Moves a credential from `flags` into `field`, so that no password ends up on a command line. If
+/// the credential is set more than once, the values must match.
 pub(crate) fn take(
     field: &mut Option<SecretString>,
     list: Option<&Value<'_>>,
@@ -17,7 +17,7 @@ pub(crate) fn take(
     let Some(list) = list.filter(|_| flags.has(flag)) else {
         return;
     };
-    // The item is underlined, which is masked where it is a secret.
+    // Report problems on the list item, which is redacted if it contains a secret.
     let items = list.list();
     let item = items.iter().find(|item| {
         let text = item.json();
@@ -50,7 +50,7 @@ pub(crate) fn take(
     flags.remove(flag);
 }
 
-/// Whether a shell would evaluate a part of a flag, outside of single quotes.
+/// Returns whether a flag contains a command substitution outside single quotes.
 fn evaluates(written: &str) -> bool {
     let outside: String = written.split('\'').step_by(2).collect();
     outside.contains("$(") || outside.contains('`')

@@ -1,6 +1,7 @@
-//! Reading a tree: a value with its path, asked for what it is; what it is not becomes a problem.
+//! Typed access to the document tree. Type mismatches are recorded as problems.
 //!
-//! The field decides what a scalar means. A key that nobody asked for is unknown.
+//! Each field determines the type of its scalar. Keys that no decoder reads are reported as
+//! unknown.
 
 use std::cell::RefCell;
 use std::collections::HashSet;
@@ -22,22 +23,19 @@ use crate::substitute::{is_emptied, without_variables};
 use crate::suggest;
 use crate::world::{LARGEST_FILE, World, expand};
 
-/// What reading a tree leans on.
+/// State shared by all decoders of a document.
 pub(crate) struct Context<'a> {
-    /// The machine.
     pub(crate) world: &'a dyn World,
-    /// What is found to be wrong.
     pub(crate) problems: &'a Problems,
-    /// Where secrets stand.
+    /// The spans that contain secrets.
     secrets: HashSet<Span>,
-    /// Whether a key that nobody asked for is ignored, as old releases did.
+    /// Whether unknown keys are ignored, as in older releases.
     ignores_unknown: bool,
-    /// The paths of keys that nobody asked for.
+    /// The paths of the unknown keys found so far.
     unknown: RefCell<Vec<String>>,
 }
 
 impl<'a> Context<'a> {
-    /// Makes a context.
     pub(crate) fn new(world: &'a dyn World, problems: &'a Problems, secrets: &[Span]) -> Self {
         let secrets = secrets.iter().copied().collect();
         Self {
@@ -49,19 +47,19 @@ impl<'a> Context<'a> {
         }
     }
 
-    /// Returns the paths of keys that nobody asked for.
+    /// Returns the paths of the unknown keys found so far.
     pub(crate) fn unknown(&self) -> Vec<String> {
         self.unknown.borrow().clone()
     }
 
-    /// Says whether keys that nobody asks for are ignored, with a warning.
+    /// Sets whether unknown keys cause a warning instead of an error.
     pub(crate) fn ignoring_unknown(mut self, ignores: bool) -> Self {
         self.ignores_unknown = ignores;
         self
     }
 }
 
-/// A value that is there, with its path.
+/// A value in the document, with its path.
 #[derive(Clone)]
 pub(crate) struct Value<'c> {
     cx: &'c Context<'c>,
@@ -71,8 +69,8 @@ pub(crate) struct Value<'c> {
     is_shared: bool,
 }
 
-/// A mapping whose keys are asked for one by one. It is read beside its description: a key that is
-/// asked for and not described, or described and never asked for, is a bug that every test sees.
+/// A mapping that is decoded key by key and checked against its schema block. Reading a key that is
+/// not in the schema, or skipping a key that is, fails a debug assertion.
 pub(crate) struct Fields<'c> {
     block: &'static Block,
     cx: &'c Context<'c>,
@@ -84,7 +82,6 @@ pub(crate) struct Fields<'c> {
 }
 
 impl<'c> Value<'c> {
-    /// Returns the whole document.
     pub(crate) fn root(cx: &'c Context<'c>, node: &'c Node) -> Self {
         let start = node.span.start;
         let key = Span { start, end: start };
@@ -97,12 +94,11 @@ impl<'c> Value<'c> {
         }
     }
 
-    /// Returns the path of the value.
     pub(crate) fn path(&self) -> &str {
         &self.path
     }
 
-    /// Returns the value as settings for several blocks, without what each has for itself.
+    /// Marks the value as defaults for several blocks, which excludes per-block keys.
     pub(crate) fn shared(&self) -> Self {
         Self {
             is_shared: true,
@@ -110,7 +106,7 @@ impl<'c> Value<'c> {
         }
     }
 
-    /// Returns the value as that of one block, whatever stands above it.
+    /// Marks the value as a single, complete block, even if its parent is shared.
     pub(crate) fn whole(&self) -> Self {
         Self {
             is_shared: false,
@@ -118,48 +114,47 @@ impl<'c> Value<'c> {
         }
     }
 
-    /// Whether the value is left out.
     pub(crate) fn is_null(&self) -> bool {
         self.node.is_null()
     }
 
-    /// Returns an error about the value, not yet added.
+    /// Builds an error for this value without recording it.
     pub(crate) fn wrong(&self, code: Code, message: impl Into<String>) -> Problem {
         Problem::error(code, self.span(), message).path(&self.path)
     }
 
-    /// Returns what is underlined: a scalar that is there, else the key.
+    /// Returns the span to underline: the value if it is a non-empty scalar, otherwise the key.
     fn span(&self) -> Span {
         let is_scalar = self.node.scalar().is_some() && self.node.span.start < self.node.span.end;
         if is_scalar { self.node.span } else { self.key }
     }
 
-    /// Adds a problem.
+    /// Records a problem.
     pub(crate) fn add(&self, problem: Problem) {
         self.cx.problems.add(problem);
     }
 
-    /// Adds an error about the value.
+    /// Records an error for this value.
     pub(crate) fn error(&self, code: Code, message: impl Into<String>) {
         self.add(self.wrong(code, message));
     }
 
-    /// Returns an error about the key, not yet added.
+    /// Builds an error for the key without recording it.
     pub(crate) fn wrong_key(&self, code: Code, message: impl Into<String>) -> Problem {
         Problem::error(code, self.key, message).path(&self.path)
     }
 
-    /// Returns a warning about the key.
+    /// Builds a warning for the key without recording it.
     pub(crate) fn warning_key(&self, code: Code, message: impl Into<String>) -> Problem {
         Problem::warning(code, self.key, message).path(&self.path)
     }
 
-    /// Returns a warning about the value.
+    /// Builds a warning for this value without recording it.
     pub(crate) fn warning(&self, code: Code, message: impl Into<String>) -> Problem {
         Problem::warning(code, self.span(), message).path(&self.path)
     }
 
-    /// Returns the value for a message: as it is written, secrets masked.
+    /// Formats the value for a message: as written in the file, with secrets redacted.
     pub(crate) fn shown(&self) -> String {
         let is_secret = self.cx.secrets.contains(&self.node.span);
         match self.node.scalar() {
@@ -187,7 +182,7 @@ impl<'c> Value<'c> {
         None
     }
 
-    /// Returns the text of a scalar as it is written.
+    /// Decodes a scalar as a string, without type resolution.
     pub(crate) fn text(&self) -> Option<String> {
         match &self.node.kind {
             Kind::Scalar(_) if self.node.is_null() => self.expected(Code::WrongType, "a text"),
@@ -196,12 +191,12 @@ impl<'c> Value<'c> {
         }
     }
 
-    /// Returns a text that no output may show.
+    /// Decodes a string that must not appear in any output.
     pub(crate) fn secret(&self) -> Option<SecretString> {
         self.text().map(SecretString::from)
     }
 
-    /// Returns what `read` makes of a text; `what` says what is expected.
+    /// Parses a string with `read`. `what` describes the expected format in the error message.
     pub(crate) fn parsed<T>(&self, what: &str, read: impl FnOnce(&str) -> Option<T>) -> Option<T> {
         let text = self.text()?;
         let value = read(&text);
@@ -212,13 +207,12 @@ impl<'c> Value<'c> {
         value
     }
 
-    /// Returns a boolean.
     pub(crate) fn boolean(&self) -> Option<bool> {
         let value = self.unquoted().and_then(scalar::boolean);
         value.or_else(|| self.expected(Code::WrongType, "`true` or `false`"))
     }
 
-    /// Returns a whole number between limits.
+    /// Decodes an integer in the range `least..=most`.
     pub(crate) fn number<T>(&self, least: T, most: T) -> Option<T>
     where
         T: Copy + Into<i128> + TryFrom<i128>,
@@ -233,20 +227,19 @@ impl<'c> Value<'c> {
         number.or_else(|| self.expected(Code::Number, &what()))
     }
 
-    /// Returns a port.
     pub(crate) fn port(&self) -> Option<u16> {
         self.number(1, u16::MAX)
     }
 
-    /// Returns the text of a scalar that may be something else than a text: without quotes, unless
-    /// it came from the environment.
+    /// Returns the text of a scalar that may be interpreted as a non-string type: an unquoted
+    /// scalar, or the result of variable substitution.
     fn unquoted(&self) -> Option<&'c str> {
         let scalar = self.node.scalar()?;
         let is_text = scalar.style == Style::Quoted && scalar.written.is_none();
         (!is_text).then_some(scalar.text.as_str())
     }
 
-    /// Returns one of several words.
+    /// Decodes a keyword into the value that `words` maps it to.
     pub(crate) fn one_of<T: Copy>(&self, what: &str, words: &[(&str, T)]) -> Option<T> {
         let text = self.text()?;
         if let Some((_, value)) = words.iter().find(|(word, _)| *word == text) {
@@ -262,7 +255,7 @@ impl<'c> Value<'c> {
         None
     }
 
-    /// Returns a path of this machine, `~` expanded.
+    /// Decodes a path on the local machine, expanding `~`.
     pub(crate) fn local_path(&self) -> Option<PathBuf> {
         let text = self.text()?;
         match expand(&text, self.cx.world) {
@@ -274,7 +267,7 @@ impl<'c> Value<'c> {
         }
     }
 
-    /// Returns the full path of a file for a message; variables of the environment stay names.
+    /// Formats the value as an absolute path for a message. Environment variables are not expanded.
     fn full_path(&self) -> String {
         let scalar = self.node.scalar();
         let is_secret = self.cx.secrets.contains(&self.node.span);
@@ -293,7 +286,7 @@ impl<'c> Value<'c> {
         quoted_path(&full.display().to_string())
     }
 
-    /// Warns where others than the user may read a file.
+    /// Warns if a private key file is accessible to its group or to other users.
     pub(crate) fn check_private(&self, path: &Path) {
         let full = self.cx.world.current_dir().join(path);
         let Some(mode) = self.cx.world.mode(&full) else {
@@ -315,7 +308,7 @@ impl<'c> Value<'c> {
         self.add(self.warning(Code::KeyFileMode, message).hint(hint));
     }
 
-    /// Returns what the file itself tells of a text; what variables hold is left out.
+    /// Returns the literal text in the file, excluding the values of environment variables.
     fn literal(&self) -> String {
         let scalar = self.node.scalar();
         scalar.map_or_else(String::new, |scalar| match &scalar.written {
@@ -324,7 +317,7 @@ impl<'c> Value<'c> {
         })
     }
 
-    /// Warns of a secret that stands in the file as it is.
+    /// Warns if a secret is stored in the file as plain text.
     pub(crate) fn check_plain_secret(&self, variable: &str) {
         if self.literal().is_empty() {
             return;
@@ -339,7 +332,8 @@ impl<'c> Value<'c> {
         self.add(self.warning(Code::PlainPassword, message).hint(hint));
     }
 
-    /// Refuses a value whose variable is empty. Pipelines set a missing secret to an empty text.
+    /// Rejects a value whose variable is empty. CI pipelines set missing secrets to an empty
+    /// string.
     fn check_emptied(&self) {
         let written = self.node.scalar().and_then(|it| it.written.as_ref());
         if written.is_some_and(|text| is_emptied(text, self.cx.world)) {
@@ -348,7 +342,7 @@ impl<'c> Value<'c> {
         }
     }
 
-    /// Returns a path and what the file holds.
+    /// Reads the file that the value refers to, and returns its path and content.
     pub(crate) fn file(&self) -> Option<(PathBuf, Vec<u8>)> {
         let path = self.local_path()?;
         let full = self.cx.world.current_dir().join(&path);
@@ -378,7 +372,7 @@ impl<'c> Value<'c> {
         }
     }
 
-    /// Returns a path and the text of the file.
+    /// Like [`Self::file`], but requires UTF-8 content.
     pub(crate) fn text_file(&self) -> Option<(PathBuf, SecretString)> {
         let (path, content) = self.file()?;
         match String::from_utf8(content) {
@@ -393,7 +387,6 @@ impl<'c> Value<'c> {
         }
     }
 
-    /// Returns the items of a list.
     pub(crate) fn list(&self) -> Vec<Self> {
         let Kind::List(items) = &self.node.kind else {
             let hint = "start each item with `- `";
@@ -411,12 +404,11 @@ impl<'c> Value<'c> {
         items.iter().enumerate().map(item).collect()
     }
 
-    /// Returns a list of texts.
+    /// Decodes a list of strings.
     pub(crate) fn texts(&self) -> Vec<String> {
         self.list().iter().filter_map(Self::text).collect()
     }
 
-    /// Returns a list of flags.
     pub(crate) fn flags(&self) -> Flags {
         let mut flags = Flags::default();
         for item in self.list() {
@@ -442,7 +434,7 @@ impl<'c> Value<'c> {
         flags
     }
 
-    /// Returns the keys of a mapping, which are those of a block.
+    /// Decodes a mapping whose keys are defined by `block`.
     pub(crate) fn fields(&self, block: &'static Block) -> Option<Fields<'c>> {
         Some(Fields {
             block,
@@ -455,7 +447,7 @@ impl<'c> Value<'c> {
         })
     }
 
-    /// Returns every entry of a mapping with free keys.
+    /// Returns the entries of a mapping with arbitrary keys.
     pub(crate) fn entries(&self) -> Vec<(String, Self)> {
         let entries = self.mapping().unwrap_or_default().iter();
         let entry = |entry: &'c Entry| (entry.key.clone(), self.below(entry));
@@ -469,7 +461,6 @@ impl<'c> Value<'c> {
         }
     }
 
-    /// Returns the value of an entry.
     fn below(&self, entry: &'c Entry) -> Self {
         Self {
             cx: self.cx,
@@ -480,18 +471,16 @@ impl<'c> Value<'c> {
         }
     }
 
-    /// Returns the value as JSON.
     pub(crate) fn json(&self) -> serde_json::Value {
         json(self.node)
     }
 
-    /// Whether the value is a scalar.
     pub(crate) fn is_scalar(&self) -> bool {
         self.node.scalar().is_some()
     }
 }
 
-/// Returns a tree as JSON.
+/// Converts a tree to JSON.
 pub(crate) fn json(node: &Node) -> serde_json::Value {
     match &node.kind {
         Kind::Scalar(scalar) => scalar::json(scalar),
@@ -514,18 +503,18 @@ impl<'c> Fields<'c> {
         }
     }
 
-    /// Whether these are settings for several blocks.
+    /// Returns whether the mapping holds defaults for several blocks.
     pub(crate) fn is_shared(&self) -> bool {
         self.is_shared
     }
 
-    /// Whether a key cannot stand here, as each of several blocks has its own.
+    /// Returns whether `key` is a per-block key in a shared mapping, where it is not allowed.
     fn is_own(&self, key: &str) -> bool {
         let known = self.block.key(key).filter(|_| self.is_shared);
         known.is_some_and(|key| key.is_own)
     }
 
-    /// Returns the value of a key, null included.
+    /// Returns the value of a key, even if it is null.
     pub(crate) fn given(&mut self, key: &'static str) -> Option<Value<'c>> {
         debug_assert!(
             self.block.key(key).is_some(),
@@ -540,25 +529,25 @@ impl<'c> Fields<'c> {
         Some(self.value(entry))
     }
 
-    /// Whether a key counts as unknown, although there is one of this name today.
+    /// Returns whether `key` is treated as unknown because it is newer than the document's format.
     fn is_newer(&self, key: &str) -> bool {
         let known = self.block.key(key).filter(|_| self.cx.ignores_unknown);
         known.is_some_and(|key| key.is_newer)
     }
 
-    /// Returns the value of a key, if it is there and not null.
+    /// Returns the value of a key if it is present and not null.
     pub(crate) fn take(&mut self, key: &'static str) -> Option<Value<'c>> {
         self.given(key).filter(|value| !value.is_null())
     }
 
-    /// Does the same, and refuses a value whose variable is empty.
+    /// Like [`Self::take`], but rejects a value whose environment variable is empty.
     pub(crate) fn take_filled(&mut self, key: &'static str) -> Option<Value<'c>> {
         let value = self.given(key)?;
         value.check_emptied();
         Some(value).filter(|value| !value.is_null())
     }
 
-    /// Returns the value of a key that has to be there.
+    /// Returns the value of a required key, or reports that it is missing.
     pub(crate) fn require(&mut self, key: &'static str, hint: &str) -> Option<Value<'c>> {
         let given = self.given(key);
         if self.is_own(key) {
@@ -571,7 +560,7 @@ impl<'c> Fields<'c> {
         given
     }
 
-    /// Says that a key is missing, or has no value.
+    /// Reports a missing or empty key.
     fn missing(&self, key: &str, at: Option<Span>, hint: &str) {
         let path = node::key_path(&self.path, key);
         let (code, what) = match at {
@@ -583,12 +572,12 @@ impl<'c> Fields<'c> {
         self.cx.problems.add(problem.path(path).hint(hint));
     }
 
-    /// Returns a text that is there and not empty.
+    /// Returns the string value of a key if it is present and not empty.
     pub(crate) fn text(&mut self, key: &'static str) -> Option<String> {
         self.take(key)?.text().filter(|text| !text.is_empty())
     }
 
-    /// Returns a text that has to be there, and not be empty.
+    /// Returns the string value of a required key, which must not be empty.
     pub(crate) fn required_text(&mut self, key: &'static str, hint: &str) -> Option<String> {
         let value = self.require(key, hint)?;
         let text = value.text()?;
@@ -599,18 +588,18 @@ impl<'c> Fields<'c> {
         Some(text)
     }
 
-    /// Returns a boolean; one that is not there is false.
+    /// Returns the value of a boolean key, which defaults to `false`.
     pub(crate) fn switch(&mut self, key: &'static str) -> bool {
         self.take(key).and_then(|value| value.boolean()) == Some(true)
     }
 
-    /// Adds an error about the mapping itself.
+    /// Records an error for the mapping itself.
     pub(crate) fn error(&self, code: Code, message: impl Into<String>, hint: &str) {
         let problem = Problem::error(code, self.key, message).path(&self.path);
         self.cx.problems.add(problem.hint(hint));
     }
 
-    /// Says which keys the block does not have.
+    /// Reports unknown keys.
     pub(crate) fn finish(self) {
         let missed = self.block.keys.iter().map(|key| key.name);
         let missed: Vec<&str> = missed.filter(|name| !self.asked.contains(name)).collect();
@@ -627,7 +616,7 @@ impl<'c> Fields<'c> {
             }
             let former = suggest::former(self.block, &entry.key);
             if former.is_none() {
-                // Nothing is known of what stands there: it may be a secret under a misspelt name.
+                // Redact the value: the key may be the misspelled name of a secret.
                 self.cx.problems.hide_all(&entry.value);
             }
             let path = node::key_path(&self.path, &entry.key);

@@ -1,22 +1,22 @@
-//! `spec.hostDefaults`: what is written once for all hosts, or for those with a role.
+//! `spec.hostDefaults`: settings shared by all hosts, or by all hosts with a given role.
 //!
-//! Each host is given what it lacks before anything is read, so that nothing behind it has to know of defaults.
+//! Defaults are merged into each host before decoding, so later stages need not handle them.
 
 use crate::code::Code;
 use crate::node::{Entry, Kind, Node};
 use crate::problem::Problem;
 use crate::schema::{CONNECTIONS, HOST};
 
-/// How many values the hosts may be given, all of them together.
-const MOST_VALUES: usize = 300_000;
-/// How many bytes of text these may be.
-const MOST_BYTES: usize = 16 << 20;
+/// Maximum number of values that defaults may add, summed over all hosts.
+const MAX_VALUES: usize = 300_000;
+/// Maximum total size of the added text, in bytes.
+const MAX_BYTES: usize = 16 << 20;
 
-/// Gives every host of a document the settings that it lacks: first those of its role, then those of all.
+/// Merges the defaults into every host. Role defaults take precedence over `all`.
 ///
 /// # Errors
 ///
-/// Fails where that would be more than a machine should have to hold.
+/// Fails if the result would exceed the size limits, which bound memory use.
 pub(crate) fn spread(root: &mut Node) -> Result<(), Box<Problem>> {
     let Some(spec) = value_mut(root, "spec") else {
         return Ok(());
@@ -32,7 +32,7 @@ pub(crate) fn spread(root: &mut Node) -> Result<(), Box<Problem>> {
         return Ok(());
     };
     let (values, bytes) = size(&defaults.value);
-    if values * hosts.len() > MOST_VALUES || bytes * hosts.len() > MOST_BYTES {
+    if values * hosts.len() > MAX_VALUES || bytes * hosts.len() > MAX_BYTES {
         let message = format!(
             "the defaults are too large for {} hosts: they hold {values} values",
             hosts.len()
@@ -52,7 +52,7 @@ pub(crate) fn spread(root: &mut Node) -> Result<(), Box<Problem>> {
     Ok(())
 }
 
-/// Adds to a mapping what it lacks, and to the mappings in it. Existing values stay, `null` included.
+/// Recursively adds missing entries to a mapping. Existing values are kept, including `null`.
 fn fill(own: &mut Node, given: &Node, is_host: bool) {
     let (Kind::Map(own), Kind::Map(given)) = (&mut own.kind, &given.kind) else {
         return;
@@ -60,14 +60,15 @@ fn fill(own: &mut Node, given: &Node, is_host: bool) {
     for entry in given {
         if let Some(there) = own.iter_mut().find(|there| there.key == entry.key) {
             fill(&mut there.value, &entry.value, false);
-        } else if !is_host || is_for_several(entry) {
+        } else if !is_host || is_inheritable(entry) {
             own.push(entry.clone());
         }
     }
 }
 
-/// Whether a host gets a setting that it does not have at all. How it is reached, it has to say itself.
-fn is_for_several(entry: &Entry) -> bool {
+/// Returns whether a host inherits a key that it does not set. Each host must declare its own
+/// connection type.
+fn is_inheritable(entry: &Entry) -> bool {
     let is_own = HOST.key(&entry.key).is_none_or(|key| key.is_own);
     !is_own && !CONNECTIONS.contains(&entry.key.as_str())
 }
@@ -82,7 +83,7 @@ fn value_mut<'n>(node: &'n mut Node, key: &str) -> Option<&'n mut Node> {
     }
 }
 
-/// Returns how many values a tree holds, and how many bytes of text.
+/// Returns the number of values in a tree and the size of its text in bytes.
 fn size(node: &Node) -> (usize, usize) {
     let add = |(values, bytes): (usize, usize), (more, larger): (usize, usize)| {
         (values + more, bytes + larger)

@@ -1,6 +1,6 @@
-//! Problems as they are told: message, place, the line with the place underlined, and a hint.
+//! Renders problems as diagnostics: message, position, underlined source line and hint.
 //!
-//! No secret of the document is in them: what must not be shown is masked before a line is kept.
+//! Diagnostics contain no secrets from the document: source lines are redacted before being stored.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -12,60 +12,57 @@ use crate::lookalike;
 use crate::problem::{Findings, Problem};
 use crate::secret::{self, REDACTED};
 use crate::shown::{quoted, visible};
-use crate::source::{Places, Position, Span, Text};
+use crate::source::{Position, PositionCache, Span, Text};
 
-/// How many problems are printed of one document.
-const MOST_SHOWN: usize = 20;
-/// How many of equal problems are printed; of the others, the lines are.
-const EQUAL_SHOWN: usize = 3;
-/// How many of those lines.
-const MOST_LINES: usize = 4;
-/// The longest part of a line that is shown, in characters.
-const WIDEST: usize = 110;
+/// Maximum number of problems printed per document.
+const MAX_PRINTED: usize = 20;
+/// Maximum number of identical problems printed in full. The rest are listed by line number.
+const MAX_IDENTICAL: usize = 3;
+/// Maximum number of line numbers listed for identical problems.
+const MAX_LINE_NUMBERS: usize = 4;
+/// Maximum width of a source snippet, in characters.
+const MAX_SNIPPET_WIDTH: usize = 110;
 
-/// One problem of a document.
+/// An error or warning about a document.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Diagnostic {
-    /// Whether it stops the run.
     pub severity: Severity,
-    /// What kind of problem it is.
     pub code: Code,
-    /// What is wrong, in one line.
+    /// A one-line description of the problem.
     pub message: String,
     /// The name of the document.
     pub file: String,
-    /// Where it stands; nothing where the text cannot be read at all.
+    /// `None` if the problem has no location, for example if the file is unreadable.
     pub position: Option<Position>,
     /// The path of the value (`spec.hosts[2].role`).
     pub path: Option<String>,
-    /// The line of the document; of the first problems only.
+    /// The source line. Set only for the problems that are printed in full.
     pub snippet: Option<Snippet>,
-    /// What to do about it.
+    /// A suggested fix.
     pub hint: Option<String>,
 }
 
-/// A line of the document as it may be shown, and which part of it is meant.
+/// A redacted source line and the range to underline.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Snippet {
-    /// The line, secrets masked.
     pub line: String,
-    /// How many characters stand before what is meant.
+    /// The offset of the underline, in characters.
     pub start: usize,
-    /// How many characters are meant, at least one.
+    /// The width of the underline, in characters; at least 1.
     pub width: usize,
 }
 
 /// All problems of a document.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Diagnostics {
-    /// The problems, errors first, in the order of the document; at most 1000.
+    /// At most 1000 problems: errors first, then in document order.
     pub items: Vec<Diagnostic>,
-    /// How many more there were.
+    /// The number of problems omitted from `items`.
     pub more: usize,
 }
 
 impl Diagnostic {
-    /// Tells a problem of a text.
+    /// Builds a diagnostic with a source snippet, redacting the `hidden` spans.
     pub(crate) fn of(problem: Problem, text: &Text, hidden: &[Span]) -> Self {
         let mut message = problem.message.clone();
         let mut hint = problem.hint.clone();
@@ -75,7 +72,7 @@ impl Diagnostic {
             let unparsed = problem.is_syntax.then(unparsed).flatten();
             if unparsed.is_some() && problem.code == Code::Syntax {
                 "not valid YAML".clone_into(&mut message);
-                // Of the other hints, the one of variables fits a secret, too.
+                // Keep only the hint about variables, which also applies to secrets.
                 let of_variable = hint.take().filter(|hint| hint.contains("${"));
                 hint = of_variable.or_else(|| Some("quote the value".to_owned()));
             }
@@ -92,12 +89,12 @@ impl Diagnostic {
         };
         Self {
             snippet: snippet.filter(|snippet| !snippet.line.trim().is_empty()),
-            ..Self::brief(problem, &mut Places::new(text))
+            ..Self::brief(problem, &mut PositionCache::new(text))
         }
     }
 
-    /// Tells a problem without its line.
-    fn brief(problem: Problem, places: &mut Places<'_>) -> Self {
+    /// Builds a diagnostic without a source snippet.
+    fn brief(problem: Problem, places: &mut PositionCache<'_>) -> Self {
         let mut hint = problem.hint;
         if let Some((other, what)) = problem.also {
             let line = places.text.line_at(other.start) + 1;
@@ -115,7 +112,7 @@ impl Diagnostic {
         }
     }
 
-    /// Tells what is wrong with a file that is no document at all.
+    /// Builds a diagnostic for a file that cannot be read as a document.
     pub fn of_file(code: Code, file: impl Into<String>, message: impl Into<String>) -> Self {
         Self {
             severity: code.severity(),
@@ -131,7 +128,7 @@ impl Diagnostic {
 }
 
 impl Snippet {
-    /// Masks a line, and cuts it around the span where it is long.
+    /// Redacts a line and, if it is too long, truncates it around `span`.
     fn of(text: &Text, line: usize, span: Span, hidden: &[Span]) -> Self {
         let (content, start) = text.line(line);
         let end = start + content.len();
@@ -180,13 +177,13 @@ impl Snippet {
         .cut(&shown)
     }
 
-    /// Keeps what stands around the underlined part of a long line.
+    /// Truncates a long line to the context of the underlined range.
     fn cut(self, shown: &[char]) -> Self {
-        if shown.len() <= WIDEST {
+        if shown.len() <= MAX_SNIPPET_WIDTH {
             return self;
         }
-        let first = self.start.saturating_sub(WIDEST / 3);
-        let last = (first + WIDEST).min(shown.len());
+        let first = self.start.saturating_sub(MAX_SNIPPET_WIDTH / 3);
+        let last = (first + MAX_SNIPPET_WIDTH).min(shown.len());
         let mut line: String = shown.get(first..last).unwrap_or_default().iter().collect();
         let mut start = self.start - first;
         if first > 0 {
@@ -196,12 +193,14 @@ impl Snippet {
         if last < shown.len() {
             line.push('…');
         }
-        let width = self.width.min(WIDEST.saturating_sub(start).max(1));
+        let width = self
+            .width
+            .min(MAX_SNIPPET_WIDTH.saturating_sub(start).max(1));
         Self { line, start, width }
     }
 }
 
-/// Sorts spans, and joins those that overlap.
+/// Sorts spans and merges overlapping ones.
 fn merged(mut spans: Vec<Span>) -> Vec<Span> {
     spans.sort();
     let mut found: Vec<Span> = Vec::new();
@@ -214,7 +213,7 @@ fn merged(mut spans: Vec<Span>) -> Vec<Span> {
     found
 }
 
-/// Returns a comment that looks as if a secret stood in it.
+/// Returns the span of the line's comment if it appears to contain a secret.
 fn secret_comment(line: &str, start: usize) -> Option<Span> {
     let comment = |at: &usize| {
         let before = line.get(..*at).unwrap_or_default();
@@ -254,12 +253,11 @@ impl fmt::Display for Diagnostic {
 }
 
 impl Diagnostics {
-    /// Whether one of them stops the run.
     pub fn has_errors(&self) -> bool {
         self.count(Severity::Error) > 0
     }
 
-    /// Returns how many there are of a severity, of those that are kept.
+    /// Counts the items with the given severity. Omitted problems are not included.
     pub fn count(&self, severity: Severity) -> usize {
         let is_it = |item: &&Diagnostic| item.severity == severity;
         self.items.iter().filter(is_it).count()
@@ -272,7 +270,7 @@ impl fmt::Display for Diagnostics {
             .items
             .iter()
             .map(|item| (item.position.is_some(), item.code, item.message.as_str()));
-        let choice = Choice::of(keys);
+        let choice = Selection::of(keys);
         for (index, &shown) in choice.shown.iter().enumerate() {
             let gap = if index == 0 { "" } else { "\n\n" };
             let item = &self.items[shown];
@@ -297,42 +295,42 @@ impl fmt::Display for Diagnostics {
     }
 }
 
-/// Names lines, not all of many.
+/// Formats a list of line numbers, abbreviating a long list.
 fn in_lines(lines: &[usize]) -> String {
     if let [line] = lines {
         return format!("line {line}");
     }
-    let first = lines.iter().take(MOST_LINES).map(usize::to_string);
+    let first = lines.iter().take(MAX_LINE_NUMBERS).map(usize::to_string);
     let first = first.collect::<Vec<_>>().join(", ");
-    match lines.len().saturating_sub(MOST_LINES) {
+    match lines.len().saturating_sub(MAX_LINE_NUMBERS) {
         0 => format!("lines {first}"),
         more => format!("lines {first} and {more} more"),
     }
 }
 
-/// Which of many problems are printed.
+/// The selection of problems to print.
 #[derive(Default)]
-struct Choice {
-    /// Those that are, by their places in the list.
+struct Selection {
+    /// The indices of the problems that are printed in full.
     shown: Vec<usize>,
-    /// What is told with one of them: problems that are equal to it.
+    /// Maps a printed problem to the identical problems that are listed under it.
     folded: BTreeMap<usize, Vec<usize>>,
-    /// How many are only counted.
+    /// The number of problems that are only counted.
     cut: usize,
 }
 
-impl Choice {
-    /// Chooses from problems, each with whether it has a place, its code and its message.
+impl Selection {
+    /// Selects from problems given as `(has_position, code, message)`.
     fn of<'a>(problems: impl Iterator<Item = (bool, Code, &'a str)>) -> Self {
         let mut choice = Self::default();
         let mut equals: BTreeMap<(Code, &str), Vec<usize>> = BTreeMap::new();
         for (index, (has_place, code, message)) in problems.enumerate() {
             let equal = equals.entry((code, message)).or_default();
             match equal.last() {
-                Some(last) if has_place && equal.len() >= EQUAL_SHOWN => {
+                Some(last) if has_place && equal.len() >= MAX_IDENTICAL => {
                     choice.folded.entry(*last).or_default().push(index);
                 }
-                _ if choice.shown.len() < MOST_SHOWN => {
+                _ if choice.shown.len() < MAX_PRINTED => {
                     equal.push(index);
                     choice.shown.push(index);
                 }
@@ -351,10 +349,11 @@ impl From<Vec<Diagnostic>> for Diagnostics {
     }
 }
 
-/// Tells problems of a text, the first ones with their lines. `secrets` are hidden, too.
+/// Converts findings to diagnostics, with snippets for those that are printed. Redacts `secrets` in
+/// addition to the hidden spans of the findings.
 pub(crate) fn tell(findings: Findings, text: &Text, secrets: &[Span]) -> Diagnostics {
     let hidden: Vec<Span> = [findings.hidden.as_slice(), secrets].concat();
-    let mut places = Places::new(text);
+    let mut places = PositionCache::new(text);
     let keys = findings.problems.iter().map(|problem| {
         (
             problem.span.is_some(),
@@ -362,10 +361,10 @@ pub(crate) fn tell(findings: Findings, text: &Text, secrets: &[Span]) -> Diagnos
             problem.message.as_str(),
         )
     });
-    let mut shown = Choice::of(keys).shown.into_iter().peekable();
+    let mut shown = Selection::of(keys).shown.into_iter().peekable();
     let each = findings.problems.into_iter().enumerate();
     let items = each.map(|(index, problem)| {
-        // Lines may be long: they are looked at only as often as they are shown.
+        // Lines can be long, so build snippets only for the problems that are printed.
         if shown.next_if_eq(&index).is_some() {
             Diagnostic::of(problem, text, &hidden)
         } else {
@@ -378,7 +377,7 @@ pub(crate) fn tell(findings: Findings, text: &Text, secrets: &[Span]) -> Diagnos
     }
 }
 
-/// Returns "unknown key" with what was meant, if something was.
+/// Formats a message such as "unknown key `x`".
 pub(crate) fn unknown(what: &str, written: &str) -> String {
     format!("unknown {what} {}", quoted(written))
 }
@@ -387,68 +386,68 @@ pub(crate) fn unknown(what: &str, written: &str) -> String {
 mod tests {
     use super::*;
 
-    fn told(text: &str, start: usize, end: usize, hidden: &[(usize, usize)]) -> String {
+    fn rendered(text: &str, start: usize, end: usize, hidden: &[(usize, usize)]) -> String {
         let text = Text::new("x.yaml".to_owned(), text.to_owned());
         let hidden: Vec<Span> = hidden
             .iter()
             .map(|&(start, end)| Span { start, end })
             .collect();
         let problem = Problem::error(Code::WrongType, Span { start, end }, "wrong");
-        let told = Diagnostic::of(problem, &text, &hidden).to_string();
-        told.lines().skip(3).collect::<Vec<_>>().join("\n")
+        let rendered = Diagnostic::of(problem, &text, &hidden).to_string();
+        rendered.lines().skip(3).collect::<Vec<_>>().join("\n")
     }
 
     #[test]
-    fn underlines_what_is_meant() {
-        assert_eq!(told("a: bc\n", 3, 5, &[]), "1 | a: bc\n  |    ^^");
-        assert_eq!(told("a: b\nc: d\n", 5, 9, &[]), "2 | c: d\n  | ^^^^");
-        assert_eq!(told("a:\n", 2, 2, &[]), "1 | a:\n  |   ^");
+    fn underlines_the_span() {
+        assert_eq!(rendered("a: bc\n", 3, 5, &[]), "1 | a: bc\n  |    ^^");
+        assert_eq!(rendered("a: b\nc: d\n", 5, 9, &[]), "2 | c: d\n  | ^^^^");
+        assert_eq!(rendered("a:\n", 2, 2, &[]), "1 | a:\n  |   ^");
         assert_eq!(
-            told("é: \u{1b}[1m\n", 4, 8, &[]),
+            rendered("é: \u{1b}[1m\n", 4, 8, &[]),
             "1 | é: \u{FFFD}[1m\n  |    ^^^^"
         );
     }
 
     #[test]
-    fn masks_before_under_and_after_the_underlined_part() {
+    fn redacts_secrets_before_inside_and_after_the_span() {
         let text = "{p: hunter2, q: x}\n";
 
         assert_eq!(
-            told(text, 16, 17, &[(4, 11)]),
+            rendered(text, 16, 17, &[(4, 11)]),
             "1 | {p: [REDACTED], q: x}\n  |                    ^"
         );
         assert_eq!(
-            told(text, 4, 11, &[(4, 11)]),
+            rendered(text, 4, 11, &[(4, 11)]),
             "1 | {p: [REDACTED], q: x}\n  |     ^^^^^^^^^^"
         );
         assert_eq!(
-            told(text, 1, 2, &[(4, 11), (4, 11)]),
+            rendered(text, 1, 2, &[(4, 11), (4, 11)]),
             "1 | {p: [REDACTED], q: x}\n  |  ^"
         );
         assert_eq!(
-            told("a: |\n  pem\n", 7, 10, &[(3, 11)]),
+            rendered("a: |\n  pem\n", 7, 10, &[(3, 11)]),
             "2 | [REDACTED]\n  | ^^^^^^^^^^"
         );
         assert_eq!(
-            told("a: b # pw=x\n", 3, 4, &[]),
+            rendered("a: b # pw=x\n", 3, 4, &[]),
             "1 | a: b [REDACTED]\n  |    ^"
         );
     }
 
     #[test]
-    fn cuts_long_lines_around_the_underlined_part() {
+    fn truncates_long_lines_around_the_span() {
         let text = format!("{}X{}", "a".repeat(5000), "b".repeat(5000));
 
-        let told = told(&text, 5000, 5001, &[]);
+        let rendered = rendered(&text, 5000, 5001, &[]);
 
-        assert!(told.len() < 400, "{told}");
-        let lines: Vec<&str> = told.lines().collect();
+        assert!(rendered.len() < 400, "{rendered}");
+        let lines: Vec<&str> = rendered.lines().collect();
         let column = lines[1].chars().position(|c| c == '^').unwrap();
         assert_eq!(lines[0].chars().nth(column), Some('X'));
     }
 
     #[test]
-    fn of_equal_problems_a_few_are_printed_and_the_lines_of_the_others() {
+    fn folds_repeated_problems_into_a_list_of_lines() {
         let text = Text::new("x.yaml".to_owned(), "a: 1\n".repeat(40));
         let equal = |line: usize| {
             let start = (line - 1) * 5;
@@ -458,7 +457,7 @@ mod tests {
             };
             Problem::error(Code::WrongType, span, "wrong")
         };
-        let told = |lines: &[usize]| {
+        let rendered = |lines: &[usize]| {
             let mut problems: Vec<Problem> = lines.iter().map(|line| equal(*line)).collect();
             let span = Span {
                 start: 195,
@@ -473,21 +472,21 @@ mod tests {
             tell(findings, &text, &[]).to_string()
         };
 
-        let many = told(&(1..=30).collect::<Vec<_>>());
+        let many = rendered(&(1..=30).collect::<Vec<_>>());
         assert_eq!(many.matches("]: wrong").count(), 3, "{many}");
         let third = "--> x.yaml:3:1\n  |\n3 | a: 1\n  | ^\n  = also in lines 4, 5, 6, 7 and 23 \
                      more\n\n";
         assert!(many.contains(third), "{many}");
-        // With its line, although it is the thirty-first.
+        // The 31st problem still gets a snippet.
         assert!(
             many.contains("]: another\n  --> x.yaml:40:1\n   |\n40 | a: 1"),
             "{many}"
         );
         assert!(!many.contains("more problem"), "{many}");
 
-        let four = told(&[1, 2, 3, 9]);
+        let four = rendered(&[1, 2, 3, 9]);
         assert!(four.contains("\n  = also in line 9\n\n"), "{four}");
-        let three = told(&[1, 2, 3]);
+        let three = rendered(&[1, 2, 3]);
         assert!(!three.contains("also"), "{three}");
     }
 

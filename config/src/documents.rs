@@ -1,12 +1,14 @@
-//! Where the first of several YAML documents ends. The marks between documents are lines of their own
-//! wherever they stand, so they are found without parsing: what follows may be anything.
+//! Finds the end of the first document in a YAML stream.
+//!
+//! Document markers always start a line, regardless of context, so they can be found without
+//! parsing. The text after the first document need not be valid YAML.
 
-/// What of a text is the first document.
+/// The extent of the first document.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct First {
-    /// Where it ends.
+    /// The byte offset of its end.
     pub(crate) end: usize,
-    /// Where the next one begins, if there is one.
+    /// The byte offset of the next document, if any.
     pub(crate) next: Option<usize>,
 }
 
@@ -30,7 +32,7 @@ pub(crate) fn first(text: &str) -> First {
             let next = Some(at);
             return First { end: at, next };
         } else {
-            // Directives stand before the document.
+            // Directives precede the document.
             has_begun |= is_content && !line.starts_with('%');
         }
     }
@@ -40,7 +42,7 @@ pub(crate) fn first(text: &str) -> First {
     }
 }
 
-/// Whether a line is a mark, with white space or nothing behind it.
+/// Returns whether a line starts with `mark`, followed by whitespace or the end of the line.
 fn is_mark(line: &str, mark: &str) -> bool {
     line.strip_prefix(mark)
         .is_some_and(|rest| rest.is_empty() || rest.starts_with(char::is_whitespace))

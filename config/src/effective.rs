@@ -1,4 +1,4 @@
-//! The configuration as it is used: every key that has a value, defaults included, as a tree.
+//! Serializes the effective configuration: every key that has a value, including defaults.
 
 use std::path::Path;
 
@@ -20,13 +20,13 @@ use crate::update::{ENGINES, POLICIES, Share, Update};
 use crate::yaml_out::{self, Tree};
 
 impl Config {
-    /// Returns the configuration as it is used, defaults included, as YAML that can be loaded
-    /// again. Files stay files; secrets are masked unless they are to be shown.
+    /// Returns the effective configuration, including defaults, as YAML that can be loaded again.
+    /// File references are preserved. Secrets are redacted unless `secrets` is [`Secrets::Shown`].
     pub fn to_yaml(&self, secrets: Secrets) -> String {
         yaml_out::write(&tree(self, secrets))
     }
 
-    /// Returns the same as [`Self::to_yaml`], as JSON, which can be loaded again, too.
+    /// Like [`Self::to_yaml`], but returns JSON, which can also be loaded again.
     pub fn to_json(&self, secrets: Secrets) -> Json {
         json(tree(self, secrets))
     }
@@ -44,7 +44,6 @@ fn json(tree: Tree) -> Json {
     }
 }
 
-/// Returns the tree of a configuration.
 fn tree(config: &Config, secrets: Secrets) -> Tree {
     let writer = Writer {
         shown: secrets == Secrets::Shown,
@@ -89,13 +88,13 @@ fn update(update: &Update) -> Tree {
     map.done()
 }
 
-/// Returns the word that stands for a value.
+/// Returns the keyword for `value`.
 fn word<T: PartialEq>(words: &[(&str, T)], value: T) -> Tree {
     let found = words.iter().find(|(_, one)| *one == value);
     plain(found.map_or("", |(word, _)| word))
 }
 
-/// A mapping that is being written.
+/// A builder for a mapping.
 #[derive(Default)]
 struct Map(Vec<(String, Tree)>);
 
@@ -123,12 +122,12 @@ fn number(value: impl ToString) -> Tree {
     Tree::Word(value.to_string())
 }
 
-/// Returns a text so that loading it again gives the same text.
+/// Returns a string node, escaped so that it loads back unchanged.
 fn plain(text: &str) -> Tree {
     Tree::Text(escaped(text))
 }
 
-/// Doubles each `$` that would begin a variable of the environment.
+/// Escapes each `$` that would start a variable reference by doubling it.
 pub(crate) fn escaped(text: &str) -> String {
     let mut out = String::new();
     let mut chars = text.chars().peekable();
@@ -170,7 +169,8 @@ impl Writer<'_> {
         Tree::Text(REDACTED.to_owned())
     }
 
-    /// Returns a text that may hold a secret: by its looks, or as it came from the environment.
+    /// Redacts `text` if it looks like a secret or came from the environment, unless secrets are
+    /// shown.
     fn maybe_secret(&self, text: &str, path: &str) -> Tree {
         let scalar = node::value(self.root, path).and_then(Node::scalar);
         let is_foreign = scalar.is_some_and(|scalar| scalar.written.is_some());
@@ -180,14 +180,14 @@ impl Writer<'_> {
         plain(text)
     }
 
-    /// Returns a file with the size of what it holds.
+    /// Returns a file path, annotated with the size of the content.
     fn file(&self, file: Option<&Path>, content: Option<&SecretString>) -> Option<Tree> {
         let size = content.map_or(0, |content| content.expose_secret().len());
         let name = escaped(&file?.display().to_string());
         Some(Tree::Noted(name, format!("{size} bytes")))
     }
 
-    /// Returns a content, unless it came from a file and is not to be shown.
+    /// Returns the inline content. Content from a file is omitted unless secrets are shown.
     fn content(&self, file: Option<&Path>, content: Option<&SecretString>) -> Option<Tree> {
         content
             .filter(|_| self.shown || file.is_none())

@@ -1,14 +1,14 @@
-//! From the bytes of a document to its text: UTF-8, or UTF-16 behind a byte order mark.
+//! Decodes the bytes of a document into text.
 
 use crate::code::Code;
 use crate::diagnostic::Diagnostic;
 use crate::source::{LARGEST_DOCUMENT, Source, Text};
 
-/// Decodes a document: UTF-8, or UTF-16 behind a byte order mark.
+/// Decodes a document as UTF-8, or as UTF-16 if it starts with a UTF-16 byte order mark.
 ///
 /// # Errors
 ///
-/// Fails where the bytes are neither, are too many, or are no text.
+/// Fails if the document is too large, is not validly encoded, or contains a NUL character.
 pub(crate) fn decode(source: Source) -> Result<Text, Box<Diagnostic>> {
     let Source { name, text } = source;
     if text.len() > LARGEST_DOCUMENT {
@@ -18,27 +18,27 @@ pub(crate) fn decode(source: Source) -> Result<Text, Box<Diagnostic>> {
     }
     let (text, bad) = text_of(text);
     let text = Text::new(name, text);
-    let nul = || text.text.find('\0').map(|at| (at, Bad::Nul));
+    let nul = || text.text.find('\0').map(|at| (at, EncodingError::Nul));
     match bad.map(|bad| (text.text.len(), bad)).or_else(nul) {
         Some((at, bad)) => Err(Box::new(unreadable(&text, at, bad))),
         None => Ok(text),
     }
 }
 
-/// Tells what is wrong with the bytes at an offset.
-fn unreadable(text: &Text, at: usize, bad: Bad) -> Diagnostic {
+/// Builds the diagnostic for invalid input at offset `at`.
+fn unreadable(text: &Text, at: usize, bad: EncodingError) -> Diagnostic {
     let (code, message, hint) = match bad {
-        Bad::Utf8 => (
+        EncodingError::Utf8 => (
             Code::NotText,
             "the configuration is not valid UTF-8",
             "save it as UTF-8",
         ),
-        Bad::Utf16 => (
+        EncodingError::Utf16 => (
             Code::NotText,
             "the configuration is not valid UTF-16",
             "save it as UTF-8",
         ),
-        Bad::Nul => (
+        EncodingError::Nul => (
             Code::NulByte,
             "the configuration has a NUL byte",
             "save it as UTF-8, or as UTF-16 with a byte order mark",
@@ -51,16 +51,17 @@ fn unreadable(text: &Text, at: usize, bad: Bad) -> Diagnostic {
     }
 }
 
-/// What makes bytes no text.
+/// The reason why the input is not valid text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Bad {
+enum EncodingError {
     Utf8,
     Utf16,
     Nul,
 }
 
-/// Decodes bytes as their byte order mark says: as far as it goes, and what ends it.
-fn text_of(bytes: Vec<u8>) -> (String, Option<Bad>) {
+/// Decodes bytes according to their byte order mark. Returns the valid prefix and the error, if
+/// any.
+fn text_of(bytes: Vec<u8>) -> (String, Option<EncodingError>) {
     match bytes.as_slice() {
         [0xFF, 0xFE, rest @ ..] => wide(rest, u16::from_le_bytes),
         [0xFE, 0xFF, rest @ ..] => wide(rest, u16::from_be_bytes),
@@ -69,24 +70,24 @@ fn text_of(bytes: Vec<u8>) -> (String, Option<Bad>) {
     }
 }
 
-fn wide(rest: &[u8], unit: fn([u8; 2]) -> u16) -> (String, Option<Bad>) {
+fn wide(rest: &[u8], unit: fn([u8; 2]) -> u16) -> (String, Option<EncodingError>) {
     let units = rest.chunks(2).map(|pair| match pair {
         [a, b] => unit([*a, *b]),
-        // Half a unit at the end is as wrong as half a pair.
+        // Treat a trailing odd byte as an unpaired surrogate.
         _ => 0xD800,
     });
     let mut text = String::new();
     for decoded in char::decode_utf16(units) {
         match decoded {
             Ok(c) => text.push(c),
-            // It says no more than that the unit has no partner.
-            Err(_) => return (text, Some(Bad::Utf16)),
+            // The only possible error is an unpaired surrogate.
+            Err(_) => return (text, Some(EncodingError::Utf16)),
         }
     }
     (text, None)
 }
 
-fn utf8(bytes: Vec<u8>) -> (String, Option<Bad>) {
+fn utf8(bytes: Vec<u8>) -> (String, Option<EncodingError>) {
     String::from_utf8(bytes).map_or_else(
         |error| {
             let valid = error.utf8_error().valid_up_to();
@@ -94,7 +95,7 @@ fn utf8(bytes: Vec<u8>) -> (String, Option<Bad>) {
             bytes.truncate(valid);
             (
                 String::from_utf8(bytes).unwrap_or_default(),
-                Some(Bad::Utf8),
+                Some(EncodingError::Utf8),
             )
         },
         |text| (text, None),
@@ -110,15 +111,15 @@ mod tests {
             name: "x".to_owned(),
             text: bytes.to_vec(),
         };
-        let told = |error: Box<Diagnostic>| {
+        let message = |error: Box<Diagnostic>| {
             let at = error.position.map_or((0, 0), |at| (at.line, at.column));
             format!("{} {at:?} {}", error.code, error.message)
         };
-        decode(source).map(|text| text.text).map_err(told)
+        decode(source).map(|text| text.text).map_err(message)
     }
 
     #[test]
-    fn reads_every_encoding_of_yaml() {
+    fn decodes_utf8_and_utf16() {
         assert_eq!(decoded("é: 1".as_bytes()).unwrap(), "é: 1");
         assert_eq!(decoded(b"\xEF\xBB\xBFa: 1").unwrap(), "a: 1");
         assert_eq!(decoded(b"\xFF\xFEa\0:\0").unwrap(), "a:");
@@ -126,8 +127,8 @@ mod tests {
     }
 
     #[test]
-    fn says_where_a_text_ends_to_be_one() {
-        for (bytes, told) in [
+    fn reports_the_position_of_invalid_bytes() {
+        for (bytes, message) in [
             (
                 &b"a: 1\nb: \xFF"[..],
                 "LP-C0002 (2, 4) the configuration is not valid UTF-8",
@@ -153,7 +154,7 @@ mod tests {
                 "LP-C0003 (1, 2) the configuration has a NUL byte",
             ),
         ] {
-            assert_eq!(decoded(bytes).unwrap_err(), told);
+            assert_eq!(decoded(bytes).unwrap_err(), message);
         }
     }
 }

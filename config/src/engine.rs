@@ -1,8 +1,8 @@
-//! `mcrConfig`: the settings that the engine reads from `daemon.json`, their types, and the versions
-//! that know them.
+//! `mcrConfig`: the engine settings in `daemon.json`, their types, and the versions that support
+//! them.
 //!
-//! Names, types and versions are those of moby's `daemon/config`, from 20.10 to 29. The engine does not
-//! start with a setting that it does not know, nor with a value of another type.
+//! Names, types and versions come from moby's `daemon/config`, versions 20.10 to 29. The engine
+//! fails to start if a setting is unknown or has the wrong type.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -14,36 +14,36 @@ use crate::decode::Value;
 use crate::diagnostic::unknown;
 use crate::shown::{nearest, one_of, quoted};
 
-/// What a value has to be.
+/// The type of a setting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Kind {
     Switch,
-    /// A whole number, not below this one.
+    /// An integer with the given minimum.
     Whole(i32),
     Text,
-    /// One of these texts.
+    /// One of the given strings.
     Word(&'static [&'static str]),
     Texts,
     /// A list of `name=value`.
     Labels,
-    /// A mapping of texts.
+    /// A mapping with string values.
     Pairs,
     Address,
     Addresses,
-    /// A mapping whose values are not looked at.
+    /// A mapping whose values are not validated.
     Mapping,
     /// A list of mappings.
     Mappings,
-    /// Its type depends on the version.
+    /// The type depends on the engine version.
     Any,
 }
 
-/// A setting, and the first and the last major version that know it.
+/// A setting's name and type, and the first and last major versions that support it.
 struct Key(&'static str, Kind, u64, u64);
 
 const NEWEST: u64 = u64::MAX;
 
-/// The last major version whose settings are all in the table: later ones may get more with each release.
+/// The last major version for which the table is complete. Later versions may still gain settings.
 const LAST_COMPLETE: u64 = 28;
 
 const CGROUPNS_MODES: &[&str] = &["host", "private"];
@@ -154,7 +154,8 @@ const KEYS: &[Key] = &[
     Key("userns-remap", Kind::Text, 0, NEWEST),
 ];
 
-/// Names of flags that the engine accepts in the file and ignores there, with the setting that is meant.
+/// Flag names that the engine accepts but ignores in `daemon.json`, each with the equivalent
+/// setting.
 const FLAGS: &[(&str, &str)] = &[
     ("add-runtime", "runtimes"),
     ("authorization-plugin", "authorization-plugins"),
@@ -177,7 +178,8 @@ const FLAGS: &[(&str, &str)] = &[
     ("storage-opt", "storage-opts"),
 ];
 
-/// Reads the settings. Each becomes what the engine wants: `max-file: 3` is a text in `log-opts`.
+/// Decodes the settings into the types that the engine expects. For example, `max-file: 3` in
+/// `log-opts` becomes a string.
 pub(crate) fn settings(value: &Value<'_>) -> BTreeMap<String, Json> {
     let entries = value.entries().into_iter().map(|(key, value)| {
         let known = KEYS.iter().find(|known| known.0 == key);
@@ -187,7 +189,7 @@ pub(crate) fn settings(value: &Value<'_>) -> BTreeMap<String, Json> {
             let message = format!("an engine with `{key}` cannot be part of a swarm");
             value.add(value.wrong_key(Code::EngineSetting, message).hint(hint));
         }
-        // dockerd refuses what is both a flag and in the file.
+        // dockerd rejects an option that is set both as a flag and in the file.
         if matches!(key.as_str(), "hosts" | "containerd") {
             let message = format!(
                 "the engine does not start if `{key}` is set both in daemon.json and as a flag in its systemd unit"
@@ -200,8 +202,8 @@ pub(crate) fn settings(value: &Value<'_>) -> BTreeMap<String, Json> {
     entries.collect()
 }
 
-/// Returns the settings of which only an engine can tell whether it starts with them: what launchpad does
-/// not know, and values that depend on the host or on each other.
+/// Returns the settings that only an engine can validate: unknown settings, and values that depend
+/// on the host or on each other.
 pub fn doubtful_settings(settings: &BTreeMap<String, Json>) -> BTreeMap<String, Json> {
     let driver = settings.get("log-driver").and_then(Json::as_str);
     let writes_files = matches!(driver, None | Some("" | "json-file" | "local"));
@@ -237,7 +239,8 @@ pub fn doubtful_settings(settings: &BTreeMap<String, Json>) -> BTreeMap<String, 
                 address.is_some_and(|address| is_registry(address.trim_end_matches('/')))
             }),
             "storage-driver" => value == "overlay2",
-            // Each host may have labels of its own: what is wrong with one is wrong on all.
+            // Labels may differ between hosts. Return only the rejected ones, which fail on any
+            // host.
             "labels" => {
                 let refused = refused_labels(value);
                 return (!refused.is_empty()).then(|| (key.clone(), Json::from(refused)));
@@ -249,7 +252,7 @@ pub fn doubtful_settings(settings: &BTreeMap<String, Json>) -> BTreeMap<String, 
     doubtful.collect()
 }
 
-/// Returns whether these are options of a driver that writes logs to files, with values that it takes.
+/// Returns whether all options are valid for the file-based log drivers.
 fn are_file_options(options: &serde_json::Map<String, Json>) -> bool {
     let is_number = |text: &str| text.parse::<u32>().is_ok_and(|number| number > 0);
     options.iter().all(|(name, value)| {
@@ -262,13 +265,13 @@ fn are_file_options(options: &serde_json::Map<String, Json>) -> bool {
     })
 }
 
-/// Returns whether a text is a name or an IPv4 address, with a port or without.
+/// Returns whether `text` is a host name or an IPv4 address, with an optional port.
 fn is_registry(text: &str) -> bool {
     let (host, port) = text.split_once(':').unwrap_or((text, "443"));
     port.parse::<u16>().is_ok() && host.split('.').all(crate::is_label)
 }
 
-/// Returns the labels in a namespace that engines keep to themselves, and those whose name is there twice.
+/// Returns the labels that use a reserved namespace or have a duplicate name.
 fn refused_labels(labels: &Json) -> Vec<Json> {
     let labels: Vec<&str> = labels
         .as_array()
@@ -288,7 +291,7 @@ fn refused_labels(labels: &Json) -> Vec<Json> {
     refused.map(|label| Json::from(*label)).collect()
 }
 
-/// Says what to do about a setting with which an engine cannot be a node of a swarm.
+/// Returns a hint if the setting prevents an engine from being a swarm node.
 pub fn unfit_for_swarm(key: &str, value: &Json) -> Option<&'static str> {
     match key {
         "live-restore" if *value == true => Some("remove it"),
@@ -298,7 +301,8 @@ pub fn unfit_for_swarm(key: &str, value: &Json) -> Option<&'static str> {
     }
 }
 
-/// Returns a value as the engine wants it. What has another type is a problem, and nothing.
+/// Converts a value to the type that the engine expects, and reports type mismatches. Returns
+/// `None` if the value is invalid or needs no conversion.
 fn typed(value: &Value<'_>, kind: Kind) -> Option<Json> {
     if value.is_null() {
         return Some(Json::Null);
@@ -334,8 +338,8 @@ fn typed(value: &Value<'_>, kind: Kind) -> Option<Json> {
     }
 }
 
-/// Returns a value of a list or a mapping of texts. Numbers stay as they are written (`1.40`); booleans
-/// have many forms in YAML, and the engine reads `true` and `false`.
+/// Decodes an element of a string list or mapping. Numbers are kept as written (`1.40`). Booleans
+/// are normalized to `true` or `false`, because the engine does not accept YAML's other spellings.
 fn text(value: &Value<'_>) -> Option<Json> {
     match value.json() {
         Json::Null => Some(Json::Null),
@@ -344,7 +348,7 @@ fn text(value: &Value<'_>) -> Option<Json> {
     }
 }
 
-/// Returns one of some words, in letters of any case; an empty text is the default of the engine.
+/// Decodes one of `words`, ignoring case. An empty string selects the engine's default.
 fn word(value: &Value<'_>, words: &[&str]) -> Option<Json> {
     let text = value.text()?;
     if !text.is_empty() && !words.contains(&text.to_lowercase().as_str()) {
@@ -376,15 +380,15 @@ fn address(value: &Value<'_>) -> Option<Json> {
     Some(Json::from(text))
 }
 
-/// Returns the major version of the engines of a channel (`stable-25.0`), if it names one.
+/// Returns the major version in a channel name such as `stable-25.0`, if any.
 pub(crate) fn major(channel: &str) -> Option<u64> {
     let (_, version) = channel.split_once('-')?;
     let digits = version.split(|c: char| !c.is_ascii_digit()).next()?;
     digits.parse().ok()
 }
 
-/// Returns what is wrong with the name of a setting for the engines of a channel, and what to do about
-/// it. The place is added by the caller.
+/// Checks a setting's name against the channel's engine version. Returns the code, message and hint
+/// of the problem, if any; the caller adds the span.
 pub(crate) fn misnamed(
     key: &str,
     value: &Json,
@@ -400,7 +404,7 @@ pub(crate) fn misnamed(
         KEYS.iter().any(|known| known.0 == name && fits(known))
             || FLAGS.iter().any(|(flag, _)| *flag == name)
     };
-    // Of a mapping that is no setting, the engine looks at the keys in it.
+    // If a mapping is not itself a setting, the engine validates the keys inside it.
     let is_taken = match value {
         Json::Object(inner) if !KEYS.iter().any(|known| known.0 == key) => {
             inner.keys().all(|key| is_known(key))
@@ -443,7 +447,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn channels_tell_the_major_version() {
+    fn parses_the_major_version_from_the_channel() {
         for (channel, version) in [
             ("stable-25.0", Some(25)),
             ("stable-29.2.1/fips", Some(29)),
@@ -456,7 +460,7 @@ mod tests {
     }
 
     #[test]
-    fn versions_know_settings_of_their_own() {
+    fn setting_names_are_checked_against_the_engine_version() {
         let code = |key: &str, channel: &str| {
             let found = misnamed(key, &json!("x"), channel, major(channel));
             found.map(|(code, ..)| code)
@@ -476,7 +480,7 @@ mod tests {
     }
 
     #[test]
-    fn settings_that_every_engine_takes_need_no_trial() {
+    fn common_settings_need_no_validation_by_the_engine() {
         let doubtful = |settings: Json| {
             let settings = serde_json::from_value(settings).unwrap();
             let found = doubtful_settings(&settings).into_keys();
@@ -522,7 +526,7 @@ mod tests {
     }
 
     #[test]
-    fn names_are_in_order_and_there_once() {
+    fn tables_are_sorted_and_have_no_duplicates() {
         assert!(KEYS.is_sorted_by(|a, b| a.0 < b.0));
         assert!(FLAGS.is_sorted_by(|a, b| a.0 < b.0));
     }

@@ -1,7 +1,7 @@
-//! Lists of command-line flags, as they are given to the installer of MKE or to `docker swarm`.
+//! Lists of command-line flags for the MKE installer or `docker swarm`.
 //!
-//! A flag is `--name`, `--name=value` or `--name value`. What is sent to a host is pasted into a
-//! shell there, so that `$(hostname -f)` works; what is read here is unquoted as a shell would.
+//! A flag is `--name`, `--name=value` or `--name value`. Flags are inserted into a shell command on
+//! the host, so `$(hostname -f)` works. Values that are read locally are unquoted by shell rules.
 
 use std::fmt;
 
@@ -9,40 +9,38 @@ use secrecy::SecretString;
 
 use crate::secret;
 
-/// What a certificate or a key begins with.
+/// The prefix of a PEM certificate or key.
 const PEM: &str = "-----BEGIN ";
 
-/// A list of flags, in order; a name may be there several times.
+/// An ordered list of flags. A name may occur more than once.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Flags(Vec<Flag>);
 
-/// One flag.
 #[derive(Clone, PartialEq, Eq)]
 struct Flag {
-    /// The text to paste into a shell.
+    /// The text to insert into a shell command.
     raw: String,
-    /// The name, with its dashes.
+    /// The name, including the leading dashes.
     name: String,
-    /// The value, unquoted.
+    /// The unquoted value.
     value: Option<String>,
 }
 
-/// What is wrong with an item of a list of flags.
+/// The reason why an item in a flag list is invalid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum FlagError {
-    /// It does not start with a dash.
     #[error("a flag starts with `--`")]
     NoDash,
-    /// A quote is not closed.
     #[error("a quote is not closed")]
     OpenQuote,
-    /// A shell would take the lines of a certificate apart.
+    /// An unquoted PEM block, which the shell would split into lines.
     #[error("a certificate or key of several lines has to be in quotes")]
     BarePem,
 }
 
 impl Flags {
-    /// Adds the flags of an item; a text without dashes is the value of the flag before it.
+    /// Appends the flags in `item`. A word without a leading dash is the value of the previous
+    /// flag.
     pub(crate) fn push(&mut self, item: &str) -> Result<(), FlagError> {
         let words = words(item)?;
         for word in words {
@@ -62,35 +60,34 @@ impl Flags {
         Ok(())
     }
 
-    /// Adds flags of a name before all others, one for each value, quoted as a shell wants it.
+    /// Prepends one `name` flag for each value, with shell quoting.
     pub fn add_first(&mut self, name: &str, values: &[String]) {
         let flags = values.iter().map(|value| Flag::with_value(name, value));
         self.0.splice(0..0, flags);
     }
 
-    /// Whether a flag is there (`--san`), with a value or without.
+    /// Returns whether a flag such as `--san` is present, with or without a value.
     pub fn has(&self, name: &str) -> bool {
         self.named(name).next().is_some()
     }
 
-    /// Returns the value of the first flag of a name, unquoted.
+    /// Returns the unquoted value of the first flag called `name`.
     pub fn value(&self, name: &str) -> Option<&str> {
         self.named(name).next()?.value.as_deref()
     }
 
-    /// Returns the values of all flags of a name, unquoted.
+    /// Returns the unquoted values of all flags called `name`.
     pub fn values(&self, name: &str) -> Vec<&str> {
         self.named(name)
             .filter_map(|flag| flag.value.as_deref())
             .collect()
     }
 
-    /// Returns whether there are no flags.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Returns the flags without those of some names.
+    /// Returns a copy without the named flags.
     #[must_use]
     pub fn without(&self, names: &[&str]) -> Self {
         let mut flags = self.clone();
@@ -98,36 +95,36 @@ impl Flags {
         flags
     }
 
-    /// Returns the flags of some names.
+    /// Returns a copy with only the named flags.
     #[must_use]
     pub fn only(&self, names: &[&str]) -> Self {
         let is_one = |flag: &&Flag| names.contains(&flag.name.as_str());
         Self(self.0.iter().filter(is_one).cloned().collect())
     }
 
-    /// Returns the text of each flag, to be pasted into a shell as it is.
+    /// Returns the text of each flag, ready to be inserted into a shell command.
     pub fn shell_words(&self) -> Vec<String> {
         self.0.iter().map(|flag| flag.raw.clone()).collect()
     }
 
-    /// Returns the text of each flag, the values of secret ones masked.
+    /// Returns the text of each flag, with secret values redacted.
     pub(crate) fn masked(&self) -> Vec<String> {
         self.0.iter().map(Flag::masked).collect()
     }
 
-    /// Returns the values of secret flags, and the passwords in the addresses of others.
+    /// Returns the values of secret flags, and the passwords in the URLs of other flags.
     pub(crate) fn secrets(&self) -> Vec<&str> {
         self.0.iter().flat_map(Flag::secrets).collect()
     }
 
-    /// Takes a flag out of the list, and returns its value. It stays if it is there several times, has no value of
-    /// one line, or if only the shell of a host can tell the value.
+    /// Removes a flag and returns its value. Keeps the flag and returns `None` if it is repeated,
+    /// has no single-line value, or requires shell expansion on the host.
     pub fn take_secret(&mut self, name: &str) -> Option<SecretString> {
         let named: Vec<&Flag> = self.named(name).collect();
         let [flag] = named.as_slice() else {
             return None;
         };
-        // What stands between single quotes is no code.
+        // The shell does not expand text in single quotes.
         let is_code = flag
             .raw
             .split('\'')
@@ -142,13 +139,13 @@ impl Flags {
         Some(value)
     }
 
-    /// Removes all flags of a name.
+    /// Removes all flags called `name`.
     pub(crate) fn remove(&mut self, name: &str) {
         let name = query(name).to_owned();
         self.0.retain(|flag| flag.name != name);
     }
 
-    /// Returns the values of all flags of a name as they are written.
+    /// Returns the raw text of all flags called `name`.
     pub(crate) fn written(&self, name: &str) -> Vec<&str> {
         self.named(name).map(|flag| flag.raw.as_str()).collect()
     }
@@ -159,7 +156,7 @@ impl Flags {
     }
 }
 
-/// Returns the name in what is asked for.
+/// Returns the flag name without any value that follows it.
 fn query(name: &str) -> &str {
     let end = name.find(|c: char| c == '=' || c.is_whitespace());
     name.get(..end.unwrap_or(name.len())).unwrap_or(name)
@@ -222,18 +219,18 @@ impl fmt::Debug for Flags {
     }
 }
 
-/// What of a shell's quoting is open.
+/// An open shell quote or command substitution.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Open {
     Single,
     Double,
     Backquote,
-    /// `$(`, this deep.
+    /// `$(`, with the nesting depth of the parentheses inside it.
     Command(usize),
 }
 
-/// Splits an item into flags: a word that starts with a dash begins one. White space outside of
-/// quotes becomes a space, as a line break would end the command.
+/// Splits an item into flags. Each word with a leading dash starts a new flag. Unquoted whitespace
+/// collapses to a space, because a line break would end the command.
 fn words(item: &str) -> Result<Vec<String>, FlagError> {
     let mut found: Vec<String> = Vec::new();
     let mut word = String::new();
@@ -265,7 +262,7 @@ fn words(item: &str) -> Result<Vec<String>, FlagError> {
             (Some(Open::Command(depth)), '(') => set_depth(&mut open, depth + 1),
             (Some(Open::Command(0)), ')') => drop(open.pop()),
             (Some(Open::Command(depth)), ')') => set_depth(&mut open, depth - 1),
-            // A shell would end the command here, or redirect it: nobody means that in a flag.
+            // Escape control and redirection operators, which are never intended in a flag.
             (None, '&' | ';' | '|' | '<' | '>' | '(' | ')') => word.push('\\'),
             (None, '#') if word.is_empty() || word.ends_with(' ') => word.push('\\'),
             (None, c) if c.is_whitespace() => {
@@ -295,7 +292,7 @@ fn set_depth(open: &mut [Open], depth: usize) {
     }
 }
 
-/// Removes the quotes of a value as a shell does, without evaluating anything.
+/// Removes shell quoting from a value without expanding anything.
 fn unquoted(text: &str) -> String {
     let mut value = String::new();
     let mut chars = text.chars().peekable();
@@ -331,7 +328,7 @@ mod tests {
     }
 
     #[test]
-    fn reads_every_form_of_a_flag() {
+    fn parses_every_flag_syntax() {
         for (item, name, value) in [
             ("--debug", "--debug", None),
             ("--san=a", "--san", Some("a")),
@@ -358,7 +355,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_is_matched_whole() {
+    fn flag_names_must_match_exactly() {
         let flags = flags(&["--debug", "--sans=x"]);
 
         assert!(flags.has("--debug=true"));
@@ -368,7 +365,7 @@ mod tests {
     }
 
     #[test]
-    fn gives_all_values_and_the_first() {
+    fn returns_all_values_or_the_first_of_a_repeated_flag() {
         let flags = flags(&["--san=a", "--other", "--san b", "--san"]);
 
         assert_eq!(flags.values("--san"), ["a", "b"]);
@@ -376,14 +373,14 @@ mod tests {
     }
 
     #[test]
-    fn sends_what_was_written() {
+    fn shell_words_preserve_quotes_and_substitutions() {
         let words = flags(&["--san=$(hostname -f)", " --x\n'a\nb' ", "--y  \t z"]).shell_words();
 
         assert_eq!(words, ["--san=$(hostname -f)", "--x 'a\nb'", "--y z"]);
     }
 
     #[test]
-    fn what_a_shell_would_take_for_the_end_of_a_command_is_text() {
+    fn escapes_unquoted_shell_operators() {
         let flags = flags(&[
             "--url=http://a/?b=1&c=2",
             "--x a;b",
@@ -404,7 +401,7 @@ mod tests {
     }
 
     #[test]
-    fn splits_several_flags_of_one_item() {
+    fn splits_an_item_with_several_flags() {
         let flags = flags(&["--debug --admin-password=x --san 'a --b'"]);
 
         assert_eq!(
@@ -427,7 +424,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_may_be_an_item_of_its_own() {
+    fn a_value_may_be_a_separate_item() {
         let flags = flags(&["--san", "a", "--debug"]);
 
         assert_eq!(flags.value("--san"), Some("a"));
@@ -435,7 +432,7 @@ mod tests {
     }
 
     #[test]
-    fn refuses_what_is_no_flag() {
+    fn rejects_invalid_flags() {
         for (item, error) in [
             ("san=x", FlagError::NoDash),
             ("--a='x", FlagError::OpenQuote),
@@ -467,7 +464,7 @@ mod tests {
     }
 
     #[test]
-    fn adds_values_before_others_as_a_shell_wants_them() {
+    fn add_first_prepends_shell_quoted_values() {
         let mut flags = flags(&["--debug", "--san=a"]);
 
         flags.add_first("--san", &["10.0.0.1".to_owned(), "it's $HOME".to_owned()]);
@@ -478,7 +475,7 @@ mod tests {
     }
 
     #[test]
-    fn a_secret_is_taken_unless_a_shell_has_to_tell_it() {
+    fn take_secret_extracts_only_a_single_literal_value() {
         for (items, wanted) in [
             (&["--key=hunter2"][..], Some("hunter2")),
             (&["--key", "'$hunter`2'"], Some("$hunter`2")),
@@ -499,7 +496,7 @@ mod tests {
     }
 
     #[test]
-    fn removes_all_of_a_name() {
+    fn removes_every_occurrence_of_a_flag() {
         let mut flags = flags(&["--a=1", "--b", "--a 2"]);
 
         flags.remove("--a");
@@ -509,12 +506,12 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_item_is_read_or_refused(item in "[-a='\"`$()\\\\ \\n]{0,20}") {
+        fn parsing_an_item_never_panics(item in "[-a='\"`$()\\\\ \\n]{0,20}") {
             let _ = Flags::default().push(&item);
         }
 
         #[test]
-        fn a_quoted_value_comes_back(value in "[^\\x00]{0,20}") {
+        fn quoted_values_round_trip(value in "[^\\x00]{0,20}") {
             let quoted = shlex::try_quote(&value).unwrap();
             let flags = flags(&[&format!("--x={quoted}")]);
             prop_assert_eq!(flags.value("--x"), Some(value.as_str()));

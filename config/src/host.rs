@@ -1,4 +1,4 @@
-//! A host of the cluster: its role, its connection and its settings.
+//! A cluster host: its role, connection and settings.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -16,14 +16,13 @@ use crate::node;
 use crate::schema;
 use crate::secret;
 
-/// What a host is for.
+/// The role of a host in the cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Role {
-    /// A manager of the swarm.
+    /// A swarm manager.
     Manager,
-    /// A worker.
     Worker,
-    /// A replica of Mirantis Secure Registry.
+    /// A Mirantis Secure Registry replica.
     Msr,
 }
 
@@ -43,7 +42,7 @@ impl fmt::Display for Role {
     }
 }
 
-/// A text that names no role.
+/// The error returned when parsing an invalid role.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("unknown role `{0}`: use `manager`, `worker` or `msr`")]
 pub struct UnknownRole(String);
@@ -59,62 +58,55 @@ impl FromStr for Role {
     }
 }
 
-/// Commands before and after an operation.
+/// Commands to run before and after an operation.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct HookPair {
-    /// Commands to run before it.
     pub before: Vec<String>,
-    /// Commands to run after it.
     pub after: Vec<String>,
 }
 
-/// Commands of the user that are run on a host.
+/// User-defined commands to run on a host.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Hooks {
-    /// Around `apply`.
     pub apply: HookPair,
-    /// Around `reset`.
     pub reset: HookPair,
 }
 
-/// A host.
+/// An entry of `spec.hosts`.
 #[derive(Clone)]
 pub struct Host {
-    /// Its place in the configuration, from 0.
+    /// The zero-based index in `spec.hosts`.
     pub index: usize,
-    /// What it is for.
     pub role: Role,
-    /// Its name, if it has one beside its address.
+    /// An optional name, in addition to the address.
     pub name: Option<String>,
-    /// How it is reached.
     pub connection: Endpoint,
     /// The interface whose address the other nodes use.
     pub private_interface: Option<String>,
-    /// Wanted keys of the engine's configuration file.
+    /// The desired settings in the engine's `daemon.json`.
     pub mcr_config: BTreeMap<String, serde_json::Value>,
-    /// Wanted variables of the environment.
+    /// The desired environment variables.
     pub environment: BTreeMap<String, String>,
-    /// Commands of the user.
     pub hooks: Hooks,
-    /// The directory of image archives on this machine, `~` expanded.
+    /// The local directory of image archives, with `~` expanded.
     pub image_dir: Option<PathBuf>,
-    /// Whether docker commands are run through sudo.
+    /// Whether to run docker commands with sudo.
     pub sudodocker: bool,
-    /// Whether sudo is used without asking whether it is needed.
+    /// Whether to use sudo without checking that it is needed.
     pub sudooverride: bool,
-    /// Whether the engine is left as it is.
+    /// Whether to skip engine upgrades.
     pub mcrupgradeskip: bool,
     /// The address of the host in the swarm.
     pub swarm_address: Option<String>,
 }
 
 impl Host {
-    /// Returns the address of the connection.
+    /// Returns the connection address.
     pub fn address(&self) -> &str {
         self.connection.address()
     }
 
-    /// Returns the address as it names the host, where no other has the same; see
+    /// Returns the address that identifies the host if no other host shares it; see
     /// [`Config::host_addresses`](crate::Config::host_addresses).
     pub(crate) fn plain_address(&self) -> &str {
         match &self.connection {
@@ -130,7 +122,7 @@ impl Host {
         }
     }
 
-    pub(crate) fn address_with_way(&self) -> String {
+    pub(crate) fn address_with_bastions(&self) -> String {
         let mut name = self.address_with_port();
         for (address, port) in connection::identity(&self.connection).into_iter().skip(1) {
             name.push_str(&format!(" via {}:{port}", address::in_url(&address)));
@@ -138,7 +130,7 @@ impl Host {
         name
     }
 
-    /// Returns its path in the document (`spec.hosts[2]`).
+    /// Returns the host's path in the document (`spec.hosts[2]`).
     pub fn path(&self) -> String {
         node::item_path("spec.hosts", self.index)
     }
@@ -146,7 +138,7 @@ impl Host {
 
 impl fmt::Debug for HookPair {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // Commands may hold passwords.
+        // Commands may contain passwords.
         f.debug_struct("HookPair")
             .field("before", &self.before.len())
             .field("after", &self.after.len())
@@ -156,7 +148,7 @@ impl fmt::Debug for HookPair {
 
 impl fmt::Debug for Host {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // The environment and the engine's configuration may hold passwords.
+        // The environment and the engine settings may contain passwords.
         f.debug_struct("Host")
             .field("index", &self.index)
             .field("role", &self.role)
@@ -165,7 +157,7 @@ impl fmt::Debug for Host {
     }
 }
 
-/// Reads a host.
+/// Decodes an entry of `spec.hosts`.
 pub(crate) fn decode(value: &Value<'_>, index: usize) -> Option<Host> {
     if value.is_null() {
         let problem = value.wrong(Code::EmptyHost, "the host is empty");
@@ -217,7 +209,7 @@ pub(crate) fn decode(value: &Value<'_>, index: usize) -> Option<Host> {
 
 fn name(value: &Value<'_>) -> Option<String> {
     let text = value.text().filter(|text| !text.is_empty())?;
-    if let Some(why) = unfit_name(&text) {
+    if let Some(why) = invalid_name_reason(&text) {
         let message = format!("{} cannot name a host: {why}", value.shown());
         let hint = "use letters, digits, `-`, `_` and `.`, as in `db1`";
         value.add(value.wrong(Code::HostName, message).hint(hint));
@@ -226,9 +218,9 @@ fn name(value: &Value<'_>) -> Option<String> {
     Some(text)
 }
 
-/// Names are given to commands, in lists with commas, beside addresses, and name files: says why one cannot be
-/// used there.
-fn unfit_name(name: &str) -> Option<&'static str> {
+/// Returns the reason why `name` cannot name a host, if any. Names are used in file names, and in
+/// comma-separated command-line arguments that also accept addresses.
+fn invalid_name_reason(name: &str) -> Option<&'static str> {
     let is_inner = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
     let is_end = |c: Option<char>| c.is_some_and(|c| c.is_ascii_alphanumeric());
     let is_number = |c: char| c.is_ascii_digit() || c == '.';

@@ -1,56 +1,55 @@
-//! The `launchpad.yaml` document: from its text to a configuration in which nothing is wrong, or to
-//! all of its problems at once.
+//! Loads `launchpad.yaml` into a validated configuration, or reports all of its problems at once.
 //!
-//! The crate connects to nothing, and reads files and the environment only through [`World`]. The
-//! way of a document is [`load`]: parse, migrate, substitute, decode, validate. A scalar is read
-//! once, as it was written; the field that wants it decides what it means.
+//! The crate opens no connections, and accesses files and the environment only through [`World`].
+//! [`load`] runs the pipeline: parse, migrate, substitute, decode, validate. Scalars are kept as
+//! written until decoding, when each field determines the type of its value.
 //!
 //! Loading:
-//! - `load`: the way from a [`Source`] to a [`Config`]
-//! - `source`: the text, and places in it
-//! - `encoding`: from bytes to the text
-//! - `lookalike`, `unrendered`: what was copied from elsewhere as it is
-//! - `documents`: where the first of several documents ends
-//! - `parse`: from text to tree, bounded
-//! - `node`: the tree, with the place of every value
+//! - `load`: the pipeline from a [`Source`] to a [`Config`]
+//! - `source`: source text, spans and positions
+//! - `encoding`: UTF-8 and UTF-16 decoding
+//! - `lookalike`, `unrendered`: detection of copy-and-paste errors and unrendered templates
+//! - `documents`: splitting of multi-document YAML streams
+//! - `parse`: YAML parsing, with size limits
+//! - `node`: the document tree, with a span for every value
 //! - `api`: `apiVersion` and `kind`
-//! - `migration`: from the form of any release to the current one
-//! - `substitute`: variables of the environment
-//! - `defaults`: what is written once for several hosts
-//! - `decode`: asking a tree for values
-//! - `scalar`: what a plain scalar means in YAML 1.1
-//! - `partial`: what could be decoded of the whole document
-//! - `validate`: what has to be true of the whole
-//! - `reads`: what a command reads, and which errors thus stop it
-//! - `world`: the machine, and where the file is looked for
+//! - `migration`: conversion of older formats to the current format
+//! - `substitute`: environment variable substitution
+//! - `defaults`: settings shared by several hosts
+//! - `decode`: typed access to the tree
+//! - `scalar`: YAML 1.1 type resolution for plain scalars
+//! - `partial`: best-effort decoding of the whole document
+//! - `validate`: cross-field validation
+//! - `reads`: the sections that each command uses, which determine the errors that stop it
+//! - `world`: access to the local machine, and lookup of the configuration file
 //!
-//! The configuration:
-//! - `config`: all of it, and what follows from it
-//! - `host`, `connection`: hosts, and how they are reached
-//! - `engine`: settings of the engine, and which version knows them
-//! - `mcr`, `mke`, `msr`: the products
-//! - `certificates`, `credentials`: what they share
+//! Configuration:
+//! - `config`: the top-level type and derived values
+//! - `host`, `connection`: hosts and their connection settings
+//! - `engine`: engine settings and the versions that support them
+//! - `mcr`, `mke`, `msr`: product settings
+//! - `certificates`, `credentials`: TLS certificates and administrator credentials
 //! - `flags`: lists of command-line flags
-//! - `version`: versions and their order
-//! - `channel`: what the name of a channel says about its engines
-//! - `compatibility`: which releases can follow each other, and which engines they run on
-//! - `releases`: whether a configuration names releases that are known and fit each other
-//! - `address`: names, addresses and networks
-//! - `effective`, `yaml_out`: the configuration as YAML
+//! - `version`: version parsing and ordering
+//! - `channel`: parsing of MCR channel names
+//! - `compatibility`: upgrade paths and supported engine versions
+//! - `releases`: checks that the configured releases are known and compatible
+//! - `address`: host names, IP addresses and networks
+//! - `effective`, `yaml_out`: serialization of the effective configuration
 //!
-//! The description:
-//! - `schema`: every key, and the JSON Schema and the reference that are made of it
-//! - `suggest`: what was meant by a key that is not there
+//! Schema:
+//! - `schema`: definitions of all keys, and the JSON Schema and reference generated from them
+//! - `suggest`: suggestions for unknown keys
 //!
-//! A new one:
-//! - `starter`: a first configuration for hosts of a list
+//! Generation:
+//! - `starter`: an initial configuration for a list of hosts
 //!
-//! Messages:
-//! - `code`: the kinds of problems, and what explains them
-//! - `problem`: what was found, with its place
-//! - `diagnostic`: a problem as it is told
-//! - `secret`: what is never shown
-//! - `shown`: texts of the user in messages
+//! Diagnostics:
+//! - `code`: problem codes and their explanations
+//! - `problem`: collection of problems and their spans
+//! - `diagnostic`: rendering of problems
+//! - `secret`: detection of secrets for redaction
+//! - `shown`: formatting of user input in messages
 
 mod address;
 mod api;

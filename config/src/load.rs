@@ -1,7 +1,7 @@
-//! From a document to a configuration: parse, migrate, substitute, decode, validate.
+//! The loading pipeline: parse, migrate, substitute, decode, validate.
 //!
-//! All problems of a document are collected; only what makes everything behind it meaningless ends
-//! the way early.
+//! All problems in a document are collected. Loading stops early only if an error makes the later
+//! stages meaningless.
 
 use std::sync::Arc;
 
@@ -28,36 +28,35 @@ use crate::unrendered;
 use crate::validate;
 use crate::world::World;
 
-/// A configuration that was loaded.
+/// A successfully loaded configuration and its warnings.
 #[derive(Debug, Clone)]
 pub struct Loaded {
-    /// The configuration.
     pub config: Config,
-    /// What in it is not as it seems.
     pub warnings: Vec<Diagnostic>,
-    /// How many errors are in parts that the command does not read: what stands there is left out.
+    /// The number of errors in sections that the command does not use. The invalid values are
+    /// omitted.
     pub unread_errors: usize,
 }
 
-/// Loads a configuration in which nothing is wrong.
+/// Loads and validates a complete configuration.
 ///
 /// # Errors
 ///
-/// Fails with all problems of the document.
+/// Returns all problems in the document if at least one is an error.
 pub fn load(source: Source, world: &dyn World) -> Result<Loaded, Diagnostics> {
     load_for(source, world, Reads::Everything)
 }
 
-/// Loads a configuration for a command that reads a part of it.
+/// Loads a configuration for a command that uses only some sections.
 ///
 /// # Errors
 ///
-/// Fails with all problems of the document, where an error is among them in something that is read.
+/// Returns all problems in the document if one of those sections has an error.
 pub fn load_for(source: Source, world: &dyn World, reads: Reads) -> Result<Loaded, Diagnostics> {
     let text = encoding::decode(source).map_err(|problem| vec![*problem])?;
     let problems = Problems::default();
     if text.text.starts_with(SIMULATED) {
-        problems.leave_out(&[Code::HostKey, Code::PlainPassword]);
+        problems.ignore_codes(&[Code::HostKey, Code::PlainPassword]);
     }
     let (mut root, version) = read(&text, &problems)?;
     let (mut paths, mut keeps_engine) = (None, false);
@@ -100,7 +99,7 @@ pub fn load_for(source: Source, world: &dyn World, reads: Reads) -> Result<Loade
         partial.inspect(|partial| validate::check(partial, &root, &problems, world.compatibility()))
     };
     let mut unread = Vec::new();
-    // A host that cannot be read is never left out in silence.
+    // Never silently omit a host that could not be decoded.
     if partial
         .as_ref()
         .is_some_and(|partial| partial.has_all_hosts)
@@ -113,11 +112,11 @@ pub fn load_for(source: Source, world: &dyn World, reads: Reads) -> Result<Loade
     if matches!(version, Version::Older(form) if !form.has_variables) {
         let (migrate, _) = text.migration();
         let hint = format!("variables came with mke/v1.1: `{migrate}`, then put one here");
-        problems.advise(Code::PlainPassword, &hint);
+        problems.replace_hint(Code::PlainPassword, &hint);
     }
     if let Some(paths) = &paths {
         let new = Paths::of(&root);
-        problems.call_as(|span| Some((new.at(span)?, paths.at(span)?)));
+        problems.rewrite_paths(|span| Some((new.at(span)?, paths.at(span)?)));
     }
     let partial = partial.filter(|_| !problems.has_errors());
     let complete = partial.and_then(|partial| {
@@ -156,7 +155,7 @@ pub fn load_for(source: Source, world: &dyn World, reads: Reads) -> Result<Loade
     })
 }
 
-/// Returns a block in which nothing is set, for a document without it.
+/// Decodes an empty mapping, as a substitute for a block that the document omits.
 fn unset<T>(world: &dyn World, decode: fn(&Value<'_>) -> Option<T>) -> Option<T> {
     let root = Node {
         span: Span::default(),
@@ -168,10 +167,10 @@ fn unset<T>(world: &dyn World, decode: fn(&Value<'_>) -> Option<T>) -> Option<T>
     decode(&Value::root(&cx, &root))
 }
 
-/// Reads the tree of a document, as the releases did that knew its form.
+/// Parses a document with the rules of the releases that used its format.
 pub(crate) fn read(text: &Text, problems: &Problems) -> Result<(Node, Version), Diagnostics> {
     let mut parsed = parsed(text, Duplicates::Refused)?;
-    copied(&parsed, text, problems)?;
+    check_pasted_text(&parsed, text, problems)?;
     let is_map = matches!(parsed.root.kind, Kind::Map(_));
     let version = if is_map {
         api::version(&parsed.root, problems)
@@ -183,7 +182,7 @@ pub(crate) fn read(text: &Text, problems: &Problems) -> Result<(Node, Version), 
         problems.any(|problem| problem.code == Code::DuplicateKey)
     };
     if matches!(version, Version::Older(_)) && has_duplicates() {
-        // The first tree goes before the second one comes: both may be large.
+        // Free the first tree before building the second, because both may be large.
         drop(parsed);
         parsed = self::parsed(text, Duplicates::LastCounts)?;
     }
@@ -194,11 +193,11 @@ pub(crate) fn read(text: &Text, problems: &Problems) -> Result<(Node, Version), 
     } = parsed;
     found.into_iter().for_each(|problem| problems.add(problem));
     dropped.into_iter().for_each(|span| problems.hide(span));
-    is_mapping(&root, problems);
+    check_mapping(&root, problems);
     Ok((root, version))
 }
 
-/// Returns the tree of a text.
+/// Parses `text`, converting a fatal problem to diagnostics.
 pub(crate) fn parsed(text: &Text, duplicates: Duplicates) -> Result<Parsed, Diagnostics> {
     parse(text, duplicates).map_err(|problem| {
         let problems = Problems::default();
@@ -207,19 +206,18 @@ pub(crate) fn parsed(text: &Text, duplicates: Duplicates) -> Result<Parsed, Diag
     })
 }
 
-/// Looks for what was copied from elsewhere as it is: templates, and characters that look like those of
-/// YAML. Where they stand for something else, what follows from that would only confuse.
+/// Checks for copy-and-paste errors: unrendered templates and lookalikes of YAML syntax.
 ///
 /// # Errors
 ///
-/// Fails with all such places.
-fn copied(parsed: &Parsed, text: &Text, problems: &Problems) -> Result<(), Diagnostics> {
+/// Fails with only these problems if any is an error, because follow-up errors would be confusing.
+fn check_pasted_text(parsed: &Parsed, text: &Text, problems: &Problems) -> Result<(), Diagnostics> {
     let found = Problems::default();
     let keys = parsed.problems.iter();
     let keys = keys.filter(|problem| problem.code == Code::KeyNotText);
     let keys = keys.filter_map(|problem| unrendered::of_key(text, problem.span?));
     keys.for_each(|problem| found.add(problem));
-    look(&parsed.root, text, &found);
+    find_pasted_text(&parsed.root, text, &found);
     if !found.has_errors() {
         let warnings = found.finish().problems;
         warnings
@@ -227,7 +225,7 @@ fn copied(parsed: &Parsed, text: &Text, problems: &Problems) -> Result<(), Diagn
             .for_each(|problem| problems.add(problem));
         return Ok(());
     }
-    // The names in a template are no secrets.
+    // Variable names in a template are not secrets.
     let is_name = |c: char| c.is_alphanumeric() || matches!(c, '_' | '.');
     let dropped = parsed.dropped.iter();
     let dropped = dropped.filter(|span| !text.slice(**span).chars().all(is_name));
@@ -235,16 +233,18 @@ fn copied(parsed: &Parsed, text: &Text, problems: &Problems) -> Result<(), Diagn
     Err(failed(found, text, &parsed.root, Vec::new()))
 }
 
-fn look(node: &Node, text: &Text, found: &Problems) {
+fn find_pasted_text(node: &Node, text: &Text, found: &Problems) {
     match &node.kind {
-        Kind::List(items) => items.iter().for_each(|item| look(item, text, found)),
+        Kind::List(items) => items
+            .iter()
+            .for_each(|item| find_pasted_text(item, text, found)),
         Kind::Map(entries) => {
             for entry in entries {
-                if lookalike::is_key_behind(&entry.key) {
+                if lookalike::has_lookalike_prefix(&entry.key) {
                     let problem = lookalike::problem(text, entry.key_span.start);
                     problem.into_iter().for_each(|problem| found.add(problem));
                 }
-                look(&entry.value, text, found);
+                find_pasted_text(&entry.value, text, found);
             }
         }
         Kind::Scalar(scalar) => {
@@ -266,8 +266,8 @@ fn start_of(root: &Node) -> Span {
     Span { start, end: start }
 }
 
-/// Says what a document is, if it is no mapping.
-fn is_mapping(root: &Node, problems: &Problems) {
+/// Reports an error if the document root is not a mapping.
+fn check_mapping(root: &Node, problems: &Problems) {
     if matches!(root.kind, Kind::Map(_)) {
         return;
     }
@@ -282,7 +282,7 @@ fn is_mapping(root: &Node, problems: &Problems) {
     problems.add(problem.hint(format!("start with `apiVersion: {}`", api::CURRENT)));
 }
 
-/// Tells all problems.
+/// Converts all recorded problems to diagnostics.
 pub(crate) fn failed(
     problems: Problems,
     text: &Text,

@@ -1,14 +1,14 @@
-//! Characters that look like those of YAML and are others: web pages, chats and word processors put
-//! them into what is copied from them.
+//! Detects Unicode characters that resemble YAML syntax. They are common in text copied from web
+//! pages, chats and word processors.
 
 use crate::code::Code;
 use crate::problem::Problem;
 use crate::source::{Span, Text};
 
-/// How many of them are tried, one half after the other, until the one is found that does harm.
-const MOST_LOOKED_AT: usize = 1000;
+/// Maximum number of candidates in the binary search for the character that breaks parsing.
+const MAX_CANDIDATES: usize = 1000;
 
-/// What a character is, and what was meant.
+/// The description of a lookalike, and the ASCII character that it resembles.
 struct Kind {
     name: &'static str,
     meant: char,
@@ -33,12 +33,12 @@ fn kind_of(c: char) -> Option<Kind> {
     }
 }
 
-/// Whether a character is no white space of YAML, and looks like it.
+/// Returns whether `c` looks like whitespace but is not whitespace in YAML.
 fn is_space(c: char) -> bool {
     kind_of(c).is_some_and(|kind| kind.meant == ' ')
 }
 
-/// Returns a hint if a text has a character that looks like another one.
+/// Returns a hint if `text` contains a lookalike.
 pub(crate) fn hint(text: &str) -> Option<String> {
     let (c, kind) = text.chars().find_map(|c| Some((c, kind_of(c)?)))?;
     Some(match kind.meant {
@@ -47,7 +47,7 @@ pub(crate) fn hint(text: &str) -> Option<String> {
     })
 }
 
-/// Makes the problem of a character in the place of one of YAML's.
+/// Builds the error for a lookalike at offset `at` that replaces a YAML syntax character.
 pub(crate) fn problem(text: &Text, at: usize) -> Option<Problem> {
     let c = text.text.get(at..)?.chars().next()?;
     let kind = kind_of(c)?;
@@ -63,12 +63,12 @@ pub(crate) fn problem(text: &Text, at: usize) -> Option<Problem> {
     Some(problem.hint(hint).in_syntax())
 }
 
-/// Finds the character that keeps a text from being valid YAML. `line` returns the line that a text fails
-/// at, if it does.
+/// Returns the offset of the lookalike that causes a syntax error. `line` parses a text and returns
+/// the line of its first error, if any.
 pub(crate) fn culprit(text: &Text, line: impl Fn(&str) -> Option<usize>) -> Option<usize> {
-    let found: Vec<usize> = candidates(text).take(MOST_LOOKED_AT).collect();
+    let found: Vec<usize> = candidates(text).take(MAX_CANDIDATES).collect();
     let failed = line(&text.text)?;
-    // Whether the text is read further once the first few of them are what they look like.
+    // Tests whether parsing gets further after replacing the first `count` lookalikes.
     let is_better = |count: usize| {
         let replaced = replaced(&text.text, found.get(..count).unwrap_or_default());
         line(&replaced).is_none_or(|now| now > failed)
@@ -88,7 +88,7 @@ pub(crate) fn culprit(text: &Text, line: impl Fn(&str) -> Option<usize>) -> Opti
     found.get(better - 1).copied()
 }
 
-/// Returns where such characters stand outside of comments that have a line of their own.
+/// Returns the offsets of all lookalikes, except those in whole-line comments.
 fn candidates(text: &Text) -> impl Iterator<Item = usize> {
     let all = text.text.char_indices();
     let all = all.filter(|(_, c)| !c.is_ascii() && kind_of(*c).is_some());
@@ -106,21 +106,21 @@ fn replaced(text: &str, places: &[usize]) -> String {
         let c = text.get(at..).and_then(|rest| rest.chars().next());
         let meant = c.and_then(kind_of).map(|kind| kind.meant);
         found.extend(meant);
-        // A wide character has its space in it.
+        // Full-width punctuation includes the space that follows it.
         found.extend(meant.filter(|c| matches!(c, ':' | ',')).map(|_| ' '));
         from = at + c.map_or(0, char::len_utf8);
     }
     found + text.get(from..).unwrap_or_default()
 }
 
-/// Whether a key begins with what was meant to stand before it: white space, or the dash of an item.
-pub(crate) fn is_key_behind(key: &str) -> bool {
+/// Returns whether a key starts with a lookalike of indentation or of a list item's dash.
+pub(crate) fn has_lookalike_prefix(key: &str) -> bool {
     let is_dash = |c: char| kind_of(c).is_some_and(|kind| kind.meant == '-');
     let item = key.strip_prefix(is_dash);
     key.starts_with(is_space) || item.is_some_and(|rest| rest.starts_with(char::is_whitespace))
 }
 
-/// Returns what a value begins and ends with that was hardly meant to be a part of it.
+/// Describes the lookalikes at the start or end of a value, which are probably unintended.
 pub(crate) fn around(value: &str) -> Option<&'static str> {
     let (first, last) = (value.chars().next()?, value.chars().next_back()?);
     if is_space(first) || is_space(last) {
@@ -136,7 +136,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn says_what_was_meant() {
+    fn hint_names_the_intended_character() {
         assert_eq!(
             hint("stable–25.0").unwrap(),
             "`–` is a typographic dash: type `-`"
@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn knows_what_stands_around_a_value_by_mistake() {
+    fn detects_lookalikes_at_the_ends_of_a_value() {
         for value in ["“a b”", "‘a’", "„a“", "«a»", "\u{a0}a", "a\u{200b}"] {
             assert!(around(value).is_some(), "{value}");
         }

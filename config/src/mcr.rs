@@ -11,36 +11,36 @@ use crate::decode::Value;
 use crate::flags::Flags;
 use crate::{channel, engine, schema};
 
-/// Settings of the container runtime.
+/// Container runtime settings.
 #[derive(Clone)]
 pub struct Mcr {
-    /// The channel that it is installed from (`stable-25.0`).
+    /// The installation channel (`stable-25.0`).
     pub channel: String,
-    /// Whether an engine that a host has stays as it is, since the configuration is one of an old
-    /// release and names none.
+    /// Whether to keep the installed engines, because the configuration uses an old format and does
+    /// not specify a version.
     pub keeps_engine: bool,
-    /// The root of the package repositories.
+    /// The base URL of the package repositories.
     pub repo_url: String,
-    /// The fingerprints of the keys that may sign packages, in capitals and without blanks. Without any, those that the
-    /// vendor has published count for its own repositories.
+    /// Fingerprints of the trusted package signing keys, in uppercase without spaces. If empty, the
+    /// vendor's published keys are trusted for the vendor's repositories.
     pub repo_keys: Vec<String>,
-    /// The installer for Windows: a URL, or a file of this machine.
+    /// The Windows installer: a URL or a local path.
     pub install_url_windows: String,
-    /// The SHA-256 of the installer, in small letters.
+    /// The SHA-256 digest of the Windows installer, in lowercase.
     pub installer_sha256: Option<String>,
-    /// The content of the license.
+    /// The license content.
     pub license: Option<SecretString>,
-    /// Whether reset deletes what the runtime has left.
+    /// Whether `reset` deletes the runtime's leftover data.
     pub prune: bool,
-    /// Flags of `docker swarm init`.
+    /// Flags for `docker swarm init`.
     pub swarm_install_flags: Flags,
-    /// Docker commands that are run after the swarm was made.
+    /// Docker commands to run after the swarm is created.
     pub swarm_update_commands: Vec<String>,
 }
 
 impl fmt::Debug for Mcr {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // Commands and URLs may hold passwords.
+        // Commands and URLs may contain passwords.
         f.debug_struct("Mcr")
             .field("channel", &self.channel)
             .field("license", &self.license)
@@ -51,19 +51,19 @@ impl fmt::Debug for Mcr {
 }
 
 impl Mcr {
-    /// Compares an engine with those of the channel: less if the channel has newer ones only, equal
-    /// if it may be one of them. Nothing if one of both names no version.
+    /// Compares an engine version with the channel. Returns `Less` if the channel has only newer
+    /// versions, `Equal` if it may contain this version, and `None` if either side has no version.
     pub fn compare(&self, engine: &str) -> Option<Ordering> {
         channel::compare(&self.channel, engine)
     }
 
-    /// Returns the major version of the engines, if the name tells it.
+    /// Returns the major version in the channel name, if any.
     pub fn major(&self) -> Option<u64> {
         engine::major(&self.channel)
     }
 
-    /// Returns what is wrong with settings that the engines of the channel do not know, each with what to do
-    /// about it: an engine does not start with them.
+    /// Returns a message and a hint for each setting that the channel's engines do not support.
+    /// Such settings prevent the engine from starting.
     pub fn unknown_settings(
         &self,
         settings: &Map<String, serde_json::Value>,
@@ -75,38 +75,38 @@ impl Mcr {
         found.collect()
     }
 
-    /// Returns whether the channel has engines that are approved for FIPS.
+    /// Returns whether the channel provides FIPS-approved engines.
     pub fn is_fips(&self) -> bool {
         channel::is_fips(&self.channel)
     }
 
-    /// Returns whether the configuration names another installer for Windows than the vendor's.
+    /// Returns whether a custom Windows installer is configured.
     pub fn has_own_installer(&self) -> bool {
         self.install_url_windows != INSTALL_URL_WINDOWS
     }
 
-    /// Forgets the installer for Windows that the configuration names, and takes the vendor's.
+    /// Replaces the configured Windows installer with the vendor's default.
     pub fn use_vendors_installer(&mut self) {
         INSTALL_URL_WINDOWS.clone_into(&mut self.install_url_windows);
         self.installer_sha256 = None;
     }
 }
 
-/// The root of the package repositories that is used if none is given.
+/// The default base URL of the package repositories.
 pub const REPO_URL: &str = "https://repos.mirantis.com";
 const INSTALL_URL_WINDOWS: &str = "https://get.mirantis.com/install.ps1";
 
-/// Texts that change nothing.
+/// String keys that are accepted but have no effect.
 const TEXTS_WITHOUT_EFFECT: [&str; 3] = [
     "additionalRuntimes",
     "defaultRuntime",
     "installScriptRemoteDirLinux",
 ];
 
-/// Switches that change nothing.
+/// Boolean keys that are accepted but have no effect.
 const SWITCHES_WITHOUT_EFFECT: [&str; 2] = ["forceUpgrade", "installRecommends"];
 
-/// Reads `spec.mcr`.
+/// Decodes `spec.mcr`.
 pub(crate) fn decode(value: &Value<'_>) -> Option<Mcr> {
     let mut fields = value.fields(&schema::MCR)?;
     let channel = fields.require("channel", "set the channel, as in `stable-25.0`");
@@ -162,7 +162,7 @@ fn warn(value: &Value<'_>, key: &str) {
     value.add(warning.hint("remove it"));
 }
 
-/// The channel becomes a part of URLs and of repository files.
+/// Decodes and validates the channel name, which is embedded in URLs and repository files.
 fn channel_text(value: &Value<'_>) -> Option<String> {
     let text = value.text()?;
     let is_channel = text.starts_with(|c: char| c.is_ascii_alphanumeric())
@@ -188,7 +188,7 @@ fn channel_text(value: &Value<'_>) -> Option<String> {
     Some(text)
 }
 
-/// Reads the fingerprint of an OpenPGP key, as `gpg` shows it.
+/// Decodes an OpenPGP key fingerprint in the format that `gpg` prints.
 fn fingerprint(value: &Value<'_>) -> Option<String> {
     let text = value.text()?;
     let plain: String = text.split_whitespace().collect();

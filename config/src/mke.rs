@@ -12,67 +12,60 @@ use crate::flags::Flags;
 use crate::schema;
 use crate::version::Version;
 
-/// The repository of current images.
+/// The default image repository.
 pub(crate) const IMAGE_REPO: &str = "docker.io/mirantis";
-/// The repository of images of old versions.
+/// The image repository of old versions.
 const LEGACY_IMAGE_REPO: &str = "docker.io/docker";
 
-/// Settings of MKE.
+/// MKE settings.
 #[derive(Debug, Clone)]
 pub struct Mke {
-    /// The version.
     pub version: Version,
-    /// The repository of its images.
     pub image_repo: String,
-    /// The name of the administrator.
     pub admin_username: Option<String>,
-    /// The password of the administrator.
     pub admin_password: Option<SecretString>,
-    /// Flags of the installer, without the administrator's.
+    /// Installer flags, excluding the administrator credentials.
     pub install_flags: Flags,
-    /// Flags of the upgrade, without the administrator's.
+    /// Upgrade flags, excluding the administrator credentials.
     pub upgrade_flags: Flags,
     /// The file that `config_data` was read from.
     pub config_file: Option<PathBuf>,
-    /// The configuration of MKE (TOML).
+    /// The MKE configuration (TOML).
     pub config_data: Option<SecretString>,
     /// The file that `license` was read from.
     pub license_file_path: Option<PathBuf>,
-    /// The license.
     pub license: Option<SecretString>,
-    /// The certificates of the server, where all three parts are given.
+    /// The server certificates, if all three parts are set.
     pub certificates: Option<Certificates>,
-    /// The certificates as they are given.
+    /// The individual certificate settings, as configured.
     pub certificate_parts: CertificateParts,
-    /// The cloud that the cluster runs in.
     pub cloud: Option<Cloud>,
-    /// How often the health of the nodes is asked for; 0 is never.
+    /// Number of retries while waiting for MKE to report all nodes ready; 0 disables the wait.
     pub nodes_health_retry: u32,
 }
 
-/// The cloud that a cluster runs in.
+/// Cloud provider settings.
 #[derive(Debug, Clone)]
 pub struct Cloud {
-    /// The provider.
     pub provider: String,
     /// The file that `config_data` was read from.
     pub config_file: Option<PathBuf>,
-    /// The configuration of the provider.
+    /// The content of the provider's configuration file.
     pub config_data: Option<SecretString>,
 }
 
 impl Mke {
-    /// Whether images come from another repository than Mirantis'.
+    /// Returns whether the images come from a repository other than the official ones.
     pub fn has_custom_repo(&self) -> bool {
         is_custom(&self.image_repo)
     }
 
-    /// Returns the registry of its images, by the rules of image references; `None` for Docker Hub.
+    /// Returns the registry host, following image reference rules, or `None` for Docker Hub.
     pub fn registry(&self) -> Option<&str> {
         registry_of(&self.image_repo)
     }
 
-    /// Returns the port of the API and of the user interface.
+    /// Returns the port of the API and the web UI.
     pub fn controller_port(&self) -> u16 {
         let given = self.install_flags.value("--controller-port");
         given.and_then(|port| port.parse().ok()).unwrap_or(443)
@@ -85,12 +78,12 @@ pub(crate) fn registry_of(repository: &str) -> Option<&str> {
     (is_host && !matches!(first, "docker.io" | "index.docker.io")).then_some(first)
 }
 
-/// Whether a repository is none of Mirantis'.
+/// Returns whether `repository` is not one of the official Mirantis repositories.
 pub(crate) fn is_custom(repository: &str) -> bool {
     repository != IMAGE_REPO && repository != LEGACY_IMAGE_REPO
 }
 
-/// Returns the repository of images: old versions are in another one than new ones.
+/// Returns the effective image repository. Old versions have a different default.
 pub(crate) fn image_repo(given: Option<String>, is_legacy: bool) -> String {
     let given = given.unwrap_or_else(|| IMAGE_REPO.to_owned());
     if given == IMAGE_REPO && is_legacy {
@@ -99,7 +92,7 @@ pub(crate) fn image_repo(given: Option<String>, is_legacy: bool) -> String {
     given
 }
 
-/// Whether the images of a version of MKE are in the old repository.
+/// Returns whether the images of this MKE version are in the legacy repository.
 fn is_legacy(version: &Version) -> bool {
     match (version.major(), version.minor(), version.patch()) {
         (3, 1, patch) => patch < 15,
@@ -109,7 +102,7 @@ fn is_legacy(version: &Version) -> bool {
     }
 }
 
-/// Reads the version of a product.
+/// Decodes the required `version` key of a product.
 pub(crate) fn version(fields: &mut Fields<'_>, hint: &str) -> Option<Version> {
     let value = fields.require("version", hint)?;
     let text = value.text()?;
@@ -131,7 +124,7 @@ pub(crate) fn version(fields: &mut Fields<'_>, hint: &str) -> Option<Version> {
     version
 }
 
-/// Reads `spec.mke`.
+/// Decodes `spec.mke`.
 pub(crate) fn decode(value: &Value<'_>) -> Option<Mke> {
     let mut fields = value.fields(&schema::MKE)?;
     let version = version(&mut fields, "set the version, as in `3.8.10`");
@@ -187,7 +180,7 @@ pub(crate) fn decode(value: &Value<'_>) -> Option<Mke> {
     })
 }
 
-/// A server needs all three parts.
+/// Checks that either all three certificate parts are set, or none.
 fn check_certificates(parts: &CertificateParts, fields: &Fields<'_>) {
     let missing = parts.missing();
     if !missing.is_empty() {
@@ -233,7 +226,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_image_repository_names_its_registry() {
+    fn extracts_the_registry_from_an_image_repository() {
         for hub in ["docker.io/mirantis", "index.docker.io/mirantis", "mirantis"] {
             assert_eq!(registry_of(hub), None, "{hub}");
         }
@@ -248,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn old_versions_have_their_own_repository() {
+    fn old_versions_use_the_legacy_repository() {
         for (version, legacy) in [
             ("3.0.9", true),
             ("3.1.14", true),

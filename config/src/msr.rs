@@ -9,51 +9,45 @@ use crate::schema;
 use crate::shown::nearest;
 use crate::version::Version;
 
-/// Settings of MSR.
+/// MSR settings.
 #[derive(Debug, Clone)]
 pub struct Msr {
-    /// The version.
     pub version: Version,
-    /// The repository of its images.
     pub image_repo: String,
-    /// Flags of the installer.
     pub install_flags: Flags,
-    /// Flags of the upgrade.
     pub upgrade_flags: Flags,
-    /// How replicas are numbered.
     pub replica_ids: ReplicaIds,
-    /// The certificates, each by itself.
+    /// The individual certificate settings, as configured.
     pub certificates: CertificateParts,
 }
 
-/// How replicas are numbered.
+/// The strategy for assigning replica IDs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReplicaIds {
-    /// As MSR likes.
+    /// MSR generates the IDs.
     Random,
-    /// One after the other.
     Sequential,
 }
 
 impl Msr {
-    /// Returns the port by which a replica is reached on its host.
+    /// Returns the HTTPS port of a replica on its host.
     pub fn https_port(&self) -> u16 {
         let given = self.install_flags.value("--replica-https-port");
         given.and_then(|port| port.parse().ok()).unwrap_or(443)
     }
 
-    /// Whether images come from another repository than Mirantis'.
+    /// Returns whether the images come from a repository other than the official ones.
     pub fn has_custom_repo(&self) -> bool {
         mke::is_custom(&self.image_repo)
     }
 
-    /// Returns the registry of its images, by the rules of image references; `None` for Docker Hub.
+    /// Returns the registry host, following image reference rules, or `None` for Docker Hub.
     pub fn registry(&self) -> Option<&str> {
         mke::registry_of(&self.image_repo)
     }
 }
 
-/// Whether the images of a version of MSR are in the old repository.
+/// Returns whether the images of this MSR version are in the legacy repository.
 fn is_legacy(version: &Version) -> bool {
     match (version.major(), version.minor(), version.patch()) {
         (2, 8, patch) => patch < 2,
@@ -63,7 +57,7 @@ fn is_legacy(version: &Version) -> bool {
     }
 }
 
-/// Reads `spec.msr`.
+/// Decodes `spec.msr`.
 pub(crate) fn decode(value: &Value<'_>) -> Option<Msr> {
     let mut fields = value.fields(&schema::MSR)?;
     let version = mke::version(&mut fields, "set the version, as in `2.9.28`");
@@ -91,8 +85,9 @@ pub(crate) fn decode(value: &Value<'_>) -> Option<Msr> {
     })
 }
 
-/// MSR generates what is missing, and that does not fit the rest. The certificate of a CA that all clients know may be
-/// left out, and one alone has never been refused.
+/// Checks for incomplete certificate settings: MSR generates the missing parts, which then do not
+/// match the others. The CA may be omitted if all clients trust it, and a CA on its own has always
+/// been accepted.
 fn check_certificates(parts: &CertificateParts, block: &Value<'_>, fields: &Fields<'_>) {
     match parts.missing().as_slice() {
         [] | ["certPath", "keyPath"] => {}
@@ -113,8 +108,8 @@ fn check_certificates(parts: &CertificateParts, block: &Value<'_>, fields: &Fiel
     }
 }
 
-/// Reads how replicas are numbered. Older releases take every other word for `random`, and files have such
-/// words; a warning finds the typing errors.
+/// Decodes `replicaIDs`. Older releases treat any unknown value as `random`, and existing files
+/// rely on that, so a typo causes only a warning.
 fn replica_ids(value: &Value<'_>) -> Option<ReplicaIds> {
     let text = value.text()?;
     match text.as_str() {
@@ -141,7 +136,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn old_versions_have_their_own_repository() {
+    fn old_versions_use_the_legacy_repository() {
         for (version, legacy) in [
             ("2.5.9", true),
             ("2.6.14", true),

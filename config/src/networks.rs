@@ -1,4 +1,4 @@
-//! The networks of pods, of services and of the swarm, as the flags of MKE's installer and of `docker swarm init` name them.
+//! The pod, service and swarm networks, as set by MKE installer and `docker swarm init` flags.
 
 use std::net::IpAddr;
 
@@ -6,30 +6,30 @@ use crate::address::Network;
 use crate::config::Config;
 use crate::flags::Flags;
 
-/// The flag of MKE's installer that names the network of pods.
+/// The MKE installer flag that sets the pod network.
 pub(crate) const POD_FLAG: &str = "--pod-cidr";
-/// The flag of `docker swarm init` that names address pools.
+/// The `docker swarm init` flag that sets the address pools.
 pub(crate) const POOL_FLAG: &str = "--default-addr-pool";
-/// The flags of MKE's installer that name networks of Kubernetes, with what is theirs by default.
+/// The purpose, MKE installer flag and default value of each Kubernetes network.
 const KUBERNETES: [(&str, &str, &str); 2] = [
     ("pods", POD_FLAG, "192.168.0.0/16"),
     ("services", "--service-cluster-ip-range", "10.96.0.0/16"),
 ];
-/// The addresses that the networks of a swarm have by default.
+/// The default address pool of a swarm.
 const SWARM_POOL: &str = "10.0.0.0/8";
 
-/// Returns the networks that the flags of a name list.
+/// Returns the networks listed in all occurrences of `flag`.
 fn listed_networks<'f>(flags: &'f Flags, flag: &str) -> Vec<&'f str> {
     let lists = flags.values(flag).into_iter();
     lists.flat_map(networks_of).collect()
 }
 
-/// Returns the networks that the value of a flag lists.
+/// Splits a comma-separated list of networks.
 pub(crate) fn networks_of(value: &str) -> impl Iterator<Item = &str> {
     value.split(',').map(str::trim)
 }
 
-/// Returns the networks that MKE's installer gives to Kubernetes: those that the flags name, else the default ones.
+/// Returns the Kubernetes networks that the installer flags set, falling back to the defaults.
 fn kubernetes(install_flags: &Flags) -> impl Iterator<Item = KubernetesNetwork> {
     KUBERNETES.into_iter().flat_map(|(whose, flag, default)| {
         let mut networks = listed_networks(install_flags, flag);
@@ -45,7 +45,7 @@ fn kubernetes(install_flags: &Flags) -> impl Iterator<Item = KubernetesNetwork> 
     })
 }
 
-/// Returns the address pools that a new swarm gets.
+/// Returns the address pools for a new swarm.
 pub(crate) fn new_pools(swarm_flags: &Flags) -> Vec<&str> {
     match swarm_flags.has(POOL_FLAG) {
         true => listed_networks(swarm_flags, POOL_FLAG),
@@ -53,7 +53,7 @@ pub(crate) fn new_pools(swarm_flags: &Flags) -> Vec<&str> {
     }
 }
 
-/// Returns the networks of pods that have addresses in common with a pool, each with the first such pool.
+/// Returns each pod network that overlaps a pool, paired with the first overlapping pool.
 pub(crate) fn overlaps<'f>(install_flags: &'f Flags, pools: &[&'f str]) -> Vec<(&'f str, &'f str)> {
     let pods = listed_networks(install_flags, POD_FLAG).into_iter();
     let found = pods.filter_map(|pods| {
@@ -64,15 +64,17 @@ pub(crate) fn overlaps<'f>(install_flags: &'f Flags, pools: &[&'f str]) -> Vec<(
     found.collect()
 }
 
-/// The longest prefix of an address pool that is chosen here: 256 networks of the size that a swarm gives.
-const SMALLEST_POOL: u32 = 16;
+/// Maximum prefix length of an automatically chosen pool: room for 256 default-sized swarm
+/// networks.
+const MAX_POOL_PREFIX: u32 = 16;
 
-/// Returns the largest part of the default address pool that Kubernetes and some hosts leave free.
+/// Returns the largest subnet of the default pool that overlaps neither the Kubernetes networks nor
+/// `hosts`.
 pub(crate) fn free_pool(install_flags: &Flags, hosts: &[IpAddr]) -> Option<String> {
     let of_kubernetes = kubernetes(install_flags).filter_map(|one| Network::parse(&one.network));
     let hosts = hosts.iter().copied().map(Network::host);
     let taken: Vec<Network> = of_kubernetes.chain(hosts).collect();
-    let mut parts = (9..=SMALLEST_POOL).flat_map(|prefix| {
+    let mut parts = (9..=MAX_POOL_PREFIX).flat_map(|prefix| {
         let parts = 0..1u32 << (prefix - 8);
         parts.map(move |part| Network::v4((10 << 24) | (part << (32 - prefix)), prefix))
     });
@@ -80,19 +82,19 @@ pub(crate) fn free_pool(install_flags: &Flags, hosts: &[IpAddr]) -> Option<Strin
     Some(part.to_string())
 }
 
-/// A network that MKE's installer gives to Kubernetes.
+/// A Kubernetes network that the MKE installer configures.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KubernetesNetwork {
-    /// Whose addresses it has: `pods` or `services`.
+    /// The purpose of the network: `pods` or `services`.
     pub whose: &'static str,
-    /// The flag that names it.
+    /// The installer flag that sets the network.
     pub flag: &'static str,
-    /// The network (`192.168.0.0/16`).
+    /// The network in CIDR notation (`192.168.0.0/16`).
     pub network: String,
 }
 
 impl Config {
-    /// Returns the network of pods or of services that an address lies in, as a new MKE would have it.
+    /// Returns the pod or service network of a new MKE installation that would contain `address`.
     pub fn kubernetes_network_of(&self, address: &str) -> Option<KubernetesNetwork> {
         let host = Network::host(address.parse().ok()?);
         let has_it = |one: &KubernetesNetwork| {
@@ -101,9 +103,9 @@ impl Config {
         kubernetes(&self.mke.install_flags).find(has_it)
     }
 
-    /// Returns the address pool to give to a new swarm, where the default one overlaps with the network of pods.
+    /// Returns an address pool for a new swarm if the default pool overlaps the pod network.
     ///
-    /// There is none if the flags name a pool, or if no part of the default one is free.
+    /// Returns `None` if the flags set a pool, or if no subnet of the default pool is free.
     pub fn pool_beside_pods(&self, hosts: &[IpAddr]) -> Option<String> {
         let is_free = self.mcr.swarm_install_flags.has(POOL_FLAG)
             || overlaps(&self.mke.install_flags, &[SWARM_POOL]).is_empty();
@@ -111,10 +113,10 @@ impl Config {
         pool.flatten()
     }
 
-    /// Returns a network of pods and an address pool of the swarm that have addresses in common.
+    /// Returns a pod network and a swarm address pool that overlap, if any.
     ///
-    /// `live` holds the pools of the swarm that exists; without one, the pools that a new swarm gets
-    /// count.
+    /// `live` holds the pools of the existing swarm. If it is `None`, the pools for a new swarm are
+    /// checked.
     pub fn overlapping_networks(&self, live: Option<&[String]>) -> Option<(String, String)> {
         let pools = match live {
             Some(pools) => pools.iter().map(String::as_str).collect(),
@@ -131,7 +133,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_free_pool_is_the_largest_part_that_nobody_else_has() {
+    fn free_pool_is_the_largest_unused_subnet() {
         for (words, hosts, pool) in [
             ("--pod-cidr=10.244.0.0/16", "", "10.0.0.0/10"),
             ("--pod-cidr=10.0.0.0/16", "", "10.128.0.0/9"),

@@ -1,66 +1,59 @@
-//! The tree of a document: scalars as they were written, each with its place in the text.
+//! The document tree. Scalars are stored as written, and every node has a source span.
 //!
-//! The tree may be changed (migrated, substituted); what is not changed keeps its place.
+//! Migration and substitution modify the tree; unmodified nodes keep their spans.
 
 use crate::source::Span;
 
-/// A value of the document.
+/// A value in the document.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Node {
-    /// Where the value stands; for what an alias stands for, where the alias does.
+    /// The span of the value or, for an expanded alias, of the alias.
     pub(crate) span: Span,
-    /// Where the text was written, if that is somewhere else (behind an anchor).
+    /// For an expanded alias, the span of the anchored value.
     pub(crate) origin: Option<Span>,
-    /// What it is.
     pub(crate) kind: Kind,
 }
 
-/// What a value is.
+/// The content of a node.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// A text, not yet interpreted.
     Scalar(Scalar),
-    /// A list.
     List(Vec<Node>),
-    /// A mapping, in the order of the document.
+    /// A mapping, in document order.
     Map(Vec<Entry>),
 }
 
-/// A scalar.
+/// A scalar whose type is not yet resolved.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Scalar {
     /// The text, without quotes.
     pub(crate) text: String,
-    /// How it was written.
     pub(crate) style: Style,
-    /// The text before variables of the environment were put in, where any were.
+    /// The text before variable substitution, if any variable was substituted.
     pub(crate) written: Option<String>,
 }
 
-/// How a scalar was written, as far as it tells what it is.
+/// The aspects of a scalar's notation that affect its type.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Style {
-    /// Without quotes: the reader decides.
+    /// Unquoted: the decoder determines the type.
     Plain,
-    /// In quotes, as a block, or tagged `!!str`: a text.
+    /// Quoted, a block scalar, or tagged `!!str`: always a string.
     Quoted,
     /// Tagged `!!int`, `!!bool`, `!!float` or `!!null`.
     Tagged,
 }
 
-/// A key with its value.
+/// A key-value pair in a mapping.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Entry {
-    /// The key.
     pub(crate) key: String,
-    /// Where the key stands.
     pub(crate) key_span: Span,
-    /// The value.
     pub(crate) value: Node,
 }
 
 impl Node {
-    /// Returns what the value is, for "expected text, found a list".
+    /// Describes the node's type for messages such as "expected text, found a list".
     pub(crate) fn describe(&self) -> &'static str {
         match &self.kind {
             Kind::Scalar(_) if self.is_null() => "nothing",
@@ -70,12 +63,11 @@ impl Node {
         }
     }
 
-    /// Whether the value is left out (`key:`, `~`, `null`).
+    /// Returns whether the value is null (`key:`, `~`, `null`).
     pub(crate) fn is_null(&self) -> bool {
         matches!(&self.kind, Kind::Scalar(scalar) if scalar.is_null())
     }
 
-    /// Returns the scalar.
     pub(crate) fn scalar(&self) -> Option<&Scalar> {
         match &self.kind {
             Kind::Scalar(scalar) => Some(scalar),
@@ -83,7 +75,7 @@ impl Node {
         }
     }
 
-    /// Returns the value of a key.
+    /// Returns the mapping entry for `key`.
     pub(crate) fn field(&self, key: &str) -> Option<&Entry> {
         match &self.kind {
             Kind::Map(entries) => entries.iter().find(|entry| entry.key == key),
@@ -91,7 +83,7 @@ impl Node {
         }
     }
 
-    /// Returns the value that a step leads to.
+    /// Returns the child that `step` selects.
     pub(crate) fn step(&self, step: &Step) -> Option<&Self> {
         match step {
             Step::Key(key) => self.field(key).map(|entry| &entry.value),
@@ -99,7 +91,6 @@ impl Node {
         }
     }
 
-    /// Returns an item of a list.
     pub(crate) fn item(&self, index: usize) -> Option<&Self> {
         match &self.kind {
             Kind::List(items) => items.get(index),
@@ -109,15 +100,14 @@ impl Node {
 }
 
 impl Entry {
-    /// Whether somebody wrote the key: one that a migration made is at the start of something, and empty.
+    /// Returns whether the key appears in the source. Keys added by a migration have an empty span.
     pub(crate) fn is_written(&self) -> bool {
         self.key_span.start < self.key_span.end
     }
 }
 
 impl Scalar {
-    /// Whether the scalar stands for nothing; what came from the environment is a text, unless it
-    /// is empty.
+    /// Returns whether the scalar is null. A substituted value is null only if it is empty.
     pub(crate) fn is_null(&self) -> bool {
         match (self.style, &self.written) {
             (Style::Quoted, _) => false,
@@ -129,16 +119,14 @@ impl Scalar {
     }
 }
 
-/// A step of a path into the document.
+/// A segment of a document path.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Step {
-    /// Into a mapping.
     Key(String),
-    /// Into a list.
     Index(usize),
 }
 
-/// Returns the path of a key below another path (`spec.mcr`).
+/// Appends a key to a path (`spec.mcr`).
 pub(crate) fn key_path(parent: &str, key: &str) -> String {
     let is_plain = !key.is_empty()
         && key
@@ -151,12 +139,12 @@ pub(crate) fn key_path(parent: &str, key: &str) -> String {
     }
 }
 
-/// Returns the path of an item of a list (`spec.hosts[2]`).
+/// Appends a list index to a path (`spec.hosts[2]`).
 pub(crate) fn item_path(parent: &str, index: usize) -> String {
     format!("{parent}[{index}]")
 }
 
-/// Reads a path like `spec.hosts[2].environment["a.b"]`; stops at what is none.
+/// Parses a path such as `spec.hosts[2].environment["a.b"]`, stopping at the first invalid segment.
 pub(crate) fn steps(path: &str) -> Vec<Step> {
     let mut found = Vec::new();
     let mut rest = path;
@@ -180,7 +168,8 @@ pub(crate) fn steps(path: &str) -> Vec<Step> {
     found
 }
 
-/// Reads a key between quotes, as `escape_debug` writes it; returns it with what follows.
+/// Parses a quoted key that was escaped with `escape_debug`. Returns the key and the remaining
+/// input.
 fn quoted_key(text: &str) -> Option<(String, &str)> {
     let mut key = String::new();
     let mut rest = text.chars();
@@ -209,7 +198,7 @@ pub(crate) fn value<'n>(root: &'n Node, path: &str) -> Option<&'n Node> {
     steps(path).iter().try_fold(root, Node::step)
 }
 
-/// Returns the path of the innermost value that a place lies in; nothing where it lies in none.
+/// Returns the path of the innermost value that contains `place`, if any.
 pub(crate) fn path_at(root: &Node, place: Span) -> Option<String> {
     let holds = |span: Span| span.start <= place.start && place.end <= span.end;
     let is_in = |node: &Node| holds(node.span) || node.origin.is_some_and(holds);
@@ -241,7 +230,7 @@ pub(crate) fn path_at(root: &Node, place: Span) -> Option<String> {
     }
 }
 
-/// Returns where the key of a path stands, or the last item or key on the way that is there.
+/// Returns the span of the last key or list item in `path` that exists in the document.
 pub(crate) fn key_place(root: &Node, path: &str) -> Option<Span> {
     let mut node = root;
     let mut place = None;
@@ -258,8 +247,8 @@ pub(crate) fn key_place(root: &Node, path: &str) -> Option<Span> {
     place
 }
 
-/// Returns where the last step of a path stands that the document has: a scalar, else the key of
-/// a mapping or list, else an item.
+/// Returns the span to report for the last segment of `path` that exists: the value for a non-null
+/// scalar or a list item, otherwise the key.
 pub(crate) fn find(root: &Node, path: &str) -> Option<Span> {
     let mut node = root;
     let mut place = None;
@@ -287,7 +276,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn paths_are_read_as_they_are_written() {
+    fn paths_round_trip() {
         let path = key_path(&item_path(&key_path("", "hosts"), 2), "a.b");
 
         assert_eq!(path, "hosts[2][\"a.b\"]");

@@ -1,6 +1,7 @@
-//! From text to tree: events of the YAML parser become nodes; aliases and merge keys are resolved,
-//! duplicate keys refused, and the size of the tree is bounded. Of several documents the first one
-//! is read.
+//! Builds the document tree from YAML parser events.
+//!
+//! Resolves aliases and merge keys, rejects duplicate keys, and limits the size of the tree. Only
+//! the first document of a stream is parsed.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -15,28 +16,27 @@ use crate::shown::quoted;
 use crate::source::{Span, Text};
 use crate::unrendered;
 
-/// How deep lists and mappings may be nested.
-pub(crate) const DEEPEST: usize = 64;
-/// How many values a document may have, aliases expanded.
-pub(crate) const MOST_NODES: usize = 60_000;
-/// How many bytes aliases may add.
-const MOST_ALIAS_BYTES: usize = 16 << 20;
+/// Maximum nesting depth of lists and mappings.
+pub(crate) const MAX_DEPTH: usize = 64;
+/// Maximum number of values in a document after alias expansion.
+pub(crate) const MAX_NODES: usize = 60_000;
+/// Maximum number of bytes that alias expansion may add.
+const MAX_ALIAS_BYTES: usize = 16 << 20;
 
-/// What was read: a tree, and what is wrong with it so far.
+/// A document tree and the problems found while parsing it.
 pub(crate) struct Parsed {
-    /// The tree.
     pub(crate) root: Node,
-    /// Duplicate keys and the like.
+    /// Recoverable problems, such as duplicate keys.
     pub(crate) problems: Vec<Problem>,
-    /// Where values stand that are not in the tree, as they were given twice.
+    /// The spans of values that were dropped from the tree, for example as duplicates.
     pub(crate) dropped: Vec<Span>,
 }
 
-/// Reads a document.
+/// Parses the first document in `text`.
 ///
 /// # Errors
 ///
-/// Fails with one problem where the rest of the text cannot be understood.
+/// Returns a single problem if parsing cannot continue.
 pub(crate) fn parse(text: &Text, duplicates: Duplicates) -> Result<Parsed, Box<Problem>> {
     let first = documents::first(&text.text);
     let mut builder = Builder {
@@ -61,7 +61,7 @@ pub(crate) fn parse(text: &Text, duplicates: Duplicates) -> Result<Parsed, Box<P
     })
 }
 
-/// Says that only the first document is read.
+/// Builds the warning that only the first document is used.
 fn second_document(text: &Text, start: usize) -> Problem {
     let line = text.line(text.line_at(start)).0;
     let span = Span {
@@ -73,14 +73,14 @@ fn second_document(text: &Text, start: usize) -> Problem {
     problem.hint("keep one document in a file")
 }
 
-/// Adds what the lines tell of a text that is not valid YAML.
+/// Refines a syntax error by checking the nearby source lines for common mistakes.
 fn explained(mut problem: Failure, text: &Text) -> Failure {
     let Some(span) = problem.span.filter(|_| problem.is_syntax) else {
         return problem;
     };
     let line = text.line_at(span.start);
     let is_flow = text.text.trim_start().starts_with(['{', '[']);
-    // Some mistakes come out on another line; between brackets tabs are white space as any other.
+    // Some errors are reported on an adjacent line. In flow style, tabs are ordinary whitespace.
     let lines = match problem.code {
         Code::TabIndent => vec![line, line + 1, line.saturating_sub(1)],
         Code::Syntax if !is_flow => vec![line, line.saturating_sub(1)],
@@ -97,14 +97,14 @@ fn explained(mut problem: Failure, text: &Text) -> Failure {
     {
         return Box::new(problem);
     }
-    // A text with `${` ends at its brace where it stands between braces.
+    // In a flow mapping, an unquoted value that contains `${` ends at the brace.
     if problem.hint.is_none() && text.line(line).0.contains("${") {
         problem.hint = Some("quote a text with `${…}` in it".to_owned());
     }
     problem
 }
 
-/// Returns the line at which a text stops to be valid YAML, if it does.
+/// Returns the line of the first YAML syntax error, if any.
 fn failed_line(text: &str) -> Option<usize> {
     let first = documents::first(text);
     let mut parser = Parser::new_from_str(text.get(..first.end).unwrap_or_default());
@@ -116,12 +116,12 @@ fn tabs_cannot_indent(place: Span) -> Problem {
     Problem::error(Code::TabIndent, place, "tabs cannot indent").hint("use spaces")
 }
 
-/// Returns the first tab in what a line is indented with.
+/// Returns the span of the first tab in a line's indentation.
 fn tab_indent(text: &Text, line: usize) -> Option<Span> {
     let (content, start) = text.line(line);
     let indent = content.len() - content.trim_start_matches([' ', '\t']).len();
     let tab = content.get(..indent)?.find('\t')?;
-    // Behind white space nothing has to be indented.
+    // Indentation is irrelevant on blank lines.
     (indent < content.len()).then_some(Span {
         start: start + tab,
         end: start + tab + 1,
@@ -130,12 +130,12 @@ fn tab_indent(text: &Text, line: usize) -> Option<Span> {
 
 type Failure = Box<Problem>;
 
-/// What several entries of a mapping with the same key are.
+/// The policy for duplicate keys in a mapping.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Duplicates {
-    /// A mistake.
+    /// Duplicates are an error.
     Refused,
-    /// What they were before mke/v1.6: the last one counts.
+    /// The last value wins, as in formats before mke/v1.6.
     LastCounts,
 }
 
@@ -149,7 +149,7 @@ struct Builder<'t> {
     dropped: Vec<Span>,
 }
 
-/// What an anchor names, with what a copy of it costs.
+/// An anchored value, with the cost of copying it.
 struct Anchored {
     node: Node,
     nodes: usize,
@@ -157,7 +157,7 @@ struct Anchored {
     bytes: usize,
 }
 
-/// An event with its place.
+/// A parser event and its span.
 type Next<'t> = (Event<'t>, Span);
 
 fn span(span: granit_parser::Span) -> Span {
@@ -203,11 +203,11 @@ fn too_deep(place: Span) -> Problem {
     Problem::error(
         Code::TooDeep,
         place,
-        format!("the configuration is nested deeper than {DEEPEST} levels"),
+        format!("the configuration is nested deeper than {MAX_DEPTH} levels"),
     )
 }
 
-/// Returns a warning where a comment says that there is something left to do.
+/// Returns a warning if the comment starts with `TODO`.
 fn todo(comment: &str, place: Span) -> Option<Problem> {
     let text = comment.trim_start_matches(['#', ' ', '\t']);
     let rest = text.strip_prefix("TODO")?;
@@ -223,7 +223,7 @@ fn todo(comment: &str, place: Span) -> Option<Problem> {
 }
 
 impl<'t> Builder<'t> {
-    /// Returns the next event that is not a comment; nothing at the end.
+    /// Returns the next event that is not a comment, or `None` at the end of the input.
     fn next(&mut self) -> Result<Option<Next<'t>>, Failure> {
         loop {
             match self.parser.next() {
@@ -261,9 +261,9 @@ impl<'t> Builder<'t> {
 
     fn count(&mut self, nodes: usize, place: Span) -> Result<(), Failure> {
         self.nodes += nodes;
-        if self.nodes > MOST_NODES {
+        if self.nodes > MAX_NODES {
             let message =
-                format!("the configuration has more than {MOST_NODES} values, aliases expanded");
+                format!("the configuration has more than {MAX_NODES} values, aliases expanded");
             return Err(fail(Code::TooManyValues, place, message));
         }
         Ok(())
@@ -271,8 +271,8 @@ impl<'t> Builder<'t> {
 
     fn count_bytes(&mut self, bytes: usize, place: Span) -> Result<(), Failure> {
         self.alias_bytes += bytes;
-        if self.alias_bytes > MOST_ALIAS_BYTES {
-            let limit = MOST_ALIAS_BYTES >> 20;
+        if self.alias_bytes > MAX_ALIAS_BYTES {
+            let limit = MAX_ALIAS_BYTES >> 20;
             let message = format!("the aliases of the configuration expand to over {limit} MiB");
             return Err(fail(Code::AliasesTooLarge, place, message));
         }
@@ -280,7 +280,7 @@ impl<'t> Builder<'t> {
     }
 
     fn node(&mut self, (event, place): Next<'t>, depth: usize) -> Result<Node, Failure> {
-        if depth > DEEPEST {
+        if depth > MAX_DEPTH {
             return Err(Box::new(too_deep(place)));
         }
         self.count(1, place)?;
@@ -316,7 +316,7 @@ impl<'t> Builder<'t> {
                 bytes: bytes(&node),
                 node: node.clone(),
             };
-            // A copy of the anchored value is kept: it counts like any other.
+            // The stored copy of an anchored value also counts toward the limits.
             self.count(anchored.nodes, place)?;
             self.count_bytes(anchored.bytes, place)?;
             self.anchors.insert(anchor, anchored);
@@ -331,7 +331,7 @@ impl<'t> Builder<'t> {
         };
         let found = self.anchors.get(&id).ok_or_else(missing)?;
         let (nodes, height, bytes) = (found.nodes, found.height, found.bytes);
-        if depth + height - 1 > DEEPEST {
+        if depth + height - 1 > MAX_DEPTH {
             return Err(Box::new(too_deep(place)));
         }
         self.count(nodes, place)?;
@@ -426,7 +426,7 @@ impl<'t> Builder<'t> {
         })
     }
 
-    /// Adds the entries of `<<` that the mapping does not have itself.
+    /// Adds the entries of a `<<` merge key that the mapping does not already have.
     fn merge(&mut self, into: &mut Entries, key: Span, value: Node) -> Result<(), Failure> {
         let sources = match value.kind {
             Kind::List(items) => items,
@@ -446,7 +446,7 @@ impl<'t> Builder<'t> {
             self.count(entries.len(), key)?;
             for entry in entries {
                 if into.get(&entry.key).is_some() {
-                    // What is there already wins.
+                    // Existing entries take precedence.
                     crate::secret::hide(&entry.value, &mut self.dropped);
                 } else {
                     into.add(entry.clone());
@@ -486,7 +486,7 @@ impl<'t> Builder<'t> {
             self.problems.push(problem.hint(hint));
         }
         Scalar {
-            // The parser gives `~` for a value that is not there.
+            // The parser returns `~` for an omitted value.
             text: if is_empty {
                 String::new()
             } else {
@@ -498,10 +498,10 @@ impl<'t> Builder<'t> {
     }
 }
 
-/// The entries of a mapping while it is read: in order, with an index of their keys.
+/// The entries of a mapping under construction, in order and indexed by key.
 #[derive(Default)]
 struct Entries {
-    /// Nothing where an entry was replaced by a later one.
+    /// `None` marks an entry that a later duplicate replaced.
     list: Vec<Option<Entry>>,
     index: HashMap<String, usize>,
 }
@@ -511,7 +511,7 @@ impl Entries {
         self.list.get(*self.index.get(key)?)?.as_ref()
     }
 
-    /// Adds an entry in the place of one with its key; returns where that stood.
+    /// Adds an entry, replacing any entry with the same key. Returns the span of the replaced key.
     fn replace(&mut self, entry: Entry) -> Option<Span> {
         let before = self.index.insert(entry.key.clone(), self.list.len());
         self.list.push(Some(entry));
@@ -519,7 +519,8 @@ impl Entries {
         replaced.map(|entry| entry.key_span)
     }
 
-    /// Adds an entry; returns where its key stands already, if it does.
+    /// Adds an entry unless its key already exists, in which case the existing key's span is
+    /// returned.
     fn add(&mut self, entry: Entry) -> Option<Span> {
         if let Some(first) = self.get(&entry.key) {
             return Some(first.key_span);

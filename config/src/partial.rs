@@ -1,4 +1,4 @@
-//! The whole document, decoded as far as it can be: what validation looks at, and a configuration is made of.
+//! Best-effort decoding of the whole document. The result is validated and then becomes a `Config`.
 
 use crate::code::Code;
 use crate::config::Cluster;
@@ -10,28 +10,28 @@ use crate::msr::{self, Msr};
 use crate::schema;
 use crate::update::{self, Update};
 
-/// The name of a cluster that has none.
+/// The default cluster name.
 const DEFAULT_NAME: &str = "launchpad-mke";
 
-/// What was decoded, as far as it could be.
+/// The parts of a configuration that could be decoded.
 pub(crate) struct PartialConfig {
     pub(crate) name: String,
     pub(crate) hosts: Vec<Host>,
-    /// Whether all hosts could be read.
+    /// Whether every host was decoded successfully.
     pub(crate) has_all_hosts: bool,
     pub(crate) mcr: Option<Mcr>,
     pub(crate) mke: Option<Mke>,
     pub(crate) msr: Option<Msr>,
-    /// Whether there is a block for MSR, even if it could not be read.
+    /// Whether `spec.msr` is present, even if it could not be decoded.
     pub(crate) has_msr: bool,
     pub(crate) cluster: Cluster,
     pub(crate) update: Update,
 }
 
-/// Reads the whole document.
+/// Decodes the whole document.
 pub(crate) fn decode(root: &Value<'_>) -> Option<PartialConfig> {
     let mut fields = root.fields(&schema::DOCUMENT)?;
-    // Both were read before variables of the environment were put in.
+    // These keys were already read, before variable substitution.
     let _ = (fields.given("apiVersion"), fields.given("kind"));
     let name = fields.given("metadata").and_then(|value| metadata(&value));
     let spec = fields.require(
@@ -64,7 +64,7 @@ fn metadata(value: &Value<'_>) -> Option<String> {
     Some(text)
 }
 
-/// The name becomes a directory: says why it cannot.
+/// Returns the reason why a cluster name is not usable as a directory name, if any.
 fn unsafe_name(name: &str) -> Option<&'static str> {
     let is_bad = |c: char| c.is_control() || "/\\:*?\"<>|".contains(c);
     match name {
@@ -116,8 +116,8 @@ fn spec(value: &Value<'_>) -> Option<PartialConfig> {
     })
 }
 
-/// Says what is wrong with the settings of several hosts. The hosts have them already, and would say it of
-/// the first of them, or of none.
+/// Validates `spec.hostDefaults` directly. The defaults are already merged into the hosts, where a
+/// problem would be attributed to the first host, or missed entirely.
 fn host_defaults(value: &Value<'_>) {
     let Some(mut fields) = value.fields(&schema::HOST_DEFAULTS) else {
         return;

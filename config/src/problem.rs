@@ -1,4 +1,4 @@
-//! What is wrong with a document, before it is made into a message with its line.
+//! Collects the problems in a document before they are rendered as diagnostics.
 
 use std::cell::{Cell, RefCell};
 
@@ -7,32 +7,28 @@ use crate::node::Node;
 use crate::secret;
 use crate::source::Span;
 
-/// How many errors are kept of one document, and how many warnings; the others are only counted.
-pub(crate) const MOST_KEPT: usize = 1000;
+/// Maximum number of problems stored per severity. Further problems are only counted.
+pub(crate) const MAX_STORED: usize = 1000;
 
-/// A problem with its place.
+/// An error or warning and its location.
 #[derive(Clone)]
 pub(crate) struct Problem {
-    /// What kind of problem it is.
     pub(crate) code: Code,
-    /// Whether it stops the run.
     pub(crate) severity: Severity,
-    /// What is underlined; nothing where the text itself could not be read.
+    /// The range to underline; `None` if the problem has no location in the text.
     pub(crate) span: Option<Span>,
-    /// What is wrong.
     pub(crate) message: String,
-    /// What to do about it.
+    /// A suggested fix.
     pub(crate) hint: Option<String>,
     /// The path of the value.
     pub(crate) path: Option<String>,
-    /// Another place that belongs to it, and what its line is.
+    /// A related span, and the phrase that introduces its line number.
     pub(crate) also: Option<(Span, &'static str)>,
-    /// Whether there is no tree that tells secrets from other text.
+    /// Whether parsing failed, in which case no tree is available to locate secrets.
     pub(crate) is_syntax: bool,
 }
 
 impl Problem {
-    /// Makes an error.
     pub(crate) fn error(code: Code, span: Span, message: impl Into<String>) -> Self {
         Self {
             code,
@@ -46,7 +42,6 @@ impl Problem {
         }
     }
 
-    /// Makes a warning.
     pub(crate) fn warning(code: Code, span: Span, message: impl Into<String>) -> Self {
         Self {
             severity: Severity::Warning,
@@ -54,7 +49,7 @@ impl Problem {
         }
     }
 
-    /// Makes an error of the whole document.
+    /// Creates an error that applies to the whole document.
     pub(crate) fn whole(code: Code, message: impl Into<String>) -> Self {
         Self {
             span: None,
@@ -62,28 +57,26 @@ impl Problem {
         }
     }
 
-    /// Adds what to do about it.
     #[must_use]
     pub(crate) fn hint(mut self, hint: impl Into<String>) -> Self {
         self.hint = Some(hint.into());
         self
     }
 
-    /// Adds the path of the value.
     #[must_use]
     pub(crate) fn path(mut self, path: impl Into<String>) -> Self {
         self.path = Some(path.into()).filter(|path| !path.is_empty());
         self
     }
 
-    /// Adds another place.
+    /// Attaches a related span. `what` introduces its line number in the hint.
     #[must_use]
     pub(crate) fn also(mut self, span: Span, what: &'static str) -> Self {
         self.also = Some((span, what));
         self
     }
 
-    /// Says that the text could not be parsed.
+    /// Marks the problem as a parse failure.
     #[must_use]
     pub(crate) fn in_syntax(mut self) -> Self {
         self.is_syntax = true;
@@ -91,7 +84,7 @@ impl Problem {
     }
 }
 
-/// Problems as they are found, in any order, and what must not be shown beside them.
+/// An unordered collection of problems, and the spans to redact when they are printed.
 #[derive(Default)]
 pub(crate) struct Problems {
     found: RefCell<Vec<Problem>>,
@@ -101,23 +94,23 @@ pub(crate) struct Problems {
     left_out: Cell<&'static [Code]>,
 }
 
-/// What is told of a document.
+/// The final list of problems in a document.
 pub(crate) struct Findings {
-    /// The problems in the order of the document, errors first, each once.
+    /// The deduplicated problems: errors first, then in document order.
     pub(crate) problems: Vec<Problem>,
-    /// How many more there were.
+    /// The number of problems omitted from `problems`.
     pub(crate) more: usize,
-    /// What must not be shown.
+    /// The spans to redact.
     pub(crate) hidden: Vec<Span>,
 }
 
 impl Problems {
-    /// Ignores problems of some kinds from now on.
-    pub(crate) fn leave_out(&self, codes: &'static [Code]) {
+    /// Ignores subsequent problems with these codes.
+    pub(crate) fn ignore_codes(&self, codes: &'static [Code]) {
         self.left_out.set(codes);
     }
 
-    /// Takes note of a problem.
+    /// Records a problem.
     pub(crate) fn add(&self, problem: Problem) {
         if self.left_out.get().contains(&problem.code) {
             return;
@@ -125,32 +118,32 @@ impl Problems {
         self.add_with(problem.severity, || problem);
     }
 
-    /// Takes note of a problem that is only made where it is kept.
+    /// Records a problem lazily: `problem` is called only if the result will be stored.
     pub(crate) fn add_with(&self, severity: Severity, problem: impl FnOnce() -> Problem) {
         let count = match severity {
             Severity::Error => &self.errors,
             Severity::Warning => &self.warnings,
         };
         count.set(count.get() + 1);
-        // No number of warnings may hide an error.
-        if count.get() <= MOST_KEPT {
+        // The limit is per severity, so that warnings cannot crowd out an error.
+        if count.get() <= MAX_STORED {
             self.found.borrow_mut().push(problem());
         }
     }
 
-    /// Takes note of text that no message may show.
+    /// Marks a span for redaction.
     pub(crate) fn hide(&self, span: Span) {
         self.hidden.borrow_mut().push(span);
     }
 
-    /// Takes note of a value that no message may show any part of.
+    /// Marks a value and all of its descendants for redaction.
     pub(crate) fn hide_all(&self, value: &Node) {
         secret::hide(value, &mut self.hidden.borrow_mut());
     }
 
-    /// Gives what has a path the one that the user knows it by: `names` returns the path of a place
-    /// now, and the one that was written.
-    pub(crate) fn call_as<'p>(&self, names: impl Fn(Span) -> Option<(&'p str, &'p str)>) {
+    /// Rewrites problem paths to the paths that the user wrote. `names` maps a span to its current
+    /// and original paths.
+    pub(crate) fn rewrite_paths<'p>(&self, names: impl Fn(Span) -> Option<(&'p str, &'p str)>) {
         for problem in self.found.borrow_mut().iter_mut() {
             let known = problem.span.and_then(&names);
             if let (Some(path), Some((now, written))) = (&mut problem.path, known)
@@ -161,8 +154,8 @@ impl Problems {
         }
     }
 
-    /// Gives all problems of a kind another hint.
-    pub(crate) fn advise(&self, code: Code, hint: &str) {
+    /// Replaces the hint of every problem with this code.
+    pub(crate) fn replace_hint(&self, code: Code, hint: &str) {
         for problem in self.found.borrow_mut().iter_mut() {
             if problem.code == code {
                 problem.hint = Some(hint.to_owned());
@@ -170,9 +163,10 @@ impl Problems {
         }
     }
 
-    /// Takes out the errors that do not count; none where some were not kept and cannot be judged.
+    /// Removes and returns the errors for which `counts` is false. Removes nothing if the storage
+    /// limit was exceeded, because the discarded errors cannot be classified.
     pub(crate) fn take_errors(&self, counts: impl Fn(&Problem) -> bool) -> Vec<Problem> {
-        if self.errors.get() > MOST_KEPT {
+        if self.errors.get() > MAX_STORED {
             return Vec::new();
         }
         let is_taken = |problem: &Problem| problem.severity == Severity::Error && !counts(problem);
@@ -183,20 +177,19 @@ impl Problems {
         taken
     }
 
-    /// Whether there is an error among them.
     pub(crate) fn has_errors(&self) -> bool {
         self.errors.get() > 0
     }
 
-    /// Returns all that was found.
+    /// Sorts, deduplicates and truncates the problems.
     pub(crate) fn finish(self) -> Findings {
         let mut problems = self.found.into_inner();
         let more = self.errors.get() + self.warnings.get() - problems.len();
         problems.sort_by_key(|problem| (problem.severity, problem.span));
         let mut seen = std::collections::BTreeSet::new();
         problems.retain(|problem| seen.insert((problem.span, problem.message.clone())));
-        let cut = problems.len().saturating_sub(MOST_KEPT);
-        problems.truncate(MOST_KEPT);
+        let cut = problems.len().saturating_sub(MAX_STORED);
+        problems.truncate(MAX_STORED);
         Findings {
             problems,
             more: more + cut,

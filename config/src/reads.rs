@@ -1,30 +1,31 @@
-//! What a command reads of a configuration. An error anywhere else does not stop it.
+//! Defines the configuration sections that each command uses. Errors in other sections are not
+//! fatal.
 
 use crate::code::Code;
 use crate::node::{self, Node, Step};
 use crate::problem::Problem;
 use crate::source::Span;
 
-/// What a command reads of a configuration.
+/// The configuration sections that a command uses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reads {
-    /// All of it: `apply` and `plan`.
+    /// All sections: `apply` and `plan`.
     Everything,
-    /// All of it but secrets: `describe config`, which masks them.
+    /// Everything except secrets: `describe config`, which redacts them.
     Shown,
-    /// Which hosts there are, and how to reach them: `exec`, `upload`, `download`, `check`.
+    /// The hosts and their connection settings: `exec`, `upload`, `download`, `check`.
     Hosts,
-    /// The hosts, and where MKE answers: `describe`.
+    /// The hosts and the MKE endpoint: `describe`.
     Cluster,
-    /// The same, and who may log in to MKE: `client-config`.
+    /// The hosts, the MKE endpoint and the MKE credentials: `client-config`.
     Login,
-    /// The hosts, and which engine, MKE and MSR they get: `bundle`.
+    /// The hosts and the MCR, MKE and MSR releases to install: `bundle`.
     Supplies,
-    /// The hosts, and what decides how much of them is removed: `reset`.
+    /// The hosts and the settings that control the scope of the removal: `reset`.
     Removal,
 }
 
-/// Settings of a host that only an install reads.
+/// Host settings that are used only during installation.
 const HOST_INSTALL: &[&str] = &[
     "environment",
     "imageDir",
@@ -35,8 +36,8 @@ const HOST_INSTALL: &[&str] = &[
 ];
 
 impl Reads {
-    /// Returns whether a problem is in something that is read. `root` is the tree it was found in, `secrets`
-    /// are the places of secrets in it.
+    /// Returns whether a problem is in a section that the command uses. `root` is the document
+    /// tree, and `secrets` holds the spans of its secrets.
     pub(crate) fn has(self, problem: &Problem, root: &Node, secrets: &[Span]) -> bool {
         match self {
             Self::Everything => return true,
@@ -69,8 +70,8 @@ impl Reads {
         match (code, keys) {
             (Code::NoManager, _) => matches!(self, Self::Login | Self::Removal),
             (Code::MsrWithoutSpec, _) => false,
-            // What was meant may be a hook of a reset. A connection or role that is missing is told of
-            // by itself.
+            // The key may be a misspelling of `hooks`, which `reset` uses. A missing connection or
+            // role is reported separately.
             (Code::UnknownKey | Code::OlderKey, [_]) => self == Self::Removal,
             (_, ["hooks", "apply", ..]) => false,
             (_, ["hooks", ..]) => self == Self::Removal,
@@ -82,11 +83,11 @@ impl Reads {
     fn has_of_product(self, code: Code, block: &str, keys: &[&str]) -> bool {
         let is_unknown = matches!(code, Code::UnknownKey | Code::OlderKey);
         match (self, block, keys) {
-            // What was meant may be `mcr.prune`.
+            // The key may be a misspelling of `mcr.prune`.
             (Self::Removal, "mcr", keys) => {
                 is_unknown || code == Code::WrongType && matches!(keys, [] | ["prune"])
             }
-            // What was meant may be `cluster.protect`.
+            // The key may be a misspelling of `cluster.protect`.
             (Self::Removal, "cluster", keys) => keys != ["prune"],
             (Self::Removal, "mke", ["imageRepo"]) => true,
             (Self::Removal, "mke" | "msr", _) => false,

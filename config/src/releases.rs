@@ -1,4 +1,4 @@
-//! Whether the releases of MKE and MCR that a configuration names are known, and fit each other.
+//! Checks that the configured MKE, MSR and MCR releases are known and compatible.
 
 use crate::channel::version_in;
 use crate::compatibility::{Compatibility, Fit, MsrFit};
@@ -9,21 +9,21 @@ use crate::mke::Mke;
 use crate::msr::Msr;
 use crate::version::Version;
 
-/// The flag with which MKE's installer takes any engine.
+/// The flag that makes the MKE installer accept any engine version.
 const FORCE: &str = "--force-minimums";
 
-/// An engine that does not fit MKE.
+/// An incompatibility between the configured releases.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Misfit {
-    /// What does not fit, as a phrase.
+    /// A phrase that describes the incompatibility.
     pub message: String,
-    /// What to do about it.
+    /// A suggested fix.
     pub hint: String,
-    /// Whether the installer of MKE refuses the engine; otherwise nobody has tried.
+    /// Whether the installer rejects the combination. If `false`, the combination is untested.
     pub is_refused: bool,
 }
 
-/// Judges whether MKE runs on the engines of a channel, as far as it names their version.
+/// Checks MKE against the channel's engine version, if the channel name includes a version.
 pub(crate) fn misfit(compatibility: &Compatibility, mke: &Mke, mcr: &Mcr) -> Option<Misfit> {
     let (version, channel) = (&mke.version, &mcr.channel);
     if version.major() != 3 || mcr.keeps_engine {
@@ -56,7 +56,7 @@ pub(crate) fn misfit(compatibility: &Compatibility, mke: &Mke, mcr: &Mcr) -> Opt
     }
 }
 
-/// Judges whether MSR runs on MKE and the engines that a configuration names.
+/// Checks MSR against the configured MKE and engine versions.
 pub(crate) fn misfit_of_msr(
     compatibility: &Compatibility,
     msr: &Msr,
@@ -96,8 +96,8 @@ pub(crate) fn misfit_of_msr(
     })
 }
 
-/// Returns the version of the engines of a channel; of a channel without a patch release the newest,
-/// and nothing if the channel names no version.
+/// Returns the highest engine version that a channel can provide, or `None` if its name has no
+/// version. Omitted components are set to the maximum.
 fn engine_of(channel: &str) -> Option<Version> {
     const NEWEST: u64 = u64::MAX;
     engine::major(channel)?;
@@ -108,26 +108,26 @@ fn engine_of(channel: &str) -> Option<Version> {
 }
 
 impl Mcr {
-    /// Returns the version of the newest engine of the channel, as far as its name tells it: `25.0` stands for a
-    /// patch release that is higher than all there are.
+    /// Returns the highest engine version that the channel name allows. For `25.0`, the patch
+    /// number is higher than that of any real release.
     pub fn newest_engine(&self) -> Option<Version> {
         engine_of(&self.channel)
     }
 }
 
 impl Config {
-    /// Returns why MKE does not fit the engines of the channel, if that is known.
+    /// Returns the known incompatibility between MKE and the channel's engines, if any.
     pub fn misfit(&self, compatibility: &Compatibility) -> Option<Misfit> {
         misfit(compatibility, &self.mke, &self.mcr)
     }
 
-    /// Returns why MSR does not fit MKE or the engines of the channel, if that is known.
+    /// Returns the known incompatibility of MSR with MKE or the channel's engines, if any.
     pub fn msr_misfit(&self, compatibility: &Compatibility) -> Option<Misfit> {
         let msr = self.msr.as_ref()?;
         misfit_of_msr(compatibility, msr, &self.mke, &self.mcr)
     }
 
-    /// Returns the releases that the configuration names and that are not known.
+    /// Returns the configured releases that are missing from the compatibility data.
     pub fn unknown_releases(&self, compatibility: &Compatibility) -> Vec<String> {
         let version = &self.mke.version;
         let channel = &self.mcr.channel;
@@ -149,7 +149,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn channels_tell_the_version_of_their_engines() {
+    fn derives_the_highest_engine_version_from_the_channel() {
         for (channel, version) in [
             ("stable-25.0.10", Some("25.0.10")),
             ("stable-25.0", Some("25.0.18446744073709551615")),

@@ -1,10 +1,10 @@
-//! What a plain scalar means, as YAML 1.1 and yaml.v2 say.
+//! Type resolution for plain scalars, following YAML 1.1 and yaml.v2.
 
 use serde_json::Value;
 
 use crate::node::{Scalar, Style};
 
-/// Returns the boolean of a text, in the forms of YAML 1.1.
+/// Parses a YAML 1.1 boolean.
 pub(crate) fn boolean(text: &str) -> Option<bool> {
     match text {
         "y" | "Y" | "yes" | "Yes" | "YES" | "true" | "True" | "TRUE" | "on" | "On" | "ON" => {
@@ -17,7 +17,8 @@ pub(crate) fn boolean(text: &str) -> Option<bool> {
     }
 }
 
-/// Returns the whole number of a text: decimal, `0x`, `0o`, `0b`, `0` for octal, `_` anywhere.
+/// Parses an integer: decimal, `0x`, `0o`, `0b`, or octal with a leading `0`. Ignores `_`
+/// separators.
 pub(crate) fn integer(text: &str) -> Option<i128> {
     let plain = text.replace('_', "");
     let (negative, digits) = match plain.strip_prefix('-') {
@@ -44,7 +45,7 @@ pub(crate) fn integer(text: &str) -> Option<i128> {
     Some(if negative { -value } else { value })
 }
 
-/// Returns the number of a text that has a fraction or an exponent.
+/// Parses a number with a fraction or an exponent.
 fn float(text: &str) -> Option<f64> {
     let digits = text.strip_prefix(['-', '+']).unwrap_or(text);
     let starts = digits.starts_with(|c: char| c.is_ascii_digit() || c == '.');
@@ -57,7 +58,7 @@ fn float(text: &str) -> Option<f64> {
     text.parse().ok().filter(|number: &f64| number.is_finite())
 }
 
-/// Returns what a scalar of a free-form mapping is as JSON.
+/// Converts a scalar in a free-form mapping to JSON.
 pub(crate) fn json(scalar: &Scalar) -> Value {
     let text = scalar.text.as_str();
     if scalar.is_null() {
@@ -82,11 +83,11 @@ pub(crate) fn json(scalar: &Scalar) -> Value {
     }
 }
 
-/// Whether a reader of YAML could take a plain text for something else than a text.
+/// Returns whether a YAML parser could resolve the unquoted `text` to a non-string type.
 pub(crate) fn is_ambiguous(text: &str) -> bool {
     let digits = text.strip_prefix(['-', '+']).unwrap_or(text);
     let is_number = integer(text).is_some() || float(&text.replace('_', "")).is_some();
-    // Minutes and seconds (`12:30:45`), and dates.
+    // Sexagesimal numbers (`12:30:45`) and dates.
     let is_time = digits.contains(':')
         && digits
             .chars()
@@ -127,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn plain_values_of_a_free_mapping_are_resolved() {
+    fn resolves_plain_scalars_to_json_types() {
         for (text, json_text) in [
             ("", "null"),
             ("~", "null"),
@@ -159,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn quoted_values_are_texts() {
+    fn quoted_scalars_are_strings() {
         let quoted = Scalar {
             style: Style::Quoted,
             ..plain("12")
@@ -169,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn knows_what_other_readers_take_for_something_else() {
+    fn detects_ambiguous_plain_scalars() {
         for text in [
             "yes",
             "n",

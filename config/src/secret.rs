@@ -1,16 +1,16 @@
-//! Which texts of a document are secrets: by the name of their key, by their flag, by their looks.
+//! Detects secrets in a document by key name, flag name or content.
 //!
-//! The rule: rather hide too much than too little.
+//! The heuristics err on the side of redacting too much.
 
 use serde_json::Value as Json;
 
 use crate::node::{Entry, Kind, Node};
 use crate::source::{Span, Text};
 
-/// What stands in the place of a secret.
+/// The placeholder for a redacted secret.
 pub(crate) const REDACTED: &str = "[REDACTED]";
 
-/// Words that make a name that of a secret.
+/// Substrings that identify the name of a secret.
 const WORDS: &[&str] = &[
     "passw",
     "passphrase",
@@ -32,12 +32,12 @@ const WORDS: &[&str] = &[
     "configdata",
 ];
 
-/// Pieces of words that may belong to a misspelt name of a secret.
+/// Shorter substrings that also match misspelled names of secrets.
 const PIECES: &[&str] = &[
     "pass", "pasw", "pwd", "pw", "secret", "token", "licen", "cred", "key", "auth", "data", "cert",
 ];
 
-/// Whether a key or flag of this name holds a secret.
+/// Returns whether a key or flag with this name holds a secret.
 pub(crate) fn is_secret_name(name: &str) -> bool {
     let low = name.to_lowercase();
     if low.ends_with("path") || low.ends_with("file") {
@@ -47,7 +47,7 @@ pub(crate) fn is_secret_name(name: &str) -> bool {
     is_word || matches!(low.as_str(), "key" | "pw" | "pass") || low.ends_with("-key")
 }
 
-/// Whether a variable of the environment of a host holds a secret.
+/// Returns whether a host environment variable with this name holds a secret.
 pub(crate) fn is_secret_variable(name: &str) -> bool {
     let low = name.to_lowercase();
     is_secret_name(name)
@@ -57,13 +57,13 @@ pub(crate) fn is_secret_variable(name: &str) -> bool {
         || low.ends_with("pw")
 }
 
-/// Whether a text looks as if a secret stood in it.
+/// Returns whether `text` appears to contain a secret.
 pub(crate) fn is_secret_text(text: &str) -> bool {
     let low = text.to_lowercase();
     low.contains("-----begin") || has_user_info(&low) || names_secret(&low)
 }
 
-/// Whether an address has a password before its `@`.
+/// Returns whether `text` contains credentials in a URL or in a `-u user:password` option.
 fn has_user_info(text: &str) -> bool {
     text.split("://").skip(1).any(|rest| {
         let end = rest.find(['/', ' ', '?', '#', '"']).unwrap_or(rest.len());
@@ -75,8 +75,8 @@ fn has_user_info(text: &str) -> bool {
     })
 }
 
-/// Returns the passwords in the addresses of a text (`http://user:password@proxy:3128`). Clients take an
-/// address without its scheme, too.
+/// Returns the passwords in the URLs in `text` (`http://user:password@proxy:3128`). The scheme is
+/// optional, because clients also accept addresses without it.
 pub(crate) fn passwords(text: &str) -> Vec<&str> {
     let skipped = usize::from(text.contains("://"));
     let addresses = text.split("://").skip(skipped);
@@ -92,7 +92,7 @@ fn password(address: &str) -> Option<&str> {
     (!password.is_empty()).then_some(password)
 }
 
-/// Returns an address without the password in it, to be shown.
+/// Redacts the password in a URL, for display.
 pub fn without_password(address: &str) -> String {
     let mut shown = address.to_owned();
     for password in passwords(address) {
@@ -101,14 +101,14 @@ pub fn without_password(address: &str) -> String {
     shown
 }
 
-/// Returns whether a setting of an engine may hold a secret.
+/// Returns whether an engine setting may contain a secret.
 pub fn holds_secret(key: &str, value: &Json) -> bool {
     let mut found = Vec::new();
     in_json(key, value, &mut found);
     !found.is_empty()
 }
 
-/// Collects the secrets of a value: by the names of keys, and by their looks.
+/// Collects the secrets in a JSON value, detected by key name or as URL passwords.
 pub(crate) fn in_json<'v>(key: &str, value: &'v Json, found: &mut Vec<&'v str>) {
     match value {
         Json::Object(entries) => {
@@ -122,7 +122,7 @@ pub(crate) fn in_json<'v>(key: &str, value: &'v Json, found: &mut Vec<&'v str>) 
     }
 }
 
-/// Whether the name of a secret stands before a value (`--password=x`, `TOKEN: x`, `pwd x`).
+/// Returns whether a secret's name precedes a value (`--password=x`, `TOKEN: x`, `--pwd x`).
 fn names_secret(low: &str) -> bool {
     let words = [
         "passwd",
@@ -148,7 +148,7 @@ fn names_secret(low: &str) -> bool {
     })
 }
 
-/// Whether a flag is that of a secret (`--admin-password=x`).
+/// Returns whether a flag sets a secret (`--admin-password=x`).
 fn is_secret_flag(text: &str) -> bool {
     let text = text.trim_start_matches(['"', '\'']);
     let end = text.find(|c: char| c == '=' || c.is_whitespace());
@@ -156,14 +156,14 @@ fn is_secret_flag(text: &str) -> bool {
     name.starts_with('-') && is_secret_name(name)
 }
 
-/// Whether a flag gives a secret as it is: without a variable, and without a command of the shell.
+/// Returns whether a flag sets a literal secret, without variables or command substitution.
 pub(crate) fn is_plain_flag(text: &str) -> bool {
     let value = text.split_once(['=', ' ', '\t']).map(|(_, value)| value);
     let is_plain = |value: &str| !value.trim().is_empty() && !value.contains(['$', '`']);
     is_secret_flag(text) && value.is_some_and(is_plain)
 }
 
-/// Returns where the secrets of a document stand.
+/// Returns the spans of all secrets in a document.
 pub(crate) fn spans(root: &Node) -> Vec<Span> {
     let mut found = Vec::new();
     collect(root, "", &mut found);
@@ -203,19 +203,19 @@ fn collect(node: &Node, parent: &str, found: &mut Vec<Span>) {
     }
 }
 
-/// Whether a value has a default of its own for a variable (`${X:-default}`).
+/// Returns whether a value contains a variable with an inline default (`${X:-default}`).
 fn has_default(value: &Node) -> bool {
     let written = value.scalar().and_then(|scalar| scalar.written.as_ref());
     written.is_some_and(|text| text.contains("${") && text.contains(['-', '=', '+']))
 }
 
-/// Whether a value is an address with a password in it, also without a scheme.
+/// Returns whether a value is a URL that contains a password. The scheme is optional.
 fn has_password(value: &Node) -> bool {
     let scalar = value.scalar();
     scalar.is_some_and(|scalar| !passwords(&scalar.text).is_empty())
 }
 
-/// Hides a value with all that is in it, wherever that was written.
+/// Marks a value and its descendants for redaction, including the anchored source of an alias.
 pub(crate) fn hide(node: &Node, found: &mut Vec<Span>) {
     found.push(node.span);
     found.extend(node.origin);
@@ -231,8 +231,8 @@ pub(crate) fn hide(node: &Node, found: &mut Vec<Span>) {
     }
 }
 
-/// Returns the part of a line that has to be hidden where the text could not be parsed: names of
-/// secrets, and what may go on from the lines before.
+/// Returns the part of a line to redact if the document could not be parsed: the text after a
+/// secret's name, or the whole line if it may continue a secret from an earlier line.
 pub(crate) fn unparsed(text: &Text, line: usize) -> Option<Span> {
     let (content, start) = text.line(line);
     let end = start + content.len();
@@ -243,14 +243,14 @@ pub(crate) fn unparsed(text: &Text, line: usize) -> Option<Span> {
     }
     let trimmed = content.trim();
     let is_blob = trimmed.len() >= 40 && !trimmed.contains(' ');
-    if is_blob || goes_on_from_secret(text, line) {
+    if is_blob || continues_secret(text, line) {
         return whole;
     }
     None
 }
 
-/// Returns where the value begins that follows the name of a secret. A quote in the name is a typing error, and hides
-/// nothing.
+/// Returns the offset of the value that follows a secret's name. Quotes in the name are skipped as
+/// typos, so they do not prevent detection.
 fn after_secret(line: &str) -> Option<usize> {
     let (mut low, mut places) = (String::new(), Vec::new());
     for (at, c) in line.char_indices().filter(|(_, c)| !"\"'".contains(*c)) {
@@ -264,8 +264,8 @@ fn after_secret(line: &str) -> Option<usize> {
     Some(places.get(value).copied().unwrap_or(line.len()))
 }
 
-/// Whether a value that began behind the name of a secret may reach a line.
-fn goes_on_from_secret(text: &Text, line: usize) -> bool {
+/// Returns whether `line` may continue a secret value that starts on an earlier line.
+fn continues_secret(text: &Text, line: usize) -> bool {
     let found = (0..line).rev().find_map(|index| {
         let (content, start) = text.line(index);
         after_secret(content).map(|after| (index, content, start + after))
@@ -292,7 +292,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_tell_secrets() {
+    fn detects_secrets_by_name() {
         for name in [
             "adminPassword",
             "password",
@@ -322,7 +322,7 @@ mod tests {
     }
 
     #[test]
-    fn texts_tell_secrets() {
+    fn detects_secrets_by_content() {
         for text in [
             "http://user:pw@proxy:3128",
             "docker login --password hunter2",
@@ -350,7 +350,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_that_were_not_parsed_show_no_secret() {
+    fn redacts_secrets_in_unparsed_lines() {
         assert_eq!(hidden("a: b: c\n", 0), None);
         assert_eq!(hidden("x: --p\"assword h x", 0).as_deref(), Some("h x"));
         assert_eq!(hidden("adminPasword: h: x", 0).as_deref(), Some(" h: x"));

@@ -1,40 +1,41 @@
-//! Text of the user in messages: quoted, short, and harmless to a terminal.
+//! Formats user input for messages: quoted, truncated, and safe to print to a terminal.
 
-/// The longest text that a message repeats, in characters.
-const LONGEST: usize = 60;
-/// The longest path that a message repeats, in characters.
-const LONGEST_PATH: usize = 200;
+/// Maximum length of user input in a message, in characters.
+const MAX_LENGTH: usize = 60;
+/// Maximum length of a path in a message, in characters.
+const MAX_PATH_LENGTH: usize = 200;
 
-/// Returns a text in backticks, cut where it is long, without control characters.
+/// Wraps `text` in backticks, truncating it and replacing control characters.
 pub(crate) fn quoted(text: &str) -> String {
     format!("`{}`", short(text))
 }
 
-/// Returns a path in backticks; of a long one the end, which tells more than the beginning.
+/// Wraps a path in backticks. A long path is truncated at the start, as the end is more
+/// informative.
 pub(crate) fn quoted_path(path: &str) -> String {
     let chars: Vec<char> = path.chars().map(visible).collect();
-    let skipped = chars.len().saturating_sub(LONGEST_PATH);
+    let skipped = chars.len().saturating_sub(MAX_PATH_LENGTH);
     let mark = if skipped > 0 { "…" } else { "" };
     let shown: String = chars.get(skipped..).unwrap_or_default().iter().collect();
     format!("`{mark}{shown}`")
 }
 
-/// Returns a text as one short line.
+/// Returns `text` as a single, truncated line.
 pub(crate) fn short(text: &str) -> String {
     let mut chars = text.chars();
-    let mut line: String = chars.by_ref().take(LONGEST).map(visible).collect();
+    let mut line: String = chars.by_ref().take(MAX_LENGTH).map(visible).collect();
     if chars.next().is_some() {
         line.push('…');
     }
     line
 }
 
-/// Returns a text as one line, at full length.
+/// Returns `text` as a single line, without truncation.
 pub(crate) fn line(text: &str) -> String {
     text.chars().map(visible).collect()
 }
 
-/// Replaces what would move the cursor, or change the direction of writing.
+/// Replaces characters that would move the cursor or change the text direction.
 pub(crate) fn visible(c: char) -> char {
     match c {
         '\t' => ' ',
@@ -45,7 +46,7 @@ pub(crate) fn visible(c: char) -> char {
     }
 }
 
-/// Returns the name nearest to what was written, if it is near enough to be meant.
+/// Returns the name closest to `written`, if the difference is small enough to be a typo.
 pub(crate) fn nearest<'a>(written: &str, names: &[&'a str]) -> Option<&'a str> {
     let length = written.chars().count();
     if length > 40 {
@@ -54,7 +55,7 @@ pub(crate) fn nearest<'a>(written: &str, names: &[&'a str]) -> Option<&'a str> {
     let low = written.to_lowercase();
     let near = names.iter().filter_map(|name| {
         let farthest = 1 + name.len().min(written.len()) / 4;
-        // No distance is shorter than the difference of the lengths, and that is known at once.
+        // The length difference is a cheap lower bound for the edit distance.
         let may_be = name.chars().count().abs_diff(length) <= farthest;
         let distance = may_be.then(|| distance(&low, &name.to_lowercase()))?;
         (distance <= farthest).then_some((distance, *name))
@@ -63,7 +64,7 @@ pub(crate) fn nearest<'a>(written: &str, names: &[&'a str]) -> Option<&'a str> {
         .map(|(_, name)| name)
 }
 
-/// Counts the letters to insert, delete, replace or swap with their neighbour.
+/// Returns the edit distance: insertions, deletions, substitutions and adjacent transpositions.
 fn distance(a: &str, b: &str) -> usize {
     let (a, b): (Vec<char>, Vec<char>) = (a.chars().collect(), b.chars().collect());
     let mut before = vec![0; b.len() + 1];
@@ -83,7 +84,7 @@ fn distance(a: &str, b: &str) -> usize {
     row[b.len()]
 }
 
-/// Returns `a`, `b` or `c` for a sentence.
+/// Formats names as a list of alternatives: "`a`, `b` or `c`".
 pub(crate) fn one_of(names: &[&str]) -> String {
     let quoted: Vec<String> = names.iter().map(|name| format!("`{name}`")).collect();
     match quoted.split_last() {
@@ -98,7 +99,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn finds_what_was_meant() {
+    fn suggests_the_closest_name() {
         let names = ["role", "ssh", "openSSH", "mcrConfig", "imageDir"];
 
         for (written, meant) in [
@@ -115,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn a_text_of_the_user_stays_one_harmless_line() {
+    fn user_input_is_sanitized_and_truncated() {
         assert_eq!(quoted("a\u{1b}[31m\nb"), "`a\u{FFFD}[31m\u{FFFD}b`");
         assert_eq!(quoted(&"x".repeat(61)), format!("`{}…`", "x".repeat(60)));
         assert_eq!(one_of(&["a", "b", "c"]), "`a`, `b` or `c`");

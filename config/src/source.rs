@@ -1,26 +1,25 @@
-//! The text of a configuration as it was given, and places in it.
+//! The source text of a configuration, with spans and positions.
 
 use std::fmt;
 
-/// The largest document that is read, in bytes.
+/// Maximum document size, in bytes.
 ///
-/// One of 5000 hosts fits, and one that was made to hurt is refused in a tenth of a second.
+/// This is enough for 5000 hosts, and a malicious document of this size is rejected in 0.1 s.
 pub const LARGEST_DOCUMENT: usize = 1 << 20;
 
-/// The file that is read where no other one is named.
+/// The default configuration file name.
 pub(crate) const DEFAULT_FILE: &str = "launchpad.yaml";
-/// The name of a document that came from standard input.
+/// The name of a document that was read from standard input.
 pub const STDIN: &str = "<stdin>";
 
-/// The start of documents that launchpad writes for simulated hosts. Warnings about passwords and `hostKey` do
-/// not apply to them.
+/// The prefix of documents that launchpad generates for simulated hosts. It suppresses the warnings
+/// about passwords and `hostKey`.
 pub const SIMULATED: &str = "# For simulated hosts";
 
-/// A document as it was read, with the name that messages give it.
+/// The raw bytes of a document, and its name for messages.
 pub struct Source {
-    /// The name (`launchpad.yaml`, `<stdin>`).
+    /// The display name (`launchpad.yaml`, `<stdin>`).
     pub name: String,
-    /// The bytes.
     pub text: Vec<u8>,
 }
 
@@ -32,25 +31,21 @@ impl fmt::Debug for Source {
     }
 }
 
-/// A line and a column, both counted from 1; columns count characters.
+/// A one-based line and column. Columns count characters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
 pub struct Position {
-    /// The line.
     pub line: usize,
-    /// The column.
     pub column: usize,
 }
 
-/// A range of bytes of the text.
+/// A half-open byte range in the text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Default)]
 pub(crate) struct Span {
-    /// Where it starts.
     pub(crate) start: usize,
-    /// Where it ends, exclusive.
     pub(crate) end: usize,
 }
 
-/// The decoded text, with the start of each line.
+/// The decoded text, with an index of line offsets.
 pub(crate) struct Text {
     /// The name of the document.
     pub(crate) name: String,
@@ -60,8 +55,8 @@ pub(crate) struct Text {
 }
 
 impl Text {
-    /// Returns the command line by which a command of launchpad reads this document, for hints: without the
-    /// name of the file it would work on the cluster of another one.
+    /// Returns the command line that runs `command` on this document, for use in hints. It includes
+    /// any non-default file name, because the command would otherwise target a different cluster.
     pub(crate) fn command_line(&self, command: &str) -> String {
         let name = match self.name.as_str() {
             STDIN => "-",
@@ -75,7 +70,7 @@ impl Text {
         format!("launchpad {command} --config {quoted}")
     }
 
-    /// Returns the command line that brings this document into the newest form, and what it does.
+    /// Returns the command line that migrates this document, and a description of its effect.
     pub(crate) fn migration(&self) -> (String, &'static str) {
         match self.name.as_str() {
             STDIN => (self.command_line("migrate"), "prints it in the newest form"),
@@ -83,7 +78,6 @@ impl Text {
         }
     }
 
-    /// Takes a text.
     pub(crate) fn new(name: String, text: String) -> Self {
         let bytes = text.as_bytes();
         let breaks = bytes.iter().enumerate().filter(|&(index, byte)| {
@@ -95,14 +89,14 @@ impl Text {
         Self { name, text, starts }
     }
 
-    /// Returns the index of the line of an offset, from 0.
+    /// Returns the zero-based index of the line that contains `offset`.
     pub(crate) fn line_at(&self, offset: usize) -> usize {
         self.starts
             .partition_point(|start| *start <= offset)
             .saturating_sub(1)
     }
 
-    /// Returns a line without its break, and the offset of its start.
+    /// Returns a line without its terminator, and the line's start offset.
     pub(crate) fn line(&self, index: usize) -> (&str, usize) {
         let Some(&start) = self.starts.get(index) else {
             return ("", self.text.len());
@@ -113,7 +107,7 @@ impl Text {
         (line.trim_end_matches(['\n', '\r']), start)
     }
 
-    /// Returns the line and the column of an offset.
+    /// Converts a byte offset to a line and column.
     pub(crate) fn position(&self, offset: usize) -> Position {
         let index = self.line_at(offset);
         let start = self.starts.get(index).copied().unwrap_or(0);
@@ -124,27 +118,24 @@ impl Text {
         }
     }
 
-    /// Returns the text of a span.
     pub(crate) fn slice(&self, span: Span) -> &str {
         self.text.get(span.start..span.end).unwrap_or_default()
     }
 }
 
-/// Places of a text that are asked for one after the other: those of one long line without looking at
-/// its beginning again and again.
-pub(crate) struct Places<'t> {
-    /// The text.
+/// Converts a sequence of offsets to positions. Caches the last result to avoid rescanning a long
+/// line from its start.
+pub(crate) struct PositionCache<'t> {
     pub(crate) text: &'t Text,
     last: Option<(usize, Position)>,
 }
 
-impl<'t> Places<'t> {
-    /// Begins.
+impl<'t> PositionCache<'t> {
     pub(crate) fn new(text: &'t Text) -> Self {
         Self { text, last: None }
     }
 
-    /// Returns the line and the column of an offset.
+    /// Converts a byte offset to a line and column.
     pub(crate) fn position(&mut self, offset: usize) -> Position {
         let line = self.text.line_at(offset) + 1;
         let before = self
@@ -168,9 +159,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn places_are_those_of_the_text() {
+    fn cached_positions_match_uncached_positions() {
         let text = Text::new("x".to_owned(), "é1 é2\nb c\n".to_owned());
-        let mut places = Places::new(&text);
+        let mut places = PositionCache::new(&text);
 
         for offset in [0, 2, 4, 7, 8, 10, 2, 9, 11, 12] {
             assert_eq!(places.position(offset), text.position(offset), "{offset}");

@@ -1,8 +1,8 @@
-//! Variables of the environment in the values of a document.
+//! Substitutes environment variables in the values of a document.
 //!
-//! The rules are those of the Go Launchpad, with two differences: a variable that is not set and
-//! has no default is an error, and `$1` is no variable. A value is put into its own scalar, so
-//! that it can never change the structure of the document.
+//! The rules match the Go Launchpad, with two differences: an unset variable without a default is
+//! an error, and `$1` is not a variable. Substitution operates on individual scalars, so a value
+//! can never change the structure of the document.
 
 use crate::code::Code;
 use crate::node::{Kind, Node, Scalar};
@@ -11,7 +11,7 @@ use crate::shown::line;
 use crate::source::{Span, Text};
 use crate::world::World;
 
-/// Puts variables into every value below a node.
+/// Recursively substitutes variables in all values of `node`.
 pub(crate) fn substitute(node: &mut Node, text: &Text, world: &dyn World, problems: &Problems) {
     match &mut node.kind {
         Kind::List(items) => {
@@ -30,9 +30,9 @@ pub(crate) fn substitute(node: &mut Node, text: &Text, world: &dyn World, proble
             }
             let place = node.origin.unwrap_or(node.span);
             let expanded = expand(&scalar.text, &|name| world.var(name));
-            for trouble in expanded.troubles {
-                let span = within(scalar, place, text, trouble.at);
-                problems.add(trouble.problem(span));
+            for issue in expanded.issues {
+                let span = within(scalar, place, text, issue.at);
+                problems.add(issue.problem(span));
             }
             let before = std::mem::replace(&mut scalar.text, expanded.text);
             if expanded.has_value {
@@ -42,25 +42,25 @@ pub(crate) fn substitute(node: &mut Node, text: &Text, world: &dyn World, proble
     }
 }
 
-/// Whether a text holds an expression that stands for something else.
+/// Returns whether `text` contains a variable expression.
 pub(crate) fn has_expression(text: &str) -> bool {
     let expanded = expand(text, &|_| Some(String::new()));
-    expanded.has_value || !expanded.troubles.is_empty()
+    expanded.has_value || !expanded.issues.is_empty()
 }
 
-/// Returns whether a text becomes empty because a variable is, and has no default that allows it.
+/// Returns whether `text` expands to nothing because of an empty variable that has no default.
 pub(crate) fn is_emptied(text: &str, world: &dyn World) -> bool {
     let expanded = expand(text, &|name| world.var(name));
     let has_default = only_expression(text).flatten().is_some();
-    expanded.has_value && expanded.text.is_empty() && expanded.troubles.is_empty() && !has_default
+    expanded.has_value && expanded.text.is_empty() && expanded.issues.is_empty() && !has_default
 }
 
-/// Returns what a text stands for where no variable is set: what the file itself tells.
+/// Expands `text` as if no variable were set, leaving only literal text and defaults.
 pub(crate) fn without_variables(text: &str) -> String {
     expand(text, &|_| None).text
 }
 
-/// Returns the default of a text that is one expression and nothing else, if it has one.
+/// If `text` is exactly one expression, returns `Some` with the expression's optional default.
 pub(crate) fn only_expression(text: &str) -> Option<Option<&str>> {
     let rest = text.strip_prefix('$')?;
     if let Some(braced) = rest.strip_prefix('{') {
@@ -79,7 +79,8 @@ pub(crate) fn only_expression(text: &str) -> Option<Option<&str>> {
     (name_of(rest)?.len() == rest.len()).then_some(None)
 }
 
-/// Returns where a part of a scalar stands, if the scalar stands in the text as it is.
+/// Maps a range in a scalar to a source span. Falls back to `place` if the scalar does not appear
+/// verbatim in the source.
 fn within(scalar: &Scalar, place: Span, text: &Text, at: (usize, usize)) -> Span {
     let slice = text.slice(place);
     let offset = slice.find(&scalar.text).filter(|offset| *offset <= 1);
@@ -89,37 +90,37 @@ fn within(scalar: &Scalar, place: Span, text: &Text, at: (usize, usize)) -> Span
     })
 }
 
-/// What became of a text.
+/// The result of expanding a string.
 struct Expanded {
     text: String,
-    /// Whether a variable or a default was put in.
+    /// Whether a variable or a default was substituted.
     has_value: bool,
-    troubles: Vec<Trouble>,
+    issues: Vec<Issue>,
 }
 
-/// Something wrong with an expression, and where in the text it stands.
-struct Trouble {
+/// A problem in an expression, and its byte range in the string.
+struct Issue {
     at: (usize, usize),
-    kind: TroubleKind,
+    kind: IssueKind,
 }
 
-enum TroubleKind {
+enum IssueKind {
     /// The variable is not set and has no default.
     Unset(String),
-    /// The variable has to be set, for a reason that the file gives.
+    /// A required variable has no value. Holds the name and the message from the file.
     Required(String, String),
-    /// There is no closing brace.
+    /// The closing brace is missing.
     Unclosed,
-    /// A default has a variable and more, which does not give what it seems to.
+    /// A default mixes a variable with other text, which expands in a surprising way.
     Nested,
-    /// What follows the name is an operator of a shell that was never supported.
+    /// The expression uses a shell operator that has never been supported.
     Operator(String),
 }
 
-impl Trouble {
+impl Issue {
     fn problem(self, span: Span) -> Problem {
         match self.kind {
-            TroubleKind::Unset(name) => Problem::error(
+            IssueKind::Unset(name) => Problem::error(
                 Code::VariableNotSet,
                 span,
                 format!("the environment variable `{name}` is not set"),
@@ -127,7 +128,7 @@ impl Trouble {
             .hint(format!(
                 "set it, write `${{{name}:-default}}`, or `$${name}` for the text"
             )),
-            TroubleKind::Required(name, reason) => {
+            IssueKind::Required(name, reason) => {
                 let reason = match reason.trim() {
                     "" => "it has to be set",
                     reason => reason,
@@ -139,16 +140,16 @@ impl Trouble {
                 Problem::error(Code::VariableNotSet, span, message)
                     .hint(format!("set it: `export {name}=…`"))
             }
-            TroubleKind::Unclosed => {
+            IssueKind::Unclosed => {
                 let message = "the closing brace of `${` is missing";
                 Problem::error(Code::UnclosedBrace, span, message)
                     .hint("close it, or write `$${` for the text")
             }
-            TroubleKind::Nested => {
+            IssueKind::Nested => {
                 let message = "a default is a text or one variable, not both";
                 Problem::warning(Code::NestedDefault, span, message).hint("write `${A:-$B}`")
             }
-            TroubleKind::Operator(name) => {
+            IssueKind::Operator(name) => {
                 let message = format!(
                     "the part after `{name}` is not supported: the whole value of `{name}` is used"
                 );
@@ -162,12 +163,12 @@ impl Trouble {
 
 type Lookup<'a> = &'a dyn Fn(&str) -> Option<String>;
 
-/// Expands all expressions of a text.
+/// Expands all expressions in `text`.
 fn expand(text: &str, lookup: Lookup<'_>) -> Expanded {
     let mut expanded = Expanded {
         text: String::new(),
         has_value: false,
-        troubles: Vec::new(),
+        issues: Vec::new(),
     };
     let mut at = 0;
     while let Some(found) = text.get(at..).and_then(|rest| rest.find('$')) {
@@ -179,7 +180,7 @@ fn expand(text: &str, lookup: Lookup<'_>) -> Expanded {
     expanded
 }
 
-/// Returns the name at the start of a text; `_` alone and what starts with a digit is none.
+/// Returns the variable name at the start of `text`. A name cannot be `_` or start with a digit.
 fn name_of(text: &str) -> Option<&str> {
     let end = text
         .find(|c: char| !(c.is_alphabetic() || c.is_numeric() || c == '_'))
@@ -190,7 +191,7 @@ fn name_of(text: &str) -> Option<&str> {
 }
 
 impl Expanded {
-    /// Expands what a `$` begins; returns how long it is.
+    /// Expands the expression that starts with the `$` at `start`, and returns its length.
     fn expression(&mut self, text: &str, start: usize, lookup: Lookup<'_>) -> usize {
         let rest = text.get(start + 1..).unwrap_or_default();
         if rest.starts_with('$') {
@@ -212,7 +213,7 @@ impl Expanded {
         let Some(body) = body_of(after) else {
             let line = text.get(start..).and_then(|rest| rest.lines().next());
             let length = line.map_or(1, str::len);
-            self.trouble((start, start + length), TroubleKind::Unclosed);
+            self.issue((start, start + length), IssueKind::Unclosed);
             return length;
         };
         let length = 2 + name.len() + body.len() + 1;
@@ -228,8 +229,8 @@ impl Expanded {
         if let Some(reason) = reason_of(body)
             && (value.is_none() || is_empty && body.starts_with(':'))
         {
-            let kind = TroubleKind::Required(name.to_owned(), reason.to_owned());
-            self.trouble(at, kind);
+            let kind = IssueKind::Required(name.to_owned(), reason.to_owned());
+            self.issue(at, kind);
             return String::new();
         }
         let operators = [":-", ":=", ":+", "-", "=", "+"];
@@ -242,10 +243,10 @@ impl Expanded {
             (Some((":-" | ":=", word)), _) if is_empty => self.word(word, at, lookup),
             (Some((_, word)), None) => self.word(word, at, lookup),
             (None, Some(value)) => {
-                // The Go Launchpad ignores the operator, and so the value that a cluster was
-                // installed with is the whole one.
+                // The Go Launchpad ignores the operator, so existing clusters were installed with
+                // the whole value.
                 if !body.is_empty() && reason_of(body).is_none() {
-                    self.trouble(at, TroubleKind::Operator(name.to_owned()));
+                    self.issue(at, IssueKind::Operator(name.to_owned()));
                 }
                 value
             }
@@ -254,7 +255,7 @@ impl Expanded {
         }
     }
 
-    /// Returns the value of the word of an operator: a text, or one variable.
+    /// Expands the operand of an operator: literal text or a single variable.
     fn word(&mut self, word: &str, at: (usize, usize), lookup: Lookup<'_>) -> String {
         let mut text = String::new();
         let mut rest = word;
@@ -264,15 +265,15 @@ impl Expanded {
                 text.push('$');
                 rest = after;
             } else if after.starts_with('{') {
-                self.trouble(at, TroubleKind::Nested);
+                self.issue(at, IssueKind::Nested);
                 return String::new();
             } else if let Some(name) = name_of(after) {
                 let after = after.get(name.len()..).unwrap_or_default();
                 if after.is_empty() && text.is_empty() {
                     return self.value(name, at, lookup);
                 }
-                // The Go Launchpad drops the variable, and the operator that it sees behind it.
-                self.trouble(at, TroubleKind::Nested);
+                // The Go Launchpad drops the variable and any operator that follows it.
+                self.issue(at, IssueKind::Nested);
                 let after = after.strip_prefix(':').unwrap_or(after);
                 rest = after.strip_prefix(['-', '=', '+']).unwrap_or(after);
             } else {
@@ -285,7 +286,7 @@ impl Expanded {
 
     fn value(&mut self, name: &str, at: (usize, usize), lookup: Lookup<'_>) -> String {
         lookup(name).unwrap_or_else(|| {
-            self.trouble(at, TroubleKind::Unset(name.to_owned()));
+            self.issue(at, IssueKind::Unset(name.to_owned()));
             String::new()
         })
     }
@@ -295,18 +296,18 @@ impl Expanded {
         self.has_value = true;
     }
 
-    fn trouble(&mut self, at: (usize, usize), kind: TroubleKind) {
-        self.troubles.push(Trouble { at, kind });
+    fn issue(&mut self, at: (usize, usize), kind: IssueKind) {
+        self.issues.push(Issue { at, kind });
     }
 }
 
-/// Returns the text that a variable without a value is refused with, of `${NAME:?text}` and `${NAME?text}`.
+/// Returns the error message in `${NAME:?text}` or `${NAME?text}`.
 fn reason_of(body: &str) -> Option<&str> {
     body.strip_prefix(":?").or_else(|| body.strip_prefix('?'))
 }
 
-/// Returns what stands before the closing brace, braces of its own included; nothing where the
-/// line ends first. A `${` in it does not count: expressions cannot be nested.
+/// Returns the text up to the matching closing brace, or `None` if the line ends first. An inner
+/// `${` does not open a brace, because expressions cannot be nested.
 fn body_of(text: &str) -> Option<&str> {
     let mut open = 0_usize;
     let mut before = ' ';
@@ -347,7 +348,7 @@ mod tests {
     }
 
     #[test]
-    fn expands_as_the_table_says() {
+    fn expands_variables_operators_and_escapes() {
         for (written, becomes) in [
             ("$N", "value"),
             ("${N}", "value"),
@@ -400,7 +401,7 @@ mod tests {
     }
 
     #[test]
-    fn operators_that_are_not_supported_are_reported_and_known_ones_are_not() {
+    fn reports_only_unsupported_operators() {
         for (written, is_reported) in [
             ("${N:0:2}", true),
             ("${N: -2}", true),
@@ -416,17 +417,17 @@ mod tests {
             ("${N:+x}", false),
             ("${N:?x}", false),
         ] {
-            let troubles = expand(written, &environment).troubles;
-            let found = troubles
+            let issues = expand(written, &environment).issues;
+            let found = issues
                 .iter()
-                .any(|trouble| matches!(&trouble.kind, TroubleKind::Operator(name) if name == "N"));
+                .any(|issue| matches!(&issue.kind, IssueKind::Operator(name) if name == "N"));
             assert_eq!(found, is_reported, "{written}");
-            assert_eq!(troubles.len(), usize::from(is_reported), "{written}");
+            assert_eq!(issues.len(), usize::from(is_reported), "{written}");
         }
     }
 
     #[test]
-    fn names_what_is_not_set() {
+    fn reports_the_name_and_range_of_an_unset_variable() {
         for (written, name, at) in [
             ("a $U", "U", (2, 4)),
             ("${U}", "U", (0, 4)),
@@ -434,10 +435,10 @@ mod tests {
             ("${U:-$V}", "V", (0, 8)),
             ("$_x", "_x", (0, 3)),
         ] {
-            let troubles = expand(written, &environment).troubles;
-            assert_eq!(troubles.len(), 1, "{written}");
-            assert_eq!(troubles[0].at, at, "{written}");
-            let TroubleKind::Unset(found) = &troubles[0].kind else {
+            let issues = expand(written, &environment).issues;
+            assert_eq!(issues.len(), 1, "{written}");
+            assert_eq!(issues[0].at, at, "{written}");
+            let IssueKind::Unset(found) = &issues[0].kind else {
                 panic!("{written}")
             };
             assert_eq!(found, name);
@@ -445,8 +446,8 @@ mod tests {
     }
 
     #[test]
-    fn tells_why_a_variable_has_to_be_set() {
-        for (written, told) in [
+    fn reports_the_message_of_a_required_variable() {
+        for (written, expected) in [
             ("${U:?ask Anna}", Some("ask Anna")),
             ("${U?ask $B {x}}", Some("ask $B {x}")),
             ("${U:?}", Some("")),
@@ -454,29 +455,26 @@ mod tests {
             ("${EMPTY?ask}", None),
             ("${N:?ask}", None),
         ] {
-            let troubles = expand(written, &environment).troubles;
-            let reason = troubles.first().map(|trouble| match &trouble.kind {
-                TroubleKind::Required(_, reason) => reason.as_str(),
+            let issues = expand(written, &environment).issues;
+            let reason = issues.first().map(|issue| match &issue.kind {
+                IssueKind::Required(_, reason) => reason.as_str(),
                 _ => panic!("{written}"),
             });
-            assert_eq!(reason, told, "{written}");
+            assert_eq!(reason, expected, "{written}");
         }
     }
 
     #[test]
-    fn misses_the_closing_brace_before_the_end_of_the_line() {
+    fn reports_a_brace_that_is_not_closed_on_the_same_line() {
         for written in ["${N", "${N\n}", "${N:-a\nb}", "${N:-{x}"] {
-            let troubles = expand(written, &environment).troubles;
-            assert_eq!(troubles.len(), 1, "{written}");
-            assert!(
-                matches!(troubles[0].kind, TroubleKind::Unclosed),
-                "{written}"
-            );
+            let issues = expand(written, &environment).issues;
+            assert_eq!(issues.len(), 1, "{written}");
+            assert!(matches!(issues[0].kind, IssueKind::Unclosed), "{written}");
         }
     }
 
     #[test]
-    fn says_which_texts_hold_a_value() {
+    fn tracks_whether_a_value_was_substituted() {
         assert!(expand("$N", &environment).has_value);
         assert!(expand("${U:-x}", &environment).has_value);
         assert!(!expand("$$N $1 $(x)", &environment).has_value);
@@ -484,15 +482,15 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_text_is_expanded(written in "[$${}a-zN:=+\\-_1\\n é]{0,30}") {
+        fn problem_ranges_are_valid_for_any_input(written in "[$${}a-zN:=+\\-_1\\n é]{0,30}") {
             let expanded = expand(&written, &environment);
-            for trouble in expanded.troubles {
-                prop_assert!(written.get(trouble.at.0..trouble.at.1).is_some());
+            for issue in expanded.issues {
+                prop_assert!(written.get(issue.at.0..issue.at.1).is_some());
             }
         }
 
         #[test]
-        fn what_is_escaped_comes_back(written in any::<String>()) {
+        fn escaping_round_trips(written in any::<String>()) {
             prop_assert_eq!(text(&written.replace('$', "$$")), written);
         }
     }

@@ -1,15 +1,15 @@
-//! What was meant by a key that is not there: near names, the same name at another level, and what
-//! other tools call it.
+//! Suggestions for unknown keys: similar names, the same name at another level, and the names that
+//! other tools use.
 
 use crate::schema::{self, Block, Placed};
 use crate::shown::{nearest, one_of};
 
-/// How many keys a hint lists.
-const MOST_LISTED: usize = 8;
-/// The shortest name whose neighbours at other levels are looked for.
-const SHORTEST: usize = 5;
+/// Maximum number of keys listed in a hint.
+const MAX_LISTED_KEYS: usize = 8;
+/// Minimum name length for fuzzy matching against keys at other levels.
+const MIN_FUZZY_LENGTH: usize = 5;
 
-/// What managers are called elsewhere.
+/// Common names for managers in other tools.
 pub(crate) const MANAGERS: &[&str] = &[
     "manager",
     "managers",
@@ -19,11 +19,11 @@ pub(crate) const MANAGERS: &[&str] = &[
     "controllers",
     "controlplane",
 ];
-/// What workers are called elsewhere.
+/// Common names for workers in other tools.
 pub(crate) const WORKERS: &[&str] = &["worker", "workers", "agents"];
 
-/// Names that other tools and older forms use, without case, dashes and underscores, and what stands
-/// for them here. Those that mean something in one block alone are with that block.
+/// Key names from other tools and older formats (lowercase, without dashes or underscores), each
+/// with its equivalent. Names that are specific to one block are defined in that block's schema.
 const FOREIGN: &[(&[&str], &str)] = &[
     (MANAGERS, "spec.hosts[].role: manager"),
     (&["kubecontrolplane"], "spec.hosts[].role: manager"),
@@ -116,7 +116,7 @@ const FOREIGN: &[(&[&str], &str)] = &[
     ),
 ];
 
-/// Returns what to do about an unknown key of a block that stands at a path.
+/// Returns a hint for the unknown key `written` in the block at `path`.
 pub(crate) fn hint(block: &Block, path: &str, written: &str) -> Option<String> {
     let low: String = letters(written).collect();
     let same_letters = block.keys.iter().find(|key| reads_as(key.name, &low));
@@ -141,19 +141,20 @@ pub(crate) fn hint(block: &Block, path: &str, written: &str) -> Option<String> {
         return Some(format!("did you mean `{near}`?"));
     }
     let near = best_places(block, path, |name| {
-        name.len() >= SHORTEST && nearest(written, &[name]).is_some()
+        name.len() >= MIN_FUZZY_LENGTH && nearest(written, &[name]).is_some()
     });
     if !near.is_empty() {
         return Some(elsewhere(path, written, &near));
     }
-    let is_few = (1..=MOST_LISTED).contains(&names.len());
+    let is_few = (1..=MAX_LISTED_KEYS).contains(&names.len());
     is_few.then(|| match path {
         "" => format!("the document has the keys {}", listed(&names)),
         _ => format!("`{path}` has the keys {}", listed(&names)),
     })
 }
 
-/// Returns the entry of a key that a block once had, or has under another name elsewhere.
+/// Looks up `written` among the block's former and alternative key names. Returns the name and
+/// hint.
 pub(crate) fn former(
     block: &Block,
     written: &str,
@@ -168,13 +169,13 @@ fn listed(names: &[&str]) -> String {
     list.replace(" or ", " and ")
 }
 
-/// Returns a name without what people write in different ways.
+/// Normalizes a name by lowercasing it and removing separators.
 fn letters(name: &str) -> impl Iterator<Item = char> + '_ {
     let letters = name.chars().filter(|c| !matches!(c, '_' | '-' | ' '));
     letters.flat_map(char::to_lowercase)
 }
 
-/// Returns whether a name has these letters.
+/// Returns whether `name` normalizes to `low`.
 fn reads_as(name: &str, low: &str) -> bool {
     letters(name).eq(low.chars())
 }
@@ -189,8 +190,8 @@ fn elsewhere(path: &str, written: &str, places: &[String]) -> String {
     }
 }
 
-/// Returns the nearest place of keys with a name: below the block first, then beside it. Two of them
-/// where they are as near, and in different parts of the document.
+/// Returns the path of the closest matching key in another block, by distance in the tree.
+/// Returns two paths if they are equally close and in different sections of the document.
 fn best_places(block: &Block, path: &str, is_meant: impl Fn(&str) -> bool) -> Vec<String> {
     let here = without_index(path);
     let mut found: Vec<(usize, &Placed)> = schema::every_key()
@@ -218,7 +219,7 @@ fn best_places(block: &Block, path: &str, is_meant: impl Fn(&str) -> bool) -> Ve
         .collect()
 }
 
-/// Counts the steps from one block to another: up, and down.
+/// Returns the number of tree edges between two blocks.
 fn distance(from: &str, to: &str) -> usize {
     let (from, to): (Vec<&str>, Vec<&str>) = (steps(from), steps(to));
     let common = from.iter().zip(&to).take_while(|(a, b)| a == b).count();
@@ -229,7 +230,7 @@ fn steps(path: &str) -> Vec<&str> {
     path.split('.').filter(|step| !step.is_empty()).collect()
 }
 
-/// Returns a path with lists in place of their items.
+/// Removes the list indices from a path, leaving `[]`.
 fn without_index(path: &str) -> String {
     let mut out = String::new();
     let mut is_index = false;
@@ -245,7 +246,7 @@ fn without_index(path: &str) -> String {
     out
 }
 
-/// Returns a path of the description with the host that is meant, where one is.
+/// Inserts the host index of `path`, if any, into the schema path `meant`.
 fn resolved(meant: &str, path: &str) -> String {
     let list = "spec.hosts[";
     let index = path
@@ -267,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_that_is_written_in_another_way_is_that_of_the_block() {
+    fn suggests_the_correct_spelling_of_a_key() {
         assert_eq!(
             hints(&HOST, "spec.hosts[0]", "winrm"),
             "did you mean `winRM`?"
@@ -284,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_of_another_level_is_named_with_its_path() {
+    fn suggests_the_full_path_of_a_misplaced_key() {
         for (block, path, written, meant) in [
             (
                 &METADATA,
@@ -325,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn names_of_other_tools_have_their_place() {
+    fn suggests_equivalents_for_keys_of_other_tools() {
         for (block, path, written, meant) in [
             (&SPEC, "spec", "nodes", "it is called `hosts`"),
             (&HOST, "spec.hosts[1]", "roles", "`role: manager`"),
@@ -362,7 +363,7 @@ mod tests {
     }
 
     #[test]
-    fn few_keys_are_listed_where_nothing_is_near() {
+    fn lists_the_keys_of_a_small_block_if_none_is_similar() {
         assert_eq!(
             hints(&CLUSTER, "spec.cluster", "zzz"),
             "`spec.cluster` has the keys `prune` and `protect`"
@@ -375,7 +376,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_suggested_exists() {
+    fn all_suggested_paths_exist_in_the_schema() {
         let all: Vec<String> = schema::every_key().iter().map(Placed::path).collect();
         for (names, meant) in FOREIGN {
             let path = meant.split(':').next().unwrap_or_default();

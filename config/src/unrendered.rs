@@ -1,43 +1,43 @@
-//! Texts that are no configuration yet: templates, and what other programs put around a text.
+//! Detects unrendered templates, and configurations wrapped in the output of another program.
 
 use crate::code::Code;
 use crate::problem::Problem;
 use crate::source::{Span, Text};
 
-/// What is wrong, and what to do.
-type Told = (&'static str, &'static str);
+/// A message and a hint.
+type Cause = (&'static str, &'static str);
 
-const FENCE: Told = (
+const FENCE: Cause = (
     "a code fence is not a part of the configuration",
     "keep only what stands between the fences",
 );
-const OUTPUT: Told = (
+const OUTPUT: Cause = (
     "this is how `terraform output` prints a text, with marks around it",
     "`terraform output -raw NAME` prints the text alone",
 );
-const VALUE: Told = (
+const VALUE: Cause = (
     "this is how `terraform output` prints a value",
     "`terraform output -json NAME` prints it as JSON, which launchpad reads",
 );
-const MESSAGE: Told = (
+const MESSAGE: Cause = (
     "this is a message of Terraform in place of its output",
     "run `terraform output` by itself, and see what it says",
 );
-const TERRAFORM: Told = (
+const TERRAFORM: Cause = (
     "this is a template of Terraform that was not rendered",
     "render it with `templatefile` first",
 );
-const JINJA: Told = (
+const JINJA: Cause = (
     "this is a template of Jinja that was not rendered",
     "render it first, as Ansible's `template` does",
 );
-const TEMPLATE: Told = (
+const TEMPLATE: Cause = (
     "this is a template that was not rendered",
     "render it first, with the program that it was written for",
 );
 
-/// What lines of such texts begin with.
-const STARTS: &[(&str, Told)] = &[
+/// Line prefixes that identify such input.
+const STARTS: &[(&str, Cause)] = &[
     ("```", FENCE),
     ("~~~", FENCE),
     ("<<", OUTPUT),
@@ -49,30 +49,30 @@ const STARTS: &[(&str, Told)] = &[
     ("<%", TEMPLATE),
 ];
 
-/// Returns the problem that a text which is not valid YAML has in truth: the line that it fails at, the
-/// one before, and then those above are looked at.
+/// Finds the underlying cause of a YAML syntax error. Checks the failing line, the previous line,
+/// and then all earlier lines.
 pub(crate) fn in_syntax(text: &Text, failed: usize) -> Option<Problem> {
     let lines = [failed, failed.saturating_sub(1)].into_iter();
     let near = lines.clone().find_map(|index| {
-        let told = of_start(text.line(index).0).or_else(|| of_line(text.line(index).0))?;
-        Some((index, told))
+        let cause = of_start(text.line(index).0).or_else(|| of_line(text.line(index).0))?;
+        Some((index, cause))
     });
     let above = || (0..failed).find_map(|index| Some((index, of_start(text.line(index).0)?)));
-    let (index, told) = near.or_else(above)?;
+    let (index, cause) = near.or_else(above)?;
     let (line, start) = text.line(index);
     let start = start + line.len() - line.trim_start().len();
     let end = start + line.trim().len();
-    Some(problem(Span { start, end }, told).in_syntax())
+    Some(problem(Span { start, end }, cause).in_syntax())
 }
 
-fn of_start(line: &str) -> Option<Told> {
+fn of_start(line: &str) -> Option<Cause> {
     let line = line.trim_start();
     let mut starts = STARTS.iter();
-    starts.find_map(|(start, told)| line.starts_with(start).then_some(*told))
+    starts.find_map(|(start, cause)| line.starts_with(start).then_some(*cause))
 }
 
-/// Tells a line by what is in it.
-fn of_line(line: &str) -> Option<Told> {
+/// Classifies a line by its content.
+fn of_line(line: &str) -> Option<Cause> {
     let is_template = line
         .split_once("{{")
         .is_some_and(|(_, rest)| rest.contains("}}"));
@@ -94,14 +94,14 @@ fn of_line(line: &str) -> Option<Told> {
     })
 }
 
-/// Returns the problem of a document that is a single text.
+/// Detects `terraform output` text in a document that consists of a single string.
 pub(crate) fn of_whole(text: &str, span: Span) -> Option<Problem> {
     let is_output = text.contains("apiVersion") || text == "<sensitive>";
     is_output.then(|| problem(span, OUTPUT))
 }
 
-/// Returns the problem of a value that is a template and nothing else. Texts with templates for other
-/// programs in them (`docker ps --format '{{.Names}}'`) are none.
+/// Detects a value that consists only of a template expression. Strings that embed templates for
+/// other programs (`docker ps --format '{{.Names}}'`) are accepted.
 pub(crate) fn of_value(text: &str, span: Span) -> Option<Problem> {
     let text = text.trim();
     let inner = text.strip_prefix('$').unwrap_or(text);
@@ -115,7 +115,7 @@ pub(crate) fn of_value(text: &str, span: Span) -> Option<Problem> {
     (is_variable && ends && !inner.contains("{{")).then(|| problem(span, TEMPLATE))
 }
 
-/// Returns the problem of a mapping in the place of a key, where two braces made it.
+/// Detects an unquoted `{{`, which YAML parses as a mapping in key position.
 pub(crate) fn of_key(text: &Text, span: Span) -> Option<Problem> {
     let start = span.start.checked_sub(1)?;
     let is_template = text.text.get(start..)?.starts_with("{{");
@@ -123,7 +123,7 @@ pub(crate) fn of_key(text: &Text, span: Span) -> Option<Problem> {
     is_template.then(|| problem(span, TEMPLATE))
 }
 
-fn problem(span: Span, (message, hint): Told) -> Problem {
+fn problem(span: Span, (message, hint): Cause) -> Problem {
     Problem::error(Code::Unrendered, span, message).hint(hint)
 }
 

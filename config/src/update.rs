@@ -1,22 +1,20 @@
-//! `spec.update`: how hosts are changed that have work to do.
+//! `spec.update`: rolling update settings.
 
 use std::time::Duration;
 
 use crate::decode::Value;
 use crate::schema;
 
-/// How hosts are changed that have work to do.
+/// Settings for updating hosts that run workloads.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Update {
-    /// How many workers may be unavailable at the same time.
+    /// Maximum number of workers that may be unavailable at the same time.
     pub max_unavailable: Option<Share>,
-    /// How many workers may fail before the run stops.
+    /// Number of worker failures to tolerate before the run stops.
     pub max_failures: u32,
-    /// How long a worker may take to be empty.
+    /// Timeout for draining a worker.
     pub drain_timeout: Duration,
-    /// What happens to a worker that is not empty by then.
     pub drain_policy: DrainPolicy,
-    /// Which engines are upgraded.
     pub mcr: Engines,
 }
 
@@ -32,47 +30,45 @@ impl Default for Update {
     }
 }
 
-/// A part of the workers.
+/// An absolute or relative number of workers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Share {
-    /// So many.
     Hosts(u32),
-    /// So many of a hundred.
     Percent(u8),
 }
 
-/// What happens to a worker that is not empty in time.
+/// The action to take if draining a worker times out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DrainPolicy {
-    /// The run stops, and the worker serves on.
+    /// Return the worker to service and stop the run.
     Stop,
-    /// The worker serves on as it is, and the others are changed.
+    /// Return the worker to service unchanged and continue with the other workers.
     Skip,
-    /// What is left on the worker is stopped.
+    /// Stop the remaining workloads on the worker.
     Force,
 }
 
-/// Which engines are upgraded.
+/// Selects the engines to upgrade.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Engines {
-    /// Those that are older than all engines of the channel.
+    /// Engines that are older than every version in the channel.
     Channel,
-    /// Those that are older than the newest engine of the channel.
+    /// Engines that are older than the latest version in the channel.
     Newest,
 }
 
-/// What the words of `drainPolicy` mean.
+/// The valid values of `drainPolicy`.
 pub(crate) const POLICIES: [(&str, DrainPolicy); 3] = [
     ("stop", DrainPolicy::Stop),
     ("skip", DrainPolicy::Skip),
     ("force", DrainPolicy::Force),
 ];
 
-/// What the words of `mcr` mean.
+/// The valid values of `mcr`.
 pub(crate) const ENGINES: [(&str, Engines); 2] =
     [("channel", Engines::Channel), ("newest", Engines::Newest)];
 
-/// Reads `spec.update`.
+/// Decodes `spec.update`.
 pub(crate) fn decode(value: &Value<'_>) -> Option<Update> {
     let mut fields = value.fields(&schema::UPDATE)?;
     let otherwise = Update::default();
@@ -82,8 +78,8 @@ pub(crate) fn decode(value: &Value<'_>) -> Option<Update> {
     let max_failures = fields.take("maxFailures");
     let max_failures = max_failures.and_then(|value| value.number(0, u32::MAX));
     let drain_timeout = fields.take("drainTimeout");
-    let drain_timeout =
-        drain_timeout.and_then(|value| value.parsed("a time such as `10m`, not 0", some_time));
+    let drain_timeout = drain_timeout
+        .and_then(|value| value.parsed("a time such as `10m`, not 0", nonzero_duration));
     let drain_policy = fields.take("drainPolicy");
     let drain_policy = drain_policy.and_then(|value| value.one_of("a policy", &POLICIES));
     let mcr = fields.take("mcr");
@@ -98,7 +94,7 @@ pub(crate) fn decode(value: &Value<'_>) -> Option<Update> {
     })
 }
 
-/// Reads `5` or `10%`; nothing could be changed with none.
+/// Parses `5` or `10%`. Zero is rejected, because no worker could be updated.
 fn share(text: &str) -> Option<Share> {
     match text.strip_suffix('%') {
         Some(percent) => {
@@ -115,12 +111,12 @@ fn share(text: &str) -> Option<Share> {
     }
 }
 
-/// Reads a time that is not 0.
-fn some_time(text: &str) -> Option<Duration> {
+/// Parses a non-zero duration.
+fn nonzero_duration(text: &str) -> Option<Duration> {
     duration(text).filter(|time| !time.is_zero())
 }
 
-/// Reads a time: `90s`, `30m`, `1h30m0s`; a bare number is seconds.
+/// Parses a duration such as `90s`, `30m` or `1h30m0s`. A number without a unit is in seconds.
 pub fn duration(text: &str) -> Option<Duration> {
     if let Ok(seconds) = text.parse() {
         return Some(Duration::from_secs(seconds));
@@ -157,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn times_have_units() {
+    fn parses_durations() {
         for (text, seconds) in [("90", 90), ("2h", 7200), ("1h30m5s", 5405), ("0", 0)] {
             assert_eq!(duration(text), Some(Duration::from_secs(seconds)), "{text}");
         }

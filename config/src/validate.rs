@@ -1,4 +1,4 @@
-//! What has to be true of a configuration as a whole, before anything connects.
+//! Cross-field validation, which runs before any connection is opened.
 
 use std::collections::HashMap;
 
@@ -19,7 +19,7 @@ use crate::releases;
 use crate::shown::quoted;
 use crate::source::Span;
 
-/// Checks a configuration.
+/// Runs all checks and records their problems.
 pub(crate) fn check(
     config: &PartialConfig,
     root: &Node,
@@ -56,7 +56,7 @@ impl Check<'_> {
         Problem::error(code, self.span(path), message).path(path)
     }
 
-    /// Returns the item of a list of flags that a flag stands in with a value.
+    /// Returns the path of the list item that contains `flag` and `value`, or else of the list.
     fn flag_path(&self, list: &str, flag: &str, value: &str) -> String {
         let paths = (0..).map(|index| node::item_path(list, index));
         let mut items = paths.map_while(|path| {
@@ -70,7 +70,7 @@ impl Check<'_> {
         found.map_or_else(|| list.to_owned(), |(path, _)| path)
     }
 
-    /// Returns a flag for a message; what came from the environment is not repeated.
+    /// Formats a flag for a message without revealing values from the environment.
     fn shown(&self, path: &str, flag: &str, value: &str) -> String {
         let scalar = node::value(self.root, path).and_then(Node::scalar);
         match scalar.and_then(|scalar| scalar.written.as_ref()) {
@@ -113,7 +113,8 @@ impl Check<'_> {
         self.problems.add(problem.hint(hint));
     }
 
-    /// Of hosts with other connections only their facts tell the system.
+    /// Checks the roles of WinRM hosts. For other connections, the OS is unknown until facts are
+    /// gathered.
     fn windows(&self, config: &PartialConfig) {
         for host in &config.hosts {
             let role = match (&host.connection, host.role) {
@@ -129,7 +130,7 @@ impl Check<'_> {
         }
     }
 
-    /// Windows requests them in the middle of a TLS connection, which only OpenSSL allows.
+    /// Windows requests client certificates after the TLS handshake, which only OpenSSL supports.
     fn client_certificates(&self, config: &PartialConfig) {
         for host in &config.hosts {
             let Endpoint::WinRm(win_rm) = &host.connection else {
@@ -158,7 +159,7 @@ impl Check<'_> {
         }
     }
 
-    /// Two entries for one host would be worked on at the same time.
+    /// Rejects duplicate hosts, which would be modified concurrently.
     fn duplicates(&self, config: &PartialConfig) {
         let mut seen = HashMap::new();
         for host in &config.hosts {
@@ -178,7 +179,7 @@ impl Check<'_> {
         }
     }
 
-    /// A name that also means another host would send a command to the wrong one.
+    /// Rejects names that also identify another host, because commands could go to the wrong host.
     fn host_names(&self, config: &PartialConfig) {
         let mut taken: HashMap<String, &Host> = HashMap::new();
         for host in &config.hosts {
@@ -214,7 +215,8 @@ impl Check<'_> {
             .add(problem.hint("add `spec.msr` with a `version`"));
     }
 
-    /// Hosts decide what is installed, as in all releases; what else names a product only seems to.
+    /// Warns if `kind` or `spec.msr` contradicts the host roles. As in all releases, only the roles
+    /// determine which products are installed.
     fn kind(&self, config: &PartialConfig) {
         if !config.has_all_hosts {
             return;
@@ -259,13 +261,14 @@ impl Check<'_> {
         }
     }
 
-    /// What `--san` names gets into certificates as it stands, and no client asks for a URL there.
+    /// Checks `--san` values. They are copied verbatim into certificates, where a URL never
+    /// matches.
     fn names(&self, config: &PartialConfig) {
         let Some(mke) = &config.mke else { return };
         let flag = "--san";
         for given in mke.install_flags.values(flag) {
             let name = given.strip_prefix("*.").unwrap_or(given);
-            // What a script writes that has found nothing.
+            // Scripts print these words when a lookup fails.
             let is_nothing = ["null", "none", "undefined"].contains(&name.to_lowercase().as_str());
             let why = match address::check(name) {
                 Ok(()) if !is_nothing => continue,
@@ -281,10 +284,10 @@ impl Check<'_> {
         }
     }
 
-    /// An engine does not start with a setting that its version does not know.
+    /// Checks `mcrConfig` keys. An engine fails to start with a setting that it does not support.
     fn engine_settings(&self, config: &PartialConfig) {
         let Some(mcr) = &config.mcr else { return };
-        // An engine that stays as it is may be of any version.
+        // An engine that is kept may have any version.
         let major = engine::major(&mcr.channel).filter(|_| !mcr.keeps_engine);
         for host in &config.hosts {
             let block = node::key_path(&host.path(), "mcrConfig");
@@ -294,7 +297,7 @@ impl Check<'_> {
                     continue;
                 };
                 let path = node::key_path(&block, key);
-                // Nothing is known of what stands there: it may be a secret under a misspelt name.
+                // Redact the value: the key may be the misspelled name of a secret.
                 if let Some(node) = node::value(self.root, &path) {
                     self.problems.hide_all(node);
                 }
@@ -308,7 +311,7 @@ impl Check<'_> {
         }
     }
 
-    /// The installer of MKE refuses engines that are too old for it.
+    /// Warns about an incompatible channel. The MKE installer rejects engines that are too old.
     fn releases(&self, config: &PartialConfig, compatibility: &Compatibility) {
         let (Some(mke), Some(mcr)) = (&config.mke, &config.mcr) else {
             return;
@@ -320,7 +323,7 @@ impl Check<'_> {
         }
     }
 
-    /// The addresses of pods must not be those of the networks of the swarm.
+    /// Checks that the pod network does not overlap the swarm's address pools.
     fn pod_network(&self, config: &PartialConfig) {
         let (Some(mke), Some(mcr)) = (&config.mke, &config.mcr) else {
             return;
@@ -328,7 +331,7 @@ impl Check<'_> {
         self.networks(&mke.install_flags, "spec.mke.installFlags", POD_FLAG);
         let swarm_flags = &mcr.swarm_install_flags;
         self.networks(swarm_flags, "spec.mcr.swarmInstallFlags", POOL_FLAG);
-        // A new swarm gets a pool beside the pods.
+        // A new swarm is automatically given a pool that avoids the pod network.
         if !swarm_flags.has(POOL_FLAG) && free_pool(&mke.install_flags, &[]).is_some() {
             return;
         }
@@ -352,7 +355,7 @@ impl Check<'_> {
         }
     }
 
-    /// Says which values of a flag are no networks.
+    /// Reports values of `flag` that are not valid networks.
     fn networks(&self, flags: &Flags, list: &str, flag: &str) {
         for value in flags.values(flag) {
             if value.is_empty() || networks_of(value).all(|one| Network::parse(one).is_some()) {

@@ -1,4 +1,4 @@
-//! Versions of MKE, MSR and MCR: their text as it was given, and their order.
+//! Parsing and ordering of MKE, MSR and MCR versions.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -8,11 +8,13 @@ use serde::{Serialize, Serializer};
 
 /// A version such as `3.8.10`, `v3.7`, `25.0.14m1` or `3.9.0-rc2`.
 ///
-/// Any number of parts, missing ones count as zero; a suffix that starts with a letter may follow
-/// without a dash; what follows `+` does not take part in the order. A pre-release is before its
-/// release, its parts are compared part by part and, within a part, number by number, so that
-/// `rc9` is before `rc10`; the vendor's technology previews (`tp`) are before its candidates
-/// (`rc`).
+/// A version has any number of components; missing components count as zero. The dash before a
+/// suffix is optional if the suffix starts with a letter. Build metadata after `+` does not affect
+/// the order.
+///
+/// A pre-release sorts before its release. Suffixes are compared part by part, and digits within a
+/// part numerically, so `rc9` sorts before `rc10`. The vendor's technology previews (`tp`) sort
+/// before release candidates (`rc`).
 #[derive(Clone)]
 pub struct Version {
     text: String,
@@ -20,7 +22,7 @@ pub struct Version {
     prerelease: Option<String>,
 }
 
-/// A text that is no version.
+/// The error returned when parsing an invalid version.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{} is not a version", crate::shown::quoted(.text))]
 pub struct VersionError {
@@ -28,26 +30,21 @@ pub struct VersionError {
 }
 
 impl Version {
-    /// Reads a version.
-    ///
-    /// # Errors
-    ///
-    /// Fails where the text does not start with numbers, or goes on with something else than a
-    /// suffix.
+    /// Parses dot-separated numbers with an optional suffix.
     pub fn parse(text: &str) -> Result<Self, VersionError> {
         let parsed = parts(text).ok_or_else(|| VersionError {
             text: text.to_owned(),
         })?;
         let (segments, prerelease) = parsed;
         Ok(Self {
-            // Tags of images have no `v`.
+            // Image tags have no `v` prefix.
             text: text.strip_prefix('v').unwrap_or(text).to_owned(),
             segments,
             prerelease: prerelease.map(str::to_owned),
         })
     }
 
-    /// Returns the version that is before all others.
+    /// Returns version `0`, which precedes all releases.
     pub(crate) fn zero() -> Self {
         Self {
             text: "0".to_owned(),
@@ -56,37 +53,34 @@ impl Version {
         }
     }
 
-    /// Returns the text as it was given, without a `v` before it.
+    /// Returns the original text without the `v` prefix.
     pub fn as_str(&self) -> &str {
         &self.text
     }
 
-    /// Returns whether it may be the version of one release, as releases of MKE and MSR are counted.
+    /// Returns whether the version has at least three components, as MKE and MSR releases do.
     pub fn is_release(&self) -> bool {
         self.segments.len() >= 3
     }
 
-    /// Returns the first number.
     pub fn major(&self) -> u64 {
         self.segment(0)
     }
 
-    /// Returns the second number.
     pub fn minor(&self) -> u64 {
         self.segment(1)
     }
 
-    /// Returns the third number.
     pub fn patch(&self) -> u64 {
         self.segment(2)
     }
 
-    /// Returns the suffix of a pre-release, without the dash.
+    /// Returns the pre-release suffix without the dash.
     pub fn prerelease(&self) -> Option<&str> {
         self.prerelease.as_deref()
     }
 
-    /// Returns the release that a pre-release leads to.
+    /// Returns the version without its pre-release suffix.
     #[must_use]
     pub fn release(&self) -> Self {
         let numbers: Vec<String> = self.segments.iter().map(ToString::to_string).collect();
@@ -102,7 +96,7 @@ impl Version {
     }
 }
 
-/// Takes a version apart: its numbers and its suffix.
+/// Splits a version into its numeric components and its suffix.
 fn parts(text: &str) -> Option<(Vec<u64>, Option<&str>)> {
     let rest = text.strip_prefix('v').unwrap_or(text);
     let (rest, metadata) = match rest.split_once('+') {
@@ -127,7 +121,7 @@ fn parts(text: &str) -> Option<(Vec<u64>, Option<&str>)> {
     Some((segments?, Some(suffix).filter(|_| rest.len() > end)))
 }
 
-/// Whether a suffix consists of parts, with dots between.
+/// Returns whether `text` consists of valid, dot-separated identifiers.
 fn is_dotted(text: &str) -> bool {
     text.split('.').all(|part| {
         !part.is_empty()
@@ -195,7 +189,7 @@ impl PartialEq for Version {
 
 impl Eq for Version {}
 
-/// Compares suffixes part by part; where one has no more parts it is the smaller.
+/// Compares suffixes part by part. The suffix that runs out of parts first sorts first.
 fn compare_suffixes(a: &str, b: &str) -> Ordering {
     let (mut a, mut b) = (a.split('.'), b.split('.'));
     loop {
@@ -211,7 +205,7 @@ fn compare_suffixes(a: &str, b: &str) -> Ordering {
     }
 }
 
-/// Compares parts: numbers are before words; words run by run of digits and of others.
+/// Compares suffix parts. Numbers sort before words, and words are compared in natural order.
 fn compare_parts(a: &str, b: &str) -> Ordering {
     let is_number = |part: &str| part.bytes().all(|byte| byte.is_ascii_digit());
     match (is_number(a), is_number(b)) {
@@ -237,7 +231,7 @@ fn compare_parts(a: &str, b: &str) -> Ordering {
     a.len().cmp(&b.len())
 }
 
-/// Technology previews are between betas and candidates.
+/// Rewrites `tp` so that technology previews sort between betas and release candidates.
 fn preview_first(part: &str) -> String {
     match part.strip_prefix("tp") {
         Some(rest) if !rest.starts_with(|c: char| c.is_ascii_alphabetic()) => format!("qp{rest}"),
@@ -245,7 +239,7 @@ fn preview_first(part: &str) -> String {
     }
 }
 
-/// Splits off the first run of digits, or of other characters.
+/// Splits off the leading run of digits or non-digits.
 fn run(text: &str) -> (&str, &str) {
     let is_digit = text.starts_with(|c: char| c.is_ascii_digit());
     let end = text
@@ -271,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn orders_as_releases_follow_each_other() {
+    fn sorts_in_release_order() {
         let ascending = [
             "1",
             "3.7.0-beta1",
@@ -297,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn numbers_of_a_suffix_are_before_words() {
+    fn numeric_suffixes_sort_before_words() {
         for (less, greater) in [
             ("1.0-1", "1.0-a"),
             ("1.0-9", "1.0-10"),
@@ -323,7 +317,7 @@ mod tests {
     }
 
     #[test]
-    fn refuses_what_is_no_version() {
+    fn rejects_invalid_versions() {
         for text in [
             "", "v", "latest", "1..2", "1.", ".1", "1.2-", "1.2 ", "1.2-a..b", "1+", "1.2_3",
         ] {
@@ -336,7 +330,7 @@ mod tests {
     }
 
     #[test]
-    fn gives_its_parts() {
+    fn exposes_the_version_components() {
         let version = version("v3.8.10-rc2+build");
 
         assert_eq!(
@@ -364,7 +358,7 @@ mod tests {
         }
 
         #[test]
-        fn any_text_is_read_or_refused(text in any::<String>()) {
+        fn parsing_never_panics_and_preserves_the_text(text in any::<String>()) {
             if let Ok(version) = Version::parse(&text) {
                 prop_assert_eq!(version.to_string(), text);
             }

@@ -1,4 +1,4 @@
-//! What a configuration may ask of the machine, and where its file is looked for.
+//! Access to the local machine during loading, and lookup of the configuration file.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -6,46 +6,43 @@ use std::path::{Path, PathBuf};
 use crate::compatibility::Compatibility;
 use crate::source::DEFAULT_FILE;
 
-/// The machine that launchpad runs on, as far as a configuration reads it.
+/// The local environment and file system that a configuration can refer to.
 pub trait World {
-    /// Returns a variable of the environment.
+    /// Returns the value of an environment variable.
     fn var(&self, name: &str) -> Option<String>;
-    /// Returns the home directory.
     fn home(&self) -> Option<PathBuf>;
-    /// Returns the directory that relative paths start from.
+    /// Returns the base directory for relative paths.
     fn current_dir(&self) -> PathBuf;
-    /// Reads a file, and stops behind [`LARGEST_FILE`]: one byte more tells that there is too much.
-    ///
-    /// # Errors
-    ///
-    /// Fails where there is no such file, or it cannot be read.
+    /// Reads at most [`LARGEST_FILE`] + 1 bytes of a file. The extra byte lets the caller detect an
+    /// oversized file.
     fn read(&self, path: &Path) -> io::Result<Vec<u8>>;
-    /// Whether there is something at a path, which is not read: a pipe can be read only once.
+    /// Returns whether a path exists. Implementations should avoid reading it, because a pipe can
+    /// be read only once.
     fn is_there(&self, path: &Path) -> bool {
-        // A file that is there and cannot be read is an error of its own, told by who reads it.
+        // An unreadable file still exists; the caller reports the error when it reads the file.
         match self.read(path) {
             Ok(_) => true,
             Err(error) => error.kind() != io::ErrorKind::NotFound,
         }
     }
-    /// Returns the permission bits of a file (`0o600`), where that is a question that has an answer.
+    /// Returns the permission bits of a file (`0o600`), if available.
     fn mode(&self, _path: &Path) -> Option<u32> {
         None
     }
-    /// Returns which releases fit each other; by default, what launchpad knows.
+    /// Returns the release compatibility data. Defaults to the built-in data.
     fn compatibility(&self) -> &Compatibility {
         Compatibility::shipped()
     }
 }
 
-/// The largest file that a configuration may name, in bytes.
+/// Maximum size of a file that a configuration refers to, in bytes.
 pub const LARGEST_FILE: usize = 4 << 20;
 
-/// No file of the configuration was found.
+/// The error returned if no configuration file exists.
 #[derive(Debug, thiserror::Error)]
 #[error("no configuration file {}", names(.tried))]
 pub struct NotFound {
-    /// The files that were tried, with their full paths.
+    /// The absolute paths that were tried.
     pub tried: Vec<PathBuf>,
 }
 
@@ -58,14 +55,14 @@ fn names(paths: &[PathBuf]) -> String {
     crate::shown::one_of(&texts)
 }
 
-/// Returns the file of the configuration: the one that is given, else `launchpad.yaml`; where that
-/// does not exist, the same with the other of the endings `.yaml` and `.yml`.
+/// Finds the configuration file: `given`, or `launchpad.yaml` by default. If that file does not
+/// exist, tries the alternative extension (`.yaml` or `.yml`).
 ///
-/// `~` is expanded. The path stays relative where it was given so.
+/// `~` is expanded. A relative path stays relative.
 ///
 /// # Errors
 ///
-/// Fails with the names of the files that do not exist.
+/// Returns the paths that were tried if none of them exists.
 pub fn locate(given: Option<&Path>, world: &dyn World) -> Result<PathBuf, NotFound> {
     let first = match given {
         Some(path) => path
@@ -75,7 +72,7 @@ pub fn locate(given: Option<&Path>, world: &dyn World) -> Result<PathBuf, NotFou
         None => PathBuf::from(DEFAULT_FILE),
     };
     let mut tried = vec![first];
-    tried.extend(tried.first().and_then(|path| other_ending(path)));
+    tried.extend(tried.first().and_then(|path| other_extension(path)));
     let is_there = |path: &&PathBuf| world.is_there(&world.current_dir().join(path));
     match tried.iter().find(is_there) {
         Some(found) => Ok(found.clone()),
@@ -90,7 +87,7 @@ pub fn locate(given: Option<&Path>, world: &dyn World) -> Result<PathBuf, NotFou
     }
 }
 
-fn other_ending(path: &Path) -> Option<PathBuf> {
+fn other_extension(path: &Path) -> Option<PathBuf> {
     let text = path.to_str()?;
     let other = match (text.strip_suffix(".yaml"), text.strip_suffix(".yml")) {
         (Some(stem), _) => format!("{stem}.yml"),
@@ -104,7 +101,7 @@ fn other_ending(path: &Path) -> Option<PathBuf> {
 ///
 /// # Errors
 ///
-/// Fails with a reason for `~user`, and where there is no home directory.
+/// Fails for `~user`, or if there is no home directory.
 pub(crate) fn expand(path: &str, world: &dyn World) -> Result<PathBuf, &'static str> {
     let Some(rest) = path.strip_prefix('~') else {
         return Ok(PathBuf::from(path));
@@ -152,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn finds_the_file_with_either_ending() {
+    fn finds_the_file_with_either_extension() {
         for (given, files, found) in [
             (None, vec!["/work/launchpad.yaml"], "launchpad.yaml"),
             (None, vec!["/work/launchpad.yml"], "launchpad.yml"),
@@ -170,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn names_every_file_that_was_tried() {
+    fn error_lists_every_path_that_was_tried() {
         assert_eq!(
             located(None, &[]).unwrap_err(),
             "no configuration file `/work/launchpad.yaml` or `/work/launchpad.yml`"
@@ -182,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn expands_only_the_own_home() {
+    fn expands_only_the_home_of_the_current_user() {
         let world = Files(Vec::new());
 
         assert_eq!(expand("~", &world), Ok(PathBuf::from("/home/me")));

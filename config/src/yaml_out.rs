@@ -1,31 +1,29 @@
-//! Writing YAML that every reader takes for what is meant, readers of YAML 1.1 included.
+//! Writes YAML that all parsers interpret the same way, including YAML 1.1 parsers.
 
 use std::fmt::Write as _;
 
 use crate::scalar::is_ambiguous;
 
-/// What is written.
+/// A YAML value to serialize.
 pub(crate) enum Tree {
-    /// A text; quoted where it could be read as something else.
+    /// A string, quoted if it would otherwise be ambiguous.
     Text(String),
-    /// A number, a boolean or `null`, as it is.
+    /// A number, a boolean or `null`, written verbatim.
     Word(String),
-    /// A text with a comment behind it.
+    /// A string with a trailing comment.
     Noted(String, String),
-    /// A list.
     List(Vec<Tree>),
-    /// A mapping.
     Map(Vec<(String, Tree)>),
 }
 
-/// Returns a mapping as a document.
+/// Serializes a tree as a YAML document.
 pub(crate) fn write(tree: &Tree) -> String {
     let mut text = String::new();
     block(tree, 0, &mut text);
     text
 }
 
-/// Writes what stands on lines of its own.
+/// Writes a value in block style.
 fn block(tree: &Tree, indent: usize, out: &mut String) {
     let pad = " ".repeat(indent);
     match tree {
@@ -34,14 +32,14 @@ fn block(tree: &Tree, indent: usize, out: &mut String) {
                 out.push_str(&pad);
                 out.push_str(&text(key));
                 out.push(':');
-                behind(value, indent, out);
+                after_key(value, indent, out);
             }
         }
         Tree::List(items) if !items.is_empty() => {
             for item in items {
                 out.push_str(&pad);
                 out.push('-');
-                item_behind(item, indent, out);
+                after_dash(item, indent, out);
             }
         }
         other => {
@@ -52,8 +50,8 @@ fn block(tree: &Tree, indent: usize, out: &mut String) {
     }
 }
 
-/// Writes a value behind its key.
-fn behind(value: &Tree, indent: usize, out: &mut String) {
+/// Writes the value that follows a key.
+fn after_key(value: &Tree, indent: usize, out: &mut String) {
     match value {
         Tree::Map(entries) if !entries.is_empty() => {
             out.push('\n');
@@ -71,15 +69,15 @@ fn behind(value: &Tree, indent: usize, out: &mut String) {
     }
 }
 
-/// Writes an item behind its dash: the first key of a mapping stands on the same line.
-fn item_behind(item: &Tree, indent: usize, out: &mut String) {
+/// Writes a list item after its dash. The first key of a mapping goes on the same line.
+fn after_dash(item: &Tree, indent: usize, out: &mut String) {
     let is_block = match item {
         Tree::Map(entries) => !entries.is_empty(),
         Tree::List(items) => !items.is_empty(),
         Tree::Text(_) | Tree::Word(_) | Tree::Noted(..) => false,
     };
     if !is_block {
-        return behind(item, indent, out);
+        return after_key(item, indent, out);
     }
     let mut inner = String::new();
     block(item, indent + 2, &mut inner);
@@ -100,7 +98,7 @@ fn inline(tree: &Tree, out: &mut String) {
     }
 }
 
-/// Returns a text as a scalar.
+/// Formats a string as a scalar, quoting it if necessary.
 pub(crate) fn text(text: &str) -> String {
     if is_plain(text) {
         text.to_owned()
@@ -109,7 +107,7 @@ pub(crate) fn text(text: &str) -> String {
     }
 }
 
-/// Whether a text means itself without quotes, wherever it stands.
+/// Returns whether `text` can be written without quotes in any context.
 fn is_plain(text: &str) -> bool {
     let starts = text
         .starts_with(|c: char| c.is_ascii_alphanumeric() || matches!(c, '/' | '.' | '_'))
@@ -146,7 +144,7 @@ pub(crate) fn double_quoted(text: &str) -> String {
     out
 }
 
-/// Whether YAML, or a terminal, does not take a character as it is.
+/// Returns whether `c` is unsafe to write unescaped, in YAML or to a terminal.
 fn needs_escape(c: char) -> bool {
     c.is_control() || crate::shown::visible(c) != c || matches!(u32::from(c), 0xFFFE | 0xFFFF)
 }
@@ -198,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn quotes_what_could_be_misread() {
+    fn quotes_ambiguous_strings() {
         for word in [
             "yes",
             "n",
@@ -239,7 +237,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn every_text_is_read_as_it_was(value in any::<String>(), key in any::<String>()) {
+        fn any_string_round_trips(value in any::<String>(), key in any::<String>()) {
             let tree = Tree::Map(vec![(key.clone(), Tree::List(vec![Tree::Text(value.clone())]))]);
 
             let text = Text::new("x".to_owned(), write(&tree));
