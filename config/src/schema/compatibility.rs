@@ -1,8 +1,8 @@
-//! The file of `--compatibility`: releases of MKE and MSR, and what they need.
+//! Schema of the `--compatibility` file: MKE and MSR releases and their requirements.
 
 use super::{Block, Kind, key};
 
-/// The whole file.
+/// The top level of the file.
 pub(crate) static COMPATIBILITY: Block = Block {
     name: "compatibility",
     title: "Compatibility",
@@ -65,7 +65,7 @@ pub(crate) static REGISTRY: Block = Block {
     former: &[],
 };
 
-/// `gap` of an item of `mke`.
+/// The `gap` key of an item of `mke`.
 pub(crate) static GAP: Block = Block {
     name: "gap",
     title: "Patches between which there is no upgrade",

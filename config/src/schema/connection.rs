@@ -1,14 +1,13 @@
-//! The four ways to reach a host.
+//! Schema of the four connection blocks.
 
-use super::{Block, Kind, Standing, key, switch};
+use super::{Block, Kind, Support, key, switch};
 
-/// The connection blocks, of which a host has exactly one.
+/// Names of the connection blocks. A host has exactly one of them.
 pub(crate) const CONNECTIONS: [&str; 4] = ["ssh", "openSSH", "winRM", "localhost"];
 
-/// A port.
 const PORT: Kind = Kind::Number(1, 65535);
 
-/// `ssh`, and each `bastion`.
+/// The `ssh` block, also used for each `bastion`.
 pub(crate) static SSH: Block = Block {
     name: "ssh",
     title: "Connection by SSH",
@@ -42,7 +41,7 @@ pub(crate) static SSH: Block = Block {
             "the only host key that is accepted (`ssh-ed25519 AAAA…`); `known_hosts` is ignored",
         )
         .example("ssh-ed25519 AAAA")
-        .standing(Standing::Deprecated),
+        .support(Support::Deprecated),
         key(
             "bastion",
             Kind::One(&SSH),
@@ -74,7 +73,6 @@ pub(crate) static SSH: Block = Block {
     ],
 };
 
-/// `openSSH`.
 pub(crate) static OPEN_SSH: Block = Block {
     name: "openSSH",
     title: "Connection by the system's ssh",
@@ -131,7 +129,6 @@ pub(crate) static OPEN_SSH: Block = Block {
     ],
 };
 
-/// `winRM`.
 pub(crate) static WIN_RM: Block = Block {
     name: "winRM",
     title: "Connection by Windows Remote Management",
@@ -158,10 +155,10 @@ pub(crate) static WIN_RM: Block = Block {
             "client certificate for HTTPS, in place of a password",
         )
         .example("./winrm-cert.pem")
-        .standing(Standing::NotYet),
+        .support(Support::NotYet),
         key("keyPath", Kind::File, "key of the client certificate")
             .example("./winrm-key.pem")
-            .standing(Standing::NotYet),
+            .support(Support::NotYet),
         key(
             "tlsServerName",
             Kind::Address,
@@ -180,7 +177,6 @@ pub(crate) static WIN_RM: Block = Block {
     ],
 };
 
-/// `localhost`.
 pub(crate) static LOCALHOST: Block = Block {
     name: "localhost",
     title: "The machine that runs launchpad",

@@ -1,11 +1,11 @@
-//! The document itself: its head, `metadata`, `spec` and `spec.cluster`.
+//! Schema of the top level, `metadata`, `spec`, `spec.cluster` and `spec.update`.
 
 use super::host::{HOST, HOST_DEFAULTS};
 use super::products::{MCR, MKE, MSR};
 use super::{Block, Kind, key, switch};
 use crate::api::{CURRENT, KINDS};
 
-/// The whole document.
+/// The top level of the document.
 pub(crate) static DOCUMENT: Block = Block {
     name: "document",
     title: "launchpad.yaml",
@@ -43,7 +43,6 @@ pub(crate) static DOCUMENT: Block = Block {
     ],
 };
 
-/// `metadata`.
 pub(crate) static METADATA: Block = Block {
     name: "metadata",
     title: "Name of the cluster",
@@ -64,7 +63,6 @@ pub(crate) static METADATA: Block = Block {
     ],
 };
 
-/// `spec`.
 pub(crate) static SPEC: Block = Block {
     name: "spec",
     title: "The cluster",
@@ -122,7 +120,7 @@ pub(crate) static SPEC: Block = Block {
     ],
 };
 
-/// `spec.cluster`.
+/// The `spec.cluster` block.
 pub(crate) static CLUSTER: Block = Block {
     name: "cluster",
     title: "Settings of the cluster",
@@ -140,7 +138,7 @@ pub(crate) static CLUSTER: Block = Block {
     former: &[],
 };
 
-/// `spec.update`.
+/// The `spec.update` block.
 pub(crate) static UPDATE: Block = Block {
     name: "update",
     title: "Changes of hosts that have work to do",

@@ -1,9 +1,8 @@
-//! `spec.hosts[]`, and the hooks of a host.
+//! Schema of `spec.hosts[]`, `spec.hostDefaults` and host hooks.
 
 use super::connection::{LOCALHOST, OPEN_SSH, SSH, WIN_RM};
 use super::{Block, Kind, key, switch};
 
-/// A host.
 pub(crate) static HOST: Block = Block {
     name: "host",
     title: "Host",
@@ -143,7 +142,6 @@ pub(crate) static HOST: Block = Block {
     ],
 };
 
-/// `spec.hostDefaults`.
 pub(crate) static HOST_DEFAULTS: Block = Block {
     name: "hostDefaults",
     title: "Settings of several hosts",
@@ -177,7 +175,6 @@ pub(crate) static HOST_DEFAULTS: Block = Block {
     ],
 };
 
-/// The hooks of a host.
 pub(crate) static HOOKS: Block = Block {
     name: "hooks",
     title: "Hooks",
@@ -194,7 +191,7 @@ pub(crate) static HOOKS: Block = Block {
     ],
 };
 
-/// The hooks of an operation.
+/// The `before` and `after` hooks of one operation.
 pub(crate) static HOOK_PAIR: Block = Block {
     name: "hookPair",
     title: "Hooks of an operation",

@@ -1,26 +1,26 @@
-//! The JSON Schema of the newest form (draft 2020-12), for editors and for checks without launchpad.
+//! Generates the JSON Schema (draft 2020-12) of the current API version, for editors and external
+//! validators.
 //!
-//! It never refuses what launchpad reads. What only launchpad can tell (whether a file is there, whether
-//! two keys go together) it lets pass.
+//! The schema never rejects a document that launchpad accepts. It omits the checks that only
+//! launchpad can perform, such as whether a file exists or whether two keys are compatible.
 
 use serde_json::{Map, Value, json};
 
-use super::{Absent, Block, CONNECTIONS, DOCUMENT, Key, Kind, Standing, every_key};
+use super::{Absent, Block, CONNECTIONS, DOCUMENT, Key, Kind, Support, every_key};
 use crate::node::{Kind as Shape, Node};
 use crate::scalar;
 use crate::source::Text;
 
-/// The draft that it is written in.
 const DRAFT: &str = "https://json-schema.org/draft/2020-12/schema";
-/// A text with a variable of the environment in it: what it will be is not known yet.
+/// Matches a string that references an environment variable, whose value is not known yet.
 const VARIABLE: &str = "\\$";
-/// What else YAML 1.1 knows for true and false, which editors take for texts.
+/// Additional YAML 1.1 spellings of true and false, which editors parse as strings.
 const SWITCH_WORDS: [&str; 16] = [
     "y", "Y", "yes", "Yes", "YES", "on", "On", "ON", "n", "N", "no", "No", "NO", "off", "Off",
     "OFF",
 ];
 
-/// Returns the JSON Schema of the newest form of launchpad.yaml, as text.
+/// Returns the JSON Schema for the current API version of launchpad.yaml.
 pub fn json_schema() -> String {
     let mut root = block(&DOCUMENT);
     root.insert("$schema".to_owned(), DRAFT.into());
@@ -34,7 +34,7 @@ pub fn json_schema() -> String {
         }
     }
     root.insert("$defs".to_owned(), Value::Object(definitions));
-    // `{:#}` is the indented form, which cannot fail.
+    // `{:#}` pretty-prints and cannot fail.
     format!("{:#}\n", Value::Object(root))
 }
 
@@ -43,7 +43,7 @@ fn block(block: &Block) -> Map<String, Value> {
     for key in block.keys {
         properties.insert(key.name.to_owned(), Value::Object(property(key)));
     }
-    let is_required = |key: &&Key| matches!(key.absent, Absent::Refused);
+    let is_required = |key: &&Key| matches!(key.absent, Absent::Required);
     let required: Vec<&str> = block
         .keys
         .iter()
@@ -66,7 +66,7 @@ fn block(block: &Block) -> Map<String, Value> {
     schema
 }
 
-/// Returns the schema of settings for several blocks of a kind, and for the blocks right below them.
+/// Returns the schema of the shared defaults for `block` and its direct child blocks.
 fn shared(block: &Block, depth: usize) -> Value {
     let keys = block.keys.iter().filter(|key| !key.is_own);
     let properties = keys.map(|key| {
@@ -82,7 +82,8 @@ fn shared(block: &Block, depth: usize) -> Value {
     json!({"type": "object", "properties": properties, "additionalProperties": false})
 }
 
-/// Returns what is true of a host that has this connection block; one that is off does not count.
+/// Returns a schema that matches hosts with the connection block `name`. A disabled `localhost`
+/// block does not match.
 fn connection(name: &str) -> Value {
     let mut off: Vec<Value> = vec![false.into()];
     off.extend(SWITCH_WORDS.iter().skip(8).map(|word| Value::from(*word)));
@@ -96,7 +97,7 @@ fn connection(name: &str) -> Value {
 }
 
 fn property(key: &Key) -> Map<String, Value> {
-    let is_optional = !matches!(key.absent, Absent::Refused);
+    let is_optional = !matches!(key.absent, Absent::Required);
     let mut value = value(&key.kind, is_optional);
     if is_optional && key.may_be_empty {
         value = or_null(value);
@@ -113,27 +114,27 @@ fn property(key: &Key) -> Map<String, Value> {
         let example = read(key.example, &key.kind);
         schema.insert("examples".to_owned(), vec![example].into());
     }
-    if matches!(key.standing, Standing::Deprecated | Standing::NoEffect) {
+    if matches!(key.support, Support::Deprecated | Support::NoEffect) {
         schema.insert("deprecated".to_owned(), true.into());
     }
     schema
 }
 
 fn description(key: &Key) -> String {
-    let mut text = unlinked(key.about);
-    if let Absent::Told(phrase) = key.absent {
+    let mut text = strip_links(key.about);
+    if let Absent::Described(phrase) = key.absent {
         text.push_str(&format!(". Default: {phrase}"));
     }
-    match key.standing {
-        Standing::Used => text,
-        Standing::NotYet => format!("{text}. Not yet supported"),
-        Standing::Deprecated => format!("{text}. Deprecated"),
-        Standing::NoEffect => format!("Without effect: {text}"),
+    match key.support {
+        Support::Used => text,
+        Support::NotYet => format!("{text}. Not yet supported"),
+        Support::Deprecated => format!("{text}. Deprecated"),
+        Support::NoEffect => format!("Without effect: {text}"),
     }
 }
 
-/// Returns a text without links, which lead nowhere outside of the reference.
-fn unlinked(markdown: &str) -> String {
+/// Strips Markdown links, which only resolve inside the configuration reference.
+fn strip_links(markdown: &str) -> String {
     let mut out = String::new();
     let mut rest = markdown;
     while let Some((before, after)) = rest.split_once('[') {
@@ -154,15 +155,16 @@ fn unlinked(markdown: &str) -> String {
     out.replace("**", "")
 }
 
-/// Returns a text that matches a pattern, or has a variable in it; a number without quotes is one, too.
+/// Returns the schema of a string that matches `pattern` or references a variable. Unquoted numbers
+/// and booleans are also accepted.
 fn matching(pattern: &str, is_optional: bool) -> Value {
-    // What is empty is as good as absent.
+    // An empty string is equivalent to an absent key.
     let empty = if is_optional { "|^$" } else { "" };
     let pattern = format!("{VARIABLE}{empty}|{pattern}");
     json!({"type": ["string", "number", "boolean"], "pattern": pattern})
 }
 
-/// Returns a whole number from `least` on, or a text that matches a pattern.
+/// Returns the schema of an integer that is at least `least`, or a string that matches `pattern`.
 fn number_or(least: u32, pattern: &str) -> Value {
     let pattern = format!("{VARIABLE}|^$|{pattern}");
     json!({"anyOf": [
@@ -246,7 +248,7 @@ fn value(kind: &Kind, is_optional: bool) -> Value {
     }
 }
 
-/// Returns the same value, or nothing.
+/// Extends a schema to also accept null.
 fn or_null(mut value: Value) -> Value {
     let nothing = json!({"type": "null"});
     if let Some(ways) = value.get_mut("anyOf").and_then(Value::as_array_mut) {
@@ -267,11 +269,11 @@ fn or_null(mut value: Value) -> Value {
     }
 }
 
-/// Returns a value of the description as JSON, as the key understands it.
+/// Converts a default or example from YAML to JSON, according to the type of its key.
 pub(super) fn read(yaml: &str, kind: &Kind) -> Value {
     let text = Text::new(String::new(), yaml.to_owned());
     let parsed = crate::parse::parse(&text, crate::parse::Duplicates::Refused);
-    // A test reads every value of the description.
+    // The fallback is never used: a test parses every default and example.
     parsed.map_or(Value::Null, |parsed| converted(&parsed.root, kind))
 }
 

@@ -1,23 +1,23 @@
-//! The tables of the reference, `docs/configuration.md`: what stands between its marks.
+//! Generates the key tables in `docs/configuration.md`.
 //!
-//! `<!-- keys: mcr -->` begins the table of block `mcr`, `<!-- end of keys -->` ends it. What stands
-//! outside of marks is written by hand.
+//! The table for block `mcr` goes between the markers `<!-- keys: mcr -->` and
+//! `<!-- end of keys -->`. Text outside the markers is not generated.
 
-use super::{Absent, Block, Key, Kind, Standing, every_key};
+use super::{Absent, Block, Key, Kind, Support, every_key};
 use crate::schema::DOCUMENT;
 use crate::shown::one_of;
 
 const BEGIN: &str = "<!-- keys: ";
 const END: &str = "<!-- end of keys -->\n";
-/// Blocks without a section of their own: their keys stand in the table above.
+/// Blocks without their own section. Their keys are listed in the parent's table.
 const INLINE: &[&str] = &["metadata", "hooks", "hookPair", "cloud"];
 
-/// Returns the reference with new tables.
+/// Returns `reference` with its tables regenerated.
 ///
 /// # Errors
 ///
-/// Fails with a sentence where a mark names no block, or has no end.
-pub(super) fn renewed(reference: &str) -> Result<String, String> {
+/// Fails if a marker is unterminated or names an unknown block.
+pub(super) fn regenerate(reference: &str) -> Result<String, String> {
     let mut out = String::new();
     let mut rest = reference;
     while let Some((before, after)) = rest.split_once(BEGIN) {
@@ -35,7 +35,7 @@ pub(super) fn renewed(reference: &str) -> Result<String, String> {
     Ok(out)
 }
 
-/// Returns the names of the blocks that have a table of their own.
+/// Returns the names of the blocks that have their own table.
 pub(super) fn sections() -> Vec<&'static str> {
     let mut names = vec![DOCUMENT.name];
     for placed in every_key() {
@@ -79,16 +79,16 @@ fn row(key: &Key, name: &str) -> String {
         format!("`{}`", key.example)
     };
     let default = match key.absent {
-        Absent::Refused => "required".to_owned(),
+        Absent::Required => "required".to_owned(),
         Absent::Nothing => "none".to_owned(),
         Absent::Value(value) => format!("`{value}`"),
-        Absent::Told(phrase) => phrase.to_owned(),
+        Absent::Described(phrase) => phrase.to_owned(),
     };
-    let about = match key.standing {
-        Standing::Used => key.about.to_owned(),
-        Standing::NotYet => format!("{}. **Not yet**", key.about),
-        Standing::Deprecated => format!("{}. Deprecated", key.about),
-        Standing::NoEffect => format!("**without effect**: {}", key.about),
+    let about = match key.support {
+        Support::Used => key.about.to_owned(),
+        Support::NotYet => format!("{}. **Not yet**", key.about),
+        Support::Deprecated => format!("{}. Deprecated", key.about),
+        Support::NoEffect => format!("**without effect**: {}", key.about),
     };
     format!(
         "| `{name}` | {} | {default} | {about} | {example} |\n",

@@ -1,13 +1,13 @@
-//! What may stand in launchpad.yaml: every key with its type, default, meaning and an example.
+//! Schema of launchpad.yaml: every key with its type, default, description and an example.
 //!
-//! The one description of the newest form. Decoders read a mapping beside its block and are held to
-//! it; the JSON Schema, the reference in `docs/configuration.md` and the suggestions for unknown keys
-//! are made from it.
+//! This is the single definition of the current API version. Decoders read each mapping together
+//! with its block and are checked against that block. The JSON Schema, the reference in
+//! `docs/configuration.md` and the suggestions for unknown keys are all generated from it.
 //!
-//! - `document`, `host`, `connection`, `products`: the blocks
-//! - `compatibility`: those of another file
-//! - `json`: the JSON Schema
-//! - `markdown`: the tables of the reference
+//! - `document`, `host`, `connection`, `products`: the blocks of launchpad.yaml
+//! - `compatibility`: the blocks of the `--compatibility` file
+//! - `json`: generates the JSON Schema
+//! - `markdown`: generates the reference tables
 
 use std::sync::LazyLock;
 
@@ -29,137 +29,134 @@ pub(crate) use host::{HOOK_PAIR, HOOKS, HOST, HOST_DEFAULTS};
 pub use json::json_schema;
 pub(crate) use products::{CLOUD, MCR, MKE, MSR};
 
-/// A mapping whose keys are known.
+/// A mapping with a fixed set of keys.
 #[derive(Debug)]
 pub(crate) struct Block {
-    /// Its name, unique among blocks.
+    /// The name, unique among all blocks.
     pub(crate) name: &'static str,
-    /// What it is called in an editor.
+    /// The title that editors display.
     pub(crate) title: &'static str,
-    /// What it is for, in one sentence.
+    /// A one-sentence description.
     pub(crate) about: &'static str,
-    /// Its keys, in the order in which they are best written.
+    /// The keys, in the recommended order.
     pub(crate) keys: &'static [Key],
-    /// Keys of older forms and of other tools, each with what to do.
+    /// Keys from older API versions or other tools, each with a hint for the user.
     pub(crate) former: &'static [(&'static str, &'static str)],
 }
 
-/// A key of a block.
+/// The definition of a key in a block.
 #[derive(Debug)]
 pub(crate) struct Key {
-    /// Its name.
     pub(crate) name: &'static str,
-    /// What its value has to be.
+    /// The value type.
     pub(crate) kind: Kind,
-    /// What it means, as Markdown in one line.
+    /// A description, as one line of Markdown.
     pub(crate) about: &'static str,
-    /// What counts where it is not there.
+    /// The behaviour if the key is absent.
     pub(crate) absent: Absent,
-    /// A value that loads, as YAML in one line.
+    /// A valid value, as one line of YAML.
     pub(crate) example: &'static str,
-    /// Whether it does anything.
-    pub(crate) standing: Standing,
-    /// Whether it may stand there without a value.
+    /// The support status.
+    pub(crate) support: Support,
+    /// Whether the value may be null.
     pub(crate) may_be_empty: bool,
-    /// Whether it counts as unknown in documents of releases that ignored unknown keys: there it may stand by
-    /// chance.
+    /// Whether the key is treated as unknown in documents for releases that ignored unknown keys.
+    /// Such documents may contain the key by coincidence.
     pub(crate) is_newer: bool,
-    /// Whether each block has its own, so that it cannot be set for several of them.
+    /// Whether the value is specific to one block and therefore cannot be set as a shared default.
     pub(crate) is_own: bool,
 }
 
-/// What a value has to be.
+/// The type of a value.
 #[derive(Debug)]
 pub(crate) enum Kind {
-    /// Any text.
+    /// Any string.
     Text,
-    /// A text that no output may show.
+    /// A string that must not appear in any output.
     Secret,
-    /// This word and no other, never from the environment.
+    /// Exactly this string. Environment variables are not allowed.
     Constant(&'static str),
-    /// One of these words, never from the environment.
+    /// One of these strings. Environment variables are not allowed.
     Fixed(&'static [&'static str]),
-    /// One of these words.
+    /// One of these strings.
     Word(&'static [&'static str]),
-    /// The name of a cluster, which becomes that of a directory.
+    /// A cluster name, which is also used as a directory name.
     ClusterName,
     /// The short name of a host.
     HostName,
     /// A host name or an IP address, without a port.
     Address,
-    /// A host name, an IP address, or an alias of ssh_config.
+    /// A host name, an IP address or an ssh_config alias.
     Alias,
-    /// The name of a login user.
+    /// A login user name.
     User,
-    /// A text of three characters or more.
+    /// A string of at least three characters.
     LongText,
-    /// A URL.
     Url,
-    /// A channel of the package repository.
+    /// A package repository channel.
     Channel,
-    /// A version.
     Version,
-    /// A path of this machine that is not looked at while the document is read.
+    /// A local path that is not accessed during loading.
     Path,
-    /// A file of this machine that is read.
+    /// A local file that is read during loading.
     File,
-    /// True or false.
+    /// A boolean.
     Switch,
-    /// A whole number between two limits.
+    /// An integer in this inclusive range.
     Number(u32, u32),
-    /// A number, or a percentage.
+    /// A count or a percentage.
     Share,
-    /// A time (`10m`).
+    /// A duration such as `10m`.
     Duration,
-    /// A list of texts.
+    /// A list of strings.
     Texts,
-    /// A list of fingerprints of OpenPGP keys.
+    /// A list of OpenPGP key fingerprints.
     Fingerprints,
-    /// The SHA-256 of a file.
+    /// The SHA-256 checksum of a file.
     Sha256,
     /// A list of command-line flags.
     Flags,
-    /// A mapping with any keys and values.
+    /// A mapping with arbitrary keys and values.
     Free,
-    /// Variables of the environment, with their values.
+    /// A mapping of environment variable names to values.
     Variables,
-    /// Options of `ssh`, each with a value or a list of them.
+    /// A mapping of `ssh` options, each with one value or a list of values.
     Options,
-    /// Another block.
+    /// A nested block.
     One(&'static Block),
     /// A list of blocks.
     Many(&'static Block),
-    /// Settings for several blocks of a kind: any of their keys but those that each has for itself.
+    /// Shared defaults for blocks of one type. Accepts all keys except those marked `is_own`.
     Shared(&'static Block),
 }
 
-/// What counts where a key is not there.
+/// The behaviour if a key is absent.
 #[derive(Debug)]
 pub(crate) enum Absent {
-    /// It has to be there.
-    Refused,
-    /// Nothing.
+    /// The key is required.
+    Required,
+    /// The key has no default.
     Nothing,
-    /// This value, as YAML.
+    /// The key defaults to this YAML value.
     Value(&'static str),
-    /// What this phrase says.
-    Told(&'static str),
+    /// The default is not a fixed value; this phrase describes it.
+    Described(&'static str),
 }
 
-/// Whether a key does anything.
+/// The support status of a key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Standing {
-    /// It does.
+pub(crate) enum Support {
+    /// Fully supported.
     Used,
-    /// It is read and checked, and refused before a run.
+    /// Parsed and validated, but rejected before a run.
     NotYet,
-    /// It works, and there is something better.
+    /// Supported, but a better alternative exists.
     Deprecated,
-    /// It is accepted, and nothing reads it.
+    /// Accepted and ignored.
     NoEffect,
 }
 
-/// Begins a key that may be left out.
+/// Defines an optional key.
 const fn key(name: &'static str, kind: Kind, about: &'static str) -> Key {
     Key {
         name,
@@ -167,14 +164,14 @@ const fn key(name: &'static str, kind: Kind, about: &'static str) -> Key {
         about,
         absent: Absent::Nothing,
         example: "",
-        standing: Standing::Used,
+        support: Support::Used,
         may_be_empty: true,
         is_newer: false,
         is_own: false,
     }
 }
 
-/// A switch that is off unless it is set.
+/// Defines a boolean key that defaults to false.
 const fn switch(name: &'static str, about: &'static str) -> Key {
     key(name, Kind::Switch, about)
         .value("false")
@@ -183,7 +180,7 @@ const fn switch(name: &'static str, about: &'static str) -> Key {
 
 impl Key {
     const fn required(mut self) -> Self {
-        self.absent = Absent::Refused;
+        self.absent = Absent::Required;
         self.may_be_empty = false;
         self
     }
@@ -209,7 +206,7 @@ impl Key {
     }
 
     const fn otherwise(mut self, phrase: &'static str) -> Self {
-        self.absent = Absent::Told(phrase);
+        self.absent = Absent::Described(phrase);
         self
     }
 
@@ -218,12 +215,12 @@ impl Key {
         self
     }
 
-    const fn standing(mut self, standing: Standing) -> Self {
-        self.standing = standing;
+    const fn support(mut self, support: Support) -> Self {
+        self.support = support;
         self
     }
 
-    /// Returns the block that stands below the key.
+    /// Returns the nested block, if any.
     pub(crate) fn block(&self) -> Option<&'static Block> {
         match self.kind {
             Kind::One(block) | Kind::Many(block) => Some(block),
@@ -233,30 +230,29 @@ impl Key {
 }
 
 impl Block {
-    /// Returns a key by its name.
+    /// Looks up a key by name.
     pub(crate) fn key(&self, name: &str) -> Option<&'static Key> {
         self.keys.iter().find(|key| key.name == name)
     }
 }
 
-/// A key with the path of its block (`spec.hosts[].ssh`).
+/// A key together with the path of its block, such as `spec.hosts[].ssh`.
 pub(crate) struct Placed {
-    /// The block that it stands in.
+    /// The block that contains the key.
     pub(crate) block: &'static Block,
-    /// The path of that block; empty for the document.
+    /// The path of the block. Empty at the top level.
     pub(crate) parent: String,
-    /// The key.
     pub(crate) key: &'static Key,
 }
 
 impl Placed {
-    /// Returns the path of the key (`spec.hosts[].ssh.port`).
+    /// Returns the full path of the key, such as `spec.hosts[].ssh.port`.
     pub(crate) fn path(&self) -> String {
         crate::node::key_path(&self.parent, self.key.name)
     }
 }
 
-/// Returns every key there is, those of a bastion's bastion not again.
+/// Returns all keys of the schema, without descending into recursive blocks such as `bastion`.
 pub(crate) fn every_key() -> &'static [Placed] {
     static ALL: LazyLock<Vec<Placed>> = LazyLock::new(|| {
         let mut found = Vec::new();

@@ -1,12 +1,11 @@
-//! `spec.mcr`, `spec.mke` and `spec.msr`.
+//! Schema of `spec.mcr`, `spec.mke` and `spec.msr`.
 
-use super::{Block, Key, Kind, Standing, key, switch};
+use super::{Block, Key, Kind, Support, key, switch};
 
 const fn without_effect(name: &'static str, kind: Kind, about: &'static str) -> Key {
-    key(name, kind, about).standing(Standing::NoEffect)
+    key(name, kind, about).support(Support::NoEffect)
 }
 
-/// `spec.mcr`.
 pub(crate) static MCR: Block = Block {
     name: "mcr",
     title: "Mirantis Container Runtime",
@@ -117,7 +116,6 @@ const CA: &str = "certificate of the CA";
 const CERT: &str = "certificate of the server";
 const KEY: &str = "private key of the server";
 
-/// `spec.mke`.
 pub(crate) static MKE: Block = Block {
     name: "mke",
     title: "Mirantis Kubernetes Engine",
@@ -227,7 +225,7 @@ pub(crate) static MKE: Block = Block {
     ],
 };
 
-/// `spec.mke.cloud`.
+/// The `spec.mke.cloud` block.
 pub(crate) static CLOUD: Block = Block {
     name: "cloud",
     title: "Cloud provider",
@@ -257,7 +255,6 @@ pub(crate) static CLOUD: Block = Block {
     former: &[("name", "it is called `provider`")],
 };
 
-/// `spec.msr`.
 pub(crate) static MSR: Block = Block {
     name: "msr",
     title: "Mirantis Secure Registry",

@@ -1,4 +1,4 @@
-//! The description, the decoders, the JSON Schema and the reference agree.
+//! Checks that the key definitions, the decoders, the JSON Schema and the reference agree.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "tests")]
 
@@ -8,12 +8,12 @@ use std::path::{Path, PathBuf};
 use jsonschema::Validator;
 use serde_json::{Value as Json, json};
 
-use super::{Absent, Block, Kind, Placed, Standing, every_key, json as schema_of, markdown};
+use super::{Absent, Block, Kind, Placed, Support, every_key, json as schema_of, markdown};
 use crate::load::load;
 use crate::source::{Source, Text};
 use crate::world::World;
 
-/// A machine where every variable is set and every file is there.
+/// A fake machine on which every variable is set and every file exists.
 struct Machine;
 
 impl World for Machine {
@@ -43,7 +43,7 @@ fn validator() -> Validator {
     jsonschema::draft202012::new(&schema).unwrap()
 }
 
-/// Returns the errors of a document at a path and below it; none where it loads.
+/// Returns the errors at or below `path`. The result is empty if the document loads.
 fn errors_at(text: &str, path: &str) -> Vec<String> {
     let source = Source {
         name: "launchpad.yaml".to_owned(),
@@ -62,7 +62,7 @@ fn errors_at(text: &str, path: &str) -> Vec<String> {
         .collect()
 }
 
-/// Returns a document as an editor reads it.
+/// Converts a document to JSON the way an editor does.
 fn as_json(text: &str) -> Json {
     let text = Text::new(String::new(), text.to_owned());
     let root = crate::parse::parse(&text, crate::parse::Duplicates::Refused)
@@ -72,17 +72,17 @@ fn as_json(text: &str) -> Json {
     crate::decode::json(&root)
 }
 
-/// What a block has to have, by the description.
-fn least(block: &Block) -> Json {
+/// Returns a minimal value for `block`: its required keys, set to their examples.
+fn minimal_block(block: &Block) -> Json {
     let required = block
         .keys
         .iter()
-        .filter(|key| matches!(key.absent, Absent::Refused));
+        .filter(|key| matches!(key.absent, Absent::Required));
     let each = required.map(|key| (key.name.to_owned(), schema_of::read(key.example, &key.kind)));
     Json::Object(each.collect())
 }
 
-/// Returns a document that is right but for one key, which has a value written in YAML.
+/// Returns an otherwise valid document in which one key is set to `yaml`, and the path of that key.
 fn document(placed: &Placed, yaml: &str) -> (String, String) {
     let host = json!({"role": "manager", "ssh": {"address": "10.0.0.1"}});
     let other = json!({"role": "manager", "ssh": {"address": "10.0.0.2"}});
@@ -122,7 +122,7 @@ fn document(placed: &Placed, yaml: &str) -> (String, String) {
         block = block.key(name).unwrap().block().unwrap();
         let at_key = &mut at[name];
         if at_key.is_null() {
-            *at_key = least(block);
+            *at_key = minimal_block(block);
         }
         at = if step.ends_with("[]") {
             &mut at_key[0]
@@ -134,8 +134,8 @@ fn document(placed: &Placed, yaml: &str) -> (String, String) {
     (root.to_string().replace("\"@value\"", yaml), path)
 }
 
-/// Returns values that a kind takes.
-fn right(kind: &Kind) -> Vec<String> {
+/// Returns valid sample values for a type.
+fn valid_values(kind: &Kind) -> Vec<String> {
     let texts = |words: &[&str]| words.iter().map(ToString::to_string).collect();
     match kind {
         Kind::Constant(word) => texts(&[word]),
@@ -166,8 +166,8 @@ fn right(kind: &Kind) -> Vec<String> {
     }
 }
 
-/// Returns values that a kind refuses.
-fn wrong(kind: &Kind) -> Vec<String> {
+/// Returns invalid sample values for a type.
+fn invalid_values(kind: &Kind) -> Vec<String> {
     let texts = |words: &[&str]| words.iter().map(ToString::to_string).collect();
     match kind {
         Kind::Text | Kind::Secret | Kind::Path | Kind::File => texts(&["[a]", "{a: b}"]),
@@ -209,12 +209,12 @@ fn wrong(kind: &Kind) -> Vec<String> {
 }
 
 #[test]
-fn decoders_and_schema_take_what_the_description_says() {
+fn decoders_and_schema_accept_valid_values() {
     let validator = validator();
-    // Keys that are not supported yet are read, and then refused.
+    // Keys that are not supported yet are parsed but then rejected.
     let keys = every_key().iter();
-    for placed in keys.filter(|placed| placed.key.standing != Standing::NotYet) {
-        let mut values = right(&placed.key.kind);
+    for placed in keys.filter(|placed| placed.key.support != Support::NotYet) {
+        let mut values = valid_values(&placed.key.kind);
         values.extend(Some(placed.key.example.to_owned()).filter(|yaml| !yaml.is_empty()));
         if let Absent::Value(yaml) = placed.key.absent {
             values.push(yaml.to_owned());
@@ -222,35 +222,35 @@ fn decoders_and_schema_take_what_the_description_says() {
         if placed.key.may_be_empty {
             values.push("null".to_owned());
         }
-        // A text that has to be there may not be empty.
+        // A required string must not be empty.
         values.retain(|yaml| yaml != "''" || placed.key.may_be_empty);
-        // What is off is no connection; a test of its own looks at that.
+        // A disabled `localhost` is not a connection. A separate test covers that case.
         values.retain(|yaml| {
             placed.key.name != "enabled" || !["false", "Off"].contains(&yaml.as_str())
         });
         for yaml in values {
             let (text, path) = document(placed, &yaml);
             assert_eq!(errors_at(&text, &path), [""; 0], "{path}: {yaml}\n{text}");
-            let told: Vec<String> = validator
+            let errors: Vec<String> = validator
                 .iter_errors(&as_json(&text))
                 .map(|error| format!("{}: {error}", error.instance_path()))
                 .collect();
-            assert_eq!(told, [""; 0], "{path}: {yaml}\n{text}");
+            assert_eq!(errors, [""; 0], "{path}: {yaml}\n{text}");
         }
     }
 }
 
 #[test]
-fn decoders_and_schema_refuse_what_the_description_does_not_say() {
+fn decoders_and_schema_reject_invalid_values() {
     let validator = validator();
     for placed in every_key() {
-        let mut values = wrong(&placed.key.kind);
+        let mut values = invalid_values(&placed.key.kind);
         if !placed.key.may_be_empty {
             values.push("null".to_owned());
         }
         for yaml in values {
             let (text, path) = document(placed, &yaml);
-            // Editors mark another word here; files have such words, and load with a warning.
+            // The schema rejects other values, but existing files use them and load with a warning.
             let is_only_marked = placed.key.name == "replicaIDs" && yaml == "other";
             assert_eq!(
                 errors_at(&text, &path).is_empty(),
@@ -266,7 +266,7 @@ fn decoders_and_schema_refuse_what_the_description_does_not_say() {
 }
 
 #[test]
-fn what_is_missing_or_unknown_is_refused_by_both() {
+fn decoders_and_schema_reject_missing_and_unknown_keys() {
     let validator = validator();
     for placed in every_key() {
         let (text, path) = document(placed, "'@'");
@@ -282,12 +282,12 @@ fn what_is_missing_or_unknown_is_refused_by_both() {
             .and_then(Json::as_object_mut)
             .unwrap();
         block.remove(placed.key.name);
-        if matches!(placed.key.absent, Absent::Refused) {
+        if matches!(placed.key.absent, Absent::Required) {
             let text = root.to_string();
-            let is_told = load_messages(&text)
+            let is_reported = load_messages(&text)
                 .iter()
                 .any(|one| one.ends_with("is missing"));
-            assert!(is_told, "{path}\n{text}");
+            assert!(is_reported, "{path}\n{text}");
             assert!(!validator.is_valid(&root), "{path}");
         }
         let block = root
@@ -296,10 +296,10 @@ fn what_is_missing_or_unknown_is_refused_by_both() {
             .unwrap();
         block.insert("zzz".to_owned(), 1.into());
         let text = root.to_string();
-        let is_told = load_messages(&text)
+        let is_reported = load_messages(&text)
             .iter()
             .any(|one| one == "unknown key `zzz`");
-        assert!(is_told, "{path}\n{text}");
+        assert!(is_reported, "{path}\n{text}");
         assert!(!validator.is_valid(&root), "{path}");
     }
 }
@@ -314,7 +314,7 @@ fn load_messages(text: &str) -> Vec<String> {
 }
 
 #[test]
-fn a_host_has_exactly_one_connection_for_both() {
+fn decoders_and_schema_require_exactly_one_connection() {
     let validator = validator();
     let with = |ways: &str| {
         format!(
@@ -323,7 +323,7 @@ fn a_host_has_exactly_one_connection_for_both() {
             crate::api::CURRENT
         )
     };
-    for (ways, is_right) in [
+    for (ways, is_valid) in [
         ("ssh: {address: a}", true),
         ("ssh: {address: a}, winRM: null", true),
         ("ssh: {address: a}, localhost: {enabled: false}", true),
@@ -340,16 +340,16 @@ fn a_host_has_exactly_one_connection_for_both() {
             name: String::new(),
             text: text.clone().into_bytes(),
         };
-        assert_eq!(load(source, &Machine).is_ok(), is_right, "{ways}");
-        assert_eq!(validator.is_valid(&as_json(&text)), is_right, "{ways}");
+        assert_eq!(load(source, &Machine).is_ok(), is_valid, "{ways}");
+        assert_eq!(validator.is_valid(&as_json(&text)), is_valid, "{ways}");
     }
 }
 
 #[test]
-fn variables_may_stand_for_any_value_but_kind_and_version_of_the_api() {
+fn schema_allows_variables_except_in_kind_and_api_version() {
     let validator = validator();
     for placed in every_key() {
-        let is_scalar = !right(&placed.key.kind)
+        let is_scalar = !valid_values(&placed.key.kind)
             .iter()
             .any(|one| one.starts_with(['[', '{']));
         let is_fixed = matches!(placed.key.kind, Kind::Constant(_) | Kind::Fixed(_));
@@ -362,7 +362,7 @@ fn variables_may_stand_for_any_value_but_kind_and_version_of_the_api() {
 }
 
 #[test]
-fn the_schema_is_one() {
+fn generates_a_valid_json_schema() {
     let schema: Json = serde_json::from_str(&super::json_schema()).unwrap();
 
     assert!(jsonschema::meta::is_valid(&schema));
@@ -393,7 +393,7 @@ fn every_key_is_described() {
         assert!(is_given, "{path} has no example");
         assert!(key.about.len() > 5 && !key.about.ends_with('.'), "{path}");
         assert!(!key.about.contains(['|', '\n']), "{path}");
-        let is_void = key.standing == Standing::NoEffect;
+        let is_void = key.support == Support::NoEffect;
         assert!(!is_void || placed.block.name == "mcr", "{path}");
         for (name, _) in placed.block.former {
             assert!(placed.block.key(name).is_none(), "{path}: {name} is a key");
@@ -401,7 +401,7 @@ fn every_key_is_described() {
     }
 }
 
-/// Returns the documents that stand in a Markdown text.
+/// Extracts the configuration documents from Markdown code blocks.
 fn documents(markdown: &str) -> Vec<String> {
     let mut parts = markdown.split("```yaml\n").skip(1);
     let mut found = Vec::new();
@@ -415,7 +415,7 @@ fn documents(markdown: &str) -> Vec<String> {
 }
 
 #[test]
-fn every_example_of_the_documentation_loads_and_fits_the_schema() {
+fn documentation_examples_load_and_match_the_schema() {
     let validator = validator();
     let mut found = Vec::new();
     for folder in ["docs", "docs/examples", "."] {
@@ -428,7 +428,7 @@ fn every_example_of_the_documentation_loads_and_fits_the_schema() {
             let name = path.display().to_string();
             match extension {
                 "yaml" => found.push((name, std::fs::read_to_string(path).unwrap())),
-                // The examples of the codes have tests of their own, and half of them are wrong.
+                // The error code examples have their own tests, and half are invalid on purpose.
                 "md" if name.ends_with("errors.md") => {}
                 "md" => {
                     let text = std::fs::read_to_string(path).unwrap();
@@ -457,8 +457,8 @@ fn every_example_of_the_documentation_loads_and_fits_the_schema() {
     }
 }
 
-/// Compares a file of the repository with what it has to be; with `UPDATE` set, writes it.
-fn is_generated(file: &str, renew: impl Fn(&str) -> String) {
+/// Asserts that a generated file is up to date. Rewrites the file instead if `UPDATE` is set.
+fn assert_up_to_date(file: &str, renew: impl Fn(&str) -> String) {
     let path = repository().join(file);
     let is = std::fs::read_to_string(&path).unwrap_or_default();
     let wanted = renew(&is);
@@ -473,19 +473,19 @@ fn is_generated(file: &str, renew: impl Fn(&str) -> String) {
 }
 
 #[test]
-fn the_reference_is_made_of_the_description() {
-    is_generated("docs/configuration.md", |text| {
+fn configuration_reference_is_up_to_date() {
+    assert_up_to_date("docs/configuration.md", |text| {
         for name in markdown::sections() {
             let mark = format!("<!-- keys: {name} -->");
             assert_eq!(text.matches(&mark).count(), 1, "{mark}");
         }
-        markdown::renewed(text).unwrap()
+        markdown::regenerate(text).unwrap()
     });
 }
 
 #[test]
-fn the_schema_of_the_documentation_is_the_one_that_is_printed() {
-    is_generated("docs/launchpad-mke-v1.6.schema.json", |_| {
+fn published_json_schema_is_up_to_date() {
+    assert_up_to_date("docs/launchpad-mke-v1.6.schema.json", |_| {
         super::json_schema()
     });
 }
