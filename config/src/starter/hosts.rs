@@ -1,4 +1,4 @@
-//! Hosts as they are typed: `10.0.0.11`, `10.0.0.11-10.0.0.15`, `node[01-05].example.com`,
+//! Parses host lists such as `10.0.0.11`, `10.0.0.11-10.0.0.15`, `node[01-05].example.com` or
 //! `ops@10.0.0.1:2222`.
 
 use std::net::IpAddr;
@@ -7,31 +7,30 @@ use super::StarterError;
 use crate::address;
 use crate::host::Role;
 
-/// How many hosts may be listed.
-const MOST: usize = 10_000;
+/// Maximum number of hosts in a list.
+const MAX_HOSTS: usize = 10_000;
 
-/// A host of a list.
+/// A host from a host list or an inventory.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ListedHost {
-    /// The name or address.
+    /// The host name or IP address.
     pub address: String,
-    /// The login user.
     pub user: Option<String>,
-    /// The port of the SSH server.
+    /// The SSH port.
     pub port: Option<u16>,
-    /// The private key.
+    /// The path of the private key.
     pub key: Option<String>,
-    /// Its role, where the list says one.
+    /// The role, if the list specifies one.
     pub role: Option<Role>,
-    /// Whether it is the machine that launchpad runs on.
+    /// Whether this is the machine that runs launchpad.
     pub is_local: bool,
 }
 
-/// Reads hosts that are separated by commas or white space.
+/// Parses a list of hosts separated by commas or whitespace.
 ///
 /// # Errors
 ///
-/// Fails with the first text that is no host, and where there are too many.
+/// Fails on the first invalid or duplicate host, or if there are too many hosts.
 pub fn parse_hosts(text: &str) -> Result<Vec<ListedHost>, StarterError> {
     let mut found: Vec<ListedHost> = Vec::new();
     for word in words(text) {
@@ -41,20 +40,20 @@ pub fn parse_hosts(text: &str) -> Result<Vec<ListedHost>, StarterError> {
     for (index, host) in found.iter().enumerate() {
         let is_same = |other: &ListedHost| other.address == host.address && other.port == host.port;
         if found[..index].iter().any(is_same) {
-            return Err(wrong(&host.address, "it is in the list twice"));
+            return Err(invalid_host(&host.address, "it is in the list twice"));
         }
     }
     Ok(found)
 }
 
 pub(super) fn check_count(count: usize) -> Result<(), StarterError> {
-    if count > MOST {
-        return Err(StarterError::TooMany(MOST));
+    if count > MAX_HOSTS {
+        return Err(StarterError::TooMany(MAX_HOSTS));
     }
     Ok(())
 }
 
-/// Splits a list at commas and white space, not within brackets.
+/// Splits a list at commas and whitespace, except inside brackets.
 fn words(text: &str) -> Vec<String> {
     let mut found = vec![String::new()];
     let mut is_inside = false;
@@ -74,23 +73,23 @@ fn words(text: &str) -> Vec<String> {
     found
 }
 
-fn wrong(text: &str, why: &str) -> StarterError {
+fn invalid_host(text: &str, why: &str) -> StarterError {
     StarterError::Host {
         text: crate::shown::short(text),
         why: why.to_owned(),
     }
 }
 
-/// Reads one word: `[USER@]HOSTS[:PORT]`.
+/// Parses one list entry: `[USER@]HOSTS[:PORT]`.
 fn hosts(word: &str) -> Result<Vec<ListedHost>, StarterError> {
     expanded(word)?.into_iter().map(checked).collect()
 }
 
-/// Reads one word that is a single host: `[USER@]HOST[:PORT]`.
+/// Parses an entry that must be a single host: `[USER@]HOST[:PORT]`.
 pub(super) fn host(word: &str) -> Result<ListedHost, StarterError> {
     match <[ListedHost; 1]>::try_from(expanded(word)?) {
         Ok([host]) => checked(host),
-        Err(_several) => Err(wrong(
+        Err(_several) => Err(invalid_host(
             word,
             "this is a range, and one address is needed here",
         )),
@@ -98,23 +97,24 @@ pub(super) fn host(word: &str) -> Result<ListedHost, StarterError> {
 }
 
 fn checked(host: ListedHost) -> Result<ListedHost, StarterError> {
-    address::check(&host.address).map_err(|error| wrong(&host.address, &error.to_string()))?;
+    address::check(&host.address)
+        .map_err(|error| invalid_host(&host.address, &error.to_string()))?;
     Ok(host)
 }
 
-/// Returns all hosts of a word; their names may still be those of nothing but an inventory.
+/// Expands an entry into hosts. The names are not validated, because they may be inventory aliases.
 pub(super) fn expanded(word: &str) -> Result<Vec<ListedHost>, StarterError> {
     let (user, rest) = match word.rsplit_once('@') {
         Some((user, rest)) => (Some(user), rest),
         None => (None, word),
     };
     if user.is_some_and(|user| user.is_empty() || user.contains([':', '@'])) {
-        return Err(wrong(
+        return Err(invalid_host(
             word,
             "a user stands before the `@`, without a password",
         ));
     }
-    let (names, port) = port(rest).ok_or_else(|| wrong(word, "the port is no number"))?;
+    let (names, port) = port(rest).ok_or_else(|| invalid_host(word, "the port is no number"))?;
     let host = |address| ListedHost {
         address,
         user: user.map(str::to_owned),
@@ -124,7 +124,7 @@ pub(super) fn expanded(word: &str) -> Result<Vec<ListedHost>, StarterError> {
     Ok(addresses(names)?.into_iter().map(host).collect())
 }
 
-/// Splits a port off; an IPv6 address has one only behind brackets.
+/// Splits off the port. An IPv6 address can only have a port if the address is in brackets.
 fn port(text: &str) -> Option<(&str, Option<u16>)> {
     let inner = text.strip_prefix('[').and_then(|rest| rest.split_once(']'));
     let is_address = |inner: &str| inner.contains(':') && inner.parse::<IpAddr>().is_ok();
@@ -142,14 +142,16 @@ fn port(text: &str) -> Option<(&str, Option<u16>)> {
     }
 }
 
-/// Returns the addresses of a range, or the one that is none.
+/// Expands a range into addresses. Any other input is returned as a single address.
 fn addresses(text: &str) -> Result<Vec<String>, StarterError> {
     if let Some((before, rest)) = text.split_once('[') {
         let (range, after) = rest
             .split_once(']')
-            .ok_or_else(|| wrong(text, "a bracket is not closed"))?;
+            .ok_or_else(|| invalid_host(text, "a bracket is not closed"))?;
         let mut found = Vec::new();
-        for number in numbers(range).ok_or_else(|| wrong(text, "a range is like `[01-05]`"))? {
+        for number in
+            numbers(range).ok_or_else(|| invalid_host(text, "a range is like `[01-05]`"))?
+        {
             found.extend(addresses(&format!("{before}{number}{after}"))?);
             check_count(found.len())?;
         }
@@ -161,13 +163,13 @@ fn addresses(text: &str) -> Result<Vec<String>, StarterError> {
     });
     match ends {
         Some((first, last)) => between(first, last)
-            .ok_or_else(|| wrong(text, "a range goes from an address to a higher one"))?,
+            .ok_or_else(|| invalid_host(text, "a range goes from an address to a higher one"))?,
         None => Ok(vec![text.to_owned()]),
     }
 }
 
-/// Returns the numbers of `01-05`, `1:3`, `1:9:2` or `1,4-6`, each as wide as the first, or the letters
-/// of `a-f`.
+/// Expands a numeric range (`01-05`, `1:3`, `1:9:2`, `1,4-6`) or a letter range (`a-f`). Numbers
+/// are zero-padded to the width of the lower bound.
 fn numbers(text: &str) -> Option<Vec<String>> {
     let mut found = Vec::new();
     for part in text.split(',') {
@@ -190,7 +192,7 @@ fn numbers(text: &str) -> Option<Vec<String>> {
             return None;
         }
         let (low, high): (usize, usize) = (first.parse().ok()?, last.parse().ok()?);
-        if low > high || high - low > MOST {
+        if low > high || high - low > MAX_HOSTS {
             return None;
         }
         let width = first.len();
@@ -200,14 +202,14 @@ fn numbers(text: &str) -> Option<Vec<String>> {
     Some(found)
 }
 
-/// Returns the letter that a text is.
+/// Returns the letter if `text` is a single ASCII letter.
 fn letter(text: &str) -> Option<char> {
     let mut chars = text.chars();
     let first = chars.next().filter(char::is_ascii_alphabetic);
     first.filter(|_| chars.next().is_none())
 }
 
-/// Returns all addresses from one to another, which may be its last part (`10.0.0.11-15`).
+/// Returns all addresses from `first` to `last`, which may be just an octet (`10.0.0.11-15`).
 fn between(first: IpAddr, last: &str) -> Option<Result<Vec<String>, StarterError>> {
     let last = match (first, last.parse::<u8>()) {
         (IpAddr::V4(first), Ok(part)) => {
@@ -224,8 +226,8 @@ fn between(first: IpAddr, last: &str) -> Option<Result<Vec<String>, StarterError
     if high < low {
         return None;
     }
-    if high - low >= MOST as u128 {
-        return Some(Err(StarterError::TooMany(MOST)));
+    if high - low >= MAX_HOSTS as u128 {
+        return Some(Err(StarterError::TooMany(MAX_HOSTS)));
     }
     let address = |bits: u128| match (first, u32::try_from(bits)) {
         (IpAddr::V4(_), Ok(bits)) => std::net::Ipv4Addr::from_bits(bits).to_string(),
@@ -246,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn ranges_are_all_their_hosts() {
+    fn expands_host_ranges() {
         for (text, hosts) in [
             ("10.0.0.1", "10.0.0.1"),
             ("a, b c", "a b c"),
@@ -271,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn user_and_port_may_stand_around_a_host() {
+    fn parses_user_and_port() {
         let hosts = parse_hosts("ops@10.0.0.1-2:2222 [fd00::1]:22").unwrap();
 
         assert_eq!(hosts[1].address, "10.0.0.2");
@@ -286,7 +288,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_host_is_told() {
+    fn rejects_invalid_hosts_with_a_reason() {
         for (text, why) in [
             ("10.0.0.300", "is neither a host name nor an IP address"),
             ("a_b", "is neither a host name nor an IP address"),
@@ -303,14 +305,14 @@ mod tests {
             ("10.0.0.0-10.255.0.0", "more than 10000 hosts"),
             ("n[0-99]-[0-99]-[0-99]", "more than 10000 hosts"),
         ] {
-            let told = parse_hosts(text).unwrap_err().to_string();
-            assert!(told.contains(why), "{text}: {told}");
+            let message = parse_hosts(text).unwrap_err().to_string();
+            assert!(message.contains(why), "{text}: {message}");
         }
     }
 
     proptest! {
         #[test]
-        fn any_text_is_read_or_refused(text in "[0-9a-c.:@,\\[\\]\\- ]{0,24}") {
+        fn arbitrary_input_does_not_panic(text in "[0-9a-c.:@,\\[\\]\\- ]{0,24}") {
             let _ = parse_hosts(&text);
         }
     }

@@ -1,10 +1,10 @@
-//! A first configuration: commented, right by itself, and frank about what is still to be done.
+//! Generates a valid, commented starter configuration for `launchpad init`.
 //!
-//! Nothing is guessed in silence: what could not be known is a comment that begins with `TODO`, which
-//! loading tells as a warning.
+//! Missing information is never guessed silently. It is marked with a `TODO` comment, which
+//! produces a warning when the file is loaded.
 //!
-//! - `hosts`: addresses and ranges of them
-//! - `inventory`: hosts of a file, or of an inventory of Ansible
+//! - `hosts`: parses addresses and address ranges
+//! - `inventory`: imports host lists and Ansible inventories
 
 mod hosts;
 mod inventory;
@@ -18,83 +18,77 @@ pub use inventory::{Inventory, parse_inventory};
 use crate::host::Role;
 use crate::version::Version;
 
-/// The version of MKE that is taken where none is asked for.
+/// The default MKE version.
 pub const USUAL_MKE: &str = "3.8.8";
-/// The version of MSR that is taken.
-const USUAL_MSR: &str = "2.9.28";
-/// Channels of the engine that fit versions of MKE.
+const DEFAULT_MSR: &str = "2.9.28";
+/// The compatible engine channel for each MKE minor release.
 const CHANNELS: &[((u64, u64), &str)] = &[
     ((3, 9), "stable-29.2"),
     ((3, 8), "stable-25.0"),
     ((3, 7), "stable-23.0"),
 ];
 
-/// What a first configuration is made of. What is not given is left to be done.
+/// Inputs for a starter configuration. Missing values become defaults or `TODO` comments.
 #[derive(Debug, Clone, Default)]
 pub struct Starter {
-    /// The name of the cluster.
+    /// The cluster name.
     pub name: Option<String>,
-    /// The hosts.
     pub hosts: Vec<ListedHost>,
-    /// The login user of hosts that do not name one.
+    /// The login user for hosts that do not specify one.
     pub user: Option<String>,
-    /// The private key for hosts that do not name one.
+    /// The private key for hosts that do not specify one.
     pub key: Option<String>,
-    /// How many hosts are managers; proposed by their number unless given.
+    /// Number of managers. By default, derived from the number of hosts.
     pub managers: Option<usize>,
-    /// How many hosts are for MSR; none where there is no MSR.
+    /// Number of MSR hosts, or 0 for a cluster without MSR.
     pub msr_hosts: usize,
-    /// The version of MKE.
     pub mke_version: Option<String>,
-    /// The channel of the engine.
+    /// The engine's package channel.
     pub channel: Option<String>,
-    /// The administrator of MKE, whose password comes from [`PASSWORD_VARIABLE`].
+    /// The MKE admin user name. The password is read from [`PASSWORD_VARIABLE`].
     pub administrator: Option<String>,
-    /// What stands in front of the managers.
     pub load_balancer: LoadBalancer,
 }
 
-/// What stands in front of the managers.
+/// The load balancer in front of the managers.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub enum LoadBalancer {
-    /// Nobody has said it.
+    /// The user did not specify whether there is a load balancer.
     #[default]
     Unknown,
-    /// Nothing.
+    /// There is no load balancer.
     Absent,
     /// A load balancer with this name or address.
     At(String),
 }
 
-/// The variable that the password of the administrator is taken from.
+/// The environment variable that holds the admin password.
 pub const PASSWORD_VARIABLE: &str = "MKE_ADMIN_PASSWORD";
 
-/// Why no configuration can be made.
+/// An error while generating a starter configuration.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum StarterError {
-    /// A text is neither a host nor a range of them.
+    /// An entry is neither a valid host nor a valid range.
     #[error("`{text}` is not a host: {why}")]
     Host {
-        /// What was given.
+        /// The invalid entry.
         text: String,
-        /// What is wrong with it.
         why: String,
     },
-    /// A line of an inventory cannot be read.
+    /// An inventory line is invalid.
     #[error("line {line} of the inventory: {why}")]
     Inventory {
-        /// The line, from 1.
+        /// The 1-based line number.
         line: usize,
-        /// What is wrong with it.
         why: String,
     },
-    /// An inventory cannot be read, and no line is to blame.
+    /// The inventory is invalid, and the error has no line number.
     #[error("{0}")]
     WholeInventory(String),
-    /// There are too many hosts.
+    /// The number of hosts exceeds this limit.
     #[error("more than {0} hosts given")]
     TooMany(usize),
-    /// The number of managers is even, or none.
+    /// The number of managers is even or zero.
     #[error("{}", match .0 {
         0 => "a cluster needs at least 1 manager".to_owned(),
         even => format!(
@@ -103,18 +97,18 @@ pub enum StarterError {
         ),
     })]
     EvenManagers(usize),
-    /// There are fewer hosts than are wanted.
+    /// There are not enough hosts for the requested roles.
     #[error("{wanted} requested, but the number of hosts is {hosts}")]
     TooFew {
-        /// What is wanted (`5 managers`).
+        /// A description of the request, such as `5 managers`.
         wanted: String,
-        /// How many hosts there are.
+        /// Number of available hosts.
         hosts: usize,
     },
 }
 
-/// Returns how many of some hosts are best managers: an odd number, so that they can outvote each
-/// other, and no more than helps.
+/// Returns the recommended number of managers for a cluster size. The number is odd, so that a vote
+/// cannot tie, and at most five, because more managers add little.
 pub fn propose_managers(hosts: usize) -> usize {
     match hosts {
         0..=2 => 1,
@@ -123,7 +117,7 @@ pub fn propose_managers(hosts: usize) -> usize {
     }
 }
 
-/// Returns the channel of the engine that fits a version of MKE, if it is known.
+/// Returns the engine channel that is compatible with an MKE version, if known.
 pub fn fitting_channel(mke_version: &str) -> Option<&'static str> {
     let version = Version::parse(mke_version).ok()?;
     let release = (version.major(), version.minor());
@@ -136,19 +130,19 @@ impl Starter {
     ///
     /// # Errors
     ///
-    /// Fails where the managers are an even number, or more hosts are wanted than there are.
+    /// Fails if the number of managers is even, or if there are not enough hosts.
     pub fn to_yaml(&self) -> Result<String, StarterError> {
         let roles = roles(self)?;
         Ok(write::document(self, &roles))
     }
 
-    /// Returns the version of MKE that is written.
+    /// Returns the requested MKE version, or the default.
     fn version(&self) -> &str {
         self.mke_version.as_deref().unwrap_or(USUAL_MKE)
     }
 }
 
-/// A host with its role, and what is to be done about it.
+/// A host with its assigned role and an optional `TODO` comment.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Assigned {
     host: ListedHost,
@@ -156,7 +150,7 @@ struct Assigned {
     to_do: Option<String>,
 }
 
-/// Gives every host a role, those for MSR last. Roles that an inventory gives stay.
+/// Assigns a role to every host. The last hosts become MSR hosts. Inventory roles are preserved.
 fn roles(starter: &Starter) -> Result<Vec<Assigned>, StarterError> {
     let mut assigned: Vec<Assigned> = starter.hosts.iter().map(Assigned::of).collect();
     let total = assigned.len();
@@ -200,7 +194,7 @@ fn roles(starter: &Starter) -> Result<Vec<Assigned>, StarterError> {
         Some(count) => make_managers(&mut assigned, count),
         None if listed == 0 => make_managers(&mut assigned, propose_managers(rest)),
         None if is_odd(listed) => {}
-        None => leave_one_out(&mut assigned, listed),
+        None => demote_last_manager(&mut assigned, listed),
     }
     Ok(assigned)
 }
@@ -219,7 +213,7 @@ impl Assigned {
     }
 }
 
-/// Makes as many managers as are wanted: those that are listed as such first.
+/// Selects `count` managers, preferring hosts that are already listed as managers.
 fn make_managers(assigned: &mut [Assigned], count: usize) {
     let mut order: Vec<usize> = (0..assigned.len())
         .filter(|index| assigned[*index].role != Role::Msr)
@@ -239,8 +233,8 @@ fn make_managers(assigned: &mut [Assigned], count: usize) {
     }
 }
 
-/// An even number of managers is no better than one less: the last becomes a worker.
-fn leave_one_out(assigned: &mut [Assigned], listed: usize) {
+/// Demotes the last manager to a worker, because an even count adds no fault tolerance.
+fn demote_last_manager(assigned: &mut [Assigned], listed: usize) {
     let last = assigned
         .iter_mut()
         .rev()
@@ -254,8 +248,8 @@ fn leave_one_out(assigned: &mut [Assigned], listed: usize) {
     }
 }
 
-/// Returns `1 manager and 2 workers`.
-fn counted(assigned: &[Assigned]) -> String {
+/// Summarises the roles, as in `1 manager, 2 workers`.
+fn role_summary(assigned: &[Assigned]) -> String {
     let mut text = String::new();
     let of = |role| assigned.iter().filter(|one| one.role == role).count();
     let parts = [
@@ -284,11 +278,11 @@ mod tests {
     }
 
     fn count(starter: &Starter) -> String {
-        counted(&roles(starter).unwrap())
+        role_summary(&roles(starter).unwrap())
     }
 
     #[test]
-    fn managers_are_proposed_by_the_number_of_hosts() {
+    fn default_manager_count_depends_on_host_count() {
         for (hosts, roles) in [
             ("10.0.0.1", "1 manager"),
             ("10.0.0.1-10.0.0.2", "1 manager, 1 worker"),
@@ -302,7 +296,7 @@ mod tests {
     }
 
     #[test]
-    fn wanted_managers_are_an_odd_number_of_the_hosts_that_are_there() {
+    fn manager_count_must_be_odd_and_at_most_the_host_count() {
         let with = |managers| Starter {
             managers: Some(managers),
             ..starter("10.0.0.1-10.0.0.4")
@@ -311,12 +305,15 @@ mod tests {
         assert_eq!(count(&with(3)), "3 managers, 1 worker");
         assert_eq!(roles(&with(2)), Err(StarterError::EvenManagers(2)));
         assert_eq!(roles(&with(0)), Err(StarterError::EvenManagers(0)));
-        let told = roles(&with(5)).unwrap_err().to_string();
-        assert_eq!(told, "5 managers requested, but the number of hosts is 4");
+        let message = roles(&with(5)).unwrap_err().to_string();
+        assert_eq!(
+            message,
+            "5 managers requested, but the number of hosts is 4"
+        );
     }
 
     #[test]
-    fn the_last_hosts_are_for_msr() {
+    fn assigns_the_msr_role_to_the_last_hosts() {
         let with = |msr_hosts| Starter {
             msr_hosts,
             ..starter("10.0.0.1-10.0.0.4")
@@ -324,13 +321,13 @@ mod tests {
 
         let assigned = roles(&with(1)).unwrap();
 
-        assert_eq!(counted(&assigned), "3 managers, 1 host for MSR");
+        assert_eq!(role_summary(&assigned), "3 managers, 1 host for MSR");
         assert_eq!(assigned[3].role, Role::Msr);
         assert!(roles(&with(4)).is_err());
     }
 
     #[test]
-    fn roles_of_an_inventory_stay_but_for_an_even_manager() {
+    fn keeps_inventory_roles_but_makes_the_manager_count_odd() {
         let text = "[managers]\na\nb\n[workers]\nc\n[msr]\nd\n";
         let starter = Starter {
             hosts: parse_inventory(text).unwrap().hosts,
@@ -340,12 +337,15 @@ mod tests {
 
         let assigned = roles(&starter).unwrap();
 
-        assert_eq!(counted(&assigned), "1 manager, 2 workers, 1 host for MSR");
+        assert_eq!(
+            role_summary(&assigned),
+            "1 manager, 2 workers, 1 host for MSR"
+        );
         assert!(assigned[1].to_do.as_deref().unwrap().contains("2 managers"));
     }
 
     #[test]
-    fn a_channel_fits_the_version() {
+    fn selects_the_channel_for_an_mke_version() {
         assert_eq!(fitting_channel(USUAL_MKE), Some("stable-25.0"));
         assert_eq!(fitting_channel("3.9.2"), Some("stable-29.2"));
         assert_eq!(fitting_channel("4.0"), None);

@@ -1,20 +1,20 @@
-//! The text of a first configuration.
+//! Renders the starter configuration as YAML.
 
 use std::fmt::Write as _;
 
 use super::{
-    Assigned, ListedHost, LoadBalancer, PASSWORD_VARIABLE, Starter, USUAL_MSR, counted,
-    fitting_channel,
+    Assigned, DEFAULT_MSR, ListedHost, LoadBalancer, PASSWORD_VARIABLE, Starter, fitting_channel,
+    role_summary,
 };
 use crate::api::CURRENT;
 use crate::effective::escaped;
 use crate::host::Role;
 use crate::yaml_out::text;
 
-/// How wide comments are.
+/// Maximum width of a comment line.
 const WIDTH: usize = 96;
 
-/// Writes lines.
+/// A line-oriented output buffer.
 struct Lines(String);
 
 impl Lines {
@@ -23,7 +23,7 @@ impl Lines {
         let _ = writeln!(self.0, "{:indent$}{text}", "");
     }
 
-    /// Adds a comment, on as many lines as it takes.
+    /// Adds a comment, wrapped at `WIDTH`.
     fn comment(&mut self, indent: usize, text: &str) {
         let mut line = String::new();
         for word in text.split(' ') {
@@ -38,8 +38,8 @@ impl Lines {
         self.line(indent, &format!("# {line}"));
     }
 
-    /// Adds what is still to be done; on one line, so that loading tells all of it.
-    fn still(&mut self, indent: usize, text: &str) {
+    /// Adds a `TODO` comment. It is not wrapped, so that the load warning shows the full text.
+    fn todo(&mut self, indent: usize, text: &str) {
         self.line(indent, &format!("# TODO: {text}"));
     }
 
@@ -48,7 +48,6 @@ impl Lines {
     }
 }
 
-/// Returns the whole text.
 pub(super) fn document(starter: &Starter, assigned: &[Assigned]) -> String {
     let mut lines = Lines(String::new());
     lines.comment(
@@ -79,7 +78,7 @@ pub(super) fn document(starter: &Starter, assigned: &[Assigned]) -> String {
     mke(&mut lines, starter, assigned);
     if has_msr {
         lines.line(2, "msr:");
-        lines.value(4, "version", USUAL_MSR);
+        lines.value(4, "version", DEFAULT_MSR);
         lines.line(4, "replicaIDs: sequential");
     }
     lines.0
@@ -87,7 +86,7 @@ pub(super) fn document(starter: &Starter, assigned: &[Assigned]) -> String {
 
 fn hosts(lines: &mut Lines, starter: &Starter, assigned: &[Assigned]) {
     if assigned.is_empty() {
-        lines.still(
+        lines.todo(
             2,
             "set the addresses of your hosts; the number of managers must be odd",
         );
@@ -105,16 +104,16 @@ fn hosts(lines: &mut Lines, starter: &Starter, assigned: &[Assigned]) {
         return;
     }
     let odd = "The number of managers must be odd";
-    lines.comment(2, &format!("{}. {odd}.", counted(assigned)));
+    lines.comment(2, &format!("{}. {odd}.", role_summary(assigned)));
     let is_without = |one: &Assigned| one.host.user.is_none() && !one.host.is_local;
     if starter.user.is_none() && assigned.iter().any(is_without) {
         let user = "set `user`, unless it is root or in your ssh_config";
-        lines.still(2, user);
+        lines.todo(2, user);
     }
     lines.line(2, "hosts:");
     for one in assigned {
         if let Some(what) = &one.to_do {
-            lines.still(4, what);
+            lines.todo(4, what);
         }
         host(lines, starter, &one.host, one.role);
     }
@@ -153,7 +152,7 @@ fn runtime(lines: &mut Lines, starter: &Starter) {
             lines.value(4, "channel", channel);
         }
         (None, None) => {
-            lines.still(
+            lines.todo(
                 4,
                 &format!("set the channel that fits MKE {version}, for example `stable-25.0`"),
             );
@@ -170,26 +169,26 @@ fn mke(lines: &mut Lines, starter: &Starter, assigned: &[Assigned]) {
         lines.line(4, &format!("adminPassword: ${{{PASSWORD_VARIABLE}}}"));
     } else {
         let how = "set the administrator: remove `#` from both lines, and export the variable";
-        lines.still(4, how);
+        lines.todo(4, how);
         lines.line(4, "# adminUsername: admin");
         lines.line(4, &format!("# adminPassword: ${{{PASSWORD_VARIABLE}}}"));
     }
     let is_manager = |one: &&Assigned| one.role == Role::Manager;
     let managers: Vec<&Assigned> = assigned.iter().filter(is_manager).collect();
     if managers.len() > 1 && starter.load_balancer == LoadBalancer::Unknown {
-        lines.still(
+        lines.todo(
             4,
             "if there is a load balancer in front of the managers, add its name first",
         );
     }
-    // MKE is reached at the first name.
+    // The first SAN is used as the address of MKE.
     let balancer = match &starter.load_balancer {
         LoadBalancer::At(name) => Some(name.as_str()),
         LoadBalancer::Unknown | LoadBalancer::Absent => None,
     };
     let names = managers.iter().map(|one| one.host.address.as_str());
     let names = balancer.into_iter().chain(names);
-    // A host that is this machine may have no address in an inventory.
+    // The local host may have no address in an inventory.
     let names: Vec<&str> = names.filter(|name| !name.is_empty()).collect();
     if names.is_empty() {
         return;

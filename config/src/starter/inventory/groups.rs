@@ -1,52 +1,50 @@
-//! Hosts and groups by their names, as Ansible knows them.
+//! Ansible's inventory model: named hosts, groups and their variables.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::super::StarterError;
 use super::super::hosts::{check_count, expanded};
-use super::wrong;
+use super::inventory_error;
 
 /// Variables of a host or a group.
 pub(super) type Variables = BTreeMap<String, String>;
 
-/// The variable of the login user.
 pub(super) const USER: &str = "ansible_user";
-/// The variable of the port.
 pub(super) const PORT: &str = "ansible_port";
-/// The group that every host is in.
+/// The implicit group that contains every host.
 pub(super) const ALL: &str = "all";
 
-/// A host by its name.
+/// An inventory host, identified by its name.
 #[derive(Default)]
-pub(super) struct Named {
-    /// The name, which is the address unless a variable gives one.
+pub(super) struct InventoryHost {
+    /// The inventory name. Also used as the address, unless a variable overrides it.
     pub(super) name: String,
-    /// Where it is first named, from 1.
+    /// The 1-based line of the first occurrence.
     pub(super) line: Option<usize>,
-    /// Its own variables.
+    /// Variables set directly on the host.
     pub(super) variables: Variables,
-    /// The groups that name it.
+    /// The groups that list the host directly.
     pub(super) groups: BTreeSet<String>,
 }
 
-/// A group, without its hosts.
+/// A group. Membership is stored on the hosts.
 #[derive(Default)]
 struct Group {
     variables: Variables,
-    /// The groups that it is part of.
-    above: BTreeSet<String>,
+    /// The parent groups.
+    parents: BTreeSet<String>,
 }
 
-/// All hosts in their order, and all groups.
+/// All groups, and all hosts in inventory order.
 #[derive(Default)]
 pub(super) struct Groups {
-    hosts: Vec<Named>,
+    hosts: Vec<InventoryHost>,
     places: BTreeMap<String, usize>,
     groups: BTreeMap<String, Group>,
 }
 
 impl Groups {
-    /// Adds a host or a range of them, or what another place says of them.
+    /// Adds a host or a range of hosts. Groups and variables are merged into existing entries.
     pub(super) fn add_hosts(
         &mut self,
         word: &str,
@@ -54,17 +52,17 @@ impl Groups {
         group: Option<&str>,
         variables: &Variables,
     ) -> Result<(), StarterError> {
-        // Ansible puts every host into `all`, and those without a group into `ungrouped`.
+        // Ansible adds every host to `all`, and hosts without a group to `ungrouped`.
         let group = group.filter(|group| ![ALL, "ungrouped"].contains(group));
-        for host in expanded(word).map_err(|error| wrong(line, error.to_string()))? {
+        for host in expanded(word).map_err(|error| inventory_error(line, error.to_string()))? {
             let next = self.hosts.len();
             let place = *self.places.entry(host.address.clone()).or_insert(next);
             if place == next {
                 check_count(next + 1)?;
-                self.hosts.push(Named {
+                self.hosts.push(InventoryHost {
                     name: host.address,
                     line,
-                    ..Named::default()
+                    ..InventoryHost::default()
                 });
             }
             let known = &mut self.hosts[place];
@@ -80,20 +78,19 @@ impl Groups {
         Ok(())
     }
 
-    /// Returns the variables of a group, which is there from now on.
+    /// Creates the group if necessary and returns its variables.
     pub(super) fn add_group(&mut self, name: &str) -> &mut Variables {
         &mut self.groups.entry(name.to_owned()).or_default().variables
     }
 
-    /// Makes a group a part of another one.
+    /// Makes `child` a subgroup of `group`.
     pub(super) fn add_child(&mut self, group: &str, child: &str) {
         self.add_group(group);
         let child = self.groups.entry(child.to_owned()).or_default();
-        child.above.insert(group.to_owned());
+        child.parents.insert(group.to_owned());
     }
 
-    /// Returns all hosts.
-    pub(super) fn hosts(&self) -> &[Named] {
+    pub(super) fn hosts(&self) -> &[InventoryHost] {
         &self.hosts
     }
 
@@ -102,28 +99,29 @@ impl Groups {
         self.groups.keys().map(String::as_str)
     }
 
-    /// Returns the groups that a host is in, each behind those that it is part of.
-    pub(super) fn of<'g>(&'g self, host: &'g Named) -> Vec<&'g str> {
+    /// Returns all groups of a host, with parents before their children.
+    pub(super) fn of<'g>(&'g self, host: &'g InventoryHost) -> Vec<&'g str> {
         let mut found = Vec::new();
         let mut seen = BTreeSet::from([ALL]);
-        // A group is there twice: to look above it, and then to take it.
+        // Each group is pushed twice: first to visit its parents, then to emit the group itself.
         let mut stack: Vec<(&str, bool)> = Vec::new();
         stack.extend(host.groups.iter().rev().map(|name| (name.as_str(), false)));
-        while let Some((name, has_looked)) = stack.pop() {
-            if has_looked {
+        while let Some((name, parents_visited)) = stack.pop() {
+            if parents_visited {
                 found.push(name);
             } else if seen.insert(name) {
                 stack.push((name, true));
-                let above = self.groups.get(name).into_iter();
-                let above = above.flat_map(|group| group.above.iter().rev());
-                stack.extend(above.map(|name| (name.as_str(), false)));
+                let parents = self.groups.get(name).into_iter();
+                let parents = parents.flat_map(|group| group.parents.iter().rev());
+                stack.extend(parents.map(|name| (name.as_str(), false)));
             }
         }
         found
     }
 
-    /// Returns the variables of a host: its own count most, then those of the group nearest to it.
-    pub(super) fn variables(&self, host: &Named) -> Variables {
+    /// Returns the effective variables of a host. Host variables take precedence, followed by those
+    /// of the closest group.
+    pub(super) fn variables(&self, host: &InventoryHost) -> Variables {
         let mut found = Variables::new();
         for name in std::iter::once(ALL).chain(self.of(host)) {
             let group = self.groups.get(name);

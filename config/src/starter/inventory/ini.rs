@@ -1,26 +1,25 @@
-//! Lines: one host on each, or an inventory of Ansible in its INI form.
+//! Parses line-based inventories: one host per line, or Ansible's INI format.
 
 use super::super::StarterError;
 use super::groups::{Groups, Variables};
-use super::wrong;
+use super::inventory_error;
 
-/// What a section of the file holds.
+/// The type of an INI section.
 enum Section {
-    /// Hosts of a group; no group before the first section.
+    /// The hosts of a group. The group is `None` before the first section header.
     Hosts(Option<String>),
-    /// Variables of a group.
+    /// A `[group:vars]` section.
     Variables(String),
-    /// Groups of a group.
+    /// A `[group:children]` section.
     Children(String),
 }
 
-/// Reads all lines.
 pub(super) fn read(text: &str) -> Result<Groups, StarterError> {
     let mut groups = Groups::default();
     let mut section = Section::Hosts(None);
     for (index, line) in text.lines().enumerate() {
         let line = without_comment(line);
-        let place = |why| wrong(Some(index + 1), why);
+        let place = |why| inventory_error(Some(index + 1), why);
         if let Some(name) = section_name(line) {
             section = named(name).map_err(place)?;
             let (Section::Hosts(Some(group))
@@ -49,7 +48,7 @@ pub(super) fn read(text: &str) -> Result<Groups, StarterError> {
     Ok(groups)
 }
 
-/// Returns the name of a section; what is a range or an address between brackets is none.
+/// Returns the name in a section header. Bracketed ranges and addresses are not headers.
 fn section_name(line: &str) -> Option<&str> {
     let name = line.strip_prefix('[')?.strip_suffix(']')?;
     let is_name = !name.contains('[') && name.parse::<std::net::IpAddr>().is_err();
@@ -70,7 +69,7 @@ fn named(name: &str) -> Result<Section, String> {
     }
 }
 
-/// Returns a line without white space around it and without its comment.
+/// Strips the comment and surrounding whitespace from a line.
 fn without_comment(line: &str) -> &str {
     let mut quote = None;
     let mut before = ' ';
@@ -88,7 +87,7 @@ fn without_comment(line: &str) -> &str {
     line.trim()
 }
 
-/// Reads the line of a host or of a range of them: the word that names them, and their variables.
+/// Parses a host line into the host name or range, and its variables.
 fn host(line: &str) -> Result<(String, Variables), String> {
     let words = shell_words(line).ok_or("a quote is not closed")?;
     let mut words = words.into_iter();
@@ -109,7 +108,7 @@ fn assignment(text: &str) -> Option<(String, String)> {
     (!name.is_empty()).then(|| (name.to_owned(), value.to_owned()))
 }
 
-/// Splits a line at white space, not within quotes; nothing where a quote is not closed.
+/// Splits a line at whitespace outside quotes. Returns `None` if a quote is not closed.
 fn shell_words(line: &str) -> Option<Vec<String>> {
     let mut found = vec![String::new()];
     let mut quote = None;

@@ -1,29 +1,29 @@
-//! From names to machines: each once, with its role, and what was left out.
+//! Resolves inventory names to unique machines with roles, and reports skipped hosts.
 
 use std::collections::BTreeMap;
 
 use super::super::StarterError;
 use super::super::hosts::{self, ListedHost};
-use super::groups::{Groups, Named, PORT, USER, Variables};
-use super::{Inventory, role, wrong};
+use super::groups::{Groups, InventoryHost, PORT, USER, Variables};
+use super::{Inventory, inventory_error, role};
 use crate::address;
 use crate::host::Role;
 use crate::shown::short;
 
-/// How many names a note lists.
-const MOST_NAMES: usize = 10;
-/// How many templates may stand for each other.
-const MOST_TEMPLATES: usize = 8;
-/// Connections of Ansible that are SSH, whoever speaks it.
+/// Maximum number of host names in a note.
+const MAX_NAMES: usize = 10;
+/// Maximum number of template expansions per value.
+const MAX_EXPANSIONS: usize = 8;
+/// Ansible connection plugins that use SSH.
 const SSH: &[&str] = &["ssh", "smart", "paramiko", "paramiko_ssh", "libssh"];
 
-/// Variables that may lead a connection through another host.
+/// Variables that may configure a jump host.
 const SSH_OPTIONS: &[&str] = &["ansible_ssh_common_args", "ansible_ssh_extra_args"];
 
-/// Returns the machines that the cluster is made of.
+/// Returns the machines that belong to the cluster.
 pub(super) fn machines(groups: &Groups) -> Result<Inventory, StarterError> {
     let roles = role::of_groups(groups);
-    let known = groups.hosts().iter().map(|named| Known {
+    let known = groups.hosts().iter().map(|named| ResolvedHost {
         named,
         role: groups
             .of(named)
@@ -32,7 +32,7 @@ pub(super) fn machines(groups: &Groups) -> Result<Inventory, StarterError> {
             .fold(None, role::stronger),
         variables: groups.variables(named),
     });
-    let known: Vec<Known<'_>> = known.collect();
+    let known: Vec<ResolvedHost<'_>> = known.collect();
     let has_roles = known.iter().any(|one| one.role.is_some());
     let (taken, others): (Vec<_>, Vec<_>) = known
         .into_iter()
@@ -46,7 +46,7 @@ pub(super) fn machines(groups: &Groups) -> Result<Inventory, StarterError> {
         }
     }
     for one in &others {
-        // Another name of a machine that is taken is not left out.
+        // Do not report an alias of an imported machine as skipped.
         let host = one.host(Protocol::Ssh, &mut Notes::default());
         if !host.is_ok_and(|host| machines.has(&host)) {
             notes.skip(one.named, groups_of(one.named));
@@ -65,8 +65,8 @@ pub(super) fn machines(groups: &Groups) -> Result<Inventory, StarterError> {
     })
 }
 
-/// Returns the groups that name a host, for a note.
-fn groups_of(named: &Named) -> String {
+/// Formats the direct groups of a host for a note.
+fn groups_of(named: &InventoryHost) -> String {
     let groups: Vec<String> = named
         .groups
         .iter()
@@ -79,37 +79,37 @@ fn groups_of(named: &Named) -> String {
     }
 }
 
-/// How launchpad reaches a host.
+/// The method that launchpad uses to connect to a host.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Protocol {
     Ssh,
     Local,
 }
 
-/// A host with all that the inventory says of it.
-struct Known<'g> {
-    named: &'g Named,
+/// An inventory host with its resolved role and variables.
+struct ResolvedHost<'g> {
+    named: &'g InventoryHost,
     role: Option<Role>,
     variables: Variables,
 }
 
-impl Known<'_> {
-    /// Returns how the host is reached, or the connection that launchpad does not have.
+impl ResolvedHost<'_> {
+    /// Returns the protocol of the host. Fails with the connection name if it is unsupported.
     fn connection(&self) -> Result<Protocol, String> {
         let Some(name) = self.variables.get("ansible_connection") else {
             return Ok(Protocol::Ssh);
         };
-        // Plugins of collections have their name in front: `ansible.netcommon.libssh`.
+        // Plugin names may have a collection prefix, as in `ansible.netcommon.libssh`.
         match name.rsplit('.').next().unwrap_or_default() {
             "local" => Ok(Protocol::Local),
-            // A template is one of Ansible's ways to choose between kinds of SSH.
+            // Inventories use templates to choose between SSH plugins.
             plugin if SSH.contains(&plugin) || name.contains("{{") => Ok(Protocol::Ssh),
             _ => Err(name.clone()),
         }
     }
 
     fn host(&self, protocol: Protocol, notes: &mut Notes) -> Result<ListedHost, StarterError> {
-        let place = |why: String| wrong(self.named.line, why);
+        let place = |why: String| inventory_error(self.named.line, why);
         let address = self
             .value(&["ansible_host", "ansible_ssh_host"])
             .map_err(|text| place(format!("the address `{}` is a template", short(&text))))?;
@@ -154,7 +154,7 @@ impl Known<'_> {
         }
     }
 
-    /// Returns the first variable that is set; without a template that only Ansible can render.
+    /// Like `value`, but adds a note and returns `None` if only Ansible can render the template.
     fn optional(&self, names: &[&str], notes: &mut Notes) -> Option<String> {
         self.value(names).unwrap_or_else(|text| {
             notes.other(format!(
@@ -166,13 +166,14 @@ impl Known<'_> {
         })
     }
 
-    /// Returns the first variable that is set; fails with a template that only Ansible can render.
+    /// Returns the value of the first variable in `names` that is set, with simple templates
+    /// expanded. Fails with the template text if only Ansible can render it.
     fn value(&self, names: &[&str]) -> Result<Option<String>, String> {
         let Some(text) = names.iter().find_map(|name| self.variables.get(*name)) else {
             return Ok(None);
         };
         let mut text = text.clone();
-        for _ in 0..MOST_TEMPLATES {
+        for _ in 0..MAX_EXPANSIONS {
             let Some((before, rest)) = text.split_once("{{") else {
                 return Ok(Some(text).filter(|text| !text.is_empty()));
             };
@@ -187,7 +188,7 @@ impl Known<'_> {
     }
 }
 
-/// Machines in their order, each once.
+/// Unique machines in inventory order.
 #[derive(Default)]
 struct Machines {
     hosts: Vec<ListedHost>,
@@ -195,7 +196,7 @@ struct Machines {
 }
 
 impl Machines {
-    /// Adds a machine, or what another of its names says.
+    /// Adds a machine, or merges its settings if it is already known under another name.
     fn add(&mut self, host: ListedHost) {
         let next = self.hosts.len();
         let place = *self.places.entry(identity(&host)).or_insert(next);
@@ -213,7 +214,7 @@ impl Machines {
     }
 }
 
-/// Returns what all names of a machine have in common.
+/// Returns a key that is equal for all aliases of a machine.
 fn identity(host: &ListedHost) -> (String, u16) {
     if host.is_local {
         return (String::new(), 0);
@@ -221,16 +222,16 @@ fn identity(host: &ListedHost) -> (String, u16) {
     (address::canonical(&host.address), host.port.unwrap_or(22))
 }
 
-/// What the user has to know of what was not taken.
+/// Notes for the user about hosts and settings that were not imported.
 #[derive(Default)]
 struct Notes {
-    /// Names of hosts by the reason.
+    /// Names of skipped hosts, grouped by reason.
     skipped: Vec<(String, Vec<String>)>,
     others: Vec<String>,
 }
 
 impl Notes {
-    fn skip(&mut self, named: &Named, why: String) {
+    fn skip(&mut self, named: &InventoryHost, why: String) {
         let name = short(&named.name);
         match self.skipped.iter_mut().find(|(other, _)| *other == why) {
             Some((_, names)) => names.push(name),
@@ -238,7 +239,7 @@ impl Notes {
         }
     }
 
-    /// Adds a note, once.
+    /// Adds a note unless it is a duplicate.
     fn other(&mut self, note: String) {
         if !self.others.contains(&note) {
             self.others.push(note);
@@ -247,7 +248,7 @@ impl Notes {
 
     fn finish(self) -> Vec<String> {
         let skipped = self.skipped.into_iter().map(|(why, names)| {
-            let shown = names.get(..MOST_NAMES).unwrap_or(&names);
+            let shown = names.get(..MAX_NAMES).unwrap_or(&names);
             let more = match names.len() - shown.len() {
                 0 => String::new(),
                 count => format!(" and {count} more"),

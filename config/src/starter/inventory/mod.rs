@@ -1,10 +1,10 @@
-//! Hosts of a file: one on each line, or an inventory of Ansible as INI, YAML or JSON.
+//! Imports hosts from a plain host list or an Ansible inventory in INI, YAML or JSON format.
 //!
-//! - `ini`: lines, with or without sections
-//! - `tree`: YAML, and the JSON of `ansible-inventory --list`
-//! - `groups`: hosts and groups by their names, whatever they were read from
-//! - `role`: names of groups that say what a host is for
-//! - `machine`: from names to machines, each once
+//! - `ini`: line-based files, with or without sections
+//! - `tree`: YAML, and the JSON output of `ansible-inventory --list`
+//! - `groups`: the format-independent model of hosts and groups
+//! - `role`: derives roles from group names
+//! - `machine`: resolves names to unique machines
 
 mod groups;
 mod ini;
@@ -19,57 +19,56 @@ use std::net::IpAddr;
 use super::StarterError;
 use super::hosts::ListedHost;
 
-/// What a file says of hosts.
+/// The result of importing an inventory file.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Inventory {
-    /// The hosts, each machine once.
+    /// The hosts, with one entry per machine.
     pub hosts: Vec<ListedHost>,
-    /// What was left out, and why; one line each.
+    /// One-line notes that explain which hosts and settings were skipped, and why.
     pub notes: Vec<String>,
 }
 
-/// Reads the hosts of a file.
+/// Parses an inventory file.
 ///
-/// Once a group says what its hosts are for, hosts that are in no such group are left out.
+/// If any host gets a role from a group name, hosts without a role are skipped.
 ///
 /// # Errors
 ///
-/// Fails with the first line that cannot be read.
+/// Fails on the first invalid line.
 pub fn parse_inventory(text: &str) -> Result<Inventory, StarterError> {
     let text = text.trim_start_matches('\u{FEFF}');
-    let groups = match Form::of(text)? {
-        Form::Lines => ini::read(text),
-        Form::Yaml => tree::yaml(text),
-        Form::Json => tree::json(text),
+    let groups = match Format::of(text)? {
+        Format::Lines => ini::read(text),
+        Format::Yaml => tree::yaml(text),
+        Format::Json => tree::json(text),
     }?;
     machine::machines(&groups)
 }
 
-/// How a file is written.
-enum Form {
+enum Format {
     Lines,
     Yaml,
     Json,
 }
 
-impl Form {
-    /// Tells the form by the first line that is no comment.
+impl Format {
+    /// Detects the format from the first line that is neither empty nor a comment.
     fn of(text: &str) -> Result<Self, StarterError> {
         if text.starts_with("#!") {
             let message = "this is a program that prints an inventory: run `ansible-inventory -i FILE \
                            --list > hosts.json`, and use that file";
-            return Err(wrong(Some(1), message));
+            return Err(inventory_error(Some(1), message));
         }
         if text.starts_with("$ANSIBLE_VAULT") {
             let message = "the file is encrypted: run `ansible-inventory -i FILE --list \
                            --ask-vault-pass > hosts.json`, and use that file";
-            return Err(wrong(Some(1), message));
+            return Err(inventory_error(Some(1), message));
         }
         let is_content = |line: &&str| !line.is_empty() && !line.starts_with(['#', ';']);
         let line = text.lines().map(str::trim).find(is_content);
         let word = line.unwrap_or_default().split_whitespace().next();
         let word = word.unwrap_or_default();
-        // `fd00::` is a host.
+        // `fd00::` is an IPv6 address, not a YAML key.
         let is_key = word.ends_with(':') && word.parse::<IpAddr>().is_err();
         Ok(if word.starts_with('{') {
             Self::Json
@@ -81,8 +80,8 @@ impl Form {
     }
 }
 
-/// Makes the error of a line, or of the whole file.
-fn wrong(line: Option<usize>, why: impl Into<String>) -> StarterError {
+/// Builds an error for one line, or for the whole file if `line` is `None`.
+fn inventory_error(line: Option<usize>, why: impl Into<String>) -> StarterError {
     let why = why.into();
     match line {
         Some(line) => StarterError::Inventory { line, why },

@@ -1,4 +1,4 @@
-//! Names of groups that say what their hosts are for.
+//! Derives host roles from inventory group names.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,8 +6,8 @@ use super::groups::Groups;
 use crate::host::Role;
 use crate::suggest::{MANAGERS, WORKERS};
 
-/// What names of groups begin with that belong to a cluster (`kube_control_plane`, `mke-workers`).
-const CLUSTERS: &[&str] = &[
+/// Prefixes of cluster-related group names, as in `kube_control_plane` or `mke-workers`.
+const CLUSTER_PREFIXES: &[&str] = &[
     "docker_swarm_",
     "k3s_",
     "k8s_",
@@ -21,7 +21,7 @@ const CLUSTERS: &[&str] = &[
 
 const MSR: &[&str] = &["msr", "msrs", "dtr", "dtrs", "registry"];
 
-/// Names that are clear only where both are there: managers, and workers.
+/// Manager and worker group names that are unambiguous only if both groups exist.
 const PAIRS: &[(&str, &str)] = &[
     ("master", "node"),
     ("masters", "nodes"),
@@ -29,14 +29,14 @@ const PAIRS: &[(&str, &str)] = &[
     ("servers", "agents"),
 ];
 
-/// Returns the role that each group gives its hosts, where its name says one.
+/// Maps each group whose name implies a role to that role.
 pub(super) fn of_groups(groups: &Groups) -> BTreeMap<&str, Role> {
-    let all: BTreeSet<String> = groups.names().map(plain).collect();
-    let role = |name| Some((name, of_name(&plain(name), &all)?));
+    let all: BTreeSet<String> = groups.names().map(normalize).collect();
+    let role = |name| Some((name, of_name(&normalize(name), &all)?));
     groups.names().filter_map(role).collect()
 }
 
-/// Returns the one of two roles that asks more of a host.
+/// Returns the role with the higher precedence: MSR, then manager, then worker.
 pub(super) fn stronger(one: Option<Role>, other: Option<Role>) -> Option<Role> {
     let rank = |role: &Role| match role {
         Role::Msr => 0,
@@ -47,7 +47,9 @@ pub(super) fn stronger(one: Option<Role>, other: Option<Role>) -> Option<Role> {
 }
 
 fn of_name(name: &str, all: &BTreeSet<String>) -> Option<Role> {
-    let inner = CLUSTERS.iter().find_map(|start| name.strip_prefix(start));
+    let inner = CLUSTER_PREFIXES
+        .iter()
+        .find_map(|start| name.strip_prefix(start));
     let rest = inner.unwrap_or(name);
     if MSR.contains(&name) {
         return Some(Role::Msr);
@@ -69,7 +71,7 @@ fn of_name(name: &str, all: &BTreeSet<String>) -> Option<Role> {
     })
 }
 
-/// Returns a name without what is a matter of taste.
-fn plain(name: &str) -> String {
+/// Normalises the case and separators of a group name.
+fn normalize(name: &str) -> String {
     name.to_lowercase().replace('-', "_")
 }

@@ -1,9 +1,9 @@
-//! Inventories as people and tools write them, and the machines that are in them.
+//! Tests for importing machines from typical inventories.
 
 use super::*;
 use crate::host::Role;
 
-/// Returns `ops@10.0.0.1:2222 manager key=k` for each machine.
+/// Formats each machine as `ops@10.0.0.1:2222 manager key=k`.
 fn machines(text: &str) -> Vec<String> {
     let hosts = parse_inventory(text).unwrap().hosts;
     let shown = hosts.iter().map(|host| {
@@ -23,7 +23,7 @@ fn notes(text: &str) -> Vec<String> {
 }
 
 #[test]
-fn one_host_on_a_line_is_an_inventory() {
+fn parses_one_host_per_line() {
     let text = "\u{FEFF}10.0.0.1\r\n\n# x\n10.0.0.2-3 # it's two\nops@a:22\nfd00::\n";
 
     assert_eq!(
@@ -58,7 +58,7 @@ ansible_ssh_private_key_file = '~/.ssh/lab'
 ";
 
 #[test]
-fn groups_give_roles_and_variables() {
+fn hosts_inherit_roles_and_variables_from_groups() {
     assert_eq!(
         machines(CLUSTER),
         [
@@ -73,7 +73,7 @@ fn groups_give_roles_and_variables() {
 }
 
 #[test]
-fn hosts_of_other_groups_are_skipped_and_named() {
+fn skips_and_reports_hosts_in_unrelated_groups() {
     let text = "[managers]\nm1\n[workers]\nw1\n[db]\ndb1 ansible_host=10.0.0.99\ndb_2\n[web]\nx\nw1\n\
                 [monitoring]\nx\n";
 
@@ -93,19 +93,19 @@ fn hosts_of_other_groups_are_skipped_and_named() {
 }
 
 #[test]
-fn without_a_known_group_all_hosts_are_taken_and_that_is_told() {
+fn imports_all_hosts_with_a_note_if_no_group_implies_a_role() {
     let text = "[web]\na\n[db]\nb\n";
 
     assert_eq!(machines(text), ["a", "b"]);
-    let told = notes(text);
+    let reported = notes(text);
     assert!(
-        told[0].starts_with("took the hosts of all groups"),
-        "{told:?}"
+        reported[0].starts_with("took the hosts of all groups"),
+        "{reported:?}"
     );
 }
 
 #[test]
-fn a_machine_with_several_names_is_taken_once() {
+fn deduplicates_aliases_of_a_machine() {
     let text = "[all]\nalpha ansible_host=10.0.0.1\nbravo ansible_host=10.0.0.2\n\
                 [workers]\nalpha\nbravo\n[other]\ntwin ansible_host=10.0.0.2\n\
                 [managers]\n10.0.0.1 ansible_user=ops\n[nat]\ngate ansible_host=10.0.0.2 ansible_port=23\n";
@@ -114,9 +114,9 @@ fn a_machine_with_several_names_is_taken_once() {
     assert_eq!(notes(text), ["skipped gate (group \"nat\")"]);
 }
 
-/// One cluster, in the inventory of kubespray, in its older form, and in YAML and JSON.
+/// Uses the same cluster as a current and a legacy kubespray inventory, and as YAML and JSON.
 #[test]
-fn every_form_gives_the_same_machines() {
+fn all_formats_yield_the_same_machines() {
     let ini = "\
 node1 ansible_host=10.0.0.1 ip=10.3.0.1 etcd_member_name=etcd1
 node2 ansible_host=10.0.0.2
@@ -188,7 +188,7 @@ all:
 }
 
 #[test]
-fn names_of_groups_say_what_hosts_are_for() {
+fn derives_roles_from_group_names() {
     for (managers, workers) in [
         ("managers", "workers"),
         ("masters", "nodes"),
@@ -218,7 +218,7 @@ fn names_of_groups_say_what_hosts_are_for() {
 }
 
 #[test]
-fn connections_decide_how_a_host_is_reached() {
+fn imports_only_ssh_and_local_connections() {
     let text = "[managers]\nhere ansible_connection=local\nlocalhost ansible_connection=local\n\
                 [workers]\na ansible_connection=ssh\nb ansible_connection=ansible.netcommon.libssh\n\
                 win ansible_connection=winrm\nbox ansible_connection=docker\n";
@@ -234,7 +234,7 @@ fn connections_decide_how_a_host_is_reached() {
 }
 
 #[test]
-fn a_way_through_another_host_is_left_to_the_user() {
+fn reports_ignored_jump_hosts() {
     let text = "[managers]\nm1\nm2\n[all:vars]\nansible_ssh_common_args='-o ProxyCommand=\"ssh -W %h:%p b\"'\n";
 
     assert_eq!(
@@ -247,7 +247,7 @@ fn a_way_through_another_host_is_left_to_the_user() {
 }
 
 #[test]
-fn templates_of_other_variables_are_filled_in() {
+fn expands_templates_that_reference_variables() {
     let text = "[managers]\nm1 ip=10.0.0.1\n[managers:vars]\nansible_host=\"{{ ip }}\"\n\
                 ansible_user={{ lookup('env', 'USER') }}\n\
                 [workers]\nw1\n[workers:vars]\nansible_host={{inventory_hostname}}.example.com\n";
@@ -267,14 +267,14 @@ fn templates_of_other_variables_are_filled_in() {
 }
 
 #[test]
-fn groups_that_hold_each_other_end() {
+fn handles_cyclic_groups() {
     let text = "[a:children]\nb\n[b:children]\na\n[a]\nx\n[a:vars]\nansible_user=u\n";
 
     assert_eq!(machines(text), ["u@x"]);
 }
 
 #[test]
-fn a_nearer_group_counts_more() {
+fn child_group_variables_override_parent_variables() {
     let text = "[workers]\nw\n[cluster]\nw\n[cluster:children]\nworkers\n[cluster:vars]\nansible_user=far\n\
                 [workers:vars]\nansible_user=near\n";
 
@@ -282,8 +282,8 @@ fn a_nearer_group_counts_more() {
 }
 
 #[test]
-fn what_cannot_be_read_is_named_with_its_line() {
-    for (text, told) in [
+fn parse_errors_include_the_line_number() {
+    for (text, reported) in [
         ("a\nb c\n", "line 2 of the inventory: `c` is not a variable"),
         ("a x='1\n", "line 1 of the inventory: a quote is not closed"),
         ("[x:vars]\ny\n", "line 2 of the inventory: a variable is"),
@@ -329,6 +329,6 @@ fn what_cannot_be_read_is_named_with_its_line() {
         ),
     ] {
         let error = parse_inventory(text).unwrap_err().to_string();
-        assert!(error.starts_with(told), "{text}: {error}");
+        assert!(error.starts_with(reported), "{text}: {error}");
     }
 }

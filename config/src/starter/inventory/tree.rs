@@ -1,32 +1,31 @@
-//! Inventories of Ansible as YAML, and as the JSON of `ansible-inventory --list` or of a script.
+//! Parses Ansible inventories in YAML, and the JSON from `ansible-inventory --list` or a script.
 
 use serde_json::Value;
 
 use super::super::StarterError;
 use super::groups::{Groups, Variables};
-use super::wrong;
+use super::inventory_error;
 use crate::code::Code;
 use crate::node::{Entry, Kind, Node, Scalar, Style};
 use crate::parse::{Duplicates, parse};
 use crate::shown::quoted;
 use crate::source::{Span, Text};
 
-/// The key of JSON that has the variables of all hosts.
+/// The JSON key that holds the variables of all hosts.
 const META: &str = "_meta";
 
-/// Reads YAML.
 pub(super) fn yaml(text: &str) -> Result<Groups, StarterError> {
     let text = Text::new(String::new(), text.to_owned());
     let line = |span: Span| Some(text.line_at(span.start) + 1);
-    // Tags such as `!vault` are of values that are not read.
+    // Tags such as `!vault` are ignored: they only occur on values that are not imported.
     let parsed = parse(&text, Duplicates::LastCounts).map_err(|problem| match problem.code {
         Code::TooManyValues | Code::AliasesTooLarge => {
             let why = "the inventory is too large to be read as YAML: run `ansible-inventory -i FILE \
                        --list > hosts.json`, and use that file";
-            wrong(None, why)
+            inventory_error(None, why)
         }
-        Code::Empty => wrong(None, "the inventory is empty"),
-        _ => wrong(problem.span.and_then(line), problem.message.clone()),
+        Code::Empty => inventory_error(None, "the inventory is empty"),
+        _ => inventory_error(problem.span.and_then(line), problem.message.clone()),
     })?;
     let mut reader = Reader {
         groups: Groups::default(),
@@ -36,10 +35,10 @@ pub(super) fn yaml(text: &str) -> Result<Groups, StarterError> {
     Ok(reader.groups)
 }
 
-/// Reads JSON, which may be larger than any YAML that people write.
+/// Parses JSON with `serde_json`, because generated inventories can exceed the YAML size limits.
 pub(super) fn json(text: &str) -> Result<Groups, StarterError> {
     let value: Value = serde_json::from_str(text)
-        .map_err(|error| wrong(Some(error.line()), format!("not valid JSON: {error}")))?;
+        .map_err(|error| inventory_error(Some(error.line()), format!("not valid JSON: {error}")))?;
     let mut reader = Reader {
         groups: Groups::default(),
         line: &|_| None,
@@ -48,7 +47,7 @@ pub(super) fn json(text: &str) -> Result<Groups, StarterError> {
     Ok(reader.groups)
 }
 
-/// Makes a tree without places.
+/// Converts a JSON value to a node tree without source positions.
 fn node(value: Value) -> Node {
     let scalar = |text: String, style| {
         Kind::Scalar(Scalar {
@@ -78,31 +77,31 @@ fn node(value: Value) -> Node {
     }
 }
 
-/// Takes groups and hosts from a tree.
+/// Collects groups and hosts from a node tree.
 struct Reader<'l> {
     groups: Groups,
     line: &'l dyn Fn(Span) -> Option<usize>,
 }
 
 impl Reader<'_> {
-    fn wrong(&self, span: Span, why: impl Into<String>) -> StarterError {
-        wrong((self.line)(span), why)
+    fn inventory_error(&self, span: Span, why: impl Into<String>) -> StarterError {
+        inventory_error((self.line)(span), why)
     }
 
     fn root(&mut self, root: &Node) -> Result<(), StarterError> {
         let entries = match &root.kind {
             Kind::Map(entries) => entries,
             Kind::List(_) => return self.hosts(None, root),
-            Kind::Scalar(_) => return Err(self.wrong(root.span, "there is no group")),
+            Kind::Scalar(_) => return Err(self.inventory_error(root.span, "there is no group")),
         };
         if let Some(plugin) = root.field("plugin") {
             let why = "this file lets a plugin of Ansible look for hosts: run `ansible-inventory -i FILE \
                        --list > hosts.json`, and use that file";
-            return Err(self.wrong(plugin.key_span, why));
+            return Err(self.inventory_error(plugin.key_span, why));
         }
         if let Some(version) = root.field("apiVersion") {
             let why = "this is a configuration, not an inventory";
-            return Err(self.wrong(version.key_span, why));
+            return Err(self.inventory_error(version.key_span, why));
         }
         for entry in entries.iter().filter(|entry| entry.key != META) {
             self.group(entry)?;
@@ -119,12 +118,12 @@ impl Reader<'_> {
         self.groups.add_group(name);
         let parts = match &group.value.kind {
             Kind::Map(parts) => parts,
-            // Scripts may print no more than the names of the hosts.
+            // Inventory scripts may print just a list of host names.
             Kind::List(_) => return self.hosts(Some(name), &group.value),
             Kind::Scalar(_) if group.value.is_null() => return Ok(()),
             Kind::Scalar(_) => {
                 let why = format!("{} is not a group: it has no `hosts`", quoted(name));
-                return Err(self.wrong(group.key_span, why));
+                return Err(self.inventory_error(group.key_span, why));
             }
         };
         for part in parts {
@@ -138,14 +137,14 @@ impl Reader<'_> {
                         quoted(other),
                         quoted(name)
                     );
-                    return Err(self.wrong(part.key_span, why));
+                    return Err(self.inventory_error(part.key_span, why));
                 }
             }
         }
         Ok(())
     }
 
-    /// Adds hosts: names with their variables, or names alone.
+    /// Adds hosts from a mapping of names to variables, a list of names or a single name.
     fn hosts(&mut self, group: Option<&str>, hosts: &Node) -> Result<(), StarterError> {
         match &hosts.kind {
             Kind::Map(entries) => {
@@ -158,7 +157,7 @@ impl Reader<'_> {
             Kind::List(items) => {
                 for item in items {
                     let name = item.scalar().ok_or_else(|| {
-                        self.wrong(item.span, "a host of a list is a name or an address")
+                        self.inventory_error(item.span, "a host of a list is a name or an address")
                     })?;
                     let line = (self.line)(item.span);
                     self.groups
@@ -194,7 +193,7 @@ impl Reader<'_> {
     }
 }
 
-/// Returns the variables that are a single value.
+/// Returns the variables that have non-null scalar values.
 fn variables(of: &Node) -> Variables {
     let Kind::Map(entries) = &of.kind else {
         return Variables::new();
