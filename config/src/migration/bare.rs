@@ -1,8 +1,8 @@
-//! Launchpad 0.5.0: no `apiVersion`; `hosts`, `engine`, `ucp` and `name` at the top.
+//! Migrates from Launchpad 0.5.0: no `apiVersion`; top-level `hosts`, `engine`, `ucp` and `name`.
 
-use super::draft::{Draft, form};
+use super::draft::{Draft, syntactic};
 
-/// To `v1beta1`.
+/// Migrates to `v1beta1`.
 pub(super) fn step(draft: &mut Draft) {
     let why = "the parts of a cluster stand below `spec`";
     for (from, to) in [
@@ -10,10 +10,10 @@ pub(super) fn step(draft: &mut Draft) {
         ("engine", "spec.engine"),
         ("ucp", "spec.ucp"),
     ] {
-        draft.shift(from, to, false, form(why));
+        draft.move_value(from, to, false, syntactic(why));
     }
     let why = "the name of a cluster stands below `metadata`";
-    draft.shift("name", "metadata.name", false, form(why));
+    draft.move_value("name", "metadata.name", false, syntactic(why));
     draft.version("launchpad.mirantis.com/v1beta1");
     draft.kind("UCP");
 }

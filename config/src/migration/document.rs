@@ -1,6 +1,6 @@
-//! A document in its newest form, as a text.
+//! Rewrites the text of a document for the current API version.
 
-use super::draft::{Draft, meaning};
+use super::draft::{Draft, semantic};
 use super::notes::{Note, Paths, notes};
 use super::{CURRENT, Purpose, migrate, rewrite};
 use crate::api::Version;
@@ -14,28 +14,28 @@ use crate::problem::Problems;
 use crate::source::Source;
 use crate::world::World;
 
-/// A document that was brought into the newest form.
+/// The result of migrating a document to the current API version.
 #[derive(Debug, Clone)]
 pub struct Migrated {
-    /// The old text, decoded.
+    /// The original text, decoded.
     pub old: String,
-    /// The new text; the old one where it is in the newest form already.
+    /// The migrated text. Equals the original if the document was already up to date.
     pub text: String,
-    /// The `apiVersion` of the old text; empty where it has none.
+    /// The original `apiVersion`. Empty if the document had none.
     pub from: String,
-    /// The newest form.
+    /// The current `apiVersion`.
     pub to: &'static str,
-    /// What was done, in the order of the document.
+    /// The changes, in document order.
     pub notes: Vec<Note>,
-    /// Whether the text could not be kept: comments and the order of keys are lost.
+    /// Whether the text had to be regenerated, which loses comments and key order.
     pub is_plain: bool,
 }
 
-/// Brings a document into the newest form. Variables stay as they are written.
+/// Migrates a document to the current API version, without expanding variables.
 ///
 /// # Errors
 ///
-/// Fails with what keeps the document from being read.
+/// Fails if the document cannot be parsed.
 pub fn migrated(source: Source, world: &dyn World) -> Result<Migrated, Diagnostics> {
     let text = encoding::decode(source).map_err(|problem| vec![*problem])?;
     let problems = Problems::default();
@@ -59,7 +59,7 @@ pub fn migrated(source: Source, world: &dyn World) -> Result<Migrated, Diagnosti
         let mut draft = Draft::new(new, form, Purpose::Rewrite);
         for path in unknown(&draft, world) {
             let why = "unknown key: it was ignored";
-            draft.drop(&path, meaning(why, "check that it is not misspelt"));
+            draft.drop(&path, semantic(why, "check that it is not misspelt"));
         }
         let (tree, more) = draft.finish();
         new = tree;
@@ -77,7 +77,7 @@ pub fn migrated(source: Source, world: &dyn World) -> Result<Migrated, Diagnosti
     })
 }
 
-/// Returns the paths of all keys that nobody asks for.
+/// Returns the paths of all keys that no decoder reads.
 fn unknown(draft: &Draft, world: &dyn World) -> Vec<String> {
     let problems = Problems::default();
     let cx = Context::new(world, &problems, &[]).ignoring_unknown(true);

@@ -1,8 +1,8 @@
-//! A document on its way: the tree, and what was done to it.
+//! The working copy of a document during migration: its tree and a log of changes.
 
 use std::borrow::Cow;
 
-use super::edit::{Change, Edit, Weight, apply};
+use super::edit::{Change, Edit, Impact, apply};
 use super::{Form, Purpose};
 use crate::node::{self, Kind, Node, Style, item_path, key_path};
 use crate::scalar;
@@ -13,46 +13,45 @@ use crate::substitute::has_expression;
 pub(crate) struct Draft {
     root: Node,
     changes: Vec<Change>,
-    /// The form that it had at first.
+    /// The original API version.
     pub(super) form: &'static Form,
-    /// Whether the engine that a host has is to stay, since none was named.
+    /// Whether installed engines must be kept because the document specifies no version.
     pub(super) keeps_engine: bool,
-    /// What it is migrated for.
     pub(super) purpose: Purpose,
 }
 
-/// What a migration has done.
+/// The result of a migration.
 pub(crate) struct Outcome {
     pub(crate) changes: Vec<Change>,
-    /// Whether the engine that a host has is to stay.
+    /// Whether installed engines must be kept.
     pub(crate) keeps_engine: bool,
 }
 
-/// Why something is done.
+/// The reason for a change.
 pub(super) struct Reason {
     why: Cow<'static, str>,
     hint: Option<Cow<'static, str>>,
-    weight: Weight,
+    impact: Impact,
 }
 
-/// A reason that only the form has.
-pub(super) fn form(why: &'static str) -> Reason {
+/// Builds the reason for a purely syntactic change.
+pub(super) fn syntactic(why: &'static str) -> Reason {
     Reason {
         why: why.into(),
         hint: None,
-        weight: Weight::Form,
+        impact: Impact::Syntactic,
     }
 }
 
-/// A reason that the user should know.
-pub(super) fn meaning(
+/// Builds the reason for a semantic change, which the user is warned about.
+pub(super) fn semantic(
     why: impl Into<Cow<'static, str>>,
     hint: impl Into<Cow<'static, str>>,
 ) -> Reason {
     Reason {
         why: why.into(),
         hint: Some(hint.into()),
-        weight: Weight::Meaning,
+        impact: Impact::Semantic,
     }
 }
 
@@ -75,46 +74,44 @@ impl Draft {
         (self.root, outcome)
     }
 
-    /// Returns the whole tree.
     pub(super) fn root(&self) -> &Node {
         &self.root
     }
 
-    /// Returns the value at a path; null counts.
+    /// Returns the value at `path`, even if it is null.
     pub(super) fn value(&self, path: &str) -> Option<&Node> {
         node::value(&self.root, path)
     }
 
-    /// Returns the value at a path, if it is there and not null.
+    /// Returns the value at `path`, unless it is missing or null.
     pub(super) fn given(&self, path: &str) -> Option<&Node> {
         self.value(path).filter(|value| !value.is_null())
     }
 
-    /// Returns the text of a scalar at a path, if it is there and not null.
+    /// Returns the text of the scalar at `path`, unless it is missing or null.
     pub(super) fn text(&self, path: &str) -> Option<&str> {
         let scalar = self.given(path)?.scalar()?;
         Some(scalar.text.as_str())
     }
 
-    /// Returns the text at a path, if it is there and not empty.
-    pub(super) fn filled(&self, path: &str) -> Option<&str> {
+    /// Returns the text at `path`, unless it is missing or empty.
+    pub(super) fn non_empty_text(&self, path: &str) -> Option<&str> {
         self.text(path).filter(|text| !text.is_empty())
     }
 
-    /// Returns what a boolean at a path says, if it is one.
+    /// Returns the value at `path` if it is a boolean.
     pub(super) fn boolean(&self, path: &str) -> Option<bool> {
         let scalar = self.value(path)?.scalar()?;
         let is_text = scalar.style == Style::Quoted && scalar.written.is_none();
         (!is_text).then(|| scalar::boolean(&scalar.text))?
     }
 
-    /// Whether a text at a path is known only when variables are put in.
-    pub(super) fn is_open(&self, path: &str) -> bool {
+    /// Returns whether the value at `path` contains unexpanded variables.
+    pub(super) fn is_unexpanded(&self, path: &str) -> bool {
         let has_variables = self.purpose == Purpose::Rewrite && self.form.has_variables;
         has_variables && self.text(path).is_some_and(has_expression)
     }
 
-    /// Whether there is a mapping at a path.
     pub(super) fn is_mapping(&self, path: &str) -> bool {
         matches!(self.value(path), Some(node) if matches!(node.kind, Kind::Map(_)))
     }
@@ -129,7 +126,7 @@ impl Draft {
         paths.filter(|path| self.is_mapping(path)).collect()
     }
 
-    /// Returns the paths of all texts below a path.
+    /// Returns the paths of all scalars below `path`.
     pub(super) fn texts(&self, path: &str) -> Vec<String> {
         let mut found = Vec::new();
         if let Some(node) = self.value(path) {
@@ -138,20 +135,20 @@ impl Draft {
         found
     }
 
-    /// Returns where the key of a path stands, or what is nearest to it.
-    pub(super) fn place(&self, path: &str) -> Span {
+    /// Returns the span of the key at `path`, or of its closest existing ancestor.
+    pub(super) fn key_span(&self, path: &str) -> Span {
         node::key_place(&self.root, path).unwrap_or(Span {
             start: self.root.span.start,
             end: self.root.span.start,
         })
     }
 
-    /// Returns where a value stands, or what is nearest to it.
-    pub(super) fn written_at(&self, path: &str) -> Span {
+    /// Returns the span of the value at `path`, falling back to the span of the closest key.
+    pub(super) fn value_span(&self, path: &str) -> Span {
         let value = self
             .value(path)
             .filter(|value| value.span.start < value.span.end);
-        value.map_or_else(|| self.place(path), |value| value.span)
+        value.map_or_else(|| self.key_span(path), |value| value.span)
     }
 
     fn change(&mut self, edit: Edit, span: Span, reason: Reason) {
@@ -161,30 +158,30 @@ impl Draft {
                 span,
                 why: reason.why,
                 hint: reason.hint,
-                weight: reason.weight,
+                impact: reason.impact,
             });
         }
     }
 
-    /// Gives a key another name, if it is there. A value that has the new name already was never
-    /// read and goes.
+    /// Renames a key, if present. An existing key with the new name is removed, because the old
+    /// release never read it.
     pub(super) fn rename(&mut self, path: &str, to: &'static str, reason: Reason) {
         if self.value(path).is_none() {
             return;
         }
         let parent = path.rsplit_once('.').map_or("", |(parent, _)| parent);
         self.drop_unread(&key_path(parent, to));
-        let span = self.place(path);
+        let span = self.key_span(path);
         let path = path.to_owned();
         self.change(Edit::Rename { path, to }, span, reason);
     }
 
-    /// Moves a value to another path, if it is there.
-    pub(super) fn shift(&mut self, from: &str, to: &str, is_first: bool, reason: Reason) {
+    /// Moves a value to another path, if present.
+    pub(super) fn move_value(&mut self, from: &str, to: &str, is_first: bool, reason: Reason) {
         if self.value(from).is_none() {
             return;
         }
-        let span = self.place(from);
+        let span = self.key_span(from);
         let edit = Edit::Move {
             from: from.to_owned(),
             to: to.to_owned(),
@@ -193,37 +190,37 @@ impl Draft {
         self.change(edit, span, reason);
     }
 
-    /// Removes a value, if it is there.
+    /// Removes a value, if present.
     pub(super) fn drop(&mut self, path: &str, reason: Reason) {
         if self.value(path).is_none() {
             return;
         }
-        let span = self.place(path);
+        let span = self.key_span(path);
         let path = path.to_owned();
         self.change(Edit::Drop { path }, span, reason);
     }
 
-    /// Removes a value that no release read under this name.
+    /// Removes a key that the old releases ignored.
     pub(super) fn drop_unread(&mut self, path: &str) {
         let why = "this version of the API does not know the key; it was ignored";
-        self.drop(path, meaning(why, "remove it"));
+        self.drop(path, semantic(why, "remove it"));
     }
 
-    /// Removes a value that is null, as if it were not there.
+    /// Removes a null value, which is equivalent to an absent key.
     pub(super) fn drop_null(&mut self, path: &str) {
         if self.value(path).is_some_and(Node::is_null) {
-            self.drop(path, form("it is empty"));
+            self.drop(path, syntactic("it is empty"));
         }
     }
 
-    /// Sets a text, standing for what is at a place.
+    /// Sets a string value and attributes it to `span` in the original text.
     pub(super) fn set(&mut self, path: &str, text: impl Into<String>, span: Span, reason: Reason) {
         let (path, text) = (path.to_owned(), text.into());
         let style = Style::Quoted;
         self.change(Edit::Set { path, text, style }, span, reason);
     }
 
-    /// Makes a scalar a mapping with one key.
+    /// Replaces a scalar with a single-key mapping.
     pub(super) fn wrap(
         &mut self,
         path: &str,
@@ -231,39 +228,39 @@ impl Draft {
         value: &'static str,
         reason: Reason,
     ) {
-        let span = self.written_at(path);
+        let span = self.value_span(path);
         let path = path.to_owned();
         self.change(Edit::Wrap { path, key, value }, span, reason);
     }
 
-    /// Doubles each `$` of a text.
+    /// Escapes each `$` in a string as `$$`.
     pub(super) fn escape(&mut self, path: &str, reason: Reason) {
-        let span = self.place(path);
+        let span = self.key_span(path);
         let path = path.to_owned();
         self.change(Edit::Escape { path }, span, reason);
     }
 
-    /// Leaves a value as it is, with a comment.
+    /// Leaves a value unchanged and marks it with a `TODO` comment.
     pub(super) fn leave(&mut self, path: &str, reason: Reason) {
-        let span = self.place(path);
+        let span = self.key_span(path);
         let path = path.to_owned();
         self.change(Edit::Leave { path }, span, reason);
     }
 
-    /// Says something about a value.
+    /// Records a note about a value without changing it.
     pub(super) fn note(&mut self, path: &str, reason: Reason) {
-        let span = self.place(path);
+        let span = self.key_span(path);
         let path = path.to_owned();
         self.change(Edit::Note { path }, span, reason);
     }
 
-    /// Names the next form.
+    /// Sets `apiVersion`.
     pub(super) fn version(&mut self, name: &'static str) {
-        let span = self.written_at("apiVersion");
-        self.set("apiVersion", name, span, form("the newest form"));
+        let span = self.value_span("apiVersion");
+        self.set("apiVersion", name, span, syntactic("the newest form"));
     }
 
-    /// Names the kind of the cluster by its products, where it has one of the names of its time.
+    /// If `kind` is one of the `old` names, sets it to `mke` or `mke+msr` based on the products.
     pub(super) fn kind_by_products(&mut self, old: &[&str]) {
         if self.text("kind").is_none_or(|kind| !old.contains(&kind)) {
             return;
@@ -273,10 +270,10 @@ impl Draft {
         self.kind(if has_msr { "mke+msr" } else { "mke" });
     }
 
-    /// Sets the kind of the cluster.
+    /// Sets `kind`.
     pub(super) fn kind(&mut self, name: &'static str) {
-        let span = self.written_at("kind");
-        self.set("kind", name, span, form("it has another name now"));
+        let span = self.value_span("kind");
+        self.set("kind", name, span, syntactic("it has another name now"));
     }
 }
 

@@ -1,100 +1,79 @@
-//! What a migration does to a document, and how it is done to its tree.
+//! Migration edits, and how they are applied to the document tree.
 
 use std::borrow::Cow;
 
 use crate::node::{Entry, Kind, Node, Scalar, Step, Style, steps};
 use crate::source::Span;
 
-/// A change of a document. Paths are those at the time of the edit.
+/// A change to a document. Paths refer to the tree at the time of the edit.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Edit {
-    /// A key gets another name, in its place.
+    /// Renames a key in place.
     Rename {
-        /// The path of the value.
         path: String,
         /// The new key.
         to: &'static str,
     },
-    /// A value goes into another mapping, which is made if it is not there.
+    /// Moves a value to another mapping, which is created if necessary.
     Move {
-        /// The path of the value.
         from: String,
-        /// Its new path.
         to: String,
-        /// Whether it becomes the first of the mapping.
+        /// Whether to insert the value as the first entry of the mapping.
         is_first: bool,
     },
-    /// A value goes.
-    Drop {
-        /// Its path.
-        path: String,
-    },
-    /// A value is set, or replaced in its place.
+    /// Removes a value.
+    Drop { path: String },
+    /// Adds a value, or replaces it in place.
     Set {
-        /// Its path.
         path: String,
-        /// The new text.
         text: String,
-        /// Whether it is a text, or what YAML makes of it.
+        /// Whether the text is a literal string or is subject to YAML type resolution.
         style: Style,
     },
-    /// A scalar becomes a mapping with one key.
+    /// Replaces a scalar with a single-key mapping.
     Wrap {
-        /// The path of the scalar.
         path: String,
-        /// The key.
         key: &'static str,
-        /// Its value, as YAML reads it.
+        /// The value of the key, as a plain YAML scalar.
         value: &'static str,
     },
-    /// Each `$` of a text is doubled, since it was no variable.
-    Escape {
-        /// The path of the text.
-        path: String,
-    },
-    /// A value is left for the user to decide on.
-    Leave {
-        /// Its path.
-        path: String,
-    },
-    /// Nothing is done; there is something to know.
-    Note {
-        /// The path of what it is about.
-        path: String,
-    },
+    /// Escapes each `$` as `$$`, because the old release did not expand variables.
+    Escape { path: String },
+    /// Leaves a value for the user to migrate manually.
+    Leave { path: String },
+    /// Records a note without changing the document.
+    Note { path: String },
 }
 
-/// Whether a change is one of the form only.
+/// Whether a change is syntactic or semantic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Weight {
-    /// The document means the same.
-    Form,
-    /// The user should know.
-    Meaning,
+pub(crate) enum Impact {
+    /// The meaning of the document is unchanged.
+    Syntactic,
+    /// The meaning may change, so the user is warned.
+    Semantic,
 }
 
 /// An edit with its reason.
 #[derive(Debug, Clone)]
 pub(crate) struct Change {
-    /// What was done.
     pub(crate) edit: Edit,
-    /// Where it was written, in the text of the user.
+    /// The affected span in the original text.
     pub(crate) span: Span,
-    /// Why, as a sentence.
+    /// The reason, as a sentence.
     pub(crate) why: Cow<'static, str>,
-    /// What to do about it.
+    /// The recommended action.
     pub(crate) hint: Option<Cow<'static, str>>,
-    /// Whether the document means something else now.
-    pub(crate) weight: Weight,
+    pub(crate) impact: Impact,
 }
 
 impl Node {
-    /// Returns a place-holder.
+    /// Returns a null placeholder.
     pub(crate) fn nothing() -> Self {
         Self::scalar_at(String::new(), Style::Plain, Span::default())
     }
 
-    /// Makes a scalar that nobody wrote, standing for what is at a place.
+    /// Creates a synthetic scalar that is attributed to `span`.
     pub(crate) fn scalar_at(text: String, style: Style, span: Span) -> Self {
         Self {
             span,
@@ -118,7 +97,7 @@ impl Node {
         }
     }
 
-    /// Returns the value at a path, to be changed.
+    /// Returns a mutable reference to the value at `path`.
     pub(crate) fn value_mut(&mut self, path: &str) -> Option<&mut Self> {
         let steps = steps(path);
         steps
@@ -134,7 +113,7 @@ impl Node {
         }
     }
 
-    /// Takes an entry out of a mapping; returns it with where it stood.
+    /// Removes an entry from its mapping and returns it with its former index.
     fn take(&mut self, path: &str) -> Option<(Entry, usize)> {
         let mut steps = steps(path);
         let Step::Key(key) = steps.pop()? else {
@@ -148,7 +127,7 @@ impl Node {
         Some((entries.remove(at), at))
     }
 
-    /// Returns the mapping at a path; makes it at an index of its parent if it is not there.
+    /// Returns the mapping at a path. If missing, it is created at index `at` of its parent.
     fn mapping(
         &mut self,
         steps: &[Step],
@@ -194,7 +173,7 @@ impl Node {
     }
 }
 
-/// Makes an entry that no text has: its key is at the start of something, and empty.
+/// Creates a synthetic entry, marked by an empty key span at the start of its value.
 fn new_entry(key: String, value: Node) -> Entry {
     let start = value.span.start;
     Entry {
@@ -215,7 +194,7 @@ fn new_mapping(span: Span) -> Node {
     }
 }
 
-/// Whether all that is there on the way to a key are mappings.
+/// Returns whether every existing node along `steps` has the container type that its step needs.
 fn leads_to_mappings(root: &Node, steps: &[Step]) -> bool {
     let mut node = root;
     for step in steps {
@@ -232,7 +211,7 @@ fn leads_to_mappings(root: &Node, steps: &[Step]) -> bool {
     true
 }
 
-/// Does an edit to a tree; returns whether there was something to do it to.
+/// Applies an edit to a tree. Returns `None` if the edit has no valid target.
 pub(super) fn apply(root: &mut Node, edit: &Edit, span: Span) -> Option<()> {
     match edit {
         Edit::Rename { path, to } => {
@@ -258,7 +237,7 @@ pub(super) fn apply(root: &mut Node, edit: &Edit, span: Span) -> Option<()> {
                 return None;
             };
             entry.key = key;
-            // A mapping that is made for it stands where the value stood.
+            // A newly created mapping takes the position of the moved value.
             let here = from.rsplit_once('.').map_or("", |(parent, _)| parent);
             let there = to.rsplit_once('.').map_or("", |(parent, _)| parent);
             let there = there.rsplit_once('.').map_or("", |(parent, _)| parent);
@@ -288,7 +267,7 @@ pub(super) fn apply(root: &mut Node, edit: &Edit, span: Span) -> Option<()> {
                 };
                 let entries = root.mapping(&steps, None, span)?;
                 let entry = new_entry(key, Node::scalar_at(text.clone(), *style, span));
-                // What a document is stands at its head.
+                // `apiVersion` and `kind` go at the top of the document.
                 let index = match (entry.key.as_str(), steps.is_empty()) {
                     ("apiVersion", true) => 0,
                     ("kind", true) => 1,

@@ -1,9 +1,9 @@
-//! Flags of old documents, as they were written: one in each item of a list.
+//! Parses flags in old documents, which have one flag per list item.
 
 use crate::flags::Flags;
 
-/// Returns the value of an item that is the flag `name`, unquoted; nothing where it is another
-/// flag, has no value, or holds more than one.
+/// Returns the unquoted value of `item` if it is the flag `name`. Returns `None` for a different
+/// flag or a missing value.
 pub(super) fn value(item: &str, name: &str) -> Option<String> {
     let item = item.trim();
     let rest = item.strip_prefix(name)?;
@@ -13,7 +13,7 @@ pub(super) fn value(item: &str, name: &str) -> Option<String> {
     let value = rest.trim_start();
     let value = value.strip_prefix('=').unwrap_or(value).trim();
     let mut flags = Flags::default();
-    // What a shell would not take apart is the value as it is.
+    // If the value is not valid shell syntax, use it verbatim.
     let parsed = flags.push(&format!("{name}={value}")).ok();
     let value = match parsed.and_then(|()| flags.value(name)) {
         Some(parsed) => parsed.to_owned(),
@@ -27,7 +27,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_value_is_taken_apart_exactly() {
+    fn extracts_the_value_of_the_named_flag_only() {
         let user = |item: &str| value(item, "--admin-username");
         for item in [
             "--admin-username=bob",

@@ -1,18 +1,18 @@
-//! Launchpad 1.1: what is called MCR is called engine.
+//! Migrates from Launchpad 1.1, in which MCR was called `engine`.
 
-use super::draft::{Draft, form};
+use super::draft::{Draft, syntactic};
 
-/// To `mke/v1.2`.
+/// Migrates to `mke/v1.2`.
 pub(super) fn step(draft: &mut Draft) {
-    // The candidates of 1.1.0 kept the old kind.
+    // The 1.1.0 release candidates still used the old kind.
     draft.kind_by_products(&["DockerEnterprise"]);
     let why = "Docker Engine is called MCR now";
     for host in draft.hosts() {
         let path = format!("{host}.engineConfig");
         draft.drop_null(&path);
-        draft.rename(&path, "mcrConfig", form(why));
+        draft.rename(&path, "mcrConfig", syntactic(why));
     }
     draft.drop_null("spec.engine");
-    draft.rename("spec.engine", "mcr", form(why));
+    draft.rename("spec.engine", "mcr", syntactic(why));
     draft.version("launchpad.mirantis.com/mke/v1.2");
 }

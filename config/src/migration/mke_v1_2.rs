@@ -1,8 +1,8 @@
-//! Launchpad 1.2, betas: the address stands beside the block of the connection.
+//! Migrates from the Launchpad 1.2 betas, in which `address` was outside the connection block.
 
-use super::draft::{Draft, form, meaning};
+use super::draft::{Draft, semantic, syntactic};
 
-/// To `mke/v1.3`.
+/// Migrates to `mke/v1.3`.
 pub(super) fn step(draft: &mut Draft) {
     for host in draft.hosts() {
         connection(draft, &host);
@@ -16,20 +16,28 @@ fn connection(draft: &mut Draft, host: &str) {
     for key in ["address", "localhost", "ssh", "winRM"] {
         draft.drop_null(&at(key));
     }
-    if draft.is_open(&localhost) {
+    if draft.is_unexpanded(&localhost) {
         let why = "whether this is the local machine is known only when the variable is put in";
         let hint = "write `localhost: {enabled: true}`, or a block with an address";
-        return draft.leave(&localhost, meaning(why, hint));
+        return draft.leave(&localhost, semantic(why, hint));
     }
     match draft.boolean(&localhost) {
         Some(true) => {
             let why = "the host is the local machine: nothing else of its connection was read";
             for key in ["address", "ssh", "winRM"] {
-                draft.drop(&at(key), form(why));
+                draft.drop(&at(key), syntactic(why));
             }
-            draft.wrap(&localhost, "enabled", "true", form("it is a block now"));
+            draft.wrap(
+                &localhost,
+                "enabled",
+                "true",
+                syntactic("it is a block now"),
+            );
         }
-        Some(false) => draft.drop(&localhost, form("it says that this is no local machine")),
+        Some(false) => draft.drop(
+            &localhost,
+            syntactic("it says that this is no local machine"),
+        ),
         None => {}
     }
     let to = if draft.given(&at("winRM")).is_some() {
@@ -38,5 +46,5 @@ fn connection(draft: &mut Draft, host: &str) {
         at("ssh.address")
     };
     let why = "the address belongs to the block of the connection";
-    draft.shift(&address, &to, true, form(why));
+    draft.move_value(&address, &to, true, syntactic(why));
 }

@@ -1,12 +1,12 @@
-//! Launchpad 1.2: versions had defaults.
+//! Migrates from Launchpad 1.2, in which the MKE and MSR versions had defaults.
 
-use super::draft::{Draft, meaning};
+use super::draft::{Draft, semantic};
 
-/// The versions of the release that first read `mke/v1.3`.
+/// The default versions in the first release that supported `mke/v1.3`.
 const MKE: &str = "3.4.0";
 const MSR: &str = "2.9.0";
 
-/// To `mke/v1.4`.
+/// Migrates to `mke/v1.4`.
 pub(super) fn step(draft: &mut Draft) {
     draft.drop_null("spec.mke");
     draft.drop_null("spec.msr");
@@ -28,11 +28,11 @@ fn default(draft: &mut Draft, block: &str, version: &'static str, product: &str)
     {
         return;
     }
-    if draft.filled(&path).is_some() {
+    if draft.non_empty_text(&path).is_some() {
         return;
     }
     let why = format!("no version of {product} is set: it was {version} in Launchpad 1.2");
     let hint = format!("set `{path}` to the version that you want");
-    let span = draft.written_at(&path);
-    draft.set(&path, version, span, meaning(why, hint));
+    let span = draft.value_span(&path);
+    draft.set(&path, version, span, semantic(why, hint));
 }

@@ -1,13 +1,14 @@
-//! Launchpad 1.5.8 to 1.5.15: a script installed the engine, in a version of its own.
+//! Migrates from Launchpad 1.5.8 to 1.5.15, in which a script installed the engine version given in
+//! `spec.mcr.version`.
 
-use super::draft::{Draft, form, meaning};
+use super::draft::{Draft, semantic, syntactic};
 use crate::node::Kind;
 use crate::substitute::only_expression;
 
 const VERSION: &str = "spec.mcr.version";
 const CHANNEL: &str = "spec.mcr.channel";
 
-/// To `mke/v1.6`.
+/// Migrates to `mke/v1.6`.
 pub(super) fn step(draft: &mut Draft) {
     for host in draft.hosts() {
         connection(draft, &host);
@@ -24,7 +25,7 @@ pub(super) fn step(draft: &mut Draft) {
     draft.version(super::CURRENT);
 }
 
-/// Of several connections of a host one was used.
+/// If a host has several connection blocks, keeps only the block that the old release used.
 fn connection(draft: &mut Draft, host: &str) {
     let at = |key: &str| format!("{host}.{key}");
     let is_off = draft.boolean(&at("localhost.enabled")) == Some(false);
@@ -36,7 +37,7 @@ fn connection(draft: &mut Draft, host: &str) {
         given.retain(|key| *key != "localhost");
         draft.drop(
             &at("localhost"),
-            form("it says that this is no local machine"),
+            syntactic("it says that this is no local machine"),
         );
     }
     let Some((first, others)) = given.split_first() else {
@@ -44,11 +45,11 @@ fn connection(draft: &mut Draft, host: &str) {
     };
     for other in others {
         let why = format!("the host has a block `{first}`, too, and that one is used");
-        draft.drop(&at(other), meaning(why, format!("remove `{other}`")));
+        draft.drop(&at(other), semantic(why, format!("remove `{other}`")));
     }
 }
 
-/// The scripts that installed the engine.
+/// Removes the URLs of the engine install scripts.
 fn script(draft: &mut Draft) {
     for key in ["installURL", "installURLLinux"] {
         let path = format!("spec.mcr.{key}");
@@ -56,11 +57,11 @@ fn script(draft: &mut Draft) {
         let why = "no script is run any more: the packages of the engine come from \
                    `spec.mcr.repoURL` (https://repos.mirantis.com by default)";
         let hint = "in an air-gapped network set `spec.mcr.repoURL` to your mirror";
-        draft.drop(&path, meaning(why, hint));
+        draft.drop(&path, semantic(why, hint));
     }
 }
 
-/// A version and a channel become a channel.
+/// Merges `version` into `channel`.
 fn channel(draft: &mut Draft) {
     let is_scalar = |path: &str| {
         draft
@@ -79,14 +80,14 @@ fn channel(draft: &mut Draft) {
                  channel is `stable` now, and an engine that is installed stays as it is"
             );
             draft.keeps_engine = true;
-            let span = draft.written_at("spec.mcr");
-            draft.drop(VERSION, form("it is empty"));
-            let reason = meaning(why, "set `spec.mcr.channel`, as in `stable-25.0`");
+            let span = draft.value_span("spec.mcr");
+            draft.drop(VERSION, syntactic("it is empty"));
+            let reason = semantic(why, "set `spec.mcr.channel`, as in `stable-25.0`");
             draft.set(CHANNEL, "stable", span, reason);
         }
         (None, Some(channel)) => {
-            draft.drop(VERSION, form("it is empty"));
-            if !channel.contains('-') && !draft.is_open(CHANNEL) {
+            draft.drop(VERSION, syntactic("it is empty"));
+            if !channel.contains('-') && !draft.is_unexpanded(CHANNEL) {
                 draft.keeps_engine = true;
                 let engine = draft.form.engine;
                 let why = format!(
@@ -94,7 +95,7 @@ fn channel(draft: &mut Draft) {
                      form; an engine that is installed stays as it is"
                 );
                 let hint = format!("set `spec.mcr.channel`, as in `{channel}-25.0`");
-                draft.note(CHANNEL, meaning(why, hint));
+                draft.note(CHANNEL, semantic(why, hint));
             }
         }
         (Some(version), channel) => {
@@ -104,19 +105,23 @@ fn channel(draft: &mut Draft) {
                            decides how";
                 let hint = "write the channel with its version, as in `stable-25.0.9`, and remove \
                             `version`";
-                return draft.leave(VERSION, meaning(why, hint));
+                return draft.leave(VERSION, semantic(why, hint));
             };
             let shown = merged.clone();
             let why = format!("the version of MCR is part of the channel now: `{shown}`");
-            let reason = meaning(why, "packages of this version have to be in the repository");
-            let span = draft.written_at(VERSION);
+            let reason = semantic(why, "packages of this version have to be in the repository");
+            let span = draft.value_span(VERSION);
             if channel.is_some() {
-                draft.drop(VERSION, form("it is part of the channel now"));
-                let span = draft.written_at(CHANNEL);
+                draft.drop(VERSION, syntactic("it is part of the channel now"));
+                let span = draft.value_span(CHANNEL);
                 draft.set(CHANNEL, merged, span, reason);
             } else {
-                draft.drop(CHANNEL, form("it is empty"));
-                draft.rename(VERSION, "channel", form("it is part of the channel now"));
+                draft.drop(CHANNEL, syntactic("it is empty"));
+                draft.rename(
+                    VERSION,
+                    "channel",
+                    syntactic("it is part of the channel now"),
+                );
                 draft.set(CHANNEL, merged, span, reason);
             }
         }
@@ -124,15 +129,15 @@ fn channel(draft: &mut Draft) {
 }
 
 fn text(draft: &Draft, path: &str) -> Option<String> {
-    draft.filled(path).map(ToOwned::to_owned)
+    draft.non_empty_text(path).map(ToOwned::to_owned)
 }
 
-/// Returns the channel with the version in it; nothing where variables decide how.
+/// Returns the channel with the version embedded, or `None` if the format depends on variables.
 fn merged(draft: &Draft, version: &str, channel: &str) -> Option<String> {
-    if draft.is_open(VERSION) && only_expression(version) == Some(Some("")) {
+    if draft.is_unexpanded(VERSION) && only_expression(version) == Some(Some("")) {
         return None;
     }
-    if draft.is_open(CHANNEL) {
+    if draft.is_unexpanded(CHANNEL) {
         let default = only_expression(channel)?;
         let is_name = default.is_none_or(|text| !text.contains(['-', '/', '$']));
         return is_name.then(|| format!("{channel}-{}", full(version)));
@@ -145,7 +150,7 @@ fn merged(draft: &Draft, version: &str, channel: &str) -> Option<String> {
     Some(format!("{name}-{}{suffix}", full(version)))
 }
 
-/// A channel has at least a major and a minor version.
+/// Appends `.0` to a bare major version, because channel names need at least `major.minor`.
 fn full(version: &str) -> String {
     let is_major = !version.is_empty() && version.bytes().all(|byte| byte.is_ascii_digit());
     if is_major {

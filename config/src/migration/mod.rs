@@ -1,12 +1,11 @@
-//! From the form of any release to the current one.
+//! Migrates documents from any released API version to the current one.
 //!
-//! [`FORMS`] lists the forms that a document may have. Each has a file with the step to the next
-//! one. A step changes the tree through a [`Draft`], which keeps what was done as typed edits with
-//! their places; a value that was not touched keeps its place in the text, so that an error found
-//! after nine steps still points at the line that the user wrote, and so that [`rewrite`] can print
-//! the new form with everything that did not have to change.
+//! [`FORMS`] lists the old API versions. Each has a module with the step to the next version. A
+//! step modifies the tree through a [`Draft`], which records each change as a typed edit with its
+//! source span. Unchanged values keep their spans. An error found after nine steps therefore still
+//! points at the line that the user wrote, and [`rewrite`] can preserve all unchanged text.
 //!
-//! What changes the meaning of a document is told as a warning when it is loaded.
+//! Changes that affect the meaning of a document are reported as warnings when it is loaded.
 
 mod bare;
 mod document;
@@ -32,26 +31,26 @@ use draft::{Draft, Outcome};
 pub use notes::Note;
 pub(crate) use notes::{Paths, warnings};
 
-/// The form that is read.
+/// The current `apiVersion`.
 pub(crate) const CURRENT: &str = "launchpad.mirantis.com/mke/v1.6";
 
-/// A form that documents had.
+/// An old API version of the document format.
 pub(crate) struct Form {
-    /// Its `apiVersion`; the form of 0.5.0 has none.
+    /// The `apiVersion`. Empty for Launchpad 0.5.0, which had none.
     pub(crate) name: &'static str,
-    /// Which releases had it as their newest.
+    /// The releases in which this was the current API version.
     pub(crate) releases: &'static str,
-    /// Whether keys that nobody knows were ignored (before 1.1.0-rc2).
+    /// Whether unknown keys were ignored (before 1.1.0-rc2).
     pub(crate) ignores_unknown: bool,
-    /// Whether variables of the environment were put in (since 1.1).
+    /// Whether environment variables were expanded (since 1.1).
     pub(crate) has_variables: bool,
-    /// The engine that was installed where the document named none.
+    /// The default engine version.
     engine: &'static str,
-    /// The step to the next form.
+    /// Migrates a document to the next API version.
     step: fn(&mut Draft),
 }
 
-/// All forms before the current one, each with the step to the next.
+/// All old API versions, oldest first.
 pub(crate) const FORMS: &[Form] = &[
     Form {
         name: "",
@@ -143,16 +142,16 @@ pub(crate) const FORMS: &[Form] = &[
     },
 ];
 
-/// Why a document is brought into the current form.
+/// The purpose of a migration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Purpose {
-    /// To be used: variables have been put in already, and a `$` that was no variable is a text.
+    /// Loading the document. Variables are already expanded, and any remaining `$` is literal.
     Load,
-    /// To be printed: expressions stand as they were written, and have to mean the same afterwards.
+    /// Printing the document. Variable expressions are unexpanded and must keep their meaning.
     Rewrite,
 }
 
-/// Returns the form with a name; nothing for the current one, and for unknown ones.
+/// Looks up an old API version. Returns `None` for the current version and for unknown versions.
 pub(crate) fn form(api_version: &str) -> Option<&'static Form> {
     let is_it = |form: &&Form| form.name == api_version;
     FORMS
@@ -161,14 +160,14 @@ pub(crate) fn form(api_version: &str) -> Option<&'static Form> {
         .find(is_it)
 }
 
-/// Returns the form of 0.5.0 where a document without `apiVersion` has it.
+/// Returns the 0.5.0 format if a document without `apiVersion` matches it.
 pub(crate) fn bare_form(root: &Node) -> Option<&'static Form> {
     let has = |key: &str| root.field(key).is_some();
     let is_bare = has("hosts") && !has("apiVersion") && !has("spec") && !has("kind");
     FORMS.first().filter(|_| is_bare)
 }
 
-/// Brings a tree into the current form, and returns what was done.
+/// Migrates a tree to the current API version and returns the changes.
 pub(crate) fn migrate(root: &mut Node, form: &'static Form, purpose: Purpose) -> Outcome {
     let first = FORMS.iter().position(|one| std::ptr::eq(one, form));
     let mut draft = Draft::new(std::mem::replace(root, Node::nothing()), form, purpose);

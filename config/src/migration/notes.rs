@@ -1,47 +1,47 @@
-//! What was done to a document, as it is told: with the keys and the lines that the user wrote.
+//! Reports migration changes in terms of the keys and lines of the original document.
 
 use std::collections::{HashMap, HashSet};
 
 use serde::Serialize;
 
-use super::edit::{Change, Edit, Weight};
+use super::edit::{Change, Edit, Impact};
 use super::{CURRENT, Form};
 use crate::code::Code;
 use crate::node::{Kind, Node, item_path, key_path};
 use crate::problem::Problem;
 use crate::source::{Span, Text};
 
-/// Something that a migration did, or left to be done.
+/// A change that a migration made, or left for the user to make.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Note {
-    /// The line of the old document.
+    /// The line number in the original document.
     pub line: usize,
-    /// The path of the value there, as far as there is one.
+    /// The path in the original document, if any.
     pub old: Option<String>,
-    /// Its path in the new document, if it has one.
+    /// The path in the migrated document, if any.
     pub new: Option<String>,
-    /// Why.
+    /// The reason for the change.
     pub why: String,
-    /// What to do about it.
+    /// The recommended action.
     pub hint: Option<String>,
-    /// Whether the document means something else now, or something is left to be done.
+    /// Whether the change affects the meaning of the document or requires user action.
     pub changes_meaning: bool,
-    /// Further lines where the same was done.
+    /// Other lines with the same change.
     pub also: Vec<usize>,
 }
 
-/// Where everything stood in the document of the user: the path of each place.
+/// Maps source spans to paths in a document.
 pub(crate) struct Paths(HashMap<Span, String>);
 
 impl Paths {
-    /// Returns the paths of a tree.
+    /// Indexes a tree.
     pub(crate) fn of(root: &Node) -> Self {
         let mut paths = HashMap::new();
         collect(root, "", &mut paths);
         Self(paths)
     }
 
-    /// Returns what the user calls what stands at a place.
+    /// Returns the path of the key or value at `span`.
     pub(crate) fn at(&self, span: Span) -> Option<&str> {
         self.0.get(&span).map(String::as_str)
     }
@@ -72,7 +72,7 @@ fn collect(node: &Node, path: &str, found: &mut HashMap<Span, String>) {
     }
 }
 
-/// Returns what a user has to know of the migration of a document that is loaded.
+/// Returns the warnings to show when a document with an old API version is loaded.
 pub(crate) fn warnings(
     changes: &[Change],
     form: &Form,
@@ -94,7 +94,7 @@ pub(crate) fn warnings(
     let hint = format!("`{look}` shows what that changes, `{migrate}` {does}");
     let mut found = vec![Problem::warning(Code::OlderForm, version, message).hint(hint)];
     for (change, others) in grouped(changes) {
-        if change.weight == Weight::Form {
+        if change.impact == Impact::Syntactic {
             continue;
         }
         let mut message = change.why.clone().into_owned();
@@ -110,18 +110,18 @@ pub(crate) fn warnings(
     found
 }
 
-/// Returns all that was done, in the order of the document.
+/// Returns notes for all changes, in document order.
 pub(crate) fn notes(changes: &[Change], paths: &Paths, migrated: &Node, text: &Text) -> Vec<Note> {
     let new = Paths::of(migrated);
     let line = |span: Span| text.line_at(span.start) + 1;
-    // A value that goes from one place and is set at another is told once.
+    // A value that is removed at one path and set at another is reported once.
     let is_set = |change: &&Change| matches!(change.edit, Edit::Set { .. });
     let set: HashSet<Span> = changes.iter().filter(is_set).map(|it| it.span).collect();
-    let goes = |change: &&Change| matches!(change.edit, Edit::Drop { .. });
-    let told = changes
+    let is_drop = |change: &&Change| matches!(change.edit, Edit::Drop { .. });
+    let reported = changes
         .iter()
-        .filter(|change| !(goes(change) && set.contains(&change.span)));
-    let mut found: Vec<Note> = grouped(told)
+        .filter(|change| !(is_drop(change) && set.contains(&change.span)));
+    let mut found: Vec<Note> = grouped(reported)
         .into_iter()
         .map(|(change, others)| Note {
             line: line(change.span),
@@ -132,7 +132,7 @@ pub(crate) fn notes(changes: &[Change], paths: &Paths, migrated: &Node, text: &T
                 .map(ToOwned::to_owned),
             why: change.why.clone().into_owned(),
             hint: change.hint.clone().map(Into::into),
-            changes_meaning: change.weight == Weight::Meaning,
+            changes_meaning: change.impact == Impact::Semantic,
             also: others.into_iter().map(|other| line(other.span)).collect(),
         })
         .collect();
@@ -141,7 +141,7 @@ pub(crate) fn notes(changes: &[Change], paths: &Paths, migrated: &Node, text: &T
     found
 }
 
-/// Returns the path that a value was set at, where the old text has nothing that it came from.
+/// Returns the target path of a `Set` edit, for values that have no source in the original text.
 fn target(edit: &Edit) -> Option<&str> {
     match edit {
         Edit::Set { path, .. } => Some(path),
@@ -155,7 +155,7 @@ fn target(edit: &Edit) -> Option<&str> {
     }
 }
 
-/// Puts together what was done for the same reason; a place counts once.
+/// Groups changes by key and reason, without repeating a span.
 fn grouped<'c>(
     changes: impl IntoIterator<Item = &'c Change>,
 ) -> Vec<(&'c Change, Vec<&'c Change>)> {
@@ -180,7 +180,7 @@ fn grouped<'c>(
     found
 }
 
-/// Returns what is done, and the key that it is done to.
+/// Returns the last path segment of the value that an edit affects.
 fn kind(edit: &Edit) -> &str {
     match edit {
         Edit::Rename { path, .. }

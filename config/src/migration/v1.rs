@@ -1,10 +1,11 @@
-//! Launchpad 1.0 and the candidates of 1.1: MKE is called UCP, MSR is called DTR. 1.0 puts no variables in.
+//! Migrates from Launchpad 1.0 and the 1.1 release candidates, in which MKE was called UCP and MSR
+//! was called DTR. Launchpad 1.0 did not expand variables.
 
-use super::draft::{Draft, form, meaning};
+use super::draft::{Draft, semantic, syntactic};
 use super::{Purpose, flag};
 use crate::node::{Kind, item_path};
 
-/// To `v1.1`.
+/// Migrates to `v1.1`.
 pub(super) fn step(draft: &mut Draft) {
     if draft.purpose == Purpose::Rewrite {
         escape(draft);
@@ -13,17 +14,17 @@ pub(super) fn step(draft: &mut Draft) {
     draft.version("launchpad.mirantis.com/v1.1");
 }
 
-/// To `mke/v1.1`.
+/// Migrates to `mke/v1.1`.
 pub(super) fn rename_products(draft: &mut Draft) {
     for host in draft.hosts() {
         let role = format!("{host}.role");
         if draft.text(&role) == Some("dtr") {
-            let span = draft.written_at(&role);
+            let span = draft.value_span(&role);
             draft.set(
                 &role,
                 "msr",
                 span,
-                form("Docker Trusted Registry is called MSR now"),
+                syntactic("Docker Trusted Registry is called MSR now"),
             );
         }
         draft.drop_null(&format!("{host}.environment"));
@@ -34,54 +35,57 @@ pub(super) fn rename_products(draft: &mut Draft) {
     draft.rename(
         "spec.ucp",
         "mke",
-        form("Universal Control Plane is called MKE now"),
+        syntactic("Universal Control Plane is called MKE now"),
     );
     registry(draft);
-    // `UCP` is that of the releases before 0.13.
+    // Releases before 0.13 used the kind `UCP`.
     draft.kind_by_products(&["DockerEnterprise", "UCP"]);
     draft.version("launchpad.mirantis.com/mke/v1.1");
 }
 
-/// Up to 1.0 the interface of the cluster was `eth0` where none was named.
+/// Notes that `privateInterface` no longer defaults to `eth0`, as it did up to 1.0.
 fn interface(draft: &mut Draft) {
     let missing = |host: &String| draft.given(&format!("{host}.privateInterface")).is_none();
     let Some(host) = draft.hosts().into_iter().find(missing) else {
         return;
     };
     let why = "`privateInterface` was `eth0` where it was not set; it is found on the host now";
-    draft.note(&host, form(why));
+    draft.note(&host, syntactic(why));
 }
 
-/// A `$` was a text: from the next form on it begins a variable.
+/// Escapes each literal `$`, which starts a variable in later API versions.
 fn escape(draft: &mut Draft) {
     for path in draft.texts("") {
         if draft.text(&path).is_some_and(|text| text.contains('$')) {
-            draft.escape(&path, form("a `$` begins a variable now; `$$` is the text"));
+            draft.escape(
+                &path,
+                syntactic("a `$` begins a variable now; `$$` is the text"),
+            );
         }
     }
 }
 
-/// The user and the password of the administrator were flags.
+/// Moves the admin user name and password from flags to keys.
 fn credentials(draft: &mut Draft) {
     for (name, key) in [
         ("--admin-username", "spec.ucp.adminUsername"),
         ("--admin-password", "spec.ucp.adminPassword"),
     ] {
         let found = flags(draft, "spec.ucp.installFlags", name);
-        // The last one counts.
+        // The last occurrence wins.
         let Some((last, value)) = found.last().cloned() else {
             continue;
         };
-        let span = draft.written_at(&last);
+        let span = draft.value_span(&last);
         for (path, _) in found.iter().rev() {
-            draft.drop(path, form("it is a key of its own now"));
+            draft.drop(path, syntactic("it is a key of its own now"));
         }
-        draft.set(key, value, span, form("it was a flag"));
+        draft.set(key, value, span, syntactic("it was a flag"));
     }
     drop_if_empty(draft, "spec.ucp.installFlags");
 }
 
-/// The registry has another name, and its administrator is that of MKE.
+/// Renames `dtr` to `msr` and replaces its credential flags with the MKE admin credentials.
 fn registry(draft: &mut Draft) {
     if !draft.is_mapping("spec.dtr") {
         return;
@@ -94,21 +98,21 @@ fn registry(draft: &mut Draft) {
             .into_iter()
             .rev()
         {
-            let span = draft.written_at(&path);
-            match draft.filled(key) {
+            let span = draft.value_span(&path);
+            match draft.non_empty_text(key) {
                 Some(same) if same == value => {
-                    draft.drop(&path, form("it is the administrator of MKE"));
+                    draft.drop(&path, syntactic("it is the administrator of MKE"));
                 }
                 Some(_) => {
                     let why = format!("`{name}` is not the administrator of MKE");
                     draft.leave(
                         &path,
-                        meaning(why, "the flag is kept; check that it is meant"),
+                        semantic(why, "the flag is kept; check that it is meant"),
                     );
                 }
                 None => {
-                    draft.drop(&path, form("the administrator of MKE is used"));
-                    draft.set(key, value, span, form("it was a flag of the registry"));
+                    draft.drop(&path, syntactic("the administrator of MKE is used"));
+                    draft.set(key, value, span, syntactic("it was a flag of the registry"));
                 }
             }
         }
@@ -118,16 +122,16 @@ fn registry(draft: &mut Draft) {
     draft.rename(
         "spec.dtr.replicaConfig",
         "replicaIDs",
-        form("it has another name now"),
+        syntactic("it has another name now"),
     );
     draft.rename(
         "spec.dtr",
         "msr",
-        form("Docker Trusted Registry is called MSR now"),
+        syntactic("Docker Trusted Registry is called MSR now"),
     );
 }
 
-/// Returns the paths of all items that are a flag, with their values.
+/// Returns the path and value of each item in `list` that sets the flag `name`.
 fn flags(draft: &Draft, list: &str, name: &str) -> Vec<(String, String)> {
     let count = match draft.value(list).map(|list| &list.kind) {
         Some(Kind::List(items)) => items.len(),
@@ -144,6 +148,6 @@ fn flags(draft: &Draft, list: &str, name: &str) -> Vec<(String, String)> {
 fn drop_if_empty(draft: &mut Draft, list: &str) {
     let is_empty = matches!(draft.value(list).map(|list| &list.kind), Some(Kind::List(items)) if items.is_empty());
     if is_empty {
-        draft.drop(list, form("nothing is left of it"));
+        draft.drop(list, syntactic("nothing is left of it"));
     }
 }

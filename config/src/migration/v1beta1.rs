@@ -1,8 +1,8 @@
-//! Launchpad 0.6 to 0.11: how a host is reached stands among the keys of the host.
+//! Migrates from Launchpad 0.6 to 0.11, in which SSH settings were set directly on the host.
 
-use super::draft::{Draft, form, meaning};
+use super::draft::{Draft, semantic, syntactic};
 
-/// To `v1beta2`.
+/// Migrates to `v1beta2`.
 pub(super) fn step(draft: &mut Draft) {
     for host in draft.hosts() {
         let at = |key: &str| format!("{host}.{key}");
@@ -14,13 +14,13 @@ pub(super) fn step(draft: &mut Draft) {
             ("sshKeyPath", "ssh.keyPath"),
         ] {
             draft.drop_null(&at(from));
-            draft.shift(&at(from), &at(to), false, form(why));
+            draft.move_value(&at(from), &at(to), false, syntactic(why));
         }
         let why = "`extraArgs` never had an effect";
-        draft.drop(&at("extraArgs"), meaning(why, "remove it"));
+        draft.drop(&at("extraArgs"), semantic(why, "remove it"));
     }
-    // Both spellings were read: the one of the code, and the one of the documentation.
+    // The old code and its documentation spelled this key differently, and both were accepted.
     let why = "the key is spelt like others";
-    draft.rename("spec.engine.repoUrl", "repoURL", form(why));
+    draft.rename("spec.engine.repoUrl", "repoURL", syntactic(why));
     draft.version("launchpad.mirantis.com/v1beta2");
 }

@@ -1,4 +1,4 @@
-//! Writing what indentation holds together: entries and items with the comments around them.
+//! Writes YAML block collections, preserving the comments around entries and items.
 
 use std::collections::HashMap;
 
@@ -7,19 +7,19 @@ use super::pieces::{Pair, Piece, Shape, Tag};
 use super::same;
 use crate::node::{Entry, Kind, Node};
 
-/// From where to where something stands.
+/// Start and end byte offsets.
 type Extent = (usize, usize);
 
-/// Part of a block: what stands there, with the comments above it.
+/// An entry or item of a block collection, with its leading comments.
 pub(super) struct Chunk {
-    /// Which part of the old block it was.
+    /// The index in the original collection, if the chunk came from there.
     own: Option<usize>,
     pub(super) lead: String,
     pub(super) main: String,
 }
 
 impl Chunk {
-    /// What was no part of the old block.
+    /// Creates a chunk that was not part of the original collection.
     pub(super) fn new(lead: String, main: String) -> Self {
         let own = None;
         Self { own, lead, main }
@@ -59,7 +59,7 @@ impl Emitter<'_> {
                 .is_none_or(|keys| !keys.contains(&entry.key.as_str()))
             {
                 let is_copy = place.is_copy || has_merges;
-                chunks.push(self.guest(entry, Place { is_copy, ..place })?);
+                chunks.push(self.moved_entry(entry, Place { is_copy, ..place })?);
             }
         }
         let merges = pairs.iter().enumerate().filter(|(_, pair)| pair.is_merge());
@@ -73,7 +73,8 @@ impl Emitter<'_> {
         Some(self.join(chunks, &extents, column))
     }
 
-    /// Returns the keys that the merges of a mapping bring, if they bring what is wanted.
+    /// Returns the keys whose values still come from merge keys. Returns `None` if the mapping has
+    /// no merge keys, or if they must be expanded.
     fn inherited<'e>(
         &self,
         pairs: &[Pair],
@@ -82,7 +83,7 @@ impl Emitter<'_> {
     ) -> Option<Vec<&'e str>> {
         let mut keys = Vec::new();
         let mut merges = pairs.iter().filter(|pair| pair.is_merge()).peekable();
-        if self.writes_out || merges.peek().is_none() {
+        if self.expands_aliases || merges.peek().is_none() {
             return None;
         }
         for pair in merges {
@@ -91,7 +92,7 @@ impl Emitter<'_> {
                 _ => std::slice::from_ref(&pair.value),
             };
             for source in sources {
-                for one in self.brought(source)? {
+                for one in self.alias_entries(source)? {
                     let entry = entries.iter().find(|entry| entry.key == one.key)?;
                     let is_new = !keys.contains(&entry.key.as_str());
                     if is_new && own(entry).is_none() && same(&entry.value, &one.value) {
@@ -103,8 +104,8 @@ impl Emitter<'_> {
         Some(keys)
     }
 
-    /// Returns what an alias brings into a mapping now.
-    fn brought(&self, source: &Piece) -> Option<&[Entry]> {
+    /// Returns the entries that an alias refers to after the migration.
+    fn alias_entries(&self, source: &Piece) -> Option<&[Entry]> {
         let Shape::Alias(id) = source.shape else {
             return None;
         };
@@ -156,7 +157,7 @@ impl Emitter<'_> {
         Some(self.join(chunks, &extents, column))
     }
 
-    /// Returns where the dash of an item stands.
+    /// Returns the offset of the dash of a list item.
     fn dash(&self, from: usize, to: usize) -> Option<usize> {
         let mut at = from;
         for line in self.slice(from, to.max(from + 1)).split_inclusive('\n') {
@@ -176,14 +177,14 @@ impl Emitter<'_> {
         Chunk { own, lead, main }
     }
 
-    /// Puts chunks together, with what stood between them.
+    /// Joins chunks, preserving the original text between them.
     fn join(&self, mut chunks: Vec<Chunk>, extents: &[Extent], column: usize) -> String {
         let numbers = chunks.iter().enumerate();
         let kept: HashMap<usize, usize> = numbers
             .filter_map(|(at, chunk)| Some((chunk.own?, at)))
             .collect();
         let mut gaps = vec![self.eol; chunks.len()];
-        // What stood behind something that is gone, or before it, stays.
+        // Keep the comments and blank lines around removed entries.
         let mut left = String::new();
         for number in 0..extents.len() {
             let gap = self.gap(extents, number);
@@ -198,7 +199,7 @@ impl Emitter<'_> {
                 continue;
             }
             let (before, start) = neighbours(extents, number);
-            // The comments of what moved go with it.
+            // The comments of a moved entry move with that entry.
             if !self.keys.contains(&start) {
                 left += self.lead(before, start);
             }
@@ -206,7 +207,7 @@ impl Emitter<'_> {
         }
         let mut out = String::new();
         for (number, (chunk, gap)) in chunks.iter().zip(gaps).enumerate() {
-            // The first one stands at its column already.
+            // The first chunk is already indented.
             let lead = match number {
                 0 => chunk.lead.trim_start(),
                 _ => chunk.lead.as_str(),
@@ -226,7 +227,7 @@ impl Emitter<'_> {
         out
     }
 
-    /// Returns the comments that are added above a key.
+    /// Returns the generated comments to insert above a key.
     pub(super) fn comment_lines(&self, key: usize, column: usize) -> String {
         let lines = self.comments.get(&key).into_iter().flatten();
         lines
@@ -234,7 +235,8 @@ impl Emitter<'_> {
             .collect()
     }
 
-    /// Returns where the comments begin that stand right above something, behind what ends before it.
+    /// Returns the start of the comment lines directly above `start`. `before` is the end of the
+    /// previous entry, and limits the search.
     fn lead_start(&self, before: Option<usize>, start: usize) -> usize {
         let Some(end) = before else {
             return start;
@@ -250,13 +252,13 @@ impl Emitter<'_> {
         at
     }
 
-    /// Returns the lines of these comments.
+    /// Returns the comment lines directly above `start`.
     pub(super) fn lead(&self, before: Option<usize>, start: usize) -> &str {
-        // Nothing where the two are in the wrong order: on the line of what is before.
+        // The range is reversed, and the slice empty, if the previous entry ends on the same line.
         self.slice(self.lead_start(before, start), self.line_start(start))
     }
 
-    /// Returns what stands between something and the comments above the next.
+    /// Returns the text between an entry and the leading comments of the next entry.
     fn gap(&self, extents: &[Extent], number: usize) -> &str {
         let next = extents.get(number + 1);
         let (Some(&(_, end)), Some(&(next, _))) = (extents.get(number), next) else {
@@ -267,7 +269,7 @@ impl Emitter<'_> {
     }
 }
 
-/// Returns where something starts, and where what stands before it ends.
+/// Returns the end of the previous entry and the start of entry `number`.
 fn neighbours(extents: &[Extent], number: usize) -> (Option<usize>, usize) {
     let before = number.checked_sub(1).and_then(|before| extents.get(before));
     let start = extents.get(number).map_or(0, |(start, _)| *start);

@@ -1,45 +1,45 @@
-//! Writing: value by value, each from its old text if it has one.
+//! Writes the migrated tree value by value, reusing the original text if possible.
 
 use std::collections::{HashMap, HashSet};
 
 use super::block::Chunk;
 use super::flow::is_json;
-use super::pieces::{Home, Index, Pair, Piece, Shape, Tag};
+use super::pieces::{Index, Location, Pair, Piece, Shape, Tag};
 use super::plain::Comments;
 use super::{plain, same};
 use crate::node::{Entry, Kind, Node};
 
-/// What is written from what.
-pub(super) struct Setting<'a> {
+/// The inputs of an [`Emitter`].
+pub(super) struct Input<'a> {
     pub(super) text: &'a str,
     pub(super) old: &'a Node,
     pub(super) new: &'a Node,
     pub(super) comments: &'a Comments,
-    /// Whether aliases and merges are written out.
-    pub(super) writes_out: bool,
+    /// Whether to expand aliases and merge keys.
+    pub(super) expands_aliases: bool,
 }
 
 pub(super) struct Emitter<'a> {
     pub(super) text: &'a str,
     pub(super) eol: &'static str,
     pub(super) comments: &'a Comments,
-    pub(super) writes_out: bool,
+    pub(super) expands_aliases: bool,
     pub(super) index: Index<'a>,
-    /// Values of the old and of the new tree by where they stand.
+    /// The nodes of the old and the new tree, indexed by source offset.
     old: HashMap<(usize, Tag), &'a Node>,
     pub(super) new: HashMap<(usize, Tag), &'a Node>,
-    /// Where the keys of the new tree were written.
+    /// The source offsets of the keys in the new tree.
     pub(super) keys: HashSet<usize>,
 }
 
-/// Where something is written.
+/// The context in which a value is written.
 #[derive(Clone, Copy)]
 pub(super) struct Place {
     /// The column of the key or dash.
     pub(super) column: usize,
-    /// Whether it is a copy of what stands elsewhere, too: its anchors are left out.
+    /// Whether the value is a copy of text elsewhere in the document. Copies omit anchors.
     pub(super) is_copy: bool,
-    /// Whether keys and texts are quoted.
+    /// Whether to quote keys and strings as in JSON.
     pub(super) is_json: bool,
 }
 
@@ -51,9 +51,9 @@ pub(super) fn tag_of(node: &Node) -> Tag {
     }
 }
 
-/// Notes all values that stand for themselves.
+/// Indexes all nodes that do not come from an alias by their source offset.
 fn places<'n>(node: &'n Node, found: &mut HashMap<(usize, Tag), &'n Node>) {
-    // What an alias brings stands elsewhere.
+    // An aliased value is indexed at its anchor.
     if node.origin.is_some() {
         return;
     }
@@ -69,7 +69,7 @@ fn places<'n>(node: &'n Node, found: &mut HashMap<(usize, Tag), &'n Node>) {
     }
 }
 
-/// Notes where all keys were written.
+/// Collects the source offsets of all keys.
 fn note_keys(node: &Node, found: &mut HashSet<usize>) {
     match &node.kind {
         Kind::Scalar(_) => {}
@@ -86,22 +86,22 @@ fn note_keys(node: &Node, found: &mut HashSet<usize>) {
 }
 
 impl<'a> Emitter<'a> {
-    pub(super) fn new(setting: &Setting<'a>, root: &'a Piece) -> Self {
+    pub(super) fn new(input: &Input<'a>, root: &'a Piece) -> Self {
         let (mut old, mut new) = (HashMap::new(), HashMap::new());
-        places(setting.old, &mut old);
-        places(setting.new, &mut new);
+        places(input.old, &mut old);
+        places(input.new, &mut new);
         let mut keys = HashSet::new();
-        note_keys(setting.new, &mut keys);
-        let eol = if setting.text.contains("\r\n") {
+        note_keys(input.new, &mut keys);
+        let eol = if input.text.contains("\r\n") {
             "\r\n"
         } else {
             "\n"
         };
         Self {
-            text: setting.text,
+            text: input.text,
             eol,
-            comments: setting.comments,
-            writes_out: setting.writes_out,
+            comments: input.comments,
+            expands_aliases: input.expands_aliases,
             index: Index::of(root),
             old,
             new,
@@ -109,7 +109,7 @@ impl<'a> Emitter<'a> {
         }
     }
 
-    /// Writes the whole text.
+    /// Writes the whole document.
     pub(super) fn document(&self, root: &Piece) -> Option<String> {
         let new = *self.new.get(&(root.span.start, Tag::Map))?;
         let end = if root.is_flow {
@@ -136,7 +136,7 @@ impl<'a> Emitter<'a> {
         self.slice(0, at).rfind('\n').map_or(0, |found| found + 1)
     }
 
-    /// Returns where the line ends, before its break.
+    /// Returns the end of the line that contains `at`, excluding the line break.
     pub(super) fn line_end(&self, at: usize) -> usize {
         let rest = self.slice(at, self.text.len());
         let line = rest.split('\n').next().unwrap_or_default();
@@ -147,11 +147,11 @@ impl<'a> Emitter<'a> {
         self.slice(self.line_start(at), at).chars().count()
     }
 
-    /// Whether the text of a value can be kept, with changes inside of it.
+    /// Returns whether the original text of a value can be reused, possibly with nested changes.
     pub(super) fn fits(&self, node: &Node, piece: &Piece) -> bool {
         match piece.shape {
             Shape::Alias(_) => {
-                if self.writes_out || node.span.start != piece.span.start {
+                if self.expands_aliases || node.span.start != piece.span.start {
                     return false;
                 }
                 let origin = node.origin.map(|origin| (origin.start, tag_of(node)));
@@ -166,8 +166,8 @@ impl<'a> Emitter<'a> {
         }
     }
 
-    /// Writes a value in the place of its old text: from its first character to its last, or to the
-    /// end of the line for what indentation holds together.
+    /// Returns the replacement for the original text of a value. The replaced text runs from the
+    /// first to the last character of the value, or to the end of the line for block collections.
     pub(super) fn core(&self, node: &Node, piece: &Piece, place: Place) -> Option<String> {
         let raw = self.slice(piece.span.start, piece.span.end);
         match (&piece.shape, &node.kind) {
@@ -204,7 +204,7 @@ impl<'a> Emitter<'a> {
             let inside = |start: &usize| (piece.span.start..piece.span.end).contains(start);
             self.comments.keys().any(inside)
         };
-        // What an alias stands for may have changed elsewhere.
+        // The target of an alias may have changed elsewhere in the document.
         old.is_some_and(|old| *old == node) && !piece.has_alias() && !is_commented()
     }
 
@@ -217,7 +217,7 @@ impl<'a> Emitter<'a> {
         self.slice(piece.begin, end).to_owned()
     }
 
-    /// Returns what stands between a colon or dash and a value.
+    /// Returns the text between a colon or dash and its value.
     pub(super) fn between(&self, from: usize, piece: &Piece, place: Place) -> String {
         let between = self.slice(from, piece.begin);
         if place.is_copy {
@@ -227,20 +227,20 @@ impl<'a> Emitter<'a> {
         }
     }
 
-    /// Returns what follows on the line of a value, which ends at `end`.
+    /// Returns the rest of the line after a value that ends at `end`.
     pub(super) fn tail(&self, end: usize, piece: &Piece) -> &str {
         if piece.is_block() {
             return "";
         }
         let tail = self.slice(end, self.line_end(end));
         if piece.span.start == piece.span.end {
-            // Behind the colon of a key without a value.
+            // Skip the colon of a key without a value.
             return tail.trim_start_matches(':');
         }
         tail
     }
 
-    /// Writes an entry that stands in the mapping where it stood.
+    /// Writes an entry that is still in its original mapping.
     pub(super) fn pair(&self, pair: &Pair, entry: &Entry, place: Place) -> Option<String> {
         let key = self.key(pair, entry, place);
         let tail = self.tail(pair.end(), &pair.value);
@@ -267,21 +267,21 @@ impl<'a> Emitter<'a> {
         }
     }
 
-    /// Returns where an entry stood, if it stood anywhere.
-    pub(super) fn home(&self, entry: &Entry) -> Option<Home<'a>> {
-        let home = self.index.pairs.get(&entry.key_span.start).copied();
-        home.filter(|_| entry.is_written())
+    /// Returns the original location of an entry, or `None` for a synthetic entry.
+    pub(super) fn location(&self, entry: &Entry) -> Option<Location<'a>> {
+        let location = self.index.pairs.get(&entry.key_span.start).copied();
+        location.filter(|_| entry.is_written())
     }
 
-    /// Writes an entry that stood elsewhere, or nowhere.
-    pub(super) fn guest(&self, entry: &Entry, place: Place) -> Option<Chunk> {
-        let Some(home) = self.home(entry) else {
+    /// Writes a moved or newly added entry.
+    pub(super) fn moved_entry(&self, entry: &Entry, place: Place) -> Option<Chunk> {
+        let Some(location) = self.location(entry) else {
             let key = plain::key(&entry.key, place.is_json);
             let main = format!("{key}:{}", self.fresh(&entry.value, place)?);
             return Some(Chunk::new(String::new(), main));
         };
-        let pair = home.pair;
-        if home.parent.is_flow {
+        let pair = location.pair;
+        if location.parent.is_flow {
             let key = self.key(pair, entry, place);
             let value = if self.fits(&entry.value, &pair.value) && !place.is_copy {
                 format!(" {}", self.core(&entry.value, &pair.value, place)?)
@@ -295,7 +295,7 @@ impl<'a> Emitter<'a> {
         let lead = if place.is_copy {
             String::new()
         } else {
-            let before = home.before.map(|before| self.line_end(before.end()));
+            let before = location.before.map(|before| self.line_end(before.end()));
             let start = pair.key.start;
             self.lead(before, start).to_owned() + &self.comment_lines(start, column)
         };
@@ -305,8 +305,8 @@ impl<'a> Emitter<'a> {
         ))
     }
 
-    /// Writes a value behind a colon that has no text there: a mapping by its entries, which may
-    /// have one elsewhere.
+    /// Writes a value that has no original text after its colon. Mappings are written entry by
+    /// entry, because moved entries have original text elsewhere.
     pub(super) fn fresh(&self, node: &Node, place: Place) -> Option<String> {
         match &node.kind {
             Kind::Map(entries) if !entries.is_empty() => {
@@ -317,7 +317,7 @@ impl<'a> Emitter<'a> {
                 };
                 let mut out = String::new();
                 for entry in entries {
-                    let chunk = self.guest(entry, inner)?;
+                    let chunk = self.moved_entry(entry, inner)?;
                     out += self.eol;
                     out += &chunk.lead;
                     out += &" ".repeat(inner.column);
@@ -338,7 +338,8 @@ impl<'a> Emitter<'a> {
     }
 }
 
-/// Returns another text in the quotes of an old one, where that is simple.
+/// Quotes `text` in the same style as `raw`. Returns `None` if `raw` is unquoted or if `text` might
+/// need escaping.
 fn replaced(raw: &str, text: &str) -> Option<String> {
     if text.contains(['\'', '\n', '\r', '\t', '\\', '"']) {
         return None;
@@ -350,7 +351,7 @@ fn replaced(raw: &str, text: &str) -> Option<String> {
     }
 }
 
-/// Moves all lines but the first, or all of them, to another column.
+/// Re-indents lines from column `from` to column `to`. Skips the first line unless `first_too`.
 fn shifted(text: &str, from: usize, to: usize, first_too: bool) -> String {
     let mut out = String::new();
     for (number, line) in text.split_inclusive('\n').enumerate() {
@@ -367,7 +368,7 @@ fn shifted(text: &str, from: usize, to: usize, first_too: bool) -> String {
     out
 }
 
-/// Takes an anchor out of what stands between a key and its value.
+/// Removes the anchor from the text between a key and its value.
 fn without_anchor(between: &str) -> String {
     let Some(at) = between.find('&') else {
         return between.to_owned();

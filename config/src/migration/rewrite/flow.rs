@@ -1,4 +1,4 @@
-//! Writing what stands between brackets.
+//! Writes YAML flow collections.
 
 use std::collections::HashMap;
 
@@ -7,7 +7,7 @@ use super::pieces::{Pair, Piece, Shape};
 use super::plain;
 use crate::node::{Entry, Kind, Node};
 
-/// A part with its number in the old text, if it stood there.
+/// A rendered entry or item, with its index in the original collection, if any.
 type Part = (Option<usize>, String);
 
 impl Emitter<'_> {
@@ -21,7 +21,7 @@ impl Emitter<'_> {
         let is_json = is_json(piece, self.text);
         let place = Place { is_json, ..place };
         if pairs.iter().any(Pair::is_merge) {
-            // Rare enough to be written out.
+            // Merge keys are rare in flow mappings, so always expand them.
             return Some(self.flow_value(entries, place));
         }
         let numbers = pairs.iter().enumerate();
@@ -77,7 +77,7 @@ impl Emitter<'_> {
         Some(self.flow_join(&parts, &extents, piece))
     }
 
-    /// Puts the parts between brackets together, with the white space of the old text.
+    /// Joins the parts of a flow collection, preserving the original whitespace.
     fn flow_join(&self, parts: &[Part], extents: &[(usize, usize)], piece: &Piece) -> String {
         let open = self.slice(piece.span.start, piece.span.start + 1);
         let close = self.slice(piece.span.end - 1, piece.span.end);
@@ -118,10 +118,10 @@ impl Emitter<'_> {
         out + close
     }
 
-    /// Writes the value of an entry on one line, as it was written if that is possible.
+    /// Writes the value of an entry on one line, reusing the original text if possible.
     fn flow_of(&self, entry: &Entry, place: Place) -> String {
-        let raw = self.home(entry).and_then(|home| {
-            let value = &home.pair.value;
+        let raw = self.location(entry).and_then(|location| {
+            let value = &location.pair.value;
             let is_scalar = matches!(value.shape, Shape::Scalar);
             let is_same = is_scalar && self.fits(&entry.value, value);
             let raw = is_same.then(|| self.core(&entry.value, value, place))??;
@@ -148,7 +148,7 @@ impl Emitter<'_> {
     }
 }
 
-/// Whether the keys of a mapping are quoted, as JSON wants it.
+/// Returns whether `piece` is a flow mapping with JSON-style quoted keys.
 pub(super) fn is_json(piece: &Piece, text: &str) -> bool {
     let Shape::Map(pairs) = &piece.shape else {
         return false;

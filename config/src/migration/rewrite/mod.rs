@@ -1,9 +1,8 @@
-//! The text of a migrated document: what did not have to change stands as it was written, with its
-//! comments, quotes, anchors and variables.
+//! Prints a migrated document. Unchanged parts keep their comments, quotes, anchors and variables.
 //!
-//! The new text is made from the old one and the migrated tree, whose parts know where they were
-//! written. It is read again and compared with the tree; where the two differ, aliases and merges
-//! are written out, and as the last resort the whole document.
+//! The output is built from the original text and the migrated tree, whose nodes carry their source
+//! spans. The output is then parsed and compared with the tree. If they differ, a second attempt
+//! expands aliases and merge keys. As a last resort, the whole document is regenerated.
 
 mod block;
 mod emit;
@@ -13,7 +12,7 @@ mod plain;
 
 use std::collections::HashMap;
 
-use emit::{Emitter, Setting};
+use emit::{Emitter, Input};
 use pieces::pieces;
 use plain::Comments;
 
@@ -24,29 +23,28 @@ use crate::parse::{Duplicates, parse};
 use crate::problem::Problem;
 use crate::source::Text;
 
-/// The new text of a document.
 pub(super) struct Rewritten {
     pub(super) text: String,
-    /// Whether comments and order could not be kept.
+    /// Whether the text had to be regenerated, which loses comments and key order.
     pub(super) is_plain: bool,
 }
 
-/// Writes a migrated tree with all that can be kept of its old text.
+/// Prints a migrated tree, preserving as much of the original text as possible.
 pub(super) fn rewrite(text: &Text, old: &Node, new: &Node, changes: &[Change]) -> Rewritten {
     let comments = comments(changes);
-    let setting = |writes_out| Setting {
+    let input = |expands_aliases| Input {
         text: &text.text,
         old,
         new,
         comments: &comments,
-        writes_out,
+        expands_aliases,
     };
     if let Some(root) = pieces(&text.text) {
-        for writes_out in [false, true] {
-            let Some(written) = Emitter::new(&setting(writes_out), &root).document(&root) else {
+        for expands_aliases in [false, true] {
+            let Some(written) = Emitter::new(&input(expands_aliases), &root).document(&root) else {
                 continue;
             };
-            if reads_as(&written, new) {
+            if parses_to(&written, new) {
                 return Rewritten {
                     text: written,
                     is_plain: false,
@@ -60,7 +58,7 @@ pub(super) fn rewrite(text: &Text, old: &Node, new: &Node, changes: &[Change]) -
     }
 }
 
-/// Returns the comments of what was left to the user, by where its key stands.
+/// Returns the `TODO` comments for values that need manual migration, indexed by key offset.
 fn comments(changes: &[Change]) -> Comments {
     let mut found = Comments::new();
     for change in changes {
@@ -77,8 +75,8 @@ fn comments(changes: &[Change]) -> Comments {
     found
 }
 
-/// Whether a text is read as a tree.
-fn reads_as(text: &str, tree: &Node) -> bool {
+/// Returns whether `text` parses to a tree that is equivalent to `tree`.
+fn parses_to(text: &str, tree: &Node) -> bool {
     let text = Text::new(String::new(), text.to_owned());
     let parsed = parse(&text, Duplicates::Refused);
     parsed.is_ok_and(|parsed| {
@@ -87,7 +85,7 @@ fn reads_as(text: &str, tree: &Node) -> bool {
     })
 }
 
-/// Whether two trees mean the same, wherever they stand.
+/// Returns whether two trees are equivalent, ignoring source spans and key order.
 pub(super) fn same(a: &Node, b: &Node) -> bool {
     match (&a.kind, &b.kind) {
         (Kind::Scalar(one), Kind::Scalar(other)) => {

@@ -1,6 +1,6 @@
-//! Where the pieces of a document stand in its text: keys, values, aliases, merges.
+//! A syntax tree with the source spans of keys, values, aliases and merge keys.
 //!
-//! The tree of [`crate::node`] has aliases and merges worked in; here they are as written.
+//! Unlike the tree in [`crate::node`], this tree leaves aliases and merge keys unresolved.
 
 use std::collections::HashMap;
 
@@ -8,24 +8,24 @@ use granit_parser::{Event, Parser, ScalarStyle, StructureStyle};
 
 use crate::source::Span;
 
-/// A value as it is written.
+/// A value in the source text.
 pub(super) struct Piece {
-    /// From its first character, behind anchor, tag and the head of a block scalar, to its last.
+    /// The span of the value, excluding any anchor, tag or block scalar header.
     pub(super) span: Span,
-    /// Where its text begins: the first dash of a list, which may stand before what the parser calls
-    /// its start.
+    /// The start offset of the text. For a block list this is the first dash, which may precede the
+    /// start that the parser reports.
     pub(super) begin: usize,
     pub(super) shape: Shape,
-    /// Whether it is written between brackets.
+    /// Whether the value is a flow collection.
     pub(super) is_flow: bool,
-    /// The number of its anchor; 0 without one.
+    /// The anchor ID, or 0 if the value has no anchor.
     pub(super) anchor: usize,
 }
 
-/// What is written.
+/// The type and children of a piece.
 pub(super) enum Shape {
     Scalar,
-    /// What stands for the value with an anchor.
+    /// A reference to the anchor with this ID.
     Alias(usize),
     List(Vec<Piece>),
     Map(Vec<Pair>),
@@ -39,18 +39,18 @@ pub(super) struct Pair {
 }
 
 impl Pair {
-    /// Returns where the last character of key or value stands.
+    /// Returns the end offset of the value, or of the key if there is no value.
     pub(super) fn end(&self) -> usize {
         self.value.span.end.max(self.key.end)
     }
 
-    /// Whether it brings the keys of other mappings.
+    /// Returns whether this is a merge key.
     pub(super) fn is_merge(&self) -> bool {
         self.name == "<<"
     }
 }
 
-/// What kinds of pieces can start at the same place.
+/// Distinguishes pieces that start at the same offset.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) enum Tag {
     Scalar,
@@ -69,7 +69,7 @@ impl Piece {
         }
     }
 
-    /// Returns what is written where it has become empty.
+    /// Returns the text for an empty value of the same type.
     pub(super) fn emptied(&self) -> &'static str {
         match self.shape {
             Shape::Map(_) => "{}",
@@ -78,12 +78,12 @@ impl Piece {
         }
     }
 
-    /// Whether it is a list or mapping that indentation holds together.
+    /// Returns whether this is a block collection.
     pub(super) fn is_block(&self) -> bool {
         matches!(self.shape, Shape::List(_) | Shape::Map(_)) && !self.is_flow
     }
 
-    /// Returns all aliases and merges below it.
+    /// Returns whether the value contains an alias or a merge key.
     pub(super) fn has_alias(&self) -> bool {
         match &self.shape {
             Shape::Scalar => false,
@@ -96,7 +96,7 @@ impl Piece {
     }
 }
 
-/// Returns the pieces of the first document of a text that is known to be valid.
+/// Parses the first document in `text`, which must be valid YAML.
 pub(super) fn pieces(text: &str) -> Option<Piece> {
     let mut reader = Reader {
         parser: Parser::new_from_str(text),
@@ -114,21 +114,20 @@ pub(super) fn pieces(text: &str) -> Option<Piece> {
     }
 }
 
-/// A key with its value, and where it stands among others.
+/// A key-value pair with its parent and its previous sibling.
 #[derive(Clone, Copy)]
-pub(super) struct Home<'p> {
+pub(super) struct Location<'p> {
     pub(super) pair: &'p Pair,
     pub(super) parent: &'p Piece,
-    /// The pair before it.
     pub(super) before: Option<&'p Pair>,
 }
 
-/// All pieces of a document.
+/// Lookup tables for the pieces of a document.
 #[derive(Default)]
 pub(super) struct Index<'p> {
-    /// Pairs by where their key starts.
-    pub(super) pairs: HashMap<usize, Home<'p>>,
-    /// Pieces by the number of their anchor.
+    /// Pairs by the start offset of their key.
+    pub(super) pairs: HashMap<usize, Location<'p>>,
+    /// Pieces by anchor ID.
     pub(super) anchors: HashMap<usize, &'p Piece>,
 }
 
@@ -149,12 +148,12 @@ impl<'p> Index<'p> {
             Shape::Map(all) => {
                 let mut before = None;
                 for pair in all {
-                    let home = Home {
+                    let location = Location {
                         pair,
                         parent: piece,
                         before,
                     };
-                    self.pairs.insert(pair.key.start, home);
+                    self.pairs.insert(pair.key.start, location);
                     before = Some(pair);
                     self.add(&pair.value);
                 }
@@ -214,7 +213,7 @@ impl<'t> Reader<'t> {
         Some(piece)
     }
 
-    /// A block scalar ends with its last character that is no white space.
+    /// Excludes trailing whitespace from the span of a block scalar.
     fn trimmed(&self, span: Span) -> Span {
         let raw = self.text.get(span.start..span.end).unwrap_or_default();
         Span {
@@ -223,7 +222,7 @@ impl<'t> Reader<'t> {
         }
     }
 
-    /// Returns where the first dash of a list stands.
+    /// Returns the offset of the first dash of a list.
     fn dash(&self, start: usize) -> usize {
         let is_dash = |at: usize| {
             let mut rest = self.text.get(at..).unwrap_or_default().chars();
@@ -315,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn pieces_stand_where_they_are_written() {
+    fn spans_match_the_source_text() {
         let text =
             "# c\na: &x {b: 1, \"c\": [2, 3]} # d\ne:\n- f: |\n    g\n\n  h:\n- *x\n<<: *x\n";
         let mut out = Vec::new();

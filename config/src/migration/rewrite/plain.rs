@@ -1,11 +1,11 @@
-//! Values as they are written where no text can be kept.
+//! Serialises values whose original text cannot be reused.
 
 use std::collections::HashMap;
 
 use crate::node::{Entry, Kind, Node, Scalar, Style};
 use crate::yaml_out;
 
-/// Comments by where the key stands that they are written above.
+/// Comment lines to insert above keys, indexed by the source offset of the key.
 pub(super) type Comments = HashMap<usize, Vec<String>>;
 
 /// Writes a whole document.
@@ -14,11 +14,11 @@ pub(super) fn document(root: &Node, comments: &Comments) -> String {
     if let Kind::Map(all) = &root.kind {
         entries(all, 0, comments, &mut out);
     }
-    // A mapping begins on a line of its own.
+    // `entries` starts every entry with a line break, including the first.
     format!("{}\n", out.trim_start_matches('\n'))
 }
 
-/// Writes a value behind the colon of a key that stands at a column.
+/// Writes a value in block style after the colon of a key at `column`.
 pub(super) fn block(node: &Node, column: usize, comments: &Comments, out: &mut String) {
     match &node.kind {
         Kind::Map(all) if !all.is_empty() => entries(all, column + 2, comments, out),
@@ -29,7 +29,7 @@ pub(super) fn block(node: &Node, column: usize, comments: &Comments, out: &mut S
                 out.push('-');
                 let mut inner = String::new();
                 block(item, column + 2, comments, &mut inner);
-                // The first line of an item stands behind its dash.
+                // The first line of an item follows the dash.
                 out.push(' ');
                 out.push_str(inner.trim_start());
             }
@@ -82,7 +82,6 @@ pub(super) fn flow(node: &Node, is_json: bool) -> String {
     }
 }
 
-/// Writes a key.
 pub(super) fn key(text: &str, is_json: bool) -> String {
     if is_json {
         yaml_out::double_quoted(text)
@@ -91,13 +90,12 @@ pub(super) fn key(text: &str, is_json: bool) -> String {
     }
 }
 
-/// Writes a scalar.
 pub(super) fn scalar(scalar: &Scalar, is_json: bool) -> String {
     if scalar.is_null() {
         return "null".to_owned();
     }
     match scalar.style {
-        // What YAML makes of it stays.
+        // Leave values such as numbers and booleans unquoted to preserve their YAML type.
         Style::Plain | Style::Tagged if scalar.written.is_none() => {
             let is_word = crate::scalar::is_ambiguous(&scalar.text);
             if is_word {
@@ -112,7 +110,7 @@ pub(super) fn scalar(scalar: &Scalar, is_json: bool) -> String {
     in_flow(yaml_out::text(&scalar.text), &scalar.text)
 }
 
-/// A text that a bracket or comma would end is quoted.
+/// Quotes a string that contains a bracket or comma, which would end it in flow style.
 fn in_flow(written: String, text: &str) -> String {
     let is_plain = !written.starts_with('"');
     if is_plain && text.contains([',', '[', ']', '{', '}']) {
