@@ -1,9 +1,9 @@
-//! The codes of problems (`LP-C0012`): one for each kind of problem, never given to another kind.
+//! Diagnostic codes such as `LP-C0012`. Each identifies one kind of problem and is never reused.
 //!
-//! A code is a line of the table in this file, with its title, and a page in `explain/`: what the
-//! cause is, a wrong document and a right one. Pages are Markdown with a small rule: examples are
-//! fenced blocks, `yaml wrong` and `yaml right`. Most show only a part of a document; what is missing
-//! in them is as in any good one. With `whole`, they are all of it.
+//! A code consists of a row in the table below and a Markdown page in `explain/`. The page explains
+//! the cause and has an invalid and a valid example, in fenced blocks labelled `yaml wrong` and
+//! `yaml right`. Most examples are fragments of an otherwise valid document. Complete documents
+//! are also labelled `whole`.
 
 mod page;
 
@@ -21,11 +21,11 @@ use crate::shown::nearest;
 pub enum Severity {
     /// The configuration cannot be used.
     Error,
-    /// It can, but something in it is not as it seems.
+    /// The configuration is usable, but may not behave as intended.
     Warning,
 }
 
-/// Writes out the codes, once.
+/// Defines `Code` and its accessors from a single table.
 macro_rules! codes {
     ($($number:literal $severity:ident $name:ident $title:literal)*) => {
         /// A kind of problem.
@@ -37,20 +37,19 @@ macro_rules! codes {
         }
 
         impl Code {
-            /// All codes, in the order of their numbers.
+            /// All codes, in numerical order.
             pub const ALL: &[Self] = &[$(Self::$name,)*];
 
-            /// Returns what the problem is, in one line.
+            /// Returns a one-line summary of the problem.
             pub fn title(self) -> &'static str {
                 match self { $(Self::$name => $title,)* }
             }
 
-            /// Returns whether the problem stops the run.
             pub fn severity(self) -> Severity {
                 match self { $(Self::$name => Severity::$severity,)* }
             }
 
-            /// Returns the page that explains it.
+            /// Returns the page that explains the code.
             pub fn page(self) -> Page {
                 Page(match self {
                     $(Self::$name => include_str!(
@@ -84,12 +83,12 @@ codes! {
     0020 Error DuplicateKey "a key appears twice in one mapping"
     0021 Error Lookalike "a character only looks like one of YAML's"
     0022 Error Unrendered "the text is a template, or has something around it"
-    // Variables of the environment.
+    // Environment variables.
     0025 Error VariableNotSet "a variable of the environment is not set"
     0026 Error UnclosedBrace "the closing brace of `${` is missing"
     0027 Warning NestedDefault "a default has a variable and more"
     0028 Warning UnknownOperator "an operator in `${…}` is not supported"
-    // The form of the document.
+    // Document structure.
     0030 Error MissingKey "a key is missing"
     0031 Error EmptyKey "a key has no value"
     0032 Error UnknownKey "a key is unknown"
@@ -111,12 +110,12 @@ codes! {
     0047 Error DuplicateHost "a host is in the list twice"
     0048 Error EnvironmentVariable "invalid variable of a host"
     0049 Error MsrWithoutSpec "a host has the role `msr`, and there is no `spec.msr`"
-    // Files that the configuration names.
+    // Referenced files.
     0050 Error HomeDirectory "`~` cannot be expanded"
     0051 Error FileUnreadable "a file that is named cannot be read"
     0052 Error FileNotText "a file that is named is not a text"
     0053 Error FileTooLarge "a file that is named is too large"
-    // Names of hosts.
+    // Host names.
     0055 Error HostName "invalid name of a host"
     0056 Error NameTaken "the name of a host means another one, too"
     0057 Error WindowsRole "only workers can have Windows"
@@ -143,7 +142,7 @@ codes! {
     // The engine.
     0078 Warning EngineKey "launchpad does not know a setting of the engine"
     0079 Warning Misfit "MKE and the engine do not fit each other"
-    // What is legal, and hurts.
+    // Valid but risky settings.
     0080 Warning EvenManagers "the number of managers is even"
     0081 Warning WithoutEffect "a key has no effect"
     0082 Warning HostKey "`hostKey` is deprecated"
@@ -154,7 +153,7 @@ codes! {
     0087 Warning ShortVersion "a version names no release"
     0088 Warning OddEnds "a value begins or ends with a typographic quote or space"
     0089 Warning ReplicaIds "a way to number replicas is unknown, and `random` is used"
-    // Of older releases.
+    // Older API versions.
     0090 Warning OlderForm "the configuration has the format of an older release"
     0091 Warning ChangedMeaning "something in an older configuration means something else now"
     0092 Warning IgnoredKey "an unknown key is ignored in an older configuration"
@@ -167,24 +166,24 @@ codes! {
     0097 Error Sha256 "this is not a SHA-256"
 }
 
-/// How far a number may be from that of a code that is meant.
-const FARTHEST: u16 = 5;
+/// Maximum numeric distance between an unknown code and a suggested code.
+const MAX_SUGGESTION_DISTANCE: u16 = 5;
 
-/// A text that is no code.
+/// The error returned when parsing an unknown code.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("unknown code {}", crate::shown::quoted(.text))]
 pub struct UnknownCode {
     text: String,
-    /// The code that may be meant.
+    /// A similar code to suggest.
     pub near: Option<Code>,
 }
 
 impl Code {
-    /// Reads a code as people write it: `LP-C0012`, `LP-C12`, `c0012`, `12`.
+    /// Parses a code in any common spelling: `LP-C0012`, `LP-C12`, `c0012` or `12`.
     ///
     /// # Errors
     ///
-    /// Fails where there is no such code, with one that may be meant.
+    /// Fails if the code is unknown. The error may suggest a similar code.
     pub fn parse(text: &str) -> Result<Self, UnknownCode> {
         let low = text.trim().to_ascii_lowercase();
         let rest = match low.strip_prefix("lp") {
@@ -206,15 +205,14 @@ impl Code {
     }
 }
 
-/// Returns the code that may be meant by a text: a neighbour of its number, the number with two digits
-/// swapped, or the one whose name is nearest.
+/// Suggests a code with a nearby number, with two digits swapped, or with the closest spelling.
 fn near(low: &str, digits: &str) -> Option<Code> {
     let names: Vec<String> = Code::ALL.iter().map(ToString::to_string).collect();
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
     if let Ok(number) = digits.parse::<u16>() {
         let distance = |code: &&Code| code.number().abs_diff(number);
         let neighbour = Code::ALL.iter().min_by_key(distance);
-        let neighbour = neighbour.filter(|code| distance(code) <= FARTHEST);
+        let neighbour = neighbour.filter(|code| distance(code) <= MAX_SUGGESTION_DISTANCE);
         return neighbour.copied().or_else(|| with_swapped_digits(number));
     }
     let name = nearest(low, &names)?;
@@ -223,7 +221,7 @@ fn near(low: &str, digits: &str) -> Option<Code> {
         .copied()
 }
 
-/// Returns the code whose number is another one with two neighbouring digits swapped.
+/// Returns the code that results from swapping two adjacent digits of `number`, if any.
 fn with_swapped_digits(number: u16) -> Option<Code> {
     let digits: Vec<char> = format!("{number:04}").chars().collect();
     (1..digits.len()).find_map(|at| {
@@ -261,7 +259,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn codes_are_read_as_people_write_them() {
+    fn parses_common_spellings_and_suggests_similar_codes() {
         for text in [
             "LP-C0012", "LP-C12", "c0012", "C12", "lp-c0012", "12", " lpc12 ",
         ] {
@@ -286,7 +284,7 @@ mod tests {
     }
 
     #[test]
-    fn titles_and_pages_keep_their_form() {
+    fn titles_and_pages_follow_the_format_rules() {
         for code in Code::ALL {
             let title = code.title();
             assert!(!title.ends_with('.') && title.len() < 70, "{code}: {title}");

@@ -1,4 +1,4 @@
-//! Pages that explain codes: as text for a terminal, as Markdown, and the examples in them.
+//! Renders the explanation pages of codes as plain text or Markdown, and extracts their examples.
 
 use std::fmt::Write as _;
 
@@ -8,25 +8,23 @@ use super::Code;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Page(pub(super) &'static str);
 
-/// A document in a page.
+/// An example configuration on a page.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Example {
-    /// Whether it has the problem; else it is how to mend it.
+    /// Whether the example shows the problem rather than the fix.
     pub is_wrong: bool,
-    /// Whether it is a whole document.
+    /// Whether the example is a complete document.
     pub is_whole: bool,
-    /// Its text; `→` and three spaces stand for a tab.
+    /// The YAML text. `→` followed by three spaces represents a tab.
     pub text: &'static str,
 }
 
-/// A piece of a page.
 enum Piece {
     Text(&'static str),
     Example(Example),
 }
 
 impl Page {
-    /// Returns the examples.
     pub fn examples(self) -> Vec<Example> {
         let pieces = self.pieces().into_iter();
         let example = |piece| match piece {
@@ -36,7 +34,7 @@ impl Page {
         pieces.filter_map(example).collect()
     }
 
-    /// Takes the page apart at its fences.
+    /// Splits the page at its code fences.
     fn pieces(self) -> Vec<Piece> {
         let fenced = self.0.split("```").enumerate();
         let piece = |(index, text): (usize, &'static str)| {
@@ -55,16 +53,16 @@ impl Page {
 
     /// Returns the page as plain text.
     pub fn to_text(self) -> String {
-        self.written("", "")
+        self.render("", "")
     }
 
     /// Returns the page as Markdown.
     fn to_markdown(self) -> String {
-        self.written("```yaml\n", "```\n")
+        self.render("```yaml\n", "```\n")
     }
 
-    /// Writes the page with its examples between fences, or indented where there are none.
-    fn written(self, open: &str, close: &str) -> String {
+    /// Renders the page with examples between `open` and `close`, or indented if `open` is empty.
+    fn render(self, open: &str, close: &str) -> String {
         let mut out = String::new();
         for piece in self.pieces() {
             match piece {
@@ -122,7 +120,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_page_is_text_and_markdown() {
+    fn renders_a_page_as_text_and_markdown() {
         let page = Page(
             "Why.\n\n```yaml wrong\na:\n  b: 1\n```\n\n```yaml right whole\nc: 2\n```\n\nMore.\n",
         );

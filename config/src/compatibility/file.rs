@@ -1,4 +1,4 @@
-//! Reads a table of releases from YAML, with the problems of the whole file at once.
+//! Parses a compatibility table from YAML and reports all errors in the file at once.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -16,10 +16,10 @@ use crate::source::Source;
 use crate::version::Version;
 use crate::world::World;
 
-/// A table of releases depends on nothing outside of its file.
-struct Nothing;
+/// An environment without variables or files, because a compatibility table is self-contained.
+struct EmptyWorld;
 
-impl World for Nothing {
+impl World for EmptyWorld {
     fn var(&self, _: &str) -> Option<String> {
         None
     }
@@ -37,7 +37,6 @@ impl World for Nothing {
     }
 }
 
-/// Reads a table.
 pub(super) fn read(source: Source) -> Result<Compatibility, Diagnostics> {
     let text = encoding::decode(source).map_err(|problem| vec![*problem])?;
     let parsed = parsed(&text, Duplicates::Refused)?;
@@ -46,7 +45,7 @@ pub(super) fn read(source: Source) -> Result<Compatibility, Diagnostics> {
         .problems
         .into_iter()
         .for_each(|problem| problems.add(problem));
-    let cx = Context::new(&Nothing, &problems, &[]);
+    let cx = Context::new(&EmptyWorld, &problems, &[]);
     let found = table(&Value::root(&cx, &parsed.root));
     match found.filter(|_| !problems.has_errors()) {
         Some(found) => Ok(found),

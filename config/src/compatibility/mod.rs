@@ -1,7 +1,8 @@
-//! Which releases of MKE can follow each other, and which engines they run on.
+//! MKE upgrade paths, and compatibility between MKE, MSR and engine versions.
 //!
-//! The facts are data: `compatibility.yaml` ships with launchpad, and a file of the user can replace parts of it. A
-//! release that is not listed may well exist: only the vendor's repositories and registries can tell.
+//! The data comes from the built-in `compatibility.yaml`, and a user-supplied file can override
+//! parts of it. An unlisted release may still exist: only the vendor's repositories and registries
+//! are authoritative.
 
 mod file;
 
@@ -14,39 +15,39 @@ use crate::diagnostic::Diagnostics;
 use crate::source::Source;
 use crate::version::Version;
 
-/// What is known of releases.
+/// The compatibility table.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Compatibility {
     /// Minor releases of MKE.
     releases: BTreeMap<(u64, u64), Release>,
-    /// Engines that early releases of MKE were never tested with.
+    /// Engines that were not tested with earlier MKE releases.
     engines: Vec<Tested>,
     /// Minor releases of MSR.
     registries: BTreeMap<(u64, u64), Registry>,
-    /// Versions in the names of channels that have packages.
+    /// The version suffixes of channels that have packages.
     channels: BTreeSet<String>,
 }
 
 /// A minor release of MKE.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Release {
-    /// Its newest patch that is known.
+    /// The newest known patch release.
     newest: Version,
-    /// The oldest engine that the installer accepts, if that is known.
+    /// The oldest engine that the installer accepts, if known.
     engine: Option<Version>,
-    /// The oldest patch of the minor release before it that can be upgraded; any by default.
+    /// The oldest patch of the previous minor release that can be upgraded. `None` allows any.
     from: Option<Version>,
     gap: Option<Gap>,
 }
 
-/// Patches between which there is no upgrade: `from` and newer ones to `to` and older ones.
+/// An unsupported upgrade range: versions at or above `from` cannot upgrade to `to` or below.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Gap {
     from: Version,
     to: Version,
 }
 
-/// From which release of MKE on an engine, and newer ones, were tested.
+/// The first MKE release that was tested with `engine` and newer engines.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Tested {
     engine: Version,
@@ -56,33 +57,33 @@ struct Tested {
 /// A minor release of MSR.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Registry {
-    /// The first engine that refuses its installer, if there is one.
+    /// The first engine version that rejects the MSR installer, if any.
     until: Option<Version>,
-    /// The oldest engine that it runs on, if that is known.
+    /// The oldest supported engine, if known.
     engine: Option<Version>,
-    /// The oldest MKE that it runs on, if that is known.
+    /// The oldest supported MKE release, if known.
     mke: Option<Version>,
 }
 
-/// Whether a release of MSR runs on an engine and an MKE.
+/// The compatibility of an MSR release with an engine and an MKE release.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum MsrFit {
-    /// As far as is known, it does.
+    /// There is no known incompatibility.
     Yes,
-    /// The engine refuses the installer: it has to be older than this one.
+    /// The engine rejects the installer and must be older than this version.
     NewEngine(Version),
-    /// The engine has to be this one or newer.
+    /// The engine must be at least this version.
     OldEngine(Version),
-    /// MKE has to be this one or newer.
+    /// MKE must be at least this version.
     OldMke(Version),
 }
 
-/// One upgrade on the way to a release of MKE.
+/// One step of an MKE upgrade path.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Hop {
-    /// The release that it leads to.
+    /// The target release of this step.
     pub version: Version,
-    /// The oldest engine that this release runs on, if that is known. Engines are upgraded first.
+    /// The oldest engine that the release supports, if known. Engines are upgraded first.
     pub engine: Option<Version>,
 }
 
@@ -95,51 +96,34 @@ impl fmt::Display for Hop {
     }
 }
 
-/// Why no upgrade leads from one release of MKE to another.
+/// The reason why there is no upgrade path between two MKE releases.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum NoPath {
-    /// The other one is older.
+    /// The target is older than the installed release.
     #[error("MKE cannot be downgraded from {from} to {to}")]
-    Older {
-        /// The release that is installed.
-        from: Version,
-        /// The release that is wanted.
-        to: Version,
-    },
-    /// The other one is another product in all but its name.
+    Older { from: Version, to: Version },
+    /// The target has a different major version, which is effectively a different product.
     #[error(
         "MKE {to} is not an upgrade of MKE {from}, but a migration with a tool of its own, `mkectl`"
     )]
-    OtherMajor {
-        /// The release that is installed.
-        from: Version,
-        /// The release that is wanted.
-        to: Version,
-    },
-    /// The patch is older inside than what is installed.
+    OtherMajor { from: Version, to: Version },
+    /// The target has older components than the installed release.
     #[error("MKE {from} cannot be upgraded to {to}, which has older components")]
     OldComponents {
-        /// The release that is installed.
         from: Version,
-        /// The release that is wanted.
         to: Version,
-        /// The newest patch that is known of the release that is wanted.
+        /// The newest known patch of the target's minor release.
         newest: Version,
     },
-    /// A release on the way is not known.
+    /// An intermediate release is missing from the table.
     #[error(
         "MKE {from} cannot be upgraded to {to} in one step, and the releases in between are not known"
     )]
-    Unknown {
-        /// The release that is installed.
-        from: Version,
-        /// The release that is wanted.
-        to: Version,
-    },
+    Unknown { from: Version, to: Version },
 }
 
 impl NoPath {
-    /// Returns what to do instead.
+    /// Returns the recommended action.
     pub fn hint(&self) -> String {
         match self {
             Self::Older { from, .. } | Self::OtherMajor { from, .. } => {
@@ -154,25 +138,25 @@ impl NoPath {
     }
 }
 
-/// Whether a release of MKE runs on an engine.
+/// The compatibility of an MKE release with an engine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Fit {
-    /// As far as is known, it does.
+    /// There is no known incompatibility.
     Yes,
-    /// The vendor has tested the engine only from this release of MKE on.
+    /// The vendor has tested the engine only with later MKE releases.
     Untested {
         /// The first release that was tested.
         since: Version,
     },
-    /// The installer refuses engines before this one.
+    /// The installer rejects the engine as too old.
     Refused {
-        /// The oldest engine that it accepts.
+        /// The oldest engine that the installer accepts.
         least: Version,
     },
 }
 
 impl Compatibility {
-    /// Returns what this version of launchpad knows.
+    /// Returns the built-in table.
     #[expect(
         clippy::expect_used,
         reason = "the file is part of the program, and a test reads it"
@@ -188,11 +172,12 @@ impl Compatibility {
         &SHIPPED
     }
 
-    /// Reads a file on top of what is shipped: its items replace those for the same release or engine.
+    /// Merges a file into the built-in table. Its items replace the built-in items for the same
+    /// release or engine.
     ///
     /// # Errors
     ///
-    /// Fails with all problems of the file.
+    /// Fails with all problems found in the file.
     pub fn load(source: Source) -> Result<Self, Diagnostics> {
         let given = file::read(source)?;
         let mut all = Self::shipped().clone();
@@ -205,14 +190,14 @@ impl Compatibility {
         Ok(all)
     }
 
-    /// Returns the upgrades that lead from one release of MKE to another, in their order; none if both are the same.
+    /// Returns the ordered upgrade steps between two MKE releases, or no steps if they are equal.
     ///
-    /// On the way, the newest patch of each minor release is taken that is known: an early patch of a newer release
-    /// can have older components than a late one of the release before it.
+    /// Intermediate steps use the newest known patch of each minor release, because an early patch
+    /// can have older components than a late patch of the previous minor release.
     ///
     /// # Errors
     ///
-    /// Fails if no upgrade leads there.
+    /// Fails if there is no upgrade path.
     pub fn path(&self, from: &Version, to: &Version) -> Result<Vec<Hop>, NoPath> {
         let ends = || (from.clone(), to.clone());
         if to.major() != from.major() {
@@ -251,7 +236,7 @@ impl Compatibility {
         Ok(hops)
     }
 
-    /// Returns whether a release of MKE runs on an engine.
+    /// Checks an MKE release against an engine version.
     pub fn fits(&self, mke: &Version, engine: &Version) -> Fit {
         // `25.0.12m1` and `25.0.12-1` are builds of 25.0.12.
         let engine = engine.release();
@@ -272,7 +257,7 @@ impl Compatibility {
         }
     }
 
-    /// Returns whether a release of MSR runs on an engine, if there is one, and an MKE.
+    /// Checks an MSR release against an MKE release and, if given, an engine version.
     pub fn fits_msr(&self, msr: &Version, engine: Option<&Version>, mke: &Version) -> MsrFit {
         let Some(release) = self.registries.get(&(msr.major(), msr.minor())) else {
             return MsrFit::Yes;
@@ -297,18 +282,18 @@ impl Compatibility {
         version.prerelease().is_none() && release.is_some_and(|release| *version <= release.newest)
     }
 
-    /// Returns whether a version of MSR is of a known release.
+    /// Returns whether an MSR version belongs to a known minor release.
     pub(crate) fn knows_msr(&self, version: &Version) -> bool {
         let release = (version.major(), version.minor());
         self.registries.contains_key(&release)
     }
 
-    /// Returns whether channels with this version in their names have packages.
+    /// Returns whether channels with this version suffix are known to have packages.
     pub(crate) fn knows_channel(&self, version: &str) -> bool {
         self.channels.contains(version)
     }
 
-    /// Returns the nearest channel that is known to have packages, for one that is not known.
+    /// For an unknown channel, suggests the closest channel that is known to have packages.
     pub fn known_channel_like(&self, channel: &str) -> Option<String> {
         let wanted = version_in(channel)?;
         if self.knows_channel(wanted) {
@@ -332,7 +317,7 @@ impl Compatibility {
         self.releases.get(&(version.major(), version.minor()))
     }
 
-    /// Returns the next release on the way.
+    /// Returns the next release on the upgrade path from `at` to `to`.
     fn next(&self, at: &Version, to: &Version) -> Option<Version> {
         if self.can_follow(at, to) {
             return Some(to.clone());
@@ -344,7 +329,7 @@ impl Compatibility {
             .cloned()
     }
 
-    /// Returns whether one upgrade leads from a release to a newer one.
+    /// Returns whether `from` can be upgraded directly to the newer release `to`.
     fn can_follow(&self, from: &Version, to: &Version) -> bool {
         if from.minor() == to.minor() {
             return true;
@@ -366,7 +351,7 @@ mod tests {
         Version::parse(text).unwrap()
     }
 
-    /// Returns the hops as text, or why there are none.
+    /// Formats the upgrade path, or the error if there is no path.
     fn path(from: &str, to: &str) -> String {
         let found = Compatibility::shipped().path(&version(from), &version(to));
         match found {
@@ -387,7 +372,7 @@ mod tests {
     }
 
     #[test]
-    fn a_channel_that_is_not_known_has_one_that_is_near() {
+    fn suggests_the_closest_known_channel() {
         let shipped = Compatibility::shipped();
         for (channel, near) in [
             ("stable-25.0.99", Some("stable-25.0.14")),
@@ -427,7 +412,7 @@ mod tests {
     }
 
     #[test]
-    fn mke_3_9_is_reached_from_3_8_11_on() {
+    fn upgrade_to_mke_3_9_requires_at_least_3_8_11() {
         assert_eq!(
             path("3.8.10", "3.9.2"),
             "3.8.12 (MCR 23.0.1 or newer), 3.9.2 (MCR 25.0.12 or newer)"
@@ -436,7 +421,7 @@ mod tests {
     }
 
     #[test]
-    fn there_is_no_way_back() {
+    fn rejects_downgrades_and_unsupported_upgrades() {
         for (from, to, wanted) in [
             ("3.8.8", "3.8.7", "downgraded"),
             ("3.8.8", "3.7.12", "downgraded"),
@@ -444,14 +429,14 @@ mod tests {
             ("3.4.12", "3.5.5", "older components"),
             ("3.9.7", "3.11.0", "not known"),
         ] {
-            let said = path(from, to);
-            assert!(said.contains(wanted), "{from} to {to}: {said}");
+            let message = path(from, to);
+            assert!(message.contains(wanted), "{from} to {to}: {message}");
         }
         assert_eq!(path("3.4.11", "3.5.5"), "3.5.5");
     }
 
     #[test]
-    fn engines_are_too_old_untested_or_fit() {
+    fn classifies_engines_as_too_old_untested_or_compatible() {
         let fits = |mke, engine| Compatibility::shipped().fits(&version(mke), &version(engine));
         let refused = |least| Fit::Refused {
             least: version(least),
@@ -467,7 +452,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_replaces_only_what_it_names() {
+    fn a_user_file_overrides_only_the_listed_entries() {
         let text = "mke:\n- {release: 3.10, newest: 3.10.2, engine: 29.2.0, from: 3.9.7}\n\
                     engines:\n- {engine: 29.0.0, mke: 3.8.0}\n";
 
@@ -486,11 +471,11 @@ mod tests {
     }
 
     #[test]
-    fn problems_of_a_file_have_their_lines() {
+    fn file_errors_include_line_numbers() {
         let text =
             "mke:\n- {release: 3.10, newest: soon}\n- {release: 3.9, newest: 3.8.1, form: 3.8.1}\n";
 
-        let said = load(text).unwrap_err().to_string();
+        let message = load(text).unwrap_err().to_string();
 
         for part in [
             "mine.yaml:2:",
@@ -499,7 +484,7 @@ mod tests {
             "3.8.1 is not a patch of 3.9",
             "`form`",
         ] {
-            assert!(said.contains(part), "{part}: {said}");
+            assert!(message.contains(part), "{part}: {message}");
         }
     }
 }
