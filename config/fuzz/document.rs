@@ -1,4 +1,4 @@
-//! Any bytes as a configuration: read or told, never a panic, and migrated to what means the same.
+//! Fuzzes loading and migration: no input may cause a panic, and migration must preserve meaning.
 
 #![no_main]
 
@@ -10,7 +10,7 @@ mod property;
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
     let machine = fake::Machine::default().var("ADDRESS", "10.0.0.1").var("VERSION", "25.0.9");
-    if let Err(broken) = property::holds(bytes, &machine) {
+    if let Err(broken) = property::check_invariants(bytes, &machine) {
         panic!("{broken}");
     }
 });

@@ -1,4 +1,4 @@
-//! Every code has a page whose wrong document has that problem, and whose right one has not.
+//! Checks that each code's invalid example triggers the code and that its valid example does not.
 
 use std::path::Path;
 
@@ -6,7 +6,7 @@ use config::{Code, Diagnostics, Example, LARGEST_DOCUMENT, LARGEST_FILE, referen
 
 use crate::fake::Machine;
 
-/// The machine that the examples of the pages are on.
+/// Returns a fake machine with the variables and files that the examples use.
 pub(crate) fn machine() -> Machine {
     Machine::default()
         .var("MKE_PASSWORD", "a password")
@@ -23,8 +23,8 @@ pub(crate) fn machine() -> Machine {
         .mode("/home/me/.ssh/open_to_all", 0o100_644)
 }
 
-/// Returns the whole document of an example: what is not shown of it is as it should be.
-pub(crate) fn whole(example: &Example) -> String {
+/// Completes an example fragment with valid values for the omitted keys.
+pub(crate) fn complete_document(example: &Example) -> String {
     let text = example.text.replace("→   ", "\t");
     if example.is_whole {
         return text;
@@ -51,8 +51,8 @@ pub(crate) fn whole(example: &Example) -> String {
     whole
 }
 
-/// Wrong documents that nobody wants to read on a page.
-pub(crate) fn unreadable(code: Code) -> Option<Vec<u8>> {
+/// Returns an invalid document for codes whose example is too large or unprintable for a page.
+pub(crate) fn generated_example(code: Code) -> Option<Vec<u8>> {
     let aliases = |count: usize, of: &str| vec![of; count].join(", ");
     let text = match code {
         Code::TooLarge => return Some(vec![b'#'; LARGEST_DOCUMENT + 1]),
@@ -72,7 +72,7 @@ pub(crate) fn unreadable(code: Code) -> Option<Vec<u8>> {
     Some(text.into_bytes())
 }
 
-/// Codes that are not found by loading: the command line has tests for them.
+/// Codes that commands report after or outside loading. The CLI tests cover them.
 pub(crate) const BY_COMMANDS: &[Code] = &[
     Code::Unreadable,
     Code::NotSimulated,
@@ -89,31 +89,33 @@ fn assert_has(code: Code, found: &Diagnostics, text: &[u8]) {
 }
 
 #[test]
-fn the_wrong_document_of_each_code_has_that_problem() {
+fn invalid_examples_trigger_their_code() {
     for code in Code::ALL {
         let examples = code.page().examples();
         let wrong: Vec<&Example> = examples.iter().filter(|one| one.is_wrong).collect();
-        let unreadable = unreadable(*code);
-        let count = wrong.len() + usize::from(unreadable.is_some());
+        let generated_example = generated_example(*code);
+        let count = wrong.len() + usize::from(generated_example.is_some());
         assert!(count > 0 || BY_COMMANDS.contains(code), "{code}");
         if BY_COMMANDS.contains(code) {
             continue;
         }
-        let texts = wrong.into_iter().map(|one| whole(one).into_bytes());
-        for text in texts.chain(unreadable) {
+        let texts = wrong
+            .into_iter()
+            .map(|one| complete_document(one).into_bytes());
+        for text in texts.chain(generated_example) {
             assert_has(*code, &machine().findings(&text), &text);
         }
     }
 }
 
 #[test]
-fn the_right_document_of_each_code_loads_without_a_warning() {
+fn valid_examples_load_without_warnings() {
     for code in Code::ALL {
         for example in code.page().examples() {
             if example.is_wrong {
                 continue;
             }
-            let found = machine().findings(whole(&example));
+            let found = machine().findings(complete_document(&example));
             assert!(
                 found.items.is_empty(),
                 "{code}: {found}\n\n{}",
@@ -124,7 +126,7 @@ fn the_right_document_of_each_code_loads_without_a_warning() {
 }
 
 #[test]
-fn the_page_of_all_codes_is_what_launchpad_prints() {
+fn error_code_reference_is_up_to_date() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/errors.md");
     if std::env::var_os("UPDATE_DOCS").is_some() {
         std::fs::write(&path, reference()).unwrap();

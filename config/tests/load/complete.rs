@@ -1,10 +1,10 @@
-//! A document with every key there is.
+//! Tests with a document that sets every key.
 
 use config::{Code, Endpoint, HookPair, ReplicaIds, Role, Secrets, SshEndpoint};
 use secrecy::{ExposeSecret as _, SecretString};
 use serde_json::json;
 
-use crate::fake::{Machine, told};
+use crate::fake::{Machine, summaries};
 
 const COMPLETE: &str = include_str!("complete.yaml");
 
@@ -97,7 +97,7 @@ fn reads_every_kind_of_connection() {
 }
 
 #[test]
-fn reads_every_key_of_the_products() {
+fn reads_every_product_key() {
     let loaded = machine().load(COMPLETE).unwrap();
 
     let config = loaded.config;
@@ -145,7 +145,7 @@ fn reads_every_key_of_the_products() {
     assert!(config.cluster.prune);
     assert_eq!(config.mke_url(), "https://mke.example.net:8443/");
     assert_eq!(
-        told(&loaded.warnings.into()),
+        summaries(&loaded.warnings.into()),
         [
             "18: the file contains a password as plain text | spec.hosts[0].environment.API_TOKEN \
              | write `${API_TOKEN}`, and set the variable",
@@ -161,7 +161,7 @@ fn reads_every_key_of_the_products() {
 }
 
 #[test]
-fn prints_what_it_reads_again() {
+fn printed_configuration_round_trips() {
     let config = machine().config(COMPLETE);
 
     let shown = config.to_yaml(Secrets::Shown);
@@ -178,7 +178,7 @@ fn prints_what_it_reads_again() {
 }
 
 #[test]
-fn prints_no_secret_unless_asked() {
+fn masked_and_debug_output_redact_secrets() {
     let config = machine().config(COMPLETE);
 
     let masked = config.to_yaml(Secrets::Masked);
@@ -205,7 +205,7 @@ fn prints_no_secret_unless_asked() {
 }
 
 #[test]
-fn knows_where_every_path_stands() {
+fn maps_paths_to_source_positions() {
     let config = machine().config(COMPLETE);
 
     for (path, line, column) in [

@@ -1,4 +1,4 @@
-//! What people paste into a configuration: from web pages, chats, templates and other programs.
+//! Tests for text pasted from web pages, chats, templates and the output of other programs.
 
 use config::Severity;
 
@@ -13,7 +13,7 @@ fn good() -> String {
     )
 }
 
-/// Returns the errors of a text: line, code, message and hint.
+/// Formats each error as line, code, message and hint.
 fn errors(text: &str) -> Vec<String> {
     let problems = Machine::default().problems(text);
     let each = problems.items.iter().map(|one| {
@@ -25,11 +25,11 @@ fn errors(text: &str) -> Vec<String> {
 }
 
 #[test]
-fn characters_of_web_pages_are_named_where_yaml_needs_others() {
+fn reports_lookalike_characters_in_yaml_syntax() {
     let good = good();
     let space = "found a non-breaking space where YAML needs a space";
     let dash = "found a typographic dash where YAML needs `-`";
-    for (text, line, told) in [
+    for (text, line, reported) in [
         (good.replace("  ", "\u{a0}\u{a0}"), 4, space),
         (good.replacen("\n  ", "\n \u{a0}", 3), 7, space),
         (good.replace("kind: mke", "kind:\u{a0}mke"), 2, space),
@@ -61,22 +61,22 @@ fn characters_of_web_pages_are_named_where_yaml_needs_others() {
     ] {
         let found = errors(&text);
 
-        let start = format!("{line} LP-C0021: {told} | ");
+        let start = format!("{line} LP-C0021: {reported} | ");
         assert!(found[0].starts_with(&start), "{found:?}\n{text}");
-        assert!(found.iter().all(|one| one.contains(told)), "{found:?}");
+        assert!(found.iter().all(|one| one.contains(reported)), "{found:?}");
     }
 }
 
 #[test]
-fn other_mistakes_are_not_blamed_on_characters() {
+fn unrelated_syntax_errors_are_not_reported_as_lookalikes() {
     let text = good().replace("name: test", "name: Köln – “x”\n   bad: [");
 
     assert!(errors(&text)[0].contains("LP-C0010"), "{:?}", errors(&text));
 }
 
 #[test]
-fn a_value_with_such_a_character_says_which() {
-    for (from, to, told) in [
+fn hint_identifies_the_lookalike_character_in_a_value() {
+    for (from, to, reported) in [
         (
             "3.8.10",
             "“3.8.10”",
@@ -95,14 +95,14 @@ fn a_value_with_such_a_character_says_which() {
     ] {
         let found = errors(&good().replace(from, to));
 
-        assert!(found[0].ends_with(told), "{found:?}");
+        assert!(found[0].ends_with(reported), "{found:?}");
     }
     let flag = errors(&document("", "", "installFlags: [–san=a]", ""));
     assert!(flag[0].ends_with("type `-`"), "{flag:?}");
 }
 
 #[test]
-fn typographic_quotes_around_a_password_are_told_without_it() {
+fn warns_about_typographic_quotes_without_showing_the_password() {
     for password in ["“correct horse”", "‘correct horse’", "correct horse\u{a0}"] {
         let text = good().replace("'correct horse'", password);
 
@@ -121,9 +121,9 @@ fn typographic_quotes_around_a_password_are_told_without_it() {
 }
 
 #[test]
-fn what_stands_around_a_configuration_is_told() {
+fn detects_code_fences_and_terraform_output() {
     let good = good();
-    for (text, line, told) in [
+    for (text, line, reported) in [
         (format!("```yaml\n{good}```\n"), 1, "a code fence"),
         (format!("{good}```\n"), 15, "a code fence"),
         (format!("~~~yaml\n{good}~~~\n"), 1, "a code fence"),
@@ -157,18 +157,18 @@ fn what_stands_around_a_configuration_is_told() {
         assert_eq!(found.len(), 1, "{found:?}");
         let start = format!("{line} LP-C0022: ");
         assert!(
-            found[0].starts_with(&start) && found[0].contains(told),
+            found[0].starts_with(&start) && found[0].contains(reported),
             "{found:?}\n{text}"
         );
     }
 }
 
 #[test]
-fn templates_are_told_as_what_they_are() {
+fn detects_unrendered_templates() {
     let good = good();
     let address = |by: &str| good.replace("10.0.0.1", by);
     let hosts = |line: &str| good.replace("  hosts:\n", &format!("  hosts:\n{line}\n"));
-    for (text, line, told) in [
+    for (text, line, reported) in [
         (hosts("%{ for a in b ~}"), 7, "a template of Terraform"),
         (hosts("{% for a in b %}"), 7, "a template of Jinja"),
         (address("{{ address }}"), 8, "a template"),
@@ -191,13 +191,13 @@ fn templates_are_told_as_what_they_are() {
         let found = errors(&text);
 
         assert_eq!(found.len(), 1, "{found:?}");
-        let start = format!("{line} LP-C0022: this is {told}");
+        let start = format!("{line} LP-C0022: this is {reported}");
         assert!(found[0].starts_with(&start), "{found:?}\n{text}");
     }
 }
 
 #[test]
-fn templates_for_other_programs_are_left_alone() {
+fn accepts_templates_meant_for_other_programs() {
     let text = document(
         "hooks: {apply: {after: [\"docker ps --format '{{ .Names }}'\"]}}\n\
          mcrConfig: {log-opts: {tag: \"{{.Name}}\"}}",
@@ -210,7 +210,7 @@ fn templates_for_other_programs_are_left_alone() {
 }
 
 #[test]
-fn a_variable_that_has_to_be_set_says_why() {
+fn unset_required_variable_shows_its_custom_message() {
     let text = good().replace("'correct horse'", "${PW:?ask Anna for it}");
 
     assert_eq!(
@@ -224,7 +224,7 @@ fn a_variable_that_has_to_be_set_says_why() {
 }
 
 #[test]
-fn a_variable_between_braces_needs_quotes() {
+fn a_variable_in_a_flow_mapping_needs_quotes() {
     let text = good().replace("    version: 3.8.10\n", "").replace(
         "  mke:\n",
         "  mke: {version: 3.8.10, adminPassword: ${PW:?ask Anna}}\n",

@@ -1,9 +1,9 @@
-//! Damage that is done to documents: the same in each run.
+//! Deterministic mutation of documents for property tests.
 
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 
-/// Returns what tries a property so many times.
+/// Returns a test runner with a fixed seed that runs `cases` cases.
 pub(crate) fn runner(cases: u32) -> TestRunner {
     let config = Config {
         cases,
@@ -13,7 +13,7 @@ pub(crate) fn runner(cases: u32) -> TestRunner {
     TestRunner::new_with_rng(config, TestRng::from_seed(RngAlgorithm::ChaCha, &[7; 32]))
 }
 
-/// Documents of a corpus with a few changes.
+/// Generates documents by applying a few mutations to a corpus entry.
 pub(crate) fn damaged(corpus: Vec<Vec<u8>>) -> impl Strategy<Value = Vec<u8>> {
     let changes = prop::collection::vec((any::<usize>(), change()), 1..5);
     (prop::sample::select(corpus), changes).prop_map(|(mut text, changes)| {
@@ -24,7 +24,6 @@ pub(crate) fn damaged(corpus: Vec<Vec<u8>>) -> impl Strategy<Value = Vec<u8>> {
     })
 }
 
-/// A change of a document.
 #[derive(Debug, Clone)]
 enum Change {
     Set(u8),

@@ -1,11 +1,11 @@
-//! `spec.hostDefaults`: settings that are written once for several hosts.
+//! Tests for `spec.hostDefaults`, the settings shared by several hosts.
 
 use config::{Endpoint, Reads, Secrets, Source, load_for};
 use serde_json::json;
 
-use crate::fake::{Machine, told};
+use crate::fake::{Machine, summaries};
 
-/// Returns a document with defaults, and hosts that are given as they are written.
+/// Builds a document from YAML fragments for the defaults and the hosts.
 fn document(defaults: &str, hosts: &[&str]) -> String {
     let hosts: Vec<String> = hosts
         .iter()
@@ -25,7 +25,7 @@ fn machine() -> Machine {
 const MANAGER: &str = "role: manager, ssh: {address: 10.0.0.1}";
 
 #[test]
-fn a_host_gets_what_it_does_not_set_and_its_role_wins_over_all() {
+fn host_settings_override_role_defaults_which_override_all() {
     let defaults = "all: {ssh: {user: ops, port: 2222}, mcrConfig: {debug: true, log-opts: {max-size: 10m, max-file: 3}}}\n    \
                     worker: {ssh: {port: 2200}, mcrConfig: {log-opts: {max-size: 1m}}, sudodocker: true}";
     let worker = "role: worker, ssh: {address: 10.0.0.2, user: root}, mcrConfig: {debug: null}";
@@ -58,7 +58,7 @@ fn a_host_gets_what_it_does_not_set_and_its_role_wins_over_all() {
 }
 
 #[test]
-fn settings_of_a_connection_make_none() {
+fn connection_defaults_do_not_add_a_connection_block() {
     let defaults = "all: {ssh: {user: ops}, openSSH: {user: ada}}";
     let here = "role: worker, localhost: {enabled: true}";
     let other = "role: worker, openSSH: {address: w2}";
@@ -73,32 +73,32 @@ fn settings_of_a_connection_make_none() {
 }
 
 #[test]
-fn what_is_wrong_in_them_is_told_once_and_at_its_place() {
+fn errors_in_defaults_are_reported_once_at_their_source() {
     let defaults = "all: {ssh: {port: many}, mcrConfig: {debug: 3}}\n    worker: {sudodoker: true}";
     let worker = "role: worker, ssh: {address: 10.0.0.2}";
 
     let problems = machine().problems(document(defaults, &[MANAGER, worker]));
 
-    let told = told(&problems);
+    let reported = summaries(&problems);
     let places = ["all.ssh.port", "all.mcrConfig.debug", "worker.sudodoker"];
-    assert_eq!(told.len(), places.len(), "{told:#?}");
-    for (told, place) in told.iter().zip(places) {
+    assert_eq!(reported.len(), places.len(), "{reported:#?}");
+    for (reported, place) in reported.iter().zip(places) {
         assert!(
-            told.contains(&format!("| spec.hostDefaults.{place} |")),
-            "{told}"
+            reported.contains(&format!("| spec.hostDefaults.{place} |")),
+            "{reported}"
         );
     }
 }
 
 #[test]
-fn what_each_host_has_for_itself_is_no_default() {
+fn rejects_host_specific_keys_in_defaults() {
     let defaults = "all: {role: worker, ssh: {address: 10.0.0.9}}";
 
     let problems = machine().problems(document(defaults, &[MANAGER]));
 
     let hint = "each host has its own: set it in `spec.hosts`";
     assert_eq!(
-        told(&problems),
+        summaries(&problems),
         [
             format!("5: unknown key `role` | spec.hostDefaults.all.role | {hint}"),
             format!("5: unknown key `address` | spec.hostDefaults.all.ssh.address | {hint}"),
@@ -107,7 +107,7 @@ fn what_each_host_has_for_itself_is_no_default() {
 }
 
 #[test]
-fn a_command_that_reads_no_settings_of_engines_does_not_mind_wrong_ones() {
+fn invalid_engine_defaults_do_not_stop_commands_that_ignore_them() {
     let text = document("all: {mcrConfig: {debug: 3}}", &[MANAGER]);
 
     let source = Source {
@@ -120,7 +120,7 @@ fn a_command_that_reads_no_settings_of_engines_does_not_mind_wrong_ones() {
 }
 
 #[test]
-fn the_configuration_that_is_shown_has_them_at_each_host() {
+fn printed_configuration_merges_defaults_into_hosts() {
     let config = machine().config(&document("all: {ssh: {user: ops}}", &[MANAGER]));
 
     let shown = config.to_yaml(Secrets::Masked);
@@ -130,7 +130,7 @@ fn the_configuration_that_is_shown_has_them_at_each_host() {
 }
 
 #[test]
-fn defaults_for_more_than_a_machine_can_hold_are_refused() {
+fn rejects_defaults_that_expand_beyond_the_size_limit() {
     let long = format!("all: {{environment: {{A: {}}}}}", "x".repeat(60_000));
     let workers: Vec<String> = (0..400)
         .map(|n| {
@@ -146,9 +146,9 @@ fn defaults_for_more_than_a_machine_can_hold_are_refused() {
 
     let problems = machine().problems(document(&long, &hosts));
 
-    let told = told(&problems);
+    let reported = summaries(&problems);
     assert!(
-        told[0].contains("the defaults are too large for 401 hosts"),
-        "{told:?}"
+        reported[0].contains("the defaults are too large for 401 hosts"),
+        "{reported:?}"
     );
 }

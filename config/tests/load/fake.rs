@@ -1,4 +1,4 @@
-//! A machine of texts: its environment and its files, and documents that start from a good one.
+//! Test fixtures: a fake machine with in-memory variables and files, and a document builder.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -6,7 +6,6 @@ use std::path::{Path, PathBuf};
 
 use config::{Config, Diagnostics, Loaded, Severity, Source, World, load};
 
-/// A machine.
 #[derive(Default)]
 pub(crate) struct Machine {
     environment: BTreeMap<String, String>,
@@ -36,7 +35,7 @@ impl Machine {
         load(Source { name, text }, self)
     }
 
-    /// Loads what has to be fine.
+    /// Loads a document that must be valid.
     #[expect(clippy::panic, reason = "a test ends here, with the whole story")]
     pub(crate) fn config(&self, text: &str) -> Config {
         match self.load(text) {
@@ -45,7 +44,7 @@ impl Machine {
         }
     }
 
-    /// Returns the errors of what must not be fine.
+    /// Returns the errors of a document that must be invalid.
     #[expect(clippy::panic, reason = "a test ends here, with the whole story")]
     pub(crate) fn problems(&self, text: impl AsRef<[u8]>) -> Diagnostics {
         match self.load(&text) {
@@ -61,7 +60,7 @@ impl Machine {
         }
     }
 
-    /// Returns errors and warnings, of what is fine and of what is not.
+    /// Returns all errors and warnings, whether or not the document loads.
     pub(crate) fn findings(&self, text: impl AsRef<[u8]>) -> Diagnostics {
         match self.load(text) {
             Ok(loaded) => loaded.warnings.into(),
@@ -84,7 +83,7 @@ impl World for Machine {
     }
 
     fn read(&self, path: &Path) -> io::Result<Vec<u8>> {
-        // A path like `./a` is the same file as `a`.
+        // Normalise the path, so that `./a` and `a` are the same file.
         let path: PathBuf = path.components().collect();
         let found = self.files.get(&path).cloned();
         found.ok_or_else(|| io::ErrorKind::NotFound.into())
@@ -96,7 +95,7 @@ impl World for Machine {
     }
 }
 
-/// A document with `@HOST`, `@MCR`, `@MKE` and `@SPEC` replaced by lines.
+/// A valid document with the placeholders `@HOST`, `@MCR`, `@MKE` and `@SPEC` for extra lines.
 const GOOD: &str = "\
 apiVersion: launchpad.mirantis.com/mke/v1.6
 kind: mke
@@ -112,7 +111,7 @@ spec:
     version: 3.8.10
 @MKE@SPEC";
 
-/// Returns a good document with lines added to the host, `spec.mcr`, `spec.mke` and `spec`.
+/// Returns a valid document with lines added to the host, `spec.mcr`, `spec.mke` and `spec`.
 pub(crate) fn document(host: &str, mcr: &str, mke: &str, spec: &str) -> String {
     let lines = |text: &str, indent: usize| {
         let pad = " ".repeat(indent);
@@ -125,8 +124,8 @@ pub(crate) fn document(host: &str, mcr: &str, mke: &str, spec: &str) -> String {
         .replace("@SPEC", &lines(spec, 2))
 }
 
-/// Returns the message, the line, the path and the hint of each problem.
-pub(crate) fn told(problems: &Diagnostics) -> Vec<String> {
+/// Formats each problem as `line: message | path | hint`.
+pub(crate) fn summaries(problems: &Diagnostics) -> Vec<String> {
     let each = problems.items.iter().map(|one| {
         let line = one.position.map_or(0, |position| position.line);
         let path = one.path.as_deref().unwrap_or("-");

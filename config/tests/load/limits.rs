@@ -1,4 +1,4 @@
-//! Documents that are made to be too much.
+//! Tests for the limits on document size, nesting depth and number of diagnostics.
 
 use config::LARGEST_DOCUMENT;
 
@@ -10,7 +10,7 @@ fn message(text: &str) -> String {
 }
 
 #[test]
-fn refuses_documents_that_are_too_large() {
+fn rejects_oversized_documents() {
     let text = format!("# {}\n", "x".repeat(LARGEST_DOCUMENT));
 
     assert_eq!(message(&text), "the configuration is larger than 1 MiB");
@@ -19,7 +19,7 @@ fn refuses_documents_that_are_too_large() {
 }
 
 #[test]
-fn refuses_what_is_nested_too_deep() {
+fn rejects_excessive_nesting() {
     let flow = format!("a: {}x{}", "[".repeat(100_000), "]".repeat(100_000));
     let block: String = (0..100).map(|depth| " ".repeat(depth) + "a:\n").collect();
     let mixed = document(
@@ -53,7 +53,7 @@ fn refuses_what_is_nested_too_deep() {
 }
 
 #[test]
-fn refuses_aliases_that_grow() {
+fn rejects_excessive_alias_expansion() {
     let mut text = "a0: &a0 [x, x, x, x, x, x, x, x, x]\n".to_owned();
     for level in 1..12 {
         let aliases = vec![format!("*a{}", level - 1); 9].join(", ");
@@ -84,7 +84,7 @@ fn refuses_aliases_that_grow() {
 }
 
 #[test]
-fn a_large_cluster_is_no_problem() {
+fn loads_a_cluster_with_5000_workers() {
     let hosts: String = (0..5000)
         .map(|index| {
             format!("  - {{role: worker, ssh: {{address: h{index}, user: ops, port: 2222}}}}\n")
@@ -96,26 +96,26 @@ fn a_large_cluster_is_no_problem() {
 }
 
 #[test]
-fn keys_that_are_all_set_twice_are_told_each() {
+fn counts_every_duplicate_key_in_a_large_document() {
     let keys: String = (0..14_000).map(|index| format!("k{index}: v\n")).collect();
     let text = format!("apiVersion: launchpad.mirantis.com/mke/v1.5\n{keys}{keys}");
 
     let problems = Machine::default().problems(&text);
 
-    // Each key is set twice and unknown, and much is missing: errors come first.
+    // Each key is both duplicate and unknown, and required keys are missing. Errors sort first.
     assert_eq!(problems.items.len() + problems.more, 28_006);
     assert!(problems.has_errors(), "{problems}");
 }
 
 #[test]
-fn many_problems_in_one_line_are_few_lines() {
+fn limits_output_for_many_problems_on_one_line() {
     let keys: Vec<String> = (0..25_000).map(|index| format!("k{index}: v")).collect();
     let text = format!("{{{}}}", keys.join(", "));
 
     let problems = Machine::default().problems(&text);
 
     assert!(problems.to_string().len() < 10_000);
-    // What is printed, what is kept for programs, and what is counted.
+    // Check how many problems are printed, counted, and kept for machine-readable output.
     assert_eq!(problems.to_string().matches("error[").count(), 20);
     assert_eq!(problems.items.len() + problems.more, 25_003);
     assert_eq!(problems.items.len(), 1000);

@@ -1,4 +1,4 @@
-//! Documents as a whole: what is read, what is refused, and how it is told.
+//! Integration tests for loading documents: accepted input, rejected input and diagnostics.
 
 mod codes;
 mod complete;

@@ -1,12 +1,12 @@
-//! Documents that were damaged: each is read or told, and every place lies in the file.
+//! Checks that mutated documents either load or produce diagnostics with valid positions.
 
 use proptest::prelude::*;
 
 use crate::damage::{damaged, runner};
 use crate::fake::{Machine, document};
-use crate::property::holds;
+use crate::property::check_invariants;
 
-/// Documents to damage.
+/// Returns the seed documents for mutation.
 fn corpus() -> Vec<Vec<u8>> {
     let minimal = document("", "", "", "");
     let wide: Vec<u8> = std::iter::once(0xFEFF)
@@ -25,13 +25,13 @@ fn corpus() -> Vec<Vec<u8>> {
 }
 
 #[test]
-fn damaged_documents_are_read_or_told() {
+fn mutated_documents_load_or_produce_valid_diagnostics() {
     let machine = Machine::default().var("A", "hunter2");
 
     let result = runner(2000).run(&damaged(corpus()), |text| {
-        let told = machine.findings(&text).to_string();
-        prop_assert!(!told.contains("hunter2"), "{}", told);
-        holds(&text, &machine).map_err(TestCaseError::fail)
+        let reported = machine.findings(&text).to_string();
+        prop_assert!(!reported.contains("hunter2"), "{}", reported);
+        check_invariants(&text, &machine).map_err(TestCaseError::fail)
     });
 
     assert!(result.is_ok(), "{}", result.unwrap_err());

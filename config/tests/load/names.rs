@@ -1,17 +1,17 @@
-//! Names of hosts.
+//! Tests for the `name` key of hosts.
 
 use config::Secrets;
 
-use crate::fake::{Machine, document, told};
+use crate::fake::{Machine, document, summaries};
 
-/// Returns a document with a worker beside the manager.
+/// Returns a document with one manager and one worker.
 fn two(manager: &str, worker: &str) -> String {
     let worker = format!("  - {{role: worker, {worker}}}\n  mcr:");
     document(manager, "", "", "").replace("  mcr:", &worker)
 }
 
 #[test]
-fn hosts_are_called_by_their_names_and_addresses_stay() {
+fn a_host_name_is_displayed_but_does_not_change_the_address() {
     let text = document("name: db1", "", "", "");
 
     let config = Machine::default().config(&text);
@@ -23,7 +23,7 @@ fn hosts_are_called_by_their_names_and_addresses_stay() {
 }
 
 #[test]
-fn a_name_must_not_mean_another_host() {
+fn rejects_a_name_that_matches_another_host() {
     let ssh = "ssh: {address: db2.example.com}";
     for (manager, worker, message, line) in [
         (
@@ -41,7 +41,7 @@ fn a_name_must_not_mean_another_host() {
     ] {
         let problems = Machine::default().problems(two(manager, &worker));
 
-        assert_eq!(told(&problems), [format!("{message} | {line}")]);
+        assert_eq!(summaries(&problems), [format!("{message} | {line}")]);
     }
 }
 
@@ -55,7 +55,7 @@ fn the_address_of_a_host_may_also_be_its_name() {
 }
 
 #[test]
-fn names_that_mean_something_else_are_refused() {
+fn rejects_invalid_and_reserved_names() {
     for (name, why) in [
         ("10.0.0.9", "it looks like an address"),
         ("localhost", "it stands for the machine that runs launchpad"),
@@ -66,7 +66,7 @@ fn names_that_mean_something_else_are_refused() {
         let text = document(&format!("name: '{name}'"), "", "", "");
 
         assert_eq!(
-            told(&Machine::default().problems(&text)),
+            summaries(&Machine::default().problems(&text)),
             [format!(
                 "9: `{name}` cannot name a host: {why} | spec.hosts[0].name | use letters, digits, `-`, `_` \
                  and `.`, as in `db1`"
@@ -83,10 +83,10 @@ fn a_name_that_old_releases_ignored_is_still_ignored() {
     let loaded = Machine::default().load(old).unwrap();
 
     assert_eq!(loaded.config.host_names(), ["10.0.0.1"]);
-    let told = told(&loaded.warnings.into());
-    let ignored = told.iter().find(|one| one.contains("`name`"));
+    let reported = summaries(&loaded.warnings.into());
+    let ignored = reported.iter().find(|one| one.contains("`name`"));
     assert!(
         ignored.is_some_and(|one| one.contains("it is ignored") && one.contains("mke/v1.6")),
-        "{told:?}"
+        "{reported:?}"
     );
 }

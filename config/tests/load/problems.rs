@@ -1,17 +1,17 @@
-//! Everything that is refused, and how it is told.
+//! Tests for invalid documents and their diagnostics.
 
 use config::Code;
 
-use crate::fake::{Machine, document, told};
+use crate::fake::{Machine, document, summaries};
 
-/// Returns what is told of a document, without lines.
+/// Returns the error messages for a document, without line numbers.
 fn messages(text: &str) -> Vec<String> {
     let problems = Machine::default().problems(text);
     problems.items.into_iter().map(|one| one.message).collect()
 }
 
 #[test]
-fn tells_all_problems_at_once() {
+fn reports_all_problems_at_once() {
     let text = document(
         "rol: x\nswarmAddress: 10.0.0.1:2377\nsudodocker: maybe\nprivateInterface: lo",
         "version: 1\nprune: 'yes'",
@@ -20,7 +20,7 @@ fn tells_all_problems_at_once() {
     );
 
     assert_eq!(
-        told(&Machine::default().problems(&text)),
+        summaries(&Machine::default().problems(&text)),
         [
             "9: unknown key `rol` | spec.hosts[0].rol | did you mean `role`?",
             "10: `10.0.0.1:2377` must not contain a port | spec.hosts[0].swarmAddress | \
@@ -45,7 +45,7 @@ fn tells_all_problems_at_once() {
 }
 
 #[test]
-fn shows_the_line_and_what_is_meant() {
+fn shows_the_source_line_and_a_suggestion() {
     let text = document("", "", "", "").replace("manager", "manger");
 
     assert_eq!(
@@ -64,7 +64,7 @@ to read more: launchpad explain LP-C0038"
 }
 
 #[test]
-fn shows_the_first_twenty_and_counts_the_rest() {
+fn shows_the_first_twenty_problems_and_counts_the_rest() {
     let many: Vec<String> = (0..5000).map(|index| format!("key{index}: 1")).collect();
 
     let problems = Machine::default().problems(document("", "", "", &many.join("\n")));
@@ -76,7 +76,7 @@ fn shows_the_first_twenty_and_counts_the_rest() {
 }
 
 #[test]
-fn refuses_what_is_no_configuration() {
+fn rejects_empty_and_non_mapping_documents() {
     for (text, message) in [
         ("", "the configuration is empty"),
         ("# only a comment\n", "the configuration is empty"),
@@ -92,7 +92,7 @@ fn refuses_what_is_no_configuration() {
 }
 
 #[test]
-fn refuses_other_versions_of_the_api() {
+fn rejects_unknown_api_versions() {
     let with = |version: &str| {
         document("", "", "", "").replace("launchpad.mirantis.com/mke/v1.6", version)
     };
@@ -111,7 +111,7 @@ fn refuses_other_versions_of_the_api() {
 }
 
 #[test]
-fn proposes_another_version_only_where_its_numbers_are_those_that_were_written() {
+fn suggests_an_api_version_only_if_the_digits_match() {
     let hint = |version: &str| {
         let text = document("", "", "", "").replace("launchpad.mirantis.com/mke/v1.6", version);
         let found = Machine::default().findings(&text).items;
@@ -138,7 +138,7 @@ fn proposes_another_version_only_where_its_numbers_are_those_that_were_written()
 }
 
 #[test]
-fn refuses_other_kinds() {
+fn rejects_unknown_kinds() {
     let with = |kind: &str| document("", "", "", "").replace("kind: mke", kind);
 
     assert_eq!(messages(&with("kind: mke+mrs")), ["unknown kind `mke+mrs`"]);
@@ -154,7 +154,7 @@ fn refuses_other_kinds() {
 }
 
 #[test]
-fn refuses_blocks_without_anything() {
+fn rejects_empty_and_missing_blocks() {
     let head = "apiVersion: launchpad.mirantis.com/mke/v1.6\nkind: mke\n";
 
     for (text, found) in [
@@ -186,7 +186,7 @@ fn refuses_blocks_without_anything() {
 }
 
 #[test]
-fn refuses_wrong_types() {
+fn rejects_wrong_types() {
     for (host, message) in [
         ("hooks: []", "expected a mapping, found a list"),
         (
@@ -227,11 +227,11 @@ fn refuses_wrong_types() {
     assert_eq!(messages(&retry), [expected]);
 }
 
-/// Returns what is told of a host with other lines for its connection.
+/// Returns the error messages for a host whose connection block is replaced with `lines`.
 fn connection(lines: &str) -> Vec<String> {
     let text = document("", "", "", "");
     messages(&match lines.starts_with("winRM") {
-        // Managers have Linux.
+        // Managers must run Linux.
         true => text.replacen(
             "  mcr:",
             &format!("  - role: worker\n    {lines}\n  mcr:"),
@@ -242,7 +242,7 @@ fn connection(lines: &str) -> Vec<String> {
 }
 
 #[test]
-fn refuses_two_connection_blocks() {
+fn rejects_two_connection_blocks() {
     assert_eq!(
         connection("ssh: {address: a}\n    winRM: {address: b}"),
         ["the host has two connection blocks, `ssh` and `winRM`"]
@@ -254,7 +254,7 @@ fn refuses_two_connection_blocks() {
 }
 
 #[test]
-fn refuses_a_host_without_a_connection_block() {
+fn rejects_a_host_without_a_connection_block() {
     let none = "the host has no connection block";
     let off = "`localhost` is not enabled, so that the host has no connection block";
 
@@ -273,7 +273,7 @@ fn refuses_a_host_without_a_connection_block() {
 }
 
 #[test]
-fn a_disabled_localhost_is_no_connection_block() {
+fn ignores_a_disabled_localhost_block() {
     let text = document("localhost: {enabled: false}", "", "", "");
 
     assert_eq!(
@@ -283,7 +283,7 @@ fn a_disabled_localhost_is_no_connection_block() {
 }
 
 #[test]
-fn refuses_bad_addresses_and_ports() {
+fn rejects_invalid_addresses_and_ports() {
     for (lines, message) in [
         ("ssh: {}", "`spec.hosts[0].ssh.address` is missing"),
         ("ssh: {address: ''}", "the address is empty"),
@@ -345,7 +345,7 @@ fn refuses_bad_addresses_and_ports() {
 }
 
 #[test]
-fn client_certificates_are_refused_with_the_reason() {
+fn rejects_winrm_client_certificates_with_a_reason() {
     let load = |password: &str| {
         let host = format!(
             "  - role: worker\n    winRM: {{address: b, useHTTPS: true, certPath: ~/x, keyPath: ~/x{password}}}\n  mcr:"
@@ -355,7 +355,7 @@ fn client_certificates_are_refused_with_the_reason() {
     };
 
     let refused = load("").err().unwrap();
-    let refused = told(&refused).join("\n");
+    let refused = summaries(&refused).join("\n");
     assert!(
         refused.contains("Windows requests it after the TLS handshake"),
         "{refused}"
@@ -364,7 +364,7 @@ fn client_certificates_are_refused_with_the_reason() {
 }
 
 #[test]
-fn refuses_hosts_that_are_there_twice() {
+fn rejects_duplicate_hosts() {
     let more = |hosts: &str| document("", "", "", "").replace("  mcr:", &format!("{hosts}  mcr:"));
 
     for (host, is_twice) in [
@@ -381,7 +381,7 @@ fn refuses_hosts_that_are_there_twice() {
         assert_eq!(found.is_err(), is_twice, "{host}");
         if let Err(problems) = found {
             assert_eq!(
-                told(&problems),
+                summaries(&problems),
                 [
                     "9: host 2 of the list is the same as host 1: equal address, port and bastion | \
                      spec.hosts[1] | remove one of them; the other one is in line 7"
@@ -395,21 +395,21 @@ fn refuses_hosts_that_are_there_twice() {
 }
 
 #[test]
-fn refuses_hosts_that_are_empty() {
+fn rejects_empty_hosts() {
     let text = document("", "", "", "").replace("  mcr:", "  -\n  - ~\n  mcr:");
 
     assert_eq!(messages(&text), ["the host is empty"; 2]);
 }
 
 #[test]
-fn refuses_a_cluster_without_a_manager() {
+fn rejects_a_cluster_without_a_manager() {
     let text = document("", "", "", "").replace("manager", "worker");
 
     assert_eq!(messages(&text), ["no host has the role `manager`"]);
 }
 
 #[test]
-fn refuses_msr_hosts_without_msr() {
+fn rejects_msr_hosts_without_an_msr_block() {
     let host = "  - {role: msr, ssh: {address: b}}\n  mcr:";
     let text = document("", "", "", "").replace("  mcr:", host);
 
@@ -423,7 +423,7 @@ fn refuses_msr_hosts_without_msr() {
 }
 
 #[test]
-fn refuses_names_that_are_no_safe_directory() {
+fn rejects_cluster_names_that_are_unsafe_as_directory_names() {
     for name in [
         "''",
         "..",
@@ -446,10 +446,10 @@ fn refuses_names_that_are_no_safe_directory() {
     assert_eq!(Machine::default().config(&text).name, "launchpad-mke");
 }
 
-/// Returns what is told of settings of the engine, each with its line, column and hint.
+/// Formats the diagnostics for `mcrConfig` settings with their severity, column and hint.
 fn settings(channel: &str, lines: &str) -> Vec<String> {
     let text = document(&format!("mcrConfig: {{{lines}}}"), "", "", "");
-    // This release of MKE takes each of the engines.
+    // This MKE release accepts all engine versions that the tests use.
     let mke = "version: 3.8.12\n    installFlags: [--force-minimums]";
     let text = text.replace("version: 3.8.10", mke);
     let found = Machine::default().findings(text.replace("stable-25.0", channel));
@@ -461,11 +461,12 @@ fn settings(channel: &str, lines: &str) -> Vec<String> {
     items.collect()
 }
 
-/// What dockerd says of each: `cannot unmarshal string into Go struct field Config.debug of type bool`.
+/// dockerd fails on such values with an error like
+/// `cannot unmarshal string into Go struct field Config.debug of type bool`.
 #[test]
-fn refuses_settings_of_the_engine_with_another_type() {
+fn rejects_engine_settings_of_the_wrong_type() {
     let quotes = "remove the quotes of a number or boolean";
-    for (lines, told) in [
+    for (lines, reported) in [
         (
             "debug: \"true\"",
             format!("Error 24: expected `true` or `false`, found `true` | {quotes}"),
@@ -502,13 +503,13 @@ fn refuses_settings_of_the_engine_with_another_type() {
             "Error 28: expected a text, found a list | ".to_owned(),
         ),
     ] {
-        assert_eq!(settings("stable-25.0", lines), [told], "{lines}");
+        assert_eq!(settings("stable-25.0", lines), [reported], "{lines}");
     }
 }
 
 #[test]
-fn refuses_settings_that_the_engine_does_not_know() {
-    for (channel, lines, told) in [
+fn reports_unknown_engine_settings() {
+    for (channel, lines, reported) in [
         (
             "stable-25.0",
             "log-opt: {}, debugg: hunter2",
@@ -542,13 +543,13 @@ fn refuses_settings_that_the_engine_does_not_know() {
         ("stable-20.10", "graph: /data", &[]),
         ("stable-25.0", "tls-files: {tlscert: /a, tlskey: /b}", &[]),
     ] {
-        assert_eq!(settings(channel, lines), told, "{channel} {lines}");
+        assert_eq!(settings(channel, lines), reported, "{channel} {lines}");
     }
 }
 
-/// With a drop-in that has no such flags it works.
+/// This is only a warning, because the setting works if a systemd drop-in removes the flag.
 #[test]
-fn warns_of_settings_that_the_unit_of_the_engine_has() {
+fn warns_about_engine_settings_that_conflict_with_the_systemd_unit() {
     let text = document("", "", "", "").replace(
         "{address: 10.0.0.1}",
         "{address: a}\n    mcrConfig: {hosts: [\"tcp://0.0.0.0:2375\"]}",
@@ -561,7 +562,7 @@ fn warns_of_settings_that_the_unit_of_the_engine_has() {
 }
 
 #[test]
-fn warns_of_pod_networks_that_overlap_with_the_swarm() {
+fn warns_about_pod_networks_that_overlap_swarm_pools() {
     let messages = |text: &str| {
         let found = Machine::default().findings(text).items;
         let messages = found.into_iter().map(|one| one.message);
@@ -609,11 +610,11 @@ fn warns_of_pod_networks_that_overlap_with_the_swarm() {
 }
 
 #[test]
-fn refuses_files_that_cannot_be_used() {
+fn rejects_unusable_file_references() {
     let machine = Machine::default()
         .file("/work/bin", b"\xFF")
         .file("/work/x", "x");
-    let found = |mke: &str| told(&machine.problems(document("", "", mke, "")));
+    let found = |mke: &str| summaries(&machine.problems(document("", "", mke, "")));
 
     for (mke, message) in [
         (
@@ -656,11 +657,11 @@ fn refuses_files_that_cannot_be_used() {
 }
 
 #[test]
-fn refuses_duplicate_keys_wherever_they_are() {
+fn rejects_duplicate_keys_at_any_depth() {
     let text = document("role: worker\nmcrConfig: {mtu: 1, mtu: 2}", "", "", "");
 
     assert_eq!(
-        told(&Machine::default().problems(&text)),
+        summaries(&Machine::default().problems(&text)),
         [
             "9: duplicate key `role` | - | it is already set in line 7",
             "10: duplicate key `mtu` | - | it is already set in line 10",
@@ -669,7 +670,7 @@ fn refuses_duplicate_keys_wherever_they_are() {
 }
 
 #[test]
-fn refuses_channels_and_versions_that_are_none() {
+fn rejects_invalid_channels_and_versions() {
     let channel = |text: &str| messages(&document("", "", "", "").replace("stable-25.0", text));
     let version = |text: &str| messages(&document("", "", "", "").replace("3.8.10", text));
 
@@ -686,7 +687,7 @@ fn refuses_channels_and_versions_that_are_none() {
 }
 
 #[test]
-fn warns_of_a_host_key() {
+fn warns_that_host_key_is_deprecated() {
     let text = document("", "", "", "").replace("{address: 10.0.0.1}", "{address: a, hostKey: k}");
 
     let warnings = Machine::default().load(&text).unwrap().warnings;
@@ -705,7 +706,7 @@ warning[LP-C0082]: `hostKey` is deprecated: the host is accepted only with this 
 }
 
 #[test]
-fn refuses_a_certificate_that_a_shell_would_take_apart() {
+fn rejects_unquoted_pem_data_in_a_flag() {
     let pem = |quote: &str| {
         format!(
             "installFlags:\n- |\n  --dtr-cert {quote}-----BEGIN PRIVATE KEY-----\n  hunter2\n  -----END PRIVATE \

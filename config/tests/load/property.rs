@@ -1,20 +1,20 @@
-//! What is true of any bytes that are given as a configuration.
+//! Invariants that must hold for any input bytes.
 //!
-//! Tests try it on a fixed corpus that is damaged the same way in each run, `./dev fuzz` on what
-//! libFuzzer thinks of.
+//! The tests check them on a deterministically mutated corpus, and `./dev fuzz` checks them on
+//! input from libFuzzer.
 
 use config::{Diagnostics, LARGEST_DOCUMENT, Secrets, Source, World, load, migrated};
 
-/// Takes the bytes through loading and migrating; returns what is wrong with us.
-pub(crate) fn holds(bytes: &[u8], world: &dyn World) -> Result<(), String> {
+/// Loads and migrates `bytes`. Fails with a description of the first violated invariant.
+pub(crate) fn check_invariants(bytes: &[u8], world: &dyn World) -> Result<(), String> {
     let before = match load(source(bytes), world) {
         Ok(loaded) => {
-            lies_inside(&loaded.warnings.into(), bytes)?;
+            check_positions(&loaded.warnings.into(), bytes)?;
             loaded.config.to_yaml(Secrets::Shown)
         }
         Err(problems) => {
-            lies_inside(&problems, bytes)?;
-            // It may be too broken to load and still have a newest form.
+            check_positions(&problems, bytes)?;
+            // A document that fails to load may still be migrated, which must not panic.
             drop(migrated(source(bytes), world));
             return Ok(());
         }
@@ -50,8 +50,8 @@ fn source(bytes: &[u8]) -> Source {
     }
 }
 
-/// Makes sure that what is told can be found in the text.
-fn lies_inside(found: &Diagnostics, bytes: &[u8]) -> Result<(), String> {
+/// Checks that every diagnostic has a position within the input.
+fn check_positions(found: &Diagnostics, bytes: &[u8]) -> Result<(), String> {
     let longest = bytes.len() + 1;
     for one in &found.items {
         let Some(at) = one.position else {

@@ -1,11 +1,11 @@
-//! Which errors stop which commands.
+//! Tests which configuration errors stop which commands.
 
 use config::{Code, Reads, Severity, Source, load_for};
 
-use crate::codes::{BY_COMMANDS, machine, unreadable, whole};
+use crate::codes::{BY_COMMANDS, complete_document, generated_example, machine};
 
-/// What commands read, each with its letter: `describe config`, `exec` and its like, `describe`,
-/// `client-config`, `reset`.
+/// The scope that each command reads, with a letter for use in `STOPS`. In order:
+/// `describe config`, `exec` and similar commands, `describe`, `client-config` and `reset`.
 const COMMANDS: [(char, Reads); 5] = [
     ('s', Reads::Shown),
     ('h', Reads::Hosts),
@@ -14,8 +14,8 @@ const COMMANDS: [(char, Reads); 5] = [
     ('r', Reads::Removal),
 ];
 
-/// The errors that do not stop each of them, with the letters of those that they stop. The place decides: it
-/// is that of the wrong document of the code's page.
+/// Errors that stop only some commands, with the letters of those commands. The result depends on
+/// the location of the error, which comes from the invalid example on the code's page.
 const STOPS: &[(Code, &str)] = &[
     (Code::Tag, "sl"),
     (Code::KeyNotText, "s"),
@@ -50,7 +50,7 @@ const STOPS: &[(Code, &str)] = &[
 ];
 
 #[test]
-fn an_error_stops_only_commands_that_read_its_place() {
+fn an_error_stops_only_commands_that_read_the_affected_key() {
     let mut wrong = Vec::new();
     for &code in Code::ALL {
         if code.severity() != Severity::Error || BY_COMMANDS.contains(&code) {
@@ -58,10 +58,10 @@ fn an_error_stops_only_commands_that_read_its_place() {
         }
         let examples = code.page().examples().into_iter();
         let examples = examples.filter(|one| one.is_wrong);
-        let texts = examples.map(|one| whole(&one).into_bytes());
+        let texts = examples.map(|one| complete_document(&one).into_bytes());
         let expected = STOPS.iter().find(|(of, _)| *of == code);
         let expected = expected.map_or("shclr", |(_, letters)| letters);
-        for text in texts.chain(unreadable(code)) {
+        for text in texts.chain(generated_example(code)) {
             let stops = |reads: Reads| {
                 let name = "launchpad.yaml".to_owned();
                 let text = text.clone();

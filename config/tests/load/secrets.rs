@@ -1,4 +1,4 @@
-//! No message and no debug output shows a secret, whatever else is wrong.
+//! Checks that diagnostics and debug output never contain a secret, even for invalid documents.
 
 use config::{Code, Secrets};
 
@@ -6,7 +6,7 @@ use serde_json::json;
 
 use crate::fake::{Machine, document};
 
-/// Loads a document, and looks for the secret in all that could be printed.
+/// Loads a document and returns whether any printable output contains the secret.
 fn leaks(machine: &Machine, text: &str) -> bool {
     let printed = match machine.load(text) {
         Ok(loaded) => format!(
@@ -21,7 +21,7 @@ fn leaks(machine: &Machine, text: &str) -> bool {
 }
 
 #[test]
-fn no_problem_shows_a_secret() {
+fn diagnostics_do_not_leak_secrets() {
     let machine = Machine::default()
         .var("PW", "hunter2")
         .file("/work/f", "hunter2");
@@ -94,7 +94,7 @@ fn no_problem_shows_a_secret() {
 }
 
 #[test]
-fn no_configuration_shows_a_secret() {
+fn printed_configuration_does_not_leak_secrets() {
     let machine = Machine::default()
         .var("PW", "hunter2")
         .file("/work/f", "hunter2");

@@ -1,9 +1,9 @@
-//! First configurations load, and what is still to be done in them is told.
+//! Checks that starter configurations load and that their `TODO` comments produce warnings.
 
 use config::{Role, Starter, parse_hosts, parse_inventory};
 use jsonschema::Validator;
 
-use crate::fake::{Machine, document, told};
+use crate::fake::{Machine, document, summaries};
 
 #[expect(clippy::unwrap_used, reason = "a test ends here, with the whole story")]
 fn starter(hosts: &str) -> Starter {
@@ -13,7 +13,7 @@ fn starter(hosts: &str) -> Starter {
     }
 }
 
-/// Loads a first configuration, and returns its messages.
+/// Loads a starter configuration and returns its warning messages.
 #[expect(clippy::unwrap_used, reason = "a test ends here, with the whole story")]
 fn warnings(starter: &Starter) -> Vec<String> {
     let text = starter.to_yaml().unwrap();
@@ -29,7 +29,7 @@ const BALANCER: &str =
     "to do: if there is a load balancer in front of the managers, add its name first";
 
 #[test]
-fn what_is_known_is_written_and_nothing_is_left() {
+fn complete_input_produces_no_todo_warnings() {
     let starter = Starter {
         name: Some("prod: east".to_owned()),
         ..starter("10.0.0.1")
@@ -60,7 +60,7 @@ fn what_is_known_is_written_and_nothing_is_left() {
 }
 
 #[test]
-fn what_is_not_known_is_to_be_done() {
+fn missing_input_produces_todo_warnings() {
     assert_eq!(
         warnings(&Starter::default()),
         [
@@ -92,7 +92,7 @@ fn what_is_not_known_is_to_be_done() {
 }
 
 #[test]
-fn hosts_of_an_inventory_keep_what_it_says() {
+fn preserves_host_settings_from_an_inventory() {
     let text = "[managers]\nm1 ansible_host=10.0.0.1 ansible_user=ops\nm2 ansible_host=10.0.0.2\n\
                 [msr]\nr1 ansible_host=10.0.0.9 ansible_port=2222\n";
     let starter = Starter {
@@ -111,7 +111,7 @@ fn hosts_of_an_inventory_keep_what_it_says() {
 }
 
 #[test]
-fn first_configurations_fit_the_schema_that_they_name() {
+fn starter_configurations_match_the_json_schema() {
     let schema: serde_json::Value = serde_json::from_str(&config::json_schema()).unwrap();
     let validator: Validator = jsonschema::draft202012::new(&schema).unwrap();
     for hosts in ["", "10.0.0.1", "n[1-9]", "fd00::1-fd00::3"] {
@@ -128,7 +128,7 @@ fn first_configurations_fit_the_schema_that_they_name() {
 
             let config = Machine::default().config(&text);
 
-            // The configuration as it is used, which has every value with its type.
+            // The effective configuration preserves the type of each value.
             let shown = config.to_yaml(config::Secrets::Shown);
             assert!(shown.contains("user: \"on\""), "{shown}");
             let json = as_json(&text);
@@ -141,7 +141,7 @@ fn first_configurations_fit_the_schema_that_they_name() {
     }
 }
 
-/// Reads what `init` writes: two spaces a level, a key or an item on a line.
+/// Parses the YAML subset that `init` writes: two-space indentation, one key or item per line.
 fn as_json(text: &str) -> serde_json::Value {
     let lines: Vec<(usize, &str)> = text
         .lines()
@@ -189,14 +189,14 @@ fn scalar(text: &str) -> serde_json::Value {
 }
 
 #[test]
-fn a_comment_that_says_what_is_to_be_done_is_a_warning_with_its_line() {
+fn todo_comments_produce_warnings_with_line_numbers() {
     let text = document("# TODO: the address\n", "", "", "")
         + "# TODO\n# todo: not this\n# TODOS neither\n# a TODO: nor this\n# TODO: password=hunter2\n";
 
     let loaded = Machine::default().load(&text).unwrap();
 
     assert_eq!(
-        told(&loaded.warnings.into()),
+        summaries(&loaded.warnings.into()),
         [
             "9: to do: the address | - | do it, and remove the comment",
             "14: there is a TODO left here | - | do it, and remove the comment",

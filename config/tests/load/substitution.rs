@@ -1,10 +1,10 @@
-//! Variables of the environment, from the document to the value: every form, every kind of field.
+//! Tests environment variable substitution for every expression syntax and field type.
 
 use config::{Code, Diagnostics, Endpoint, ReplicaIds, Role};
 use secrecy::ExposeSecret as _;
 use serde_json::json;
 
-use crate::fake::{Machine, document, told};
+use crate::fake::{Machine, document, summaries};
 
 fn machine() -> Machine {
     Machine::default()
@@ -15,8 +15,8 @@ fn machine() -> Machine {
         .var("N_b", "other")
 }
 
-/// Returns what a text in quotes becomes.
-fn becomes(written: &str) -> String {
+/// Returns the expansion of a quoted string.
+fn expand(written: &str) -> String {
     let line = format!("adminUsername: '{written}x'");
     let config = machine().config(&document("", "", &line, ""));
     let name = config.mke.admin_username.unwrap_or_default();
@@ -24,12 +24,12 @@ fn becomes(written: &str) -> String {
 }
 
 #[test]
-fn every_form_of_an_expression() {
+fn expands_every_expression_syntax() {
     for (written, value) in [
-        // The value.
+        // Plain references.
         ("$N-", "value-"),
         ("${N}", "value"),
-        // A word where there is none.
+        // Default values.
         ("${U-word}", "word"),
         ("${EMPTY-word}", ""),
         ("${U:-word}", "word"),
@@ -38,23 +38,23 @@ fn every_form_of_an_expression() {
         ("${U=word}", "word"),
         ("${U:=word}", "word"),
         ("${EMPTY:=word}", "word"),
-        // A word where there is one.
+        // Alternative values.
         ("${N+word}", "word"),
         ("${EMPTY+word}", "word"),
         ("${EMPTY:+word}", "word"),
         ("${U+word}", ""),
         ("${U:+word}", ""),
-        // Words.
+        // Special characters in default values.
         ("${U:-a b: c/d {x}}", "a b: c/d {x}"),
         ("${U:-$B}", "b"),
         ("${U:-$B-x}", "x"),
         ("${U:-${B}}", "}"),
         ("${U:-$$A}", "$A"),
-        // A doubled `$`.
+        // Escaped `$`.
         ("$$N", "$N"),
         ("$$$N-", "$value-"),
         ("$$$$N", "$$N"),
-        // No expression at all.
+        // Not an expression.
         ("$1", "$1"),
         ("${1}", "${1}"),
         ("$(cmd)", "$(cmd)"),
@@ -63,19 +63,19 @@ fn every_form_of_an_expression() {
         ("${-a}", "${-a}"),
         ("$ ", "$ "),
         ("${N?err}", "value"),
-        // Unsupported operators: the whole value, with a warning.
+        // Unsupported operators expand to the whole value, with a warning.
         ("${N:0:2}", "value"),
         ("${N%x}", "value"),
-        // Where a name ends.
+        // End of a variable name.
         ("$N_b ", "other "),
         ("$N.b", "value.b"),
     ] {
-        assert_eq!(becomes(written), value, "{written}");
+        assert_eq!(expand(written), value, "{written}");
     }
 }
 
 #[test]
-fn an_unsupported_operator_is_a_warning_with_its_place() {
+fn warns_at_the_position_of_an_unsupported_operator() {
     let machine = Machine::default().var("PASSWORD", "correct-horse");
     let text = document(
         "",
@@ -106,7 +106,7 @@ fn an_unsupported_operator_is_a_warning_with_its_place() {
 }
 
 #[test]
-fn the_end_of_a_text_is_no_expression() {
+fn an_incomplete_expression_at_the_end_is_literal() {
     for (written, value) in [("x$", "x$"), ("x$_", "x$_"), ("x${_", "x${_")] {
         let line = format!("adminUsername: '{written}'");
         let config = machine().config(&document("", "", &line, ""));
@@ -115,7 +115,7 @@ fn the_end_of_a_text_is_no_expression() {
 }
 
 #[test]
-fn what_is_not_set_and_what_is_not_closed_are_errors() {
+fn unset_variables_and_unclosed_braces_are_errors() {
     let found = |written: &str| {
         let line = format!("adminUsername: '{written}'");
         let problems = machine().problems(document("", "", &line, ""));
@@ -131,7 +131,7 @@ fn what_is_not_set_and_what_is_not_closed_are_errors() {
 }
 
 #[test]
-fn a_value_is_one_value_whatever_is_in_it() {
+fn expanded_values_are_not_parsed_as_yaml() {
     for value in [
         "a #b", "#abc", "&x", "!x", "null", "a: b", "*x", "%x", "@x", "- x", "a\nb: c", "{a}",
         "[a]", "\"a\"", "'a'", " a ", "0123", "true", "~", "$N", "${N}",
@@ -150,7 +150,7 @@ fn a_value_is_one_value_whatever_is_in_it() {
 }
 
 #[test]
-fn a_value_becomes_what_its_field_wants() {
+fn expanded_values_are_converted_to_the_field_type() {
     let machine = Machine::default()
         .var("PORT", "2222")
         .var("YES", "yes")
@@ -187,14 +187,14 @@ fn a_value_becomes_what_its_field_wants() {
 }
 
 #[test]
-fn a_value_of_the_wrong_kind_is_told_without_the_value() {
+fn type_errors_do_not_show_the_expanded_value() {
     let machine = Machine::default().var("PORT", "s3cret");
     let text = document("", "", "nodesHealthRetry: ${PORT}", "");
 
     let problems = machine.problems(&text);
 
     assert_eq!(
-        told(&problems),
+        summaries(&problems),
         [
             "13: expected a whole number between 0 and 4294967295, found `${PORT}` | \
           spec.mke.nodesHealthRetry | -"
@@ -204,7 +204,7 @@ fn a_value_of_the_wrong_kind_is_told_without_the_value() {
 }
 
 #[test]
-fn comments_and_keys_are_left_alone() {
+fn comments_and_keys_are_not_expanded() {
     let text = document(
         "# $UNSET ${UNSET} ${\nenvironment:\n  $N: 1 # ${UNSET\n  \"${N}\": 2",
         "",
@@ -219,7 +219,7 @@ fn comments_and_keys_are_left_alone() {
 }
 
 #[test]
-fn anchored_texts_are_expanded_wherever_they_are_used() {
+fn anchored_strings_are_expanded_at_every_alias() {
     let text = document(
         "environment: {A: &v $N, B: *v}",
         "",
@@ -234,7 +234,7 @@ fn anchored_texts_are_expanded_wherever_they_are_used() {
 }
 
 #[test]
-fn paths_are_named_in_full_without_what_came_from_the_environment() {
+fn errors_show_absolute_paths_with_variables_unexpanded() {
     let machine = Machine::default().var("DIR", "s3cret");
     let path = |path: &str| {
         let problems = machine.problems(document("", "", &format!("configFile: {path}"), ""));

@@ -1,13 +1,13 @@
-//! What values become: as written, from anchors, from the environment, from flags.
+//! Tests for decoding values from literals, anchors, environment variables and flags.
 
 use proptest::prelude::*;
 use secrecy::ExposeSecret as _;
 use serde_json::json;
 
-use crate::fake::{Machine, document, told};
+use crate::fake::{Machine, document, summaries};
 
 #[test]
-fn texts_stay_as_they_are_written() {
+fn string_fields_keep_their_literal_text() {
     let lines = "environment:\n  A: 3.10\n  B: 0123\n  C: yes\n  D: 1e5\n  E: '~'\n  F: ~\n  G: 0x1F\n  \
                  H: 1_000\n  I: \"null\"\n  J: !!str 25.0\n  K: >-\n    a\n    b";
     let config = Machine::default().config(&document(lines, "", "", ""));
@@ -26,7 +26,7 @@ fn texts_stay_as_they_are_written() {
 }
 
 #[test]
-fn free_values_are_resolved_once() {
+fn free_form_values_use_yaml_type_resolution() {
     let lines = "mcrConfig: {runtimes: {a: yes, b: 0123, c: '0123', d: ~, e: [1, 2.5, x], f: {g: !!str 1}}}";
     let config = Machine::default().config(&document(lines, "", "", ""));
 
@@ -37,9 +37,9 @@ fn free_values_are_resolved_once() {
     );
 }
 
-/// The engine reads texts there, and does not start with a number.
+/// The engine expects strings for these settings and fails to start if it finds a number.
 #[test]
-fn settings_of_the_engine_become_the_texts_that_it_reads() {
+fn converts_engine_settings_to_strings_if_required() {
     let lines = "mcrConfig: {log-opts: {max-file: 3, compress: yes, tag: ~}, dns-search: [1.40, a.lab], \
                  default-shm-size: 64000000, min-api-version: 1.40}";
     let text = document(lines, "", "", "").replace("stable-25.0", "stable-29.2");
@@ -58,7 +58,7 @@ fn settings_of_the_engine_become_the_texts_that_it_reads() {
 }
 
 #[test]
-fn a_version_keeps_its_zero() {
+fn a_version_keeps_its_trailing_zero() {
     let text = document("", "", "", "").replace("3.8.10", "3.10");
 
     assert_eq!(
@@ -68,7 +68,7 @@ fn a_version_keeps_its_zero() {
 }
 
 #[test]
-fn booleans_have_all_forms_of_yaml_1_1() {
+fn accepts_yaml_1_1_booleans() {
     for (word, value) in [
         ("y", true),
         ("Y", true),
@@ -93,7 +93,7 @@ fn booleans_have_all_forms_of_yaml_1_1() {
 }
 
 #[test]
-fn null_is_as_if_it_were_not_there() {
+fn null_is_equivalent_to_an_absent_key() {
     let lines = "hooks:\nenvironment: ~\nmcrConfig: null\nimageDir:\nswarmAddress: ''";
     let config = Machine::default().config(&document(
         lines,
@@ -137,7 +137,7 @@ fn anchors_and_merge_keys_share_blocks() {
 }
 
 #[test]
-fn json_and_windows_line_ends_are_read() {
+fn loads_json_and_crlf_line_endings() {
     let json = json!({
         "apiVersion": "launchpad.mirantis.com/mke/v1.6",
         "kind": "mke",
@@ -160,7 +160,7 @@ fn json_and_windows_line_ends_are_read() {
 }
 
 #[test]
-fn variables_become_values_and_nothing_else() {
+fn variables_cannot_inject_yaml_structure() {
     let machine = Machine::default()
         .var("TRICK", "a: b\n- {x: y} # z")
         .var("PORT", "2222")
@@ -190,7 +190,7 @@ fn variables_become_values_and_nothing_else() {
 }
 
 #[test]
-fn variables_that_are_not_set_are_named_with_their_place() {
+fn reports_unset_variables_with_their_position() {
     let text = document(
         "environment: {A: \"x $UNSET y\"}",
         "",
@@ -213,13 +213,13 @@ error[LP-C0025]: the environment variable `UNSET` is not set
     assert_eq!(problems.items[1].position.unwrap().line, 14);
     let unclosed = document("", "", "adminUsername: \"${NO\"", "");
     assert_eq!(
-        told(&Machine::default().problems(&unclosed)),
+        summaries(&Machine::default().problems(&unclosed)),
         ["13: the closing brace of `${` is missing | - | close it, or write `$${` for the text"]
     );
 }
 
 #[test]
-fn warns_of_defaults_that_do_not_nest() {
+fn warns_about_nested_variable_defaults() {
     let machine = Machine::default().var("A", "x");
     let loaded = machine
         .load(document(
@@ -238,7 +238,7 @@ fn warns_of_defaults_that_do_not_nest() {
 }
 
 #[test]
-fn the_administrator_moves_out_of_the_flags() {
+fn extracts_admin_credentials_from_flags() {
     for mke in [
         "installFlags: [--admin-username=ops, \"--admin-password 'p w'\", --san=x]",
         "upgradeFlags: [--admin-username ops, '--admin-password=\"p w\"']\ninstallFlags: [--san=x]",
@@ -258,7 +258,7 @@ fn the_administrator_moves_out_of_the_flags() {
 }
 
 #[test]
-fn an_administrator_has_no_empty_variable() {
+fn rejects_empty_variables_in_admin_credentials() {
     let machine = Machine::default().var("EMPTY", "").var("NAME", "ops");
     let hint = "set a value, or remove the key";
 
@@ -271,9 +271,9 @@ fn an_administrator_has_no_empty_variable() {
     ] {
         let problems = machine.problems(document("", "", mke, ""));
 
-        let told = told(&problems);
+        let reported = summaries(&problems);
         let expected = format!("13: the environment variable is empty | spec.mke.{path} | {hint}");
-        assert_eq!(told, [expected], "{mke}");
+        assert_eq!(reported, [expected], "{mke}");
     }
     for mke in [
         "adminPassword: ${EMPTY:-}",
@@ -289,7 +289,7 @@ fn an_administrator_has_no_empty_variable() {
 }
 
 #[test]
-fn an_administrator_is_one() {
+fn rejects_conflicting_or_invalid_admin_flags() {
     for (mke, found) in [
         (
             "adminPassword: hunter2\ninstallFlags: [--san=x, --admin-password=hunter3]",
@@ -313,13 +313,13 @@ fn an_administrator_is_one() {
         ),
     ] {
         let problems = Machine::default().problems(document("", "", mke, ""));
-        assert_eq!(told(&problems), [found]);
+        assert_eq!(summaries(&problems), [found]);
         assert!(!problems.to_string().contains("hunter"), "{problems}");
     }
 }
 
 #[test]
-fn the_address_of_mke_is_known_before_it_is_there() {
+fn derives_the_mke_url_from_the_configuration() {
     let url = |mke: &str, address: &str, spec: &str| {
         let text = document("", "", mke, spec).replace("10.0.0.1", address);
         Machine::default().config(&text).mke_url()
@@ -346,7 +346,7 @@ fn the_address_of_mke_is_known_before_it_is_there() {
 }
 
 #[test]
-fn images_of_old_versions_come_from_the_old_repository() {
+fn old_versions_default_to_the_legacy_image_repository() {
     let repository = |version: &str, mke: &str| {
         let text = document("", "", mke, "").replace("3.8.10", version);
         let mke = Machine::default().config(&text).mke;
@@ -368,7 +368,7 @@ fn images_of_old_versions_come_from_the_old_repository() {
 }
 
 #[test]
-fn windows_remote_management_has_its_defaults() {
+fn applies_winrm_defaults() {
     let win_rm = |block: &str| {
         let host = format!("  - {{role: worker, winRM: {block}}}\n  mcr:");
         let text = document("", "", "", "").replacen("  mcr:", &host, 1);
@@ -397,7 +397,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(200))]
 
     #[test]
-    fn any_variable_is_one_value(value in "\\PC{1,40}|[-\\n: #{}\\[\\]'\"&*!|>%@`a]{1,20}") {
+    fn any_variable_expands_to_a_single_scalar(value in "\\PC{1,40}|[-\\n: #{}\\[\\]'\"&*!|>%@`a]{1,20}") {
         let machine = Machine::default().var("V", &value);
 
         let config = machine.config(&document("", "", "adminPassword: ${V}\nadminUsername: a", ""));
@@ -408,7 +408,7 @@ proptest! {
     }
 
     #[test]
-    fn a_plain_word_is_kept(word in "[A-Za-z0-9._+][A-Za-z0-9._+-]{0,12}") {
+    fn plain_scalars_are_preserved(word in "[A-Za-z0-9._+][A-Za-z0-9._+-]{0,12}") {
         prop_assume!(!["null", "Null", "NULL"].contains(&word.as_str()));
         let config = Machine::default().config(&document(&format!("environment: {{A: {word}}}"), "", "", ""));
 
@@ -416,12 +416,12 @@ proptest! {
     }
 
     #[test]
-    fn any_text_is_read_or_refused(text in "\\PC{0,200}|[-: \\n\\t#{}\\[\\],'\"&*!|>%@`?a~<$]{0,80}") {
+    fn arbitrary_input_does_not_panic(text in "\\PC{0,200}|[-: \\n\\t#{}\\[\\],'\"&*!|>%@`?a~<$]{0,80}") {
         let _ = Machine::default().load(&text);
     }
 
     #[test]
-    fn any_change_is_read_or_told_with_its_place(at in 0_usize..300, piece in "[-: \\n\\t#{}\\[\\],'\"&*!|>%@`?a~<$]{0,8}") {
+    fn errors_after_random_insertions_have_positions(at in 0_usize..300, piece in "[-: \\n\\t#{}\\[\\],'\"&*!|>%@`?a~<$]{0,8}") {
         let mut text = document("environment: {A: \"é\"}", "prune: true", "adminPassword: hunter2", "");
         let at = (at..).find(|at| text.is_char_boundary(*at) || *at > text.len()).unwrap().min(text.len());
         text.insert_str(at, &piece);
@@ -433,7 +433,7 @@ proptest! {
 }
 
 #[test]
-fn fingerprints_of_keys_may_have_blanks_and_small_letters() {
+fn key_fingerprints_may_contain_spaces_and_lowercase_letters() {
     let shown = "dd91 1e99 5a64 a202 e859  07d6 bc14 f10b 6d08 5f96";
     let text = document("", &format!("repoKeys: [\"{shown}\", $KEY]"), "", "");
     let machine = Machine::default().var("KEY", &"ab".repeat(32));

@@ -1,8 +1,8 @@
-//! What is legal, and hurts: each is a warning, and none stops a run.
+//! Tests for valid but risky settings, which produce warnings and never stop a run.
 
 use config::{ReplicaIds, Severity};
 
-use crate::fake::{Machine, document, told};
+use crate::fake::{Machine, document, summaries};
 
 /// Returns the warnings of a document that loads.
 #[expect(clippy::unwrap_used, reason = "a test ends here")]
@@ -10,11 +10,11 @@ fn warnings(machine: &Machine, text: &str) -> Vec<String> {
     let loaded = machine.load(text).unwrap();
     let is_warning = |one: &config::Diagnostic| one.severity == Severity::Warning;
     assert!(loaded.warnings.iter().all(is_warning));
-    told(&loaded.warnings.into())
+    summaries(&loaded.warnings.into())
 }
 
 #[test]
-fn documents_for_simulated_hosts_may_have_passwords_and_keys() {
+fn simulated_configurations_skip_password_and_host_key_warnings() {
     let text = document("", "", "adminPassword: hunter2", "").replace(
         "{address: 10.0.0.1}",
         "{address: 10.0.0.1, hostKey: ssh-ed25519 AAAA}",
@@ -35,7 +35,7 @@ fn with_managers(count: usize) -> String {
 }
 
 #[test]
-fn an_even_number_of_managers() {
+fn warns_about_an_even_number_of_managers() {
     let found = |count| warnings(&Machine::default(), &with_managers(count));
 
     assert_eq!(
@@ -52,7 +52,7 @@ fn an_even_number_of_managers() {
 }
 
 #[test]
-fn a_kind_or_a_block_of_msr_that_contradicts_the_hosts() {
+fn warns_if_kind_or_msr_block_contradicts_host_roles() {
     let found = |kind: &str, host: &str, spec: &str| {
         let text = document("", "", "", spec)
             .replace("kind: mke", &format!("kind: {kind}"))
@@ -88,7 +88,7 @@ fn a_kind_or_a_block_of_msr_that_contradicts_the_hosts() {
 }
 
 #[test]
-fn a_private_key_that_others_may_read() {
+fn warns_about_a_private_key_readable_by_others() {
     let key = |mode: u32, path: &str| {
         let machine = Machine::default()
             .mode("/work/keys/a", mode)
@@ -123,7 +123,7 @@ fn a_private_key_that_others_may_read() {
 }
 
 #[test]
-fn every_private_key_is_looked_at() {
+fn checks_the_permissions_of_every_private_key() {
     let machine = Machine::default()
         .file("/work/k", "k")
         .mode("/work/k", 0o100_644);
@@ -155,7 +155,7 @@ fn every_private_key_is_looked_at() {
 }
 
 #[test]
-fn a_password_in_the_file() {
+fn warns_about_plaintext_passwords() {
     let machine = Machine::default().var("PW", "hunter2");
     let text = document(
         "environment: {DB_PASSWORD: hunter2, PATH: /x, TOKEN: $PW, SECRET: ''}",
@@ -189,7 +189,7 @@ fn a_password_in_the_file() {
 }
 
 #[test]
-fn a_password_that_is_the_default_of_a_variable() {
+fn warns_about_a_password_in_a_variable_default() {
     let machine = Machine::default().var("PW", "other").var("EMPTY", "");
     let text = document(
         "environment: {A_PASSWORD: '${PW:-hunter2}', B_PASSWORD: '${EMPTY-hunter2}', \
@@ -220,7 +220,7 @@ fn a_password_that_is_the_default_of_a_variable() {
 }
 
 #[test]
-fn a_version_that_is_no_release() {
+fn warns_about_a_version_without_a_patch_number() {
     let text = document("", "", "", "").replace("3.8.10", "3.8");
 
     assert_eq!(
@@ -233,7 +233,7 @@ fn a_version_that_is_no_release() {
 }
 
 #[test]
-fn a_channel_without_a_version() {
+fn warns_about_a_channel_without_a_version() {
     let text = document("", "", "", "").replace("stable-25.0", "stable");
 
     assert_eq!(
@@ -246,7 +246,7 @@ fn a_channel_without_a_version() {
 }
 
 #[test]
-fn something_left_to_do() {
+fn warns_about_todo_comments() {
     let text = document(
         "# TODO: the user\nsudodocker: no # todo",
         "#TODO",
@@ -267,7 +267,7 @@ fn something_left_to_do() {
 }
 
 #[test]
-fn warnings_are_told_beside_errors_and_behind_them() {
+fn warnings_are_reported_after_errors() {
     let text = with_managers(2).replace("3.8.10", "latest");
 
     let found = Machine::default().findings(&text);
@@ -301,7 +301,7 @@ fn warnings_never_crowd_out_errors() {
 }
 
 #[test]
-fn a_name_for_certificates_that_is_none() {
+fn warns_about_invalid_sans() {
     let found = |flag: &str| {
         let flags = format!("installFlags: [\"{flag}\"]");
         warnings(&Machine::default(), &document("", "", &flags, ""))
@@ -323,10 +323,10 @@ fn a_name_for_certificates_that_is_none() {
             "is neither a host name nor an IP address",
         ),
     ] {
-        let told = found(flag);
+        let reported = found(flag);
         assert!(
-            told.len() == 1 && told[0].contains(&format!("`{flag}` {why}")),
-            "{told:?}"
+            reported.len() == 1 && reported[0].contains(&format!("`{flag}` {why}")),
+            "{reported:?}"
         );
     }
     for fine in [
@@ -340,7 +340,7 @@ fn a_name_for_certificates_that_is_none() {
 }
 
 #[test]
-fn a_warning_about_a_flag_points_at_the_one_that_is_meant() {
+fn flag_warnings_point_at_the_offending_list_item() {
     let flags = "installFlags: [--san=a.example.com, --san=null, --pod-cidr=10.0.0.0/8]";
 
     let found = warnings(&Machine::default(), &document("", "", flags, ""));
@@ -356,7 +356,7 @@ fn a_warning_about_a_flag_points_at_the_one_that_is_meant() {
 }
 
 #[test]
-fn keys_of_newer_releases_that_change_nothing_here() {
+fn warns_about_keys_that_have_no_effect() {
     let keys = "installRecommends: true\nforceUpgrade: true";
     let found = warnings(&Machine::default(), &document("", keys, "", ""));
 
@@ -368,7 +368,7 @@ fn keys_of_newer_releases_that_change_nothing_here() {
 }
 
 #[test]
-fn other_words_for_replica_ids_are_random_as_they_always_were() {
+fn unknown_replica_ids_values_fall_back_to_random() {
     let spec = |word: &str| format!("msr: {{version: 2.9.28, replicaIDs: {word}}}");
     for (word, hint) in [
         ("sequental", "did you mean `sequential`?"),
@@ -385,7 +385,7 @@ fn other_words_for_replica_ids_are_random_as_they_always_were() {
         assert_eq!(loaded.config.msr.unwrap().replica_ids, ReplicaIds::Random);
         let shown = word.trim_matches('\'');
         assert_eq!(
-            told(&loaded.warnings.into()),
+            summaries(&loaded.warnings.into()),
             [format!(
                 "14: `{shown}` is not a way to number replicas: `random` is used | spec.msr.replicaIDs | \
                  {hint}"

@@ -1,15 +1,15 @@
-//! YAML as people, editors and templates write it.
+//! Tests for the YAML variants that users, editors and templates produce.
 
 use config::{Code, Severity};
 use serde_json::json;
 
-use crate::fake::{Machine, document, told};
+use crate::fake::{Machine, document, summaries};
 
 fn good() -> String {
     document("", "", "", "")
 }
 
-/// Returns the one error of a text: code, line and column, message.
+/// Formats the first error as code, line, column and message.
 fn error(text: impl AsRef<[u8]>) -> String {
     let problems = Machine::default().problems(text);
     let one = &problems.items[0];
@@ -18,7 +18,7 @@ fn error(text: impl AsRef<[u8]>) -> String {
 }
 
 #[test]
-fn every_encoding_and_line_end_loads() {
+fn loads_all_supported_encodings_and_line_endings() {
     let text = good().replace("name: test", "name: tést");
     let wide = |mark: u16, bytes: fn(u16) -> [u8; 2]| {
         let units = std::iter::once(mark).chain(text.encode_utf16());
@@ -65,7 +65,7 @@ fn json_loads() {
 }
 
 #[test]
-fn blocks_keep_their_lines() {
+fn parses_literal_and_folded_block_scalars() {
     let text = document(
         "hooks:\n  apply:\n    before:\n    - |\n      a\n        b\n    - >\n      c\n      d\n    - |-\n      e\n    - |2+\n        f\n",
         "",
@@ -79,7 +79,7 @@ fn blocks_keep_their_lines() {
 }
 
 #[test]
-fn windows_paths_are_texts() {
+fn preserves_backslashes_in_windows_paths() {
     let text = document(
         "environment:\n  A: C:\\Windows\\System32\n  B: 'C:\\'\n  C: \"C:\\\\temp\"\n  D: C:\\\n  E: \\\\server\\share",
         "installURLWindows: C:\\mirror\\install.ps1",
@@ -117,7 +117,7 @@ fn the_first_of_several_documents_loads_with_a_warning() {
         let found = Machine::default().findings(format!("{text}{more}"));
         let line = line + usize::from(more.starts_with("..."));
         assert_eq!(
-            told(&found),
+            summaries(&found),
             [format!(
                 "{line}: another YAML document starts here, which is ignored | - | keep one \
                  document in a file"
@@ -132,7 +132,7 @@ fn the_first_of_several_documents_loads_with_a_warning() {
 }
 
 #[test]
-fn what_is_no_text_is_told_with_its_place() {
+fn reports_encoding_errors_with_their_position() {
     for (bytes, found) in [
         (
             &b"kind: mke\nname: \xE9t\xE9\n"[..],
@@ -160,7 +160,7 @@ fn what_is_no_text_is_told_with_its_place() {
 }
 
 #[test]
-fn what_holds_nothing_is_empty() {
+fn reports_documents_without_content_as_empty() {
     for text in [
         "",
         "\n\n",
@@ -180,7 +180,7 @@ fn what_holds_nothing_is_empty() {
 }
 
 #[test]
-fn tabs_cannot_indent() {
+fn rejects_tab_indentation() {
     for (text, at) in [
         ("spec:\n\tmke: x\n", "2:1"),
         ("spec:\n  mke:\n\t  version: 1\n", "3:1"),
@@ -194,10 +194,10 @@ fn tabs_cannot_indent() {
             "{text:?}"
         );
     }
-    // JSON may, and what is wrong there is something else.
+    // JSON allows tab indentation, so this input fails with a syntax error instead.
     let found = error("{\n\t\"a\": 1,\n\t\"b\": [\n\t}\n");
     assert!(found.starts_with("LP-C0010"), "{found}");
-    // Between words, and where nothing is indented, a tab is white space as any other.
+    // Tabs are ordinary whitespace between tokens, on blank lines and before comments.
     let fine = good()
         .replace("kind: mke", "kind:\tmke\t# x")
         .replace("metadata:\n", "metadata:\n\t\n\t# a comment\n");
@@ -205,7 +205,7 @@ fn tabs_cannot_indent() {
 }
 
 #[test]
-fn items_that_are_null_are_told_with_their_place() {
+fn rejects_null_list_items() {
     let null = |host: &str, mcr: &str, mke: &str| {
         let problems = Machine::default().problems(document(host, mcr, mke, ""));
         assert_eq!(problems.items.len(), 1, "{problems}");
@@ -220,7 +220,7 @@ fn items_that_are_null_are_told_with_their_place() {
 }
 
 #[test]
-fn a_template_that_was_not_filled_in_is_no_riddle() {
+fn reports_unrendered_placeholders_at_their_line() {
     for (text, code) in [
         (
             document("", "", "adminUsername: {{ user }}", ""),

@@ -1,7 +1,7 @@
-//! Documents of every old form, and what becomes of them: `UPDATE=1` writes what does.
+//! Snapshot tests for migration from every old API version. Set `UPDATE=1` to update the snapshots.
 //!
-//! A file holds cases: `##### name`, the document, `##### becomes`, the new document, and a line
-//! `! message` for each thing that the user has to know.
+//! Each case in a snapshot file consists of `##### name`, the original document, `##### becomes`,
+//! the migrated document, and one `! message` line per warning.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use crate::fake::Machine;
 use crate::{load_shown, migrate};
 
-/// A document with what becomes of it.
+/// A document and its expected migration result.
 pub(crate) struct Case {
     pub(crate) file: String,
     pub(crate) name: String,
@@ -22,7 +22,6 @@ fn directory() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/migrate/documents")
 }
 
-/// Returns all cases.
 pub(crate) fn cases() -> Vec<Case> {
     let mut files: Vec<PathBuf> = fs::read_dir(directory())
         .unwrap()
@@ -47,7 +46,7 @@ pub(crate) fn cases() -> Vec<Case> {
     found
 }
 
-/// What the variables of the documents hold.
+/// Returns a fake machine with the variables that the documents use.
 pub(crate) fn machine() -> Machine {
     Machine::default()
         .var("ADDRESS", "10.0.0.1")
@@ -56,7 +55,7 @@ pub(crate) fn machine() -> Machine {
         .var("MKE", "3.7.1")
 }
 
-fn became(before: &str) -> String {
+fn render_migration(before: &str) -> String {
     match migrate(before) {
         Err(problems) => format!("refused: {problems}\n"),
         Ok(migrated) => {
@@ -74,7 +73,7 @@ fn became(before: &str) -> String {
 }
 
 #[test]
-fn every_document_becomes_what_it_should() {
+fn migrated_documents_match_their_snapshots() {
     let cases = cases();
     assert!(cases.len() >= 150, "{} documents", cases.len());
     if std::env::var_os("UPDATE").is_some() {
@@ -82,7 +81,7 @@ fn every_document_becomes_what_it_should() {
     }
     let mut wrong = Vec::new();
     for case in &cases {
-        let now = became(&case.before);
+        let now = render_migration(&case.before);
         if now != case.becomes {
             wrong.push(format!("{}: {}\n{now}", case.file, case.name));
         }
@@ -99,7 +98,7 @@ fn update(cases: &[Case]) {
             "##### {}\n{}##### becomes\n{}\n",
             case.name,
             case.before,
-            became(&case.before)
+            render_migration(&case.before)
         );
     }
     for (file, text) in files {
@@ -108,11 +107,11 @@ fn update(cases: &[Case]) {
 }
 
 #[test]
-fn a_document_in_the_newest_form_means_what_the_old_one_meant() {
+fn migration_preserves_the_effective_configuration() {
     for case in cases() {
         let new = migrate(&case.before).unwrap().text;
         let (old, new) = (load_shown(&case.before), load_shown(&new));
-        // What was left to the user cannot be loaded before it is decided.
+        // A document with a `TODO` may fail to load until the user resolves it.
         if let (Ok(old), Ok(new)) = (&old, &new) {
             assert_eq!(old, new, "{}: {}", case.file, case.name);
         } else {
@@ -133,7 +132,7 @@ fn migrating_twice_changes_nothing() {
 }
 
 #[test]
-fn line_ends_stay() {
+fn migration_preserves_line_endings() {
     for case in cases() {
         let windows = case.before.replace('\n', "\r\n");
         let migrated = migrate(&windows).unwrap();
@@ -156,7 +155,7 @@ fn line_ends_stay() {
 }
 
 #[test]
-fn a_form_without_variables_is_not_told_to_use_them() {
+fn password_hint_suggests_migration_if_the_api_version_lacks_variables() {
     let hint = |version: &str| {
         let text = format!(
             "apiVersion: launchpad.mirantis.com/{version}\nkind: mke\nspec:\n  hosts:\n  - role: manager\n    \

@@ -1,4 +1,4 @@
-//! Documents of old releases in the newest form.
+//! Integration tests for migrating documents from old releases to the current API version.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "tests")]
 
@@ -25,7 +25,7 @@ fn migrate(text: &str) -> Result<Migrated, Diagnostics> {
     migrated(source(text), &documents::machine())
 }
 
-/// Loads a document, and returns all of it as text.
+/// Loads a document and returns the effective configuration as YAML, including secrets.
 fn load_shown(text: &str) -> Result<String, Diagnostics> {
     let loaded = load(source(text), &documents::machine())?;
     Ok(loaded.config.to_yaml(Secrets::Shown))

@@ -1,4 +1,4 @@
-//! What is true of any document: all documents of the corpus, damaged.
+//! Checks the load and migration invariants on the snapshot documents and on mutated copies.
 
 use std::fs;
 use std::path::Path;
@@ -7,28 +7,28 @@ use proptest::prelude::*;
 
 use crate::damage::{damaged, runner};
 use crate::documents::{cases, machine};
-use crate::property::holds;
+use crate::property::check_invariants;
 
 #[test]
-fn damaged_documents_are_told_or_mean_the_same_once_migrated() {
+fn mutated_documents_are_rejected_or_migrate_without_changing_meaning() {
     let documents = cases().into_iter().map(|case| case.before.into_bytes());
     let machine = machine();
 
     let result = runner(3000).run(&damaged(documents.collect()), |bytes| {
-        holds(&bytes, &machine).map_err(TestCaseError::fail)
+        check_invariants(&bytes, &machine).map_err(TestCaseError::fail)
     });
 
     assert!(result.is_ok(), "{}", result.unwrap_err());
 }
 
-/// What libFuzzer begins with is written where `CORPUS` says.
+/// If `CORPUS` is set, also writes the libFuzzer seed corpus to that directory.
 #[test]
-fn every_document_holds_and_is_a_seed() {
+fn seed_documents_satisfy_the_invariants() {
     let directory = std::env::var_os("CORPUS");
     for (number, case) in cases().into_iter().enumerate() {
         let bytes = case.before.as_bytes();
         assert_eq!(
-            holds(bytes, &machine()),
+            check_invariants(bytes, &machine()),
             Ok(()),
             "{}: {}",
             case.file,
