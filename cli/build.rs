@@ -1,11 +1,11 @@
-//! Tells release builds which commit they are made from.
+//! Embeds the Git commit in release builds.
 
 use std::process::Command;
 
 fn main() {
     println!("cargo:rerun-if-env-changed=LAUNCHPAD_COMMIT");
     println!("cargo:rerun-if-changed=build.rs");
-    // Other builds would be made again with each commit.
+    // Skip other profiles, which would otherwise be rebuilt after every commit.
     let is_release = std::env::var("PROFILE").is_ok_and(|profile| profile == "release");
     if !is_release || std::env::var_os("LAUNCHPAD_COMMIT").is_some() {
         return;
@@ -15,7 +15,7 @@ fn main() {
         let text = String::from_utf8(output.stdout).ok()?;
         output.status.success().then(|| text.trim().to_owned())
     };
-    // Each checkout adds a line there, and each commit.
+    // The reflog changes with every checkout and commit.
     if let Some(log) = git(&["rev-parse", "--git-path", "logs/HEAD"]) {
         println!("cargo:rerun-if-changed={log}");
     }

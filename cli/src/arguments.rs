@@ -1,11 +1,11 @@
-//! What may be typed.
+//! Definition of the command line.
 //!
-//! | module | holds |
+//! | module | contents |
 //! |---|---|
 //! | `apply`, `reset`, `describe`, … | the arguments of a command |
-//! | `options` | options that several commands have |
-//! | `syntax` | the syntax of older versions |
-//! | `help` | the list of commands, and answers to words that launchpad does not know |
+//! | `options` | options shared by several commands |
+//! | `syntax` | compatibility with the syntax of older versions |
+//! | `help` | the grouped command list, and suggestions for unknown commands |
 
 mod apply;
 mod backup;
@@ -43,7 +43,7 @@ pub(crate) use self::fleet::{
     FleetCommand, FleetDirectory, FleetExecArguments, FleetInjectArguments, FleetInspectArguments,
     FleetUpArguments,
 };
-pub(crate) use self::help::{answer, command};
+pub(crate) use self::help::{command, suggest_command};
 pub(crate) use self::hosts::{DownloadArguments, ExecArguments, HostSelection, UploadArguments};
 pub(crate) use self::init::{ClusterKind, InitArguments};
 pub(crate) use self::migrate::MigrateArguments;
@@ -74,12 +74,10 @@ pub(crate) use self::validate::{ExplainArguments, ValidateArguments};
                   Documentation: README.md and docs/ in the source"
 )]
 pub(crate) struct Arguments {
-    /// The command.
     #[command(subcommand)]
     pub(crate) command: Command,
 }
 
-/// A command.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     /// Create a configuration from flags, an inventory, or questions
@@ -170,8 +168,8 @@ pub(crate) enum Command {
 }
 
 impl Arguments {
-    /// Returns the arguments, with a configuration that was given without `--config` in its place.
-    pub(crate) fn settled(mut self) -> Self {
+    /// Moves a positional configuration path into the `--config` option.
+    pub(crate) fn with_positional_config(mut self) -> Self {
         let (path, cluster) = match &mut self.command {
             Command::Apply(it) => (&mut it.path, &mut it.cluster),
             Command::Plan(it) => (&mut it.path, &mut it.cluster),

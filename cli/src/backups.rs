@@ -1,4 +1,4 @@
-//! Backups of MKE on this machine: a file each, with the key beside it if launchpad has generated one.
+//! Local storage for MKE backups: one file per backup, plus a key file if the key was generated.
 
 use std::fs::Permissions;
 use std::io::{self, Write as _};
@@ -19,34 +19,34 @@ use tempfile::NamedTempFile;
 use crate::arguments::BackupOptions;
 use crate::error::CliError;
 use crate::limited;
-use crate::private::{PRIVATE, create_above};
+use crate::private::{PRIVATE, create_private_dirs};
 use crate::signals::interruptible;
 use crate::world::World;
 
-/// The variable that can hold the passphrase.
+/// Environment variable for the backup passphrase.
 const PASSPHRASE: &str = "MKE_BACKUP_PASSPHRASE";
-/// The longest passphrase that is read from a file, in bytes.
-const LONGEST: usize = 4096;
-/// For how long a backup counts as fresh.
-const FRESH: Duration = Duration::from_secs(3600);
-/// How much room a backup needs at least, in bytes.
-const LEAST_ROOM: u64 = 1 << 30;
-/// How the names of backups end: OpenPGP, as `gpg --decrypt` reads it.
-const ENDING: &str = ".tar.gpg";
+/// Maximum size of the passphrase file, in bytes.
+const MAX_PASSPHRASE_LEN: usize = 4096;
+/// Maximum age of a backup that counts as fresh.
+const MAX_FRESH_AGE: Duration = Duration::from_secs(3600);
+/// Minimum free disk space for a backup, in bytes.
+const MIN_FREE_SPACE: u64 = 1 << 30;
+/// File extension of backups. They are OpenPGP messages that `gpg --decrypt` can read.
+const EXTENSION: &str = ".tar.gpg";
 
-/// What to do about a directory that cannot take a backup.
+/// Hint for an unusable backup directory.
 const HINT: &str = "name another directory with `--backup-dir`, or pass `--no-backup`";
 
-/// Whether a person is asked for what is not given.
+/// Whether to prompt for a missing passphrase.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Prompt {
-    /// On a terminal.
+    /// Prompt if there is a terminal.
     Allowed,
-    /// Never: a run asks nothing that it may not need.
+    /// Do not prompt, because the run may not need a backup.
     Never,
 }
 
-/// Looks where backups go, before anything is connected to.
+/// Checks the backup directory and obtains the passphrase, before connecting to any host.
 pub(crate) async fn prepare(
     world: &mut World,
     config: &Config,
@@ -55,7 +55,7 @@ pub(crate) async fn prepare(
 ) -> Result<Backups, CliError> {
     if world.is_rehearsal {
         return Ok(Backups {
-            shelf: Arc::new(Nowhere),
+            shelf: Arc::new(NullStore),
             fresh: Vec::new(),
             obstacle: None,
         });
@@ -71,9 +71,9 @@ pub(crate) async fn prepare(
             )),
             false => obstacle(&directory),
         },
-        shelf: Arc::new(Files {
+        shelf: Arc::new(DirectoryStore {
             has_own_key: given.is_none(),
-            passphrase: given.unwrap_or_else(generated),
+            passphrase: given.unwrap_or_else(generate_key),
             directory,
             cluster: config.name.clone(),
             now: Arc::clone(&world.now),
@@ -82,7 +82,7 @@ pub(crate) async fn prepare(
     })
 }
 
-/// Returns the directory of backups; an empty path if nothing says where it is.
+/// Returns the backup directory, or an empty path without `--backup-dir` and a home directory.
 fn directory(world: &World, config: &Config, options: &BackupOptions) -> PathBuf {
     let of_home =
         |home: &PathBuf| report::directory::cluster_directory(home, &config.name).join("backups");
@@ -92,7 +92,7 @@ fn directory(world: &World, config: &Config, options: &BackupOptions) -> PathBuf
     }
 }
 
-/// Returns the passphrase that the user gives.
+/// Returns the passphrase supplied by the user, if any.
 async fn passphrase(
     world: &mut World,
     options: &BackupOptions,
@@ -100,14 +100,14 @@ async fn passphrase(
 ) -> Result<Option<SecretString>, CliError> {
     if let Some(path) = &options.passphrase_file {
         let shown = path.display();
-        let text = limited::read_file(&world.current_dir.join(path), LONGEST);
+        let text = limited::read_file(&world.current_dir.join(path), MAX_PASSPHRASE_LEN);
         let text = text.map_err(|source| CliError::Local {
             what: format!("cannot read the passphrase in `{shown}`"),
             source,
         })?;
         let text = String::from_utf8(text)
             .ok()
-            .filter(|text| text.len() <= LONGEST);
+            .filter(|text| text.len() <= MAX_PASSPHRASE_LEN);
         let line = text
             .as_deref()
             .map(|text| text.trim_end_matches(['\n', '\r']));
@@ -136,8 +136,8 @@ async fn passphrase(
     Ok(answer.filter(|text| !text.expose_secret().is_empty()))
 }
 
-/// Makes up a key of 256 bits.
-fn generated() -> SecretString {
+/// Generates a random 256-bit key.
+fn generate_key() -> SecretString {
     let halves: [u128; 2] = rand::random();
     SecretString::from(format!("{:032x}{:032x}", halves[0], halves[1]))
 }
@@ -146,18 +146,18 @@ fn time(at: Timestamp) -> String {
     at.strftime("%Y%m%dT%H%M%SZ").to_string()
 }
 
-/// Finds and verifies the files that are named like fresh backups of a cluster, the newest first:
-/// `<name of the cluster>-mke-<release>-<time>-<id of the swarm>.tar.gpg`.
+/// Finds and verifies the fresh backups of a cluster, newest first. File names have the form
+/// `<cluster name>-mke-<release>-<time>-<swarm id>.tar.gpg`.
 fn fresh(directory: &Path, name: &str, now: Timestamp) -> Vec<Found> {
-    // Times in this form compare as text.
-    let oldest = time(now.saturating_sub(FRESH).unwrap_or(Timestamp::MIN));
+    // Timestamps in this format sort lexicographically.
+    let oldest = time(now.saturating_sub(MAX_FRESH_AGE).unwrap_or(Timestamp::MIN));
     let newest = time(now);
     // If the directory cannot be read, a new backup is made.
     let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
     let found = entries.filter_map(|entry| {
         let file = entry.file_name().into_string().ok()?;
         let rest = file.strip_prefix(name)?.strip_prefix("-mke-")?;
-        let mut parts = rest.strip_suffix(ENDING)?.rsplitn(3, '-');
+        let mut parts = rest.strip_suffix(EXTENSION)?.rsplitn(3, '-');
         let (cluster, made, version) = (parts.next()?, parts.next()?, parts.next()?);
         if made < oldest.as_str() {
             return None;
@@ -191,9 +191,9 @@ fn verify(path: &Path) -> io::Result<()> {
     problem.map_or(Ok(()), |problem| Err(io::Error::other(problem)))
 }
 
-/// Returns why a directory cannot take a backup, with what to do about it.
+/// Returns an error message and a hint if the directory cannot store a backup.
 fn obstacle(directory: &Path) -> Option<(String, String)> {
-    // What is missing is created; what is above it decides.
+    // Missing directories are created later, so check the nearest existing ancestor.
     let above = directory.ancestors().find(|path| path.exists())?;
     let shown = above.display();
     let hint = HINT.to_owned();
@@ -209,44 +209,44 @@ fn obstacle(directory: &Path) -> Option<(String, String)> {
             hint,
         ));
     }
-    // A file system that does not tell its size is tried.
+    // Skip the check if the file system does not report its free space.
     let free = statvfs(above)
         .ok()
         .map(|found| found.f_bavail.saturating_mul(found.f_frsize))?;
-    (free < LEAST_ROOM).then(|| {
-        let (free, least) = (free >> 20, LEAST_ROOM >> 20);
+    (free < MIN_FREE_SPACE).then(|| {
+        let (free, least) = (free >> 20, MIN_FREE_SPACE >> 20);
         let message =
             format!("`{shown}` has {free} MB of free space, and a backup needs {least} MB");
         (message, hint)
     })
 }
 
-/// A directory with backups.
-struct Files {
+/// Stores backups in a local directory.
+struct DirectoryStore {
     directory: PathBuf,
     cluster: String,
     passphrase: SecretString,
-    /// Whether the passphrase was generated: then it is kept beside each backup.
+    /// Whether the passphrase was generated. If so, it is saved next to each backup.
     has_own_key: bool,
     now: Arc<dyn Fn() -> Timestamp + Send + Sync>,
     kept: Arc<Mutex<Vec<Kept>>>,
 }
 
 #[async_trait]
-impl Shelf for Files {
+impl Shelf for DirectoryStore {
     fn passphrase(&self) -> SecretString {
         self.passphrase.clone()
     }
 
     async fn open(&self, cluster: &str, version: &str) -> io::Result<Box<dyn Draft>> {
-        create_above(&self.directory).map_err(io::Error::other)?;
+        create_private_dirs(&self.directory).map_err(io::Error::other)?;
         let made = time((self.now)());
-        let name = format!("{}-mke-{version}-{made}-{cluster}{ENDING}", self.cluster);
+        let name = format!("{}-mke-{version}-{made}-{cluster}{EXTENSION}", self.cluster);
         let temporary = tempfile::Builder::new()
             .prefix(&format!(".{name}-"))
             .permissions(Permissions::from_mode(PRIVATE))
             .tempfile_in(&self.directory)?;
-        Ok(Box::new(Draught {
+        Ok(Box::new(PendingBackup {
             file: tokio::fs::File::from_std(temporary.reopen()?),
             temporary,
             place: self.directory.join(name),
@@ -264,8 +264,8 @@ impl Shelf for Files {
     }
 }
 
-/// A backup under a temporary name.
-struct Draught {
+/// An incomplete backup in a temporary file.
+struct PendingBackup {
     file: tokio::fs::File,
     temporary: NamedTempFile,
     place: PathBuf,
@@ -275,7 +275,7 @@ struct Draught {
 }
 
 #[async_trait]
-impl Draft for Draught {
+impl Draft for PendingBackup {
     async fn write(&mut self, piece: &[u8]) -> io::Result<()> {
         tokio::io::AsyncWriteExt::write_all(&mut self.file, piece).await
     }
@@ -285,7 +285,7 @@ impl Draft for Draught {
         self.file.sync_all().await?;
         let key_file = match &self.key {
             None => None,
-            // First: without its key the backup is worth nothing.
+            // Write the key first, because the backup is useless without it.
             Some(key) => Some(write_key(&self.place, key)?),
         };
         let placed = self.temporary.persist_noclobber(&self.place);
@@ -317,17 +317,17 @@ fn write_key(backup: &Path, key: &SecretString) -> io::Result<PathBuf> {
     Ok(path)
 }
 
-/// Where a rehearsal keeps backups.
-struct Nowhere;
+/// Discards backups. Used in rehearsals.
+struct NullStore;
 
 #[async_trait]
-impl Shelf for Nowhere {
+impl Shelf for NullStore {
     fn passphrase(&self) -> SecretString {
         SecretString::from("rehearsed")
     }
 
     async fn open(&self, _: &str, version: &str) -> io::Result<Box<dyn Draft>> {
-        Ok(Box::new(Dropped(version.to_owned())))
+        Ok(Box::new(DiscardedBackup(version.to_owned())))
     }
 
     fn kept(&self) -> Vec<Kept> {
@@ -335,11 +335,11 @@ impl Shelf for Nowhere {
     }
 }
 
-/// A backup of simulated hosts.
-struct Dropped(String);
+/// A backup of simulated hosts whose content is discarded. Holds the MKE version.
+struct DiscardedBackup(String);
 
 #[async_trait]
-impl Draft for Dropped {
+impl Draft for DiscardedBackup {
     async fn write(&mut self, _: &[u8]) -> io::Result<()> {
         Ok(())
     }
@@ -358,7 +358,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_fresh_backup_is_of_this_cluster_and_young() {
+    fn finds_only_recent_backups_of_this_cluster() {
         let names = [
             "prod-mke-3.8.8-20261221T201500Z-ab1.tar.gpg",
             "prod-mke-3.8.8-20261221T201500Z-ab1.tar.gpg.key",
@@ -385,7 +385,7 @@ mod tests {
     }
 
     #[test]
-    fn a_directory_that_cannot_take_a_backup_is_named() {
+    fn reports_an_unusable_backup_directory() {
         let home = tempfile::tempdir().unwrap();
         let file = home.path().join("file");
         std::fs::write(&file, "").unwrap();

@@ -11,7 +11,7 @@ use crate::limited;
 use crate::reading;
 use crate::world::World;
 
-/// Reads what a command needs of the configuration, and prints the warnings.
+/// Loads the parts of the configuration that a command needs, and prints the number of warnings.
 pub(crate) async fn load(
     world: &mut World,
     options: &ClusterOptions,
@@ -22,7 +22,7 @@ pub(crate) async fn load(
     Ok(loaded.config)
 }
 
-/// Reads the file of `--compatibility`, which the validation of the configuration uses.
+/// Reads the `--compatibility` file, which is used to validate the configuration.
 pub(crate) fn read_compatibility(
     world: &mut World,
     options: &ReleaseOptions,
@@ -41,7 +41,7 @@ pub(crate) fn read_compatibility(
     Ok(())
 }
 
-/// Prints the number of problems in one line; `validate` shows them.
+/// Prints the number of problems on one line. `validate` shows the details.
 pub(crate) fn print_warning_count(world: &mut World, loaded: &Loaded) {
     let count = |number, noun: &str| match number {
         0 => None,
@@ -65,7 +65,7 @@ pub(crate) fn print_warning_count(world: &mut World, loaded: &Loaded) {
     }
 }
 
-/// Reads the configuration for a command that starts another one: that one prints the warnings.
+/// Loads the configuration without printing warnings, for commands that run a nested command.
 pub(crate) async fn load_quietly(
     world: &mut World,
     options: &ClusterOptions,
@@ -73,13 +73,13 @@ pub(crate) async fn load_quietly(
 ) -> Result<Loaded, CliError> {
     let (source, origin) = reading::read(world, options.config.as_deref()).await?;
     if origin == "-" {
-        // What came through a pipe is gone.
+        // Piped input cannot be read again, so the command line is not repeatable.
         world.command_line = None;
     }
     config::load_for(source, world, reads).map_err(CliError::Config)
 }
 
-/// Refuses what has no phase yet, before anything is connected to.
+/// Rejects settings that no phase implements yet, before connecting to any host.
 pub(crate) fn refuse_unsupported(config: &Config, purpose: Purpose) -> Result<(), CliError> {
     let found = supported::not_yet_supported(config, purpose);
     let mut diagnostics: Vec<Diagnostic> = found
@@ -95,7 +95,7 @@ pub(crate) fn refuse_unsupported(config: &Config, purpose: Purpose) -> Result<()
     }
 }
 
-/// Returns an error for every private key that does not belong to its server certificate.
+/// Returns an error for each private key that does not match its server certificate.
 pub(crate) fn wrong_keys(config: &Config) -> Vec<Diagnostic> {
     let found = server_certificates::wrong_keys(config).into_iter();
     found

@@ -1,4 +1,4 @@
-//! `--confirm`: asks before each remote command.
+//! `--confirm`: prompts before each remote command.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use tokio::sync::Mutex;
 
 use crate::world::Ask;
 
-/// Asks a person, one question at a time; whoever cannot be asked has not said yes.
+/// Prompts for one command at a time. Denies the command if prompting fails.
 pub(crate) struct Confirmer {
     ask: Arc<dyn Ask>,
     turn: Mutex<()>,
@@ -22,7 +22,7 @@ impl Confirmer {
     }
 }
 
-/// Whether an answer means yes: a line that is empty does, the end of the input does not.
+/// Returns whether an answer means yes. An empty line does; EOF does not.
 fn is_yes(answer: Option<&str>) -> bool {
     matches!(answer.map(str::trim), Some("" | "y" | "Y" | "yes"))
 }
@@ -33,7 +33,7 @@ impl rig::Confirm for Confirmer {
         let _turn = self.turn.lock().await;
         let ask = Arc::clone(&self.ask);
         let question = format!("\nHost: {host}\nCommand: {command}\nAllow? [Y/n]: ");
-        // A person is slow, and the terminal blocks.
+        // Reading from the terminal blocks until the user answers.
         let asked = tokio::task::spawn_blocking(move || ask.line(&question)).await;
         match asked {
             Ok(Ok(answer)) => is_yes(answer.as_deref()),
@@ -47,7 +47,7 @@ mod tests {
     use super::is_yes;
 
     #[test]
-    fn the_end_of_the_input_is_no() {
+    fn an_empty_line_confirms_but_eof_does_not() {
         assert!(is_yes(Some("")));
         assert!(is_yes(Some("y\n")));
         assert!(!is_yes(Some("n")));

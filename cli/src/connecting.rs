@@ -1,4 +1,4 @@
-//! Makes ready what hosts are reached with, before the first of them is connected to.
+//! Prepares the connector and the redactor before the first connection is opened.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,20 +19,20 @@ use crate::error::CliError;
 use crate::signals::next_signal;
 use crate::world::{ConnectOptions, World};
 
-/// What this program itself has open, beside one connection for each host.
+/// File descriptors that launchpad needs in addition to one connection per host.
 const OWN_FILES: u64 = 64;
 
-/// What is ready before the first connection.
+/// Connection settings that are prepared before connecting.
 pub(crate) struct Ready {
     connector: Arc<dyn Connector>,
     redactor: Redactor,
     confirm: Option<Arc<dyn Confirm>>,
 }
 
-/// Reads the keys for some hosts, and asks for passphrases: nothing is asked later.
+/// Loads the keys for `hosts` and prompts for passphrases, so that no prompt is needed later.
 ///
-/// Returns the hosts that cannot be connected to as well. Connecting to them fails with the same
-/// words: the trouble of one host does not keep the others from their work.
+/// Also returns the hosts whose preparation failed. Connecting to such a host fails with the same
+/// error and does not affect the other hosts.
 pub(crate) async fn prepare(
     world: &mut World,
     options: &ClusterOptions,
@@ -40,7 +40,7 @@ pub(crate) async fn prepare(
     logins: &[RegistryLogin],
     hosts: &[Endpoint],
 ) -> Result<(Ready, Vec<Unprepared>), CliError> {
-    warn_of_few_files(world, hosts.len());
+    warn_of_low_file_limit(world, hosts.len());
     let connections = Arc::clone(&world.connections);
     let connect_options = ConnectOptions {
         ask: Arc::clone(&world.ask),
@@ -63,12 +63,12 @@ pub(crate) async fn prepare(
 }
 
 impl Ready {
-    /// Takes one more secret out of texts.
+    /// Adds a secret to the redactor.
     pub(crate) fn hide(&self, secret: &SecretString) {
         self.redactor.add(secret);
     }
 
-    /// Returns what the handles of hosts are made of; what happens on hosts goes to `emitter`.
+    /// Returns the factory for host handles. Host events are sent to `emitter`.
     pub(crate) fn connecting(self, emitter: Emitter, mode: Mode) -> Connecting {
         Connecting {
             redactor: self.redactor,
@@ -80,7 +80,7 @@ impl Ready {
     }
 }
 
-/// Somebody who only wants to see the cluster is not kept waiting for hosts that are down.
+/// Returns the retry policy. Read-only commands give up sooner on hosts that are down.
 fn backoff(mode: Mode) -> Backoff {
     match mode {
         Mode::Observe => Backoff {
@@ -91,7 +91,7 @@ fn backoff(mode: Mode) -> Backoff {
     }
 }
 
-fn warn_of_few_files(world: &mut World, hosts: usize) {
+fn warn_of_low_file_limit(world: &mut World, hosts: usize) {
     let wanted = OWN_FILES + hosts as u64;
     if world.open_files < wanted {
         let text = format!(
@@ -104,7 +104,7 @@ fn warn_of_few_files(world: &mut World, hosts: usize) {
     }
 }
 
-/// Returns what takes every secret that is known from the start out of texts.
+/// Builds a redactor for the secrets known at startup.
 pub(crate) fn redactor(
     options: &ClusterOptions,
     config: &Config,

@@ -1,4 +1,4 @@
-//! Asks on the terminal before a plan restarts or destroys anything.
+//! Prompts for confirmation before a plan restarts or destroys anything.
 
 use std::sync::Arc;
 
@@ -10,21 +10,20 @@ use report::{Holder, Style};
 
 use crate::world::Ask;
 
-/// When the user is asked.
+/// When to prompt for confirmation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Asking {
-    /// If the plan has a loss or a restart.
+pub(crate) enum ConfirmPolicy {
+    /// Only if the plan contains a loss or a restart.
     Apply,
     /// For every plan.
     Reset,
 }
 
-/// Shows the plan and asks, with the live display paused. Without a terminal, the command line is the answer.
+/// Shows the plan and prompts while the live display is paused. Without a terminal, running the
+/// command counts as consent.
 pub(crate) struct Question {
-    pub(crate) asking: Asking,
-    /// The name of the cluster.
+    pub(crate) confirm_policy: ConfirmPolicy,
     pub(crate) cluster: String,
-    /// The titles of the phases.
     pub(crate) titles: Titles,
     pub(crate) ask: Arc<dyn Ask>,
     pub(crate) display: Holder,
@@ -46,17 +45,17 @@ impl Consent for Question {
         let disturbs =
             steps.any(|step| step.disruption == Disruption::Restart || !step.losses.is_empty());
         let cluster = &self.cluster;
-        let (question, flag) = match self.asking {
+        let (question, flag) = match self.confirm_policy {
             _ if !self.ask.is_possible() => return Ok(()),
-            Asking::Apply if !disturbs => return Ok(()),
-            Asking::Apply => (format!("Apply this plan to `{cluster}`?"), "--yes"),
-            Asking::Reset => (format!("Destroy the cluster `{cluster}`?"), "--force"),
+            ConfirmPolicy::Apply if !disturbs => return Ok(()),
+            ConfirmPolicy::Apply => (format!("Apply this plan to `{cluster}`?"), "--yes"),
+            ConfirmPolicy::Reset => (format!("Destroy the cluster `{cluster}`?"), "--force"),
         };
         let shown = report::plan::text(plan, &self.titles, Style::Plain, Detail::Short);
         let question = format!("{shown}\n{}{question} [y/N] ", without_backup(plan));
         let _quiet = self.display.hold().await;
         let ask = Arc::clone(&self.ask);
-        // A person is slow, and the terminal blocks.
+        // Reading from the terminal blocks until the user answers.
         let answered = tokio::task::spawn_blocking(move || ask.line(&question)).await;
         let cannot_ask = "cannot ask for confirmation";
         let answered = answered.map_err(|error| Failure::new(cannot_ask).caused_by(&error))?;

@@ -1,64 +1,59 @@
-//! What can go wrong before a run, and exit statuses.
+//! Errors that occur outside a run, and exit statuses.
 
 use std::fmt::Write as _;
 use std::path::PathBuf;
 
 use config::Diagnostics;
 
-/// Everything is done.
+/// The command succeeded.
 pub const DONE: u8 = 0;
-/// A run failed, or was done only in part.
+/// A run failed or completed only partially.
 pub const FAILED: u8 = 1;
-/// Something was typed wrong, or the configuration is.
+/// The arguments or the configuration are invalid.
 pub const USAGE: u8 = 2;
-/// `plan` and dry runs only: something would change.
+/// Changes are pending. Only used by `plan` and dry runs.
 pub const PENDING: u8 = 3;
 
-/// Returns the exit status of a run that a signal has ended.
+/// Returns the exit status for a run that was terminated by a signal.
 pub fn signalled(signal: i32) -> u8 {
     u8::try_from(128 + signal).unwrap_or(FAILED)
 }
 
-/// Why a command did not get to its run.
+/// An error that prevents a command from starting its run.
 #[derive(Debug, thiserror::Error)]
 pub enum CliError {
-    /// There is no configuration.
     #[error(transparent)]
     NoConfig(#[from] config::NotFound),
-    /// The configuration cannot be read.
     #[error("cannot read the configuration `{}`", path.display())]
     Read {
-        /// The file.
         path: PathBuf,
-        /// The cause.
         #[source]
         source: std::io::Error,
     },
-    /// The configuration is wrong.
+    /// The configuration is invalid.
     #[error("{0}")]
     Config(Diagnostics),
-    /// An argument is wrong.
+    /// An argument is invalid.
     #[error("{0}")]
     Usage(String),
-    /// What a command needs before it begins cannot be had: keys of hosts, sockets.
+    /// A prerequisite, such as a key or a socket, is unavailable.
     #[error("{0}")]
     Prepare(String),
-    /// Nobody confirmed what destroys.
+    /// A destructive action was not confirmed.
     #[error("not confirmed: nothing was changed")]
     NotConfirmed,
-    /// Releases of launchpad come in packages.
+    /// Self-update is not supported; releases are distributed as packages.
     #[error("launchpad does not download new versions of itself")]
     NoDownload,
-    /// Something on this machine does not work.
+    /// A local I/O operation failed.
     #[error("{what}")]
     Local {
-        /// What was tried.
+        /// Description of the failed operation.
         what: String,
-        /// The cause.
         #[source]
         source: std::io::Error,
     },
-    /// A signal came before the run had begun.
+    /// A signal arrived before the run started.
     #[error("interrupted")]
     Interrupted(i32),
 }
@@ -77,7 +72,7 @@ impl CliError {
         }
     }
 
-    /// Returns the text that is printed, causes included.
+    /// Formats the error with its causes and hint.
     pub fn text(&self) -> String {
         if let Self::Config(diagnostics) = self {
             return diagnostics.to_string();
@@ -95,7 +90,7 @@ impl CliError {
         text
     }
 
-    /// Returns one step that the user can take.
+    /// Returns a suggested next step, if any.
     fn hint(&self) -> Option<&'static str> {
         use std::io::ErrorKind;
         let source = match self {

@@ -1,31 +1,31 @@
 //! The `launchpad` command line.
 //!
 //! [`run`] takes a [`World`] (environment, directories, streams, signals, clock, connections) and
-//! arguments, and returns an exit status: every command runs in a test as it is. This is the only
-//! crate that prints errors.
+//! the arguments, and returns an exit status, so tests can run every command unmodified. This is
+//! the only crate that prints errors.
 //!
-//! | module | holds |
+//! | module | contents |
 //! |---|---|
-//! | [`world`] | everything outside of the program, as values |
-//! | `arguments` | what may be typed, in the syntax of older versions too |
-//! | `backups` | backups of MKE, and their keys |
-//! | `commands` | one file for each command |
-//! | `hosts` | commands on single hosts: which ones, how many at a time, what came of each |
-//! | `reading` | the configuration: from a file or standard input, within limits |
-//! | `registries` | credentials of registries, from the environment |
-//! | `limited` | files and streams that may be too large |
-//! | `signals` | signals, and work that they interrupt |
+//! | [`world`] | the external dependencies of the program |
+//! | `arguments` | the command line definition, including legacy syntax |
+//! | `backups` | local storage for MKE backups and their keys |
+//! | `commands` | one file per command |
+//! | `hosts` | per-host commands: selection, concurrency, results |
+//! | `reading` | reads the configuration from a file or standard input |
+//! | `registries` | registry credentials from the environment |
+//! | `limited` | size-limited reads |
+//! | `signals` | signal handling for blocking operations |
 //! | `configuration` | loads the configuration for a command |
 //! | `session` | assembles a run: connections, inputs, sinks, lock, signals |
-//! | `output` | data for standard output: plans, JSON |
-//! | `connecting` | what hosts are reached with: keys, secrets to hide |
-//! | `simulate` | simulated hosts: `rehearse`, and `fleet` |
-//! | `private` | files and directories for the user alone, written as a whole or not at all |
-//! | `notify` | telling a command of the user how a run has ended |
+//! | `output` | plans and JSON on standard output |
+//! | `connecting` | connection setup: keys and secret redaction |
+//! | `simulate` | simulated hosts: `rehearse` and `fleet` |
+//! | `private` | atomic writes of owner-only files and directories |
+//! | `notify` | runs the `--notify` command |
 //! | `reviewed` | the saved plan of `apply --plan` |
-//! | `confirm` | asking before each remote command |
-//! | `consent` | asking before MKE is upgraded |
-//! | [`error`] | what can go wrong before a run, and exit statuses |
+//! | `confirm` | the prompt before each remote command |
+//! | `consent` | the prompt before a disruptive plan |
+//! | [`error`] | errors outside a run, and exit statuses |
 
 mod arguments;
 mod backups;
@@ -60,24 +60,23 @@ use crate::arguments::{Arguments, CheckCommand, Command, normalise};
 use crate::error::CliError;
 pub use crate::world::World;
 
-/// Hosts are worked on by many small tasks, and a rehearsal has those of both sides: the allocator of
-/// the C library took half of its time and a third more memory (`./dev bench`), and that of musl
-/// is slower still.
+/// A run spawns many small tasks, and a rehearsal also runs the tasks of the simulated hosts. The C
+/// library's allocator took half of a rehearsal's time and a third more memory (`./dev bench`), and
+/// the musl allocator is slower still.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// Version of launchpad.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 
-/// The commit that launchpad was built from, as far as the build says.
+/// The commit that launchpad was built from, or `unknown`.
 pub const COMMIT: &str = match option_env!("LAUNCHPAD_COMMIT") {
     Some(commit) => commit,
     None => "unknown",
 };
 
-/// Runs one command line, program name included, and returns its exit status.
+/// Runs a command line, including the program name, and returns the exit status.
 pub fn run(world: World, arguments: Vec<OsString>) -> BoxFuture<'static, u8> {
-    // Boxed here, the futures of all commands are compiled once, not again for each binary and test.
+    // Boxing here compiles the command futures once instead of once per binary and test.
     Box::pin(dispatch(world, arguments))
 }
 
@@ -88,7 +87,7 @@ async fn dispatch(mut world: World, arguments: Vec<OsString>) -> u8 {
         .try_get_matches_from(normalise(arguments))
         .and_then(|matches| Arguments::from_arg_matches(&matches));
     let parsed = match parsed {
-        Ok(parsed) => parsed.settled(),
+        Ok(parsed) => parsed.with_positional_config(),
         Err(error) => return usage(&mut world, &error),
     };
     let result = match parsed.command {
@@ -144,10 +143,10 @@ async fn dispatch(mut world: World, arguments: Vec<OsString>) -> u8 {
     }
 }
 
-/// Prints help on stdout, and what was typed wrong on stderr.
+/// Prints help to stdout or a usage error to stderr, and returns the exit status.
 fn usage(world: &mut World, error: &clap::Error) -> u8 {
     let text = match error.get(ContextKind::InvalidSubcommand) {
-        Some(ContextValue::String(word)) => arguments::answer(word),
+        Some(ContextValue::String(word)) => arguments::suggest_command(word),
         _ => None,
     };
     let text = text.unwrap_or_else(|| error.render().to_string());
@@ -155,7 +154,7 @@ fn usage(world: &mut World, error: &clap::Error) -> u8 {
         ErrorKind::DisplayHelp
         | ErrorKind::DisplayVersion
         | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
-            // A closed pipe is the reader's way to say that this is enough.
+            // Ignore a broken pipe: the reader does not need more output.
             let _ = world.stdout.write_all(text.as_bytes());
             let _ = world.stdout.flush();
             error::DONE

@@ -1,14 +1,14 @@
-//! Reading files and streams that may be too large.
+//! Size-limited reads from files and streams.
 
 use std::io::{self, Read as _};
 use std::path::Path;
 
-/// Reads a file up to a limit, and one byte more where there is more.
+/// Reads at most `limit + 1` bytes from a file. See [`read`].
 pub(crate) fn read_file(path: &Path, limit: usize) -> io::Result<Vec<u8>> {
     read(std::fs::File::open(path)?, limit)
 }
 
-/// Reads a stream up to a limit. One byte more than that is enough to tell that there is too much.
+/// Reads at most `limit + 1` bytes. The extra byte lets the caller detect oversized input.
 pub(crate) fn read(reader: impl io::Read, limit: usize) -> io::Result<Vec<u8>> {
     let mut text = Vec::new();
     reader.take(limit as u64 + 1).read_to_end(&mut text)?;
@@ -20,11 +20,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_that_is_too_large_is_not_read_to_its_end() {
+    fn stops_reading_one_byte_past_the_limit() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("large.yaml");
         let file = std::fs::File::create(&path).unwrap();
-        // It takes no room on the disk.
+        // The file is sparse, so it uses no disk space.
         file.set_len(100_000_000_000).unwrap();
 
         assert_eq!(read_file(&path, 1000).unwrap().len(), 1001);

@@ -1,4 +1,4 @@
-//! The `launchpad` binary: hands the real world to the command line.
+//! The `launchpad` binary: runs the command line in the real process environment.
 
 mod real;
 
@@ -6,7 +6,7 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    if let Some(status) = real::answer_ssh() {
+    if let Some(status) = real::run_as_askpass() {
         return status;
     }
     save_memory();
@@ -15,14 +15,14 @@ fn main() -> ExitCode {
         .build()
     {
         Ok(runtime) => runtime,
-        Err(error) => return real::give_up("cannot start", &error),
+        Err(error) => return real::startup_error("cannot start", &error),
     };
     let terminal = real::Terminal::default();
     let status = runtime.block_on(async {
         match real::world(&terminal) {
             Ok(world) => {
-                // On a thread of the runtime: what it waits for is woken there without a change of
-                // threads, which a thousand hosts notice.
+                // Run on a worker thread, so that wakeups need no thread switch. The difference is
+                // noticeable with a thousand hosts.
                 let arguments: Vec<OsString> = std::env::args_os().collect();
                 let running = tokio::spawn(cli::run(world, arguments));
                 match running.await {
@@ -31,22 +31,22 @@ fn main() -> ExitCode {
                 }
             }
             Err(error) => {
-                real::give_up("cannot handle signals", &error);
+                real::startup_error("cannot handle signals", &error);
                 1
             }
         }
     });
     terminal.restore();
-    // Readers of standard input and of the terminal may be stuck in the kernel: leave them.
+    // Threads that read stdin or the terminal may be blocked in the kernel, so do not join them.
     runtime.shutdown_background();
     ExitCode::from(status)
 }
 
-/// Does without huge pages: what is used of each is little, and all of it counts. With 500 hosts it
-/// is 97 MB instead of 142 MB, in the same time (Linux 6.12, 2 MiB pages).
+/// Disables transparent huge pages, which are mostly unused but count fully as resident memory.
+/// With 500 hosts, this cuts 142 MB to 97 MB at the same speed (Linux 6.12, 2 MiB pages).
 #[cfg(target_os = "linux")]
 fn save_memory() {
-    // A kernel that knows no huge pages has none to spare.
+    // If the kernel does not support huge pages, there is nothing to disable.
     let _ = rustix::thread::disable_transparent_huge_pages(true);
 }
 

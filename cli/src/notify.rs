@@ -1,6 +1,7 @@
-//! `--notify COMMAND`: tells a command of the user how a run has ended.
+//! `--notify COMMAND`: runs a user command when a run ends.
 //!
-//! It gets the outcome as variables of its environment, without secrets. Whatever becomes of it, the run stays what it was.
+//! The command receives the outcome in environment variables, without secrets. Its result does not
+//! affect the result of the run.
 
 use std::collections::BTreeMap;
 use std::io::{self, Read};
@@ -20,13 +21,13 @@ use crate::error::CliError;
 use crate::signals::interruptible;
 use crate::world::World;
 
-/// How long the command may take.
-const LIMIT: Duration = Duration::from_secs(60);
-/// How long its output is waited for once it has ended: what it has started may hold on to it.
+/// Timeout for the command.
+const TIMEOUT: Duration = Duration::from_secs(60);
+/// Timeout for output after the command exits. Its child processes may keep the pipes open.
 const LINGER: Duration = Duration::from_millis(500);
-/// How much of its output is shown, in bytes.
-const SHOWN: usize = 16 * 1024;
-/// Variables that hold secrets of launchpad's own: no other program needs them.
+/// Maximum output to show, in bytes.
+const MAX_OUTPUT: usize = 16 * 1024;
+/// Variables with launchpad's own secrets, which are not passed to the command.
 const SECRETS: &[&str] = &[
     "LAUNCHPAD_SSH_PASSWORD",
     "MKE_BACKUP_PASSPHRASE",
@@ -35,7 +36,7 @@ const SECRETS: &[&str] = &[
     "MSR_REGISTRY_PASSWORD",
 ];
 
-/// Runs the command by the shell of the user, and shows what it prints. A failure is a warning.
+/// Runs the command in the user's shell and prints its output. A failure is only a warning.
 pub(crate) async fn notify(world: &mut World, line: &str, finished: &FinishReport, status: u8) {
     let mut environment = world.environment.clone();
     environment.retain(|name, _| !SECRETS.contains(&name.as_str()));
@@ -50,12 +51,12 @@ pub(crate) async fn notify(world: &mut World, line: &str, finished: &FinishRepor
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
-        // Keys of the terminal are for launchpad, which ends the whole group.
+        // Ctrl-C should reach only launchpad, which then kills the whole process group.
         .process_group(0);
     let problem = match run(world, command).await {
-        Ok(Ended::InTime(status)) if status.success() => return,
-        Ok(Ended::InTime(status)) => format!("it ended with {status}"),
-        Ok(Ended::TooLate) => format!("it was ended after {} s", LIMIT.as_secs()),
+        Ok(Ended::Exited(status)) if status.success() => return,
+        Ok(Ended::Exited(status)) => format!("it ended with {status}"),
+        Ok(Ended::TimedOut) => format!("it was ended after {} s", TIMEOUT.as_secs()),
         Ok(Ended::Interrupted) => "it was interrupted".to_owned(),
         Err(error) => error.to_string(),
     };
@@ -64,10 +65,10 @@ pub(crate) async fn notify(world: &mut World, line: &str, finished: &FinishRepor
     ));
 }
 
-/// How the command has ended.
+/// How the command ended.
 enum Ended {
-    InTime(ExitStatus),
-    TooLate,
+    Exited(ExitStatus),
+    TimedOut,
     Interrupted,
 }
 
@@ -78,23 +79,23 @@ async fn run(world: &mut World, mut command: Command) -> io::Result<Ended> {
         child.stdout.take().map(follow),
         child.stderr.take().map(follow),
     ];
-    let (tell, ended) = channel();
+    let (sender, ended) = channel();
     std::thread::spawn(move || {
-        // The receiver is gone if launchpad has ended.
-        let _ = tell.send(child.wait());
+        // The receiver is dropped if launchpad has stopped waiting.
+        let _ = sender.send(child.wait());
     });
     let end = move || {
         if let Some(group) = group {
-            // An error is a group that has ended.
+            // This fails if the group has already exited.
             let _ = kill_process_group(group, Signal::KILL);
         }
     };
-    let waited = interruptible(world, move || match ended.recv_timeout(LIMIT) {
-        Ok(status) => status.map(Ended::InTime),
-        Err(RecvTimeoutError::Timeout | RecvTimeoutError::Disconnected) => Ok(Ended::TooLate),
+    let waited = interruptible(world, move || match ended.recv_timeout(TIMEOUT) {
+        Ok(status) => status.map(Ended::Exited),
+        Err(RecvTimeoutError::Timeout | RecvTimeoutError::Disconnected) => Ok(Ended::TimedOut),
     });
     let waited = waited.await;
-    if !matches!(waited, Ok(Ok(Ended::InTime(_)))) {
+    if !matches!(waited, Ok(Ok(Ended::Exited(_)))) {
         end();
     }
     let shown = move || {
@@ -117,34 +118,34 @@ async fn run(world: &mut World, mut command: Command) -> io::Result<Ended> {
     }
 }
 
-/// Reads a stream to its end, and hands on its start.
+/// Reads a stream to EOF on a separate thread, and forwards the first `MAX_OUTPUT` bytes.
 fn follow(mut stream: impl Read + Send + 'static) -> Receiver<Vec<u8>> {
-    let (tell, told) = channel();
+    let (sender, receiver) = channel();
     std::thread::spawn(move || {
-        let mut left = SHOWN;
+        let mut left = MAX_OUTPUT;
         let mut buffer = [0; 4096];
         while let Ok(length @ 1..) = stream.read(&mut buffer) {
             let kept = length.min(left);
             left -= kept;
-            // Without a receiver, reading continues: otherwise the command could block.
-            let _ = tell.send(buffer[..kept].to_vec());
+            // Keep reading even without a receiver, so that the command does not block.
+            let _ = sender.send(buffer[..kept].to_vec());
         }
     });
-    told
+    receiver
 }
 
 fn collect(output: &Receiver<Vec<u8>>) -> Vec<u8> {
     let mut all = Vec::new();
     while let Ok(part) = output.recv_timeout(LINGER) {
         all.extend(part);
-        if all.len() >= SHOWN {
+        if all.len() >= MAX_OUTPUT {
             break;
         }
     }
     all
 }
 
-/// Returns the outcome of a run as variables.
+/// Returns the outcome of a run as environment variables.
 fn outcome(finished: &FinishReport, status: u8) -> BTreeMap<String, String> {
     let fold = &finished.fold;
     let ended = fold.ended.as_ref();
@@ -171,7 +172,7 @@ fn outcome(finished: &FinishReport, status: u8) -> BTreeMap<String, String> {
     owned.collect()
 }
 
-/// Returns the outcome as one line, with the first failure.
+/// Formats the outcome and the first failure as one line.
 fn message(fold: &Fold, ending: &str, duration_ms: u64) -> String {
     let (command, cluster) = match &fold.run {
         Some(run) => (run.command.as_str(), run.cluster.as_str()),

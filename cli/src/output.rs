@@ -1,4 +1,4 @@
-//! Data for standard output: plans, and JSON.
+//! Formats plans and JSON for standard output.
 
 use phase::PlannedStep;
 use product::run::Conduct;
@@ -25,7 +25,7 @@ pub(crate) fn print_plan(
         OutputFormat::Json => pretty(&report::plan::to_json(plan, &finished.titles)),
     };
     world.print(&text)?;
-    // These drain workers; a restart with new settings does not.
+    // Upgrade phases drain workers; a restart with new settings does not.
     let drains = |step: &PlannedStep| {
         step.phase.starts_with("upgrade-") && step.phase.ends_with("-on-workers")
     };
@@ -46,9 +46,9 @@ pub(crate) fn print_plan(
     Ok(())
 }
 
-/// Returns JSON as text with a line end.
+/// Pretty-prints JSON with a trailing newline.
 pub(crate) fn pretty(value: &serde_json::Value) -> String {
-    // A value of JSON always has a text.
+    // Serializing a `Value` cannot fail.
     let mut text = serde_json::to_string_pretty(value).unwrap_or_default();
     text.push('\n');
     text

@@ -1,7 +1,7 @@
-//! Files and directories for the user alone, written as a whole or not at all.
+//! Atomic writes of files and directories that only the owner can access.
 //!
-//! What is new is made beside what is there, and takes its place in one step: who is interrupted
-//! leaves the old one as it was, and nobody ever sees a half.
+//! New content is written next to the target and then renamed into place. An interrupted write
+//! leaves the old content intact, and readers never see partial content.
 
 use std::fs::{DirBuilder, File, OpenOptions, Permissions};
 use std::io::{self, Write as _};
@@ -13,20 +13,18 @@ use rustix::fs::{CWD, RenameFlags, renameat_with};
 use rustix::io::Errno;
 use tempfile::NamedTempFile;
 
-/// When a directory that was never put in its place is left by somebody who was killed.
-const LEFT: Duration = Duration::from_secs(3600);
-/// How many links are followed to a file.
-const MOST_LINKS: usize = 32;
+/// Age after which a staging directory is assumed to be left over from a killed process.
+const STALE_AFTER: Duration = Duration::from_secs(3600);
+/// Maximum number of symbolic links to follow.
+const MAX_LINKS: usize = 32;
 
-/// What could not be done on this machine.
+/// A failed operation on a local file or directory.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot {what} `{}`", path.display())]
 pub(crate) struct PrivateError {
-    /// What was tried.
+    /// The failed operation, as a verb phrase.
     what: &'static str,
-    /// With which file or directory.
     path: PathBuf,
-    /// The cause.
     #[source]
     source: io::Error,
 }
@@ -48,8 +46,8 @@ fn cannot<'p>(what: &'static str, path: &'p Path) -> impl FnOnce(io::Error) -> P
     }
 }
 
-/// Makes a directory and those above it, for the user alone where they are new.
-pub(crate) fn create_above(path: &Path) -> Result<(), PrivateError> {
+/// Creates a directory and any missing parents with mode 0700.
+pub(crate) fn create_private_dirs(path: &Path) -> Result<(), PrivateError> {
     DirBuilder::new()
         .recursive(true)
         .mode(0o700)
@@ -57,7 +55,7 @@ pub(crate) fn create_above(path: &Path) -> Result<(), PrivateError> {
         .map_err(cannot("create the directory", path))
 }
 
-/// What only the user may read and write.
+/// File mode that grants read and write access to the owner only.
 pub(crate) const PRIVATE: u32 = 0o600;
 
 fn create_file(path: &Path, mode: u32, content: &[u8]) -> io::Result<()> {
@@ -67,25 +65,26 @@ fn create_file(path: &Path, mode: u32, content: &[u8]) -> io::Result<()> {
         .mode(PRIVATE)
         .open(path)?;
     let written = file.write_all(content).and_then(|()| {
-        // What the umask has taken away is given back.
+        // Set the mode explicitly, so that the umask does not apply.
         file.set_permissions(Permissions::from_mode(mode))
     });
     if written.is_err() {
-        // Half a file helps nobody.
+        // Do not leave a partial file behind.
         remove(path);
         return written;
     }
     file.sync_all()
 }
 
-/// Returns a new file beside `place`, which it can take as a whole: dropped before that, it is gone.
-pub(crate) fn beside(place: &Path) -> io::Result<NamedTempFile> {
+/// Creates a temporary file next to `place`, for an atomic rename. The file is deleted on drop
+/// unless it is persisted.
+pub(crate) fn temp_file_beside(place: &Path) -> io::Result<NamedTempFile> {
     tempfile::Builder::new()
         .prefix(".launchpad-")
         .tempfile_in(place.parent().unwrap_or_else(|| Path::new("/")))
 }
 
-/// A directory on its way to its place; it goes with everything in it where it does not get there.
+/// A temporary directory that will replace `target`. It is removed with its contents on drop.
 #[derive(Debug)]
 pub(crate) struct Staging {
     directory: PathBuf,
@@ -93,17 +92,17 @@ pub(crate) struct Staging {
 }
 
 impl Staging {
-    /// Makes an empty directory beside `target`, and removes what killed runs have left there.
+    /// Creates an empty directory next to `target`, and removes leftovers from killed runs.
     pub(crate) fn create(target: &Path, id: &str, now: SystemTime) -> Result<Self, PrivateError> {
-        let above = target.parent().unwrap_or(target);
-        create_above(above)?;
-        // Older versions have made it for everybody.
-        std::fs::set_permissions(above, Permissions::from_mode(0o700))
-            .map_err(cannot("make private", above))?;
+        let parent = target.parent().unwrap_or(target);
+        create_private_dirs(parent)?;
+        // Older versions created this directory world-readable.
+        std::fs::set_permissions(parent, Permissions::from_mode(0o700))
+            .map_err(cannot("make private", parent))?;
         let name = target.file_name().unwrap_or_default().to_string_lossy();
         let prefix = format!(".{name}.new-");
-        sweep(above, &prefix, now);
-        let directory = above.join(format!("{prefix}{id}"));
+        sweep(parent, &prefix, now);
+        let directory = parent.join(format!("{prefix}{id}"));
         DirBuilder::new()
             .mode(0o700)
             .create(&directory)
@@ -112,7 +111,7 @@ impl Staging {
         Ok(Self { directory, target })
     }
 
-    /// Writes a file; the parts of its path are plain names.
+    /// Writes a file. Each component of `path` must be a plain name.
     pub(crate) fn add(&self, path: &[String], content: &[u8]) -> Result<(), PrivateError> {
         let mut directory = self.directory.clone();
         let mut file = directory.clone();
@@ -120,13 +119,13 @@ impl Staging {
             file = directory.join(part);
             directory = file.clone();
         }
-        if let Some(above) = file.parent() {
-            create_above(above)?;
+        if let Some(parent) = file.parent() {
+            create_private_dirs(parent)?;
         }
         create_file(&file, PRIVATE, content).map_err(cannot("write", &file))
     }
 
-    /// Puts the directory in its place; what was there before is gone.
+    /// Replaces the target with the staged directory.
     pub(crate) fn swap(self) -> Result<(), PrivateError> {
         let (directory, target) = (&self.directory, &self.target);
         let swapped = match std::fs::symlink_metadata(target) {
@@ -136,7 +135,7 @@ impl Staging {
             Err(error) => Err(error),
             Ok(_) => exchange(directory, target),
         };
-        // What is under the name of the staging now is the old one, or nothing: it is dropped.
+        // The staging path now holds the old version, if any. Dropping `self` removes it.
         swapped.map_err(cannot("replace", target))
     }
 }
@@ -147,30 +146,30 @@ impl Drop for Staging {
     }
 }
 
-/// Removes a directory, or whatever else has this name. What cannot be removed is in the way of
-/// nobody: the next run tries again.
+/// Removes a directory or file. Errors are ignored: leftovers are harmless, and the next run
+/// retries.
 pub(crate) fn remove(path: &Path) {
     if std::fs::remove_dir_all(path).is_err() {
         let _ = std::fs::remove_file(path);
     }
 }
 
-/// Removes directories that were left by somebody who was killed.
-fn sweep(above: &Path, prefix: &str, now: SystemTime) {
-    let Ok(entries) = std::fs::read_dir(above) else {
+/// Removes stale staging directories left by killed processes.
+fn sweep(parent: &Path, prefix: &str, now: SystemTime) {
+    let Ok(entries) = std::fs::read_dir(parent) else {
         return;
     };
     for entry in entries.flatten() {
         let is_one = entry.file_name().to_string_lossy().starts_with(prefix);
         let modified = entry.metadata().and_then(|found| found.modified());
         let age = modified.map(|time| now.duration_since(time).unwrap_or_default());
-        if is_one && age.is_ok_and(|age| age > LEFT) {
+        if is_one && age.is_ok_and(|age| age > STALE_AFTER) {
             remove(&entry.path());
         }
     }
 }
 
-/// Lets two directories change places, in one step where the file system knows how.
+/// Swaps two directories, atomically if the file system supports it.
 fn exchange(new: &Path, old: &Path) -> io::Result<()> {
     match renameat_with(CWD, new, CWD, old, RenameFlags::EXCHANGE) {
         Ok(()) => Ok(()),
@@ -192,15 +191,15 @@ fn exchange_in_steps(new: &Path, old: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Returns the file that a path leads to, links followed, also where it is not there yet.
-pub(crate) fn followed(path: &Path) -> Result<PathBuf, PrivateError> {
+/// Resolves symbolic links to the final path, which does not have to exist.
+pub(crate) fn resolve_links(path: &Path) -> Result<PathBuf, PrivateError> {
     let mut path = path.to_owned();
-    for _ in 0..MOST_LINKS {
+    for _ in 0..MAX_LINKS {
         match std::fs::read_link(&path) {
             Ok(target) => {
                 path = path.parent().unwrap_or(Path::new("/")).join(target);
             }
-            // It is no link, or it is not there.
+            // The path is not a link or does not exist.
             Err(_) => return Ok(path),
         }
     }
@@ -208,7 +207,7 @@ pub(crate) fn followed(path: &Path) -> Result<PathBuf, PrivateError> {
     Err(cannot("follow", &path)(error))
 }
 
-/// Reads a file; nothing where there is none.
+/// Reads a file, or returns `None` if it does not exist.
 pub(crate) fn read(path: &Path) -> Result<Option<Vec<u8>>, PrivateError> {
     match std::fs::read(path) {
         Ok(content) => Ok(Some(content)),
@@ -217,7 +216,7 @@ pub(crate) fn read(path: &Path) -> Result<Option<Vec<u8>>, PrivateError> {
     }
 }
 
-/// Replaces a file by another content, as long as it is still what it was; returns whether it was.
+/// Replaces a file if its content still equals `was`. Returns whether the file was replaced.
 pub(crate) fn replace_file(
     path: &Path,
     id: &str,
@@ -225,10 +224,10 @@ pub(crate) fn replace_file(
     was: Option<&[u8]>,
     content: &[u8],
 ) -> Result<bool, PrivateError> {
-    let above = path.parent().unwrap_or(Path::new("."));
-    create_above(above)?;
+    let parent = path.parent().unwrap_or(Path::new("."));
+    create_private_dirs(parent)?;
     let name = path.file_name().unwrap_or_default().to_string_lossy();
-    let fresh = above.join(format!(".{name}.new-{id}"));
+    let fresh = parent.join(format!(".{name}.new-{id}"));
     let written = create_file(&fresh, mode, content).map_err(cannot("write", &fresh));
     let replaced = written.and_then(|()| {
         if read(path)?.as_deref() != was {
@@ -243,18 +242,18 @@ pub(crate) fn replace_file(
     replaced
 }
 
-/// Writes a file for the user alone, whole or not at all. A device or a pipe is written to as it is.
-pub(crate) fn write_whole(path: &Path, id: &str, content: &[u8]) -> Result<(), PrivateError> {
-    let place = followed(path)?;
+/// Writes an owner-only file atomically. Devices and pipes are written to directly.
+pub(crate) fn write_atomically(path: &Path, id: &str, content: &[u8]) -> Result<(), PrivateError> {
+    let place = resolve_links(path)?;
     if std::fs::metadata(&place).is_ok_and(|found| !found.is_file() && !found.is_dir()) {
         let opened = OpenOptions::new().write(true).open(&place);
         let written = opened.and_then(|mut file| file.write_all(content));
         return written.map_err(cannot("write", path));
     }
-    let above = place.parent().unwrap_or(Path::new("."));
-    create_above(above)?;
+    let parent = place.parent().unwrap_or(Path::new("."));
+    create_private_dirs(parent)?;
     let name = place.file_name().unwrap_or_default().to_string_lossy();
-    let fresh = above.join(format!(".{name}.new-{id}"));
+    let fresh = parent.join(format!(".{name}.new-{id}"));
     let written = create_file(&fresh, PRIVATE, content).map_err(cannot("write", &fresh));
     written.and_then(|()| {
         let renamed = std::fs::rename(&fresh, &place).map_err(cannot("replace", path));
@@ -262,9 +261,9 @@ pub(crate) fn write_whole(path: &Path, id: &str, content: &[u8]) -> Result<(), P
     })
 }
 
-/// Writes a file for the user alone; one that is there goes first, with the rights that it had.
+/// Writes an owner-only file. An existing file is removed first, so its mode is not inherited.
 #[cfg(feature = "fleet")]
-pub(crate) fn write_anew(path: &Path, content: &[u8]) -> Result<(), PrivateError> {
+pub(crate) fn recreate_file(path: &Path, content: &[u8]) -> Result<(), PrivateError> {
     match std::fs::remove_file(path) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => {
             return Err(cannot("remove", path)(error));
@@ -274,7 +273,7 @@ pub(crate) fn write_anew(path: &Path, content: &[u8]) -> Result<(), PrivateError
     create_file(path, PRIVATE, content).map_err(cannot("write", path))
 }
 
-/// Keeps a content beside a file, under a name that is free (`config.bak`, `config.bak-2`).
+/// Saves `content` next to `path` under an unused name (`config.bak`, `config.bak-2`).
 pub(crate) fn keep_copy(path: &Path, mode: u32, content: &[u8]) -> Result<PathBuf, PrivateError> {
     let mut number = 1;
     loop {
@@ -320,7 +319,7 @@ mod tests {
     }
 
     #[test]
-    fn a_directory_is_replaced_as_a_whole() {
+    fn swap_replaces_the_entire_directory() {
         let home = tempfile::tempdir().unwrap();
         let target = home.path().join("a/bundle/admin");
         let first = staged(&target, "1");
@@ -345,7 +344,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_get_to_its_place_leaves_the_old_one() {
+    fn abandoned_staging_keeps_the_old_directory() {
         let home = tempfile::tempdir().unwrap();
         let target = home.path().join("admin");
         let first = staged(&target, "1");
@@ -363,7 +362,7 @@ mod tests {
     }
 
     #[test]
-    fn a_link_or_a_file_in_the_way_is_replaced_and_not_followed() {
+    fn swap_replaces_a_file_or_symlink_without_following_it() {
         let home = tempfile::tempdir().unwrap();
         let elsewhere = home.path().join("elsewhere");
         std::fs::create_dir(&elsewhere).unwrap();
@@ -387,7 +386,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_system_without_exchange_does_it_in_steps() {
+    fn the_exchange_fallback_replaces_or_restores_the_target() {
         let home = tempfile::tempdir().unwrap();
         let (new, old) = (home.path().join("new"), home.path().join("old"));
         for directory in [&new, &old] {
@@ -404,7 +403,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_killed_run_has_left_goes_after_an_hour() {
+    fn removes_stale_staging_directories_after_an_hour() {
         let home = tempfile::tempdir().unwrap();
         let target = home.path().join("admin");
         for left in [".admin.new-dead", ".other.new-dead"] {
@@ -413,14 +412,14 @@ mod tests {
 
         drop(staged(&target, "1"));
         assert_eq!(names(home.path()).len(), 2);
-        let later = SystemTime::now() + LEFT + Duration::from_secs(60);
+        let later = SystemTime::now() + STALE_AFTER + Duration::from_secs(60);
         drop(Staging::create(&target, "2", later).unwrap());
 
         assert_eq!(names(home.path()), [".other.new-dead"]);
     }
 
     #[test]
-    fn a_file_is_replaced_only_while_it_is_what_it_was() {
+    fn replaces_a_file_only_if_it_is_unchanged() {
         let home = tempfile::tempdir().unwrap();
         let file = home.path().join(".kube/config");
 
@@ -438,14 +437,14 @@ mod tests {
     fn a_pipe_is_written_to_and_not_replaced() {
         let home = tempfile::tempdir().unwrap();
         let file = home.path().join("new/report.html");
-        write_whole(&file, "1", b"one").unwrap();
-        write_whole(&file, "2", b"two").unwrap();
+        write_atomically(&file, "1", b"one").unwrap();
+        write_atomically(&file, "2", b"two").unwrap();
         assert_eq!(
             (std::fs::read(&file).unwrap(), mode(&file)),
             (b"two".to_vec(), 0o600)
         );
         assert_eq!(names(file.parent().unwrap()), ["report.html"]);
-        assert!(write_whole(home.path(), "3", b"x").is_err());
+        assert!(write_atomically(home.path(), "3", b"x").is_err());
 
         let pipe = home.path().join("pipe");
         rustix::fs::mkfifoat(CWD, &pipe, rustix::fs::Mode::RWXU).unwrap();
@@ -453,14 +452,14 @@ mod tests {
             let pipe = pipe.clone();
             move || std::fs::read(pipe).unwrap()
         });
-        write_whole(&pipe, "1", b"through").unwrap();
+        write_atomically(&pipe, "1", b"through").unwrap();
 
         assert_eq!(reader.join().unwrap(), b"through");
         assert_eq!(names(home.path()), ["new", "pipe"]);
     }
 
     #[test]
-    fn links_are_followed_to_their_file() {
+    fn resolves_dangling_symlinks_and_rejects_loops() {
         let home = tempfile::tempdir().unwrap();
         let link = home.path().join("link");
         std::os::unix::fs::symlink("dotfiles/config", &link).unwrap();
@@ -468,11 +467,11 @@ mod tests {
         std::os::unix::fs::symlink("circle", &circle).unwrap();
 
         assert_eq!(
-            followed(&link).unwrap(),
+            resolve_links(&link).unwrap(),
             home.path().join("dotfiles/config")
         );
-        assert_eq!(followed(home.path()).unwrap(), home.path());
-        assert!(followed(&circle).is_err());
+        assert_eq!(resolve_links(home.path()).unwrap(), home.path());
+        assert!(resolve_links(&circle).is_err());
     }
 
     #[test]

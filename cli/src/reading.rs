@@ -1,4 +1,4 @@
-//! Reading a configuration: from a file or from standard input, and never more than is allowed.
+//! Reads a configuration from a file or standard input, with a size limit.
 
 use std::io;
 use std::path::Path;
@@ -10,8 +10,8 @@ use crate::limited::{self, read_file};
 use crate::signals::interruptible;
 use crate::world::World;
 
-/// Reads the configuration that is given, else the one in the current directory; returns it with how
-/// it was given, for a command line that repeats the run.
+/// Reads the given configuration, or the default file in the current directory. Also returns its
+/// path (`-` for standard input), for use in a command line that repeats the run.
 pub(crate) async fn read(
     world: &mut World,
     given: Option<&str>,
@@ -31,7 +31,7 @@ pub(crate) async fn read(
     }
     let path = config::locate(given.map(Path::new), world)?;
     let full = world.current_dir.join(&path);
-    // A pipe (`<(command)`) may have nothing to give for a while.
+    // Reading from a pipe (`<(command)`) may block.
     let text = if full.is_file() {
         read_file(&full, config::LARGEST_DOCUMENT)
     } else {

@@ -1,4 +1,4 @@
-//! Credentials of registries, from the environment. MKE and MSR may have a registry each.
+//! Reads registry credentials from the environment. MKE and MSR may use different registries.
 
 use config::Config;
 use product::run::RegistryLogin;
@@ -6,19 +6,19 @@ use secrecy::SecretString;
 
 use crate::error::CliError;
 
-/// Returns a variable of the environment.
+/// Looks up an environment variable.
 type Variable<'w> = dyn Fn(&str) -> Option<&'w str> + 'w;
 
 /// Returns the logins that a run may need.
 ///
 /// # Errors
 ///
-/// Fails where a user has no password.
+/// Fails if a user name is set without a password.
 pub(crate) fn logins(
     variable: &Variable<'_>,
     config: &Config,
 ) -> Result<Vec<RegistryLogin>, CliError> {
-    // `docker login` has no name for Docker Hub.
+    // `docker login` uses Docker Hub if the server name is empty.
     let of_mke = config.mke.registry().unwrap_or_default();
     let of_msr = config.msr.as_ref();
     let of_msr = of_msr.map(|msr| msr.registry().unwrap_or_default());
@@ -39,7 +39,7 @@ pub(crate) fn logins(
     logins.collect()
 }
 
-/// Reads the credentials whose variables begin with a prefix, if there are any.
+/// Reads the credentials from the variables with the given prefix, if they are set.
 fn login(
     variable: &Variable<'_>,
     server: &str,
@@ -65,7 +65,7 @@ fn login(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::hosts::selection::tests::Nothing;
+    use crate::hosts::selection::tests::EmptyWorld;
 
     const CONFIG: &str = "apiVersion: launchpad.mirantis.com/mke/v1.6
 kind: mke+msr
@@ -86,7 +86,7 @@ spec:
             name: "launchpad.yaml".to_owned(),
             text: config.as_bytes().to_vec(),
         };
-        let loaded = config::load(source, &Nothing).unwrap();
+        let loaded = config::load(source, &EmptyWorld).unwrap();
         let variable = |name: &str| {
             let mut variables = variables.iter();
             let found = variables.find(|(one, _)| *one == name);
@@ -100,7 +100,7 @@ spec:
     }
 
     #[test]
-    fn each_registry_has_its_own_credentials_or_the_common_ones() {
+    fn registry_credentials_fall_back_to_the_common_variables() {
         let of_msr = [
             ("MSR_REGISTRY_USERNAME", "m"),
             ("MSR_REGISTRY_PASSWORD", "x"),

@@ -1,4 +1,4 @@
-//! Plans in files: reviewed first, and then carried out as they are or not at all.
+//! Saved plans. `apply --plan` executes only reviewed steps, and refuses to run otherwise.
 
 use std::path::Path;
 
@@ -17,40 +17,40 @@ use crate::limited::read_file;
 use crate::private;
 use crate::world::World;
 
-/// The form of the files.
+/// Version of the file format.
 const FORMAT: u32 = 1;
 
-/// How many bytes a file may have; a plan for 1000 bare hosts has 10 MB.
-const LARGEST: usize = 256 << 20;
+/// Maximum size of a plan file, in bytes. A plan for 1000 bare hosts is 10 MB.
+const MAX_FILE_SIZE: usize = 256 << 20;
 
-/// How many differences are named.
-const NAMED: usize = 5;
+/// Maximum number of differences to list.
+const MAX_LISTED_STEPS: usize = 5;
 
-/// The phases that bring back what an interrupted run has left behind, and wait for it.
-const AFTERMATH: [&str; 3] = ["return-nodes", "finish-mke-upgrade", "validate-mke-health"];
+/// Phases that recover from an interrupted run and wait for the recovery. They need no review.
+const RECOVERY_PHASES: [&str; 3] = ["return-nodes", "finish-mke-upgrade", "validate-mke-health"];
 
-/// A plan that somebody has reviewed.
+/// A plan saved for review.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Reviewed {
     format: u32,
     /// The name of the cluster.
     cluster: String,
-    /// How workers are treated.
+    /// Drain and concurrency settings for workers.
     workers: Conduct,
     plan: PlanReport,
-    /// Absent in the files of earlier releases.
+    /// Absent in files written by earlier releases.
     pins: Option<Pins>,
-    /// The command that makes a new plan.
+    /// The command line that creates a new plan.
     #[serde(skip)]
     again: String,
 }
 
-/// The digests of the values that the steps write or run. The key is random, so that digests of secrets cannot be
-/// looked up, or compared between files.
+/// Digests of the values that the steps write or run. The key is random, so digests of secrets
+/// cannot be looked up or compared between files.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 struct Pins {
     key: String,
-    /// One for each step, in hexadecimal.
+    /// One hex digest per step.
     digests: Vec<String>,
 }
 
@@ -62,7 +62,8 @@ impl Pins {
         Self { key, digests }
     }
 
-    /// Gives the steps of `plan` their digests; returns `None` if these do not fit.
+    /// Copies the digests into the steps of `plan`. Returns `None` if they are malformed or their
+    /// number does not match.
     fn restore(&self, plan: &mut PlanReport) -> Option<()> {
         if self.digests.len() != plan.steps.len() {
             return None;
@@ -78,9 +79,9 @@ fn keyed(key: &str, step: &PlannedStep) -> [u8; 32] {
     mac.chain_update(step.digest).finalize().into_bytes().into()
 }
 
-/// Writes a value as JSON into a file for the user alone, whole or not at all.
+/// Atomically writes a value as JSON to an owner-only file.
 pub(crate) fn write(world: &World, path: &Path, value: &impl Serialize) -> Result<(), CliError> {
-    let place = private::followed(&world.current_dir.join(path))?;
+    let place = private::resolve_links(&world.current_dir.join(path))?;
     let was = private::read(&place)?;
     let text = serde_json::to_vec_pretty(value).map_err(|error| CliError::Local {
         what: format!("cannot write `{}`", path.display()),
@@ -92,7 +93,7 @@ pub(crate) fn write(world: &World, path: &Path, value: &impl Serialize) -> Resul
 }
 
 impl Reviewed {
-    /// Takes a plan into a file.
+    /// Prepares a plan for saving.
     pub(crate) fn new(shared: &Shared, plan: PlanReport) -> Self {
         Self {
             format: FORMAT,
@@ -104,7 +105,7 @@ impl Reviewed {
         }
     }
 
-    /// Makes sure that workers are treated as the plan says.
+    /// Checks that the current worker settings match the saved settings.
     pub(crate) fn check(&self, workers: &Conduct) -> Result<(), CliError> {
         if self.workers == *workers {
             return Ok(());
@@ -116,16 +117,16 @@ impl Reviewed {
         )))
     }
 
-    /// Reads the plan of a cluster.
+    /// Reads a saved plan and checks that it belongs to this cluster.
     pub(crate) fn read(world: &mut World, path: &Path, config: &Config) -> Result<Self, CliError> {
         let (shown, cluster) = (path.display(), &config.name);
-        let text = read_file(&world.current_dir.join(path), LARGEST);
+        let text = read_file(&world.current_dir.join(path), MAX_FILE_SIZE);
         let text = text.map_err(|source| CliError::Local {
             what: format!("cannot read the plan `{shown}`"),
             source,
         })?;
         let usage = |message: String| Err(CliError::Usage(message));
-        if text.len() > LARGEST {
+        if text.len() > MAX_FILE_SIZE {
             return usage(format!("`{shown}` is too large for a plan"));
         }
         let mut found: Self = match serde_json::from_slice(&text) {
@@ -149,7 +150,7 @@ impl Reviewed {
         }
         let is_whole = match &found.pins {
             Some(pins) => pins.restore(&mut found.plan).is_some(),
-            // The releases without pins had no targets either.
+            // Releases without pins did not record targets either.
             None => found.plan.steps.iter().all(|step| step.target.is_empty()),
         };
         if !is_whole {
@@ -171,7 +172,7 @@ impl Reviewed {
     /// Returns the steps of `plan` that were not reviewed.
     fn unreviewed<'p>(&self, plan: &'p PlanReport) -> Vec<&'p PlannedStep> {
         let steps = plan.steps.iter();
-        let steps = steps.filter(|step| !AFTERMATH.contains(&step.phase.as_str()));
+        let steps = steps.filter(|step| !RECOVERY_PHASES.contains(&step.phase.as_str()));
         if let Some(pins) = &self.pins {
             let mut permissions = Permissions::of(&self.plan);
             let is_new = |step: &&PlannedStep| {
@@ -194,15 +195,15 @@ impl Reviewed {
     }
 }
 
-/// Compares a step of a file without pins, which has no target either, with a step of this release.
+/// Compares a step from a legacy file, which has no pins or targets, with a current step.
 fn is_same_step(old: &PlannedStep, new: &PlannedStep) -> bool {
     old.phase == new.phase
         && (old.host == new.host || !new.changes_host())
         && has_keys_of(&old.change, &new.change)
 }
 
-/// Returns whether `new` has every key of `old`, with the same value. Only the change itself may have more keys; the
-/// maps in it, such as labels, may not.
+/// Returns whether `new` has every key of `old` with the same value. Extra keys are allowed only at
+/// the top level of the change, not in nested maps such as labels.
 fn has_keys_of(old: &Value, new: &Value) -> bool {
     // Phases that drain a node wrap their change.
     if let (Some(old), Some(new)) = (old.get("change"), new.get("change")) {
@@ -216,7 +217,7 @@ fn has_keys_of(old: &Value, new: &Value) -> bool {
 
 #[async_trait]
 impl Consent for Reviewed {
-    /// Steps that an interrupted run has done are missing; none may be new.
+    /// Rejects unreviewed steps. Steps may be missing, because an interrupted run completed them.
     async fn ask(&self, plan: &PlanReport) -> Result<(), Failure> {
         let new = self.unreviewed(plan);
         if new.is_empty() {
@@ -231,7 +232,7 @@ impl Consent for Reviewed {
         };
         let mut failure =
             Failure::new(message).hint(format!("review a new plan: `{}`", self.again));
-        let first = new.iter().take(NAMED);
+        let first = new.iter().take(MAX_LISTED_STEPS);
         let line = |step: &&PlannedStep| {
             let is_alike = |old: &PlannedStep| is_same_step(old, step);
             let difference = match self.plan.steps.iter().any(is_alike) {
@@ -241,10 +242,10 @@ impl Consent for Reviewed {
             format!("{difference}: {}: {}", step.host, step.what)
         };
         failure.causes = first.map(line).collect();
-        if new.len() > NAMED {
+        if new.len() > MAX_LISTED_STEPS {
             failure
                 .causes
-                .push(format!("and {} more steps", new.len() - NAMED));
+                .push(format!("and {} more steps", new.len() - MAX_LISTED_STEPS));
         }
         Err(failure)
     }

@@ -1,4 +1,6 @@
-//! Assembles a run: connections, inputs, sinks, the lock and signals. Every command with phases starts its run here.
+//! Assembles a run: connections, inputs, sinks, the lock and signals.
+//!
+//! Every command with phases starts its run here.
 
 use std::sync::Arc;
 
@@ -20,41 +22,38 @@ use crate::VERSION;
 use crate::arguments::{ClusterOptions, Common, RunOptions, on};
 use crate::configuration::refuse_unsupported;
 use crate::connecting;
-use crate::consent::{Asking, Question};
+use crate::consent::{ConfirmPolicy, Question};
 use crate::error::{self, CliError};
 use crate::notify::notify;
 use crate::reviewed::Reviewed;
 use crate::signals::next_signal;
 use crate::world::World;
 
-/// What a command asks of its run.
+/// The parameters of a run.
 pub(crate) struct Request<'a> {
-    /// The command (`apply`).
+    /// The command name, such as `apply`.
     pub(crate) command: &'static str,
-    /// Common flags.
     pub(crate) common: &'a Common,
-    /// Flags of the cluster.
     pub(crate) cluster: &'a ClusterOptions,
-    /// Flags of the run, where it has any.
+    /// `None` if the command has no run options.
     pub(crate) run: Option<&'a RunOptions>,
-    /// How far it goes.
     pub(crate) mode: Mode,
-    /// Whether a failed phase removes what it made.
+    /// Whether a failed phase removes the resources it created.
     pub(crate) clean_up: bool,
-    /// What the hosts are worked on for; nothing for a command that only looks.
+    /// `None` for read-only commands.
     pub(crate) purpose: Option<Purpose>,
-    /// When the user is asked for confirmation, if at all.
-    pub(crate) asking: Option<Asking>,
-    /// The reviewed plan: the run carries it out, or changes nothing.
+    /// When to prompt for confirmation, if at all.
+    pub(crate) confirm_policy: Option<ConfirmPolicy>,
+    /// A saved plan. The run either follows it or changes nothing.
     pub(crate) reviewed: Option<Reviewed>,
-    /// The inputs that only this command has. [`run`] adds those that all commands share.
+    /// Command-specific inputs. [`run`] adds the inputs that all commands share.
     pub(crate) inputs: RunInputs,
-    /// The command of `--notify`, which gets the result of the run.
+    /// The `--notify` command, which receives the result of the run.
     pub(crate) notify: Option<&'a str>,
 }
 
 impl<'a> Request<'a> {
-    /// Returns the request of a command that only looks at the hosts.
+    /// Returns a request for a read-only command.
     pub(crate) fn observing(
         command: &'static str,
         common: &'a Common,
@@ -68,7 +67,7 @@ impl<'a> Request<'a> {
             mode: Mode::Observe,
             clean_up: false,
             purpose: None,
-            asking: None,
+            confirm_policy: None,
             reviewed: None,
             inputs: RunInputs::default(),
             notify: None,
@@ -76,19 +75,17 @@ impl<'a> Request<'a> {
     }
 }
 
-/// How a run went.
+/// The result of a run.
 pub(crate) struct Finished {
-    /// What the manager says.
     pub(crate) report: RunReport<MkeDomain>,
-    /// What every phase shared.
+    /// The state shared by all phases.
     pub(crate) shared: Arc<Shared>,
-    /// The titles of the phases.
     pub(crate) titles: Titles,
-    /// What to colour data with.
+    /// Colour style for stdout.
     pub(crate) style: Style,
 }
 
-/// Runs the phases that `build` makes, and tells how it went.
+/// Runs the phases returned by `build` and reports the result.
 pub(crate) async fn run(
     world: &mut World,
     request: &Request<'_>,
@@ -96,12 +93,12 @@ pub(crate) async fn run(
     build: impl FnOnce(Connecting) -> Manager<MkeDomain>,
 ) -> Result<Finished, CliError> {
     if world.is_rehearsal {
-        // Simulated hosts have a registry, and would keep all archives in memory.
+        // Simulated hosts can pull from a registry, and would keep uploaded archives in memory.
         config
             .hosts
             .iter_mut()
             .for_each(|host| host.image_dir = None);
-        // They know one installer for Windows.
+        // Only the vendor's Windows installer is simulated.
         config.mcr.use_vendors_installer();
     }
     if let Some(purpose) = request.purpose {
@@ -143,18 +140,18 @@ pub(crate) async fn run(
         reviewed.check(&Conduct::of(&shared))?;
     }
     let sinks = open_sinks(world, request, &cluster, &run_id, now);
-    let mut told = sinks.sinks();
-    told.extend(world.listeners.iter().cloned());
-    let emitter = Emitter::new(told);
+    let mut receivers = sinks.sinks();
+    receivers.extend(world.listeners.iter().cloned());
+    let emitter = Emitter::new(receivers);
     let manager = build(ready.connecting(emitter.clone(), request.mode));
     let locks = HostLocks::new(Arc::clone(&shared));
     let stop = Stop::new();
     let mut options = options(request, &shared, run_id, cluster, now, world.owner.clone());
     if let Some(reviewed) = &request.reviewed {
         options.consent = Some(Arc::new(reviewed.clone()));
-    } else if let Some(asking) = request.asking.filter(|_| !world.is_rehearsal) {
+    } else if let Some(confirm_policy) = request.confirm_policy.filter(|_| !world.is_rehearsal) {
         options.consent = Some(Arc::new(Question {
-            asking,
+            confirm_policy,
             cluster: shared.config.name.clone(),
             titles: Titles::new(&manager.phases()),
             ask: Arc::clone(&world.ask),
@@ -174,7 +171,7 @@ pub(crate) async fn run(
             tokio::select! {
                 biased;
                 report = &mut running => break report,
-                Some(number) = next_signal(&mut world.signals) => take_signal(&stop, &emitter, number),
+                Some(number) = next_signal(&mut world.signals) => handle_signal(&stop, &emitter, number),
             }
         }
     };
@@ -182,9 +179,9 @@ pub(crate) async fn run(
         host.close().await;
     }
     let finished = sinks.finish().await;
-    tell_log_error(world, &finished);
-    hand_over_password(world, &shared);
-    tell_backups(world, &shared);
+    print_log_error(world, &finished);
+    save_generated_password(world, &shared);
+    print_backups(world, &shared);
     if let Some(command) = request.notify {
         notify(world, command, &finished, status(&report)).await;
     }
@@ -201,8 +198,8 @@ pub(crate) async fn run(
     })
 }
 
-/// Puts a password that the installer has made up where only the user can read it.
-fn hand_over_password(world: &mut World, shared: &Shared) {
+/// Saves the administrator password that the installer generated to an owner-only file.
+fn save_generated_password(world: &mut World, shared: &Shared) {
     let Some(password) = shared.generated_password() else {
         return;
     };
@@ -232,14 +229,14 @@ fn hand_over_password(world: &mut World, shared: &Shared) {
     }
 }
 
-/// Returns the backups that a run has kept.
+/// Returns the backups that the run saved.
 pub(crate) fn kept_backups(shared: &Shared) -> Vec<Kept> {
     let backups = shared.inputs.backups.as_ref();
     backups.map_or_else(Vec::new, |backups| backups.shelf.kept())
 }
 
-/// Says where backups are, and how they can be read.
-fn tell_backups(world: &mut World, shared: &Shared) {
+/// Prints the paths of the saved backups and their key files.
+fn print_backups(world: &mut World, shared: &Shared) {
     for Kept {
         version,
         file,
@@ -256,7 +253,7 @@ fn tell_backups(world: &mut World, shared: &Shared) {
     }
 }
 
-fn take_signal(stop: &Stop, emitter: &Emitter, number: i32) {
+fn handle_signal(stop: &Stop, emitter: &Emitter, number: i32) {
     let is_first = !matches!(stop.reason(), Some(StopReason::Signal(_)));
     stop.signal(number);
     if is_first {
@@ -305,7 +302,7 @@ fn options(
     }
 }
 
-/// Opens the sinks of a run; without a run directory it goes on with a warning.
+/// Opens the event sinks. If the run directory cannot be created, warns and continues without it.
 fn open_sinks(
     world: &mut World,
     request: &Request<'_>,
@@ -328,7 +325,7 @@ fn open_sinks(
     let stderr = world.stderr.clone();
     let size = Arc::clone(&world.terminal_size);
     let is_in_memory = stderr.is_in_memory;
-    // Live lines would write over the questions.
+    // The live display would overwrite the `--confirm` prompts.
     let is_terminal = stderr.is_terminal && !on(request.cluster.confirm);
     let output = Output::new(
         Box::new(stderr),
@@ -346,12 +343,13 @@ fn open_sinks(
         stderr: output,
         directory,
         verbosity: verbosity(world, request),
-        // After a rehearsal that would start the real thing.
+        // After a rehearsal, the suggested command would start a real run.
         repeat_with: world.command_line.clone().filter(|_| !world.is_rehearsal),
     })
 }
 
-/// Returns what the directory of a run is called after: `apply.log` is that of a real one.
+/// Returns the run kind used in file names. Plans and rehearsals get their own, so that `apply.log`
+/// always belongs to a real `apply`.
 fn kind(world: &World, request: &Request<'_>) -> String {
     let kind = match (request.mode, request.command) {
         (Mode::Plan, "reset") => "reset-plan",
@@ -385,7 +383,7 @@ fn is_trace(world: &World, common: &Common) -> bool {
     common.trace.unwrap_or_else(|| world.flag("TRACE"))
 }
 
-fn tell_log_error(world: &mut World, finished: &FinishReport) {
+fn print_log_error(world: &mut World, finished: &FinishReport) {
     if let Some(error) = &finished.log_error {
         let text = format!("warning: the run log is incomplete: {}", chain(error));
         world.say(&text);

@@ -1,11 +1,11 @@
-//! Signals of the operating system, and work that they interrupt.
+//! Lets signals interrupt blocking operations.
 
 use tokio::sync::mpsc::UnboundedReceiver;
 
 use crate::error::CliError;
 use crate::world::World;
 
-/// Does something that may block for as long as a person or a pipe likes; a signal ends the wait.
+/// Runs `work`, which may block indefinitely, on a blocking thread. A signal aborts the wait.
 pub(crate) async fn interruptible<T: Send + 'static>(
     world: &mut World,
     work: impl FnOnce() -> T + Send + 'static,
@@ -20,7 +20,7 @@ pub(crate) async fn interruptible<T: Send + 'static>(
     }
 }
 
-/// A closed channel is a world without signals.
+/// Waits for the next signal. Never completes if the channel is closed.
 pub(crate) async fn next_signal(signals: &mut UnboundedReceiver<i32>) -> Option<i32> {
     match signals.recv().await {
         Some(number) => Some(number),

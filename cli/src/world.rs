@@ -1,4 +1,4 @@
-//! Everything outside of the program, as values: what a test hands in differently.
+//! The external dependencies of the program, as values that tests can replace.
 
 use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
@@ -16,18 +16,16 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::sync::watch;
 
-/// A stream that several parts of the program write to, one at a time.
+/// A shared output stream with serialized writes.
 #[derive(Clone)]
 pub struct Stream {
     writer: Arc<Mutex<Box<dyn Write + Send>>>,
-    /// Whether a person sees it.
     pub is_terminal: bool,
-    /// Whether it never blocks: then no thread has to write to it.
+    /// Whether writes never block, so that no writer thread is needed.
     pub is_in_memory: bool,
 }
 
 impl Stream {
-    /// Makes a stream of a writer.
     pub fn new(writer: impl Write + Send + 'static, is_terminal: bool) -> Self {
         Self {
             writer: Arc::new(Mutex::new(Box::new(writer))),
@@ -36,15 +34,16 @@ impl Stream {
         }
     }
 
-    /// Returns the same stream for somebody who has no thread to spare: writing may block.
+    /// Marks the stream as in-memory, for callers that cannot use a writer thread. Writes happen
+    /// inline and may block.
     #[must_use]
-    pub fn unblocked(mut self) -> Self {
+    pub fn write_inline(mut self) -> Self {
         self.is_terminal = false;
         self.is_in_memory = true;
         self
     }
 
-    /// Makes a stream of a writer in memory.
+    /// Wraps a writer that never blocks.
     pub fn in_memory(writer: impl Write + Send + 'static) -> Self {
         Self {
             is_in_memory: true,
@@ -69,12 +68,12 @@ impl Write for Stream {
     }
 }
 
-/// Keeps what a [`Stream`] is given.
+/// Captures the data written to a [`Stream`].
 #[derive(Debug, Clone, Default)]
 pub struct Capture(Arc<Mutex<Vec<u8>>>);
 
 impl Capture {
-    /// Returns what was written so far.
+    /// Returns the output captured so far.
     pub fn text(&self) -> String {
         let bytes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         String::from_utf8_lossy(&bytes).into_owned()
@@ -93,59 +92,49 @@ impl Write for Capture {
     }
 }
 
-/// Asks a person.
+/// Prompts the user.
 pub trait Ask: Send + Sync {
-    /// Returns whether there is a terminal on which [`Ask::line`] gets an answer.
+    /// Returns whether a terminal is available for [`Ask::line`].
     fn is_possible(&self) -> bool {
         true
     }
 
-    /// Asks for a secret, without showing what is typed; `None` where nobody can be asked.
-    ///
-    /// # Errors
-    ///
-    /// Fails where the terminal does not do its part.
+    /// Prompts for a secret with echo disabled. Returns `None` if there is no terminal.
     fn secret(&self, question: &str) -> io::Result<Option<SecretString>>;
 
-    /// Asks for a line of text; `None` where nobody can be asked, or where the input ends.
-    ///
-    /// # Errors
-    ///
-    /// Fails where the terminal does not do its part.
+    /// Prompts for a line of text. Returns `None` at EOF or if there is no terminal.
     fn line(&self, question: &str) -> io::Result<Option<String>>;
 }
 
-/// The terminal of the user, for a host to be given.
+/// The user's terminal, for interactive sessions on a host.
 pub trait UserTerminal: Send + Sync {
-    /// Returns whether what is typed and what is shown is one.
+    /// Returns whether both stdin and stdout are terminals.
     fn is_there(&self) -> bool;
 
-    /// Returns its size, and every one after.
+    /// Returns a channel with the current size and later changes.
     ///
     /// # Errors
     ///
-    /// Fails where nothing is told of new sizes.
+    /// Fails if size changes cannot be monitored.
     fn size(&self) -> io::Result<watch::Receiver<TerminalSize>>;
 
-    /// Takes it over: keys come as they are pressed, and nothing is shown but what is written.
+    /// Switches the terminal to raw mode, without line buffering or echo.
     ///
     /// # Errors
     ///
-    /// Fails where the terminal does not do its part; then it is as it was.
+    /// Fails if the terminal cannot be configured. Its settings are then unchanged.
     fn take_over(&self) -> io::Result<RawTerminal>;
 }
 
-/// A terminal that was taken over.
+/// A terminal in raw mode.
 pub struct RawTerminal {
-    /// What is typed.
     pub input: Box<dyn AsyncRead + Send + Unpin>,
-    /// What is shown.
     pub output: Box<dyn AsyncWrite + Send + Unpin>,
-    /// Dropped, it makes the terminal what it was.
-    pub give_back: Box<dyn Send>,
+    /// Guard that restores the terminal settings on drop.
+    pub restore_guard: Box<dyn Send>,
 }
 
-/// Nobody sits at a terminal.
+/// A [`UserTerminal`] for environments without a terminal.
 pub struct NoTerminal;
 
 impl UserTerminal for NoTerminal {
@@ -162,85 +151,73 @@ impl UserTerminal for NoTerminal {
     }
 }
 
-/// How a connector is to be made.
+/// Options for creating a connector.
 #[derive(Clone)]
 pub struct ConnectOptions {
-    /// Asks the user.
     pub ask: Arc<dyn Ask>,
-    /// Whether commands of `Match exec` in ssh_config are run.
+    /// Whether to run the `Match exec` commands in ssh_config.
     pub allow_match_exec: bool,
 }
 
-/// A connector, and what was found while it was made.
+/// A connector, with the problems found while preparing it.
 pub struct Opened {
-    /// Makes the connections.
     pub connector: Arc<dyn Connector>,
-    /// Hosts that cannot be connected to, as far as this machine knows.
+    /// Hosts whose local preparation failed, so that connecting will fail.
     pub unprepared: Vec<Unprepared>,
-    /// What the user should know.
     pub warnings: Vec<String>,
 }
 
-/// Makes the connector of a run.
+/// Creates the connector for a run.
 #[async_trait]
 pub trait Connections: Send + Sync {
-    /// Makes a connector for some hosts, and asks for everything that it needs to be told before:
-    /// nothing is asked while hosts are worked on.
+    /// Creates a connector for `endpoints`. All prompts happen here, not during the run.
     async fn open(&self, endpoints: &[Endpoint], options: ConnectOptions) -> Opened;
 }
 
-/// Everything outside of the program.
+/// The external dependencies of the program.
 pub struct World {
-    /// The environment.
     pub environment: BTreeMap<String, String>,
-    /// Home directory of the user.
     pub home: Option<PathBuf>,
-    /// Current directory.
     pub current_dir: PathBuf,
-    /// Standard input.
     pub stdin: Box<dyn Read + Send>,
-    /// Standard output: data.
+    /// Receives data.
     pub stdout: Stream,
-    /// Standard error: talk.
+    /// Receives progress messages and errors.
     pub stderr: Stream,
-    /// Tells the size of the terminal on stderr.
+    /// Returns the size of the terminal on stderr.
     pub terminal_size: Arc<dyn Fn() -> Size + Send + Sync>,
-    /// Asks the user.
     pub ask: Arc<dyn Ask>,
-    /// The terminal of the user.
     pub terminal: Arc<dyn UserTerminal>,
-    /// Signals of the operating system, by number.
+    /// Incoming signal numbers.
     pub signals: UnboundedReceiver<i32>,
-    /// Tells the time.
     pub now: Arc<dyn Fn() -> Timestamp + Send + Sync>,
-    /// Makes the id of a run: eight hexadecimal digits.
+    /// Generates a run id of eight hexadecimal digits.
     pub run_id: Box<dyn Fn() -> String + Send + Sync>,
-    /// How many files may be open at the same time; each connection takes one.
+    /// The open file limit. Each connection uses one file descriptor.
     pub open_files: u64,
-    /// `user@machine`.
+    /// The owner of a run, as `user@machine`.
     pub owner: String,
-    /// Makes connections.
     pub connections: Arc<dyn Connections>,
-    /// The command as it was typed, quoted for a shell: it repeats a run as careful as that was. None if
-    /// it has words that are no text, or if it cannot be repeated.
+    /// The original command line, shell-quoted, so that a rerun keeps the same safety flags. `None`
+    /// if an argument is not UTF-8 or the command cannot be repeated.
     pub command_line: Option<String>,
-    /// Whether hosts are simulated: then nothing but the directory of the run is written on this
-    /// machine, and it is called a rehearsal.
+    /// Whether the hosts are simulated. If so, the run directory is the only local output, and it
+    /// is labelled as a rehearsal.
     pub is_rehearsal: bool,
-    /// Which releases fit each other, if the user has said so.
+    /// Release compatibility data from `--compatibility`.
     pub compatibility: Option<Compatibility>,
-    /// Told of every event of a run, beside the sinks that the run opens.
+    /// Additional sinks that receive every event of a run.
     pub listeners: Vec<Arc<dyn phase::Sink>>,
 }
 
 impl World {
-    /// Returns a variable of the environment.
+    /// Returns an environment variable.
     pub fn var(&self, name: &str) -> Option<&str> {
         self.environment.get(name).map(String::as_str)
     }
 
-    /// Returns whether a variable says yes. What is neither yes nor no counts as no: other programs
-    /// use the same names in other ways (`DEBUG=express:*`).
+    /// Returns whether an environment variable is set to true. Unrecognized values count as false,
+    /// because other programs use the same names differently (`DEBUG=express:*`).
     pub fn flag(&self, name: &str) -> bool {
         self.var(name)
             .is_some_and(|text| matches!(text, "1" | "t" | "T" | "true" | "TRUE" | "True"))
@@ -248,7 +225,7 @@ impl World {
 
     /// Prints a message on stderr.
     pub fn say(&mut self, text: &str) {
-        // There is nobody left to tell where stderr cannot be written to.
+        // A write error on stderr cannot be reported.
         let _ = writeln!(self.stderr, "{text}");
         let _ = self.stderr.flush();
     }
@@ -257,7 +234,7 @@ impl World {
     ///
     /// # Errors
     ///
-    /// Fails where stdout cannot be written to; a pipe whose reader has gone is no failure.
+    /// Fails if stdout is not writable. A broken pipe is ignored.
     pub fn print(&mut self, text: &str) -> Result<(), crate::error::CliError> {
         let written = self
             .stdout

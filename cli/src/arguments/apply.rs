@@ -9,7 +9,6 @@ use super::{
     BackupOptions, ClusterOptions, Common, NotifyOptions, PlanPrinting, ReleaseOptions, RunOptions,
 };
 
-/// Arguments of `apply`.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct ApplyArguments {
     /// Configuration file, as with `--config`
@@ -43,25 +42,18 @@ pub(crate) struct ApplyArguments {
     /// Upgrade MKE without a backup
     #[arg(long)]
     pub(crate) no_backup: bool,
-    /// How the plan is printed.
     #[command(flatten)]
     pub(crate) print: PlanPrinting,
-    /// Options of releases.
     #[command(flatten)]
     pub(crate) releases: ReleaseOptions,
-    /// Where backups go.
     #[command(flatten)]
     pub(crate) backup: BackupOptions,
-    /// The notification at the end.
     #[command(flatten)]
     pub(crate) notify: NotifyOptions,
-    /// Options of the run.
     #[command(flatten)]
     pub(crate) run: RunOptions,
-    /// Options of the cluster.
     #[command(flatten)]
     pub(crate) cluster: ClusterOptions,
-    /// Common options.
     #[command(flatten)]
     pub(crate) common: Common,
     /// Accepted for older scripts: what would be refused cannot be done yet either
@@ -78,7 +70,6 @@ pub(crate) struct ApplyArguments {
     pub(crate) disable_logo: Option<bool>,
 }
 
-/// Arguments of `plan`.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct PlanArguments {
     /// Configuration file, as with `--config`
@@ -112,27 +103,21 @@ pub(crate) struct PlanArguments {
     /// Plan an upgrade of MKE without a backup
     #[arg(long)]
     pub(crate) no_backup: bool,
-    /// How the plan is printed.
     #[command(flatten)]
     pub(crate) print: PlanPrinting,
-    /// Options of releases.
     #[command(flatten)]
     pub(crate) releases: ReleaseOptions,
-    /// Where backups go.
     #[command(flatten)]
     pub(crate) backup: BackupOptions,
-    /// Options of the run.
     #[command(flatten)]
     pub(crate) run: RunOptions,
-    /// Options of the cluster.
     #[command(flatten)]
     pub(crate) cluster: ClusterOptions,
-    /// Common options.
     #[command(flatten)]
     pub(crate) common: Common,
 }
 
-/// Reads the version of one release.
+/// Parses a version that must identify a single release.
 fn release(text: &str) -> Result<Version, String> {
     let version = Version::parse(text).map_err(|error| error.to_string())?;
     match version.is_release() {

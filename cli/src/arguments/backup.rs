@@ -1,4 +1,4 @@
-//! What may be typed about backups of MKE.
+//! Arguments of `backup`, and the backup options that other commands share.
 
 use std::path::PathBuf;
 
@@ -6,7 +6,6 @@ use clap::Args;
 
 use super::{ClusterOptions, Common, NotifyOptions};
 
-/// Where backups go, and how they are encrypted.
 #[derive(Debug, Clone, Default, Args)]
 #[command(next_help_heading = "Backup options")]
 pub(crate) struct BackupOptions {
@@ -18,22 +17,17 @@ pub(crate) struct BackupOptions {
     pub(crate) passphrase_file: Option<PathBuf>,
 }
 
-/// Arguments of `backup`.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct BackupArguments {
     /// Configuration file, as with `--config`
     #[arg(value_name = "PATH", conflicts_with = "config")]
     pub(crate) path: Option<String>,
-    /// Options of the backup.
     #[command(flatten)]
     pub(crate) backup: BackupOptions,
-    /// The notification at the end.
     #[command(flatten)]
     pub(crate) notify: NotifyOptions,
-    /// Options of the cluster.
     #[command(flatten)]
     pub(crate) cluster: ClusterOptions,
-    /// Common options.
     #[command(flatten)]
     pub(crate) common: Common,
 }

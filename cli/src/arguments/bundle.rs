@@ -1,4 +1,4 @@
-//! What may be typed about bundles for sites without internet.
+//! Arguments of `bundle`.
 
 use std::path::PathBuf;
 
@@ -6,7 +6,6 @@ use clap::Args;
 
 use super::{ClusterOptions, Common};
 
-/// Arguments of `bundle`.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct BundleArguments {
     /// Configuration file, as with `--config`
@@ -20,10 +19,8 @@ pub(crate) struct BundleArguments {
     /// File to write [default: NAME-bundle.tar]
     #[arg(long, value_name = "FILE")]
     pub(crate) out: Option<PathBuf>,
-    /// Options of the cluster.
     #[command(flatten)]
     pub(crate) cluster: ClusterOptions,
-    /// Common options.
     #[command(flatten)]
     pub(crate) common: Common,
 }

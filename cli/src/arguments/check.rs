@@ -1,4 +1,4 @@
-//! What may be typed for `check`.
+//! Arguments of `check`.
 
 use std::time::Duration;
 
@@ -7,7 +7,6 @@ use clap::{Args, Subcommand};
 use super::options::duration;
 use super::{ClusterOptions, Common, HostSelection, OutputFormat};
 
-/// What is looked at.
 #[derive(Debug, Clone, Subcommand)]
 pub(crate) enum CheckCommand {
     /// Test the connection to each host, the login, and the requirements of an installation
@@ -16,7 +15,6 @@ pub(crate) enum CheckCommand {
     Ports(CheckPortsArguments),
 }
 
-/// Arguments of `check ports`.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct CheckPortsArguments {
     /// Configuration file, as with `--config`
@@ -25,15 +23,12 @@ pub(crate) struct CheckPortsArguments {
     /// Output format
     #[arg(long, value_enum, default_value = "table", value_name = "FORMAT")]
     pub(crate) output: OutputFormat,
-    /// Options of the cluster.
     #[command(flatten)]
     pub(crate) cluster: ClusterOptions,
-    /// Common options.
     #[command(flatten)]
     pub(crate) common: Common,
 }
 
-/// Arguments of `check ssh`.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct CheckSshArguments {
     /// Configuration file, as with `--config`
@@ -61,16 +56,14 @@ pub(crate) struct CheckSshArguments {
     /// Output format
     #[arg(long, value_enum, default_value = "table", value_name = "FORMAT")]
     pub(crate) output: OutputFormat,
-    /// Options of the cluster.
     #[command(flatten)]
     pub(crate) cluster: ClusterOptions,
-    /// Common options.
     #[command(flatten)]
     pub(crate) common: Common,
 }
 
 impl CheckSshArguments {
-    /// Returns which hosts are meant, as other commands say it.
+    /// Converts the host filters to the [`HostSelection`] that other commands use.
     pub(crate) fn selection(&self) -> HostSelection {
         HostSelection {
             targets: self.targets.clone(),
@@ -84,7 +77,7 @@ impl CheckSshArguments {
         }
     }
 
-    /// Returns how long a host may take; nothing where it is not limited.
+    /// Returns the per-host timeout, or `None` if it is disabled.
     pub(crate) fn limit(&self) -> Option<Duration> {
         Some(self.timeout).filter(|limit| !limit.is_zero())
     }

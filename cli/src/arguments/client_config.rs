@@ -6,7 +6,6 @@ use clap::Args;
 
 use super::{ClusterOptions, Common, OutputFormat};
 
-/// Arguments of `client-config`.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct ClientConfigArguments {
     /// Configuration file, as with `--config`
@@ -18,10 +17,8 @@ pub(crate) struct ClientConfigArguments {
     /// Output format
     #[arg(long, value_enum, default_value = "table", value_name = "FORMAT")]
     pub(crate) output: OutputFormat,
-    /// Options of the cluster.
     #[command(flatten)]
     pub(crate) cluster: ClusterOptions,
-    /// Common options.
     #[command(flatten)]
     pub(crate) common: Common,
     /// Accepted for older scripts: the user is that of the configuration
@@ -32,7 +29,7 @@ pub(crate) struct ClientConfigArguments {
     pub(crate) password: Option<Ignored>,
 }
 
-/// A value that is not kept.
+/// Placeholder for an argument whose value is discarded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Ignored;
 

@@ -4,7 +4,6 @@ use clap::{Args, ValueEnum};
 
 use super::{ClusterOptions, Common, OutputFormat};
 
-/// Arguments of `describe`.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct DescribeArguments {
     /// What to show
@@ -19,15 +18,12 @@ pub(crate) struct DescribeArguments {
     /// Output format; for `config`, `table` is YAML
     #[arg(long, value_enum, default_value = "table", value_name = "FORMAT")]
     pub(crate) output: OutputFormat,
-    /// Options of the cluster.
     #[command(flatten)]
     pub(crate) cluster: ClusterOptions,
-    /// Common options.
     #[command(flatten)]
     pub(crate) common: Common,
 }
 
-/// A report of `describe`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Report {
     /// One line for each host

@@ -1,4 +1,4 @@
-//! What may be typed for `fleet`.
+//! Arguments of `fleet`.
 
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -7,7 +7,6 @@ use clap::{Args, Subcommand};
 
 use super::{ClusterOptions, Common, OutputFormat, StartingPoint};
 
-/// What is done with a simulated fleet.
 #[derive(Debug, Clone, Subcommand)]
 pub(crate) enum FleetCommand {
     /// Start SSH servers for simulated hosts that match the configuration
@@ -22,7 +21,6 @@ pub(crate) enum FleetCommand {
     Down(FleetDownArguments),
 }
 
-/// Where a fleet keeps its files.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct FleetDirectory {
     /// Directory of the fleet [default: ~/.mirantis-launchpad/fleet]
@@ -30,13 +28,11 @@ pub(crate) struct FleetDirectory {
     pub(crate) directory: Option<PathBuf>,
 }
 
-/// Arguments of `fleet up`.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct FleetUpArguments {
     /// Configuration file, as with `--config`
     #[arg(value_name = "PATH", conflicts_with = "config")]
     pub(crate) path: Option<String>,
-    /// Where its files are.
     #[command(flatten)]
     pub(crate) directory: FleetDirectory,
     /// What the hosts are like, and what goes wrong on them, as YAML
@@ -60,18 +56,14 @@ pub(crate) struct FleetUpArguments {
     /// Maximum number of connections
     #[arg(long, default_value_t = 4096, value_name = "N")]
     pub(crate) connections: usize,
-    /// Options of the cluster.
     #[command(flatten)]
     pub(crate) cluster: ClusterOptions,
-    /// Common options.
     #[command(flatten)]
     pub(crate) common: Common,
 }
 
-/// Arguments of `fleet exec`.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct FleetExecArguments {
-    /// Where its files are.
     #[command(flatten)]
     pub(crate) directory: FleetDirectory,
     /// Name or address of the host
@@ -82,10 +74,8 @@ pub(crate) struct FleetExecArguments {
     pub(crate) command: Vec<String>,
 }
 
-/// Arguments of `fleet inject`.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct FleetInjectArguments {
-    /// Where its files are.
     #[command(flatten)]
     pub(crate) directory: FleetDirectory,
     /// Name or address of the host
@@ -99,10 +89,8 @@ pub(crate) struct FleetInjectArguments {
     pub(crate) keys: Vec<String>,
 }
 
-/// Arguments of `fleet inspect`.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct FleetInspectArguments {
-    /// Where its files are.
     #[command(flatten)]
     pub(crate) directory: FleetDirectory,
     /// Name or address of a host [default: all]
@@ -113,10 +101,8 @@ pub(crate) struct FleetInspectArguments {
     pub(crate) output: OutputFormat,
 }
 
-/// Arguments of `fleet down`.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct FleetDownArguments {
-    /// Where its files are.
     #[command(flatten)]
     pub(crate) directory: FleetDirectory,
 }

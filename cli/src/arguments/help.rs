@@ -1,4 +1,4 @@
-//! The list of commands, by what people want to do, and answers to words of other tools.
+//! The command list, grouped by task, and suggestions for command names from other tools.
 
 use std::fmt::Write as _;
 
@@ -6,7 +6,7 @@ use clap::CommandFactory as _;
 
 use super::Arguments;
 
-/// The commands in the help. Those that are in no group are listed last.
+/// Command groups in the help text. Ungrouped commands are listed last.
 const GROUPS: [(&str, &[&str]); 4] = [
     (
         "Install and change a cluster",
@@ -33,8 +33,8 @@ const GROUPS: [(&str, &[&str]); 4] = [
     ("Try it on simulated hosts", &["rehearse", "fleet"]),
 ];
 
-/// Words that people know from other tools, and what does that here.
-const KNOWN_ELSEWHERE: &[(&[&str], &str)] = &[
+/// Command names from other tools, and their launchpad equivalents.
+const SUGGESTIONS: &[(&[&str], &str)] = &[
     (&["status", "show", "get", "list", "ls"], "describe hosts"),
     (
         &["install", "create", "up", "upgrade", "update", "deploy"],
@@ -53,10 +53,10 @@ const KNOWN_ELSEWHERE: &[(&[&str], &str)] = &[
     (&["simulate", "test"], "rehearse"),
 ];
 
-/// Returns the definition of the command line, with its commands in groups.
+/// Returns the command line definition, with commands grouped in the help text.
 pub(crate) fn command() -> clap::Command {
     let mut command = Arguments::command();
-    // Adds `help`, and gives each command its place.
+    // Adds the `help` subcommand and assigns the display order.
     command.build();
     let list = list(&command);
     Arguments::command().help_template(format!(
@@ -85,11 +85,9 @@ fn list(command: &clap::Command) -> String {
     text
 }
 
-/// Returns what to use for a word that is no command here.
-pub(crate) fn answer(word: &str) -> Option<String> {
-    let known = KNOWN_ELSEWHERE
-        .iter()
-        .find(|(words, _)| words.contains(&word));
+/// Returns an error message that suggests the equivalent of an unknown command, if there is one.
+pub(crate) fn suggest_command(word: &str) -> Option<String> {
+    let known = SUGGESTIONS.iter().find(|(words, _)| words.contains(&word));
     let (_, instead) = known?;
     Some(format!(
         "error: launchpad has no command `{word}`\n  hint: use `launchpad {instead}`"
@@ -101,8 +99,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn words_of_other_tools_lead_to_commands_that_exist() {
-        for (words, instead) in KNOWN_ELSEWHERE {
+    fn suggestions_name_existing_commands() {
+        for (words, instead) in SUGGESTIONS {
             let name = instead.split(' ').next().unwrap();
             assert!(command().find_subcommand(name).is_some(), "{instead}");
             for word in *words {

@@ -1,4 +1,4 @@
-//! What may be typed for commands that work on single hosts.
+//! Arguments of `exec`, `upload` and `download`.
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -9,10 +9,10 @@ use clap::Args;
 use super::options::duration;
 use super::{ClusterOptions, Common, OutputFormat};
 
-/// How many hosts are worked on at the same time with a bare `--parallel`.
+/// Concurrency of `--parallel` without a value.
 const PARALLEL: u16 = 64;
 
-/// Which hosts are meant, and how many at a time.
+/// Host filters and concurrency options.
 #[derive(Debug, Clone, Default, Args)]
 #[command(next_help_heading = "Hosts")]
 pub(crate) struct HostSelection {
@@ -52,13 +52,13 @@ pub(crate) struct HostSelection {
 }
 
 impl HostSelection {
-    /// Returns the time-out of a host, where there is one.
+    /// Returns the per-host timeout, if any.
     pub(crate) fn limit(&self) -> Option<Duration> {
         self.timeout.filter(|limit| !limit.is_zero())
     }
 }
 
-/// Reads how many hosts; older versions took yes and no.
+/// Parses the value of `--parallel`: a number, or a boolean as in older versions.
 fn parallel(text: &str) -> Result<u16, String> {
     match text {
         "true" => Ok(PARALLEL),
@@ -71,7 +71,6 @@ fn parallel(text: &str) -> Result<u16, String> {
     }
 }
 
-/// Arguments of `exec`.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct ExecArguments {
     /// Connect this terminal to the command, for editors, shells and questions
@@ -88,18 +87,14 @@ pub(crate) struct ExecArguments {
     /// shell is opened on one host
     #[arg(trailing_var_arg = true, value_name = "COMMAND")]
     pub(crate) command: Vec<OsString>,
-    /// Which hosts.
     #[command(flatten)]
     pub(crate) hosts: HostSelection,
-    /// Options of the cluster.
     #[command(flatten)]
     pub(crate) cluster: ClusterOptions,
-    /// Common options.
     #[command(flatten)]
     pub(crate) common: Common,
 }
 
-/// Arguments of `upload`.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct UploadArguments {
     /// Octal mode of the file on the host [default: that of the local file]
@@ -114,18 +109,14 @@ pub(crate) struct UploadArguments {
     /// Path on the hosts; a directory if it ends with `/`
     #[arg(value_name = "PATH")]
     pub(crate) target: String,
-    /// Which hosts.
     #[command(flatten)]
     pub(crate) hosts: HostSelection,
-    /// Options of the cluster.
     #[command(flatten)]
     pub(crate) cluster: ClusterOptions,
-    /// Common options.
     #[command(flatten)]
     pub(crate) common: Common,
 }
 
-/// Arguments of `download`.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct DownloadArguments {
     /// Output format; `json` prints one object per host and line
@@ -137,18 +128,15 @@ pub(crate) struct DownloadArguments {
     /// Local file or directory; with several hosts, a directory that gets one directory per host
     #[arg(value_name = "FILE")]
     pub(crate) target: PathBuf,
-    /// Which hosts.
     #[command(flatten)]
     pub(crate) hosts: HostSelection,
-    /// Options of the cluster.
     #[command(flatten)]
     pub(crate) cluster: ClusterOptions,
-    /// Common options.
     #[command(flatten)]
     pub(crate) common: Common,
 }
 
-/// Reads an octal mode: `644`, `0644`.
+/// Parses an octal mode such as `644` or `0644`.
 fn mode(text: &str) -> Result<String, String> {
     match u32::from_str_radix(text, 8) {
         Ok(mode) if mode <= 0o7777 => Ok(format!("{mode:04o}")),
@@ -161,7 +149,7 @@ mod tests {
     use super::{mode, parallel};
 
     #[test]
-    fn parallel_takes_a_number_and_what_older_scripts_say() {
+    fn parallel_accepts_numbers_and_legacy_booleans() {
         assert_eq!(parallel("true"), Ok(64));
         assert_eq!(parallel("false"), Ok(1));
         assert_eq!(parallel("7"), Ok(7));

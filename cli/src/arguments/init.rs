@@ -1,4 +1,4 @@
-//! What may be typed for `init`.
+//! Arguments of `init`.
 
 use std::path::PathBuf;
 
@@ -6,7 +6,6 @@ use clap::{Args, ValueEnum};
 
 use super::Common;
 
-/// Arguments of `init`.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct InitArguments {
     /// Products to install
@@ -57,12 +56,11 @@ pub(crate) struct InitArguments {
     /// Replace the file if it exists
     #[arg(long, short = 'f', requires = "output")]
     pub(crate) force: bool,
-    /// Common options.
     #[command(flatten)]
     pub(crate) common: Common,
 }
 
-/// What is installed.
+/// The products to install.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum ClusterKind {
     /// MKE.

@@ -4,7 +4,6 @@ use clap::Args;
 
 use super::Common;
 
-/// Arguments of `migrate`.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct MigrateArguments {
     /// Configuration file; `-` reads standard input [default: launchpad.yaml]
@@ -16,7 +15,6 @@ pub(crate) struct MigrateArguments {
     /// Show the differences instead of the new text
     #[arg(long)]
     pub(crate) diff: bool,
-    /// Common options.
     #[command(flatten)]
     pub(crate) common: Common,
 }

@@ -1,11 +1,11 @@
-//! Options that several commands have.
+//! Options shared by several commands.
 
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 use phase::Bound;
 
-/// Options that every command has. Variables of the environment stand in for those that are not given.
+/// Options shared by all commands. Omitted options fall back to environment variables.
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Common options")]
 pub(crate) struct Common {
@@ -31,7 +31,7 @@ pub(crate) struct Common {
     pub(crate) disable_upgrade_check: Option<bool>,
 }
 
-/// Options of commands that work on a cluster.
+/// Options for commands that operate on a cluster.
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Cluster options")]
 pub(crate) struct ClusterOptions {
@@ -52,7 +52,7 @@ pub(crate) struct ClusterOptions {
     pub(crate) allow_match_exec: Option<bool>,
 }
 
-/// How a run goes about its work.
+/// Concurrency, timeouts and failure handling of a run.
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Run options")]
 pub(crate) struct RunOptions {
@@ -61,7 +61,7 @@ pub(crate) struct RunOptions {
     #[arg(long, value_name = "N|%", value_parser = concurrency)]
     pub(crate) concurrency: Option<Bound>,
     /// Maximum time to drain a worker before an upgrade [default: `spec.update.drainTimeout`, or 10m]
-    #[arg(long, value_name = "TIME", value_parser = some_time)]
+    #[arg(long, value_name = "TIME", value_parser = nonzero_duration)]
     pub(crate) drain_timeout: Option<Duration>,
     /// Upgrade workers that could not be drained in time, and stop what still runs on them
     #[arg(long)]
@@ -81,7 +81,6 @@ pub(crate) struct RunOptions {
     pub(crate) break_lock: bool,
 }
 
-/// The notification at the end of a run.
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct NotifyOptions {
     /// Run this shell command at the end, also after a failure or Ctrl-C; `$LAUNCHPAD_MESSAGE` has the outcome
@@ -89,7 +88,7 @@ pub(crate) struct NotifyOptions {
     pub(crate) notify: Option<String>,
 }
 
-/// How data is printed on stdout.
+/// Format of the data on stdout.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum OutputFormat {
     /// For people.
@@ -98,7 +97,7 @@ pub(crate) enum OutputFormat {
     Json,
 }
 
-/// How a plan is printed.
+/// Output options for plans.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct PlanPrinting {
     /// Output format of the plan
@@ -109,12 +108,12 @@ pub(crate) struct PlanPrinting {
     pub(crate) verbose: bool,
 }
 
-/// Returns whether a flag was given, and not as `--flag=false`.
+/// Returns whether a flag is enabled, that is, present and not `--flag=false`.
 pub(crate) fn on(flag: Option<bool>) -> bool {
     flag == Some(true)
 }
 
-/// Reads how many workers may be unavailable at the same time: with none, nothing could be changed.
+/// Parses the limit on unavailable workers. Zero is rejected because it would block all changes.
 fn concurrency(text: &str) -> Result<Bound, String> {
     match text.parse() {
         Ok(Bound::Hosts(0) | Bound::Percent(0)) => Err("at least 1 is needed".to_owned()),
@@ -123,7 +122,7 @@ fn concurrency(text: &str) -> Result<Bound, String> {
     }
 }
 
-fn some_time(text: &str) -> Result<Duration, String> {
+fn nonzero_duration(text: &str) -> Result<Duration, String> {
     let time = duration(text)?;
     match time.is_zero() {
         true => Err("at least 1s is needed".to_owned()),
@@ -142,7 +141,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn bounds_and_times_have_units() {
+    fn parses_concurrency_and_durations() {
         assert_eq!(concurrency("3"), Ok(Bound::Hosts(3)));
         assert_eq!(concurrency("10%"), Ok(Bound::Percent(10)));
         assert!(concurrency("0").is_err());

@@ -6,7 +6,6 @@ use clap::{Args, ValueEnum};
 
 use super::{ClusterOptions, Common, ReleaseOptions, RunOptions};
 
-/// Arguments of `rehearse`.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct RehearseArguments {
     /// Configuration file, as with `--config`
@@ -38,26 +37,22 @@ pub(crate) struct RehearseArguments {
     /// If most replicas of MSR are lost for good, rebuild the registry from one that is left
     #[arg(long)]
     pub(crate) repair_msr: bool,
-    /// Options of releases.
     #[command(flatten)]
     pub(crate) releases: ReleaseOptions,
-    /// Options of the run.
     #[command(flatten)]
     pub(crate) run: RunOptions,
-    /// Options of the cluster.
     #[command(flatten)]
     pub(crate) cluster: ClusterOptions,
-    /// Common options.
     #[command(flatten)]
     pub(crate) common: Common,
 }
 
-/// What simulated hosts are before a command that is rehearsed.
+/// The value of `--from`: the initial state of the simulated hosts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Before {
-    /// As the configuration says, or bare.
+    /// A predefined state: bare or installed.
     State(StartingPoint),
-    /// A cluster as another configuration says.
+    /// The path of another configuration or of saved facts.
     Like(String),
 }
 
@@ -71,7 +66,7 @@ fn before(text: &str) -> Result<Before, String> {
     }
 }
 
-/// What simulated hosts are at the start.
+/// A predefined initial state for simulated hosts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum StartingPoint {
     /// An operating system and nothing else

@@ -1,10 +1,10 @@
-//! What may be typed about releases: which can follow each other, and which fit each other.
+//! Options for upgrade paths and compatibility between releases.
 
 use std::path::PathBuf;
 
 use clap::Args;
 
-/// Flags of commands that judge releases.
+/// Options for commands that check release compatibility.
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct ReleaseOptions {
     /// YAML file with releases that this launchpad does not know, and the upgrades between them

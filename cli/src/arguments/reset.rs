@@ -4,7 +4,6 @@ use clap::Args;
 
 use super::{ClusterOptions, Common, NotifyOptions, PlanPrinting, RunOptions};
 
-/// Arguments of `reset`.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct ResetArguments {
     /// Configuration file, as with `--config`
@@ -17,19 +16,14 @@ pub(crate) struct ResetArguments {
     /// Show what would be removed, without removing anything; exits with 3 if there is something to remove
     #[arg(long)]
     pub(crate) dry_run: bool,
-    /// How the plan is printed.
     #[command(flatten)]
     pub(crate) print: PlanPrinting,
-    /// The notification at the end.
     #[command(flatten)]
     pub(crate) notify: NotifyOptions,
-    /// Options of the run.
     #[command(flatten)]
     pub(crate) run: RunOptions,
-    /// Options of the cluster.
     #[command(flatten)]
     pub(crate) cluster: ClusterOptions,
-    /// Common options.
     #[command(flatten)]
     pub(crate) common: Common,
 }

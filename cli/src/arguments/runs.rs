@@ -1,4 +1,4 @@
-//! Arguments of the commands about earlier runs.
+//! Arguments of `runs` and `report`.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -7,10 +7,9 @@ use clap::Args;
 
 use super::{Common, OutputFormat};
 
-/// For how long runs are kept if nothing else is said.
-const KEPT: &str = "30d";
+/// Default retention period for runs.
+const DEFAULT_RETENTION: &str = "30d";
 
-/// Arguments of `runs`.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct RunsArguments {
     /// Show also runs that change no host: plans, reports, rehearsals
@@ -43,23 +42,21 @@ pub(crate) struct RunsArguments {
     /// Short for --output json
     #[arg(long, conflicts_with_all = ["output", "prune"])]
     pub(crate) json: bool,
-    /// Common flags.
     #[command(flatten)]
     pub(crate) common: Common,
 }
 
 impl RunsArguments {
-    /// Returns the age from which on runs are removed.
-    pub(crate) fn least_age(&self) -> Duration {
+    /// Returns the minimum age of the runs to prune.
+    pub(crate) fn min_age(&self) -> Duration {
         match (self.older_than, self.keep) {
             (Some(age), _) => age,
             (None, Some(_)) => Duration::ZERO,
-            (None, None) => age(KEPT).unwrap_or(Duration::MAX),
+            (None, None) => age(DEFAULT_RETENTION).unwrap_or(Duration::MAX),
         }
     }
 }
 
-/// Arguments of `report`.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct ReportArguments {
     /// The run: its id or the start of it, its directory, or an `events.jsonl`
@@ -72,12 +69,11 @@ pub(crate) struct ReportArguments {
     /// The file to write; `-` is standard output [default: `report.html` in the directory of the run]
     #[arg(long, value_name = "FILE")]
     pub(crate) output: Option<PathBuf>,
-    /// Common flags.
     #[command(flatten)]
     pub(crate) common: Common,
 }
 
-/// Reads a time that may be given in days.
+/// Parses a duration, also accepting days (`30d`).
 fn age(text: &str) -> Result<Duration, String> {
     const DAY: u64 = 24 * 60 * 60;
     let days = text
@@ -95,7 +91,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ages_may_be_in_days() {
+    fn age_accepts_days() {
         assert_eq!(age("30d"), Ok(Duration::from_secs(30 * 86_400)));
         assert_eq!(age("12h"), Ok(Duration::from_secs(12 * 3600)));
         for wrong in ["", "d", "-1d", "1.5d", "99999999999999999999d", "soon"] {

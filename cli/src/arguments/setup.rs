@@ -1,4 +1,4 @@
-//! Arguments of commands that concern launchpad itself.
+//! Arguments of `register`, `completion` and `man`.
 
 use std::path::PathBuf;
 
@@ -6,7 +6,6 @@ use clap::Args;
 
 use super::Common;
 
-/// Arguments of `register`.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct RegisterArguments {
     /// Your name
@@ -21,12 +20,10 @@ pub(crate) struct RegisterArguments {
     /// What older scripts write behind `-a`
     #[arg(hide = true)]
     pub(crate) accepted: Vec<String>,
-    /// Common options.
     #[command(flatten)]
     pub(crate) common: Common,
 }
 
-/// Arguments of `completion`.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct CompletionArguments {
     /// `bash`, `zsh` or `fish`, or the path of one [env: SHELL]
@@ -34,7 +31,6 @@ pub(crate) struct CompletionArguments {
     pub(crate) shell: Option<String>,
 }
 
-/// Arguments of `man`.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct ManArguments {
     /// The directory that the pages go into

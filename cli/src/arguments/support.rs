@@ -6,7 +6,6 @@ use clap::Args;
 
 use super::{ClusterOptions, Common};
 
-/// Arguments of `support-bundle`.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct SupportBundleArguments {
     /// Configuration file, as with `--config`
@@ -18,10 +17,8 @@ pub(crate) struct SupportBundleArguments {
     /// How many lines of each log to collect
     #[arg(long, value_name = "N", default_value_t = 1000, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     pub(crate) lines: u32,
-    /// Options of the cluster.
     #[command(flatten)]
     pub(crate) cluster: ClusterOptions,
-    /// Common options.
     #[command(flatten)]
     pub(crate) common: Common,
 }

@@ -1,7 +1,7 @@
-//! The syntax of older versions, and what people type out of habit.
+//! Compatibility with the syntax of older versions and with common variations.
 //!
-//! Older versions took `-name` for `--name`, `help` behind a command and `h` for `help`: all of that works on.
-//! Flags may also stand before the command.
+//! Older versions accepted `-name` for `--name`, `help` after a command, and `h` for `help`. All of
+//! these still work. Flags may also precede the command.
 
 use std::ffi::OsString;
 
@@ -9,7 +9,7 @@ use clap::CommandFactory as _;
 
 use super::Arguments;
 
-/// Long flags that older versions took with one dash.
+/// Long flags that older versions accepted with a single dash.
 const LONG_FLAGS: &[&str] = &[
     "debug",
     "trace",
@@ -38,7 +38,7 @@ const LONG_FLAGS: &[&str] = &[
     "help",
 ];
 
-/// Flags of `exec` that older versions took with one dash.
+/// Flags of `exec` that older versions accepted with a single dash.
 const EXEC_FLAGS: &[&str] = &[
     "target",
     "interactive",
@@ -49,7 +49,7 @@ const EXEC_FLAGS: &[&str] = &[
     "os",
 ];
 
-/// Flags of `exec` whose value is the next word.
+/// Flags of `exec` that take the next argument as their value.
 const EXEC_VALUES: &[&str] = &[
     "-t",
     "--target",
@@ -63,7 +63,7 @@ const EXEC_VALUES: &[&str] = &[
     "--timeout",
 ];
 
-/// Brings arguments in the syntax of older versions into today's.
+/// Rewrites legacy arguments to the current syntax.
 pub(crate) fn normalise(arguments: impl IntoIterator<Item = OsString>) -> Vec<OsString> {
     let mut arguments: Vec<OsString> = arguments.into_iter().collect();
     if arguments.get(1).is_some_and(|word| word == "h") {
@@ -71,7 +71,7 @@ pub(crate) fn normalise(arguments: impl IntoIterator<Item = OsString>) -> Vec<Os
     }
     command_first(&mut arguments);
     let is_exec = arguments.get(1).is_some_and(|word| word == "exec");
-    // `launchpad apply help` is the help of apply.
+    // Treat `launchpad apply help` as `launchpad apply --help`.
     let asks_for_help = |word: &OsString| word == "help" || word == "h";
     if !is_exec && arguments.len() == 3 && arguments.get(2).is_some_and(asks_for_help) {
         arguments[2] = "--help".into();
@@ -83,7 +83,7 @@ pub(crate) fn normalise(arguments: impl IntoIterator<Item = OsString>) -> Vec<Os
     let mut is_value = false;
     for argument in arguments.iter_mut().skip(if is_exec { 2 } else { 1 }) {
         let text = argument.to_str().unwrap_or_default();
-        // Behind the first word of the command to run, everything is that command's.
+        // Once the remote command starts, all remaining arguments belong to it.
         if text == "--" || is_exec && !is_value && !text.starts_with('-') {
             break;
         }
@@ -99,7 +99,7 @@ pub(crate) fn normalise(arguments: impl IntoIterator<Item = OsString>) -> Vec<Os
     arguments
 }
 
-/// Moves flags from before the command behind it: `launchpad -c prod.yaml apply`.
+/// Moves the command in front of any flags that precede it, as in `launchpad -c prod.yaml apply`.
 fn command_first(arguments: &mut [OsString]) {
     let mut is_value = false;
     let place = arguments.iter().skip(1).position(|word| {
@@ -127,16 +127,16 @@ mod tests {
 
     fn parse(line: &str) -> Result<Arguments, clap::Error> {
         let words = line.split(' ').map(OsString::from);
-        Arguments::try_parse_from(normalise(words)).map(Arguments::settled)
+        Arguments::try_parse_from(normalise(words)).map(Arguments::with_positional_config)
     }
 
     #[test]
-    fn the_definition_holds_together() {
+    fn the_clap_definition_is_valid() {
         Arguments::command().debug_assert();
     }
 
     #[test]
-    fn the_syntax_of_older_versions_works_on() {
+    fn accepts_legacy_flag_syntax() {
         let line = "launchpad apply -config x.yaml --debug=false -disable-telemetry -a -u --dd";
         let Command::Apply(apply) = parse(line).unwrap().command else {
             panic!("this is an apply");
@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn exec_takes_old_flags_and_leaves_the_command_as_it_is() {
+    fn exec_accepts_legacy_flags_and_preserves_the_remote_command() {
         let line = "launchpad exec -role manager -first=true -t 10.0.0.1 -p ls -role -l --all help";
         let Command::Exec(exec) = parse(line).unwrap().command else {
             panic!("this is an exec");
@@ -171,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn help_is_asked_for_in_many_ways() {
+    fn every_form_of_help_displays_help() {
         for line in [
             "launchpad help",
             "launchpad h",
@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn the_password_of_older_scripts_is_taken_and_not_kept() {
+    fn the_legacy_password_flag_is_accepted_and_discarded() {
         for flag in ["--Password", "--password", "-Password", "-password"] {
             let line = format!("launchpad download-bundle -username admin {flag} s3cret");
             let Command::DownloadBundle(arguments) = parse(&line).unwrap().command else {
@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn a_kubeconfig_may_be_named() {
+    fn merge_accepts_an_optional_path() {
         let merge = |line| match parse(line).unwrap().command {
             Command::ClientConfig(arguments) => arguments.merge,
             _ => panic!("this is a client-config"),
@@ -210,12 +210,12 @@ mod tests {
     }
 
     #[test]
-    fn a_concurrency_below_one_is_refused() {
+    fn rejects_zero_concurrency() {
         assert!(parse("launchpad apply --concurrency 0").is_err());
     }
 
     #[test]
-    fn flags_before_the_command_count() {
+    fn accepts_flags_before_the_command() {
         for line in [
             "launchpad -c x.yaml --debug apply",
             "launchpad -d --config x.yaml apply --yes",

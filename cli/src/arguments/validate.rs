@@ -1,10 +1,9 @@
-//! What may be typed for `validate` and `explain`, which need no host.
+//! Arguments of `validate` and `explain`.
 
 use clap::Args;
 
 use super::{Common, OutputFormat, ReleaseOptions};
 
-/// Arguments of `validate`.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct ValidateArguments {
     /// Configuration files; `-` reads standard input [default: launchpad.yaml]
@@ -13,32 +12,28 @@ pub(crate) struct ValidateArguments {
     /// Configuration files, as with `--config`
     #[arg(value_name = "PATH", conflicts_with = "config")]
     pub(crate) files: Vec<String>,
-    /// Options of releases.
     #[command(flatten)]
     pub(crate) releases: ReleaseOptions,
     /// Output format: a text on stderr, or JSON on stdout
     #[arg(long, value_enum, default_value = "table", value_name = "FORMAT")]
     pub(crate) output: OutputFormat,
-    /// Common options.
     #[command(flatten)]
     pub(crate) common: Common,
 }
 
 impl ValidateArguments {
-    /// Returns the configurations, however they were given.
+    /// Returns all configuration paths, whether positional or passed with `--config`.
     pub(crate) fn paths(&self) -> Vec<&str> {
         let all = self.config.iter().chain(&self.files);
         all.map(String::as_str).collect()
     }
 }
 
-/// Arguments of `explain`.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct ExplainArguments {
     /// Code of a problem, such as `LP-C0012` [default: list all codes]
     #[arg(value_name = "CODE")]
     pub(crate) code: Option<String>,
-    /// Common options.
     #[command(flatten)]
     pub(crate) common: Common,
 }

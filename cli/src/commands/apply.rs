@@ -1,4 +1,4 @@
-//! `launchpad apply`: makes the cluster as the configuration says.
+//! `launchpad apply`: brings the cluster in line with the configuration.
 
 use config::Reads;
 use phase::{Ending, Mode};
@@ -10,7 +10,7 @@ use crate::arguments::{ApplyArguments, on};
 use crate::backups::{Prompt, prepare};
 use crate::commands::bundle;
 use crate::configuration;
-use crate::consent::Asking;
+use crate::consent::ConfirmPolicy;
 use crate::error::CliError;
 use crate::hosts::selection;
 use crate::output;
@@ -38,7 +38,7 @@ pub(crate) async fn run(world: &mut World, arguments: &ApplyArguments) -> Result
         },
         clean_up: !on(arguments.disable_cleanup),
         purpose: Some(Purpose::Install),
-        asking: (!arguments.yes).then_some(Asking::Apply),
+        confirm_policy: (!arguments.yes).then_some(ConfirmPolicy::Apply),
         reviewed,
         notify: arguments.notify.notify.as_deref(),
         inputs: RunInputs {
@@ -61,7 +61,7 @@ pub(crate) async fn run(world: &mut World, arguments: &ApplyArguments) -> Result
             if let Some(url) = config.msr_url() {
                 world.say(&format!("  MSR: {url}"));
             }
-            // Whoever has a cluster already knows how to reach it.
+            // Only a new installation needs the hint about client access.
             let mut steps = finished.report.plan.steps.iter();
             if steps.any(|step| step.phase == "install-mke") && !world.is_rehearsal {
                 let next = config.command_line("client-config --merge");

@@ -1,4 +1,4 @@
-//! `launchpad bundle`: writes one file with the packages and images that a site without internet needs.
+//! `launchpad bundle`: writes the packages and images for an offline site to a single file.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use crate::arguments::BundleArguments;
 use crate::configuration;
 use crate::error::CliError;
 use crate::hosts::selection::split_target;
-use crate::private::beside;
+use crate::private::temp_file_beside;
 use crate::session::{self, Request};
 use crate::signals::interruptible;
 use crate::world::World;
@@ -36,7 +36,7 @@ pub(crate) async fn run(world: &mut World, arguments: &BundleArguments) -> Resul
         what: format!("cannot write `{}`", place.display()),
         source,
     };
-    let temporary = beside(&place).map_err(cannot_write)?;
+    let temporary = temp_file_beside(&place).map_err(cannot_write)?;
     let file = temporary.reopen().map_err(cannot_write)?;
     let draft = Arc::new(Mutex::new(Draft::new(file)));
     let request = Request {
@@ -63,7 +63,8 @@ pub(crate) async fn run(world: &mut World, arguments: &BundleArguments) -> Resul
     Ok(session::status(&finished.report))
 }
 
-/// Returns a host that packages and images are collected on: of the configuration, or any other.
+/// Resolves a `--from` target to the host that downloads packages and images. The host does not
+/// have to be in the configuration.
 fn collector(config: &Config, index: usize, target: &str) -> Result<Host, CliError> {
     let mut known = config.host_addresses().into_iter().zip(&config.hosts);
     let is_meant = |(address, host): &(String, &Host)| {
@@ -117,7 +118,7 @@ fn collector(config: &Config, index: usize, target: &str) -> Result<Host, CliErr
     })
 }
 
-/// Reads and verifies the bundle that a command was given.
+/// Opens and verifies the bundle passed with `--bundle`, if any.
 pub(crate) async fn open(
     world: &mut World,
     path: Option<&Path>,

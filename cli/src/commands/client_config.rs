@@ -1,4 +1,4 @@
-//! `launchpad client-config`: a client bundle of MKE, and its access merged into a kubeconfig.
+//! `launchpad client-config`: downloads an MKE client bundle and can merge it into a kubeconfig.
 
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
@@ -21,10 +21,10 @@ use crate::private::{self, Staging};
 use crate::session::{self, Request};
 use crate::world::World;
 
-/// How often a kubeconfig is merged into that somebody else is writing.
-const TRIES: usize = 5;
-/// The largest kubeconfig that is merged into, in bytes.
-const LARGEST_KUBECONFIG: usize = 16 << 20;
+/// Maximum number of merge attempts if another process modifies the kubeconfig.
+const MAX_MERGE_ATTEMPTS: usize = 5;
+/// Maximum size of the existing kubeconfig, in bytes.
+const MAX_KUBECONFIG_SIZE: usize = 16 << 20;
 
 pub(crate) async fn run(
     world: &mut World,
@@ -32,7 +32,7 @@ pub(crate) async fn run(
 ) -> Result<u8, CliError> {
     warn_of_ignored(world, arguments);
     if arguments.password.is_some() {
-        // Scripts of older releases write it on the command line.
+        // Older scripts pass the password as an argument, so do not record the command line.
         world.command_line = None;
     }
     let mut config = configuration::load(world, &arguments.cluster, Reads::Login).await?;
@@ -42,13 +42,13 @@ pub(crate) async fn run(
             "no home directory to store the bundle in: set `HOME`".to_owned(),
         ));
     };
-    // What is wrong on this machine is told before anything is asked for.
+    // Report local problems before requesting a bundle.
     let kubeconfig = match &arguments.merge {
         Some(given) => Some(kubeconfig_path(world, &home, given.as_deref())?),
         None => None,
     };
     if let Some(path) = &kubeconfig {
-        kubeconfig::check(&existing(path)?.text).map_err(|error| wrong(path, &error))?;
+        kubeconfig::check(&existing(path)?.text).map_err(|error| merge_error(path, &error))?;
     }
     let id = (world.run_id)();
     let target = bundle_directory(&home, &config.name, &user);
@@ -73,7 +73,7 @@ pub(crate) async fn run(
         })?),
     };
     // The file that `kubectl` reads by default.
-    let usual = kubeconfig_path(world, &home, None).ok();
+    let default_path = kubeconfig_path(world, &home, None).ok();
     let result = Outcome {
         bundle,
         directory: &target,
@@ -83,7 +83,7 @@ pub(crate) async fn run(
             .valid_until()
             .and_then(|at| Timestamp::from_second(at).ok()),
         now: (world.now)(),
-        is_usual: usual.is_some() && usual == kubeconfig,
+        is_default_kubeconfig: default_path.is_some() && default_path == kubeconfig,
     };
     world.print(&match arguments.output {
         OutputFormat::Table => result.text(),
@@ -108,7 +108,7 @@ fn warn_of_ignored(world: &mut World, arguments: &ClientConfigArguments) {
     }
 }
 
-/// Makes sure that there is somebody to log in as, before anything is connected to.
+/// Checks that credentials are configured, before connecting to any host. Returns the user name.
 fn credentials(config: &Config) -> Result<String, CliError> {
     match Credentials::of(&config.mke) {
         Ok(credentials) => Ok(credentials.username.to_owned()),
@@ -120,12 +120,12 @@ fn credentials(config: &Config) -> Result<String, CliError> {
     }
 }
 
-/// Returns the kubeconfig that is merged into: the one that was named, else the first of
-/// `$KUBECONFIG`, else that of the user.
+/// Returns the kubeconfig to merge into: the given path, the first entry of `$KUBECONFIG`, or
+/// `~/.kube/config`, in that order.
 fn kubeconfig_path(world: &World, home: &Path, given: Option<&Path>) -> Result<PathBuf, CliError> {
     let path = match given {
         Some(path) => match path.strip_prefix("~") {
-            // A shell leaves it as it is behind a `=`.
+            // The shell does not expand `~` after `=`.
             Ok(rest) => home.join(rest),
             Err(_) => path.to_owned(),
         },
@@ -136,12 +136,12 @@ fn kubeconfig_path(world: &World, home: &Path, given: Option<&Path>) -> Result<P
             first.unwrap_or_else(|| home.join(".kube").join("config"))
         }
     };
-    let path = private::followed(&world.current_dir.join(path))?;
-    // Without `.` in the middle: it is shown.
+    let path = private::resolve_links(&world.current_dir.join(path))?;
+    // Remove `.` components, because the path is displayed.
     Ok(path.components().collect())
 }
 
-/// A kubeconfig as it is.
+/// The current content of a kubeconfig.
 struct Existing {
     content: Option<Vec<u8>>,
     text: String,
@@ -156,7 +156,7 @@ fn existing(path: &Path) -> Result<Existing, CliError> {
         )))
     };
     let bytes = content.clone().unwrap_or_default();
-    if bytes.len() > LARGEST_KUBECONFIG {
+    if bytes.len() > MAX_KUBECONFIG_SIZE {
         return refuse("it is too large for a kubeconfig");
     }
     match String::from_utf8(bytes) {
@@ -165,7 +165,7 @@ fn existing(path: &Path) -> Result<Existing, CliError> {
     }
 }
 
-fn wrong(path: &Path, error: &kubeconfig::KubeconfigError) -> CliError {
+fn merge_error(path: &Path, error: &kubeconfig::KubeconfigError) -> CliError {
     let (path, what) = (path.display(), &error.what);
     let (line, column) = (error.line, error.column);
     CliError::Usage(format!(
@@ -183,19 +183,18 @@ fn merge_into(path: &Path, bundle: &ClientBundle, id: &str) -> Result<Merge, Cli
     }
 }
 
-/// What a merge has done.
+/// The result of a merge.
 struct Merge {
     path: PathBuf,
     current: CurrentContext,
     copy: Option<PathBuf>,
 }
 
-/// Merges the access to the cluster into a kubeconfig; again where somebody else has written it in
-/// between.
+/// Merges the cluster credentials into a kubeconfig. Retries if another process modifies the file.
 fn merge(path: &Path, access: &Access, id: &str) -> Result<Merge, CliError> {
-    for _ in 0..TRIES {
+    for _ in 0..MAX_MERGE_ATTEMPTS {
         let Existing { content, text } = existing(path)?;
-        let merged = kubeconfig::merge(&text, access).map_err(|error| wrong(path, &error))?;
+        let merged = kubeconfig::merge(&text, access).map_err(|error| merge_error(path, &error))?;
         let copy = match merged.is_rewritten {
             true => Some(private::keep_copy(path, private::PRIVATE, text.as_bytes())?),
             false => None,
@@ -215,22 +214,22 @@ fn merge(path: &Path, access: &Access, id: &str) -> Result<Merge, CliError> {
     )))
 }
 
-/// What has come of it.
+/// The result of the command, for output.
 struct Outcome<'a> {
     bundle: &'a ClientBundle,
     directory: &'a Path,
     user: &'a str,
     merged: Option<&'a Merge>,
-    /// Until when it can be used, as far as it says so.
+    /// Expiry time of the bundle, if known.
     valid_until: Option<Timestamp>,
     now: Timestamp,
-    /// Whether it was merged into the file that `kubectl` reads by default.
-    is_usual: bool,
+    /// Whether the bundle was merged into the default kubeconfig of `kubectl`.
+    is_default_kubeconfig: bool,
 }
 
 impl Outcome<'_> {
-    /// The path of the bundle stands on the first line, for scripts; the second is the one that those
-    /// written for the Go Launchpad look for.
+    /// Formats the result as text. The first line is the bundle path, for scripts. The second is
+    /// the line that scripts written for the Go Launchpad expect.
     fn text(&self) -> String {
         let quote = |path: &Path| rig::shell::show([path.to_string_lossy().as_ref()]);
         let directory = quote(self.directory);
@@ -248,9 +247,9 @@ impl Outcome<'_> {
             text.push_str(&format!("kubectl  ({}):\n", access.server));
             match self.merged {
                 Some(merged) => {
-                    text.push_str(&format!("  {}\n", about(merged, access)));
+                    text.push_str(&format!("  {}\n", describe_merge(merged, access)));
                     let context = rig::shell::show([access.name.as_str()]);
-                    let file = match self.is_usual {
+                    let file = match self.is_default_kubeconfig {
                         true => String::new(),
                         false => format!("--kubeconfig {} ", quote(&merged.path)),
                     };
@@ -271,7 +270,7 @@ impl Outcome<'_> {
         text
     }
 
-    /// Scripts read this: a key that is here stays.
+    /// Formats the result as JSON. Scripts depend on these keys, so do not remove any.
     fn json(&self) -> Value {
         let access = self.bundle.access.as_ref();
         let files: Vec<String> = self.bundle.files.iter().map(|file| file.name()).collect();
@@ -296,8 +295,8 @@ impl Outcome<'_> {
     }
 }
 
-/// Says what a merge has done.
-fn about(merged: &Merge, access: &Access) -> String {
+/// Describes a merge in one line.
+fn describe_merge(merged: &Merge, access: &Access) -> String {
     let path = merged.path.display();
     let current = match &merged.current {
         CurrentContext::Set => "which is the current one now".to_owned(),

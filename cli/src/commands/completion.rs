@@ -1,4 +1,4 @@
-//! `launchpad completion`: a script for a shell.
+//! `launchpad completion`: prints a shell completion script.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! `launchpad describe`: the state of the cluster, or the configuration as launchpad reads it.
+//! `launchpad describe`: shows the state of the cluster or the effective configuration.
 
 use config::{Reads, Secrets};
 use product::commands::describe::{
@@ -86,12 +86,12 @@ pub(crate) async fn run(world: &mut World, arguments: &DescribeArguments) -> Res
 }
 
 fn json(value: &impl serde::Serialize) -> String {
-    // Rows are structs of texts and numbers, which always have a JSON form.
+    // Rows contain only strings and numbers, so serialization cannot fail.
     output::pretty(&serde_json::to_value(value).unwrap_or_default())
 }
 
 fn hosts_table(rows: &[HostRow]) -> Table {
-    // Programs read the columns, so hosts without names keep theirs.
+    // Scripts parse the columns, so add `NAME` only if a host has a name.
     let has_names = rows.iter().any(|row| row.name.is_some());
     let header = [
         "ADDRESS",

@@ -1,4 +1,4 @@
-//! `launchpad download`: copies a file from hosts, whole or not at all.
+//! `launchpad download`: copies a file from hosts atomically.
 
 use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt as _;
@@ -17,10 +17,10 @@ use crate::hosts::parallel::Pace;
 use crate::hosts::reach::Hosts;
 use crate::hosts::selection::SelectedHost;
 use crate::hosts::transfer::{self, Progress};
-use crate::private::beside;
+use crate::private::temp_file_beside;
 use crate::world::World;
 
-/// What is copied from every host.
+/// Download parameters shared by all hosts.
 struct Job<'a> {
     hosts: &'a Hosts,
     progress: &'a Progress,
@@ -75,13 +75,13 @@ pub(crate) async fn run(world: &mut World, arguments: &DownloadArguments) -> Res
         let one = &chosen[number];
         progress.of(one, limit, stop, job.run(number, one, place_of(one)))
     };
-    transfer::carry_out(world, &progress, &chosen, pace, || None, work).await
+    transfer::run_all(world, &progress, &chosen, pace, || None, work).await
 }
 
-/// Directories created for a download. Those that stay empty are removed.
-struct MadeDirectories(Vec<PathBuf>);
+/// Directories created for a download. Empty directories are removed on drop.
+struct CreatedDirectories(Vec<PathBuf>);
 
-impl MadeDirectories {
+impl CreatedDirectories {
     fn create(directory: &Path) -> std::io::Result<Self> {
         let missing = directory.ancestors().take_while(|one| !one.exists());
         let made = Self(missing.map(Path::to_owned).collect());
@@ -90,20 +90,20 @@ impl MadeDirectories {
     }
 }
 
-impl Drop for MadeDirectories {
+impl Drop for CreatedDirectories {
     fn drop(&mut self) {
-        // The first one that is not empty ends it.
+        // Stops at the first non-empty directory.
         let _ = self.0.iter().try_for_each(std::fs::remove_dir);
     }
 }
 
-/// Returns the last part of a path on a host.
+/// Returns the last component of a remote path.
 fn file_name(path: &str) -> Option<&str> {
     let name = path.rsplit('/').next().unwrap_or_default();
     (!matches!(name, "" | "." | ".." | "~")).then_some(name)
 }
 
-/// Returns the name of the directory for a host: nothing that leads elsewhere.
+/// Converts a host name to a directory name that cannot escape the target directory.
 fn directory_name(name: &str) -> String {
     let name = name.replace(['/', ' '], "_");
     if name.starts_with('.') {
@@ -123,7 +123,7 @@ impl Job<'_> {
         let shown = place.display();
         let size = fingerprint.size;
         self.progress
-            .tell(&format!("{}: {shown} ({size} bytes)", chosen.name))
+            .print_line(&format!("{}: {shown} ({size} bytes)", chosen.name))
             .await;
         let mut outcome = Outcome::of(&chosen.name, Ended::Status(ExitStatus::Code(0)));
         let details = [
@@ -149,9 +149,9 @@ impl Job<'_> {
         };
         let host = self.hosts.open(number, chosen).await?;
         let directory = place.parent().unwrap_or_else(|| Path::new("/"));
-        let _made = MadeDirectories::create(directory)
+        let _made = CreatedDirectories::create(directory)
             .map_err(|error| local("make the directory of", &error))?;
-        let temporary = beside(place).map_err(|error| local("write", &error))?;
+        let temporary = temp_file_beside(place).map_err(|error| local("write", &error))?;
         let reopened = temporary.reopen().map_err(|error| local("write", &error))?;
         let mut file = File::from_std(reopened);
         let downloaded = host
@@ -179,7 +179,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_of_files_and_hosts_lead_nowhere_else() {
+    fn file_and_host_names_cannot_escape_the_target_directory() {
         assert_eq!(file_name("/var/log/syslog"), Some("syslog"));
         assert_eq!(file_name("notes"), Some("notes"));
         for path in ["/var/log/", "/", "", "..", "/a/..", "~"] {

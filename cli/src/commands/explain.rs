@@ -1,4 +1,4 @@
-//! `launchpad explain`: what a code means, with a wrong and a right document.
+//! `launchpad explain`: describes a diagnostic code, with an invalid and a valid example.
 
 use config::Code;
 use report::Table;

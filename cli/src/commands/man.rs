@@ -1,4 +1,4 @@
-//! `launchpad man`: the manual pages, which packages install.
+//! `launchpad man`: generates the manual pages that packages install.
 
 use clap::CommandFactory as _;
 

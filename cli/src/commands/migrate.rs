@@ -1,4 +1,4 @@
-//! `launchpad migrate`: a configuration of an older release in its newest form.
+//! `launchpad migrate`: converts an older configuration to the current format.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
@@ -40,15 +40,15 @@ pub(crate) async fn run(world: &mut World, arguments: &MigrateArguments) -> Resu
     } else if !arguments.write {
         world.print(&migrated.text)?;
     }
-    tell(world, &migrated, &origin);
+    print_notes(world, &migrated, &origin);
     if arguments.write {
         write(world, &origin, &bytes, &migrated)?;
     }
     Ok(DONE)
 }
 
-/// Says what was done, and what the user has to know of it.
-fn tell(world: &mut World, migrated: &Migrated, origin: &str) {
+/// Prints the changes and warnings of a migration.
+fn print_notes(world: &mut World, migrated: &Migrated, origin: &str) {
     let from = match migrated.from.as_str() {
         "" => "no `apiVersion`",
         name => name,
@@ -86,15 +86,15 @@ fn tell(world: &mut World, migrated: &Migrated, origin: &str) {
     }
 }
 
-/// How many lines are named where the same was done.
-const MOST_LINES: usize = 8;
+/// Maximum number of additional line numbers to list for a repeated change.
+const MAX_LISTED_LINES: usize = 8;
 
 fn lines(note: &Note) -> String {
     let mut text = note.line.to_string();
-    for line in note.also.iter().take(MOST_LINES) {
+    for line in note.also.iter().take(MAX_LISTED_LINES) {
         text += &format!(", {line}");
     }
-    match note.also.len().saturating_sub(MOST_LINES) {
+    match note.also.len().saturating_sub(MAX_LISTED_LINES) {
         0 => text,
         more => format!("{text} and {more} more"),
     }
@@ -126,14 +126,14 @@ fn diff(migrated: &Migrated, origin: &str, style: Style) -> String {
     out
 }
 
-/// Replaces the file; the old one is kept beside it, or nothing is changed.
+/// Replaces the file and keeps a backup copy next to it. On failure, nothing is changed.
 fn write(
     world: &mut World,
     origin: &str,
     bytes: &[u8],
     migrated: &Migrated,
 ) -> Result<(), CliError> {
-    let path = private::followed(&world.current_dir.join(origin))?;
+    let path = private::resolve_links(&world.current_dir.join(origin))?;
     let metadata = std::fs::metadata(&path).map_err(|source| CliError::Local {
         what: format!("cannot read `{origin}`"),
         source,

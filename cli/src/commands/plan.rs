@@ -1,4 +1,4 @@
-//! `launchpad plan`: shows what apply would change, and changes nothing.
+//! `launchpad plan`: shows what `apply` would change, without changing anything.
 
 use config::{Reads, Version};
 use phase::{Ending, Mode};
@@ -62,7 +62,7 @@ pub(crate) async fn run(world: &mut World, arguments: &PlanArguments) -> Result<
     Ok(session::status(&finished.report))
 }
 
-/// Shows the upgrades that lead from the installed release of MKE to another one.
+/// Shows the upgrade path from the installed MKE release to `to`.
 async fn path(world: &mut World, arguments: &PlanArguments, to: &Version) -> Result<u8, CliError> {
     let config = configuration::load(world, &arguments.cluster, Reads::Cluster).await?;
     let request = Request::observing("plan", &arguments.common, &arguments.cluster);
@@ -75,7 +75,7 @@ async fn path(world: &mut World, arguments: &PlanArguments, to: &Version) -> Res
     let text = match arguments.print.output {
         OutputFormat::Json => {
             let rows = rows.iter().map(serde_json::to_value);
-            // Rows are structs of texts, which always have a JSON form.
+            // Rows contain only strings, so serialization cannot fail.
             output::pretty(&rows.filter_map(Result::ok).collect())
         }
         OutputFormat::Table if rows.is_empty() => format!("MKE {to} is installed\n"),

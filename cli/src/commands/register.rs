@@ -1,4 +1,4 @@
-//! `launchpad register`: accepted for older scripts; nothing is asked, sent or kept.
+//! `launchpad register`: a no-op, kept for compatibility with older scripts.
 
 use crate::arguments::RegisterArguments;
 use crate::error::{CliError, DONE};

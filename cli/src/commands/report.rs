@@ -1,4 +1,4 @@
-//! `launchpad report`: writes one HTML page about a run.
+//! `launchpad report`: writes a single-page HTML report of a run.
 
 use std::fs::File;
 use std::io::BufReader;
@@ -13,7 +13,7 @@ use crate::error::{self, CliError};
 use crate::private;
 use crate::world::World;
 
-/// The name of the file in the directory of a run.
+/// Default name of the report in the run directory.
 const NAME: &str = "report.html";
 
 pub(crate) fn run(world: &mut World, arguments: &ReportArguments) -> Result<u8, CliError> {
@@ -26,14 +26,14 @@ pub(crate) fn run(world: &mut World, arguments: &ReportArguments) -> Result<u8, 
             let output = output
                 .as_ref()
                 .map_or(beside, |output| world.current_dir.join(output));
-            private::write_whole(&output, &(world.run_id)(), page.as_bytes())?;
+            private::write_atomically(&output, &(world.run_id)(), page.as_bytes())?;
             world.print(&format!("{}\n", output.display()))?;
         }
     }
     Ok(error::DONE)
 }
 
-/// Returns the page about the run whose events are in a file.
+/// Renders the report from an event file.
 pub(crate) fn page(path: &Path) -> Result<String, CliError> {
     let unreadable = |source| CliError::Local {
         what: format!("cannot read `{}`", path.display()),
@@ -56,7 +56,7 @@ pub(crate) fn page(path: &Path) -> Result<String, CliError> {
     Ok(html(&history, circumstances))
 }
 
-/// Returns the events of the run that is meant.
+/// Returns the path of the event file of the selected run.
 fn find(world: &World, arguments: &ReportArguments) -> Result<PathBuf, CliError> {
     if let Some(name) = &arguments.run {
         let path = world.current_dir.join(name);

@@ -1,4 +1,4 @@
-//! `launchpad reset`: removes MKE and MCR from all hosts of the configuration.
+//! `launchpad reset`: removes MKE and MCR from all configured hosts.
 
 use config::Reads;
 use phase::{Ending, Mode};
@@ -7,7 +7,7 @@ use product::commands::supported::Purpose;
 
 use crate::arguments::{ResetArguments, on};
 use crate::configuration;
-use crate::consent::Asking;
+use crate::consent::ConfirmPolicy;
 use crate::error::CliError;
 use crate::output;
 use crate::session::{self, Finished, Request};
@@ -32,21 +32,21 @@ pub(crate) async fn run(world: &mut World, arguments: &ResetArguments) -> Result
         },
         clean_up: true,
         purpose: Some(Purpose::Removal),
-        asking: asks.then_some(Asking::Reset),
+        confirm_policy: asks.then_some(ConfirmPolicy::Reset),
         notify: arguments.notify.notify.as_deref(),
         ..Request::observing("reset", &arguments.common, &arguments.cluster)
     };
     let finished = session::run(world, &request, config, reset).await?;
     match finished.report.ending {
         Ending::Planned => output::print_plan(world, &finished, &arguments.print)?,
-        Ending::Done | Ending::Partial => tell_rest(world, &finished),
+        Ending::Done | Ending::Partial => print_leftovers(world, &finished),
         Ending::Failed | Ending::Interrupted | Ending::Panicked => {}
     }
     Ok(session::status(&finished.report))
 }
 
-/// Says what is on hosts still: where the reset did not come to, and what it leaves on purpose.
-fn tell_rest(world: &mut World, finished: &Finished) {
+/// Prints the hosts that were not reset, and the items that a reset intentionally keeps.
+fn print_leftovers(world: &mut World, finished: &Finished) {
     let report = &finished.report;
     let excluded: Vec<&str> = report
         .excluded

@@ -16,11 +16,11 @@ use crate::output;
 use crate::signals::interruptible;
 use crate::world::World;
 
-/// How wide the table may be.
+/// Maximum width of the table.
 const COLUMNS: usize = 80;
-/// How wide it is without the names of commands and clusters.
+/// Width of the table without the command and cluster names.
 const OTHER_COLUMNS: usize = 59;
-/// How wide the name of a command may be, if the other one is long, too.
+/// Width reserved for the command name if the cluster name is also long.
 const COMMAND_COLUMNS: usize = 8;
 
 pub(crate) async fn run(world: &mut World, arguments: &RunsArguments) -> Result<u8, CliError> {
@@ -63,7 +63,7 @@ pub(super) fn all(world: &World) -> Result<Vec<KeptRun>, CliError> {
     }
 }
 
-/// Returns how a run stands, in one word.
+/// Returns a short label for the state of a run.
 fn state(run: &KeptRun, glance: Option<&Glance>) -> &'static str {
     match glance.map(|glance| glance.ending) {
         Some(Some(Ending::Done)) => "done",
@@ -82,7 +82,7 @@ fn table(runs: &[&KeptRun]) -> String {
     let longest =
         |name: fn(&KeptRun) -> &str| runs.iter().map(|run| name(run).len()).max().unwrap_or(0);
     let room = COLUMNS - OTHER_COLUMNS;
-    // A long name of one gets what the other does not need.
+    // Each of the two columns may use the space that the other does not need.
     let cluster = longest(|run| &run.cluster).min(room - COMMAND_COLUMNS);
     let command = longest(|run| &run.kind).min(room - cluster);
     let cluster = room - command;
@@ -128,14 +128,14 @@ fn data(run: &KeptRun) -> serde_json::Value {
     })
 }
 
-/// Removes old runs, after a person has seen them and said yes.
+/// Lists old runs and removes them after confirmation.
 async fn prune(
     world: &mut World,
     runs: &[KeptRun],
     arguments: &RunsArguments,
 ) -> Result<u8, CliError> {
     let retention = Retention {
-        older_than: SignedDuration::try_from(arguments.least_age()).unwrap_or(SignedDuration::MAX),
+        older_than: SignedDuration::try_from(arguments.min_age()).unwrap_or(SignedDuration::MAX),
         keep: arguments.keep.unwrap_or(0),
     };
     let mut old = old(runs, retention, (world.now)());
@@ -150,7 +150,7 @@ async fn prune(
     }
     let (mut removed, mut freed, mut status) = (0, 0, error::DONE);
     for run in old {
-        // It may have been taken up while the question was open.
+        // The run may have become active while the prompt was open.
         if run.is_in_progress() {
             continue;
         }

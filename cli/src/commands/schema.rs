@@ -1,4 +1,4 @@
-//! `launchpad schema`: the JSON Schema of launchpad.yaml, for editors and other programs.
+//! `launchpad schema`: prints the JSON Schema of `launchpad.yaml`, for editors and other tools.
 
 use crate::error::{CliError, DONE};
 use crate::world::World;

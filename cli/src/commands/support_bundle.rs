@@ -1,4 +1,4 @@
-//! `launchpad support-bundle`: collects what is asked for when something is wrong.
+//! `launchpad support-bundle`: collects logs and host state for troubleshooting.
 
 use std::io;
 use std::path::PathBuf;
@@ -20,15 +20,15 @@ use crate::configuration;
 use crate::connecting::redactor;
 use crate::error::{self, CliError};
 use crate::output;
-use crate::private::beside;
+use crate::private::temp_file_beside;
 use crate::session::{self, Finished, Request};
 use crate::world::World;
 use crate::{COMMIT, VERSION, limited};
 
-/// How many runs are part of it: the newest that can change hosts.
+/// Number of recent runs to include. Read-only runs are skipped.
 const RUNS: usize = 5;
-/// The largest file of a run that is part of it, in bytes.
-const LARGEST: usize = 100 << 20;
+/// Maximum size of an included run file, in bytes.
+const MAX_FILE_SIZE: usize = 100 << 20;
 
 pub(crate) async fn run(
     world: &mut World,
@@ -48,7 +48,7 @@ pub(crate) async fn run(
         what: format!("cannot write `{}`", place.display()),
         source,
     };
-    let temporary = beside(&place).map_err(cannot_write)?;
+    let temporary = temp_file_beside(&place).map_err(cannot_write)?;
     let file = temporary.reopen().map_err(cannot_write)?;
     let made = u64::try_from(now.as_second()).unwrap_or(0);
     let bundle = Arc::new(SupportBundle::new(file, &name, arguments.lines, made));
@@ -87,7 +87,7 @@ fn add_configuration(bundle: &SupportBundle, config: &Config) {
     bundle.add("launchpad.yaml", config.to_yaml(Secrets::Masked).as_bytes());
 }
 
-/// Adds the newest runs on the cluster, each with its report.
+/// Adds the most recent runs of the cluster, each with its report.
 fn add_runs(bundle: &SupportBundle, world: &World, cluster: &str, redactor: &Redactor) {
     let Ok(all) = runs::all(world) else {
         bundle.lacks("runs", "there is no home directory");
@@ -102,9 +102,9 @@ fn add_runs(bundle: &SupportBundle, world: &World, cluster: &str, redactor: &Red
             .to_string_lossy();
         for file in ["launchpad.log", "events.jsonl"] {
             let member = format!("runs/{name}/{file}");
-            match limited::read_file(&run.directory.join(file), LARGEST) {
-                Ok(text) if text.len() > LARGEST => {
-                    bundle.lacks(&member, &format!("larger than {} MB", LARGEST >> 20));
+            match limited::read_file(&run.directory.join(file), MAX_FILE_SIZE) {
+                Ok(text) if text.len() > MAX_FILE_SIZE => {
+                    bundle.lacks(&member, &format!("larger than {} MB", MAX_FILE_SIZE >> 20));
                 }
                 Ok(text) => bundle.add(&member, redacted(&text, redactor).as_bytes()),
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
@@ -118,20 +118,20 @@ fn add_runs(bundle: &SupportBundle, world: &World, cluster: &str, redactor: &Red
     }
 }
 
-/// Redacts secrets that the run may not have known, or was asked to show.
+/// Redacts secrets that the original run did not know about or logged with `--disable-redact`.
 fn redacted(text: &[u8], redactor: &Redactor) -> String {
     let text = String::from_utf8_lossy(text);
     redactor.apply(&text).into_owned()
 }
 
-/// Adds what was read from the hosts, and says which did not answer.
+/// Adds the facts of the hosts, and records which hosts failed.
 fn add_hosts(bundle: &SupportBundle, finished: &Finished) {
     let report = &finished.report;
     for failure in &report.failures {
         let name = failure.host.as_deref().map(directory_of);
         bundle.lacks(name.as_deref().unwrap_or("hosts"), &one_line(failure));
     }
-    // Facts are structs of texts and numbers, which always have a JSON form.
+    // Facts contain only strings and numbers, so serialization cannot fail.
     let facts = serde_json::to_value(Snapshot::of(&report.hosts)).unwrap_or_default();
     bundle.add("facts.json", output::pretty(&facts).as_bytes());
 }

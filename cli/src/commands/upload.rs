@@ -1,4 +1,4 @@
-//! `launchpad upload`: copies a file to hosts, whole or not at all.
+//! `launchpad upload`: copies a file to hosts atomically.
 
 use std::path::Path;
 use std::time::Duration;
@@ -19,7 +19,7 @@ use crate::hosts::selection::SelectedHost;
 use crate::hosts::transfer::{self, Progress};
 use crate::world::World;
 
-/// What is copied to every host.
+/// Upload parameters shared by all hosts.
 struct Job<'a> {
     hosts: &'a Hosts,
     progress: &'a Progress,
@@ -64,10 +64,10 @@ pub(crate) async fn run(world: &mut World, arguments: &UploadArguments) -> Resul
     };
     let started = Instant::now();
     let amount = || sent(&file, chosen.len(), started.elapsed());
-    transfer::carry_out(world, &progress, &chosen, pace, amount, work).await
+    transfer::run_all(world, &progress, &chosen, pace, amount, work).await
 }
 
-/// Says how much was sent, and how fast: `24 of 60 MB, 3.0 MB/s`.
+/// Formats the progress and transfer rate: `24 of 60 MB, 3.0 MB/s`.
 fn sent(file: &LocalFile, hosts: usize, took: Duration) -> Option<String> {
     let megabytes = |bytes: u64| bytes / 1_000_000;
     let (sent, all) = (file.sent(), file.size() * hosts as u64);
@@ -76,7 +76,7 @@ fn sent(file: &LocalFile, hosts: usize, took: Duration) -> Option<String> {
     (sent > 0).then(|| format!("{sent} of {all} MB, {rate:.1} MB/s"))
 }
 
-/// Looks at what is to be copied.
+/// Inspects the local file. A signal cancels the operation.
 async fn look(world: &mut World, path: &Path) -> Result<LocalFile, CliError> {
     tokio::select! {
         file = LocalFile::look(path) => file.map_err(|source| CliError::Local {
@@ -96,7 +96,7 @@ impl Job<'_> {
         let is_new = uploaded.written == Written::Changed;
         let word = if is_new { "written" } else { "unchanged" };
         self.progress
-            .tell(&format!("{}: {} {word}", chosen.name, uploaded.path))
+            .print_line(&format!("{}: {} {word}", chosen.name, uploaded.path))
             .await;
         let mut outcome = Outcome::of(&chosen.name, Ended::Status(ExitStatus::Code(0)));
         let details = [

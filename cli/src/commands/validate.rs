@@ -1,4 +1,4 @@
-//! `launchpad validate`: what is wrong with configurations, without connecting to anything.
+//! `launchpad validate`: checks configurations without connecting to any host.
 
 use config::{Code, Config, Diagnostic, Diagnostics, Endpoint, Severity};
 use product::commands::supported::{Purpose, not_yet_supported};
@@ -9,7 +9,7 @@ use crate::error::{self, CliError};
 use crate::world::World;
 use crate::{configuration, output, reading};
 
-/// A configuration that was looked at.
+/// The diagnostics for one configuration.
 struct Checked {
     file: String,
     found: Diagnostics,
@@ -43,7 +43,8 @@ pub(crate) async fn run(world: &mut World, arguments: &ValidateArguments) -> Res
     Ok(if is_wrong { error::USAGE } else { error::DONE })
 }
 
-/// Looks at one configuration; one that cannot be read does not hide the others.
+/// Validates one configuration. An unreadable file becomes a diagnostic, so that the remaining
+/// files are still checked.
 async fn check(world: &mut World, path: Option<&str>) -> Result<Checked, CliError> {
     let unreadable = |file: String, message: String| {
         let problem = Diagnostic::of_file(Code::Unreadable, file.clone(), message);
@@ -90,8 +91,8 @@ async fn check(world: &mut World, path: Option<&str>) -> Result<Checked, CliErro
     Ok(Checked { file, found })
 }
 
-/// Returns a warning for every private key that is not on this machine. It may be on the one that runs
-/// `apply`.
+/// Returns a warning for each private key that is missing locally. This is not an error, because
+/// `apply` may run on another machine.
 fn missing_keys(config: &Config, world: &World) -> Vec<Diagnostic> {
     let mut keys = Vec::new();
     for host in &config.hosts {
@@ -128,7 +129,7 @@ fn missing_keys(config: &Config, world: &World) -> Vec<Diagnostic> {
 }
 
 impl Checked {
-    /// Returns the problems, and how many there are, for people.
+    /// Formats the diagnostics and a summary line.
     fn text(&self) -> String {
         let summary = format!("`{}` {}", self.file, self.summary());
         if self.found.items.is_empty() {
@@ -151,7 +152,7 @@ impl Checked {
         }
     }
 
-    /// Returns the same for programs.
+    /// Formats the diagnostics as JSON.
     fn json(&self) -> serde_json::Value {
         let problems: Vec<_> = self.found.items.iter().map(problem).collect();
         json!({

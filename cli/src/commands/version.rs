@@ -1,4 +1,4 @@
-//! `launchpad version`.
+//! `launchpad version`: prints the version and the commit.
 
 use crate::error::{CliError, DONE};
 use crate::world::World;

@@ -1,4 +1,4 @@
-//! The live line of commands on single hosts: how many are done, and who is waited for.
+//! The progress line of per-host commands: the number of finished hosts and the pending hosts.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -9,13 +9,13 @@ use tokio::time::Instant;
 
 use super::selection::SelectedHost;
 
-/// How long work goes on before the line appears.
-pub(super) const PATIENCE: Duration = Duration::from_secs(1);
+/// Delay before the progress line first appears.
+pub(super) const INITIAL_DELAY: Duration = Duration::from_secs(1);
 
-/// How often it is drawn.
+/// Redraw interval.
 pub(super) const REFRESH: Duration = Duration::from_millis(500);
 
-/// How far each host is.
+/// Progress of one host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum State {
     Waiting,
@@ -23,7 +23,7 @@ enum State {
     Done,
 }
 
-/// What the line shows.
+/// The state behind the progress line.
 pub(super) struct Live<'a> {
     chosen: &'a [SelectedHost],
     states: Mutex<Vec<State>>,
@@ -43,7 +43,7 @@ impl<'a> Live<'a> {
         self.states.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Does the work on a host, and takes note of its start and its end.
+    /// Awaits `work`, marking the host as busy and then as done.
     pub(super) async fn follow<T>(&self, number: usize, work: impl Future<Output = T>) -> T {
         self.states()[number] = State::Busy;
         let done = work.await;
@@ -51,7 +51,7 @@ impl<'a> Live<'a> {
         done
     }
 
-    /// Returns the line. `amount` says how much was sent.
+    /// Formats the progress line. `amount` describes the data sent so far.
     pub(super) fn line(&self, amount: Option<String>) -> String {
         let states = self.states();
         let done = states.iter().filter(|state| **state == State::Done).count();

@@ -1,14 +1,14 @@
-//! Commands on single hosts, outside of a run: which hosts, how they are reached, what came of it.
+//! Support for per-host commands outside a run: host selection, connections and results.
 //!
-//! | module | holds |
+//! | module | contents |
 //! |---|---|
-//! | `selection` | which hosts are meant |
-//! | `reach` | their handles, and the question for their operating system |
-//! | `parallel` | one after the other, or many at a time; Ctrl-C |
-//! | `live` | the live line of a terminal: how many are done, and who is waited for |
-//! | `transfer` | what `upload` and `download` have in common |
-//! | `outcome` | what came of each, in words, as JSON, as an exit status |
-//! | `writer` | standard output and standard error, which may be slow |
+//! | `selection` | host selection |
+//! | `reach` | host handles and operating system detection |
+//! | `parallel` | sequential or concurrent execution, and Ctrl-C handling |
+//! | `live` | the progress line on a terminal |
+//! | `transfer` | code shared by `upload` and `download` |
+//! | `outcome` | per-host results as text, JSON and an exit status |
+//! | `writer` | asynchronous writes to stdout and stderr |
 
 mod live;
 pub(crate) mod outcome;

@@ -1,4 +1,4 @@
-//! What came of each host: in words, as JSON, as an exit status.
+//! Per-host results, formatted as text, JSON or an exit status.
 
 use std::time::Duration;
 
@@ -12,57 +12,52 @@ use serde_json::{Map, Value, json};
 use super::writer::Writer;
 use crate::error;
 
-/// How much of the end of an output is kept for the summary, in bytes.
+/// Number of trailing output bytes kept for the summary.
 const TAIL: usize = 4 << 10;
-/// How many lines of it are shown.
+/// Number of trailing output lines shown in the summary.
 const TAIL_LINES: usize = 20;
-/// The status of a program that was ended because its time was over, as `timeout(1)` has it.
+/// Exit status for a timeout, as in `timeout(1)`.
 const TIMED_OUT: u8 = 124;
-/// The status where a host could not be reached, as `ssh(1)` has it.
-const NOT_REACHED: u8 = 255;
+/// Exit status for an unreachable host, as in `ssh(1)`.
+const UNREACHABLE: u8 = 255;
 
-/// How it ended on a host.
+/// How the operation on a host ended.
 #[derive(Debug)]
 pub(crate) enum Ended {
-    /// With a status of the host.
+    /// The remote command exited.
     Status(ExitStatus),
-    /// It could not be done.
+    /// The operation failed without an exit status.
     Failed(Box<Failure>),
-    /// It was not done in time.
     TimedOut(Duration),
-    /// A signal of the user, or the end of whoever read its output.
+    /// Cancelled by a signal, or because stdout was closed.
     Interrupted,
-    /// It was not begun, because another host had failed.
-    NotBegun,
+    /// Skipped because another host failed.
+    NotStarted,
 }
 
-/// What came of a host.
+/// The result for one host.
 #[derive(Debug)]
 pub(crate) struct Outcome {
-    /// The host.
     pub(crate) name: String,
-    /// How it ended.
     pub(crate) ended: Ended,
-    /// The end of what was printed there.
+    /// The end of the host's output.
     pub(crate) tail: Vec<u8>,
-    /// What the command has to say of it, as JSON.
+    /// Command-specific JSON fields.
     pub(crate) details: Map<String, Value>,
-    /// How long it took.
     pub(crate) duration: Duration,
-    /// Whether something was begun on the host.
-    pub(crate) was_begun: bool,
+    /// Whether the operation was started on the host.
+    pub(crate) was_started: bool,
 }
 
 impl Outcome {
-    /// Makes the outcome of a host on which nothing was begun.
-    pub(crate) fn not_begun(name: &str, ended: Ended) -> Self {
+    /// Creates the outcome for a host on which the operation never started.
+    pub(crate) fn not_started(name: &str, ended: Ended) -> Self {
         Self {
-            was_begun: false,
+            was_started: false,
             ..Self::of(name, ended)
         }
     }
 
-    /// Makes the outcome of a host.
     pub(crate) fn of(name: &str, ended: Ended) -> Self {
         Self {
             name: name.to_owned(),
@@ -70,16 +65,16 @@ impl Outcome {
             tail: Vec::new(),
             details: Map::new(),
             duration: Duration::ZERO,
-            was_begun: true,
+            was_started: true,
         }
     }
 
-    /// Returns whether all is well.
-    pub(crate) fn is_good(&self) -> bool {
+    /// Returns whether the operation succeeded.
+    pub(crate) fn is_success(&self) -> bool {
         matches!(&self.ended, Ended::Status(status) if status.success())
     }
 
-    /// Returns it as a failure; nothing where all is well.
+    /// Converts the outcome to a failure, or returns `None` on success.
     fn failure(&self) -> Option<Failure> {
         let failure = match &self.ended {
             Ended::Status(status) if status.success() => return None,
@@ -90,17 +85,18 @@ impl Outcome {
                 failure
             }
             Ended::TimedOut(limit) => {
-                let mut failure = Failure::new(format!("not done within {}", said(*limit)));
+                let mut failure =
+                    Failure::new(format!("not done within {}", format_timeout(*limit)));
                 failure.causes = tail_lines(&self.tail);
                 failure
             }
             Ended::Interrupted => Failure::new("interrupted"),
-            Ended::NotBegun => Failure::new("not started, as another host failed"),
+            Ended::NotStarted => Failure::new("not started, as another host failed"),
         };
         Some(failure.on_host(&self.name))
     }
 
-    /// Returns it as JSON: one shape for all commands, and what each of them adds.
+    /// Converts the outcome to JSON: the common fields plus the command-specific details.
     pub(crate) fn to_json(&self) -> Value {
         let (status, signal) = match &self.ended {
             Ended::Status(ExitStatus::Code(code)) => (json!(code), Value::Null),
@@ -124,7 +120,7 @@ impl Outcome {
             ),
             Ended::TimedOut(_) => ("timed-out", Value::Null),
             Ended::Interrupted => ("interrupted", Value::Null),
-            Ended::NotBegun => ("not-begun", Value::Null),
+            Ended::NotStarted => ("not-begun", Value::Null),
         };
         let mut object = json!({
             "host": self.name,
@@ -141,18 +137,18 @@ impl Outcome {
     }
 }
 
-/// Tells a program of hosts on which nothing was begun; of the others it was told already.
-pub(crate) async fn write_not_begun(outcomes: &[Outcome], writer: &Writer) {
+/// Prints a JSON line for each host that never started. The other hosts were already reported.
+pub(crate) async fn write_not_started(outcomes: &[Outcome], writer: &Writer) {
     let mut lines = String::new();
     for outcome in outcomes {
-        if !outcome.was_begun {
+        if !outcome.was_started {
             lines.push_str(&format!("{}\n", outcome.to_json()));
         }
     }
     writer.write(OutputStream::Stdout, lines.into_bytes()).await;
 }
 
-/// Keeps the end of an output.
+/// Appends `bytes` to `tail`, discarding old output to bound its size.
 pub(crate) fn keep_tail(tail: &mut Vec<u8>, bytes: &[u8]) {
     tail.extend_from_slice(bytes);
     if tail.len() > 2 * TAIL {
@@ -160,7 +156,7 @@ pub(crate) fn keep_tail(tail: &mut Vec<u8>, bytes: &[u8]) {
     }
 }
 
-/// Returns the last lines of an output, without what a terminal would act on.
+/// Returns the last lines of the output, without terminal control sequences.
 fn tail_lines(tail: &[u8]) -> Vec<String> {
     let text = String::from_utf8_lossy(&tail[tail.len().saturating_sub(TAIL)..]);
     let lines: Vec<String> = text
@@ -171,26 +167,26 @@ fn tail_lines(tail: &[u8]) -> Vec<String> {
     lines[lines.len().saturating_sub(TAIL_LINES)..].to_vec()
 }
 
-/// Returns the exit status: of one host its own; of several 1 if any failed, and 255 where one
-/// could not be reached.
+/// Returns the overall exit status: 255 if any host was unreachable, otherwise the status of a
+/// single host, or 1 if any of several hosts failed.
 pub(crate) fn status(outcomes: &[Outcome]) -> u8 {
     let is_unreached =
         |outcome: &Outcome| matches!(&outcome.ended, Ended::Failed(failure) if failure.unreachable);
     if outcomes.iter().any(is_unreached) {
-        return NOT_REACHED;
+        return UNREACHABLE;
     }
     match outcomes {
         [one] => match &one.ended {
             Ended::Status(status) => status_of(status),
             Ended::TimedOut(_) => TIMED_OUT,
-            Ended::Failed(_) | Ended::Interrupted | Ended::NotBegun => error::FAILED,
+            Ended::Failed(_) | Ended::Interrupted | Ended::NotStarted => error::FAILED,
         },
-        several if several.iter().all(Outcome::is_good) => error::DONE,
+        several if several.iter().all(Outcome::is_success) => error::DONE,
         _ => error::FAILED,
     }
 }
 
-/// Returns the status of a process as a shell tells it.
+/// Converts an exit status to the number that a shell would report.
 fn status_of(status: &ExitStatus) -> u8 {
     const SIGNALS: &[(&str, u8)] = &[
         ("HUP", 1),
@@ -210,7 +206,7 @@ fn status_of(status: &ExitStatus) -> u8 {
         ("TERM", 15),
     ];
     match status {
-        // Windows has larger ones: a failure must not become a 0.
+        // Windows exit codes can exceed 255; truncation must not turn a failure into 0.
         ExitStatus::Code(code) => u8::try_from(*code).unwrap_or(error::FAILED),
         ExitStatus::Signal(name) => {
             let by_name = SIGNALS.iter().find(|(known, _)| known == name);
@@ -220,14 +216,15 @@ fn status_of(status: &ExitStatus) -> u8 {
     }
 }
 
-/// Returns the failures in words: of one host what it has not said itself, of several all of them,
-/// equal ones as one. Nothing where all is well.
+/// Summarizes the failures, grouping identical ones. Returns `None` if nothing failed, or if the
+/// only host exited with a status or was interrupted.
 pub(crate) fn summary(outcomes: &[Outcome]) -> Option<String> {
     let failures: Vec<Failure> = outcomes.iter().filter_map(Outcome::failure).collect();
-    // Who has pressed Ctrl-C need not be told of it.
-    let has_spoken = |one: &Outcome| matches!(one.ended, Ended::Status(_) | Ended::Interrupted);
+    // The host printed its own output, and a user who pressed Ctrl-C needs no message.
+    let needs_no_summary =
+        |one: &Outcome| matches!(one.ended, Ended::Status(_) | Ended::Interrupted);
     match outcomes {
-        [one] if has_spoken(one) => return None,
+        [one] if needs_no_summary(one) => return None,
         [_] => {
             return Some(
                 errors::text(&failures, &Titles::default())
@@ -254,12 +251,12 @@ pub(crate) fn summary(outcomes: &[Outcome]) -> Option<String> {
     Some(text)
 }
 
-/// Says on how many hosts something failed, and on how many it never began or did not end.
+/// Formats the numbers of failed, interrupted and skipped hosts.
 fn headline(outcomes: &[Outcome]) -> String {
     let of = |fits: fn(&Ended) -> bool| outcomes.iter().filter(|one| fits(&one.ended)).count();
-    let not_started = of(|ended| matches!(ended, Ended::NotBegun));
+    let not_started = of(|ended| matches!(ended, Ended::NotStarted));
     let interrupted = of(|ended| matches!(ended, Ended::Interrupted));
-    let bad = outcomes.iter().filter(|one| !one.is_good()).count();
+    let bad = outcomes.iter().filter(|one| !one.is_success()).count();
     let parts = [
         (bad - not_started - interrupted, "failed"),
         (interrupted, "interrupted"),
@@ -276,7 +273,7 @@ fn headline(outcomes: &[Outcome]) -> String {
     text
 }
 
-/// Returns the lines of failures whose causes are what a command has printed.
+/// Formats a group of failures whose causes are lines of command output.
 fn with_output(group: &errors::Group<'_>) -> Vec<String> {
     let message = &group.failure.message;
     let mut lines = match group.hosts.as_slice() {
@@ -297,8 +294,8 @@ fn with_output(group: &errors::Group<'_>) -> Vec<String> {
     lines
 }
 
-/// Returns a time as it may be typed.
-fn said(limit: Duration) -> String {
+/// Formats a timeout in minutes or seconds.
+fn format_timeout(limit: Duration) -> String {
     match limit.as_secs() {
         seconds if seconds >= 60 && seconds.is_multiple_of(60) => format!("{} min", seconds / 60),
         seconds => format!("{seconds} s"),
@@ -322,7 +319,7 @@ mod tests {
     }
 
     #[test]
-    fn one_host_passes_its_status_on() {
+    fn a_single_host_determines_the_exit_status() {
         let status_of_one = |ended| status(&[Outcome::of("a", ended)]);
 
         assert_eq!(status(&[exited("a", 0, "")]), 0);
@@ -337,7 +334,7 @@ mod tests {
     }
 
     #[test]
-    fn several_hosts_fail_together() {
+    fn any_failed_host_makes_the_exit_status_nonzero() {
         assert_eq!(status(&[]), 0);
         assert_eq!(status(&[exited("a", 0, ""), exited("b", 0, "")]), 0);
         assert_eq!(status(&[exited("a", 0, ""), exited("b", 7, "")]), 1);
@@ -345,7 +342,7 @@ mod tests {
     }
 
     #[test]
-    fn equal_failures_are_told_once() {
+    fn groups_identical_failures() {
         let mut outcomes: Vec<Outcome> = (1..=7)
             .map(|number| {
                 let name = format!("w{number}");
@@ -372,35 +369,35 @@ error: 9 of 10 hosts failed
     }
 
     #[test]
-    fn work_that_never_started_has_not_failed() {
-        let not_started = |name| Outcome::not_begun(name, Ended::NotBegun);
+    fn skipped_hosts_are_not_counted_as_failed() {
+        let not_started = |name| Outcome::not_started(name, Ended::NotStarted);
         let outcomes = [exited("a", 1, ""), not_started("b"), not_started("c")];
 
-        let told = summary(&outcomes).unwrap();
+        let text = summary(&outcomes).unwrap();
 
         let expected = "\
 error: 1 of 3 hosts failed, 2 not started
 - a: exit status 1
 - 2 hosts: not started, as another host failed
     hosts: b, c";
-        assert_eq!(told, expected);
+        assert_eq!(text, expected);
         let stopped = [Outcome::of("a", Ended::Interrupted), not_started("b")];
-        let told = summary(&stopped).unwrap();
+        let text = summary(&stopped).unwrap();
         assert!(
-            told.starts_with("error: 1 of 2 hosts interrupted, 1 not started"),
-            "{told}"
+            text.starts_with("error: 1 of 2 hosts interrupted, 1 not started"),
+            "{text}"
         );
     }
 
     #[test]
-    fn one_host_has_spoken_for_itself() {
+    fn omits_the_summary_if_the_only_host_exited() {
         assert_eq!(summary(&[exited("a", 2, "no\n")]), None);
-        let told = summary(&[unreachable("a")]);
-        assert_eq!(told.as_deref(), Some("error: a: cannot connect"));
+        let text = summary(&[unreachable("a")]);
+        assert_eq!(text.as_deref(), Some("error: a: cannot connect"));
     }
 
     #[test]
-    fn json_has_one_shape() {
+    fn json_reports_state_status_and_error() {
         let object = exited("a", 3, "").to_json();
 
         assert_eq!(object["state"], "failed");
@@ -412,7 +409,7 @@ error: 1 of 3 hosts failed, 2 not started
     }
 
     #[test]
-    fn of_much_output_the_end_is_kept() {
+    fn keeps_only_the_tail_of_long_output() {
         let mut tail = Vec::new();
         for number in 0..10_000 {
             keep_tail(&mut tail, format!("line {number}\n").as_bytes());

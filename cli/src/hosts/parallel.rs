@@ -1,5 +1,5 @@
-//! Work on many hosts: one after the other, or so many at a time. The first signal ends what runs,
-//! on the hosts too; the second leaves.
+//! Runs an operation on many hosts, sequentially or concurrently. The first signal cancels running
+//! operations, including remote commands. The second exits immediately.
 
 use std::io;
 
@@ -8,48 +8,47 @@ use phase::Stop;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::Instant;
 
-use super::live::{Live, PATIENCE, REFRESH};
+use super::live::{INITIAL_DELAY, Live, REFRESH};
 use super::outcome::{Ended, Outcome};
 use super::selection::SelectedHost;
 use super::writer::Writer;
 use crate::error::{self, CliError};
 
-/// The status of a program whose output nobody reads any more.
-const UNREAD: u8 = 128 + 13;
+/// Exit status for a broken pipe on stdout (SIGPIPE).
+const BROKEN_PIPE: u8 = 128 + 13;
 
-/// How many hosts are worked on.
+/// How hosts are scheduled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Pace {
-    /// One after the other, up to the first that fails.
-    InTurn,
-    /// So many at the same time, all of them.
-    AtOnce(usize),
+    /// One host at a time, stopping at the first failure.
+    Sequential,
+    /// Up to this many hosts at a time, continuing after failures.
+    Concurrent(usize),
 }
 
 impl Pace {
-    /// Returns the pace that so many at a time are.
+    /// Converts the value of `--parallel`.
     pub(crate) fn of(parallel: Option<u16>) -> Self {
         match parallel {
-            None => Self::InTurn,
-            Some(count) => Self::AtOnce(usize::from(count)),
+            None => Self::Sequential,
+            Some(count) => Self::Concurrent(usize::from(count)),
         }
     }
 }
 
-/// What came of all hosts.
 pub(crate) struct HostOutcomes {
-    /// Of each host, in the order that they were chosen.
+    /// One outcome per host, in selection order.
     pub(crate) outcomes: Vec<Outcome>,
-    /// The status, where it is not that of the hosts.
+    /// Overrides the exit status of the hosts after a signal or a broken pipe.
     pub(crate) status: Option<u8>,
 }
 
-/// Does some work on each host. `work` has to end soon after it is asked to stop. On a terminal, a live line shows which
-/// hosts are not done, and the `amount` that was sent.
+/// Runs `work` on each host. `work` must return promptly once a stop is requested. On a terminal,
+/// a progress line shows the pending hosts and the `amount` sent.
 ///
 /// # Errors
 ///
-/// Fails where standard output cannot be written to, or somebody wants to leave at once.
+/// Fails if stdout is not writable or a second signal arrives.
 pub(crate) async fn each<F: Future<Output = Outcome>>(
     signals: &mut UnboundedReceiver<i32>,
     writer: &Writer,
@@ -60,7 +59,7 @@ pub(crate) async fn each<F: Future<Output = Outcome>>(
 ) -> Result<HostOutcomes, CliError> {
     let stop = Stop::new();
     let live = Live::new(chosen);
-    let mut refresh = tokio::time::interval_at(Instant::now() + PATIENCE, REFRESH);
+    let mut refresh = tokio::time::interval_at(Instant::now() + INITIAL_DELAY, REFRESH);
     let all = in_order(chosen, pace, &stop, |number, stop| {
         live.follow(number, work(number, stop))
     });
@@ -87,7 +86,7 @@ pub(crate) async fn each<F: Future<Output = Outcome>>(
     };
     let status = match (signal, broken) {
         (Some(number), _) => Some(error::signalled(number)),
-        (None, Some(error)) if error.kind() == io::ErrorKind::BrokenPipe => Some(UNREAD),
+        (None, Some(error)) if error.kind() == io::ErrorKind::BrokenPipe => Some(BROKEN_PIPE),
         (None, Some(error)) => {
             return Err(CliError::Local {
                 what: "cannot write to standard output".to_owned(),
@@ -106,21 +105,21 @@ async fn in_order<F: Future<Output = Outcome>>(
     work: impl Fn(usize, Stop) -> F,
 ) -> Vec<Outcome> {
     match pace {
-        Pace::InTurn => {
+        Pace::Sequential => {
             let mut outcomes: Vec<Outcome> = Vec::new();
             for (number, one) in chosen.iter().enumerate() {
                 let outcome = if stop.is_stopping() {
-                    Outcome::not_begun(&one.name, Ended::Interrupted)
-                } else if outcomes.iter().all(Outcome::is_good) {
+                    Outcome::not_started(&one.name, Ended::Interrupted)
+                } else if outcomes.iter().all(Outcome::is_success) {
                     work(number, stop.clone()).await
                 } else {
-                    Outcome::not_begun(&one.name, Ended::NotBegun)
+                    Outcome::not_started(&one.name, Ended::NotStarted)
                 };
                 outcomes.push(outcome);
             }
             outcomes
         }
-        Pace::AtOnce(count) => {
+        Pace::Concurrent(count) => {
             let all = (0..chosen.len()).map(|number| {
                 let done = work(number, stop.clone());
                 async move { (number, done.await) }

@@ -1,4 +1,4 @@
-//! The handles of hosts outside of a run.
+//! Connects to hosts outside a run.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use rig::command::{Command, Effect};
 use rig::os::OsRelease;
 use rig::{ConnectError, Dialect, Host};
 
-use super::selection::{self, Reach, SelectedHost};
+use super::selection::{self, Cardinality, SelectedHost};
 use super::writer::Writer;
 use crate::arguments::{ClusterOptions, Common, HostSelection};
 use crate::configuration;
@@ -21,12 +21,12 @@ use crate::error::CliError;
 use crate::session;
 use crate::world::World;
 
-/// How many hosts are asked for their operating system at the same time.
-const ASKED_AT_ONCE: usize = 64;
-/// How long that question may take.
-const ASKING: Duration = Duration::from_secs(30);
+/// Maximum number of concurrent operating system queries.
+const OS_QUERY_CONCURRENCY: usize = 64;
+/// Timeout for an operating system query.
+const OS_QUERY_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Tells the ID of os-release.
+/// Prints the os-release file.
 const OS: &str = "cat /etc/os-release 2>/dev/null || cat /usr/lib/os-release";
 
 impl SelectedHost {
@@ -40,13 +40,13 @@ impl SelectedHost {
     }
 }
 
-/// How hosts are reached.
+/// Opens connections to hosts.
 pub(crate) struct Hosts {
     connecting: Connecting,
 }
 
 impl Hosts {
-    /// Prepares to reach hosts: asks for passphrases, and connects to none of them yet.
+    /// Prepares connections and prompts for passphrases, without connecting yet.
     pub(crate) async fn prepare(
         world: &mut World,
         common: &Common,
@@ -55,13 +55,13 @@ impl Hosts {
         chosen: &[SelectedHost],
         writer: &Writer,
     ) -> Result<Self, CliError> {
-        let prepared = Self::prepare_some(world, common, cluster, config, chosen, writer);
+        let prepared = Self::prepare_with_errors(world, common, cluster, config, chosen, writer);
         let (hosts, _) = prepared.await?;
         Ok(hosts)
     }
 
-    /// Prepares as [`Hosts::prepare`] does; hosts that cannot be connected to are returned by name.
-    pub(crate) async fn prepare_some(
+    /// Like [`Hosts::prepare`], but also returns the preparation errors, keyed by host name.
+    pub(crate) async fn prepare_with_errors(
         world: &mut World,
         common: &Common,
         cluster: &ClusterOptions,
@@ -83,26 +83,26 @@ impl Hosts {
         };
         let emitter = Emitter::new(vec![Arc::new(progress)]);
         let connecting = Connecting {
-            // What commands of the user do is not known here.
+            // The effect of the user's commands is unknown, so they must not be blocked as changes.
             dry_run: false,
             ..ready.connecting(emitter, Mode::Observe)
         };
         Ok((Self { connecting }, unprepared.collect()))
     }
 
-    /// Tells nothing on the way any more, such as that connecting is tried once more.
+    /// Suppresses progress messages, such as connection retries.
     pub(crate) fn silent(mut self) -> Self {
         self.connecting.emitter = Emitter::new(Vec::new());
         self
     }
 
-    /// Makes the handle of a host that is not connected to yet; `number` tells it from others.
+    /// Creates a host handle without connecting. `number` must be unique per host.
     pub(crate) fn handle(&self, number: usize, chosen: &SelectedHost) -> Host {
         self.connecting
             .handle(HostId(number), &chosen.name, &chosen.access())
     }
 
-    /// Connects to a host; `number` tells it from others.
+    /// Connects to a host. `number` must be unique per host.
     pub(crate) async fn open(&self, number: usize, chosen: &SelectedHost) -> Result<Host, Failure> {
         let access = chosen.access();
         let opened = self
@@ -112,14 +112,14 @@ impl Hosts {
         opened.map_err(|failure| failure.on_host(&chosen.name))
     }
 
-    /// Asks hosts for their operating system; those that do not answer are not in it.
+    /// Detects the operating system of each host. Hosts that do not respond are omitted.
     pub(crate) async fn systems(&self, chosen: &[SelectedHost]) -> BTreeMap<String, String> {
         let asked = chosen.iter().enumerate().map(|(number, one)| async move {
             let system = self.system(number, one).await?;
             Some((one.name.clone(), system))
         });
         let asked = asked.collect::<Vec<_>>();
-        let answers = futures_util::stream::iter(asked).buffer_unordered(ASKED_AT_ONCE);
+        let answers = futures_util::stream::iter(asked).buffer_unordered(OS_QUERY_CONCURRENCY);
         answers.filter_map(std::future::ready).collect().await
     }
 
@@ -127,9 +127,9 @@ impl Hosts {
         let host = self.open(number, chosen).await.ok()?;
         let command = Command::script(OS, Effect::Read)
             .on_windows(&rig::windows::DETECT_PRIVILEGE)
-            .timeout(ASKING);
+            .timeout(OS_QUERY_TIMEOUT);
         let answer = host.run(command).await;
-        // The answer has shown it.
+        // Running the command has already determined the dialect.
         let dialect = host.dialect().await;
         host.close().await;
         Some(match dialect.ok()? {
@@ -139,18 +139,18 @@ impl Hosts {
     }
 }
 
-/// Returns the hosts that are meant, and how they are reached.
+/// Loads the configuration, selects hosts and prepares their connections.
 pub(crate) async fn chosen(
     world: &mut World,
     (common, cluster): (&Common, &ClusterOptions),
     hosts: &HostSelection,
-    reach: Reach,
+    cardinality: Cardinality,
     writer: &Writer,
 ) -> Result<(Hosts, Vec<SelectedHost>), CliError> {
     let config = configuration::load(world, cluster, Reads::Hosts).await?;
     let mut chosen = selection::candidates(&config, hosts)?;
     if hosts.os.is_none() {
-        chosen = selection::settle(chosen, hosts, reach)?;
+        chosen = selection::check_count(chosen, hosts, cardinality)?;
     }
     let reached = Hosts::prepare(world, common, cluster, &config, &chosen, writer).await?;
     if let Some(os) = &hosts.os {
@@ -159,12 +159,12 @@ pub(crate) async fn chosen(
             Some(signal) = world.signals.recv() => return Err(CliError::Interrupted(signal)),
         };
         let kept = selection::keep_os(chosen, os, &systems);
-        chosen = selection::settle(kept, hosts, reach)?;
+        chosen = selection::check_count(kept, hosts, cardinality)?;
     }
     Ok((reached, chosen))
 }
 
-/// Tells on standard error what takes a user's patience.
+/// Prints retries to stderr and, in debug mode, remote commands.
 struct ProgressSink {
     writer: Writer,
     shows_commands: bool,

@@ -1,4 +1,4 @@
-//! Which hosts are meant: pure, but for their operating systems, which somebody has to ask for.
+//! Host selection. Performs no I/O; the caller supplies the operating systems of the hosts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -9,21 +9,19 @@ use phase::HostId;
 use crate::arguments::{HostSelection, on};
 use crate::error::CliError;
 
-/// How many hosts of the configuration are named where one is not found.
-const NAMED: usize = 5;
+/// Maximum number of hosts to list in an error message.
+const MAX_LISTED_HOSTS: usize = 5;
 
-/// A host that is meant.
 #[derive(Debug, Clone)]
 pub(crate) struct SelectedHost {
-    /// Its name in messages.
+    /// Display name.
     pub(crate) name: String,
-    /// Its address, as it names the host where it has no other name.
+    /// The address, formatted like the display name of an unnamed host.
     address: String,
-    /// What it is for; nothing where it is this machine, and not of the configuration.
+    /// `None` for the local machine if it is not in the configuration.
     pub(crate) role: Option<Role>,
-    /// How it is reached.
     pub(crate) connection: Endpoint,
-    /// Whether sudo is used without asking whether it is needed.
+    /// Whether to use sudo without checking that it is required.
     pub(crate) sudo_override: bool,
     /// Whether docker commands are run through sudo.
     pub(crate) sudo_docker: bool,
@@ -41,7 +39,7 @@ impl SelectedHost {
         }
     }
 
-    /// The machine that launchpad runs on, where it is no host of the configuration.
+    /// Returns the local machine as a host that is not in the configuration.
     fn this_machine() -> Self {
         Self {
             name: "localhost".to_owned(),
@@ -58,16 +56,14 @@ impl SelectedHost {
     }
 }
 
-/// Whether the command can be given to one host only.
+/// Whether a command supports one host or many.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Reach {
-    /// It is for one.
+pub(crate) enum Cardinality {
     One,
-    /// It may be for many.
     Many,
 }
 
-fn wrong(text: String) -> CliError {
+fn usage_error(text: String) -> CliError {
     CliError::Usage(text)
 }
 
@@ -79,9 +75,8 @@ fn all(config: &Config) -> Vec<SelectedHost> {
         .collect()
 }
 
-/// Returns the hosts that targets and role name, in their order; all where there are neither.
-///
-/// What is left out by one of them is not let in again by another.
+/// Returns the hosts that match both `--target` and `--role`, in target order. Without either
+/// filter, returns all hosts.
 pub(crate) fn candidates(
     config: &Config,
     selection: &HostSelection,
@@ -103,34 +98,35 @@ pub(crate) fn candidates(
     if let Some(role) = &selection.role {
         let role: Role = role
             .parse()
-            .map_err(|error: UnknownRole| wrong(error.to_string()))?;
+            .map_err(|error: UnknownRole| usage_error(error.to_string()))?;
         chosen.retain(|one| one.role == Some(role));
     }
     Ok(chosen)
 }
 
-/// Returns the hosts that `--only` names; nothing where it is not given.
+/// Resolves the hosts of `--only`, or returns `None` if the flag is absent.
 pub(crate) fn chosen(
     config: &Config,
     names: &[String],
 ) -> Result<Option<BTreeSet<HostId>>, CliError> {
     let all = all(config);
     let number = |name: &String| {
-        let place = place_of(&all, name.trim())?;
+        let place = index_of(&all, name.trim())?;
         place.map(HostId).ok_or_else(|| unknown(&all, name))
     };
     let found: BTreeSet<HostId> = names.iter().map(number).collect::<Result<_, _>>()?;
     Ok(Some(found).filter(|found| !found.is_empty()))
 }
 
-/// Returns the host that a target names.
+/// Resolves a target to a host.
 fn target_of(all: &[SelectedHost], target: &str) -> Result<SelectedHost, CliError> {
-    let found = place_of(all, target)?.and_then(|place| all.get(place));
+    let found = index_of(all, target)?.and_then(|place| all.get(place));
     Ok(found.cloned().unwrap_or_else(SelectedHost::this_machine))
 }
 
-/// Returns the index of the host that `target` names; `None` for this machine, if the configuration does not contain it.
-fn place_of(all: &[SelectedHost], target: &str) -> Result<Option<usize>, CliError> {
+/// Returns the index of the host that `target` refers to, or `None` for `localhost` if it is not in
+/// the configuration.
+fn index_of(all: &[SelectedHost], target: &str) -> Result<Option<usize>, CliError> {
     if target == "localhost" {
         return Ok(all.iter().position(SelectedHost::is_this_machine));
     }
@@ -150,7 +146,7 @@ fn place_of(all: &[SelectedHost], target: &str) -> Result<Option<usize>, CliErro
     match found.as_slice() {
         [(place, _)] => Ok(Some(*place)),
         [] => Err(unknown(all, target)),
-        several => Err(wrong(format!(
+        several => Err(usage_error(format!(
             "`{target}` matches {} hosts: use one of {}",
             several.len(),
             name(several.iter().map(|(_, one)| *one))
@@ -159,7 +155,7 @@ fn place_of(all: &[SelectedHost], target: &str) -> Result<Option<usize>, CliErro
 }
 
 fn unknown(all: &[SelectedHost], target: &str) -> CliError {
-    wrong(format!(
+    usage_error(format!(
         "no host `{target}` in the configuration; it has {}",
         name(all)
     ))
@@ -169,28 +165,28 @@ fn name<'a>(hosts: impl IntoIterator<Item = &'a SelectedHost>) -> String {
     let names: Vec<&str> = hosts.into_iter().map(|one| one.name.as_str()).collect();
     let first: Vec<String> = names
         .iter()
-        .take(NAMED)
+        .take(MAX_LISTED_HOSTS)
         .map(|name| format!("`{name}`"))
         .collect();
-    match names.len().saturating_sub(NAMED) {
+    match names.len().saturating_sub(MAX_LISTED_HOSTS) {
         0 => first.join(", "),
         more => format!("{} and {more} more", first.join(", ")),
     }
 }
 
-/// Splits `address:port` and `[address]:port`; an address with colons of its own has no port.
+/// Splits `address:port` or `[address]:port`. An IPv6 address without brackets has no port.
 pub(crate) fn split_target(target: &str) -> Result<(&str, Option<u16>), CliError> {
     let port = |text: &str| {
         text.parse::<u16>()
             .ok()
             .filter(|port| *port > 0)
-            .ok_or_else(|| wrong(format!("invalid port `{text}` in the target `{target}`")))
+            .ok_or_else(|| usage_error(format!("invalid port `{text}` in the target `{target}`")))
     };
     if let Some((address, rest)) = target.strip_prefix('[').and_then(|it| it.split_once(']')) {
         return match rest.strip_prefix(':') {
             Some(text) => Ok((address, Some(port(text)?))),
             None if rest.is_empty() => Ok((address, None)),
-            None => Err(wrong(format!(
+            None => Err(usage_error(format!(
                 "the target `{target}` is neither `[ADDRESS]` nor `[ADDRESS]:PORT`"
             ))),
         };
@@ -208,7 +204,7 @@ fn is_same(one: &str, other: &str) -> bool {
     }
 }
 
-/// Keeps the hosts of an operating system, and those of which it is not known.
+/// Keeps the hosts whose operating system matches `wanted` or is unknown.
 pub(crate) fn keep_os(
     chosen: Vec<SelectedHost>,
     wanted: &str,
@@ -223,27 +219,27 @@ pub(crate) fn keep_os(
     chosen.into_iter().filter(is_wanted).collect()
 }
 
-/// Judges how many hosts there are; keeps one where only the first is wanted.
-pub(crate) fn settle(
+/// Applies `--first` and checks that the number of selected hosts is allowed.
+pub(crate) fn check_count(
     mut chosen: Vec<SelectedHost>,
     selection: &HostSelection,
-    reach: Reach,
+    cardinality: Cardinality,
 ) -> Result<Vec<SelectedHost>, CliError> {
     if on(selection.first) {
         if chosen.is_empty() {
-            return Err(wrong("`--first` matches no host".to_owned()));
+            return Err(usage_error("`--first` matches no host".to_owned()));
         }
         chosen.truncate(1);
     }
     let count = chosen.len();
-    if count > 1 && reach == Reach::One {
-        return Err(wrong(format!(
+    if count > 1 && cardinality == Cardinality::One {
+        return Err(usage_error(format!(
             "an interactive shell needs exactly one host, and {count} match: select one with \
              `--target`, or use `--first`"
         )));
     }
     if count > 1 && !on(selection.all) {
-        return Err(wrong(format!(
+        return Err(usage_error(format!(
             "{count} hosts match ({}): confirm with `--all`, or select one with `--target`",
             name(&chosen)
         )));

@@ -1,12 +1,12 @@
-//! Which hosts a selection names.
+//! Tests for host selection.
 
 use super::*;
 use config::{Source, load};
 
-/// A machine without files and variables.
-pub(crate) struct Nothing;
+/// An environment without files or variables.
+pub(crate) struct EmptyWorld;
 
-impl config::World for Nothing {
+impl config::World for EmptyWorld {
     fn var(&self, _: &str) -> Option<String> {
         None
     }
@@ -42,7 +42,7 @@ spec:
         name: "toy.yaml".to_owned(),
         text: text.as_bytes().to_vec(),
     };
-    load(source, &Nothing).unwrap().config
+    load(source, &EmptyWorld).unwrap().config
 }
 
 fn selection(targets: &[&str], role: Option<&str>) -> HostSelection {
@@ -85,14 +85,14 @@ fn a_target_is_an_address_with_or_without_a_port() {
 }
 
 #[test]
-fn the_order_of_targets_is_kept_and_each_host_is_taken_once() {
+fn targets_keep_their_order_and_are_deduplicated() {
     let targets = ["fd00::4", "10.0.0.1", "[fd00::4]:22"];
 
     assert_eq!(found(&targets, None), ["fd00::4", "10.0.0.1"]);
 }
 
 #[test]
-fn what_is_no_host_is_told_with_those_that_there_are() {
+fn rejects_unknown_invalid_and_ambiguous_targets() {
     assert_eq!(
         refused(&["10.0.0.9"]),
         "no host `10.0.0.9` in the configuration; it has `10.0.0.1`, `m2.example.com`, \
@@ -109,12 +109,12 @@ fn what_is_no_host_is_told_with_those_that_there_are() {
 }
 
 #[test]
-fn this_machine_need_not_be_configured() {
+fn localhost_does_not_have_to_be_configured() {
     assert_eq!(found(&["localhost"], None), ["localhost"]);
 }
 
 #[test]
-fn a_role_narrows_what_targets_have_named() {
+fn a_role_filters_the_targets() {
     assert_eq!(found(&[], Some("manager")), ["10.0.0.1", "m2.example.com"]);
     assert_eq!(found(&["10.0.0.1", "fd00::4"], Some("worker")), ["fd00::4"]);
     let error = candidates(&config(), &selection(&[], Some("boss"))).unwrap_err();
@@ -132,7 +132,7 @@ fn an_empty_selection_stays_empty() {
 }
 
 #[test]
-fn an_operating_system_keeps_the_order() {
+fn the_os_filter_preserves_order() {
     let chosen = candidates(&config(), &selection(&[], None)).unwrap();
     let systems: BTreeMap<String, String> = [
         ("fd00::4", "ubuntu"),
@@ -145,7 +145,7 @@ fn an_operating_system_keeps_the_order() {
 
     let kept = |wanted| keep_os(chosen.clone(), wanted, &systems);
 
-    // Of one it is not known: whoever goes there is told why.
+    // The host with an unknown OS is kept, so that its connection error is reported later.
     assert_eq!(
         names(&kept("Ubuntu")),
         ["10.0.0.1", "10.0.0.3:2222", "fd00::4"]
@@ -155,38 +155,38 @@ fn an_operating_system_keeps_the_order() {
 }
 
 #[test]
-fn many_hosts_have_to_be_allowed() {
+fn selecting_several_hosts_requires_the_all_flag() {
     let chosen = candidates(&config(), &selection(&[], None)).unwrap();
-    let with = |change: fn(&mut HostSelection), reach| {
+    let with = |change: fn(&mut HostSelection), cardinality| {
         let mut selection = selection(&[], None);
         change(&mut selection);
-        settle(chosen.clone(), &selection, reach)
+        check_count(chosen.clone(), &selection, cardinality)
     };
 
-    let error = with(|_| {}, Reach::Many).unwrap_err().to_string();
+    let error = with(|_| {}, Cardinality::Many).unwrap_err().to_string();
     assert!(
         error.contains("5 hosts match") && error.contains("`--all`"),
         "{error}"
     );
-    let all = with(|it| it.all = Some(true), Reach::Many).unwrap();
+    let all = with(|it| it.all = Some(true), Cardinality::Many).unwrap();
     assert_eq!(all.len(), 5);
-    let first = with(|it| it.first = Some(true), Reach::One).unwrap();
+    let first = with(|it| it.first = Some(true), Cardinality::One).unwrap();
     assert_eq!(names(&first), ["10.0.0.1"]);
-    let error = with(|it| it.all = Some(true), Reach::One)
+    let error = with(|it| it.all = Some(true), Cardinality::One)
         .unwrap_err()
         .to_string();
     assert!(error.contains("needs exactly one host"), "{error}");
 }
 
 #[test]
-fn the_first_of_no_hosts_is_an_error() {
+fn the_first_flag_fails_if_no_host_matches() {
     let mut selection = selection(&[], None);
     selection.first = Some(true);
 
-    assert!(settle(Vec::new(), &selection, Reach::Many).is_err());
+    assert!(check_count(Vec::new(), &selection, Cardinality::Many).is_err());
     selection.first = None;
     assert!(
-        settle(Vec::new(), &selection, Reach::Many)
+        check_count(Vec::new(), &selection, Cardinality::Many)
             .unwrap()
             .is_empty()
     );

@@ -1,4 +1,4 @@
-//! What `upload` and `download` have in common.
+//! Code shared by `upload` and `download`.
 
 use std::time::Duration;
 
@@ -11,19 +11,19 @@ use tokio::time::Instant;
 use super::outcome::{self, Ended, Outcome};
 use super::parallel::{self, Pace};
 use super::reach::{self, Hosts};
-use super::selection::{Reach, SelectedHost};
+use super::selection::{Cardinality, SelectedHost};
 use super::writer::Writer;
 use crate::arguments::{ClusterOptions, Common, HostSelection, OutputFormat};
 use crate::error::CliError;
 use crate::world::World;
 
-/// Tells what is done, as lines or as JSON.
+/// Reports transfer results as text or JSON.
 pub(crate) struct Progress {
     writer: Writer,
     output: OutputFormat,
 }
 
-/// Returns the hosts that are meant; nothing where there are none, which is told.
+/// Selects hosts and prepares connections. If no host matches, prints a message and returns `None`.
 pub(crate) async fn open(
     world: &mut World,
     flags: (&Common, &ClusterOptions),
@@ -31,7 +31,7 @@ pub(crate) async fn open(
     output: OutputFormat,
 ) -> Result<Option<(Hosts, Vec<SelectedHost>, Progress)>, CliError> {
     let writer = Writer::new(world);
-    let (reached, chosen) = reach::chosen(world, flags, hosts, Reach::Many, &writer).await?;
+    let (reached, chosen) = reach::chosen(world, flags, hosts, Cardinality::Many, &writer).await?;
     if chosen.is_empty() {
         writer.say("no hosts found");
         writer.flush().await;
@@ -40,8 +40,8 @@ pub(crate) async fn open(
     Ok(Some((reached, chosen, Progress { writer, output })))
 }
 
-/// Works on all hosts and tells how it went.
-pub(crate) async fn carry_out<F: Future<Output = Outcome>>(
+/// Runs the transfer on all hosts, reports failures and returns the exit status.
+pub(crate) async fn run_all<F: Future<Output = Outcome>>(
     world: &mut World,
     progress: &Progress,
     chosen: &[SelectedHost],
@@ -52,7 +52,7 @@ pub(crate) async fn carry_out<F: Future<Output = Outcome>>(
     let writer = &progress.writer;
     let done = parallel::each(&mut world.signals, writer, chosen, pace, amount, work).await?;
     if progress.output == OutputFormat::Json {
-        outcome::write_not_begun(&done.outcomes, writer).await;
+        outcome::write_not_started(&done.outcomes, writer).await;
     } else if let Some(text) = outcome::summary(&done.outcomes) {
         let text = format!("{text}\n");
         writer.write(OutputStream::Stderr, text.into_bytes()).await;
@@ -64,7 +64,7 @@ pub(crate) async fn carry_out<F: Future<Output = Outcome>>(
 }
 
 impl Progress {
-    /// Bounds the work on a host, and tells how it ended to a program that reads it.
+    /// Runs `work` with a timeout and cancellation. In JSON mode, also prints the outcome.
     pub(crate) async fn of(
         &self,
         chosen: &SelectedHost,
@@ -82,7 +82,7 @@ impl Progress {
                 },
             }
         };
-        // Left on the way, a copy is ended on the host, where nothing of it stays.
+        // Dropping the future aborts the copy and leaves no partial file on the host.
         let mut outcome = tokio::select! {
             outcome = work => outcome,
             () = stop.stopping() => Outcome::of(&chosen.name, Ended::Interrupted),
@@ -97,8 +97,8 @@ impl Progress {
         outcome
     }
 
-    /// Tells a person.
-    pub(crate) async fn tell(&self, line: &str) {
+    /// Prints a line to stdout, except in JSON mode.
+    pub(crate) async fn print_line(&self, line: &str) {
         if self.output != OutputFormat::Json {
             let line = format!("{line}\n");
             self.writer
@@ -109,14 +109,14 @@ impl Progress {
 }
 
 impl Outcome {
-    /// Adds what a program may want to know.
+    /// Adds command-specific JSON fields.
     pub(crate) fn add<const N: usize>(&mut self, details: [(&str, Value); N]) {
         let details = details.map(|(name, value)| (name.to_owned(), value));
         self.details.extend(details);
     }
 }
 
-/// Returns a transfer's error as a failure of its host.
+/// Converts a transfer error to a host failure.
 pub(crate) fn failure(name: &str, error: &TransferError) -> Failure {
     let mut failure = Failure::new("cannot copy the file")
         .caused_by(error)

@@ -1,7 +1,7 @@
-//! Standard output and standard error, written to by many hosts at the same time.
+//! Serializes concurrent writes from many hosts to stdout and stderr.
 //!
-//! A terminal can be stopped and a pipe can be full: bytes are written on a thread of their own, and
-//! whoever has more waits for it, without holding up signals.
+//! A paused terminal or a full pipe blocks writes, so they happen on a dedicated thread. Producers
+//! wait asynchronously for queue space, which keeps signal handling responsive.
 
 use std::io::{self, Write};
 use std::sync::Arc;
@@ -12,43 +12,42 @@ use tokio::sync::{mpsc, watch};
 
 use crate::world::{Stream, World};
 
-/// How many pieces may wait.
-const WAITING: usize = 64;
+/// Capacity of the write queue.
+const QUEUE_CAPACITY: usize = 64;
 
 enum Piece {
     Bytes(OutputStream, Vec<u8>),
-    /// A line that the next one replaces.
+    /// A progress line that replaces the previous one.
     Live(String),
-    /// Whoever asks is told that everything before was written.
-    Mark(tokio::sync::oneshot::Sender<()>),
+    /// A flush marker, acknowledged once all earlier data has been written.
+    Flush(tokio::sync::oneshot::Sender<()>),
 }
 
-/// Why standard output takes nothing any more.
+/// The write error on stdout, if any.
 type Broken = Option<Arc<io::Error>>;
 
-/// Writes whole pieces, one after the other; cheap to clone.
+/// Writes chunks in order without interleaving them. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Writer {
     pieces: mpsc::Sender<Piece>,
     broken: watch::Receiver<Broken>,
-    /// How wide a live line may be, if standard error is a terminal that can show one.
+    /// Terminal width, if stderr supports a progress line.
     columns: Option<usize>,
 }
 
-/// The streams, and what stands at the cursor.
+/// The output streams and the state of the current line.
 struct Screen {
     streams: [Stream; 2],
-    /// Whether a live line has to be taken away first.
+    /// Whether a progress line must be cleared before the next write.
     has_live: bool,
-    /// Whether the output of a host has not ended its line.
+    /// Whether the last output did not end with a newline.
     is_within_line: bool,
 }
 
 impl Writer {
-    /// Makes a writer of the streams of a world.
     pub(crate) fn new(world: &World) -> Self {
-        let (pieces, incoming) = mpsc::channel(WAITING);
-        let (tell, broken) = watch::channel(None);
+        let (pieces, incoming) = mpsc::channel(QUEUE_CAPACITY);
+        let (error_sender, broken) = watch::channel(None);
         let streams = [world.stdout.clone(), world.stderr.clone()];
         let is_in_memory = streams.iter().all(|stream| stream.is_in_memory);
         let screen = Screen {
@@ -57,9 +56,9 @@ impl Writer {
             is_within_line: false,
         };
         if is_in_memory {
-            tokio::spawn(write_in_memory(incoming, screen, tell));
+            tokio::spawn(write_in_memory(incoming, screen, error_sender));
         } else {
-            std::thread::spawn(move || write_blocking(incoming, screen, &tell));
+            std::thread::spawn(move || write_blocking(incoming, screen, &error_sender));
         }
         let is_live = world.stderr.is_terminal && world.var("TERM") != Some("dumb");
         Self {
@@ -69,29 +68,29 @@ impl Writer {
         }
     }
 
-    /// Returns whether there is a terminal that shows live lines.
+    /// Returns whether stderr supports a progress line.
     pub(crate) fn is_live(&self) -> bool {
         self.columns.is_some()
     }
 
-    /// Shows a line in the place of the last one, until something else is written.
+    /// Replaces the progress line. The next write clears it.
     pub(crate) fn show(&self, line: &str) {
         if let Some(columns) = self.columns {
-            // A line that filled the last column would wrap on some terminals.
+            // Some terminals wrap a line that fills the last column.
             let line = fit(line, columns.saturating_sub(1)).into_owned();
             let _ = self.pieces.try_send(Piece::Live(line));
         }
     }
 
-    /// Writes a piece as it is; others come before or behind it.
+    /// Writes a chunk unchanged, without interleaving it with other writes.
     pub(crate) async fn write(&self, to: OutputStream, bytes: Vec<u8>) {
         if !bytes.is_empty() {
-            // Nobody takes it where nobody can be told anything any more.
+            // Sending fails only if the writer has stopped, so the error cannot be reported.
             let _ = self.pieces.send(Piece::Bytes(to, bytes)).await;
         }
     }
 
-    /// Writes a line to standard error, unless it would have to wait: then it is not worth it.
+    /// Writes a line to stderr, or drops the line if the queue is full.
     pub(crate) fn say(&self, line: &str) {
         let line = format!("{line}\n").into_bytes();
         let _ = self
@@ -99,15 +98,15 @@ impl Writer {
             .try_send(Piece::Bytes(OutputStream::Stderr, line));
     }
 
-    /// Waits until everything was written.
+    /// Waits until all queued output has been written.
     pub(crate) async fn flush(&self) {
         let (written, wait) = tokio::sync::oneshot::channel();
-        if self.pieces.send(Piece::Mark(written)).await.is_ok() {
+        if self.pieces.send(Piece::Flush(written)).await.is_ok() {
             let _ = wait.await;
         }
     }
 
-    /// Waits until standard output takes nothing any more; returns why.
+    /// Waits until a write to stdout fails, and returns the error.
     pub(crate) async fn broken(&self) -> Arc<io::Error> {
         let mut broken = self.broken.clone();
         if let Ok(error) = broken.wait_for(Option::is_some).await
@@ -122,31 +121,31 @@ impl Writer {
 fn write_blocking(
     mut incoming: mpsc::Receiver<Piece>,
     mut screen: Screen,
-    tell: &watch::Sender<Broken>,
+    error_sender: &watch::Sender<Broken>,
 ) {
     while let Some(piece) = incoming.blocking_recv() {
-        screen.take(piece, tell);
+        screen.take(piece, error_sender);
     }
 }
 
 async fn write_in_memory(
     mut incoming: mpsc::Receiver<Piece>,
     mut screen: Screen,
-    tell: watch::Sender<Broken>,
+    error_sender: watch::Sender<Broken>,
 ) {
     while let Some(piece) = incoming.recv().await {
-        screen.take(piece, &tell);
+        screen.take(piece, &error_sender);
     }
 }
 
-/// Takes a live line away: to its start, then clear to its end.
+/// Clears the progress line: carriage return, then erase to end of line.
 const CLEAR: &str = "\r\u{1b}[K";
 
 impl Screen {
-    fn take(&mut self, piece: Piece, tell: &watch::Sender<Broken>) {
+    fn take(&mut self, piece: Piece, error_sender: &watch::Sender<Broken>) {
         let [stdout, stderr] = &mut self.streams;
         if self.has_live {
-            // There is nobody left to tell where standard error cannot be written to.
+            // A write error on stderr cannot be reported.
             let _ = stderr.write_all(CLEAR.as_bytes());
             let _ = stderr.flush();
             self.has_live = false;
@@ -161,8 +160,8 @@ impl Screen {
                 }
                 return;
             }
-            Piece::Mark(written) => {
-                // Who asked may have gone in the meantime.
+            Piece::Flush(written) => {
+                // The receiver may have been dropped.
                 let _ = written.send(());
                 return;
             }
@@ -174,7 +173,7 @@ impl Screen {
         };
         let written = stream.write_all(&bytes).and_then(|()| stream.flush());
         if let (Err(error), OutputStream::Stdout) = (written, to) {
-            tell.send_replace(Some(Arc::new(error)));
+            error_sender.send_replace(Some(Arc::new(error)));
         }
     }
 }

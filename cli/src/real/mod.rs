@@ -1,4 +1,4 @@
-//! The real world: environment, streams, signals, terminal, connections.
+//! The production [`World`]: environment, streams, signals, terminal and connections.
 
 mod signals;
 mod ssh;
@@ -18,22 +18,22 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use secrecy::SecretString;
 
 use self::signals::signals;
-pub(crate) use self::ssh::answer_ssh;
+pub(crate) use self::ssh::run_as_askpass;
 use self::ssh::{SSH_PASSWORD, SshSetup};
 pub(crate) use self::terminal::Terminal;
 use self::terminal::terminal_size;
 
-/// How many files may be open at the same time, where that is allowed: one connection takes one.
+/// Target for the open file limit. Each connection uses one file descriptor.
 const OPEN_FILES: u64 = 65_536;
 
-/// Tells on stderr why the program cannot begin.
-pub(crate) fn give_up(what: &str, error: &io::Error) -> ExitCode {
-    // There is nobody left to tell where stderr cannot be written to.
+/// Prints a startup error to stderr.
+pub(crate) fn startup_error(what: &str, error: &io::Error) -> ExitCode {
+    // A write error on stderr cannot be reported.
     let _ = writeln!(io::stderr(), "error: {what}: {error}");
     ExitCode::FAILURE
 }
 
-/// Returns the real world.
+/// Builds a [`World`] from the process environment.
 pub(crate) fn world(terminal: &Terminal) -> io::Result<World> {
     let open_files = raise_open_files();
     let environment: BTreeMap<String, String> = std::env::vars_os()
@@ -94,7 +94,8 @@ pub(crate) fn world(terminal: &Terminal) -> io::Result<World> {
     })
 }
 
-/// Returns the name of whoever runs this, as `ssh` finds it: services and containers have no `USER`.
+/// Returns the current user name. Like `ssh`, prefers the account database, because `USER` is often
+/// unset in services and containers.
 fn user_name(account: Option<User>) -> String {
     let names = ["USER", "LOGNAME"];
     let in_environment = || names.into_iter().find_map(|name| std::env::var(name).ok());
@@ -104,14 +105,14 @@ fn user_name(account: Option<User>) -> String {
         .unwrap_or_else(|| format!("uid {}", Uid::current()))
 }
 
-/// Raises the limit of open files as far as it may be; returns what it is then.
+/// Raises the soft limit on open files, up to `OPEN_FILES`, and returns the resulting limit.
 fn raise_open_files() -> u64 {
     let limit = getrlimit(Resource::Nofile);
     let wanted = limit
         .maximum
         .map_or(OPEN_FILES, |maximum| maximum.min(OPEN_FILES));
     if limit.current.is_some_and(|current| current < wanted) {
-        // Refused at worst: then it stays as it is.
+        // On failure, the current limit remains in effect.
         let _ = setrlimit(
             Resource::Nofile,
             Rlimit {
@@ -120,6 +121,6 @@ fn raise_open_files() -> u64 {
             },
         );
     }
-    // Without a limit there are as many as anybody can want.
+    // `None` means unlimited.
     getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX)
 }

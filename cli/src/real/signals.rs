@@ -1,14 +1,14 @@
-//! The signals that end a run.
+//! Handlers for the signals that stop a run.
 
 use std::io;
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
-/// Listens for the signals that end a run.
+/// Listens for SIGINT, SIGTERM and SIGHUP, unless they are ignored.
 ///
-/// Whoever starts a program may have it ignore some: `nohup` does that with hangups, a shell with the
-/// interrupts of what a script leaves in the background. Listening would undo it.
+/// The parent process may have set a signal to be ignored: `nohup` ignores SIGHUP, and a shell
+/// script ignores SIGINT for background jobs. Installing a handler would override that.
 pub(super) fn signals() -> io::Result<UnboundedReceiver<i32>> {
     let (sender, receiver) = unbounded_channel();
     let ignored = ignored(&std::fs::read_to_string("/proc/self/status").unwrap_or_default());
@@ -24,8 +24,8 @@ pub(super) fn signals() -> io::Result<UnboundedReceiver<i32>> {
     Ok(receiver)
 }
 
-/// Reads which signals are ignored, one bit for each, from what Linux tells of a process. Other systems
-/// tell nothing.
+/// Parses the mask of ignored signals from `/proc/self/status`. Returns 0 on systems other than
+/// Linux, which lack this file.
 fn ignored(status: &str) -> u64 {
     let mut lines = status.lines();
     let bits = lines.find_map(|line| line.strip_prefix("SigIgn:"));

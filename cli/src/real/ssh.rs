@@ -1,4 +1,4 @@
-//! Connections of this user: what SSH is set up with, and who answers its questions.
+//! Sets up connectors from the user's environment, and handles SSH prompts.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -20,24 +20,24 @@ use rig::protocol::ssh::{AskPassphrase, OnePassword, SshConnector, SshOptions};
 use rig::protocol::winrm::{Network, WinRmConnector, WinRmOptions};
 use secrecy::SecretString;
 
-/// What SSH connections of this user are made with.
+/// SSH settings of the current user.
 pub(super) struct SshSetup {
     pub(super) home: PathBuf,
     pub(super) agent: Option<PathBuf>,
     pub(super) known_hosts: Option<PathBuf>,
     pub(super) user: String,
     pub(super) machine: String,
-    /// The password of all hosts, where the user gives one.
+    /// The password for all hosts, if the user has set one.
     pub(super) password: Option<SecretString>,
     pub(super) environment: BTreeMap<String, String>,
-    /// What the system's `ssh` gets for an environment.
+    /// The environment for the system's `ssh` client.
     pub(super) open_ssh_environment: Vec<(OsString, OsString)>,
-    /// Whether somebody can be asked.
+    /// Whether a terminal is available for prompts.
     pub(super) has_terminal: bool,
 }
 
 impl SshSetup {
-    /// Returns what the system's `ssh` is used with. It asks through this program.
+    /// Returns the options for the system's `ssh`, with this program as its askpass helper.
     fn open_ssh(&self, ask: Arc<dyn Ask>) -> OpenSshOptions {
         let mut options = OpenSshOptions::of_environment(self.open_ssh_environment.clone());
         options.asking = std::env::current_exe()
@@ -51,17 +51,17 @@ impl SshSetup {
     }
 }
 
-/// Answers `ssh`, where it has started this program to ask something; nothing where it has not.
-pub(crate) fn answer_ssh() -> Option<ExitCode> {
+/// Handles a prompt if `ssh` started this program as its askpass helper. Otherwise returns `None`.
+pub(crate) fn run_as_askpass() -> Option<ExitCode> {
     let socket = std::env::var_os(ASKPASS_VARIABLE)?;
     let question = std::env::args_os().nth(1).unwrap_or_default();
     let question = question.to_string_lossy();
     let answered = openssh::answer(Path::new(&socket), &question, &mut io::stdout());
-    // `ssh` goes on without an answer; whoever waits for it tells what that led to.
+    // `ssh` continues without an answer, and the parent launchpad reports any resulting error.
     Some(ExitCode::from(u8::from(answered.is_err())))
 }
 
-/// Asks for a secret; the terminal blocks, for as long as somebody thinks.
+/// Prompts for a secret on a blocking thread, because terminal reads block.
 async fn secret(ask: &Arc<dyn Ask>, question: String) -> Option<SecretString> {
     let ask = Arc::clone(ask);
     let asked = tokio::task::spawn_blocking(move || ask.secret(&question)).await;
@@ -73,12 +73,12 @@ struct Prompts(Arc<dyn Ask>);
 #[async_trait]
 impl AskPrompt for Prompts {
     async fn ask(&self, question: &str) -> Option<SecretString> {
-        // A server may have worded it.
+        // The prompt may come from the server, so strip control sequences.
         secret(&self.0, format!("ssh: {}", printable(question))).await
     }
 }
 
-/// The variable that allows passwords, and holds the one to use.
+/// Environment variable that enables password authentication and holds the password.
 pub(super) const SSH_PASSWORD: &str = "LAUNCHPAD_SSH_PASSWORD";
 
 struct Passphrases(Arc<dyn Ask>);
@@ -154,7 +154,7 @@ impl Connections for SshSetup {
     }
 }
 
-/// Names hosts by their places among all.
+/// Maps indices in a per-protocol list back to indices in the list of all endpoints.
 fn at(places: &[usize], unprepared: Vec<Unprepared>) -> Vec<Unprepared> {
     let placed = unprepared.into_iter().map(|one| Unprepared {
         index: places.get(one.index).copied().unwrap_or(one.index),

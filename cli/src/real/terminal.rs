@@ -1,4 +1,4 @@
-//! The terminal of the user: questions, secrets, and keys as they are pressed.
+//! The user's terminal: prompts, secret input and raw mode.
 
 use std::fs::File;
 use std::io::{self, BufRead as _, IsTerminal as _, Write as _};
@@ -25,25 +25,27 @@ pub(super) fn terminal_size() -> Size {
     }
 }
 
-/// The terminal that the user sits at, whatever the streams are connected to.
+/// The controlling terminal, regardless of how the standard streams are redirected.
 #[derive(Clone, Default)]
 pub(crate) struct Terminal {
-    /// The settings to go back to, while a secret is typed or a host has the terminal.
-    silenced: Arc<Mutex<Option<Termios>>>,
+    /// The settings to restore after a secret prompt or raw mode.
+    saved_settings: Arc<Mutex<Option<Termios>>>,
 }
 
 impl Terminal {
-    /// Makes the terminal what it was, where a question for a secret or a host was left.
+    /// Restores the terminal settings after a secret prompt or raw mode.
     pub(crate) fn restore(&self) {
         let before = self.settings().take();
         if let (Some(before), Some(terminal)) = (before, Self::open()) {
-            // Nobody is left to tell, and nothing else to try.
+            // Best effort: there is no way to report or recover from a failure.
             let _ = tcsetattr(&terminal, OptionalActions::Now, &before);
         }
     }
 
     fn settings(&self) -> MutexGuard<'_, Option<Termios>> {
-        self.silenced.lock().unwrap_or_else(PoisonError::into_inner)
+        self.saved_settings
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(super) fn open() -> Option<File> {
@@ -94,7 +96,7 @@ impl Ask for Terminal {
     }
 }
 
-/// The size of the terminal on standard input.
+/// Returns the size of the terminal on standard input.
 fn size_of_input() -> TerminalSize {
     match rustix::termios::tcgetwinsize(io::stdin()) {
         Ok(size) if size.ws_col > 0 && size.ws_row > 0 => TerminalSize {
@@ -108,7 +110,7 @@ fn size_of_input() -> TerminalSize {
     }
 }
 
-/// Tells of every new size of the terminal, for as long as somebody wants to know.
+/// Publishes terminal size changes until all receivers are dropped.
 fn sizes() -> io::Result<watch::Receiver<TerminalSize>> {
     let mut changes = signal(SignalKind::window_change())?;
     let (sizes, receiver) = watch::channel(size_of_input());
@@ -126,10 +128,10 @@ fn sizes() -> io::Result<watch::Receiver<TerminalSize>> {
     Ok(receiver)
 }
 
-/// Gives the terminal back.
-struct GiveBack(Terminal);
+/// Restores the terminal settings on drop.
+struct RestoreGuard(Terminal);
 
-impl Drop for GiveBack {
+impl Drop for RestoreGuard {
     fn drop(&mut self) {
         self.0.restore();
     }
@@ -145,7 +147,7 @@ impl UserTerminal for Terminal {
     }
 
     fn take_over(&self) -> io::Result<RawTerminal> {
-        // Opened anew: what does not block here must not keep the user's shell from blocking.
+        // Reopen the terminal, so that `O_NONBLOCK` does not affect the user's shell.
         let flags = i32::try_from(OFlags::NONBLOCK.bits()).unwrap_or_default();
         let mut options = std::fs::OpenOptions::new();
         options.read(true).write(true).custom_flags(flags);
@@ -154,12 +156,12 @@ impl UserTerminal for Terminal {
         let mut raw = before.clone();
         raw.make_raw();
         *self.settings() = Some(before);
-        let give_back = GiveBack(self.clone());
+        let restore_guard = RestoreGuard(self.clone());
         tcsetattr(&terminal, OptionalActions::Now, &raw)?;
         Ok(RawTerminal {
             input: Box::new(pipe::Receiver::from_file_unchecked(terminal.try_clone()?)?),
             output: Box::new(pipe::Sender::from_file_unchecked(terminal)?),
-            give_back: Box::new(give_back),
+            restore_guard: Box::new(restore_guard),
         })
     }
 }

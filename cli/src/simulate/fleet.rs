@@ -1,4 +1,4 @@
-//! `launchpad fleet`: simulated hosts that other programs reach over SSH.
+//! `launchpad fleet`: serves simulated hosts to other programs over SSH.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -30,11 +30,11 @@ use crate::error::{self, CliError};
 use crate::output;
 use crate::signals::next_signal;
 use crate::simulate::listeners::control::{Call, Frame, Request};
-use crate::simulate::listeners::{Files, Identity, Steered, write};
+use crate::simulate::listeners::{ControlServer, Files, Identity, write};
 use crate::simulate::rehearsal::{self, Setting};
 use crate::world::{Stream, World};
 
-/// The password of hosts that are reached over WinRM, if the configuration has none.
+/// Default password for WinRM hosts.
 const PASSWORD: &str = "simulated";
 
 pub(crate) async fn run(world: &mut World, command: &FleetCommand) -> Result<u8, CliError> {
@@ -65,21 +65,21 @@ fn files(world: &World, given: &FleetDirectory) -> Result<Files, CliError> {
             return Err(CliError::Usage(text.to_owned()));
         }
     };
-    // Without `.` in the middle: paths are shown.
+    // Remove `.` components, because the paths are displayed.
     let directory = directory.components().collect();
     Ok(Files { directory })
 }
 
-/// Returns a command line that can be pasted.
-fn typed<const N: usize>(words: [&dyn std::fmt::Display; N]) -> String {
+/// Returns a shell-quoted command line.
+fn command_line<const N: usize>(words: [&dyn std::fmt::Display; N]) -> String {
     let words = words.map(|word| word.to_string());
     rig::shell::show(words.iter().map(String::as_str))
 }
 
-/// Returns the command that closes a fleet, from wherever it is typed.
+/// Returns a command line that stops the fleet from any working directory.
 fn down(files: &Files) -> String {
     let directory = files.directory.display();
-    typed([&"launchpad", &"fleet", &"down", &"--directory", &directory])
+    command_line([&"launchpad", &"fleet", &"down", &"--directory", &directory])
 }
 
 async fn up(world: &mut World, arguments: &FleetUpArguments) -> Result<u8, CliError> {
@@ -119,7 +119,7 @@ async fn up(world: &mut World, arguments: &FleetUpArguments) -> Result<u8, CliEr
                 .map_err(|error| CliError::Prepare(error.to_string()))?;
         }
     }
-    let (notes, mut told) = unbounded_channel();
+    let (notes, mut received) = unbounded_channel();
     let opening = Opening {
         bind,
         port: arguments.port,
@@ -136,12 +136,12 @@ async fn up(world: &mut World, arguments: &FleetUpArguments) -> Result<u8, CliEr
     write(&files, &config, &built, &listeners, &identity)?;
     let greeting = greeting(&files, &listeners, arguments.time);
     world.print(&greeting)?;
-    let steered = Arc::new(Steered {
+    let server = Arc::new(ControlServer {
         fleet: built,
         simulation,
         listeners,
     });
-    let serving = tokio::spawn(steered.serve(listener));
+    let serving = tokio::spawn(server.serve(listener));
     tokio::pin!(serving);
     let status = loop {
         tokio::select! {
@@ -150,22 +150,22 @@ async fn up(world: &mut World, arguments: &FleetUpArguments) -> Result<u8, CliEr
                 serving.abort();
                 break error::signalled(signal);
             }
-            Some(note) = told.recv() => world.say(&format!("{}: {}", note.host, note.what)),
+            Some(note) = received.recv() => world.say(&format!("{}: {}", note.host, note.what)),
         }
     };
-    // The next fleet makes its own.
+    // The next fleet creates a new socket.
     let _ = std::fs::remove_file(files.socket());
     Ok(status)
 }
 
-/// Names the listeners of the managers before other names of MKE: its certificates are good for them, and
-/// the first name, by which clients reach it, is one that they reach.
+/// Prepends the listener addresses of the managers to the SANs of MKE. This makes its certificates
+/// valid for the listeners, and makes the first name, which clients connect to, reachable.
 fn name_listeners(config: &mut Config, bind: Bind) {
     let managers = config.hosts.iter().enumerate();
     let managers = managers.filter(|(_, host)| host.role == config::Role::Manager);
     let (inside, mut names): (Vec<String>, Vec<String>) = managers
         .map(|(index, host)| {
-            // Hosts are made in the order of the configuration.
+            // Hosts are created in configuration order.
             let listener = bind.address_of(HostId(index)).to_string();
             (host.address().to_owned(), listener)
         })
@@ -173,7 +173,7 @@ fn name_listeners(config: &mut Config, bind: Bind) {
     names.dedup();
     let flags = &mut config.mke.install_flags;
     if !flags.has("--san") {
-        // What would be taken without any.
+        // Keep the default SANs, which apply only if there is no `--san`.
         names.extend(inside);
     }
     flags.add_first("--san", &names);
@@ -184,7 +184,7 @@ fn hosts(fleet: &Fleet) -> impl Iterator<Item = HostId> {
     (0..count).map(HostId)
 }
 
-/// Returns why listeners stay closed, with the next move where there is one.
+/// Converts a listener error, adding a hint if the open file limit was reached.
 fn refused(error: fleet::listener::ListenError) -> CliError {
     let mut text = error.to_string();
     let mut source = std::error::Error::source(&error);
@@ -203,7 +203,8 @@ fn refused(error: fleet::listener::ListenError) -> CliError {
     CliError::Prepare(text)
 }
 
-/// Takes the directory of a fleet: nobody else may look into it, and no other fleet may use it.
+/// Creates the owner-only fleet directory and binds the control socket. Fails if another fleet is
+/// running there.
 async fn take_directory(files: &Files) -> Result<UnixListener, CliError> {
     let directory = &files.directory;
     let shown = directory.display();
@@ -237,7 +238,7 @@ async fn take_directory(files: &Files) -> Result<UnixListener, CliError> {
     Ok(listener)
 }
 
-/// What a fleet is built from, besides the configuration.
+/// Inputs for building a fleet, in addition to the configuration.
 struct Plan {
     seed: u64,
     epoch: Duration,
@@ -249,7 +250,7 @@ struct Plan {
     current_dir: std::path::PathBuf,
 }
 
-/// Builds the hosts, on their thread.
+/// Builds the hosts on the simulation thread.
 async fn build(simulation: &Simulation, config: Config, plan: Plan) -> Result<Fleet, CliError> {
     let built = simulation.run_at_once(async move {
         let fleet = rehearsal::fleet_of(None, &config, &plan.scenario, plan.seed, plan.epoch);
@@ -269,8 +270,8 @@ async fn build(simulation: &Simulation, config: Config, plan: Plan) -> Result<Fl
         .map_err(local("the simulated hosts did not stop"))?
 }
 
-/// Makes the cluster as the configuration says. It is a whole command line within this one, which
-/// the compiler wants to be told the type of.
+/// Installs the configured cluster by running a nested `apply`. The future is boxed because the
+/// recursion needs an explicit type.
 fn install<'a>(
     fleet: &'a Fleet,
     config: &'a Config,
@@ -298,7 +299,7 @@ fn install<'a>(
     })
 }
 
-/// Returns the hosts that serve the API of MKE, and its port.
+/// Returns the hosts that serve the MKE API, with its port.
 fn apis(config: &Config, fleet: &Fleet) -> BTreeMap<HostId, u16> {
     let managers = config.managers();
     let found = managers.filter_map(|host| {
@@ -336,8 +337,8 @@ fn greeting(files: &Files, listeners: &Listeners, pace: Pace) -> String {
     let (config, inventory) = (files.ssh_config(), files.inventory());
     let launchpad = files.launchpad();
     let commands = [
-        typed([&"ssh", &"-F", &config.display(), first]),
-        typed([
+        command_line([&"ssh", &"-F", &config.display(), first]),
+        command_line([
             &"ansible",
             &"-i",
             &inventory.display(),
@@ -347,7 +348,7 @@ fn greeting(files: &Files, listeners: &Listeners, pace: Pace) -> String {
             &"-a",
             &"uptime",
         ]),
-        typed([&"launchpad", &"apply", &"--config", &launchpad.display()]),
+        command_line([&"launchpad", &"apply", &"--config", &launchpad.display()]),
     ];
     format!(
         "{}\n{}\nTime on the hosts: {time}. The files are in {}:\n\n  {}\n\nTo stop, press \
@@ -360,24 +361,24 @@ fn greeting(files: &Files, listeners: &Listeners, pace: Pace) -> String {
     )
 }
 
-/// What came of a request.
-struct Answered {
+/// The response to a control request.
+struct Response {
     status: u8,
-    told: Vec<u8>,
+    received: Vec<u8>,
 }
 
-/// Asks a fleet.
-async fn call(world: &mut World, files: &Files, request: &Request) -> Result<Answered, CliError> {
+/// Sends a request to a running fleet.
+async fn call(world: &mut World, files: &Files, request: &Request) -> Result<Response, CliError> {
     call_with(world, files, request, &Input::none()).await
 }
 
-/// Asks a fleet, hands input on to a command, and shows what it says.
+/// Sends a request to a running fleet, forwards `input` to the command and prints its output.
 async fn call_with(
     world: &mut World,
     files: &Files,
     request: &Request,
     input: &Input,
-) -> Result<Answered, CliError> {
+) -> Result<Response, CliError> {
     let socket = files.socket();
     let shown = files.directory.display();
     let (mut call, mut sending) = match Call::make(&socket, request).await {
@@ -395,13 +396,13 @@ async fn call_with(
         }
         Err(error) => return Err(local(format!("cannot reach the fleet in `{shown}`"))(error)),
     };
-    // It never ends: a frame of which a part has come must not be given up for it.
+    // This future never completes, so `select!` cannot cancel a partially read frame because of it.
     let feed = async {
         input.feed(&mut sending).await;
         pending::<Infallible>().await
     };
     tokio::pin!(feed);
-    let mut told = Vec::new();
+    let mut received = Vec::new();
     loop {
         let frame = tokio::select! {
             frame = call.next() => frame,
@@ -413,14 +414,14 @@ async fn call_with(
         match frame.map_err(local(format!("the fleet in `{shown}` has stopped")))? {
             Frame::Out(bytes) => put(&mut world.stdout, &bytes),
             Frame::Err(bytes) => put(&mut world.stderr, &bytes),
-            Frame::Told(bytes) => told = bytes,
+            Frame::Report(bytes) => received = bytes,
             Frame::Refused(text) => return Err(CliError::Usage(text)),
-            Frame::Done(status) => return Ok(Answered { status, told }),
+            Frame::Done(status) => return Ok(Response { status, received }),
         }
     }
 }
 
-/// Shows what a command says; a reader that has gone wants no more of it.
+/// Writes command output. Errors are ignored, because the reader may have closed the pipe.
 fn put(stream: &mut Stream, bytes: &[u8]) {
     use std::io::Write as _;
     let _ = stream.write_all(bytes).and_then(|()| stream.flush());
@@ -460,7 +461,7 @@ fn event_of(arguments: &FleetInjectArguments) -> Result<Value, CliError> {
             );
             return Err(CliError::Usage(text));
         };
-        // Numbers are numbers; everything else is a text.
+        // Values that parse as JSON numbers become numbers; all others are strings.
         let number = serde_json::from_str(value).ok().filter(Value::is_number);
         event.insert(key.to_owned(), number.unwrap_or_else(|| value.into()));
     }
@@ -470,19 +471,19 @@ fn event_of(arguments: &FleetInjectArguments) -> Result<Value, CliError> {
 async fn inspect(world: &mut World, arguments: &FleetInspectArguments) -> Result<u8, CliError> {
     let files = files(world, &arguments.directory)?;
     let host = arguments.host.clone();
-    let answered = call(world, &files, &Request::Inspect { host }).await?;
-    let told: Value = serde_json::from_slice(&answered.told)
+    let response = call(world, &files, &Request::Inspect { host }).await?;
+    let received: Value = serde_json::from_slice(&response.received)
         .map_err(|error| local("cannot read the answer of the fleet")(error.into()))?;
     let text = match arguments.output {
-        OutputFormat::Json => output::pretty(&told),
-        OutputFormat::Table => tables(&told, arguments.host.is_some()),
+        OutputFormat::Json => output::pretty(&received),
+        OutputFormat::Table => tables(&received, arguments.host.is_some()),
     };
     world.print(&text)?;
-    Ok(answered.status)
+    Ok(response.status)
 }
 
-fn tables(told: &Value, has_processes: bool) -> String {
-    let rows = |key: &str| told[key].as_array().cloned().unwrap_or_default();
+fn tables(received: &Value, has_processes: bool) -> String {
+    let rows = |key: &str| received[key].as_array().cloned().unwrap_or_default();
     let cell = |value: &Value| match value {
         Value::Null => None,
         Value::String(text) => Some(text.clone()),

@@ -1,12 +1,12 @@
-//! Simulated hosts on the command line.
+//! Commands that use simulated hosts.
 //!
-//! | module | holds |
+//! | module | contents |
 //! |---|---|
-//! | `rehearse` | the command: runs `apply` or `reset` on simulated hosts |
-//! | [`rehearsal`] | any command line on simulated hosts, in virtual time |
-//! | [`invariants`] | the rules that every run has to keep, judged from the hosts |
-//! | `fleet` | the command: serves simulated hosts to other programs |
-//! | `listeners` | files and sockets of those hosts |
+//! | `rehearse` | `launchpad rehearse`: runs `apply` or `reset` on simulated hosts |
+//! | [`rehearsal`] | runs any command line on simulated hosts, in virtual time |
+//! | [`invariants`] | properties that every run must preserve, checked on the hosts |
+//! | `fleet` | `launchpad fleet`: serves simulated hosts to other programs |
+//! | `listeners` | client files and the control socket of a fleet |
 
 pub(crate) mod fleet;
 pub mod invariants;

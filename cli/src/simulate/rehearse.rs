@@ -21,16 +21,15 @@ use crate::simulate::invariants::Judge;
 use crate::simulate::rehearsal::{self, Place, Problem, Setting, Summary, Tape, Watch, copied};
 use crate::world::{Stream, World};
 
-/// How many bytes saved facts may have; those of 1000 hosts have 1 MB.
-const LARGEST_SNAPSHOT: usize = 64 << 20;
+/// Maximum size of a snapshot, in bytes. A snapshot of 1000 hosts is 1 MB.
+const MAX_SNAPSHOT_SIZE: usize = 64 << 20;
 
-/// Everything that the thread of a rehearsal takes along.
+/// The inputs that are moved to the rehearsal thread.
 struct Job {
     config: Config,
     text: Option<String>,
     start: Start,
     scenario: Scenario,
-    /// The file of the scenario.
     scenario_file: String,
     seed: u64,
     epoch: Duration,
@@ -44,20 +43,20 @@ struct Job {
     signals: tokio::sync::mpsc::UnboundedReceiver<i32>,
 }
 
-/// What the hosts are before the command.
+/// The initial state of the hosts.
 enum Start {
     Bare,
-    /// As the configuration says.
+    /// Installed from the current configuration.
     Installed,
-    /// As another configuration says, by its path.
+    /// Installed from another configuration, with its path.
     Like(String, Box<Config>),
-    /// As real hosts were, by the path of the file.
+    /// Copied from a snapshot of real hosts, with its path.
     Copied(String, Box<Snapshot>),
 }
 
 pub(crate) async fn run(world: &mut World, arguments: &RehearseArguments) -> Result<u8, CliError> {
     configuration::read_compatibility(world, &arguments.releases)?;
-    // The command that is rehearsed prints the warnings.
+    // The rehearsed command prints the warnings.
     let (Loaded { config, .. }, text) = configuration(world, &arguments.cluster).await?;
     let mut scenario = scenario(world, arguments.scenario.as_deref())?;
     let start = start(world, arguments).await?;
@@ -71,9 +70,9 @@ pub(crate) async fn run(world: &mut World, arguments: &RehearseArguments) -> Res
         world.var("NO_COLOR"),
         world.var("TERM"),
     );
-    let is_calm = is_calm(&scenario);
+    let is_fault_free = is_fault_free(&scenario);
     let former = match &start {
-        Start::Like(path, _) | Start::Copied(path, _) if is_calm => Some(path.clone()),
+        Start::Like(path, _) | Start::Copied(path, _) if is_fault_free => Some(path.clone()),
         _ => None,
     };
     let mut assumed = rehearsal::assumed(&config, config::World::compatibility(world), &scenario);
@@ -86,7 +85,7 @@ pub(crate) async fn run(world: &mut World, arguments: &RehearseArguments) -> Res
     if let Start::Copied(path, snapshot) = &start {
         assumed.splice(0..0, copied::assumed(path, snapshot));
     }
-    let (_nobody, silence) = unbounded_channel();
+    let (_sender, no_signals) = unbounded_channel();
     let job = Job {
         words: words(arguments, text.is_some()),
         config,
@@ -101,12 +100,12 @@ pub(crate) async fn run(world: &mut World, arguments: &RehearseArguments) -> Res
         home: world.home.clone(),
         current_dir: world.current_dir.clone(),
         stdout: world.stdout.clone(),
-        stderr: world.stderr.clone().unblocked(),
-        signals: std::mem::replace(&mut world.signals, silence),
+        stderr: world.stderr.clone().write_inline(),
+        signals: std::mem::replace(&mut world.signals, no_signals),
     };
-    let (status, mut summary) = on_a_thread_of_its_own(job).await?;
+    let (status, mut summary) = run_on_dedicated_thread(job).await?;
     if summary.ending.is_none() {
-        // The command has refused to begin, and said why.
+        // The command refused to start and has already printed the reason.
         return Ok(status);
     }
     if let Some(path) = former.filter(|_| status == error::DONE && summary.steps == 0) {
@@ -125,7 +124,7 @@ pub(crate) async fn run(world: &mut World, arguments: &RehearseArguments) -> Res
     Ok(status)
 }
 
-/// Returns what the hosts are before the command: what it is made for, unless told.
+/// Returns the initial state. The default is bare for `apply` and installed for `reset`.
 async fn start(world: &mut World, arguments: &RehearseArguments) -> Result<Start, CliError> {
     let path = match (&arguments.from, arguments.command) {
         (Some(Before::State(StartingPoint::Bare)), _) | (None, RehearsedCommand::Apply) => {
@@ -141,7 +140,7 @@ async fn start(world: &mut World, arguments: &RehearseArguments) -> Result<Start
             "`--from` takes `bare`, `installed`, a configuration or saved facts, and there is no file `{path}`"
         )));
     }
-    let text = read_file(&world.current_dir.join(&path), LARGEST_SNAPSHOT);
+    let text = read_file(&world.current_dir.join(&path), MAX_SNAPSHOT_SIZE);
     let text = text.map_err(|source| CliError::Local {
         what: format!("cannot read `{path}`"),
         source,
@@ -165,8 +164,8 @@ async fn start(world: &mut World, arguments: &RehearseArguments) -> Result<Start
     Ok(Start::Like(path, Box::new(loaded.config)))
 }
 
-/// Returns whether nothing goes wrong in a scenario that a run would have to mend.
-fn is_calm(scenario: &Scenario) -> bool {
+/// Returns whether a scenario has no faults that a run would have to handle.
+fn is_fault_free(scenario: &Scenario) -> bool {
     let is_disturbed = |host: &fleet::scenario::HostTraits| {
         !host.troubles.is_empty() || host.clock.is_some() || host.ssh.is_some()
     };
@@ -175,8 +174,8 @@ fn is_calm(scenario: &Scenario) -> bool {
         && !scenario.hosts.iter().any(is_disturbed)
 }
 
-/// Refuses a start in which the hosts are what the command would make of them: that it changes nothing
-/// there says nothing about the real ones.
+/// Rejects an initial state that already matches the result of the command. Such a rehearsal would
+/// change nothing, and prove nothing about the real hosts.
 fn refuse_without_change(
     config: &Config,
     start: &Start,
@@ -184,7 +183,7 @@ fn refuse_without_change(
     command: RehearsedCommand,
 ) -> Result<(), CliError> {
     let text = match (start, command) {
-        (Start::Installed, RehearsedCommand::Apply) if is_calm(scenario) => format!(
+        (Start::Installed, RehearsedCommand::Apply) if is_fault_free(scenario) => format!(
             "`--from installed` starts with hosts that already have this configuration, so there \
              is nothing to rehearse\n  hint: start from the configuration that the cluster has now \
              (`--from OLD.yaml`), or see what changes on the real hosts with `{}`",
@@ -200,8 +199,8 @@ fn refuse_without_change(
     Err(CliError::Usage(text))
 }
 
-/// Returns the configuration, its warnings not told yet, and its text where no file has it: the built-in
-/// one, and what came from standard input.
+/// Loads the configuration without printing warnings. Also returns its text if it is not in a file,
+/// that is, for the built-in example and for standard input.
 pub(super) async fn configuration(
     world: &mut World,
     cluster: &ClusterOptions,
@@ -231,7 +230,7 @@ pub(super) async fn configuration(
     Ok((loaded, Some(text)))
 }
 
-/// Reads a scenario, where there is one.
+/// Reads the scenario file, or returns the default scenario if there is no path.
 pub(super) fn scenario(world: &World, path: Option<&Path>) -> Result<Scenario, CliError> {
     let Some(path) = path else {
         return Ok(Scenario::default());
@@ -247,7 +246,7 @@ pub(super) fn scenario(world: &World, path: Option<&Path>) -> Result<Scenario, C
     })
 }
 
-/// Returns the name of a scenario in messages.
+/// Returns the display name of a scenario file.
 pub(super) fn file_of(path: Option<&Path>) -> String {
     path.map_or_else(String::new, |path| path.display().to_string())
 }
@@ -262,7 +261,7 @@ fn in_scenario(file: &str, position: Option<Position>, message: String) -> Diagn
     }
 }
 
-/// Returns the command line that is rehearsed.
+/// Builds the command line to rehearse.
 fn words(arguments: &RehearseArguments, has_text: bool) -> Vec<String> {
     let command = match arguments.command {
         RehearsedCommand::Apply => "apply",
@@ -317,8 +316,8 @@ fn words(arguments: &RehearseArguments, has_text: bool) -> Vec<String> {
     words
 }
 
-/// Runs a rehearsal on a thread and a runtime of its own, and waits for it.
-async fn on_a_thread_of_its_own(job: Job) -> Result<(u8, Summary), CliError> {
+/// Runs a rehearsal on a dedicated thread and runtime, and waits for the result.
+async fn run_on_dedicated_thread(job: Job) -> Result<(u8, Summary), CliError> {
     let local = |what: &str| {
         let what = what.to_owned();
         move |source| CliError::Local { what, source }
@@ -331,7 +330,7 @@ async fn on_a_thread_of_its_own(job: Job) -> Result<(u8, Summary), CliError> {
             let result = rehearsal::runtime()
                 .map_err(local("cannot start the rehearsal"))
                 .and_then(|runtime| runtime.block_on(rehearse(job)));
-            // Nobody waits any more where the program was told to leave.
+            // The receiver is dropped if the program is exiting.
             let _ = sender.send(result);
         })
         .map_err(local("cannot start the rehearsal"))?;
@@ -377,7 +376,7 @@ async fn rehearse(job: Job) -> Result<(u8, Summary), CliError> {
             Some(given.take(2).cloned().collect())
         }
     };
-    // An installation shows nothing.
+    // Hide the output of the initial installation.
     let silent = || Stream::in_memory(std::io::sink());
     if let Some(config) = config {
         let of_releases = job
@@ -412,7 +411,7 @@ async fn rehearse(job: Job) -> Result<(u8, Summary), CliError> {
         })?;
     }
     if let Start::Copied(_, snapshot) = &job.start {
-        copied::settle(&fleet, snapshot).await;
+        copied::restore_node_settings(&fleet, snapshot).await;
     }
     let given = job.scenario.events.len();
     let scenario = job.scenario.drawn(&fleet, job.seed);
@@ -434,9 +433,9 @@ async fn rehearse(job: Job) -> Result<(u8, Summary), CliError> {
     let judge = Judge::attach(&fleet, &mut world, &words).await;
     let status = crate::run(world, words).await;
     let mut summary = rehearsal::summarise(&fleet, &tape, &watch, started.elapsed());
-    let come = scenario.events.iter();
-    let come = come.filter(|event| event.has_come(&fleet, start));
-    summary.add_killed(&fleet, &watch, come);
+    let occurred = scenario.events.iter();
+    let occurred = occurred.filter(|event| event.has_come(&fleet, start));
+    summary.add_killed(&fleet, &watch, occurred);
     summary.drawn = scenario.events[given..].to_vec();
     summary.missed = scenario
         .missed(&fleet, start)
@@ -450,7 +449,7 @@ async fn rehearse(job: Job) -> Result<(u8, Summary), CliError> {
     }
 }
 
-/// Returns why hosts cannot be simulated, each with its place in the configuration or the scenario.
+/// Converts simulation problems to diagnostics that point into the configuration or the scenario.
 pub(super) fn refused(config: &Config, scenario_file: &str, problems: Vec<Problem>) -> CliError {
     let diagnostics: Vec<Diagnostic> = problems
         .into_iter()

@@ -1,27 +1,27 @@
-//! What is wrong with what was found on a host: pure.
+//! Derives findings from the results of a host check. Performs no I/O.
 
 use phase::Failure;
 use rig::access::{self, Access, Place};
 use rig::sessions::Sessions;
 
-/// How much something matters, the worst first.
+/// Ordered from most to least severe.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Severity {
-    /// A run does not come through.
+    /// A run would fail.
     Problem,
-    /// A run comes through, slower or not in all cases.
+    /// A run would succeed, but more slowly or not in all cases.
     Warning,
-    /// It does no harm.
+    /// Informational only.
     Note,
 }
 
-/// Something that was found.
+/// A problem reported by a check.
 #[derive(Debug, Clone)]
 pub(super) struct Finding {
     pub(super) severity: Severity,
-    /// A word for it, for programs.
+    /// Machine-readable identifier.
     pub(super) class: &'static str,
-    /// What was tried, what the other side said, the next move.
+    /// The message, its causes and a hint.
     pub(super) failure: Failure,
 }
 
@@ -49,7 +49,7 @@ impl Finding {
     }
 }
 
-/// Judges what a login has found.
+/// Returns findings about privileges, directories and the login shell.
 pub(super) fn access(access: &Access) -> Vec<Finding> {
     let mut found = Vec::new();
     if let Err(refused) = &access.privilege {
@@ -67,13 +67,13 @@ pub(super) fn access(access: &Access) -> Vec<Finding> {
         .places
         .iter()
         .partition(|place| place.path == access.home);
-    // Several places are on one file system, whose problem is told once.
+    // Report a problem only once if several directories share a file system.
     let troubles = access::troubles(places.iter().copied());
-    let is_told = |home: &&Place| {
+    let is_reported = |home: &&Place| {
         let own = home.trouble();
         own.is_some_and(|own| troubles.iter().any(|told| told.is_same(&own)))
     };
-    let homes = homes.into_iter().filter(|home| !is_told(home));
+    let homes = homes.into_iter().filter(|home| !is_reported(home));
     let homes: Vec<Finding> = homes.filter_map(home).collect();
     found.extend(troubles.into_iter().map(|trouble| {
         let failure = Failure::new(trouble.message).hint(trouble.hint);
@@ -99,7 +99,8 @@ pub(super) fn access(access: &Access) -> Vec<Finding> {
     found
 }
 
-/// A home directory is wanted by the user's own commands, not by a run.
+/// Checks the home directory. Problems are only warnings, because a run does not need it; only the
+/// user's own commands do.
 fn home(place: &Place) -> Option<Finding> {
     let path = &place.path;
     let (class, what, hint) = if !place.exists {
@@ -138,7 +139,7 @@ fn forbids_programs(place: &Place) -> Option<Finding> {
     Some(Finding::warning("noexec", failure))
 }
 
-/// Judges how many sessions a host allows, where so many are wanted.
+/// Returns a warning if the host allows fewer than `wanted` sessions.
 pub(super) fn sessions(sessions: &Sessions, wanted: usize) -> Option<Finding> {
     let said = sessions.refused.as_ref()?;
     let message = format!(
@@ -193,12 +194,12 @@ mod tests {
     }
 
     #[test]
-    fn a_good_host_has_no_finding() {
+    fn a_healthy_host_has_no_findings() {
         assert_eq!(classes(&good()), []);
     }
 
     #[test]
-    fn each_fault_has_a_class_and_a_next_move() {
+    fn each_finding_has_a_class_and_a_hint() {
         let cases: [(Change, Severity, &str); 8] = [
             (
                 |it| it.privilege = Err(NoPrivilege::default()),
@@ -255,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn one_full_file_system_is_one_problem() {
+    fn a_full_file_system_is_reported_once() {
         let mut access_of = good();
         access_of.places.push(place("/var/lib", "rw", 9999));
         access_of.places.push(place("/srv", "rw", 0));
@@ -275,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn fewer_sessions_are_a_warning_with_what_the_host_said() {
+    fn warns_about_a_low_session_limit() {
         let mut found = Sessions {
             open: 8,
             refused: None,

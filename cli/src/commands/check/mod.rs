@@ -1,12 +1,12 @@
-//! `launchpad check ssh` and `launchpad check ports`. The first goes to all hosts as a run does, looks what it finds
-//! there, and changes nothing.
+//! `launchpad check ssh` and `launchpad check ports`. `check ssh` connects to the hosts in the same
+//! way as a run and inspects them without changing anything.
 //!
-//! | module | holds |
+//! | module | contents |
 //! |---|---|
-//! | `on_host` | one host: the way, the login, the questions, the sessions |
-//! | `judge` | what is wrong with what was found: pure |
+//! | `on_host` | checks of one host: connection, login, access, sessions |
+//! | `judge` | derives findings from the results, without I/O |
 //! | `ports` | `check ports` |
-//! | `show` | as a table with equal problems as one, and as JSON |
+//! | `show` | table and JSON output |
 
 mod judge;
 mod on_host;
@@ -30,15 +30,15 @@ use crate::hosts::writer::Writer;
 use crate::session;
 use crate::world::World;
 
-/// How many hosts are looked at at the same time.
-pub(super) const AT_ONCE: usize = 64;
+/// Maximum number of hosts to check concurrently.
+pub(super) const CONCURRENCY: usize = 64;
 
 pub(crate) async fn run(world: &mut World, arguments: &CheckSshArguments) -> Result<u8, CliError> {
     let writer = Writer::new(world);
     let (common, cluster) = (&arguments.common, &arguments.cluster);
     let config = configuration::load(world, cluster, Reads::Hosts).await?;
     let mut chosen = selection::candidates(&config, &arguments.selection())?;
-    let prepared = Hosts::prepare_some(world, common, cluster, &config, &chosen, &writer);
+    let prepared = Hosts::prepare_with_errors(world, common, cluster, &config, &chosen, &writer);
     let (hosts, unprepared) = prepared.await?;
     let hosts = if session::is_debug(world, common) {
         hosts
@@ -66,7 +66,7 @@ pub(crate) async fn run(world: &mut World, arguments: &CheckSshArguments) -> Res
             Outcome::of(&one.name, Ended::Status(rig::ExitStatus::Code(0)))
         }
     };
-    let pace = Pace::AtOnce(AT_ONCE);
+    let pace = Pace::Concurrent(CONCURRENCY);
     let done = parallel::each(&mut world.signals, &writer, &chosen, pace, || None, work).await?;
     let found = found.into_iter().filter_map(|place| {
         let checked = place.into_inner();

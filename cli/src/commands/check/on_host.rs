@@ -1,4 +1,4 @@
-//! One host: the way there, the login, the questions, the sessions.
+//! Checks a single host: connection, login, access and sessions.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -16,35 +16,35 @@ use super::judge::{self, Finding, Severity};
 use crate::hosts::reach::Hosts;
 use crate::hosts::selection::SelectedHost;
 
-/// How many sessions a run opens on one connection.
+/// Number of sessions that a run opens per connection.
 pub(super) const SESSIONS: usize = rig::limits::SESSIONS;
 
-/// Where a run writes to as root.
-const PLACES: [&str; 5] = ["/tmp", "/etc", "/run", "/var/lib", "/var/lib/docker"];
+/// Directories that a run writes to as root.
+const DIRECTORIES: [&str; 5] = ["/tmp", "/etc", "/run", "/var/lib", "/var/lib/docker"];
 
-/// What was found on a host, as far as it went.
+/// Results for one host. Incomplete if a stage failed.
 #[derive(Debug, Default)]
 pub(super) struct Checked {
     pub(super) name: String,
     pub(super) details: ConnectionDetails,
     pub(super) access: Option<Access>,
     pub(super) sessions: Option<Sessions>,
-    /// How long connecting took, login included.
+    /// Time taken to connect and log in.
     pub(super) connected_in: Option<Duration>,
     pub(super) duration: Duration,
-    /// What is wrong, the worst first.
+    /// Sorted by severity, most severe first.
     pub(super) findings: Vec<Finding>,
 }
 
 impl Checked {
-    /// Returns whether a run would not come through.
+    /// Returns whether a run would fail on this host.
     pub(super) fn has_problem(&self) -> bool {
         let mut findings = self.findings.iter();
         findings.any(|finding| finding.severity == Severity::Problem)
     }
 }
 
-/// Looks at a host, no longer than it may take.
+/// Checks a host, with `limit` as the timeout.
 pub(super) async fn check(
     hosts: &Hosts,
     number: usize,
@@ -59,8 +59,8 @@ pub(super) async fn check(
     });
     let stage = Mutex::new("connecting");
     let host = hosts.handle(number, chosen);
-    let work = look(&host, chosen, unprepared, &checked, &stage);
-    let is_late = match limit {
+    let work = run_stages(&host, chosen, unprepared, &checked, &stage);
+    let timed_out = match limit {
         Some(limit) => tokio::time::timeout(limit, work).await.is_err(),
         None => {
             work.await;
@@ -69,7 +69,7 @@ pub(super) async fn check(
     };
     host.close().await;
     let mut checked = checked.into_inner().unwrap_or_else(PoisonError::into_inner);
-    if let (true, Some(limit)) = (is_late, limit) {
+    if let (true, Some(limit)) = (timed_out, limit) {
         let stage = stage.into_inner().unwrap_or_else(PoisonError::into_inner);
         let seconds = limit.as_secs();
         let failure = Failure::new(format!("no answer within {seconds} s, while {stage}"))
@@ -89,8 +89,8 @@ pub(super) async fn check(
     checked
 }
 
-/// Takes one step after the other, up to the first that fails.
-async fn look(
+/// Runs the stages of the check in order, stopping at the first failure.
+async fn run_stages(
     host: &Host,
     chosen: &SelectedHost,
     unprepared: &BTreeMap<String, Arc<ConnectError>>,
@@ -121,21 +121,21 @@ async fn look(
         checked.details = details.clone();
     });
     begin("asking the host");
-    let access = match access::ask(host, &PLACES).await {
+    let access = match access::ask(host, &DIRECTORIES).await {
         Ok(access) => access,
-        Err(error) => return fail(not_asked(&error)),
+        Err(error) => return fail(access_finding(&error)),
     };
     note(&|checked| checked.access = Some(access.clone()));
     begin("opening sessions");
     match host.count_sessions(SESSIONS).await {
         Ok(sessions) => note(&|checked| checked.sessions = Some(sessions.clone())),
-        Err(error) => fail(of_command(&error)),
+        Err(error) => fail(command_finding(&error)),
     }
 }
 
-fn not_asked(error: &AccessError) -> Finding {
+fn access_finding(error: &AccessError) -> Finding {
     match error {
-        AccessError::Command(error) => of_command(error),
+        AccessError::Command(error) => command_finding(error),
         AccessError::Truncated { .. } => Finding::problem(
             "no-answer",
             Failure::new("cannot query the host")
@@ -145,7 +145,7 @@ fn not_asked(error: &AccessError) -> Finding {
     }
 }
 
-fn of_command(error: &CommandError) -> Finding {
+fn command_finding(error: &CommandError) -> Finding {
     let class = match error {
         CommandError::NoShell { .. } => "no-shell",
         CommandError::TimedOut { .. } => "time-out",

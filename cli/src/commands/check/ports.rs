@@ -1,5 +1,5 @@
-//! `launchpad check ports`: tests whether the hosts reach each other on the ports that swarm and MKE need, and
-//! leaves nothing on them.
+//! `launchpad check ports`: tests connectivity between hosts on the ports that swarm and MKE need.
+//! Leaves nothing behind on the hosts.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -17,7 +17,7 @@ use rig::observer::OutputStream;
 use rig::{ConnectError, Host};
 use serde_json::{Value, json};
 
-use super::AT_ONCE;
+use super::CONCURRENCY;
 use super::judge::{Finding, Severity};
 use super::show;
 use crate::arguments::{CheckPortsArguments, HostSelection, OutputFormat};
@@ -31,7 +31,7 @@ use crate::hosts::writer::Writer;
 use crate::session;
 use crate::world::World;
 
-/// What was found on a host.
+/// Results for one host.
 #[derive(Debug, Default)]
 struct Checked {
     name: String,
@@ -39,7 +39,7 @@ struct Checked {
     found: Vec<Found>,
 }
 
-/// A finding, with the ports and the hosts that it is about.
+/// A finding, with the affected ports and source hosts.
 #[derive(Debug)]
 struct Found {
     finding: Finding,
@@ -72,7 +72,7 @@ pub(crate) async fn run(
     let (common, cluster) = (&arguments.common, &arguments.cluster);
     let config = configuration::load(world, cluster, Reads::Shown).await?;
     let chosen = selection::candidates(&config, &HostSelection::default())?;
-    let prepared = Hosts::prepare_some(world, common, cluster, &config, &chosen, &writer);
+    let prepared = Hosts::prepare_with_errors(world, common, cluster, &config, &chosen, &writer);
     let (hosts, unprepared) = prepared.await?;
     let hosts = if session::is_debug(world, common) {
         hosts
@@ -98,7 +98,7 @@ pub(crate) async fn run(
             Outcome::of(&one.name, Ended::Status(rig::ExitStatus::Code(0)))
         }
     };
-    let pace = Pace::AtOnce(AT_ONCE);
+    let pace = Pace::Concurrent(CONCURRENCY);
     let done = parallel::each(&mut world.signals, &writer, &chosen, pace, || None, work).await?;
     if let Some(status) = done.status {
         return Ok(status);
@@ -110,7 +110,7 @@ pub(crate) async fn run(
     let (mut checked, parties) = prepare(&shared, seen);
     let tested = tokio::select! {
         tested = ports::test(&shared, parties) => tested,
-        // What listens on the hosts ends with the connections.
+        // The listeners on the hosts exit when the connections close.
         Some(signal) = world.signals.recv() => return Err(CliError::Interrupted(signal)),
     };
     for host in shared.connected_hosts().values() {
@@ -148,7 +148,7 @@ async fn gather(
     facts.map_err(|failure| Finding::problem("no-facts", failure))
 }
 
-/// Returns what is known of each host before the test, and those that take part in it.
+/// Returns the initial results for each host, and the hosts that take part in the port test.
 fn prepare(
     shared: &Shared,
     seen: impl Iterator<Item = Option<Result<Facts, Finding>>>,
@@ -198,7 +198,7 @@ fn prepare(
     (all, parties)
 }
 
-/// Writes what the test has found to its hosts.
+/// Adds the findings of the port test to the results of each host.
 fn note(shared: &Shared, tested: Tested, checked: &mut [Checked]) {
     for Closed {
         host,
@@ -239,7 +239,7 @@ fn note(shared: &Shared, tested: Tested, checked: &mut [Checked]) {
     }
 }
 
-/// Returns how many hosts are well, and then what is wrong: hosts without a finding are not listed.
+/// Formats a summary line followed by the findings. Hosts without findings are not listed.
 fn text(checked: &[Checked]) -> String {
     let bad: Vec<&str> = checked
         .iter()
@@ -266,7 +266,7 @@ fn text(checked: &[Checked]) -> String {
     text
 }
 
-/// Returns one object for all hosts; its shape is documented and does not change.
+/// Formats the results as one JSON object. The schema is documented and stable.
 fn json(checked: &[Checked]) -> String {
     let failed = checked.iter().filter(|one| one.has(Severity::Problem));
     let failed = failed.count();

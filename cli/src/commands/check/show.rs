@@ -1,4 +1,4 @@
-//! What was found, as a table with equal problems as one, and as JSON.
+//! Formats check results as a table or as JSON.
 
 use std::time::Duration;
 
@@ -10,13 +10,13 @@ use serde_json::{Value, json};
 use super::judge::{Finding, Severity};
 use super::on_host::Checked;
 
-/// Returns a row for each host, and then what is wrong.
+/// Formats one table row per host, followed by the findings.
 pub(super) fn text(found: &[Checked]) -> String {
     let mut table = Table::new(["HOST", "WAY", "LOGIN", "PRIVILEGE", "ROUND_TRIP", "STATE"]);
     for checked in found {
         table.row([
             Some(checked.name.clone()),
-            checked.connected_in.map(|_| way(checked)),
+            checked.connected_in.map(|_| route(checked)),
             login(checked),
             checked.access.as_ref().map(|access| {
                 let word = access
@@ -39,7 +39,7 @@ pub(super) fn text(found: &[Checked]) -> String {
     table.to_text() + &self::findings(&findings.collect::<Vec<_>>())
 }
 
-/// Returns findings with their hosts, the worst first, and equal ones of many hosts as one.
+/// Formats findings, most severe first. Identical findings on several hosts are grouped.
 pub(super) fn findings(found: &[(&str, &Finding)]) -> String {
     let mut text = String::new();
     for (severity, word) in [
@@ -72,7 +72,7 @@ fn privilege(privilege: Privilege) -> &'static str {
     }
 }
 
-fn way(checked: &Checked) -> String {
+fn route(checked: &Checked) -> String {
     match checked.details.through.as_slice() {
         [] => "direct".to_owned(),
         through => format!("via {}", through.join(", ")),
@@ -99,7 +99,7 @@ fn state(checked: &Checked) -> String {
     }
 }
 
-/// Returns one object for all hosts; its shape is documented and does not change.
+/// Formats the results as one JSON object. The schema is documented and stable.
 pub(super) fn json(found: &[Checked]) -> String {
     let problems = found.iter().filter(|it| it.has_problem()).count();
     let hosts: Vec<Value> = found.iter().map(host).collect();

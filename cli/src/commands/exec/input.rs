@@ -1,4 +1,4 @@
-//! Standard input for commands: handed on as it comes to one host, kept for several.
+//! Standard input for remote commands: streamed to a single host, buffered for several.
 
 use std::io::Read;
 
@@ -10,19 +10,18 @@ use crate::error::CliError;
 use crate::signals::interruptible;
 use crate::world::World;
 
-/// How much is kept for several hosts.
-const MOST: usize = 64 << 20;
-/// How much is read at a time.
-const PIECE: usize = 64 << 10;
+/// Maximum size of buffered input, in bytes.
+const MAX_BUFFERED: usize = 64 << 20;
+/// Size of the read buffer, in bytes.
+const CHUNK_SIZE: usize = 64 << 10;
 
-/// What commands read.
+/// The standard input of a remote command.
 pub(crate) enum Input {
-    /// Nothing.
     None,
-    /// What comes, for the one host that is there.
+    /// Streamed to a single host.
     Stream(Mutex<Option<Box<dyn Read + Send>>>),
-    /// All of it, for each.
-    Kept(Bytes),
+    /// Buffered, so that each host receives a full copy.
+    Buffered(Bytes),
 }
 
 impl Input {
@@ -30,14 +29,14 @@ impl Input {
         Self::None
     }
 
-    /// Takes standard input over for so many hosts.
+    /// Takes ownership of standard input for the given number of hosts.
     pub(crate) async fn open(world: &mut World, hosts: usize) -> Result<Self, CliError> {
         let stdin = std::mem::replace(&mut world.stdin, Box::new(std::io::empty()));
         if hosts == 1 {
             return Ok(Self::Stream(Mutex::new(Some(stdin))));
         }
-        // One byte more than is kept is enough to tell that there is too much.
-        let mut limited = stdin.take(MOST as u64 + 1);
+        // Read one extra byte to detect input that exceeds the limit.
+        let mut limited = stdin.take(MAX_BUFFERED as u64 + 1);
         let read = interruptible(world, move || {
             let mut all = Vec::new();
             limited.read_to_end(&mut all).map(|_| all)
@@ -46,32 +45,32 @@ impl Input {
             what: "cannot read standard input".to_owned(),
             source,
         })?;
-        if all.len() > MOST {
+        if all.len() > MAX_BUFFERED {
             return Err(CliError::Usage(format!(
                 "standard input has more than {} MiB, the limit for several hosts: copy it with \
                  `launchpad upload`",
-                MOST >> 20
+                MAX_BUFFERED >> 20
             )));
         }
-        Ok(Self::Kept(all.into()))
+        Ok(Self::Buffered(all.into()))
     }
 
-    pub(crate) fn is_there(&self) -> bool {
+    pub(crate) fn is_present(&self) -> bool {
         !matches!(self, Self::None)
     }
 
-    /// Writes the input to a process, up to its end or that of the process.
+    /// Writes the input to a process until EOF or until the process stops reading.
     pub(crate) async fn feed(&self, stdin: &mut (dyn AsyncWrite + Send + Unpin)) {
         match self {
             Self::None => {}
-            Self::Kept(bytes) => {
-                // A process that reads no further has its own reasons.
+            Self::Buffered(bytes) => {
+                // The process may exit without reading all of its input.
                 let _ = stdin.write_all(bytes).await;
             }
             Self::Stream(reader) => {
                 let mut reader = reader.lock().await.take();
                 while let Some(source) = reader.take() {
-                    let Ok((source, piece)) = read_piece(source).await else {
+                    let Ok((source, piece)) = read_chunk(source).await else {
                         break;
                     };
                     if piece.is_empty() || stdin.write_all(&piece).await.is_err() {
@@ -88,10 +87,10 @@ impl Input {
 
 type Source = Box<dyn Read + Send>;
 
-/// Reads what is there; nothing at the end. The reader may block for as long as a pipe likes.
-async fn read_piece(mut source: Source) -> std::io::Result<(Source, Vec<u8>)> {
+/// Reads the next chunk, which is empty at EOF. Reading from a pipe may block indefinitely.
+async fn read_chunk(mut source: Source) -> std::io::Result<(Source, Vec<u8>)> {
     let read = tokio::task::spawn_blocking(move || {
-        let mut piece = vec![0; PIECE];
+        let mut piece = vec![0; CHUNK_SIZE];
         loop {
             match source.read(&mut piece) {
                 Err(error) if error.kind() == std::io::ErrorKind::Interrupted => {}

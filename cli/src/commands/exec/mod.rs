@@ -1,11 +1,11 @@
-//! `launchpad exec`: runs a command on hosts, or gives a host the terminal.
+//! `launchpad exec`: runs a command on hosts, or opens an interactive session on one host.
 //!
-//! | module | holds |
+//! | module | contents |
 //! |---|---|
-//! | `on_host` | one command on one host: its streams, its time, its end |
-//! | `show` | what hosts print: as it is, with a prefix, or as JSON |
-//! | `input` | standard input, for one host or for many |
-//! | `terminal` | a shell, or a command that wants a terminal |
+//! | `on_host` | runs the command on one host: streams, timeout, exit status |
+//! | `show` | formats host output: raw, prefixed or JSON |
+//! | `input` | standard input for one or several hosts |
+//! | `terminal` | interactive shells and commands |
 
 pub(crate) mod input;
 mod on_host;
@@ -20,7 +20,7 @@ use crate::error::{self, CliError};
 use crate::hosts::outcome::{self, Ended, Outcome};
 use crate::hosts::parallel::{self, Pace};
 use crate::hosts::reach;
-use crate::hosts::selection::Reach;
+use crate::hosts::selection::Cardinality;
 use crate::hosts::writer::Writer;
 use crate::world::World;
 
@@ -28,31 +28,32 @@ use self::input::Input;
 use self::on_host::Job;
 use self::show::Show;
 
-/// The status of a shell that does not find a program.
+/// Exit status of a shell for "command not found".
 const NOT_FOUND: u32 = 127;
 
 pub(crate) async fn run(world: &mut World, arguments: &ExecArguments) -> Result<u8, CliError> {
     let words = words(arguments)?;
     let wants_terminal = wants_terminal(world, arguments, &words)?;
     let writer = Writer::new(world);
-    let reach = if wants_terminal {
-        Reach::One
+    let cardinality = if wants_terminal {
+        Cardinality::One
     } else {
-        Reach::Many
+        Cardinality::Many
     };
     let flags = (&arguments.common, &arguments.cluster);
-    let (hosts, chosen) = reach::chosen(world, flags, &arguments.hosts, reach, &writer).await?;
+    let (hosts, chosen) =
+        reach::chosen(world, flags, &arguments.hosts, cardinality, &writer).await?;
     let Some(first) = chosen.first() else {
         writer.say("no hosts found");
         writer.flush().await;
         return Ok(error::DONE);
     };
     if wants_terminal {
-        let asked = terminal::Asked {
+        let request = terminal::Request {
             command: &words,
             elevated: arguments.hosts.sudo,
         };
-        return terminal::run(world, &hosts, first, &asked).await;
+        return terminal::run(world, &hosts, first, &request).await;
     }
     let input = if arguments.stdin {
         Input::open(world, chosen.len()).await?
@@ -73,7 +74,7 @@ pub(crate) async fn run(world: &mut World, arguments: &ExecArguments) -> Result<
     let work = |number: usize, stop| job.run(number, &chosen[number], stop);
     let done = parallel::each(&mut world.signals, &writer, &chosen, pace, || None, work).await?;
     if arguments.output == OutputFormat::Json {
-        outcome::write_not_begun(&done.outcomes, &writer).await;
+        outcome::write_not_started(&done.outcomes, &writer).await;
     } else {
         let told = [
             outcome::summary(&done.outcomes),
@@ -90,7 +91,8 @@ pub(crate) async fn run(world: &mut World, arguments: &ExecArguments) -> Result<
         .unwrap_or_else(|| outcome::status(&done.outcomes)))
 }
 
-/// A host looks for a program that is called like one quoted word; `ssh` would hand the word to a shell.
+/// Suggests `sh -c` if a quoted command line was not found. Unlike `ssh`, `exec` treats a single
+/// argument as a program name and does not pass it to a shell.
 fn hint(words: &[String], outcomes: &[Outcome]) -> Option<String> {
     let [word] = words else { return None };
     let is_missing =
@@ -104,7 +106,7 @@ fn hint(words: &[String], outcomes: &[Outcome]) -> Option<String> {
     ))
 }
 
-/// Returns the command's words as text.
+/// Converts the command and its arguments to UTF-8 strings.
 fn words(arguments: &ExecArguments) -> Result<Vec<String>, CliError> {
     let words = arguments.command.iter().map(|word| {
         word.to_str()
@@ -114,7 +116,7 @@ fn words(arguments: &ExecArguments) -> Result<Vec<String>, CliError> {
     words.collect()
 }
 
-/// Returns whether a host is given the terminal.
+/// Returns whether the session is interactive.
 fn wants_terminal(
     world: &World,
     arguments: &ExecArguments,

@@ -1,4 +1,4 @@
-//! One command on one host.
+//! Runs a command on a single host.
 
 use std::time::Duration;
 
@@ -18,24 +18,24 @@ use crate::hosts::reach::Hosts;
 use crate::hosts::selection::SelectedHost;
 use crate::hosts::writer::Writer;
 
-/// How much of an output is read at a time.
-const PIECE: usize = 32 << 10;
+/// Size of the output read buffer, in bytes.
+const CHUNK_SIZE: usize = 32 << 10;
 
-/// What is run on every host.
+/// Command parameters shared by all hosts.
 pub(super) struct Job<'a> {
     pub(super) hosts: &'a Hosts,
     /// The command and its arguments.
     pub(super) command: &'a [String],
     pub(super) elevated: bool,
-    /// How long a host may take.
+    /// Per-host timeout.
     pub(super) limit: Option<Duration>,
     pub(super) input: &'a Input,
     pub(super) show: &'a Show,
     pub(super) writer: &'a Writer,
 }
 
-/// Why a host was left.
-enum Left {
+/// The reason why a command was cancelled.
+enum Cancelled {
     TimedOut(Duration),
     Interrupted,
 }
@@ -47,21 +47,21 @@ impl Job<'_> {
         let deadline = self.limit.map(|limit| started + limit);
         let outputs = [OutputStream::Stdout, OutputStream::Stderr];
         let mut outputs = outputs.map(|to| self.show.of(number, &chosen.name, to));
-        let leave = async {
+        let cancel = async {
             let stopping = stop.stopping();
             match (deadline, self.limit) {
                 (Some(deadline), Some(limit)) => {
                     let in_time = tokio::time::timeout_at(deadline, stopping).await;
-                    in_time.map_or(Left::TimedOut(limit), |()| Left::Interrupted)
+                    in_time.map_or(Cancelled::TimedOut(limit), |()| Cancelled::Interrupted)
                 }
                 _ => {
                     stopping.await;
-                    Left::Interrupted
+                    Cancelled::Interrupted
                 }
             }
         };
-        let mut leave = std::pin::pin!(leave);
-        let ended = self.ended(number, chosen, &mut outputs, &mut leave).await;
+        let mut cancel = std::pin::pin!(cancel);
+        let ended = self.ended(number, chosen, &mut outputs, &mut cancel).await;
         let mut outcome = Outcome::of(&chosen.name, ended);
         outcome.duration = started.elapsed();
         self.show.finish(&mut outcome, outputs, self.writer).await;
@@ -73,11 +73,11 @@ impl Job<'_> {
         number: usize,
         chosen: &SelectedHost,
         outputs: &mut [Output<'_>; 2],
-        leave: &mut (impl Future<Output = Left> + Unpin),
+        cancel: &mut (impl Future<Output = Cancelled> + Unpin),
     ) -> Ended {
         let opened = tokio::select! {
             opened = self.hosts.open(number, chosen) => opened,
-            left = &mut *leave => return left.into(),
+            reason = &mut *cancel => return reason.into(),
         };
         let host = match opened {
             Ok(host) => host,
@@ -90,12 +90,12 @@ impl Job<'_> {
             command
         };
         let attached = tokio::select! {
-            attached = host.attach(command, self.input.is_there()) => attached,
-            left = &mut *leave => return left.into(),
+            attached = host.attach(command, self.input.is_present()) => attached,
+            reason = &mut *cancel => return reason.into(),
         };
         let ended = match attached {
             Err(error) => Err(error),
-            Ok(attached) => self.carry(attached, outputs, leave).await,
+            Ok(attached) => self.forward_streams(attached, outputs, cancel).await,
         };
         host.close().await;
         match ended {
@@ -107,12 +107,12 @@ impl Job<'_> {
         }
     }
 
-    /// Moves the streams of a command to their ends.
-    async fn carry(
+    /// Forwards the streams of a command until it exits or is cancelled.
+    async fn forward_streams(
         &self,
         attached: Attached,
         outputs: &mut [Output<'_>; 2],
-        leave: &mut (impl Future<Output = Left> + Unpin),
+        cancel: &mut (impl Future<Output = Cancelled> + Unpin),
     ) -> Result<Ended, CommandError> {
         let Attached {
             mut stdin,
@@ -127,7 +127,10 @@ impl Job<'_> {
                 std::future::pending::<()>().await;
             };
             let read = async {
-                tokio::join!(self.pass(stdout, out), self.pass(stderr, err));
+                tokio::join!(
+                    self.forward_output(stdout, out),
+                    self.forward_output(stderr, err)
+                );
             };
             tokio::select! {
                 () = read => {}
@@ -135,17 +138,21 @@ impl Job<'_> {
             }
             ending.wait().await
         };
-        let left = tokio::select! {
+        let reason = tokio::select! {
             ended = carried => return ended.map(Ended::Status),
-            left = leave => left,
+            reason = cancel => reason,
         };
         ending.end().await;
-        Ok(left.into())
+        Ok(reason.into())
     }
 
-    /// Hands an output on, up to its end. What is wrong with it is told by how the command ends.
-    async fn pass(&self, mut from: Box<dyn AsyncRead + Send + Unpin>, to: &mut Output<'_>) {
-        let mut piece = vec![0; PIECE];
+    /// Forwards an output stream until EOF. Stream errors surface in the result of the command.
+    async fn forward_output(
+        &self,
+        mut from: Box<dyn AsyncRead + Send + Unpin>,
+        to: &mut Output<'_>,
+    ) {
+        let mut piece = vec![0; CHUNK_SIZE];
         while let Ok(length @ 1..) = from.read(&mut piece).await {
             to.take(&piece[..length], self.writer).await;
         }
@@ -153,11 +160,11 @@ impl Job<'_> {
     }
 }
 
-impl From<Left> for Ended {
-    fn from(left: Left) -> Self {
-        match left {
-            Left::TimedOut(limit) => Self::TimedOut(limit),
-            Left::Interrupted => Self::Interrupted,
+impl From<Cancelled> for Ended {
+    fn from(reason: Cancelled) -> Self {
+        match reason {
+            Cancelled::TimedOut(limit) => Self::TimedOut(limit),
+            Cancelled::Interrupted => Self::Interrupted,
         }
     }
 }

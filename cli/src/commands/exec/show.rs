@@ -1,5 +1,4 @@
-//! What hosts print: as it is where there is one, in lines with a prefix where there are several, and
-//! as JSON where a program reads it.
+//! Formats host output: unchanged for a single host, with a line prefix for several, or as JSON.
 
 use anstyle::AnsiColor;
 use report::Style;
@@ -12,12 +11,12 @@ use crate::hosts::selection::SelectedHost;
 use crate::hosts::writer::Writer;
 use crate::world::World;
 
-/// The longest line that is shown in one piece.
-const LONGEST: usize = 64 << 10;
-/// How much of each output stands in JSON.
-const MOST: usize = 64 << 20;
+/// Length at which an unterminated line is flushed, in bytes.
+const MAX_LINE_LEN: usize = 64 << 10;
+/// Maximum size of each output stream in JSON, in bytes.
+const MAX_JSON_OUTPUT: usize = 64 << 20;
 
-/// The colours of prefixes, none of which is the red of errors.
+/// Prefix colours. Red is reserved for errors.
 const COLOURS: [AnsiColor; 5] = [
     AnsiColor::Cyan,
     AnsiColor::Green,
@@ -26,38 +25,38 @@ const COLOURS: [AnsiColor; 5] = [
     AnsiColor::Blue,
 ];
 
-/// How output is shown.
+/// Output settings shared by all hosts.
 pub(super) struct Show {
-    how: How,
-    /// Whether a terminal sees standard output, and standard error.
+    format: Format,
+    /// Whether stdout and stderr are terminals.
     is_terminal: [bool; 2],
     styles: [Style; 2],
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum How {
-    AsItIs,
+enum Format {
+    Raw,
     Lines,
     Json,
 }
 
 impl Show {
     pub(super) fn new(world: &World, output: OutputFormat, chosen: &[SelectedHost]) -> Self {
-        let how = match (output, chosen.len()) {
-            (OutputFormat::Json, _) => How::Json,
-            (OutputFormat::Table, 1) => How::AsItIs,
-            (OutputFormat::Table, _) => How::Lines,
+        let format = match (output, chosen.len()) {
+            (OutputFormat::Json, _) => Format::Json,
+            (OutputFormat::Table, 1) => Format::Raw,
+            (OutputFormat::Table, _) => Format::Lines,
         };
         let is_terminal = [world.stdout.is_terminal, world.stderr.is_terminal];
         let style = |is| Style::wanted(is, world.var("NO_COLOR"), world.var("TERM"));
         Self {
-            how,
+            format,
             is_terminal,
             styles: is_terminal.map(style),
         }
     }
 
-    /// Returns what takes one output of a host.
+    /// Returns the handler for one output stream of a host.
     pub(super) fn of(&self, number: usize, name: &str, to: OutputStream) -> Output<'_> {
         let place = usize::from(to == OutputStream::Stderr);
         let colour = COLOURS[number % COLOURS.len()].on_default();
@@ -77,7 +76,7 @@ impl Show {
         }
     }
 
-    /// Tells what came of a host, where that is for a program to read.
+    /// Saves the tail of the output in `outcome`. In JSON mode, also prints the outcome.
     pub(super) async fn finish(
         &self,
         outcome: &mut Outcome,
@@ -90,7 +89,7 @@ impl Show {
         } else {
             stderr.tail
         };
-        if self.how != How::Json {
+        if self.format != Format::Json {
             return;
         }
         let mut add = |name: &str, value: Value| outcome.details.insert(name.to_owned(), value);
@@ -109,32 +108,34 @@ impl Show {
     }
 }
 
-/// One output of a host.
+/// One output stream of a host.
 pub(super) struct Output<'a> {
     show: &'a Show,
     to: OutputStream,
     prefix: String,
     is_terminal: bool,
-    /// A line that has not come to its end.
+    /// The current incomplete line.
     rest: Vec<u8>,
-    /// Everything, for JSON.
+    /// The captured output, for JSON.
     kept: Vec<u8>,
     dropped: usize,
-    /// The end of it, for the summary.
+    /// The end of the output, for the summary.
     tail: Vec<u8>,
 }
 
 impl Output<'_> {
-    /// Takes some of it.
+    /// Processes a chunk of output.
     pub(super) async fn take(&mut self, bytes: &[u8], writer: &Writer) {
-        match self.show.how {
-            How::AsItIs => writer.write(self.to, bytes.to_vec()).await,
-            How::Json => {
-                let room = MOST.saturating_sub(self.kept.len()).min(bytes.len());
+        match self.show.format {
+            Format::Raw => writer.write(self.to, bytes.to_vec()).await,
+            Format::Json => {
+                let room = MAX_JSON_OUTPUT
+                    .saturating_sub(self.kept.len())
+                    .min(bytes.len());
                 self.kept.extend_from_slice(&bytes[..room]);
                 self.dropped += bytes.len() - room;
             }
-            How::Lines => {
+            Format::Lines => {
                 keep_tail(&mut self.tail, bytes);
                 let lines = self.lines(bytes);
                 writer.write(self.to, lines).await;
@@ -142,7 +143,7 @@ impl Output<'_> {
         }
     }
 
-    /// Takes note of its end.
+    /// Flushes the incomplete line at EOF.
     pub(super) async fn end(&mut self, writer: &Writer) {
         if !self.rest.is_empty() {
             let mut last = Vec::new();
@@ -151,13 +152,13 @@ impl Output<'_> {
         }
     }
 
-    /// Returns the lines that are whole now, as one piece: others never come in between.
+    /// Returns the completed lines as one buffer, so that other hosts' output cannot interleave.
     fn lines(&mut self, bytes: &[u8]) -> Vec<u8> {
         let mut lines = Vec::with_capacity(bytes.len() + self.prefix.len());
         for piece in rig::observer::pieces(bytes) {
             let complete = piece.strip_suffix(b"\n");
             self.rest.extend_from_slice(complete.unwrap_or(piece));
-            if complete.is_some() || self.rest.len() >= LONGEST {
+            if complete.is_some() || self.rest.len() >= MAX_LINE_LEN {
                 self.end_line(&mut lines);
             }
         }
@@ -167,7 +168,7 @@ impl Output<'_> {
     fn end_line(&mut self, lines: &mut Vec<u8>) {
         lines.extend_from_slice(self.prefix.as_bytes());
         if self.is_terminal {
-            // A host must not move the cursor over what others have said.
+            // Strip control sequences, so that a host cannot overwrite the output of other hosts.
             let text = String::from_utf8_lossy(&self.rest);
             lines.extend_from_slice(rig::observer::printable(&text).as_bytes());
         } else {

@@ -1,4 +1,4 @@
-//! A host is given the terminal of the user: a shell, or a command that wants one.
+//! Connects the user's terminal to a shell or an interactive command on a host.
 
 use std::os::unix::process::ExitStatusExt as _;
 
@@ -16,20 +16,20 @@ use crate::world::{RawTerminal, World};
 /// Ctrl-C.
 const SIGINT: i32 = 2;
 
-/// What is asked of the host.
-pub(super) struct Asked<'a> {
-    /// The command and its arguments; nothing is a shell.
+/// The interactive command to run.
+pub(super) struct Request<'a> {
+    /// The command and its arguments. If empty, a shell is opened.
     pub(super) command: &'a [String],
-    /// Whether it is run as root.
+    /// Whether to run as root.
     pub(super) elevated: bool,
 }
 
-/// Gives a host the terminal, up to the end of what runs there.
+/// Connects the terminal to a host until the remote process exits.
 pub(super) async fn run(
     world: &mut World,
     hosts: &Hosts,
     chosen: &SelectedHost,
-    asked: &Asked<'_>,
+    request: &Request<'_>,
 ) -> Result<u8, CliError> {
     let terminal = Terminal {
         kind: world.var("TERM").unwrap_or("xterm").to_owned(),
@@ -41,10 +41,16 @@ pub(super) async fn run(
     };
     let host = match opened {
         Ok(host) => host,
-        Err(failure) => return Ok(tell(world, chosen, Ended::Failed(Box::new(failure)))),
+        Err(failure) => {
+            return Ok(report_outcome(
+                world,
+                chosen,
+                Ended::Failed(Box::new(failure)),
+            ));
+        }
     };
     let started = tokio::select! {
-        started = host.interact(asked.command, asked.elevated, &terminal) => started,
+        started = host.interact(request.command, request.elevated, &terminal) => started,
         Some(signal) = world.signals.recv() => return Err(CliError::Interrupted(signal)),
     };
     let ended = match started {
@@ -52,7 +58,7 @@ pub(super) async fn run(
             let raw = world.terminal.take_over().map_err(no_terminal)?;
             streams(world, process, raw).await
         }
-        Ok(Interactive::Program(program)) => Ok(this_program(world, program).await?),
+        Ok(Interactive::Program(program)) => Ok(run_local_program(world, program).await?),
         Err(error) => Err(error),
     };
     host.close().await;
@@ -63,7 +69,7 @@ pub(super) async fn run(
             Ended::Failed(Box::new(failure.on_host(&chosen.name)))
         }
     };
-    Ok(tell(world, chosen, ended))
+    Ok(report_outcome(world, chosen, ended))
 }
 
 fn no_terminal(source: std::io::Error) -> CliError {
@@ -73,7 +79,7 @@ fn no_terminal(source: std::io::Error) -> CliError {
     }
 }
 
-fn tell(world: &mut World, chosen: &SelectedHost, ended: Ended) -> u8 {
+fn report_outcome(world: &mut World, chosen: &SelectedHost, ended: Ended) -> u8 {
     let outcomes = [Outcome::of(&chosen.name, ended)];
     if let Some(text) = outcome::summary(&outcomes) {
         world.say(&text);
@@ -81,7 +87,7 @@ fn tell(world: &mut World, chosen: &SelectedHost, ended: Ended) -> u8 {
     outcome::status(&outcomes)
 }
 
-/// Carries keys there and what is shown back. Ctrl-C is a key like any other.
+/// Forwards keystrokes to the host and output to the terminal. Ctrl-C is forwarded like any key.
 async fn streams(
     world: &mut World,
     process: Process,
@@ -96,17 +102,17 @@ async fn streams(
     let RawTerminal {
         mut input,
         mut output,
-        give_back,
+        restore_guard,
     } = raw;
     let keys = async {
-        // A terminal that is gone (a closed window) is the end of the input.
+        // Treat a closed terminal window as EOF.
         let _ = tokio::io::copy(&mut input, &mut stdin).await;
         let _ = stdin.shutdown().await;
         std::future::pending::<()>().await;
     };
     let shown = async {
         let _ = tokio::io::copy(&mut stdout, &mut output).await;
-        // A terminal has one output; whatever comes apart is a word of the server.
+        // A PTY has a single output stream, so anything on stderr comes from the server.
         let _ = tokio::io::copy(&mut stderr, &mut output).await;
         let _ = output.flush().await;
         exit.await
@@ -119,16 +125,16 @@ async fn streams(
             Ok(ExitStatus::Code(number))
         }
     };
-    drop(give_back);
+    drop(restore_guard);
     ended.map_err(|source: ConnectionError| CommandError::Connection {
         command: "terminal".to_owned(),
         source,
     })
 }
 
-/// Runs a program of this machine that takes the terminal itself. Ctrl-C reaches it from there, and
-/// not through us.
-async fn this_program(
+/// Runs a local program that uses the terminal directly. The program receives Ctrl-C from the
+/// terminal, so SIGINT is not forwarded.
+async fn run_local_program(
     world: &mut World,
     program: std::process::Command,
 ) -> Result<ExitStatus, CliError> {

@@ -1,4 +1,4 @@
-//! The questions of `init`: each has an answer that Enter takes, and what flags say is not asked.
+//! The prompts of `init`. Each has a default answer, and is skipped if a flag supplies the value.
 
 use std::fs::File;
 use std::io::Read as _;
@@ -9,19 +9,19 @@ use config::{
     Inventory, LoadBalancer, Source, Starter, USUAL_MKE, fitting_channel, propose_managers,
 };
 
-use super::{inventory, taken};
+use super::{hosts_of_inventory, inventory};
 use crate::arguments::InitArguments;
 use crate::error::CliError;
 use crate::signals::interruptible;
 use crate::world::World;
 
-/// How often a question is asked before the interview is given up.
-const MOST_TRIES: usize = 5;
-/// Keys that are proposed first, as `ssh` looks for them.
-const USUAL_KEYS: [&str; 3] = ["id_ed25519", "id_ecdsa", "id_rsa"];
+/// Maximum number of attempts per prompt.
+const MAX_ATTEMPTS: usize = 5;
+/// Default key names of `ssh`, which are suggested first.
+const DEFAULT_KEYS: [&str; 3] = ["id_ed25519", "id_ecdsa", "id_rsa"];
 
-/// Asks for what is not known. Where nobody can be asked, everything stays as it is.
-pub(super) async fn hold(
+/// Prompts for missing values. Without a terminal, returns `known` unchanged.
+pub(super) async fn prompt_for_missing(
     world: &mut World,
     arguments: &InitArguments,
     known: Starter,
@@ -31,21 +31,21 @@ pub(super) async fn hold(
         has_begun: false,
     };
     match interview.ask_all(arguments, known.clone()).await {
-        Err(Left::Nobody) => Ok(known),
-        Err(Left::Failed(error)) => Err(error),
+        Err(Aborted::NoTerminal) => Ok(known),
+        Err(Aborted::Failed(error)) => Err(error),
         Ok(starter) => Ok(starter),
     }
 }
 
-/// Why an interview has ended early.
-enum Left {
-    /// There is nobody to ask.
-    Nobody,
-    /// Something went wrong, or the person has left.
+/// The reason why the interview ended early.
+enum Aborted {
+    /// There is no terminal to prompt on.
+    NoTerminal,
+    /// An error occurred, or the user cancelled.
     Failed(CliError),
 }
 
-impl From<CliError> for Left {
+impl From<CliError> for Aborted {
     fn from(error: CliError) -> Self {
         Self::Failed(error)
     }
@@ -61,19 +61,23 @@ impl Interview<'_> {
         &mut self,
         arguments: &InitArguments,
         mut known: Starter,
-    ) -> Result<Starter, Left> {
+    ) -> Result<Starter, Aborted> {
         if known.name.is_none() {
-            let name = self.ask("Name of the cluster", "my-cluster", named).await?;
+            let name = self
+                .ask("Name of the cluster", "my-cluster", parse_name)
+                .await?;
             known.name = Some(name);
         }
         if known.mke_version.is_none() {
-            let version = self.ask("Version of MKE", USUAL_MKE, of_version).await?;
+            let version = self.ask("Version of MKE", USUAL_MKE, parse_version).await?;
             known.mke_version = Some(version);
         }
         let version = known.mke_version.as_deref().unwrap_or(USUAL_MKE);
         if known.channel.is_none() && fitting_channel(version).is_none() {
             let question = format!("Channel of the engine for MKE {version}");
-            let channel = self.ask(&question, "set it later", from_channel).await?;
+            let channel = self
+                .ask(&question, "set it later", parse_optional_channel)
+                .await?;
             known.channel = channel;
         }
         known.hosts = self.ask_for_hosts().await?;
@@ -82,7 +86,7 @@ impl Interview<'_> {
         }
         if known.user.is_none() && known.hosts.iter().any(is_without(|host| &host.user)) {
             let user = self
-                .ask("Login user of the hosts", "root", logging_in)
+                .ask("Login user of the hosts", "root", parse_user)
                 .await?;
             known.user = Some(user);
         }
@@ -92,9 +96,9 @@ impl Interview<'_> {
         self.ask_for_roles(arguments, known).await
     }
 
-    async fn ask_for_hosts(&mut self) -> Result<Vec<config::ListedHost>, Left> {
+    async fn ask_for_hosts(&mut self) -> Result<Vec<config::ListedHost>, Aborted> {
         let question = "Hosts (10.0.0.11-10.0.0.15, node[01-05].example.com, or a file)";
-        let place = Place::of(self.world);
+        let place = PathResolver::of(self.world);
         let read = move |text: &str| {
             let path = place.path(text);
             if text == LATER {
@@ -110,17 +114,17 @@ impl Interview<'_> {
             }
         };
         let inventory = self.ask(question, LATER, read).await?;
-        Ok(taken(self.world, inventory))
+        Ok(hosts_of_inventory(self.world, inventory))
     }
 
-    /// Proposes the keys that are there.
-    async fn ask_for_key(&mut self) -> Result<Option<String>, Left> {
+    /// Prompts for a private key, suggesting the keys in `~/.ssh`.
+    async fn ask_for_key(&mut self) -> Result<Option<String>, Aborted> {
         let found = keys(self.world.home.as_deref());
         let usual = found.first().map_or(NO_KEY, String::as_str);
         if found.len() > 1 {
             self.world.say(&format!("Keys: {}", found.join(", ")));
         }
-        let place = Place::of(self.world);
+        let place = PathResolver::of(self.world);
         let read = move |text: &str| {
             if text == NO_KEY || text == "-" {
                 return Ok(None);
@@ -137,7 +141,7 @@ impl Interview<'_> {
         &mut self,
         arguments: &InitArguments,
         mut known: Starter,
-    ) -> Result<Starter, Left> {
+    ) -> Result<Starter, Aborted> {
         let total = known.hosts.len();
         let has_roles = known.hosts.iter().any(|host| host.role.is_some());
         let is_asked = arguments.kind.is_none() && arguments.msr_hosts.is_none() && !has_roles;
@@ -176,22 +180,22 @@ impl Interview<'_> {
             known.load_balancer = self.ask(question, ABSENT, balancer).await?;
         }
         if known.administrator.is_none() {
-            let usual = super::USUAL_ADMINISTRATOR;
+            let usual = super::DEFAULT_ADMINISTRATOR;
             let name = self.ask("Administrator of MKE", usual, administrator);
             known.administrator = Some(name.await?);
         }
         Ok(known)
     }
 
-    /// Asks until an answer can be read; Enter takes the usual one.
+    /// Prompts until the answer is valid. An empty answer selects the default.
     async fn ask<T>(
         &mut self,
         question: &str,
         usual: &str,
         read: impl Fn(&str) -> Result<T, String>,
-    ) -> Result<T, Left> {
+    ) -> Result<T, Aborted> {
         let text = format!("{question} [{usual}]: ");
-        for _ in 0..MOST_TRIES {
+        for _ in 0..MAX_ATTEMPTS {
             let ask = Arc::clone(&self.world.ask);
             let line = text.clone();
             let answer = interruptible(self.world, move || ask.line(&line))
@@ -203,9 +207,9 @@ impl Interview<'_> {
             let Some(answer) = answer else {
                 return Err(if self.has_begun {
                     let text = "the input ended: nothing was written";
-                    Left::Failed(CliError::Prepare(text.to_owned()))
+                    Aborted::Failed(CliError::Prepare(text.to_owned()))
                 } else {
-                    Left::Nobody
+                    Aborted::NoTerminal
                 });
             };
             self.has_begun = true;
@@ -216,17 +220,17 @@ impl Interview<'_> {
             }
         }
         let message = format!("no answer to `{question}` that could be used: nothing was written");
-        Err(Left::Failed(CliError::Usage(message)))
+        Err(Aborted::Failed(CliError::Usage(message)))
     }
 }
 
-/// Where paths start that a person types.
-struct Place {
+/// Resolves the paths that the user enters.
+struct PathResolver {
     home: Option<PathBuf>,
     current_dir: PathBuf,
 }
 
-impl Place {
+impl PathResolver {
     fn of(world: &World) -> Self {
         Self {
             home: world.home.clone(),
@@ -242,11 +246,11 @@ impl Place {
     }
 }
 
-/// There is no load balancer.
+/// The answer for a cluster without a load balancer.
 const ABSENT: &str = "none";
-/// Hosts are left to be done.
+/// The answer that leaves the hosts as a TODO.
 const LATER: &str = "later";
-/// Keys are left to the agent and to ssh_config.
+/// The answer that leaves key selection to the agent and ssh_config.
 const NO_KEY: &str = "that of ssh";
 
 fn number(text: &str) -> Result<usize, String> {
@@ -254,21 +258,22 @@ fn number(text: &str) -> Result<usize, String> {
         .map_err(|_error| format!("invalid number of hosts `{text}`"))
 }
 
-/// Asks of a host whether a login to it lacks something.
+/// Returns a predicate that matches remote hosts without the given login setting.
 fn is_without(
     part: fn(&config::ListedHost) -> &Option<String>,
 ) -> impl Fn(&config::ListedHost) -> bool {
     move |host| !host.is_local && part(host).is_none()
 }
 
-/// Checks flags like answers: an error names the flag, not a line of a file that does not exist.
+/// Validates flags like answers, so that errors name the flag rather than a line in a file that
+/// does not exist yet.
 pub(super) fn check_flags(arguments: &InitArguments) -> Result<(), CliError> {
     type Read = fn(&str) -> Result<String, String>;
     let flags: [(&str, &Option<String>, Read); 4] = [
-        ("--name", &arguments.name, named),
-        ("--mke-version", &arguments.mke_version, of_version),
-        ("--channel", &arguments.channel, of_channel),
-        ("--user", &arguments.user, logging_in),
+        ("--name", &arguments.name, parse_name),
+        ("--mke-version", &arguments.mke_version, parse_version),
+        ("--channel", &arguments.channel, parse_channel),
+        ("--user", &arguments.user, parse_user),
     ];
     for (flag, given, read) in flags {
         if let Some(text) = given {
@@ -278,14 +283,14 @@ pub(super) fn check_flags(arguments: &InitArguments) -> Result<(), CliError> {
     Ok(())
 }
 
-/// Reads an answer as loading would: the whole configuration with it has to be right.
-fn tried(starter: &Starter, text: &str) -> Result<String, String> {
+/// Validates an answer by loading a complete configuration that contains it.
+fn validate_answer(starter: &Starter, text: &str) -> Result<String, String> {
     let yaml = starter.to_yaml().map_err(|error| error.to_string())?;
     let source = Source {
         name: String::new(),
         text: yaml.into_bytes(),
     };
-    match config::load(source, &Empty) {
+    match config::load(source, &EmptyWorld) {
         Ok(loaded) => match super::short_version(&loaded) {
             Some(short) => Err(short.to_owned()),
             None => Ok(text.to_owned()),
@@ -308,7 +313,7 @@ fn balancer(text: &str) -> Result<LoadBalancer, String> {
         load_balancer: load_balancer.clone(),
         ..Starter::default()
     };
-    tried(&starter, text).map(|_| load_balancer)
+    validate_answer(&starter, text).map(|_| load_balancer)
 }
 
 fn administrator(text: &str) -> Result<String, String> {
@@ -318,9 +323,9 @@ fn administrator(text: &str) -> Result<String, String> {
     }
 }
 
-fn named(text: &str) -> Result<String, String> {
+fn parse_name(text: &str) -> Result<String, String> {
     let name = Some(text.to_owned());
-    tried(
+    validate_answer(
         &Starter {
             name,
             ..Starter::default()
@@ -329,9 +334,9 @@ fn named(text: &str) -> Result<String, String> {
     )
 }
 
-fn of_version(text: &str) -> Result<String, String> {
+fn parse_version(text: &str) -> Result<String, String> {
     let mke_version = Some(text.to_owned());
-    tried(
+    validate_answer(
         &Starter {
             mke_version,
             ..Starter::default()
@@ -340,16 +345,16 @@ fn of_version(text: &str) -> Result<String, String> {
     )
 }
 
-fn from_channel(text: &str) -> Result<Option<String>, String> {
+fn parse_optional_channel(text: &str) -> Result<Option<String>, String> {
     if text.contains(' ') {
         return Ok(None);
     }
-    of_channel(text).map(Some)
+    parse_channel(text).map(Some)
 }
 
-fn of_channel(text: &str) -> Result<String, String> {
+fn parse_channel(text: &str) -> Result<String, String> {
     let channel = Some(text.to_owned());
-    tried(
+    validate_answer(
         &Starter {
             channel,
             ..Starter::default()
@@ -358,10 +363,10 @@ fn of_channel(text: &str) -> Result<String, String> {
     )
 }
 
-fn logging_in(text: &str) -> Result<String, String> {
+fn parse_user(text: &str) -> Result<String, String> {
     let user = Some(text.to_owned());
     let hosts = config::parse_hosts("10.0.0.1").map_err(|error| error.to_string())?;
-    tried(
+    validate_answer(
         &Starter {
             user,
             hosts,
@@ -371,10 +376,10 @@ fn logging_in(text: &str) -> Result<String, String> {
     )
 }
 
-/// A machine with nothing on it: answers stand for themselves.
-struct Empty;
+/// An environment without variables or files, so that answers are validated in isolation.
+struct EmptyWorld;
 
-impl config::World for Empty {
+impl config::World for EmptyWorld {
     fn var(&self, _name: &str) -> Option<String> {
         None
     }
@@ -392,20 +397,20 @@ impl config::World for Empty {
     }
 }
 
-/// Returns the private keys in `~/.ssh`, those that `ssh` looks for first.
+/// Returns the private keys in `~/.ssh`, starting with the default keys of `ssh`.
 fn keys(home: Option<&Path>) -> Vec<String> {
     let Some(folder) = home.map(|home| home.join(".ssh")) else {
         return Vec::new();
     };
-    // A folder that is not there, or that nobody may read, has no key to propose.
+    // Treat a missing or unreadable directory as empty.
     let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
     let mut names: Vec<String> = entries
         .filter(|entry| is_private_key(&entry.path()))
         .filter_map(|entry| entry.file_name().into_string().ok())
         .collect();
     names.sort_by_key(|name| {
-        let place = USUAL_KEYS.iter().position(|usual| usual == name);
-        (place.unwrap_or(USUAL_KEYS.len()), name.clone())
+        let place = DEFAULT_KEYS.iter().position(|usual| usual == name);
+        (place.unwrap_or(DEFAULT_KEYS.len()), name.clone())
     });
     names
         .into_iter()
@@ -413,7 +418,7 @@ fn keys(home: Option<&Path>) -> Vec<String> {
         .collect()
 }
 
-/// Whether a file begins like a private key.
+/// Returns whether a file starts with a private key header.
 fn is_private_key(path: &Path) -> bool {
     let mut head = Vec::new();
     let is_file = path.metadata().is_ok_and(|found| found.is_file());

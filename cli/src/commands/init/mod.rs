@@ -1,7 +1,7 @@
-//! `launchpad init`: a first configuration, from flags, an inventory, or a short interview.
+//! `launchpad init`: generates a configuration from flags, an inventory or interactive prompts.
 //!
-//! It is loaded before it is written: what is wrong with an answer is told as it would be for a file.
-//! Nothing is written before everything is known.
+//! The configuration is loaded before it is written, so an invalid answer produces the same
+//! diagnostics as an invalid file. Nothing is written until all values are known.
 
 mod interview;
 
@@ -17,28 +17,28 @@ use crate::error::{CliError, DONE};
 use crate::private;
 use crate::world::World;
 
-/// The file that is written on a terminal, and the name of the document in messages otherwise.
-const USUAL_NAME: &str = "launchpad.yaml";
+/// Default output file if stdout is a terminal. Otherwise, the document name in diagnostics.
+const DEFAULT_NAME: &str = "launchpad.yaml";
 
 pub(crate) async fn run(world: &mut World, arguments: &InitArguments) -> Result<u8, CliError> {
     let target = match arguments.output.as_deref() {
         Some(path) if path == Path::new("-") => None,
-        None if world.stdout.is_terminal => Some(Path::new(USUAL_NAME)),
+        None if world.stdout.is_terminal => Some(Path::new(DEFAULT_NAME)),
         given => given,
     };
     let target = target.map(|path| world.current_dir.join(path));
-    // Nobody is asked anything for a file that will not be written.
+    // Fail before prompting if the file cannot be written.
     if let Some(path) = &target {
         check_target(path, arguments.force)?;
     }
     interview::check_flags(arguments)?;
     let mut starter = from_flags(world, arguments)?;
     if starter.hosts.is_empty() {
-        starter = interview::hold(world, arguments, starter).await?;
+        starter = interview::prompt_for_missing(world, arguments, starter).await?;
     }
     let text = starter.to_yaml().map_err(usage)?;
-    // In the current directory it is read without being named.
-    let name = target.as_deref().map_or(Path::new(USUAL_NAME), |path| {
+    // Use a relative path: a default file in the current directory needs no `--config`.
+    let name = target.as_deref().map_or(Path::new(DEFAULT_NAME), |path| {
         path.strip_prefix(&world.current_dir).unwrap_or(path)
     });
     let loaded = load(world, name.display().to_string(), &text)?;
@@ -46,7 +46,7 @@ pub(crate) async fn run(world: &mut World, arguments: &InitArguments) -> Result<
         Some(path) => write(world, path, &text, arguments.force)?,
         None => world.print(&text)?,
     }
-    world.say(&told(world, target.as_deref(), &loaded));
+    world.say(&final_message(world, target.as_deref(), &loaded));
     Ok(DONE)
 }
 
@@ -54,10 +54,10 @@ fn usage(error: impl ToString) -> CliError {
     CliError::Usage(error.to_string())
 }
 
-/// Refuses a file that is there, and one in a directory that is not.
+/// Fails if the file exists and must not be replaced, or if its directory is missing.
 fn check_target(path: &Path, may_replace: bool) -> Result<(), CliError> {
     if !may_replace && path.symlink_metadata().is_ok() {
-        return Err(is_there(path));
+        return Err(already_exists(path));
     }
     match path.parent() {
         Some(directory) if !directory.is_dir() => Err(usage(format!(
@@ -68,17 +68,17 @@ fn check_target(path: &Path, may_replace: bool) -> Result<(), CliError> {
     }
 }
 
-fn is_there(path: &Path) -> CliError {
+fn already_exists(path: &Path) -> CliError {
     CliError::Usage(format!(
         "`{}` exists; pass `--force` to replace it",
         path.display()
     ))
 }
 
-/// Returns what flags say of the configuration.
+/// Returns the configuration values supplied by flags.
 fn from_flags(world: &mut World, arguments: &InitArguments) -> Result<Starter, CliError> {
     let hosts = match &arguments.inventory {
-        Some(path) => taken(world, inventory(&world.current_dir.join(path))?),
+        Some(path) => hosts_of_inventory(world, inventory(&world.current_dir.join(path))?),
         None => config::parse_hosts(&arguments.hosts.join(",")).map_err(usage)?,
     };
     if hosts.is_empty() && (arguments.inventory.is_some() || !arguments.hosts.is_empty()) {
@@ -100,20 +100,20 @@ fn from_flags(world: &mut World, arguments: &InitArguments) -> Result<Starter, C
         msr_hosts,
         mke_version: arguments.mke_version.clone(),
         channel: arguments.channel.clone(),
-        administrator: has_password(world).then(|| USUAL_ADMINISTRATOR.to_owned()),
+        administrator: has_password(world).then(|| DEFAULT_ADMINISTRATOR.to_owned()),
         load_balancer: LoadBalancer::Unknown,
     })
 }
 
-/// The administrator that MKE has by default.
-const USUAL_ADMINISTRATOR: &str = "admin";
+/// Default name of the MKE administrator.
+const DEFAULT_ADMINISTRATOR: &str = "admin";
 
 fn has_password(world: &World) -> bool {
     let password = world.var(PASSWORD_VARIABLE);
     password.is_some_and(|password| !password.is_empty())
 }
 
-/// This machine once the password of the administrator is set.
+/// Wraps the local environment, pretending that the administrator password variable is set.
 struct WithPassword<'w>(&'w World);
 
 impl config::World for WithPassword<'_> {
@@ -141,15 +141,15 @@ impl config::World for WithPassword<'_> {
     }
 }
 
-/// Says what an inventory has besides the hosts of the cluster, and returns these.
-fn taken(world: &mut World, inventory: Inventory) -> Vec<ListedHost> {
+/// Prints the notes of an inventory and returns its hosts.
+fn hosts_of_inventory(world: &mut World, inventory: Inventory) -> Vec<ListedHost> {
     for note in &inventory.notes {
         world.say(note);
     }
     inventory.hosts
 }
 
-/// Reads the hosts of a file.
+/// Reads an inventory file.
 fn inventory(path: &Path) -> Result<Inventory, CliError> {
     if path.is_dir() {
         return Err(usage(format!(
@@ -167,14 +167,14 @@ fn inventory(path: &Path) -> Result<Inventory, CliError> {
         .map_err(|error| usage(format!("cannot read `{}`: {error}", path.display())))
 }
 
-/// Returns what is wrong with a version that names no release.
+/// Returns the warning about an incomplete version number, if any.
 fn short_version(loaded: &Loaded) -> Option<&str> {
     let mut warnings = loaded.warnings.iter();
     let short = warnings.find(|one| one.code == Code::ShortVersion)?;
     Some(&short.message)
 }
 
-/// Loads a configuration that was made.
+/// Loads a generated configuration.
 fn load(world: &World, name: String, text: &str) -> Result<Loaded, CliError> {
     let source = Source {
         name,
@@ -184,7 +184,7 @@ fn load(world: &World, name: String, text: &str) -> Result<Loaded, CliError> {
 }
 
 fn write(world: &World, path: &Path, text: &str, may_replace: bool) -> Result<(), CliError> {
-    let path = private::followed(path)?;
+    let path = private::resolve_links(path)?;
     let was = if may_replace {
         private::read(&path)?
     } else {
@@ -200,11 +200,11 @@ fn write(world: &World, path: &Path, text: &str, may_replace: bool) -> Result<()
     )? {
         return Ok(());
     }
-    Err(is_there(&path))
+    Err(already_exists(&path))
 }
 
-/// Says where it is, what is left to do, and what to run next.
-fn told(world: &World, target: Option<&Path>, loaded: &Loaded) -> String {
+/// Returns the final message: the output path and the next steps.
+fn final_message(world: &World, target: Option<&Path>, loaded: &Loaded) -> String {
     let mut steps = Vec::new();
     let warnings = loaded.warnings.iter();
     match warnings.filter(|one| one.code == Code::Todo).count() {

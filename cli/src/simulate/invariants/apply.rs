@@ -1,4 +1,4 @@
-//! The configuration and flags of the judged `apply`, and the plan that follows it.
+//! The configuration and flags of the `apply` under test, and the follow-up plan.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
@@ -24,30 +24,32 @@ use crate::world::{Capture, Stream, World};
 pub(super) struct Apply {
     arguments: Box<ApplyArguments>,
     config: Config,
-    /// A copy of the world of the run, which shows nothing to the user.
+    /// A copy of the run's world whose output is hidden from the user.
     world: World,
     printed: Capture,
 }
 
 /// The simulated hosts of the configuration.
 pub(super) struct Layout {
-    /// The hosts, by their names in events.
+    /// The hosts, keyed by the name used in events.
     pub(super) hosts: BTreeMap<String, HostId>,
     /// The hosts with the role `worker`.
     pub(super) workers: BTreeSet<HostId>,
-    /// How many of those may be unavailable at the same time.
+    /// Maximum number of workers that may be unavailable at the same time.
     pub(super) window: usize,
-    /// When the run began, as time since the start of the fleet.
+    /// Start time of the run, relative to the start of the fleet.
     pub(super) began: Duration,
 }
 
 impl Apply {
-    /// Reads the command line and the configuration as the run will. Returns `None` for other commands, and for input
-    /// that the run is going to reject.
+    /// Parses the command line and the configuration in the same way as the run. Returns `None` for
+    /// other commands and for input that the run will reject.
     pub(super) async fn read(fleet: &Fleet, run: &mut World, words: &[OsString]) -> Option<Self> {
         let words = arguments::normalise(words.to_vec());
         let matches = arguments::command().try_get_matches_from(words).ok()?;
-        let parsed = Arguments::from_arg_matches(&matches).ok()?.settled();
+        let parsed = Arguments::from_arg_matches(&matches)
+            .ok()?
+            .with_positional_config();
         let Command::Apply(arguments) = parsed.command else {
             return None;
         };
@@ -101,7 +103,8 @@ impl Apply {
         }
     }
 
-    /// Plans once more after a successful run. A fault excuses only the steps on the host that it affects.
+    /// Checks convergence by planning again after a successful run. Remaining steps are allowed
+    /// only on hosts that were affected by a fault.
     pub(super) async fn check_next_plan(
         self,
         fleet: &Fleet,
@@ -136,7 +139,7 @@ impl Apply {
 
     async fn plan(mut self) -> Result<Vec<PlannedStep>, String> {
         let (world, arguments) = (&mut self.world, &mut self.arguments);
-        // Without a home directory, the plan leaves no run directory.
+        // Unset the home directory, so that the plan does not create a run directory.
         world.home = None;
         arguments.cluster.confirm = None;
         let bundle = bundle::open(world, arguments.bundle.as_deref()).await;

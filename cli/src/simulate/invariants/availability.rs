@@ -1,7 +1,8 @@
-//! Majorities, and the window of workers: replays the history of each swarm.
+//! Checks majorities and the limit on unavailable workers by replaying the history of each swarm.
 //!
-//! The run is judged whenever it takes a node away, by what it could know when the step began. A fault therefore excuses
-//! a lost majority only if it strikes during that step, or if the majority is lost without the run.
+//! Whenever the run takes a node down, the check uses the state that the run could have known when
+//! the step started. A fault therefore excuses a lost majority only if it occurs during that step,
+//! or if the majority would be lost even without the run.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -16,23 +17,23 @@ use super::inventory::Inventory;
 use super::steps::{Started, Steps};
 use super::{Invariant, Violations};
 
-/// How old the facts may be with which a step begins.
+/// Maximum age of the facts at the start of a step.
 const FACTS_AGE: Duration = Duration::from_secs(5);
 
-/// The label by which a later run finds a node that has to return to service.
+/// The label that lets a later run find a node that must return to service.
 const MARKER: &str = "com.mirantis.launchpad.drained";
 
-/// The swarms of a fleet, in their order.
+/// The swarms of a fleet, by index.
 pub(super) struct Availability(Vec<Swarm>);
 
 #[derive(Default)]
 struct Swarm {
-    /// How many records of its history were replayed.
+    /// Number of history records replayed so far.
     replayed: usize,
     nodes: BTreeMap<String, Node>,
-    /// How many managers it had when the run began.
+    /// Number of managers at the start of the run.
     managers: usize,
-    /// How many replicas of MSR it had then.
+    /// Number of MSR replicas at the start of the run.
     replicas: usize,
 }
 
@@ -41,7 +42,8 @@ struct Node {
     is_manager: bool,
     down: Option<Down>,
     service: Service,
-    /// How the administrator wants it; `None` if it was not a working member when the run began.
+    /// The state that the administrator intends. `None` if the node was not a working member at the
+    /// start of the run.
     wanted: Option<Service>,
 }
 
@@ -51,7 +53,7 @@ struct Down {
     is_by_run: bool,
 }
 
-/// Whether a node takes work.
+/// Whether a node accepts workloads.
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct Service {
     scheduling: Scheduling,
@@ -90,7 +92,7 @@ impl Availability {
         Self(swarms.collect())
     }
 
-    /// Judges what has happened since the last call.
+    /// Checks the history records added since the last call.
     pub(super) fn follow(
         &mut self,
         world: &World,
@@ -107,8 +109,8 @@ impl Availability {
         }
     }
 
-    /// Checks that each node takes work as it did before. A run that has failed may leave a node out of service, if the
-    /// next run can find it.
+    /// Checks that each node is back in its intended scheduling state. A failed run may leave a
+    /// node out of service if the node is labelled for the next run.
     pub(super) fn check_returned(&self, world: &World, is_done: bool, violations: &mut Violations) {
         for (swarm, real) in self.0.iter().zip(&world.engines.swarms) {
             for (id, node) in &swarm.nodes {
@@ -149,7 +151,7 @@ impl Swarm {
                 violations.add(Invariant::Majority, format!("stopping {name} left {lost}"));
             }
         }
-        // What hooks do to workers is up to their author.
+        // The run is not responsible for workers that a hook stops.
         let is_hook = step.is_some_and(|step| step.is_hook);
         self.replay(record, !is_hook);
         let Some(node) = self.nodes.get_mut(&record.node) else {
@@ -170,14 +172,14 @@ impl Swarm {
         }
     }
 
-    /// Returns the majorities that are lost, and were not announced to be, if a step stops a node.
+    /// Returns the majorities that stopping `node` would break without an announced outage.
     fn lost_without(&self, node: &Node, step: Option<&Started>, now: Duration) -> Vec<String> {
         let known = step.map_or(now, |step| step.at).saturating_sub(FACTS_AGE);
         let seems_up = |node: &Node| {
             let down = node.down;
             down.is_none_or(|down| !down.is_by_run && down.since > known)
         };
-        // Only a group that began too small for a majority may announce an outage.
+        // An announced outage is allowed only if the group started too small to keep a majority.
         let is_announced = step.is_some_and(|step| step.has_outage || step.is_hook);
         let is_exempt = |size: usize| size <= 2 && is_announced;
         let mut groups = Vec::new();
@@ -205,7 +207,7 @@ impl Swarm {
         lost.collect()
     }
 
-    /// `is_by_run`: whether the run is responsible if the record is about a stopped engine.
+    /// Applies a history record. `is_by_run` attributes a stopped engine to the run.
     fn replay(&mut self, record: &Record, is_by_run: bool) {
         self.replayed += 1;
         if let Happening::Joined(host, is_manager) = record.what {
@@ -244,7 +246,8 @@ impl Node {
         self.wanted.is_some_and(|wanted| wanted != self.service)
     }
 
-    /// Returns whether it is a worker that takes a place in the window. Faults during the run take none.
+    /// Returns whether the node counts against the limit on unavailable workers. Outages caused by
+    /// faults during the run do not count.
     fn is_unavailable(&self, layout: &Layout) -> bool {
         let counts = |down: Down| down.is_by_run || down.since < layout.began;
         let is_worker = self.wanted.is_some() && layout.workers.contains(&self.host);

@@ -1,6 +1,6 @@
-//! The ids and the data that must survive a run, and the canaries that stand for a user's data.
+//! The ids and data that must survive a run, and the canaries that represent user data.
 //!
-//! Canaries run nothing and exist only during the run, so they do not change its course.
+//! Canaries start no processes and exist only during the run, so they do not affect it.
 
 use phase::LossKind;
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,63 +24,63 @@ use super::{Invariant, Violations};
 /// The name of every canary.
 const CANARY: &str = "canary";
 
-/// The config with the state of MKE. Each installation creates its own.
+/// The swarm config that holds the MKE state. Each installation creates a new one.
 const MKE_STATE: &str = "ucp-cluster-state";
 
 /// The service that runs MKE on every node.
 const MKE_AGENT: &str = "ucp-agent";
 
-/// The prefix of the volumes of MSR.
+/// Name prefix of MSR volumes.
 const MSR_VOLUMES: &str = "dtr-";
 
-/// The prefix of the volumes with the images of MSR.
+/// Name prefix of the volumes that store MSR images.
 const MSR_IMAGES: &str = "dtr-registry-";
 
-/// What existed before the first step.
+/// The state before the first step.
 pub(super) struct Inventory {
-    /// How many swarms the fleet had.
+    /// Number of swarms in the fleet.
     swarms: usize,
-    /// The swarms that hosts of the configuration belong to, by index.
+    /// The swarms that contain configured hosts, by index.
     clusters: BTreeMap<usize, Cluster>,
 }
 
 struct Cluster {
     mke: Option<String>,
-    /// Canaries in the swarm, and everything in Kubernetes.
+    /// The swarm canaries and all Kubernetes objects.
     objects: BTreeSet<String>,
     nodes: BTreeMap<String, Node>,
-    /// The hosts of the replicas of MSR.
+    /// The hosts of the MSR replicas.
     replicas: Vec<HostId>,
 }
 
 struct Node {
     host: HostId,
-    /// What its engine holds; `None` if the host has lost its state, or has left.
+    /// The data in its engine. `None` if the host has lost its state or left the swarm.
     data: Option<BTreeSet<Data>>,
 }
 
-/// Data on a host. A volume that was created again has another time.
+/// Data on a host. The creation time distinguishes a recreated volume from the original.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Data {
     Container,
     Volume(String, Duration),
 }
 
-/// A member of the registry.
+/// An MSR replica.
 #[derive(Clone)]
 pub(super) struct Replica {
     pub(super) host: HostId,
-    /// Whether its database is stopped or gone, although its engine runs.
+    /// Whether its database is stopped or missing while its engine is running.
     pub(super) is_broken: bool,
 }
 
 impl Inventory {
-    /// Plants the canaries, and lists what must survive.
+    /// Creates the canaries and records everything that must survive.
     pub(super) fn take(world: &mut World, layout: &Layout, now: Duration) -> Self {
         let hosts = layout.hosts.values();
         let swarms = hosts.filter_map(|host| Some(membership(world, *host, now)?.0));
         let swarms: BTreeSet<usize> = swarms.collect();
-        // The ids of canaries must not use up random numbers of the run.
+        // Use a separate RNG for canary ids, so that the run's random sequence is unchanged.
         let rng = std::mem::replace(&mut world.rng, SmallRng::seed_from_u64(u64::MAX));
         let clusters = swarms.into_iter();
         let clusters = clusters.map(|swarm| (swarm, Cluster::take(world, swarm, now)));
@@ -92,7 +92,7 @@ impl Inventory {
         }
     }
 
-    /// Returns whether a node had an engine that knew of it.
+    /// Returns whether the node's engine was a member of the swarm.
     pub(super) fn was_member(&self, swarm: usize, node: &str) -> bool {
         let node = self
             .clusters
@@ -101,7 +101,7 @@ impl Inventory {
         node.is_some_and(|node| node.data.is_some())
     }
 
-    /// Returns how many replicas of MSR a swarm had.
+    /// Returns the initial number of MSR replicas in a swarm.
     pub(super) fn replicas(&self, swarm: usize) -> usize {
         self.clusters
             .get(&swarm)
@@ -140,7 +140,7 @@ impl Inventory {
             is_forced: true,
             with_volumes: false,
         };
-        // A canary that is gone was reported, or its loss was declared.
+        // Ignore missing canaries: their loss was either reported or declared.
         for (swarm, cluster) in &self.clusters {
             let _ = service::remove(world, *swarm, CANARY, now);
             let _ = objects::remove(world, *swarm, Kind::Config, CANARY, now);
@@ -160,7 +160,7 @@ impl Cluster {
             replicas: Some(0),
             ..swarm::service::Spec::default()
         };
-        // These fail only if the names are taken, and then those objects are the canaries.
+        // Creation fails only if the name is taken; the existing object then serves as the canary.
         let _ = service::create(world, swarm, spec, now);
         let labels = BTreeMap::new();
         let _ = objects::create(
@@ -192,7 +192,7 @@ impl Cluster {
         }
     }
 
-    /// Returns whether no replica has kept the volume with its images.
+    /// Returns whether all replicas have lost their image volume.
     fn has_lost_images(&self, world: &World) -> bool {
         let nodes = self.nodes.values();
         let nodes = nodes.filter(|node| self.replicas.contains(&node.host));
@@ -231,7 +231,7 @@ impl Node {
         if declares(LossKind::Data) {
             return;
         }
-        // A replica is removed through another one, so the step does not always name this host.
+        // A replica is removed through another replica, so the step may not name this host.
         let may_lose_msr =
             steps.declares(LossKind::MsrReplica) || steps.declares(LossKind::Registry);
         for data in before.difference(&data_of(world, self.host)) {
@@ -252,7 +252,7 @@ impl Data {
     }
 }
 
-/// Returns the members of the registry, if `host` has containers of a replica.
+/// Returns all MSR replicas, if `host` runs one.
 pub(super) fn replicas(world: &World, host: HostId) -> Vec<Replica> {
     let database = |host: HostId| {
         let mut containers = world.engine(host).containers.values();
@@ -271,7 +271,8 @@ pub(super) fn replicas(world: &World, host: HostId) -> Vec<Replica> {
     hosts.map(HostId).map(replica).collect()
 }
 
-/// Returns the swarm and the node of a host, if the swarm and the disk of the host both know that node.
+/// Returns the swarm index and node id of a host, if both the swarm and the host's disk record the
+/// membership.
 fn membership(world: &mut World, host: HostId, now: Duration) -> Option<(usize, String)> {
     let own = world.engine(host).membership.clone()?;
     let is_known = world.swarm(own.swarm).nodes.contains_key(&own.node);
@@ -279,7 +280,7 @@ fn membership(world: &mut World, host: HostId, now: Duration) -> Option<(usize, 
     (is_known && is_stored).then_some((own.swarm, own.node))
 }
 
-/// Creates a volume and a stopped container. A host with a full disk gets neither.
+/// Creates a canary volume and a stopped canary container, unless the host's disk is full.
 fn plant(world: &mut World, host: HostId, now: Duration) {
     let canary = Volume {
         name: CANARY.to_owned(),
@@ -296,7 +297,7 @@ fn plant(world: &mut World, host: HostId, now: Duration) {
     if let Ok(id) = lifecycle::create(world, host, Some(CANARY), spec, now)
         && let Some(container) = world.engine_mut(host).containers.get_mut(&id)
     {
-        // With the labels of its image, it would look like a part of MKE.
+        // Labels inherited from the image would make the container look like part of MKE.
         container.spec.labels.clear();
     }
 }
@@ -321,7 +322,8 @@ fn objects_of(world: &World, swarm: usize) -> BTreeSet<String> {
     canaries.chain(kubernetes::objects(world, swarm)).collect()
 }
 
-/// Returns the id of MKE, if it is installed. An installer writes the state before it deploys the agent.
+/// Returns the id of the MKE installation, if any. The installer writes the state before it deploys
+/// the agent, so the state alone does not prove that MKE is installed.
 fn mke_id(world: &World, swarm: usize) -> Option<String> {
     world.swarm(swarm).find_service(MKE_AGENT).ok()?;
     let state = world.swarm(swarm).find_object(Kind::Config, MKE_STATE);

@@ -1,14 +1,15 @@
-//! The rules that every run has to keep, judged from the state of the simulated hosts.
+//! Invariants that every run must preserve, checked against the state of the simulated hosts.
 //!
-//! Convergence proves little: an empty new cluster converges, too. A [`Judge`] follows one command. It takes from
-//! the events only what the plan announced, and when each step began; the hosts tell what happened.
+//! Convergence alone proves little, because a new empty cluster also converges. A [`Judge`]
+//! observes one command. It uses events only for the announced plan and the start time of each
+//! step; everything else comes from the state of the hosts.
 //!
-//! | module | holds |
+//! | module | contents |
 //! |---|---|
-//! | `apply` | the configuration and flags of the judged `apply`, and the plan that follows it |
+//! | `apply` | the configuration and flags of the `apply` under test, and the follow-up plan |
 //! | `steps` | planned and started steps, and the losses that they declare |
-//! | `inventory` | the ids and the data that must survive, and the canaries |
-//! | `availability` | majorities, and the window of workers |
+//! | `inventory` | the ids and data that must survive, and the canaries |
+//! | `availability` | majorities and the limit on unavailable workers |
 
 mod apply;
 mod availability;
@@ -30,33 +31,31 @@ use self::inventory::Inventory;
 use self::steps::Steps;
 use crate::world::World;
 
-/// A rule that every run has to keep.
+/// A property that every run must preserve.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Invariant {
     /// The swarm, its nodes and MKE keep their ids.
     Identity,
     /// Workloads and data survive, unless the plan declares their loss.
     Data,
-    /// The run takes no majority away, unless the plan announces the outage.
+    /// The run never breaks a majority, unless the plan announces the outage.
     Majority,
-    /// Workers are unavailable only within the window, and end as available as they began.
+    /// Unavailable workers stay within the limit and return to their initial availability.
     Availability,
     /// Every executed step was in a displayed plan.
     Plan,
-    /// After a successful `apply`, the next plan has no steps but hooks.
+    /// After a successful `apply`, the next plan contains only hooks.
     Convergence,
 }
 
-/// How a run has broken an invariant.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Violation {
-    /// The invariant.
     pub invariant: Invariant,
-    /// What happened, as a phrase.
+    /// Description of the violation, as a phrase.
     pub what: String,
 }
 
-/// Follows one command on a fleet.
+/// Checks the invariants for one command on a fleet.
 pub struct Judge {
     run: Arc<Run>,
     apply: Option<Apply>,
@@ -65,7 +64,7 @@ pub struct Judge {
 /// Receives the events of the run.
 struct Run {
     fleet: Fleet,
-    /// Only `apply` has one. Other commands change no cluster, or exist to give one up.
+    /// Set only for `apply`. Other commands either leave the cluster unchanged or destroy it.
     layout: Option<Layout>,
     state: Mutex<State>,
 }
@@ -73,7 +72,7 @@ struct Run {
 #[derive(Default)]
 struct State {
     steps: Steps,
-    /// Taken at the first step, so that a run without steps costs nothing.
+    /// Captured at the first step, so that a run without steps has no overhead.
     cluster: Option<(Inventory, Availability)>,
     ending: Option<Ending>,
     violations: Violations,
@@ -83,7 +82,7 @@ struct State {
 struct Violations(BTreeSet<Violation>);
 
 impl Judge {
-    /// Starts to follow the command line that is about to run in `world`.
+    /// Starts observing the command line that is about to run in `world`.
     pub async fn attach(fleet: &Fleet, world: &mut World, words: &[OsString]) -> Self {
         let apply = Apply::read(fleet, world, words).await;
         let run = Arc::new(Run {
@@ -95,7 +94,7 @@ impl Judge {
         Self { run, apply }
     }
 
-    /// Returns the violations of the command, which has ended. Removes the canaries.
+    /// Returns the violations and removes the canaries. Call this after the command has finished.
     pub async fn verdict(self) -> Vec<Violation> {
         let mut state = std::mem::take(&mut *self.run.state());
         let (fleet, violations) = (&self.run.fleet, &mut state.violations);
@@ -123,7 +122,7 @@ impl Run {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Judges what has happened on the hosts under the steps that were running until now.
+    /// Checks recent changes on the hosts against the steps that were running at the time.
     fn follow(&self, state: &mut State) {
         let Some(layout) = &self.layout else { return };
         enter(&self.fleet, |world, now| {

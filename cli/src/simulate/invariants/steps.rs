@@ -14,7 +14,7 @@ use super::{Invariant, Violations};
 /// The steps of a run.
 #[derive(Default)]
 pub(super) struct Steps {
-    /// What the displayed plans permit, by phase and target.
+    /// The effects that the displayed plans permit, by phase and target.
     shown: BTreeMap<(String, String), Permission>,
     /// The latest step on each host.
     latest: BTreeMap<HostId, Started>,
@@ -31,7 +31,7 @@ struct Permission {
     has_outage: bool,
 }
 
-/// What a step changes.
+/// The object that a step changes.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Target {
     Cluster,
@@ -42,13 +42,12 @@ pub(super) enum Target {
 /// A step that has started.
 #[derive(Clone)]
 pub(super) struct Started {
-    /// When, as time since the start of the fleet.
+    /// Start time, relative to the start of the fleet.
     pub(super) at: Duration,
-    /// Whether it runs commands of the user.
     pub(super) is_hook: bool,
     /// Whether the plan announces the loss of a majority.
     pub(super) has_outage: bool,
-    /// The replicas of MSR at that time, if the host has one.
+    /// The MSR replicas at the start of the step, if the host runs one.
     pub(super) replicas: Vec<Replica>,
 }
 

@@ -1,4 +1,4 @@
-//! What a fleet answers on the socket that steers it.
+//! The server side of a fleet's control socket.
 
 use std::io;
 use std::sync::Arc;
@@ -12,18 +12,16 @@ use tokio::sync::mpsc;
 
 use super::control::{Frame, Request, receive, send};
 
-/// A fleet that is steered.
-pub(crate) struct Steered {
-    /// The hosts.
+/// A running fleet that serves control requests.
+pub(crate) struct ControlServer {
     pub(crate) fleet: Fleet,
-    /// Their thread.
+    /// The thread that runs the hosts.
     pub(crate) simulation: Simulation,
-    /// Their listeners.
     pub(crate) listeners: Listeners,
 }
 
-impl Steered {
-    /// Answers requests until somebody wants the listeners closed.
+impl ControlServer {
+    /// Serves requests until a `Down` request arrives.
     pub(crate) async fn serve(self: Arc<Self>, listener: UnixListener) {
         let (down, mut is_down) = mpsc::channel(1);
         loop {
@@ -31,15 +29,15 @@ impl Steered {
                 _ = is_down.recv() => return,
                 accepted = listener.accept() => accepted,
             };
-            // Without a descriptor to spare nobody is answered: he asks again.
+            // `accept` fails if file descriptors run out. The client has to retry.
             let Ok((stream, _)) = accepted else {
                 tokio::task::yield_now().await;
                 continue;
             };
-            let (steered, down) = (Arc::clone(&self), down.clone());
+            let (server, down) = (Arc::clone(&self), down.clone());
             tokio::spawn(async move {
-                // Whoever has asked and left hears nothing.
-                let _ = steered.answer(stream, &down).await;
+                // Ignore errors: the client may have disconnected.
+                let _ = server.answer(stream, &down).await;
             });
         }
     }
@@ -56,15 +54,15 @@ impl Steered {
             Request::Exec { host, words } => self.exec(&mut stream, &host, words).await?,
             Request::Inject { event } => self.inject(event).await?,
             Request::Inspect { host } => match self.inspect(host.as_deref()) {
-                Ok(told) => {
-                    send(&mut stream, &Frame::Told(told.to_string().into_bytes())).await?;
+                Ok(report) => {
+                    send(&mut stream, &Frame::Report(report.to_string().into_bytes())).await?;
                     Frame::Done(0)
                 }
                 Err(text) => Frame::Refused(text),
             },
             Request::Down => {
                 send(&mut stream, &Frame::Done(0)).await?;
-                // It is told once.
+                // A full channel means that shutdown was already requested.
                 let _ = down.try_send(());
                 return Ok(());
             }
@@ -95,7 +93,7 @@ impl Steered {
         let run = self
             .simulation
             .exec(&self.fleet, host, words, input, |piece| {
-                // Nobody may be listening any more.
+                // The receiver may have been dropped.
                 let _ = sender.send(piece);
             });
         tokio::pin!(run);
@@ -114,7 +112,7 @@ impl Steered {
     }
 
     async fn inject(&self, event: Value) -> io::Result<Frame> {
-        // JSON is YAML, too.
+        // JSON is valid YAML.
         let text = json!({ "events": [event] }).to_string();
         let scenario = match Scenario::parse(&text) {
             Ok(scenario) => scenario,

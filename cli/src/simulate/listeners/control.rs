@@ -1,7 +1,7 @@
-//! The socket that steers a fleet: a request is a line of JSON, an answer is frames. What follows the
-//! request is the standard input of its command.
+//! The protocol of a fleet's control socket. A request is one line of JSON, followed by the
+//! standard input of its command. A response is a sequence of frames.
 //!
-//! A frame is a byte that says what it is, four bytes with the length of the rest, and the rest.
+//! A frame consists of a one-byte type, a four-byte big-endian length and the payload.
 
 use std::io;
 use std::path::Path;
@@ -11,48 +11,46 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::UnixStream;
 use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};
 
-/// How long a request may be.
-const LONGEST_REQUEST: usize = 1 << 20;
-/// How long a frame may be.
-const LONGEST_FRAME: u32 = 64 << 20;
+/// Maximum length of a request, in bytes.
+const MAX_REQUEST_LEN: usize = 1 << 20;
+/// Maximum length of a frame payload, in bytes.
+const MAX_FRAME_LEN: u32 = 64 << 20;
 
-/// What is asked for.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(tag = "do", rename_all = "kebab-case")]
 pub(crate) enum Request {
-    /// A command is run as root.
+    /// Runs a command as root.
     Exec {
-        /// Where.
         host: String,
-        /// The command.
+        /// The command and its arguments.
         words: Vec<String>,
     },
-    /// Something goes wrong.
+    /// Injects a fault.
     Inject {
-        /// The event, as a scenario has it.
+        /// The event, in scenario format.
         event: serde_json::Value,
     },
-    /// What is known of hosts is told.
+    /// Returns the state of hosts.
     Inspect {
-        /// Of which; of all without.
+        /// `None` selects all hosts.
         host: Option<String>,
     },
-    /// The listeners are closed.
+    /// Closes the listeners.
     Down,
 }
 
-/// A part of an answer.
+/// One part of a response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Frame {
-    /// What a command says on standard output.
+    /// Standard output of the command.
     Out(Vec<u8>),
-    /// What a command says on standard error.
+    /// Standard error of the command.
     Err(Vec<u8>),
-    /// What is told, as JSON.
-    Told(Vec<u8>),
-    /// It cannot be done; the last frame.
+    /// The result of `Inspect`, as JSON.
+    Report(Vec<u8>),
+    /// The request was rejected. Ends the response.
     Refused(String),
-    /// It is done, with this status; the last frame.
+    /// The request completed with this exit status. Ends the response.
     Done(u8),
 }
 
@@ -61,7 +59,7 @@ impl Frame {
         let (kind, rest) = match self {
             Self::Out(bytes) => (1, bytes.as_slice()),
             Self::Err(bytes) => (2, bytes.as_slice()),
-            Self::Told(bytes) => (3, bytes.as_slice()),
+            Self::Report(bytes) => (3, bytes.as_slice()),
             Self::Refused(text) => (4, text.as_bytes()),
             Self::Done(status) => (5, std::slice::from_ref(status)),
         };
@@ -75,7 +73,7 @@ impl Frame {
         Ok(match kind {
             1 => Self::Out(rest),
             2 => Self::Err(rest),
-            3 => Self::Told(rest),
+            3 => Self::Report(rest),
             4 => Self::Refused(String::from_utf8_lossy(&rest).into_owned()),
             5 => Self::Done(rest.first().copied().unwrap_or_default()),
             _ => return Err(io::Error::other("invalid answer")),
@@ -83,39 +81,26 @@ impl Frame {
     }
 }
 
-/// Sends a part of an answer.
-///
-/// # Errors
-///
-/// Fails where nobody listens any more.
 pub(crate) async fn send(stream: &mut (impl AsyncWrite + Unpin), frame: &Frame) -> io::Result<()> {
     stream.write_all(&frame.bytes()).await
 }
 
-/// Reads a request, and nothing of what follows it.
-///
-/// # Errors
-///
-/// Fails where it is none.
+/// Reads a request without consuming the input that follows it.
 pub(crate) async fn receive(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Request> {
     let mut line = Vec::new();
-    while line.last() != Some(&b'\n') && line.len() < LONGEST_REQUEST {
+    while line.last() != Some(&b'\n') && line.len() < MAX_REQUEST_LEN {
         line.push(stream.read_u8().await?);
     }
     serde_json::from_slice(&line).map_err(io::Error::other)
 }
 
-/// A request on its way.
+/// A request that is waiting for its response.
 pub(crate) struct Call {
     answer: OwnedReadHalf,
 }
 
 impl Call {
-    /// Asks a fleet. Also returns where the input of a command goes.
-    ///
-    /// # Errors
-    ///
-    /// Fails where there is none.
+    /// Sends a request to the fleet. Also returns the writer for the command's standard input.
     pub(crate) async fn make(
         socket: &Path,
         request: &Request,
@@ -128,15 +113,15 @@ impl Call {
         Ok((Self { answer }, input))
     }
 
-    /// Returns the next part of the answer.
+    /// Reads the next frame of the response.
     ///
     /// # Errors
     ///
-    /// Fails where the fleet is gone before the end.
+    /// Fails if the frame is invalid or the fleet closes the connection early.
     pub(crate) async fn next(&mut self) -> io::Result<Frame> {
         let kind = self.answer.read_u8().await?;
         let length = self.answer.read_u32().await?;
-        if length > LONGEST_FRAME {
+        if length > MAX_FRAME_LEN {
             return Err(io::Error::other("an answer that is too long"));
         }
         let mut rest = vec![0; length as usize];
@@ -150,14 +135,14 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn frames_and_requests_arrive_as_they_were_sent() {
+    async fn frames_and_requests_round_trip() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("control");
         let listener = tokio::net::UnixListener::bind(&path).unwrap();
         let frames = [
             Frame::Out(vec![0, 255]),
             Frame::Err(b"no".to_vec()),
-            Frame::Told(b"{}".to_vec()),
+            Frame::Report(b"{}".to_vec()),
             Frame::Refused("why".to_owned()),
             Frame::Done(3),
         ];

@@ -1,4 +1,4 @@
-//! What clients of a fleet are told.
+//! Generates the configuration files for the clients of a fleet.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -11,19 +11,15 @@ use fleet::{Fleet, HostId};
 
 use crate::private::{self, PrivateError};
 
-/// A key that all hosts of a fleet know.
+/// An SSH key pair that all hosts of a fleet accept.
 pub(crate) struct Identity {
-    /// The public half, as `authorized_keys` has it.
+    /// The public key, for `authorized_keys`.
     pub(crate) public: fleet::listener::PublicKey,
     private: String,
 }
 
 impl Identity {
-    /// Makes one that nobody has had before.
-    ///
-    /// # Errors
-    ///
-    /// Fails where the library does.
+    /// Generates a random Ed25519 key pair.
     pub(crate) fn generate() -> io::Result<Self> {
         let words = [rand::random::<u128>(), rand::random::<u128>()].map(|word| word.to_string());
         let words: Vec<&str> = words.iter().map(String::as_str).collect();
@@ -33,67 +29,60 @@ impl Identity {
     }
 }
 
-/// The files of a fleet.
+/// Paths of the files in a fleet directory.
 #[derive(Debug, Clone)]
 pub(crate) struct Files {
-    /// Where they are.
     pub(crate) directory: PathBuf,
 }
 
 impl Files {
-    /// The configuration of OpenSSH.
     pub(crate) fn ssh_config(&self) -> PathBuf {
         self.directory.join("ssh_config")
     }
 
-    /// The keys of the hosts.
     pub(crate) fn known_hosts(&self) -> PathBuf {
         self.directory.join("known_hosts")
     }
 
-    /// The inventory of Ansible.
+    /// The Ansible inventory.
     pub(crate) fn inventory(&self) -> PathBuf {
         self.directory.join("inventory.yaml")
     }
 
-    /// The configuration of launchpad.
+    /// The launchpad configuration.
     pub(crate) fn launchpad(&self) -> PathBuf {
         self.directory.join("launchpad.yaml")
     }
 
-    /// The key that all hosts know.
+    /// The private key that all hosts accept.
     pub(crate) fn identity(&self) -> PathBuf {
         self.directory.join("id_ed25519")
     }
 
-    /// The certificate of the authority that signs for registries.
+    /// The CA certificate for the registries.
     pub(crate) fn registries(&self) -> PathBuf {
         self.directory.join("registries.pem")
     }
 
-    /// The socket that steers the fleet.
+    /// The control socket.
     pub(crate) fn socket(&self) -> PathBuf {
         self.directory.join("control")
     }
 }
 
 /// A host as clients see it.
-struct Shown<'a> {
+struct ClientHost<'a> {
     listener: &'a Opened,
     user: String,
-    /// Its addresses and names among the hosts.
+    /// The addresses and names of the host within the simulated network.
     aliases: Vec<String>,
-    /// The host that connections go through.
+    /// The jump host, if any.
     bastion: Option<String>,
-    /// Its own address, where it is reached through another host.
+    /// The internal address, used behind a jump host.
     inside: String,
 }
 
 /// Writes all files of a fleet.
-///
-/// # Errors
-///
-/// Fails where the directory cannot be written to.
 pub(crate) fn write(
     files: &Files,
     config: &Config,
@@ -101,7 +90,7 @@ pub(crate) fn write(
     listeners: &Listeners,
     identity: &Identity,
 ) -> Result<(), PrivateError> {
-    let put = |path: PathBuf, text: &str| private::write_anew(&path, text.as_bytes());
+    let put = |path: PathBuf, text: &str| private::recreate_file(&path, text.as_bytes());
     let shown = shown(config, fleet, listeners);
     put(files.identity(), &identity.private)?;
     let public = format!("{} fleet\n", fleet::listener::text_of(&identity.public));
@@ -118,7 +107,7 @@ pub(crate) fn write(
     )
 }
 
-/// Returns the first jump of each host of a configuration, by its address.
+/// Maps the address of each host to the address of the bastion directly in front of it.
 fn bastions(config: &Config) -> BTreeMap<&str, &str> {
     let mut all = BTreeMap::new();
     for host in &config.hosts {
@@ -131,7 +120,7 @@ fn bastions(config: &Config) -> BTreeMap<&str, &str> {
     all
 }
 
-fn shown<'a>(config: &Config, fleet: &Fleet, listeners: &'a Listeners) -> Vec<Shown<'a>> {
+fn shown<'a>(config: &Config, fleet: &Fleet, listeners: &'a Listeners) -> Vec<ClientHost<'a>> {
     let bastions = bastions(config);
     let name_of = |address: &str| {
         fleet.world(|world| {
@@ -146,7 +135,7 @@ fn shown<'a>(config: &Config, fleet: &Fleet, listeners: &'a Listeners) -> Vec<Sh
             aliases.retain(|alias| *alias != host.name);
             aliases.sort();
             aliases.dedup();
-            Shown {
+            ClientHost {
                 listener,
                 user: host.login.clone(),
                 bastion: None,
@@ -158,7 +147,7 @@ fn shown<'a>(config: &Config, fleet: &Fleet, listeners: &'a Listeners) -> Vec<Sh
             }
         })
     });
-    let mut shown: Vec<Shown<'_>> = shown.collect();
+    let mut shown: Vec<ClientHost<'_>> = shown.collect();
     for one in &mut shown {
         let mut jumps = one
             .aliases
@@ -169,7 +158,7 @@ fn shown<'a>(config: &Config, fleet: &Fleet, listeners: &'a Listeners) -> Vec<Sh
     shown
 }
 
-fn known_hosts(shown: &[Shown<'_>]) -> String {
+fn known_hosts(shown: &[ClientHost<'_>]) -> String {
     let mut text = String::new();
     for one in shown {
         let address = one.listener.address;
@@ -189,13 +178,13 @@ fn known_hosts(shown: &[Shown<'_>]) -> String {
     text
 }
 
-fn ssh_config(files: &Files, shown: &[Shown<'_>]) -> String {
+fn ssh_config(files: &Files, shown: &[ClientHost<'_>]) -> String {
     let mut text = String::from("# Written by `launchpad fleet up`.\n");
     for one in shown {
         let (name, address) = (&one.listener.name, one.listener.address);
         let _ = writeln!(text, "Host {name} {}", one.aliases.join(" "));
         let _ = match &one.bastion {
-            // Behind another host it is reached as the hosts reach it.
+            // Behind a bastion, use the internal address.
             Some(bastion) => writeln!(
                 text,
                 "  HostName {}\n  Port 22\n  ProxyJump {bastion}",
@@ -220,13 +209,18 @@ fn ssh_config(files: &Files, shown: &[Shown<'_>]) -> String {
     text
 }
 
-/// Returns a path as ssh_config has it between quotes: a `%` begins a token there.
+/// Escapes a path for a quoted ssh_config value, in which `%` starts a token.
 fn in_ssh_config(path: &Path) -> String {
     path.display().to_string().replace('%', "%%")
 }
 
-fn inventory(files: &Files, config: &Config, identity: &Identity, shown: &[Shown<'_>]) -> String {
-    let mut groups: BTreeMap<&str, Vec<&Shown<'_>>> = BTreeMap::new();
+fn inventory(
+    files: &Files,
+    config: &Config,
+    identity: &Identity,
+    shown: &[ClientHost<'_>],
+) -> String {
+    let mut groups: BTreeMap<&str, Vec<&ClientHost<'_>>> = BTreeMap::new();
     for one in shown {
         let is_it = |host: &&config::Host| {
             let address = host.connection.address();
@@ -249,7 +243,7 @@ fn inventory(files: &Files, config: &Config, identity: &Identity, shown: &[Shown
          host, which other fleets have, too.\n    ansible_control_path: \
          \"%(directory)s/{}-%%h-%%p\"\n  children:",
         serde_json::Value::from(rig::shell::show(["-F", &config])),
-        own_word(identity)
+        unique_id(identity)
     );
     for (group, hosts) in groups {
         let _ = writeln!(text, "    {group}:\n      hosts:");
@@ -264,8 +258,8 @@ fn inventory(files: &Files, config: &Config, identity: &Identity, shown: &[Shown
     text
 }
 
-/// Returns a word that no other fleet has: its key is a new one each time.
-fn own_word(identity: &Identity) -> String {
+/// Returns an id that is unique to this fleet, derived from its random key.
+fn unique_id(identity: &Identity) -> String {
     let key = fleet::listener::text_of(&identity.public);
     let letters = key.chars().rev().filter(char::is_ascii_alphanumeric);
     letters.take(12).collect()
@@ -311,7 +305,7 @@ fn launchpad(files: &Files, config: &Config, fleet: &Fleet, listeners: &Listener
         let mut near = &mut ssh;
         loop {
             match near.bastion.is_some() {
-                // Behind another host it is reached as the hosts reach it.
+                // Behind a bastion, keep the internal address.
                 true => near.key_path = Some(files.identity()),
                 false => outside(near),
             }
@@ -329,7 +323,7 @@ fn launchpad(files: &Files, config: &Config, fleet: &Fleet, listeners: &Listener
     )
 }
 
-/// Returns the way to a host with Windows at its listener, which is set up as a fresh one.
+/// Returns the endpoint for the WinRM listener of a host, which has the default Windows settings.
 fn win_rm_outside(win_rm: &WinRmEndpoint, fleet: &Fleet, listeners: &Listeners) -> WinRmEndpoint {
     let host = fleet.world(|world| world.host_at(&win_rm.address));
     let listener = host.and_then(|host| listener_of(listeners, host));

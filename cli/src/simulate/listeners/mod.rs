@@ -1,14 +1,14 @@
-//! Fleets that listen: simulated hosts that other programs reach over SSH.
+//! Support for fleets that other programs connect to over SSH.
 //!
-//! | module | holds |
+//! | module | contents |
 //! |---|---|
-//! | `files` | what clients are told: `ssh_config`, keys, an inventory, a `launchpad.yaml` |
-//! | `control` | the socket that steers a fleet, both ends of it |
-//! | `answer` | what is answered there |
+//! | `files` | client files: `ssh_config`, keys, an inventory, a `launchpad.yaml` |
+//! | `control` | the protocol and client of the control socket |
+//! | `answer` | the server of the control socket |
 
 mod answer;
 pub(crate) mod control;
 mod files;
 
-pub(crate) use answer::Steered;
+pub(crate) use answer::ControlServer;
 pub(crate) use files::{Files, Identity, write};

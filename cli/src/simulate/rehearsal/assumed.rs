@@ -1,11 +1,11 @@
-//! What a rehearsal takes for granted: a summary never vouches for what nobody has looked at.
+//! Lists the assumptions of a rehearsal, so that the summary does not imply they were checked.
 
 use config::{Compatibility, Config, Endpoint, Host};
 use fleet::scenario::{HostTraits, Scenario};
 
 use super::build::balanced_names;
 
-/// Returns what was assumed of a cluster and what is around it, a phrase each.
+/// Returns the assumptions about a cluster and its environment, one phrase each.
 pub fn assumed(config: &Config, compatibility: &Compatibility, scenario: &Scenario) -> Vec<String> {
     let mut all: Vec<String> = config
         .unknown_releases(compatibility)
@@ -65,15 +65,15 @@ pub fn assumed(config: &Config, compatibility: &Compatibility, scenario: &Scenar
     all
 }
 
-/// What hosts have that the scenario does not describe.
+/// The default operating system of hosts that the scenario does not describe.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum System {
     Linux,
-    /// Those that are reached over WinRM.
+    /// Hosts that use WinRM.
     Windows,
 }
 
-/// Says what hosts are taken to be that the scenario does not describe.
+/// Describes the operating system assumed for hosts that the scenario does not cover.
 fn systems(config: &Config, scenario: &Scenario, system: System) -> Option<String> {
     let is_described = |host: &Host| {
         let name = host.name.as_deref().unwrap_or(host.address());

@@ -1,4 +1,4 @@
-//! A fleet that matches a configuration.
+//! Builds a fleet that matches a configuration.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
@@ -9,33 +9,31 @@ use fleet::Fleet;
 use fleet::build::{BuildError, HostSpec};
 use fleet::scenario::{Entry, HostTraits, Position, Scenario};
 
-/// What hosts with `winRM` have unless the scenario says otherwise.
+/// Default profile for `winRM` hosts. The scenario can override it.
 const WINDOWS: &str = "windows-2022";
 
-/// Why there is no fleet for a configuration.
+/// A reason why a configuration cannot be simulated.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Problem {
-    /// What asks for it.
     pub place: Place,
-    /// What is wrong.
     pub message: String,
 }
 
-/// What asks for something that cannot be simulated.
+/// The location of a setting that cannot be simulated.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Place {
-    /// The configuration, at a path (`spec.hosts[2]`).
+    /// A path in the configuration, such as `spec.hosts[2]`.
     Config(String),
-    /// The scenario, where the place is known.
+    /// A position in the scenario, if known.
     Scenario(Option<Position>),
 }
 
-/// Builds a fleet of bare hosts that matches a configuration, and everything around it. `before` is the
-/// configuration that a change starts from: its hosts are there, too.
+/// Builds a fleet of bare hosts and the external services for a configuration. `before` is the
+/// previous configuration, whose hosts are also created.
 ///
 /// # Errors
 ///
-/// Fails with everything that cannot be simulated; nothing is simulated half.
+/// Returns every setting that cannot be simulated. A partial fleet is never returned.
 pub fn fleet_of(
     before: Option<&Config>,
     config: &Config,
@@ -46,7 +44,7 @@ pub fn fleet_of(
     let fleet = hosts::fleet(seed, epoch);
     let mut problems = Vec::new();
     let hosts = hosts_of(before, config);
-    // Names that hosts were given are those of no others.
+    // Reserve the configured names, so that generated names do not collide with them.
     let mut taken: BTreeSet<String> = hosts.iter().filter_map(|host| host.name.clone()).collect();
     let mut counts = BTreeMap::new();
     let bastions = users_of_bastions(&hosts);
@@ -85,7 +83,7 @@ pub fn fleet_of(
     }
 }
 
-/// Returns the hosts of a configuration, and behind them those that only the one before it has.
+/// Returns the hosts of `config`, followed by the hosts that appear only in `before`.
 fn hosts_of(before: Option<&Config>, config: &Config) -> Vec<Host> {
     let mut hosts = config.hosts.clone();
     for host in before.iter().flat_map(|before| &before.hosts) {
@@ -111,7 +109,7 @@ fn problem(host: &Host, message: String) -> Problem {
     }
 }
 
-/// Says why a host cannot be built: its system is what the scenario says.
+/// Converts a build error to a problem. Operating system errors point to the scenario.
 fn not_built(host: &Host, spec: &HostSpec, scenario: &Scenario, error: &BuildError) -> Problem {
     let message = error.to_string();
     match error {
@@ -142,7 +140,7 @@ fn spec_of(
         Endpoint::OpenSsh(ssh) => (ssh.user.clone(), ssh.address.clone()),
         Endpoint::Local => (Some("root".to_owned()), "localhost".to_owned()),
         Endpoint::WinRm(win_rm) => {
-            // `DOMAIN\user` and `user@domain` are one of the host there.
+            // Treat `DOMAIN\user` and `user@domain` as local accounts.
             let user = win_rm.user.rsplit('\\').next().unwrap_or_default();
             let user = user.split('@').next().unwrap_or_default();
             (Some(user.to_owned()), win_rm.address.clone())
@@ -204,7 +202,7 @@ fn letter(role: Role) -> char {
     }
 }
 
-/// Returns who logs in to which bastion, in the order of the configuration.
+/// Returns the login users of each bastion, in configuration order.
 fn users_of_bastions(hosts: &[Host]) -> BTreeMap<&str, Vec<String>> {
     let mut users = BTreeMap::<&str, Vec<String>>::new();
     for bastion in hosts.iter().flat_map(|host| host.connection.bastions()) {
@@ -217,7 +215,7 @@ fn users_of_bastions(hosts: &[Host]) -> BTreeMap<&str, Vec<String>> {
     users
 }
 
-/// Bastions are hosts, too; those that are no host of the configuration are added.
+/// Adds a simulated host for each bastion that is not already a configured host.
 fn add_bastions(users: BTreeMap<&str, Vec<String>>, fleet: &Fleet) {
     let unknown = users
         .into_iter()
@@ -228,12 +226,12 @@ fn add_bastions(users: BTreeMap<&str, Vec<String>>, fleet: &Fleet) {
         let mut spec = HostSpec::new(&format!("bastion{number}"), ip);
         spec.aliases = vec![address.to_owned()];
         spec.guests = users;
-        // Its address is that of no other host: it was looked for a moment ago.
+        // This cannot fail: the filter above ensures that the address is unused.
         let _ = fleet.add_host(&spec);
     }
 }
 
-/// Returns the names of the cluster that are those of no host: its load balancer has them.
+/// Returns the SANs that match no host, which are assumed to belong to the load balancer.
 pub(super) fn balanced_names(config: &Config) -> BTreeSet<&str> {
     let names = config.mke.install_flags.values("--san").into_iter();
     let names = names.flat_map(|names| names.split(',')).map(str::trim);

@@ -1,4 +1,4 @@
-//! Simulated hosts that take the place of real ones, as `plan --facts` has saved them.
+//! Builds simulated copies of real hosts from a snapshot saved by `plan --facts`.
 
 use std::collections::BTreeSet;
 
@@ -9,14 +9,14 @@ use fleet::scenario::{HostTraits, Scenario};
 use product::discovery::snapshot::{FORMAT, HostSnapshot, Snapshot};
 use serde_json::{Value, json};
 
-/// What a host has on its disk beside what is free, in bytes: about what a node of MKE needs.
+/// Assumed used disk space, in bytes. This is roughly what an MKE node needs.
 const USED: u64 = 12_000_000_000;
 
-/// Reads a file that may be a snapshot; nothing where it is something else.
+/// Parses a snapshot. Returns `None` if the text is not a snapshot.
 ///
 /// # Errors
 ///
-/// Fails with what is wrong with a snapshot.
+/// Fails if the snapshot is malformed or has another format version.
 pub(crate) fn read(text: &[u8]) -> Result<Option<Snapshot>, String> {
     let Ok(value) = serde_json::from_slice::<Value>(text) else {
         return Ok(None);
@@ -33,7 +33,8 @@ pub(crate) fn read(text: &[u8]) -> Result<Option<Snapshot>, String> {
         .map_err(|error| error.to_string())
 }
 
-/// Gives simulated hosts the system and the hardware of the real ones, unless the scenario describes them.
+/// Adds the operating system and hardware of each real host to the scenario, unless the scenario
+/// already describes that host.
 pub(crate) fn describe(snapshot: &Snapshot, scenario: &mut Scenario) {
     for host in &snapshot.hosts {
         if scenario.traits_of(&[&host.address]).is_none() {
@@ -43,7 +44,7 @@ pub(crate) fn describe(snapshot: &Snapshot, scenario: &mut Scenario) {
 }
 
 fn traits(host: &HostSnapshot) -> Option<HostTraits> {
-    // A host of EL tells a minor release, one with Windows the number of its build.
+    // Enterprise Linux hosts report a minor release, and Windows hosts report a build number.
     let major = host.os.split('.').next().unwrap_or_default();
     let of_build = release::names().find(|name| {
         let version = release::find(name).and_then(|it| Some(it.value("VERSION_ID")?.to_owned()));
@@ -70,8 +71,8 @@ fn traits(host: &HostSnapshot) -> Option<HostTraits> {
     serde_json::from_value(traits).ok()
 }
 
-/// Returns the configurations that lead bare hosts there, one after the other: the first one installs the
-/// cluster, the others upgrade engines. None where there is no cluster.
+/// Returns the configurations that reproduce the snapshot on bare hosts, in order. The first
+/// installs the cluster and the others upgrade engines. Empty if the snapshot has no cluster.
 pub(crate) fn stages(snapshot: &Snapshot, config: &Config) -> Vec<Config> {
     let Some(mke) = snapshot
         .mke
@@ -86,7 +87,7 @@ pub(crate) fn stages(snapshot: &Snapshot, config: &Config) -> Vec<Config> {
         .iter()
         .filter(|host| host.node.is_some())
         .collect();
-    // The first manager makes the swarm, and leads it.
+    // The first manager creates the swarm and becomes its leader.
     nodes.sort_by_key(|host| !host.node.as_ref().is_some_and(|node| node.is_leader));
     let mut engines: Vec<Version> = nodes.iter().filter_map(|host| engine(host)).collect();
     engines.sort();
@@ -109,7 +110,7 @@ pub(crate) fn stages(snapshot: &Snapshot, config: &Config) -> Vec<Config> {
         stage.mcr.keeps_engine = false;
         stage.mke.version = mke.clone();
         if is_refused {
-            // What is there is there, whatever the vendor says of it.
+            // Reproduce the real cluster even if the vendor does not support this combination.
             let any = ["true".to_owned()];
             stage.mke.install_flags.add_first("--force-minimums", &any);
         }
@@ -119,7 +120,8 @@ pub(crate) fn stages(snapshot: &Snapshot, config: &Config) -> Vec<Config> {
     engines.iter().map(stage).collect()
 }
 
-/// Returns a host as the configuration has it, or one like it where it is no longer there.
+/// Returns the configured host for a node. If the node is no longer configured, the first host
+/// serves as a template.
 fn host_of(node: &HostSnapshot, config: &Config) -> Option<Host> {
     let known = config
         .hosts
@@ -145,8 +147,8 @@ fn host_of(node: &HostSnapshot, config: &Config) -> Option<Host> {
     Some(host)
 }
 
-/// Gives nodes the labels and the availability that they had.
-pub(crate) async fn settle(fleet: &Fleet, snapshot: &Snapshot) {
+/// Restores the labels and availability of the nodes from the snapshot.
+pub(crate) async fn restore_node_settings(fleet: &Fleet, snapshot: &Snapshot) {
     let place = |host: &HostSnapshot| fleet.world(|world| world.host_at(&host.address));
     let leader = snapshot.hosts.iter().find(|host| {
         let node = host.node.as_ref();
@@ -174,7 +176,7 @@ pub(crate) async fn settle(fleet: &Fleet, snapshot: &Snapshot) {
         }
         if words.len() > 3 {
             words.push(&name);
-            // A text of JSON has no NUL in it that a shell could not take.
+            // Quoting fails only on NUL, which these values are not expected to contain.
             let words = words
                 .into_iter()
                 .filter_map(|word| rig::shell::quote(word).ok());
@@ -184,7 +186,7 @@ pub(crate) async fn settle(fleet: &Fleet, snapshot: &Snapshot) {
     }
 }
 
-/// Says what of the cluster is not there, for the summary.
+/// Lists the parts of the real cluster that are not copied, for the summary.
 pub(crate) fn assumed(path: &str, snapshot: &Snapshot) -> Vec<String> {
     let mut all = vec![format!(
         "hosts are as `{path}` describes them; services, pods and data are not copied"

@@ -1,8 +1,8 @@
-//! Rehearsals: the same commands, on simulated hosts, in virtual time.
+//! Rehearsals: runs the regular commands on simulated hosts, in virtual time.
 //!
-//! A rehearsal has a thread and a runtime of its own, whose clock is paused: it moves on whenever
-//! everybody waits. Nothing in it has a socket, a blocking thread or a child process. What a user
-//! sees is what [`crate::run`] prints; the summary comes from the fleet.
+//! A rehearsal has its own thread and a runtime with a paused clock, which advances whenever all
+//! tasks are idle. It uses no sockets, blocking threads or child processes. The user sees the
+//! output of [`crate::run`], followed by a summary derived from the fleet.
 
 mod assumed;
 mod build;
@@ -34,32 +34,23 @@ use crate::world::{Ask, Capture, ConnectOptions, Connections, NoTerminal, Opened
 /// The configuration of the built-in example.
 pub const EXAMPLE: &str = include_str!("example.yaml");
 
-/// What a rehearsal is made of, besides the fleet.
+/// Inputs of a rehearsal, in addition to the fleet.
 pub struct Setting {
-    /// The environment.
     pub environment: BTreeMap<String, String>,
-    /// Home directory of the user: paths of the configuration are read relative to it, and the run
-    /// directory is made below it.
+    /// The user's home directory. Used to resolve paths in the configuration and to store the run
+    /// directory.
     pub home: Option<std::path::PathBuf>,
-    /// Current directory.
     pub current_dir: std::path::PathBuf,
-    /// The configuration, where it is read from standard input.
+    /// The configuration text, if it is passed on standard input.
     pub config: Option<String>,
-    /// Where data goes.
     pub stdout: Stream,
-    /// Where talk goes.
     pub stderr: Stream,
-    /// Where chance comes from.
     pub seed: u64,
-    /// Signals, by number; none where nobody sends any.
+    /// Incoming signal numbers, or `None` to disable signals.
     pub signals: Option<tokio::sync::mpsc::UnboundedReceiver<i32>>,
 }
 
-/// Returns the runtime of a rehearsal.
-///
-/// # Errors
-///
-/// Fails where the operating system refuses.
+/// Creates a single-threaded runtime with a paused clock.
 pub fn runtime() -> io::Result<tokio::runtime::Runtime> {
     tokio::runtime::Builder::new_current_thread()
         .enable_time()
@@ -67,13 +58,13 @@ pub fn runtime() -> io::Result<tokio::runtime::Runtime> {
         .build()
 }
 
-/// Returns a world around a fleet.
+/// Returns a [`World`] that is backed by a fleet.
 pub fn world(fleet: &Fleet, setting: Setting) -> World {
-    let (_nobody, silence) = unbounded_channel();
+    let (_sender, no_signals) = unbounded_channel();
     let clock = fleet.clone();
     let now = move || {
         let time = clock.epoch() + clock.elapsed();
-        // The epoch is a time of this century.
+        // The epoch is in this century, so the conversion cannot overflow.
         Timestamp::from_duration(jiff::SignedDuration::try_from(time).unwrap_or_default())
             .unwrap_or_default()
     };
@@ -91,9 +82,9 @@ pub fn world(fleet: &Fleet, setting: Setting) -> World {
         stdout: setting.stdout,
         stderr: setting.stderr,
         terminal_size: Arc::new(report::terminal::Size::default),
-        ask: Arc::new(Nobody),
+        ask: Arc::new(NoPrompt),
         terminal: Arc::new(NoTerminal),
-        signals: setting.signals.unwrap_or(silence),
+        signals: setting.signals.unwrap_or(no_signals),
         now: Arc::new(now),
         run_id: Box::new(run_id),
         open_files: u64::MAX,
@@ -112,25 +103,25 @@ pub async fn run(fleet: &Fleet, setting: Setting, words: &[&str]) -> u8 {
     crate::run(world(fleet, setting), arguments).await
 }
 
-/// For how long a cluster has been there when somebody starts from an installed one. Right after a
-/// node has joined, managers still write to its object, and a change of it can be refused.
+/// Age of a preinstalled cluster. Right after a node joins, managers still update its object, so
+/// other updates can be rejected.
 const AGE: Duration = Duration::from_secs(600);
 
-/// Installs the cluster by this command line, and lets it grow as old as one that is in use. Nothing that
-/// the installation says is shown.
+/// Installs a cluster with the given command line, then advances the clock by `AGE`. The output of
+/// the installation is hidden.
 ///
 /// # Errors
 ///
-/// Fails with what went wrong first, as the installation says it.
+/// Returns the first error that the installation printed.
 pub(crate) async fn install(fleet: &Fleet, setting: Setting, words: &[&str]) -> Result<(), String> {
-    let said = Capture::default();
+    let stderr = Capture::default();
     let setting = Setting {
         stdout: Stream::in_memory(io::sink()),
-        stderr: Stream::in_memory(said.clone()),
+        stderr: Stream::in_memory(stderr.clone()),
         ..setting
     };
     if run(fleet, setting, words).await != error::DONE {
-        return Err(first_error(&said.text()));
+        return Err(first_error(&stderr.text()));
     }
     tokio::time::sleep(AGE).await;
     fleet.forget_counts();
@@ -144,8 +135,8 @@ pub(crate) fn first_error(text: &str) -> String {
     first.unwrap_or("nothing was said").to_owned()
 }
 
-/// Returns a time as people say it: `4m 32s`, `850 ms`.
-pub(crate) fn said(time: Duration) -> String {
+/// Formats a duration for display: `4m 32s`, `850 ms`.
+pub(crate) fn format_duration(time: Duration) -> String {
     let seconds = time.as_secs();
     match seconds {
         0 => format!("{} ms", time.as_millis()),
@@ -160,10 +151,10 @@ pub(crate) fn said(time: Duration) -> String {
     }
 }
 
-/// Nobody is asked in a rehearsal.
-struct Nobody;
+/// Disables prompts in a rehearsal.
+struct NoPrompt;
 
-impl Ask for Nobody {
+impl Ask for NoPrompt {
     fn is_possible(&self) -> bool {
         false
     }

@@ -1,4 +1,4 @@
-//! What a rehearsal has shown: a timeline, what was disturbed, what hosts were asked.
+//! The summary of a rehearsal: timeline, disruptions and per-host statistics.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -14,20 +14,20 @@ use report::fold::Titles;
 use report::style::{Style, Tone};
 use report::table::Table;
 
-use super::said;
+use super::format_duration;
 use super::watch::{Outage, Watch};
 use crate::simulate::invariants::Violation;
 
-/// How many characters the bars of the timeline have.
+/// Width of a timeline bar, in characters.
 const BAR: usize = 40;
 
-/// What the fleet says of a thing that it does not know and takes for done.
+/// Text that marks an unsimulated operation which the fleet assumed to succeed.
 const ASSUMED: &str = "taken to ";
 
-/// How many different failures are told.
-const MOST_FAILURES: usize = 5;
+/// Maximum number of distinct failures to show.
+const MAX_FAILURES: usize = 5;
 
-/// Keeps what the summary needs of the events of a run.
+/// Records the events of a run that the summary needs.
 #[derive(Debug, Clone, Default)]
 pub struct Tape {
     state: Arc<Mutex<State>>,
@@ -46,16 +46,14 @@ struct State {
     changes: BTreeMap<String, u64>,
 }
 
-/// When a phase was at work.
+/// The timing of a phase.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PhaseTime {
-    /// Its id.
     pub id: String,
-    /// Its title.
     pub title: String,
-    /// When its first host came and its last one went, since the start of the run.
+    /// Start and end of the phase, relative to the start of the run.
     pub times: Option<(Duration, Duration)>,
-    /// When it was at work on which host, without the steps of others.
+    /// Start of the first step and end of the last step on each host.
     pub hosts: BTreeMap<String, (Duration, Duration)>,
 }
 
@@ -117,7 +115,7 @@ impl Sink for Tape {
                 let failure = failure.clone().on_host(host);
                 state.failures.push(failure);
             }
-            // The simulated installer says of itself that it checks nothing.
+            // Ignore the simulated installer's warning that it performs no checks.
             Event::Warning { message, .. } if message.contains("this is a stand-in") => {}
             Event::Warning { .. } => state.warnings += 1,
             Event::RunFinished { ending, .. } => state.ending = Some((*ending, at)),
@@ -126,69 +124,63 @@ impl Sink for Tape {
     }
 }
 
-/// What a rehearsal has shown.
+/// The results of a rehearsal.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Summary {
-    /// The command (`apply`).
+    /// The command name, such as `apply`.
     pub command: String,
-    /// The titles of the phases.
     pub titles: Titles,
-    /// What failed, hosts that were excluded among it.
+    /// All failures, including those of excluded hosts.
     pub failures: Vec<Failure>,
-    /// The invariants that the run has broken.
     pub violations: Vec<Violation>,
-    /// How many warnings the run gave.
     pub warnings: usize,
-    /// How many steps were carried out or begun.
+    /// Number of steps that were started.
     pub steps: usize,
-    /// Hosts that were booted again, or lost their power, by name in the configuration.
+    /// Configured names of the hosts that rebooted unexpectedly or lost power.
     pub rebooted: Vec<String>,
-    /// Hosts whose engine was started again or ended, and not by a step.
+    /// Hosts whose engine was restarted or stopped outside a step.
     pub engines: Vec<String>,
-    /// What was taken for granted, a phrase each.
+    /// The assumptions, one phrase each.
     pub assumed: Vec<String>,
-    /// How the run ended, and after which virtual time; none where it never began.
+    /// How the run ended, and its duration in virtual time. `None` if the run never started.
     pub ending: Option<(Ending, Duration)>,
-    /// How long the rehearsal really took.
+    /// Wall-clock duration of the rehearsal.
     pub real: Duration,
-    /// The phases, with their times.
     pub phases: Vec<PhaseTime>,
-    /// Steps that disturbed something.
     pub disruptive: Vec<PlannedStep>,
-    /// When the API answered for the first time.
+    /// Time of the first API response.
     pub first_answer: Option<Duration>,
-    /// When it did not, after it had.
+    /// API outages after the first response.
     pub outages: Vec<Outage>,
-    /// What the swarms went through.
+    /// Quorum statistics of the swarms.
     pub quorum: fleet::Quorum,
-    /// Hosts in their order: name, name in the configuration, traffic, reads, changes.
+    /// Per-host statistics, in fleet order.
     pub hosts: Vec<HostCounts>,
-    /// What was asked for and is not simulated.
+    /// Requested operations that are not simulated.
     pub not_simulated: Vec<NotSimulated>,
-    /// Events that the seed has drawn.
+    /// Random events generated from the seed.
     pub drawn: Vec<EventSpec>,
-    /// Events of the scenario that the run did not last long enough for.
+    /// Scenario events that did not occur before the run ended.
     pub missed: Vec<EventSpec>,
 }
 
-/// What a host was asked.
+/// Command and traffic statistics for a host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HostCounts {
     /// Its host name.
     pub name: String,
     /// Its name in the configuration.
     pub address: String,
-    /// What it has sent and received.
     pub traffic: fleet::traffic::Traffic,
-    /// How many commands only read.
+    /// Number of read-only commands.
     pub reads: u64,
-    /// How many may change something.
+    /// Number of commands that may change the host.
     pub changes: u64,
-    /// When steps worked on it, since the start of the run.
+    /// Intervals in which steps ran on the host, relative to the start of the run.
     pub spans: Vec<(Duration, Duration)>,
 }
 
-/// Puts together what a rehearsal has shown.
+/// Builds the summary from the recorded events and the state of the fleet.
 pub fn summarise(fleet: &Fleet, tape: &Tape, watch: &Watch, real: Duration) -> Summary {
     let state = tape.state.lock().unwrap_or_else(PoisonError::into_inner);
     let spans = |name: &str| {
@@ -260,8 +252,8 @@ pub fn summarise(fleet: &Fleet, tape: &Tape, watch: &Watch, real: Duration) -> S
 }
 
 impl Summary {
-    /// Adds the engines that events have killed: one that was first started in this run is none that was
-    /// running before.
+    /// Adds the engines that scenario events killed. Comparing the initial and final state misses
+    /// engines that were first started during this run.
     pub(crate) fn add_killed<'e>(
         &mut self,
         fleet: &Fleet,
@@ -297,9 +289,9 @@ impl Summary {
         text
     }
 
-    /// Says how it went, and on failure where and why.
+    /// Appends the verdict, with any violations and failures.
     fn add_verdict(&self, text: &mut String, style: Style) {
-        let length = said(self.ending.map_or(Duration::ZERO, |(_, at)| at));
+        let length = format_duration(self.ending.map_or(Duration::ZERO, |(_, at)| at));
         let ending = self.ending.map(|(ending, _)| ending);
         let warnings = match self.warnings {
             1 => "1 warning, see above".to_owned(),
@@ -329,29 +321,29 @@ impl Summary {
         let _ = writeln!(
             text,
             "\n{how}: {length} of simulated time, rehearsed in {}.",
-            said(self.real)
+            format_duration(self.real)
         );
         let by_rule = |one: &Violation, other: &Violation| one.invariant == other.invariant;
         for violations in self.violations.chunk_by(by_rule) {
-            for violation in violations.iter().take(MOST_FAILURES) {
+            for violation in violations.iter().take(MAX_FAILURES) {
                 let _ = writeln!(text, "  {violation}");
             }
-            if let Some(more @ 1..) = violations.len().checked_sub(MOST_FAILURES) {
+            if let Some(more @ 1..) = violations.len().checked_sub(MAX_FAILURES) {
                 let _ = writeln!(text, "  … and {more} more");
             }
         }
         let groups = errors::group(&self.failures);
-        for group in groups.iter().take(MOST_FAILURES) {
+        for group in groups.iter().take(MAX_FAILURES) {
             for line in errors::block(group, &self.titles) {
                 let _ = writeln!(text, "  {line}");
             }
         }
-        if let Some(more @ 1..) = groups.len().checked_sub(MOST_FAILURES) {
+        if let Some(more @ 1..) = groups.len().checked_sub(MAX_FAILURES) {
             let _ = writeln!(text, "  … and {more} more");
         }
     }
 
-    /// Says what nobody has looked at.
+    /// Appends the list of unchecked assumptions.
     fn add_assumed(&self, text: &mut String) {
         let _ = writeln!(text, "\nAssumed, not checked:");
         let noted = self.noted(|what| what.contains(ASSUMED));
@@ -387,7 +379,7 @@ impl Summary {
                 "  {:width$}  {}  {:>10}  {} host{}",
                 phase.title,
                 style.paint(Tone::Good, &bar),
-                said(end.saturating_sub(start)),
+                format_duration(end.saturating_sub(start)),
                 phase.hosts.len(),
                 if phase.hosts.len() == 1 { "" } else { "s" }
             );
@@ -456,7 +448,7 @@ impl Summary {
         }
     }
 
-    /// Says when the API of MKE answered on any manager.
+    /// Describes the availability of the MKE API across all managers.
     fn api(&self) -> String {
         let Some(first) = self.first_answer else {
             return "never answered".to_owned();
@@ -465,9 +457,9 @@ impl Summary {
         let (over, open): (Vec<&Outage>, Vec<&Outage>) = whole.partition(|one| one.is_over);
         let mut parts = Vec::new();
         if !first.is_zero() {
-            parts.push(format!("first answer after {}", said(first)));
+            parts.push(format!("first answer after {}", format_duration(first)));
         }
-        let total = said(over.iter().map(|one| one.lasted).sum());
+        let total = format_duration(over.iter().map(|one| one.lasted).sum());
         match over.len() {
             0 => {}
             1 => parts.push(format!("then unreachable once, for {total}")),
@@ -477,10 +469,13 @@ impl Summary {
         }
         match open.first() {
             Some(outage) if self.command == "reset" => {
-                parts.push(format!("gone for good after {}", said(outage.started)));
+                parts.push(format!(
+                    "gone for good after {}",
+                    format_duration(outage.started)
+                ));
             }
             Some(outage) => {
-                let since = said(outage.started);
+                let since = format_duration(outage.started);
                 parts.push(format!("unreachable from {since} to the end"));
             }
             None if over.is_empty() => parts.push("reachable all the time".to_owned()),
@@ -493,7 +488,7 @@ impl Summary {
         }
     }
 
-    /// Says for how long the API of single managers did not answer, while that of others did.
+    /// Describes the API downtime of individual managers.
     fn managers(&self) -> Vec<String> {
         let ends = |outage: &&Outage| outage.host.is_none() && !outage.is_over;
         let is_gone = self.outages.iter().any(|outage| ends(&outage));
@@ -512,7 +507,7 @@ impl Summary {
                 .get(host.0)
                 .map_or("?", |one| one.address.as_str());
             let end = if is_back { "" } else { ", and is still away" };
-            format!("{name} did not answer for {}{end}", said(lasted))
+            format!("{name} did not answer for {}{end}", format_duration(lasted))
         };
         managers.into_iter().map(line).collect()
     }
@@ -544,7 +539,7 @@ impl Summary {
                 Some(traffic.round_trips.to_string()),
                 Some(bytes(traffic.sent)),
                 Some(bytes(traffic.received)),
-                Some(said(host.busy())),
+                Some(format_duration(host.busy())),
                 Some(host.bar(total)),
             ]);
         }
@@ -584,7 +579,7 @@ impl Summary {
         }
     }
 
-    /// Returns what of the things that are not simulated fits, with the hosts.
+    /// Formats the unsimulated operations that match `fits`, each with its hosts.
     fn noted(&self, fits: impl Fn(&str) -> bool) -> Vec<String> {
         let mut grouped: BTreeMap<(&str, &str), Vec<&str>> = BTreeMap::new();
         for one in self.not_simulated.iter().filter(|one| fits(&one.what)) {
@@ -603,7 +598,7 @@ impl Summary {
 }
 
 impl HostCounts {
-    /// Returns how long steps worked on it.
+    /// Returns the total time that steps ran on the host.
     pub fn busy(&self) -> Duration {
         self.spans
             .iter()
@@ -611,7 +606,7 @@ impl HostCounts {
             .sum()
     }
 
-    /// Draws when steps worked on it, in half the width of the timeline.
+    /// Draws the activity of the host as a bar half as wide as the timeline.
     fn bar(&self, total: f64) -> String {
         if total <= 0.0 {
             return String::new();
@@ -638,7 +633,7 @@ fn bytes(count: u64) -> String {
     }
 }
 
-/// Draws when something was at work.
+/// Draws a timeline bar. `from` and `to` are fractions of the total duration.
 fn bar(from: f64, to: f64) -> String {
     let cell = |part: f64| ((part * BAR as f64) as usize).min(BAR - 1);
     let (first, last) = (cell(from), cell(to));

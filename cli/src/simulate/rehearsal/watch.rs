@@ -1,49 +1,48 @@
-//! Watches hosts and the API of the managers during a rehearsal. All times count from its start.
+//! Monitors the hosts and the MKE API during a rehearsal. Times are relative to its start.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use fleet::{Fleet, HostId, Quorum, Starts};
 
-/// A time in which an API that had answered did not.
+/// A period in which a previously available API did not respond.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Outage {
-    /// The host; none for the API as a whole, on no manager at all.
+    /// The affected host, or `None` if the API was down on all managers.
     pub host: Option<HostId>,
-    /// When it began.
     pub started: Duration,
-    /// How long it lasted.
     pub lasted: Duration,
-    /// Whether the API answered again.
+    /// Whether the API recovered.
     pub is_over: bool,
 }
 
-/// How often it is looked.
-const PERIOD: Duration = Duration::from_millis(500);
+/// Polling interval.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// What was seen.
+/// Polls a fleet and records outages and restarts.
 #[derive(Debug, Clone)]
 pub struct Watch {
     fleet: Fleet,
-    /// When it began, as time since the start of the fleet.
+    /// Start of monitoring, relative to the start of the fleet.
     start: Duration,
-    /// What ran then.
+    /// The boot and engine state of each host when monitoring started.
     before: Vec<Starts>,
-    seen: Arc<Mutex<Seen>>,
+    seen: Arc<Mutex<Observations>>,
 }
 
 #[derive(Debug, Default)]
-struct Seen {
-    /// For each host, and for the whole behind them: whether it answered, and since when.
+struct Observations {
+    /// Whether the API responds, and since when. One entry per host, plus a last entry for the
+    /// whole cluster.
     states: Vec<Option<(bool, Duration)>>,
     outages: Vec<Outage>,
     first_answer: Option<Duration>,
-    /// For each host: when its engine ran for the first time.
+    /// The time at which each host's engine was first seen running.
     engines: Vec<Option<Duration>>,
 }
 
 impl Watch {
-    /// Watches until the runtime ends.
+    /// Starts polling, which continues until the runtime shuts down.
     pub fn start(fleet: &Fleet, port: u16) -> Self {
         let watch = Self {
             fleet: fleet.clone(),
@@ -54,8 +53,8 @@ impl Watch {
         let mine = watch.clone();
         tokio::spawn(async move {
             loop {
-                mine.look(port);
-                tokio::time::sleep(PERIOD).await;
+                mine.poll(port);
+                tokio::time::sleep(POLL_INTERVAL).await;
             }
         });
         watch
@@ -65,7 +64,7 @@ impl Watch {
         self.fleet.elapsed().saturating_sub(self.start)
     }
 
-    fn look(&self, port: u16) {
+    fn poll(&self, port: u16) {
         let now = self.now();
         let answers = self.fleet.api_answers(port);
         let engines = self.fleet.running_engines();
@@ -84,13 +83,13 @@ impl Watch {
         }
     }
 
-    /// Returns what the swarms went through.
+    /// Returns the quorum statistics since monitoring started.
     pub fn quorum(&self) -> Quorum {
         self.fleet.quorum_since(self.start)
     }
 
-    /// Returns the hosts that were booted again or have no power now, and those whose engine alone was
-    /// started again or does not run any more.
+    /// Returns the hosts that rebooted or are powered off, and the hosts on which only the engine
+    /// restarted or stopped.
     pub fn restarts(&self) -> (Vec<HostId>, Vec<HostId>) {
         let (mut hosts, mut engines) = (Vec::new(), Vec::new());
         let both = self.before.iter().zip(self.fleet.starts());
@@ -104,13 +103,13 @@ impl Watch {
         (hosts, engines)
     }
 
-    /// Returns when the engine of a host ran for the first time.
+    /// Returns the time at which the engine of a host was first seen running.
     pub fn engine_since(&self, host: HostId) -> Option<Duration> {
         let seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
         seen.engines.get(host.0).copied().flatten()
     }
 
-    /// Returns all outages so far; one that goes on has lasted until now.
+    /// Returns all outages so far. An ongoing outage is measured up to the current time.
     pub fn outages(&self) -> Vec<Outage> {
         let now = self.now();
         let seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
@@ -130,20 +129,20 @@ impl Watch {
         all
     }
 
-    /// Returns when the API answered for the first time.
+    /// Returns the time of the first API response.
     pub fn first_answer(&self) -> Option<Duration> {
         let seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
         seen.first_answer
     }
 }
 
-impl Seen {
+impl Observations {
     fn note(&mut self, index: usize, host: Option<HostId>, answers: bool, now: Duration) {
         let Some(state) = self.states.get_mut(index) else {
             return;
         };
         match (*state, answers) {
-            // An API that was never there has no outage.
+            // An API that has never responded has no outage.
             (None, false) => {}
             (None, true) => {
                 *state = Some((true, now));
