@@ -1,8 +1,8 @@
-//! Measures what users wait for and compares it with budgets: `./dev bench`.
+//! Measures latency and memory use without hosts, and compares them with budgets: `./dev bench`.
 //!
-//! All measurements of one run are interleaved and their medians reported, so that a busy machine
-//! is busy for all of them. A ratio above 1 is over the budget; then the status is 1. Names on the
-//! command line choose measurements.
+//! Measurements are interleaved and their medians reported, so that background load affects all of
+//! them equally. A ratio above 1 exceeds the budget and results in exit status 1. Pass names on the
+//! command line to select measurements.
 
 #![allow(
     clippy::unwrap_used,
@@ -31,16 +31,15 @@ mod figures;
 #[path = "figures/peak.rs"]
 mod peak;
 
-use figures::{Figure, conclude, median, memory};
-use peak::end_and_peak;
+use figures::{Figure, median, memory, report};
+use peak::wait_with_peak_memory;
 
 const BINARY: &str = env!("CARGO_BIN_EXE_launchpad");
 const BARE: &str = include_str!("../../product/tests/recorded/bare.txt");
 const MANAGER: &str = include_str!("../../product/tests/recorded/manager.txt");
-/// How many hosts a large cluster has.
+/// Number of hosts in a large cluster.
 const HOSTS: usize = 1000;
 
-/// Something that is measured.
 struct Measurement {
     name: &'static str,
     about: &'static str,
@@ -59,7 +58,7 @@ fn timed(work: impl FnOnce()) -> f64 {
 fn measurements() -> Vec<Measurement> {
     let document = document();
     let (old, again, hostile) = (old_document(), old_document(), hostile());
-    let (large, hurting) = (document.clone(), hostile.clone());
+    let (large, hostile_documents) = (document.clone(), hostile.clone());
     let shared = shared(load(&document));
     let facts = bare_facts();
     let lines: Vec<String> = (0..100_000)
@@ -130,7 +129,9 @@ fn measurements() -> Vec<Measurement> {
             rounds: 3,
             once: Box::new(move || {
                 let huge = validate(|file| file.set_len(100_000_000).unwrap());
-                let each = hurting.iter().map(|text| validate(|file| fill(file, text)));
+                let each = hostile_documents
+                    .iter()
+                    .map(|text| validate(|file| fill(file, text)));
                 each.fold(huge, f64::max)
             }),
         },
@@ -189,7 +190,7 @@ fn run(arguments: &[&str]) {
     assert!(status.unwrap().success());
 }
 
-/// Returns the resident memory at its most of a program that validates a document, in MB.
+/// Runs `launchpad validate` on a document, and returns its peak resident memory in MB.
 fn validate(fill: impl FnOnce(&mut std::fs::File)) -> f64 {
     let mut document = tempfile::NamedTempFile::new().unwrap();
     fill(document.as_file_mut());
@@ -200,7 +201,7 @@ fn validate(fill: impl FnOnce(&mut std::fs::File)) -> f64 {
         .stderr(Stdio::null())
         .spawn()
         .unwrap();
-    let (_, peak) = end_and_peak(&mut child);
+    let (_, peak) = wait_with_peak_memory(&mut child);
     peak
 }
 
@@ -208,10 +209,10 @@ fn fill(file: &mut std::fs::File, document: &str) {
     std::io::Write::write_all(file, document.as_bytes()).unwrap();
 }
 
-/// An environment with nothing in it.
-struct Empty;
+/// An environment without variables or files.
+struct EmptyWorld;
 
-impl config::World for Empty {
+impl config::World for EmptyWorld {
     fn var(&self, _: &str) -> Option<String> {
         None
     }
@@ -230,7 +231,7 @@ fn address(index: usize) -> String {
     format!("10.77.{}.{}", 10 + index / 200, 1 + index % 200)
 }
 
-/// A configuration of three managers and many workers.
+/// Returns a configuration with three managers and many workers.
 fn document() -> String {
     let hosts: String = (0..HOSTS)
         .map(|index| {
@@ -246,7 +247,7 @@ fn document() -> String {
     )
 }
 
-/// The same in the form of 2020.
+/// Returns the same hosts as [`document`], in the 2020 configuration format.
 fn old_document() -> String {
     let hosts: String = (0..HOSTS)
         .map(|index| {
@@ -261,10 +262,11 @@ fn old_document() -> String {
     )
 }
 
-/// As many unknown keys as are read to the end: each is two of the values that a document may have.
-const MOST_KEYS: usize = 29_000;
+/// The largest number of unknown keys that is still parsed to the end. Each key counts as two
+/// values towards the limit of a document.
+const MAX_KEYS: usize = 29_000;
 
-/// Documents that were made to hurt.
+/// Returns pathological documents that are designed to exhaust time or memory.
 fn hostile() -> Vec<String> {
     let mut aliases = "a0: &a0 [x, x, x, x, x, x, x, x, x]\n".to_owned();
     for level in 1..20 {
@@ -278,14 +280,14 @@ fn hostile() -> Vec<String> {
     let keys = |count: usize| -> String { (0..count).map(|key| format!("k{key}: 1\n")).collect() };
     let twice = format!(
         "apiVersion: launchpad.mirantis.com/mke/v1.5\n{0}{0}",
-        keys(MOST_KEYS / 2)
+        keys(MAX_KEYS / 2)
     );
     let empty = "[],".repeat(room / 3);
     vec![
         aliases,
         deep,
         long,
-        keys(MOST_KEYS),
+        keys(MAX_KEYS),
         twice,
         format!("[{empty}]"),
     ]
@@ -299,21 +301,21 @@ fn source(document: &str) -> Source {
 }
 
 fn migrated(document: &str) -> String {
-    match config::migrated(source(document), &Empty) {
+    match config::migrated(source(document), &EmptyWorld) {
         Ok(migrated) => migrated.text,
         Err(problems) => panic!("{problems}"),
     }
 }
 
 fn refused(document: &str) -> String {
-    match config::load(source(document), &Empty) {
+    match config::load(source(document), &EmptyWorld) {
         Ok(_) => panic!("loaded: {document}"),
         Err(problems) => problems.to_string(),
     }
 }
 
 fn load(document: &str) -> Config {
-    match config::load(source(document), &Empty) {
+    match config::load(source(document), &EmptyWorld) {
         Ok(loaded) => loaded.config,
         Err(problems) => panic!("{problems}"),
     }
@@ -347,10 +349,10 @@ fn bare_facts() -> BTreeMap<HostId, Facts> {
         .collect()
 }
 
-struct Nowhere;
+struct PanickingConnector;
 
 #[async_trait]
-impl rig::Connector for Nowhere {
+impl rig::Connector for PanickingConnector {
     async fn connect(
         &self,
         _: &rig::Endpoint,
@@ -360,7 +362,7 @@ impl rig::Connector for Nowhere {
 }
 
 fn plan(shared: &Arc<Shared>, facts: &BTreeMap<HostId, Facts>) {
-    let connecting = Connecting::new(Arc::new(Nowhere), Emitter::new(Vec::new()));
+    let connecting = Connecting::new(Arc::new(PanickingConnector), Emitter::new(Vec::new()));
     let manager = product::commands::apply::apply(connecting);
     let hosts = Hosts::new(Arc::clone(shared), facts.clone());
     let roster = Roster::new(shared.names().iter().cloned());
@@ -369,7 +371,7 @@ fn plan(shared: &Arc<Shared>, facts: &BTreeMap<HostId, Facts>) {
 }
 
 fn main() -> ExitCode {
-    // Cargo adds flags of its own.
+    // Skip the flags that Cargo adds.
     let chosen: Vec<String> = std::env::args()
         .skip(1)
         .filter(|argument| !argument.starts_with('-'))
@@ -398,5 +400,5 @@ fn main() -> ExitCode {
             about: one.about,
         })
         .collect();
-    conclude("Without hosts", &figures)
+    report("Without hosts", &figures)
 }

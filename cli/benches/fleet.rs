@@ -1,5 +1,5 @@
-//! Measures a thousand simulated hosts: `./dev bench`. Real time and memory are those of both sides,
-//! launchpad and the fleet. `--write` puts the figures into `docs/benchmarks.md`.
+//! Benchmarks 1000 simulated hosts: `./dev bench`. Wall time and memory include both launchpad and
+//! the fleet. `--write` saves the results to `docs/benchmarks.md`.
 
 #![allow(
     clippy::unwrap_used,
@@ -18,16 +18,16 @@ use std::time::{Duration, Instant};
 
 use cli::simulate::rehearsal::{self, Setting};
 use cli::world::Stream;
-use figures::{Figure, conclude, median, memory};
+use figures::{Figure, median, memory, report};
 use fleet::Fleet;
 use fleet::build::HostSpec;
 use phase::{Envelope, Event, Sink};
 
-/// How many hosts a large cluster has.
+/// Number of hosts in a large cluster.
 const HOSTS: u32 = 1000;
-/// How often what is short is measured: the median counts.
+/// Number of samples for short measurements, of which the median is reported.
 const SAMPLES: u32 = 5;
-/// The channel of the engine.
+/// The MCR channel to install.
 const CHANNEL: &str = "stable-25.0";
 const EPOCH: Duration = Duration::from_secs(1_795_000_000);
 
@@ -50,7 +50,7 @@ fn main() -> ExitCode {
         about: "a shell script of 100 lines on a host",
     });
     let runtime = rehearsal::runtime().unwrap();
-    // The hosts came to be before the clock of this runtime: they are made anew in it.
+    // These hosts predate the runtime's clock, so recreate them inside the runtime.
     drop(fleet);
     let (fresh, again, grown) = runtime.block_on(async {
         let fleet = hosts();
@@ -104,7 +104,7 @@ fn main() -> ExitCode {
     let idle = median(again.iter().map(|one| one.length.as_secs_f64()).collect());
     figures.push(figure(
         "one-more",
-        (grown.besides - join.besides) / idle,
+        (grown.overhead - join.overhead) / idle,
         "×",
         1.1,
         "apply with one new worker, less its steps and what else they cost on three managers, against apply with \
@@ -130,7 +130,7 @@ fn main() -> ExitCode {
         fresh.critical.as_secs_f64(),
         fresh.peak
     );
-    conclude("A thousand simulated hosts", &figures)
+    report("A thousand simulated hosts", &figures)
 }
 
 fn address(number: u32) -> std::net::Ipv4Addr {
@@ -156,46 +156,48 @@ fn add(fleet: &Fleet, number: u32) {
     fleet.add_host(&spec).unwrap();
 }
 
-/// The seconds that an `apply` with one new worker takes.
-struct Grown {
-    /// Its steps. When a swarm notices a new node is chance, up to a second of it: the shortest of several counts.
+/// The duration of an `apply` that adds one worker, in seconds.
+struct JoinTimes {
+    /// Time spent in steps. The swarm takes a random time of up to one second to notice a new node,
+    /// so this is the minimum of several runs.
     steps: f64,
-    /// All but its steps.
-    besides: f64,
+    /// Time spent outside steps.
+    overhead: f64,
 }
 
-/// Returns what a new worker adds to an `apply` on three managers.
-async fn join() -> Grown {
+/// Returns the extra time that a new worker adds to an `apply` on three managers.
+async fn join() -> JoinTimes {
     let fleet = hosts_of(3, CHANNEL);
     apply(&fleet, &config(3, CHANNEL)).await;
     let idle = apply(&fleet, &config(3, CHANNEL)).await;
-    let Grown { steps, besides } = grown(&fleet, 3).await;
-    let besides = besides - idle.length.as_secs_f64();
-    Grown { steps, besides }
+    let JoinTimes { steps, overhead } = grown(&fleet, 3).await;
+    let overhead = overhead - idle.length.as_secs_f64();
+    JoinTimes { steps, overhead }
 }
 
-/// Adds workers to a cluster, one with each `apply`.
-async fn grown(fleet: &Fleet, hosts: u32) -> Grown {
-    let (mut steps, mut besides) = (f64::INFINITY, Vec::new());
+/// Adds workers to a cluster, one per `apply`.
+async fn grown(fleet: &Fleet, hosts: u32) -> JoinTimes {
+    let (mut steps, mut overhead) = (f64::INFINITY, Vec::new());
     for number in hosts..hosts + SAMPLES {
         add(fleet, number);
         let grown = apply(fleet, &config(number + 1, CHANNEL)).await;
         let own = grown.steps.total().as_secs_f64();
         steps = steps.min(own);
-        besides.push(grown.length.as_secs_f64() - own);
+        overhead.push(grown.length.as_secs_f64() - own);
     }
-    let besides = median(besides);
-    Grown { steps, besides }
+    let overhead = median(overhead);
+    JoinTimes { steps, overhead }
 }
 
-/// Upgrades the engines of a cluster; returns how long the workers took, in terms of the slowest one.
+/// Upgrades the engines of a cluster. Returns the duration of the worker phase divided by its
+/// expected duration: the time of the slowest worker multiplied by the number of batches.
 async fn upgraded() -> f64 {
     const WORKERS: u32 = 200;
     const WINDOW: u32 = 5;
     let fleet = hosts_of(3 + WORKERS, "stable-23.0");
     fleet.add_engine_repository("https://repos.mirantis.com", CHANNEL);
     apply(&fleet, &config(3 + WORKERS, "stable-23.0")).await;
-    // Managers write to the records of new nodes for a while, and refuse others then.
+    // Managers keep updating new node objects for a while, and concurrent updates fail meanwhile.
     tokio::time::sleep(Duration::from_secs(600)).await;
     let upgraded = apply(&fleet, &config(3 + WORKERS, CHANNEL)).await;
     let (length, slowest) = upgraded.steps.of_phase("upgrade-mcr-on-workers");
@@ -220,17 +222,17 @@ fn config(count: u32, channel: &str) -> String {
     )
 }
 
-/// What a run took.
-struct Took {
+/// The measurements of one run.
+struct RunMetrics {
     real: Duration,
     length: Duration,
     critical: Duration,
     steps: Steps,
-    /// Resident memory at its most, in MB.
+    /// Peak resident memory in MB.
     peak: f64,
 }
 
-async fn apply(fleet: &Fleet, config: &str) -> Took {
+async fn apply(fleet: &Fleet, config: &str) -> RunMetrics {
     let steps = Steps::default();
     let setting = Setting {
         environment: BTreeMap::new(),
@@ -244,12 +246,12 @@ async fn apply(fleet: &Fleet, config: &str) -> Took {
     };
     let mut world = rehearsal::world(fleet, setting);
     world.listeners.push(Arc::new(steps.clone()));
-    forget_peak();
+    reset_peak();
     let (started, began) = (Instant::now(), fleet.elapsed());
     let words = ["launchpad", "apply", "-c", "-"].map(std::ffi::OsString::from);
     let status = cli::run(world, words.into()).await;
     assert_eq!(status, 0, "the apply has failed");
-    Took {
+    RunMetrics {
         real: started.elapsed(),
         length: fleet.elapsed() - began,
         critical: steps.critical(),
@@ -258,12 +260,12 @@ async fn apply(fleet: &Fleet, config: &str) -> Took {
     }
 }
 
-/// A step: phase, host, start, length.
-type Timed = (String, String, Duration, Duration);
+/// The phase, host, start time and duration of a step.
+type TimedStep = (String, String, Duration, Duration);
 
-/// Steps in the order in which they began.
+/// The recorded steps, ordered by start time.
 #[derive(Clone, Default)]
-struct Steps(Arc<Mutex<Vec<Timed>>>);
+struct Steps(Arc<Mutex<Vec<TimedStep>>>);
 
 impl Sink for Steps {
     fn receive(&self, envelope: &Envelope) {
@@ -285,7 +287,7 @@ impl Sink for Steps {
     }
 }
 
-/// Phases that need what was done on managers before them.
+/// Phases that depend on earlier steps on the managers.
 const NEEDS_MANAGERS: [&str; 9] = [
     "list-mke-images",
     "init-swarm",
@@ -299,26 +301,26 @@ const NEEDS_MANAGERS: [&str; 9] = [
 ];
 
 impl Steps {
-    /// Returns the sum of their lengths.
+    /// Returns the total duration of all steps.
     fn total(&self) -> Duration {
         self.0.lock().unwrap().iter().map(|one| one.3).sum()
     }
 
-    /// Returns how long a phase took, and the host that took the longest.
+    /// Returns the duration of a phase and the time that its slowest host took.
     fn of_phase(&self, phase: &str) -> (Duration, Duration) {
         let steps = self.0.lock().unwrap();
-        let of_it = || steps.iter().filter(|one| one.0 == phase);
-        let start = of_it().map(|one| one.2).min().unwrap();
-        let end = of_it().map(|one| one.2 + one.3).max().unwrap();
+        let phase_steps = || steps.iter().filter(|one| one.0 == phase);
+        let start = phase_steps().map(|one| one.2).min().unwrap();
+        let end = phase_steps().map(|one| one.2 + one.3).max().unwrap();
         let mut hosts: BTreeMap<&str, Duration> = BTreeMap::new();
-        for (_, host, _, length) in of_it() {
+        for (_, host, _, length) in phase_steps() {
             *hosts.entry(host).or_default() += *length;
         }
         (end - start, hosts.into_values().max().unwrap())
     }
 
-    /// Returns the longest chain of steps each of which needs the one before it: those of one
-    /// host, and for what concerns the cluster those of the managers.
+    /// Returns the length of the critical path. A step depends on the earlier steps of its host,
+    /// and a cluster-wide step also depends on the earlier steps of the managers.
     fn critical(&self) -> Duration {
         let steps = self.0.lock().unwrap();
         let mut hosts: BTreeMap<&str, Duration> = BTreeMap::new();
@@ -338,7 +340,7 @@ impl Steps {
     }
 }
 
-/// Returns the median time of a script of 100 lines, without that of the connection.
+/// Returns the median run time of a 100-line script in ms, excluding connection setup.
 fn script() -> f64 {
     let mut script = String::from("count=0\n");
     for number in 0..49 {
@@ -377,12 +379,12 @@ fn resident() -> f64 {
     memory("self", "VmRSS:").unwrap()
 }
 
-/// Lets the resident memory at its most begin anew (proc_pid_clear_refs(5)).
-fn forget_peak() {
+/// Resets the peak resident memory counter; see proc_pid_clear_refs(5).
+fn reset_peak() {
     std::fs::write("/proc/self/clear_refs", "5").unwrap();
 }
 
-/// Returns the resident memory at its most in MB.
+/// Returns the peak resident memory in MB.
 fn peak() -> f64 {
     memory("self", "VmHWM:").unwrap()
 }

@@ -1,5 +1,5 @@
-//! Measures simulated hosts behind real SSH sockets, and launchpad against them: `./dev bench`.
-//! `--write` puts the figures into `docs/benchmarks.md`.
+//! Benchmarks simulated hosts on real SSH sockets, and launchpad as their client: `./dev bench`.
+//! `--write` saves the results to `docs/benchmarks.md`.
 
 #![allow(
     clippy::unwrap_used,
@@ -20,27 +20,27 @@ use std::path::Path;
 use std::process::{Child, Command, ExitCode, Stdio};
 use std::time::Instant;
 
-use figures::{Figure, conclude, median, memory};
+use figures::{Figure, median, memory, report};
 use run::{BINARY, CHILDREN, Run, cpu};
 
-/// How many hosts are installed.
+/// Number of hosts in the installed cluster.
 const HOSTS: usize = 500;
-/// How many have nothing but a listener.
-const MANY: usize = 1000;
-/// How often each is measured.
+/// Number of bare hosts in the startup measurement.
+const STARTUP_HOSTS: usize = 1000;
+/// Number of samples per measurement.
 const ROUNDS: usize = 3;
-/// The links of the installed hosts.
+/// The network latency of the installed hosts.
 const SCENARIO: &str = "network: {latency: 20ms}\n";
 
 /// A running `launchpad fleet up`.
 struct Fleet {
     process: Child,
-    /// How long it took to open them, in seconds.
+    /// Time until all listeners were open, in seconds.
     opening: f64,
 }
 
 impl Fleet {
-    /// Starts a fleet in a home directory, with its files in `fleet`.
+    /// Starts a fleet in a home directory. Its files go into the subdirectory `fleet`.
     fn up(home: &Path, hosts: usize, arguments: &[&str]) -> Self {
         fs::write(home.join("hosts.yaml"), config(hosts)).unwrap();
         let started = Instant::now();
@@ -55,7 +55,7 @@ impl Fleet {
             .spawn()
             .unwrap();
         let said = BufReader::new(process.stdout.take().unwrap());
-        // It says so once all hosts listen, and says nothing more.
+        // This is the last line of output, and is printed once all hosts are listening.
         let is_open = said
             .lines()
             .any(|line| line.unwrap().contains("launchpad fleet down"));
@@ -97,11 +97,11 @@ fn config(count: usize) -> String {
     )
 }
 
-/// Opens the listeners of many hosts.
+/// Measures the time and memory needed to open the listeners of many hosts.
 fn opening(home: &Path, figures: &mut Vec<Figure>) {
     let (mut seconds, mut megabytes) = (Vec::new(), Vec::new());
     for _ in 0..ROUNDS {
-        let fleet = Fleet::up(home, MANY, &[]);
+        let fleet = Fleet::up(home, STARTUP_HOSTS, &[]);
         seconds.push(fleet.opening);
         megabytes.push(fleet.peak());
     }
@@ -121,7 +121,7 @@ fn opening(home: &Path, figures: &mut Vec<Figure>) {
     });
 }
 
-/// Applies what is applied already, over links of 20 ms each way.
+/// Measures a no-op `apply` with a one-way latency of 20 ms.
 fn again(home: &Path, figures: &mut Vec<Figure>) {
     fs::write(home.join("links.yaml"), SCENARIO).unwrap();
     let fleet = Fleet::up(
@@ -173,5 +173,5 @@ fn main() -> ExitCode {
     let mut figures = Vec::new();
     opening(home.path(), &mut figures);
     again(home.path(), &mut figures);
-    conclude("Simulated hosts behind sockets", &figures)
+    report("Simulated hosts behind sockets", &figures)
 }

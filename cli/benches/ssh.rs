@@ -1,6 +1,7 @@
-//! Measures commands and files over real SSH, against what can be had without launchpad: `./dev bench`.
-//! Servers are private ones on the loopback. What is compared takes turns, and medians are reported.
-//! `--write` puts the figures into `docs/benchmarks.md`.
+//! Benchmarks commands and file transfers over real SSH against plain `russh` and `scp`:
+//! `./dev bench`. The servers are private sshd instances on the loopback interface. Compared
+//! variants run alternately, and medians are reported. `--write` saves the results to
+//! `docs/benchmarks.md`.
 
 #![allow(
     clippy::unwrap_used,
@@ -23,7 +24,7 @@ use std::process::{Child, Command, ExitCode, Stdio};
 use std::sync::Arc;
 use std::time::Instant;
 
-use figures::{Figure, conclude, median};
+use figures::{Figure, median, report};
 use port::{ReservedPort, wait_for_sshd};
 use run::Run;
 use russh::client::{self, Handler};
@@ -31,21 +32,21 @@ use russh::keys::{PrivateKeyWithHashAlg, load_secret_key};
 use tokio::sync::Semaphore;
 
 const SSHD: &str = "/usr/sbin/sshd";
-/// What keeps bash from reading `~/.bashrc` for each command, as it does under a server: that of
-/// whoever runs this may take a second.
+/// Stops bash from sourcing `~/.bashrc` for every command, which it does under sshd. The current
+/// user's `.bashrc` may take a second to run.
 const NO_RC: &str = "SetEnv SHLVL=2";
-/// How many hosts a command goes to.
+/// Number of hosts that a command runs on.
 const HOSTS: usize = 500;
-/// How many of them are behind a bastion.
-const BEHIND: usize = 200;
-/// How many connections the bare client opens at the same time.
-const BARE_AT_ONCE: usize = 64;
-/// The size of a file.
-const FILE: u64 = 1 << 30;
-/// How often each is measured.
+/// Number of hosts behind the bastion.
+const BASTION_HOSTS: usize = 200;
+/// Maximum number of concurrent connections of the plain `russh` client.
+const BASELINE_CONCURRENCY: usize = 64;
+/// Size of the uploaded file in bytes.
+const FILE_SIZE: u64 = 1 << 30;
+/// Number of samples per measurement.
 const ROUNDS: usize = 3;
 
-/// A private server.
+/// A private sshd process.
 struct Sshd {
     port: u16,
     process: Child,
@@ -82,13 +83,13 @@ impl Drop for Sshd {
     }
 }
 
-/// A home directory with a key, hosts of three kinds, and servers for them.
+/// A home directory with a key and three configurations, and the servers for their hosts.
 struct Bench {
     home: tempfile::TempDir,
-    /// With the limits of a stock server.
+    /// A server with the default connection limits.
     stock: Sshd,
     _bastion: Sshd,
-    /// Without limits, for whoever does not know them.
+    /// A server with raised limits, for the plain client, which does not handle throttling.
     open: Sshd,
 }
 
@@ -106,7 +107,7 @@ impl Bench {
         let path = home.path();
         keygen(&path.join("key"));
         keygen(&path.join("host"));
-        // Only root needs it, and only where no packaged server has made it.
+        // sshd needs this directory only when run as root. A packaged sshd may have created it.
         let _ = fs::create_dir_all("/run/sshd");
         let stock = Sshd::start(path, "stock", "");
         let bastion = Sshd::start(path, "bastion", "");
@@ -124,7 +125,11 @@ impl Bench {
             bastion.port, stock.port, stock.port
         );
         fs::write(path.join(".ssh/config"), text).unwrap();
-        for (name, count) in [("direct", HOSTS), ("direct200", BEHIND), ("behind", BEHIND)] {
+        for (name, count) in [
+            ("direct", HOSTS),
+            ("direct200", BASTION_HOSTS),
+            ("behind", BASTION_HOSTS),
+        ] {
             let prefix = name.trim_end_matches("200");
             fs::write(path.join(format!("{name}.yaml")), config(prefix, count)).unwrap();
         }
@@ -140,7 +145,7 @@ impl Bench {
         self.home.path().join(name)
     }
 
-    /// Runs launchpad to its end.
+    /// Runs launchpad to completion.
     fn launchpad(&self, arguments: &[&str]) -> Run {
         run::launchpad(self.home.path(), arguments)
     }
@@ -182,10 +187,11 @@ impl Handler for AnyKey {
     }
 }
 
-/// Does the same with the bare library: connect, log in, run a command, read its output.
+/// The baseline for `exec`: connects, logs in, runs a command and reads its output with plain
+/// `russh`.
 async fn bare(port: u16, key: &Path, user: &str) {
     let key = Arc::new(load_secret_key(key, None).unwrap());
-    let limit = Arc::new(Semaphore::new(BARE_AT_ONCE));
+    let limit = Arc::new(Semaphore::new(BASELINE_CONCURRENCY));
     let config = Arc::new(client::Config::default());
     let all = (0..HOSTS).map(|_| {
         let (key, limit, config) = (Arc::clone(&key), Arc::clone(&limit), Arc::clone(&config));
@@ -225,9 +231,9 @@ fn scp(bench: &Bench, source: &Path, target: &Path) -> f64 {
     started.elapsed().as_secs_f64()
 }
 
-/// Makes a file that no compression and no cache makes smaller.
+/// Creates a file of random data, so that compression and caching cannot shrink the transfer.
 fn big_file(path: &Path) {
-    let mut source = std::io::Read::take(fs::File::open("/dev/urandom").unwrap(), FILE);
+    let mut source = std::io::Read::take(fs::File::open("/dev/urandom").unwrap(), FILE_SIZE);
     std::io::copy(&mut source, &mut fs::File::create(path).unwrap()).unwrap();
 }
 
@@ -303,7 +309,7 @@ fn bastion(bench: &Bench, figures: &mut Vec<Figure>) {
     let seconds = [&behind, &direct].map(|runs| of(runs, |run| run.seconds));
     let cpu = [&behind, &direct].map(|runs| of(runs, |run| run.cpu_seconds));
     println!(
-        "exec on {BEHIND} hosts: {:.2} s through a bastion, {:.2} s direct; own processor time \
+        "exec on {BASTION_HOSTS} hosts: {:.2} s through a bastion, {:.2} s direct; own processor time \
          {:.2} s and {:.2} s",
         seconds[0], seconds[1], cpu[0], cpu[1]
     );
@@ -330,5 +336,5 @@ fn main() -> ExitCode {
     commands(&bench, &mut figures);
     files(&bench, &mut figures);
     bastion(&bench, &mut figures);
-    conclude("Over SSH", &figures)
+    report("Over SSH", &figures)
 }

@@ -1,11 +1,10 @@
-//! What benchmarks report: figures with budgets, as a table, and as a section of
-//! `docs/benchmarks.md`.
+//! Reports benchmark results and their budgets, on stdout and in `docs/benchmarks.md`.
 
 use std::fmt::Write as _;
 use std::path::Path;
 use std::process::ExitCode;
 
-/// A figure and what it may be at most.
+/// A measured value and its budget.
 pub(crate) struct Figure {
     pub(crate) name: &'static str,
     pub(crate) value: f64,
@@ -14,9 +13,9 @@ pub(crate) struct Figure {
     pub(crate) about: &'static str,
 }
 
-/// Prints the figures, and writes them down as a section where `--write` is given; returns whether
-/// all are within their budgets.
-pub(crate) fn conclude(section: &str, figures: &[Figure]) -> ExitCode {
+/// Prints the figures, and saves them as a section of the documentation if `--write` is given.
+/// Returns a failure code if any figure exceeds its budget.
+pub(crate) fn report(section: &str, figures: &[Figure]) -> ExitCode {
     let table = table(figures);
     println!("{table}");
     if std::env::args().any(|argument| argument == "--write") {
@@ -31,7 +30,7 @@ pub(crate) fn conclude(section: &str, figures: &[Figure]) -> ExitCode {
     }
 }
 
-/// Returns the figures as a table.
+/// Formats the figures as a Markdown table.
 fn table(figures: &[Figure]) -> String {
     let mut text = String::from("| | measured | budget | ratio | |\n|---|---|---|---|---|\n");
     for one in figures {
@@ -55,7 +54,7 @@ pub(crate) fn median(mut samples: Vec<f64>) -> f64 {
     samples[samples.len() / 2]
 }
 
-/// Writes a section down, with the machine that its figures were measured on; the others stay.
+/// Replaces or appends one section of `docs/benchmarks.md`, and records the machine in the header.
 fn write(section: &str, table: &str) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/benchmarks.md");
     let before = std::fs::read_to_string(&path).unwrap_or_default();
@@ -80,8 +79,8 @@ fn write(section: &str, table: &str) {
     std::fs::write(path, text).unwrap();
 }
 
-/// Returns what the kernel says of the memory of a process (`VmHWM:`), in MB; nothing where the
-/// process is gone.
+/// Returns a memory field such as `VmHWM:` from the `/proc` status of a process, in MB. Returns
+/// `None` if the process has exited.
 pub(crate) fn memory(process: &str, field: &str) -> Option<f64> {
     let status = std::fs::read_to_string(format!("/proc/{process}/status")).ok()?;
     let line = status.lines().find(|line| line.starts_with(field))?;

@@ -1,12 +1,12 @@
-//! How much memory another program takes.
+//! Measures the peak memory of a child process.
 
 use std::process::{Child, ExitStatus};
 use std::time::Duration;
 
 use crate::figures::memory;
 
-/// Waits for a program to end; returns also its resident memory at its most, in MB.
-pub(crate) fn end_and_peak(child: &mut Child) -> (ExitStatus, f64) {
+/// Waits for a child to exit, and returns its status and its peak resident memory in MB.
+pub(crate) fn wait_with_peak_memory(child: &mut Child) -> (ExitStatus, f64) {
     let process = child.id().to_string();
     let mut peak = 0.0_f64;
     loop {

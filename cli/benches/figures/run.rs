@@ -1,23 +1,23 @@
-//! A run of launchpad that is measured.
+//! Runs launchpad and measures its resource usage.
 
 use std::fs;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Instant;
 
-use crate::peak::end_and_peak;
+use crate::peak::wait_with_peak_memory;
 
-/// The program that is measured.
+/// Path of the binary under test.
 pub(crate) const BINARY: &str = env!("CARGO_BIN_EXE_launchpad");
 
-/// What a run took.
+/// The resource usage of one run.
 pub(crate) struct Run {
     pub(crate) seconds: f64,
     pub(crate) cpu_seconds: f64,
     pub(crate) peak_megabytes: f64,
 }
 
-/// Runs launchpad to its end in a home directory.
+/// Runs launchpad to completion in the given home directory.
 pub(crate) fn launchpad(home: &Path, arguments: &[&str]) -> Run {
     let before = children_cpu();
     let started = Instant::now();
@@ -30,7 +30,7 @@ pub(crate) fn launchpad(home: &Path, arguments: &[&str]) -> Run {
         .stdout(Stdio::null())
         .spawn()
         .unwrap();
-    let (ended, peak_megabytes) = end_and_peak(&mut child);
+    let (ended, peak_megabytes) = wait_with_peak_memory(&mut child);
     assert!(ended.success(), "{arguments:?}: {ended}");
     Run {
         seconds: started.elapsed().as_secs_f64(),
@@ -39,17 +39,16 @@ pub(crate) fn launchpad(home: &Path, arguments: &[&str]) -> Run {
     }
 }
 
-/// Returns the processor time of all programs that were waited for, in seconds.
+/// Returns the CPU time of all reaped child processes, in seconds.
 fn children_cpu() -> f64 {
     cpu("self", CHILDREN)
 }
 
-/// Where the time of programs that were waited for stands behind the name of a process; that of
-/// itself stands two fields before (proc_pid_stat(5)).
+/// Index of `cutime` (the CPU time of reaped children) among the fields after the process name. The
+/// process's own `utime` is two fields earlier; see proc_pid_stat(5).
 pub(crate) const CHILDREN: usize = 13;
 
-/// Returns what a process has used in user and in kernel mode, from the first of the two fields, in
-/// seconds.
+/// Returns user plus system CPU time in seconds. `first` is the index of the user time field.
 pub(crate) fn cpu(process: &str, first: usize) -> f64 {
     let stat = fs::read_to_string(format!("/proc/{process}/stat")).unwrap();
     let (_, after) = stat.rsplit_once(") ").unwrap();
@@ -59,6 +58,6 @@ pub(crate) fn cpu(process: &str, first: usize) -> f64 {
         .take(2)
         .map(|field| field.parse::<f64>().unwrap())
         .sum();
-    // Ticks of 10 ms.
+    // One clock tick is 10 ms.
     ticks / 100.0
 }
