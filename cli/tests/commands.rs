@@ -1,4 +1,4 @@
-//! Whole commands in process: a world of values around `cli::run`, and simulated hosts.
+//! Runs whole commands in process through `cli::run`, with an injected `World` and simulated hosts.
 
 #![cfg(feature = "fleet")]
 #![allow(clippy::unwrap_used, clippy::panic, reason = "tests")]
@@ -110,7 +110,7 @@ mod windows;
 #[path = "commands/winrm.rs"]
 mod winrm;
 
-/// A time, as any other.
+/// An arbitrary start time for the simulated clock.
 const EPOCH: Duration = Duration::from_secs(1_795_000_000);
 const PASSWORD: &str = "s3cret-of-admin";
 
@@ -131,12 +131,12 @@ spec:
     installFlags: [--san=10.77.1.1, --san=10.77.1.2, --force-minimums]
 ";
 
-/// A bare manager and a bare worker.
+/// Returns a bare manager and a bare worker.
 fn bare() -> Fleet {
     bare_of(fleet::profile::DEFAULT)
 }
 
-/// The same, with a system.
+/// Returns a bare manager and a bare worker with the given OS profile.
 fn bare_of(profile: &str) -> Fleet {
     let fleet = nobody();
     for (name, last) in [("m1", 1), ("w1", 11)] {
@@ -151,7 +151,7 @@ fn bare_of(profile: &str) -> Fleet {
     fleet
 }
 
-/// The same as the configuration wants them; nothing is counted yet.
+/// Returns hosts on which `CONFIG` has been applied, with their command counts reset.
 async fn installed() -> Fleet {
     let fleet = bare();
     let ran = run(&fleet, CONFIG, "apply").await;
@@ -160,23 +160,23 @@ async fn installed() -> Fleet {
     fleet
 }
 
-/// No hosts at all.
+/// Returns a fleet without hosts.
 fn nobody() -> Fleet {
     hosts::fleet(1, EPOCH)
 }
 
-/// What came of a command.
+/// The exit status, output and home directory of a finished command.
 struct Ran {
     status: u8,
     stdout: String,
     stderr: String,
-    /// The questions on the terminal.
+    /// The prompts shown on the terminal.
     asked: String,
     home: tempfile::TempDir,
 }
 
 impl Ran {
-    /// Returns the log of the run, which has the details that the screen leaves out.
+    /// Returns the run log, which contains the details that the terminal output omits.
     fn log(&self) -> String {
         let files = self.files().into_iter();
         let logs = files.filter(|(path, _)| path.ends_with("launchpad.log"));
@@ -216,25 +216,25 @@ async fn run_in(home: tempfile::TempDir, fleet: &Fleet, config: &str, line: &str
     run_words(fleet, config, &words, given).await
 }
 
-/// What a command is given.
+/// The inputs of a command.
 #[derive(Default)]
 struct Given {
     stdin: Vec<u8>,
     signals: Option<UnboundedReceiver<i32>>,
     home: Option<tempfile::TempDir>,
-    /// What a person types at each question; without, there is no terminal.
+    /// The reply to every prompt. `None` means that there is no terminal.
     answer: Option<&'static str>,
-    /// Variables of the environment besides the password of the administrator.
+    /// Environment variables in addition to the admin password.
     environment: BTreeMap<String, String>,
 }
 
-/// What ends the input of a terminal.
+/// The reply that stands for end of input (Ctrl-D).
 const END: &str = "\u{4}";
 
-/// Types the same at each question, and keeps the questions.
-struct Typed(&'static str, Capture);
+/// Gives the same reply to every prompt, and records the prompts.
+struct FixedReply(&'static str, Capture);
 
-impl Ask for Typed {
+impl Ask for FixedReply {
     fn secret(&self, _: &str) -> std::io::Result<Option<SecretString>> {
         Ok(Some(self.0.into()))
     }
@@ -245,7 +245,7 @@ impl Ask for Typed {
     }
 }
 
-/// Runs a script on all hosts as root, and returns what it prints.
+/// Runs a script as root on all hosts, and returns its stdout.
 async fn on_all(hosts: &Fleet, script: &str) -> String {
     let words = [
         "exec",
@@ -261,8 +261,8 @@ async fn on_all(hosts: &Fleet, script: &str) -> String {
     ran.stdout
 }
 
-/// Runs a command as on a machine of its own: with files, and without the marks of a rehearsal. Fails the test if
-/// the command breaks an invariant.
+/// Runs a command with a real home directory and with rehearsal mode off. Fails the test if the
+/// command violates an invariant.
 async fn run_words(fleet: &Fleet, config: &str, words: &[&str], given: Given) -> Ran {
     let home = given.home.unwrap_or_else(|| tempfile::tempdir().unwrap());
     let (stdout, stderr) = (Capture::default(), Capture::default());
@@ -285,7 +285,7 @@ async fn run_words(fleet: &Fleet, config: &str, words: &[&str], given: Given) ->
     world.is_rehearsal = false;
     let asked = Capture::default();
     if let Some(answer) = given.answer {
-        world.ask = Arc::new(Typed(answer, asked.clone()));
+        world.ask = Arc::new(FixedReply(answer, asked.clone()));
     }
     let words = std::iter::once("launchpad").chain(words.iter().copied());
     let words: Vec<OsString> = words.map(Into::into).collect();
@@ -302,7 +302,7 @@ async fn run_words(fleet: &Fleet, config: &str, words: &[&str], given: Given) ->
     }
 }
 
-/// Returns how many commands hosts were sent, and how many of them may have changed something.
+/// Returns the number of commands sent to hosts, and the number of mutating commands among them.
 fn sent(fleet: &Fleet) -> (usize, usize) {
     let sent = fleet.sent();
     let changes = sent.iter().filter(|one| one.kind == Kind::Change).count();
@@ -310,7 +310,7 @@ fn sent(fleet: &Fleet) -> (usize, usize) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_plan_for_bare_hosts_shows_steps_and_sends_only_questions() {
+async fn plan_for_bare_hosts_lists_steps_and_sends_only_queries() {
     let hosts = bare();
 
     let ran = run(&hosts, CONFIG, "plan").await;
@@ -323,13 +323,13 @@ async fn a_plan_for_bare_hosts_shows_steps_and_sends_only_questions() {
     ] {
         assert!(ran.stdout.contains(part), "{part}: {}", ran.stdout);
     }
-    // One script for each host, and one that looks whether it reaches its repositories. One host reads for both
-    // which engines there are.
+    // Each host runs one fact script and one repository reachability check. One host also lists the
+    // available engine versions for both.
     assert_eq!(sent(&hosts), (5, 0));
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_plan_is_data_on_request() {
+async fn plan_supports_json_output() {
     let ran = run(&bare(), CONFIG, "plan --output json").await;
 
     let plan: serde_json::Value = serde_json::from_str(&ran.stdout).unwrap();
@@ -338,7 +338,7 @@ async fn a_plan_is_data_on_request() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_apply_with_nothing_to_do_asks_each_host_once() {
+async fn no_op_apply_sends_one_command_per_host() {
     let hosts = installed().await;
 
     let ran = run(&hosts, CONFIG, "apply").await;
@@ -350,7 +350,7 @@ async fn an_apply_with_nothing_to_do_asks_each_host_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_dry_run_of_a_reset_shows_what_goes() {
+async fn reset_dry_run_lists_removals() {
     let hosts = installed().await;
 
     let ran = run(&hosts, CONFIG, "reset --dry-run").await;
@@ -361,7 +361,7 @@ async fn a_dry_run_of_a_reset_shows_what_goes() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reset_that_nobody_confirms_changes_nothing() {
+async fn unconfirmed_reset_changes_nothing() {
     let hosts = installed().await;
 
     let ran = run(&hosts, CONFIG, "reset").await;
@@ -372,7 +372,7 @@ async fn a_reset_that_nobody_confirms_changes_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_wrong_configuration_is_told_whole_before_anybody_is_connected_to() {
+async fn all_configuration_errors_are_reported_before_connecting() {
     let hosts = bare();
     let config = CONFIG
         .replace("role: worker", "role: wroker")
@@ -394,7 +394,7 @@ async fn a_wrong_configuration_is_told_whole_before_anybody_is_connected_to() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_has_no_phase_yet_is_refused_with_its_line() {
+async fn unsupported_version_is_rejected_with_its_location() {
     let config = CONFIG.replace("3.8.8", "4.1.0");
     for command in ["plan", "apply"] {
         let hosts = bare();
@@ -409,7 +409,7 @@ async fn what_has_no_phase_yet_is_refused_with_its_line() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_host_that_is_down_does_not_hide_the_others() {
+async fn describe_lists_other_hosts_if_one_is_down() {
     let hosts = installed().await;
     hosts.host(HostId(1), |host| host.sshd = Sshd::Down);
 
@@ -426,7 +426,7 @@ async fn a_host_that_is_down_does_not_hide_the_others() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn mke_is_described_as_rows_or_data() {
+async fn describe_mke_prints_a_table_or_json() {
     let table = run(&installed().await, CONFIG, "describe mke").await;
     let json = run(&installed().await, CONFIG, "describe mke --output json").await;
 
@@ -436,7 +436,7 @@ async fn mke_is_described_as_rows_or_data() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_configuration_is_shown_without_secrets_unless_asked() {
+async fn describe_config_redacts_secrets_by_default() {
     let masked = run(&nobody(), CONFIG, "describe config").await;
     let shown = run(&nobody(), CONFIG, "describe config --disable-redact").await;
 
@@ -446,14 +446,14 @@ async fn the_configuration_is_shown_without_secrets_unless_asked() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_configuration_comes_from_standard_input() {
+async fn reads_the_configuration_from_stdin() {
     let ran = run(&installed().await, CONFIG, "plan -c -").await;
 
     assert_eq!(ran.status, 0, "{}", ran.stderr);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_configuration_that_is_not_there_is_named() {
+async fn missing_configuration_error_lists_the_paths_tried() {
     let ran = run(&nobody(), CONFIG, "plan -c other.yaml").await;
 
     assert_eq!(ran.status, 2);
@@ -462,7 +462,7 @@ async fn a_configuration_that_is_not_there_is_named() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_run_keeps_its_own_directory_for_its_user_alone() {
+async fn each_run_has_its_own_private_directory() {
     let first = run(&installed().await, CONFIG, "apply --debug").await;
     let Ran { home, .. } = first;
     let second = run_in(home, &installed().await, CONFIG, "apply --trace").await;
@@ -482,7 +482,7 @@ async fn a_run_keeps_its_own_directory_for_its_user_alone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_password_is_in_no_output_and_no_file() {
+async fn admin_password_does_not_leak_into_output_or_files() {
     for command in [
         "apply --dry-run --trace",
         "plan --trace",
@@ -499,7 +499,7 @@ async fn the_password_is_in_no_output_and_no_file() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn no_secret_of_the_configuration_is_in_an_output_or_a_file() {
+async fn configured_secrets_do_not_leak_into_output_or_files() {
     let hosts = bare();
     hosts.add_proxy("proxy.lab");
     let host = "user: lab}
@@ -537,7 +537,7 @@ async fn no_secret_of_the_configuration_is_in_an_output_or_a_file() {
             assert_eq!(found, None, "{command}: {line}");
         }
         let mut texts = ran.files();
-        // The configuration is there as it was written.
+        // The configuration file itself contains the secrets.
         texts.retain(|path, _| !path.ends_with("launchpad.yaml"));
         texts.insert("stdout".into(), ran.stdout);
         texts.insert("stderr".into(), ran.stderr);
@@ -551,7 +551,7 @@ async fn no_secret_of_the_configuration_is_in_an_output_or_a_file() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_event_stream_begins_and_ends_once() {
+async fn event_log_has_one_start_and_one_finish_event() {
     let ran = run(&installed().await, CONFIG, "apply").await;
 
     let files = ran.files();
@@ -583,7 +583,7 @@ async fn an_event_stream_begins_and_ends_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn small_commands_work() {
+async fn version_completion_register_and_help_need_no_hosts() {
     let nobody = nobody();
     let version = run(&nobody, "", "version").await;
     assert!(

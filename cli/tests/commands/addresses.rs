@@ -1,8 +1,8 @@
-//! The addresses by which nodes know each other, on hosts that have several.
+//! Tests the choice of the swarm address on hosts with several addresses.
 
 use super::*;
 
-/// Gives a host one more address on its first interface, before the others or behind them.
+/// Adds an address to a host's `eth0`, before or after the existing addresses.
 fn add_address(hosts: &Fleet, host: usize, address: &str, prefix: u8, is_first: bool) {
     hosts.host(HostId(host), |host| {
         let mut interfaces = host.interfaces.iter_mut();
@@ -17,7 +17,7 @@ fn add_address(hosts: &Fleet, host: usize, address: &str, prefix: u8, is_first: 
     });
 }
 
-/// Returns the address by which the swarm knows a host.
+/// Returns the swarm address of a host.
 async fn node_address(hosts: &Fleet, host: &str) -> String {
     let words = [
         "exec",
@@ -35,7 +35,7 @@ async fn node_address(hosts: &Fleet, host: &str) -> String {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_virtual_address_is_not_the_one_of_the_node() {
+async fn virtual_ip_is_not_used_as_the_node_address() {
     for is_first in [false, true] {
         let hosts = bare();
         add_address(&hosts, 0, "10.77.1.100", 32, is_first);
@@ -48,7 +48,7 @@ async fn a_virtual_address_is_not_the_one_of_the_node() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn nodes_use_ipv4_beside_ipv6_and_names() {
+async fn nodes_prefer_ipv4_over_ipv6_and_dns_names() {
     let hosts = bare();
     for (host, last) in [(0, "1"), (1, "11")] {
         add_address(&hosts, host, &format!("fd00:77::{last}"), 64, true);
@@ -64,7 +64,7 @@ async fn nodes_use_ipv4_beside_ipv6_and_names() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn ipv6_addresses_of_the_swarm_are_in_brackets() {
+async fn ipv6_swarm_addresses_are_bracketed() {
     let hosts = bare();
     let mut config = CONFIG.to_owned();
     for (host, last) in [(0, "1"), (1, "11")] {

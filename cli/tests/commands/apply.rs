@@ -1,4 +1,4 @@
-//! `apply` on clusters that are not as the last one left them.
+//! Tests `apply` on clusters whose state or configuration has changed since the last run.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use fleet::{Fleet, HostId};
 
 use crate::{CONFIG, EPOCH, bare, installed, run, sent};
 
-/// Two managers, and workers on request; images come from a registry of the user's own.
+/// Returns a configuration with two managers, the given workers and a private registry.
 fn config(workers: &[u8]) -> String {
     let host = |role: &str, last: u8| {
         format!("  - {{role: {role}, ssh: {{address: 10.77.1.{last}, user: ubuntu}}}}\n")
@@ -38,7 +38,7 @@ fn hosts() -> Fleet {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_new_worker_gets_its_images_although_an_engine_was_stopped() {
+async fn new_worker_gets_images_even_if_an_engine_was_stopped() {
     let fleet = hosts();
     let ran = run(&fleet, &config(&[]), "apply").await;
     assert_eq!(ran.status, 0, "{}", ran.stderr);
@@ -54,7 +54,7 @@ async fn a_new_worker_gets_its_images_although_an_engine_was_stopped() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn another_name_never_silences_two_managers_at_the_same_time() {
+async fn adding_a_san_restarts_one_manager_at_a_time() {
     let fleet = hosts();
     let ran = run(&fleet, &config(&[]), "apply").await;
     assert_eq!(ran.status, 0, "{}", ran.stderr);
@@ -71,12 +71,12 @@ async fn another_name_never_silences_two_managers_at_the_same_time() {
     let outages = watch.outages();
     let mut silent: Vec<_> = outages.iter().map(|outage| outage.host).collect();
     silent.sort();
-    // One of no host would be of all managers.
+    // An outage without a host would mean that all managers were down.
     assert_eq!(silent, [Some(HostId(0)), Some(HostId(1))], "{outages:?}");
 }
 
 #[tokio::test(start_paused = true)]
-async fn unreachable_workers_that_fill_concurrency_stop_the_run_before_any_change() {
+async fn apply_is_refused_if_unreachable_workers_exhaust_the_concurrency_limit() {
     let fleet = hosts();
     let ran = run(&fleet, &config(&[11, 12, 13]), "apply").await;
     assert_eq!(ran.status, 0, "{}", ran.stderr);
@@ -103,7 +103,7 @@ async fn unreachable_workers_that_fill_concurrency_stop_the_run_before_any_chang
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_plan_shows_the_hosts_that_answer_and_says_who_is_missing() {
+async fn partial_plan_covers_reachable_hosts_and_reports_missing_hosts() {
     let fleet = hosts();
     let ran = run(&fleet, &config(&[11, 12]), "apply").await;
     assert_eq!(ran.status, 0, "{}", ran.stderr);
@@ -132,14 +132,14 @@ async fn a_plan_shows_the_hosts_that_answer_and_says_who_is_missing() {
     let told = "1 host is missing. The run itself stops before any change";
     assert!(ran.stderr.contains(told), "{}", ran.stderr);
 
-    // Without a manager nothing is known of the cluster.
+    // The cluster state is unknown if a manager is unreachable.
     fleet.trouble(HostId(0), Trouble::Refused, true);
     let ran = run(&fleet, &changed, "plan").await;
     assert_eq!((ran.status, ran.stdout.as_str()), (1, ""));
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_left_the_configuration_is_named() {
+async fn warns_about_nodes_missing_from_the_configuration() {
     let fleet = hosts();
     let ran = run(&fleet, &config(&[11, 12]), "apply").await;
     assert_eq!(ran.status, 0, "{}", ran.stderr);
@@ -159,7 +159,7 @@ async fn a_node_that_left_the_configuration_is_named() {
     }
 }
 
-/// Hosts that root logs in to, and a proxy beside them.
+/// Returns hosts whose login user is root, and adds a proxy.
 fn hosts_of_root() -> Fleet {
     let fleet = hosts();
     fleet.world(|world| {
@@ -171,7 +171,7 @@ fn hosts_of_root() -> Fleet {
     fleet
 }
 
-/// The configuration with more for each host.
+/// Returns the configuration with extra keys for each host.
 fn with(more: &str) -> String {
     config(&[]).replace("user: ubuntu}}", &format!("user: root}}, {more}}}"))
 }
@@ -179,7 +179,7 @@ fn with(more: &str) -> String {
 const PROXY: &str = "environment: {HTTPS_PROXY: \"http://proxy.example.com:3128\"}";
 
 #[tokio::test(start_paused = true)]
-async fn a_proxy_works_in_the_run_that_sets_it() {
+async fn new_proxy_takes_effect_in_the_same_run() {
     let fleet = hosts_of_root();
     let ran = run(&fleet, &with("sudodocker: false"), "apply").await;
     assert_eq!(ran.status, 0, "{}", ran.stderr);
@@ -196,7 +196,7 @@ async fn a_proxy_works_in_the_run_that_sets_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_proxy_that_is_taken_out_is_out_in_the_run_that_does_it() {
+async fn proxy_removal_takes_effect_in_the_same_run() {
     let fetch = "curl -fsS -m 9 -o /dev/null https://repos.mirantis.com/ubuntu/gpg";
     let hooks = format!("hooks: {{apply: {{before: [\"{fetch}\"], after: [\"{fetch}\"]}}}}");
     let other = "environment: {HTTP_PROXY: \"http://proxy.example.com:3128\"}";
@@ -218,7 +218,7 @@ async fn a_proxy_that_is_taken_out_is_out_in_the_run_that_does_it() {
         let with = |more: &str| with(more).replace("user: root", &format!("user: {login}"));
         let ran = run(&fleet, &with(old), "apply").await;
         assert_eq!(ran.status, 0, "{}", ran.stderr);
-        // The old proxy is gone.
+        // Shut down the old proxy.
         fleet.world(|world| world.network.proxies.clear());
 
         let ran = run(&fleet, &with(&format!("{new}, {hooks}")), "apply").await;
@@ -228,7 +228,7 @@ async fn a_proxy_that_is_taken_out_is_out_in_the_run_that_does_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn managers_behind_a_proxy_are_asked_directly() {
+async fn requests_to_managers_bypass_the_proxy() {
     let fleet = hosts_of_root();
 
     let ran = run(&fleet, &with(PROXY), "apply").await;
@@ -239,7 +239,7 @@ async fn managers_behind_a_proxy_are_asked_directly() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_engine_that_cannot_join_a_swarm_stops_the_run_before_any_change() {
+async fn live_restore_stops_the_run_before_any_change() {
     let fleet = hosts();
     let file = "mkdir -p /etc/docker; echo '{\"live-restore\": true}' >/etc/docker/daemon.json";
     fleet.run_script(HostId(1), file).await;
@@ -253,7 +253,7 @@ async fn an_engine_that_cannot_join_a_swarm_stops_the_run_before_any_change() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_new_swarm_leaves_the_network_of_pods_free() {
+async fn new_swarm_address_pool_avoids_the_pod_cidr() {
     let fleet = hosts();
     let pods = config(&[]).replace("[--san", "[--pod-cidr=10.1.0.0/16, --san");
 
@@ -271,7 +271,7 @@ async fn a_new_swarm_leaves_the_network_of_pods_free() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn overlapping_networks_stop_a_new_cluster_and_not_an_old_one() {
+async fn overlapping_networks_fail_a_new_cluster_but_only_warn_on_an_existing_one() {
     let fleet = hosts();
     let overlapping = config(&[]).replace("[--san", "[--pod-cidr=10.0.0.0/8, --san");
 
@@ -290,7 +290,7 @@ async fn overlapping_networks_stop_a_new_cluster_and_not_an_old_one() {
     assert!(ran.stderr.contains(told), "{}", ran.stderr);
 }
 
-/// Managers first, then workers.
+/// Returns hosts and their configuration, with the managers listed first.
 fn many(seed: u64, managers: usize, workers: usize) -> (Fleet, String) {
     let fleet = hosts::fleet(seed, EPOCH);
     let mut hosts = String::new();
@@ -317,14 +317,14 @@ fn many(seed: u64, managers: usize, workers: usize) -> (Fleet, String) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn thirty_hosts_converge_at_the_first_try() {
+async fn thirty_hosts_converge_on_the_first_attempt() {
     let mut said = String::new();
     for seed in 0..3 {
         let (fleet, config) = many(seed, 3, 27);
         let is_late = |line: &&str| line.contains("role: worker") && line.contains("10.77.1.2");
         let early: Vec<&str> = config.lines().filter(|line| !is_late(line)).collect();
 
-        // Workers that come later are labelled as soon as they have joined.
+        // Workers added by the second run are labelled immediately after they join.
         for config in [&early.join("\n"), &config] {
             let ran = run(&fleet, config, "apply").await;
 
@@ -334,13 +334,14 @@ async fn thirty_hosts_converge_at_the_first_try() {
         let again = run(&fleet, &config, "plan").await;
         assert_eq!(again.status, 0, "{}", again.stdout);
     }
-    // Managers that write to the nodes, too, and a join that outlives its request.
+    // The runs must have hit both races: a concurrent node update by a manager, and a join that
+    // continues after its request has timed out.
     assert!(said.contains("update out of sequence"));
     assert!(said.contains("goes on trying to reach"));
 }
 
 #[tokio::test(start_paused = true)]
-async fn names_that_mke_adds_to_its_certificates_stay() {
+async fn sans_added_by_mke_are_preserved() {
     let hosts = installed().await;
     tokio::time::sleep(Duration::from_secs(60)).await;
     let label = "docker node inspect m1 --format '{{index .Spec.Labels \"com.docker.ucp.SANs\"}}'";
@@ -359,7 +360,7 @@ async fn names_that_mke_adds_to_its_certificates_stay() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_plan_shows_the_labels_that_nodes_have() {
+async fn plan_shows_current_node_labels() {
     let hosts = installed().await;
     tokio::time::sleep(Duration::from_secs(60)).await;
     let more = CONFIG.replace("--san=10.77.1.2", "--san=mke.lab");
@@ -396,11 +397,11 @@ async fn a_plan_shows_the_labels_that_nodes_have() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_version_of_mke_is_known_although_the_tag_of_its_image_was_moved() {
+async fn detects_the_mke_version_after_its_image_is_retagged() {
     let hosts = installed().await;
     let moved = "docker image tag mirantis/ucp-agent:3.8.8 mirantis/ucp-proxy:3.8.8 &&
         docker ps --format '{{.Names}} {{.Image}}' | grep -q 'ucp-proxy [0-9a-f]*$'";
-    // A worker gets its images after the run.
+    // Workers pull their images after the run has ended.
     tokio::time::sleep(Duration::from_secs(120)).await;
     for host in [0, 1] {
         assert_eq!(hosts.run_script(HostId(host), moved).await, 0);
@@ -412,7 +413,7 @@ async fn the_version_of_mke_is_known_although_the_tag_of_its_image_was_moved() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn mke_is_asked_although_the_ssh_servers_forward_nothing() {
+async fn reaches_the_mke_api_without_ssh_port_forwarding() {
     let hosts = bare();
     for host in [0, 1] {
         hosts.trouble(HostId(host), Trouble::NoForwarding, true);
@@ -424,7 +425,7 @@ async fn mke_is_asked_although_the_ssh_servers_forward_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_connection_that_is_lost_does_not_end_the_run() {
+async fn run_survives_a_lost_connection() {
     for command in [4, 6, 8, 10, 12] {
         let hosts = bare();
         for host in [0, 1] {
@@ -444,7 +445,7 @@ async fn a_connection_that_is_lost_does_not_end_the_run() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_manager_that_does_not_answer_is_named_soon() {
+async fn unresponsive_manager_is_reported_within_a_minute() {
     let (fleet, config) = many(5, 2, 1);
     assert_eq!(run(&fleet, &config, "apply").await.status, 0);
     tokio::time::sleep(Duration::from_secs(3600)).await;
@@ -466,7 +467,7 @@ async fn a_manager_that_does_not_answer_is_named_soon() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_record_that_cannot_be_read_stops_the_run_before_any_change() {
+async fn unreadable_ownership_record_stops_the_run_before_any_change() {
     let hosts = installed().await;
     for (text, told) in [("{\"files\": ", "damaged"), ("{\"format\": 2}", "format 2")] {
         let write = format!("echo '{text}' > /var/lib/launchpad/owned.json");
@@ -482,7 +483,7 @@ async fn a_record_that_cannot_be_read_stops_the_run_before_any_change() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_failed_run_is_repeated_as_it_was_typed() {
+async fn retry_hint_repeats_the_original_arguments() {
     let hosts = installed().await;
     hosts.plan_blow(HostId(0), When::At(hosts.elapsed()), Blow::HangEngine(None));
     tokio::time::sleep(Duration::from_secs(1)).await;
@@ -506,7 +507,7 @@ async fn a_failed_run_is_repeated_as_it_was_typed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn nodes_that_do_not_get_ready_are_waited_for_10_seconds_a_round() {
+async fn node_readiness_timeout_is_10_seconds_per_retry() {
     let hosts = installed().await;
     hosts.trouble(HostId(1), Trouble::Refused, true);
     hosts.power_off(HostId(1));

@@ -1,11 +1,11 @@
-//! Backups of MKE.
+//! Tests MKE backups.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use crate::{CONFIG, bare, installed, run, run_in, sent};
 
-/// The files in the usual directory for backups.
+/// Lists the files in the default backup directory.
 pub(crate) fn backups(home: &Path) -> Vec<PathBuf> {
     let directory = home.join(".mirantis-launchpad/cluster/toy/backups");
     let entries = std::fs::read_dir(directory).into_iter().flatten();
@@ -15,7 +15,7 @@ pub(crate) fn backups(home: &Path) -> Vec<PathBuf> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_backup_is_encrypted_and_for_its_user_alone() {
+async fn backup_is_encrypted_and_private() {
     let hosts = installed().await;
 
     let ran = run(&hosts, CONFIG, "backup").await;
@@ -35,7 +35,7 @@ async fn a_backup_is_encrypted_and_for_its_user_alone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_passphrase_of_a_backup_is_the_users_and_told_to_nobody() {
+async fn user_passphrase_is_not_stored_or_logged() {
     const PASSPHRASE: &str = "correct horse battery";
     let hosts = installed().await;
     let home = tempfile::tempdir().unwrap();
@@ -46,7 +46,7 @@ async fn the_passphrase_of_a_backup_is_the_users_and_told_to_nobody() {
     let ran = run_in(home, &hosts, CONFIG, &line).await;
 
     assert_eq!(ran.status, 0, "{}", ran.stderr);
-    // There is no key beside the backup.
+    // No key file is written next to the backup.
     assert_eq!(backups(ran.home.path()).len(), 1);
     assert!(!ran.stderr.contains(PASSPHRASE), "{}", ran.stderr);
     for (path, text) in ran.files() {
@@ -59,7 +59,7 @@ async fn the_passphrase_of_a_backup_is_the_users_and_told_to_nobody() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_cannot_be_backed_up_is_told_before_any_change() {
+async fn backup_fails_early_without_mke_or_a_usable_directory() {
     let without_mke = run(&bare(), CONFIG, "backup").await;
     assert_eq!(without_mke.status, 1, "{}", without_mke.stderr);
     let told = "there is nothing to back up";

@@ -1,4 +1,5 @@
-//! A site without internet: connected hosts fill a bundle, and a cluster is installed from it.
+//! Tests air-gapped installs: hosts with internet access build a bundle, and a cluster is installed
+//! from it.
 
 use fleet::files::{Content, Credentials};
 use fleet::snapshot::differences;
@@ -7,15 +8,16 @@ use fleet::windows::{ENGINE_SERVICE, Feature, Service};
 use super::windows::with_windows;
 use super::*;
 
-/// Hosts that reach the internet: one for each system of the cluster.
+/// The hosts with internet access, one for each OS in the cluster.
 const CONNECTED: [HostId; 2] = [HostId(2), HostId(3)];
 
-/// Bare hosts of two systems, and a connected one of each. The first connected one has an engine.
+/// Returns bare hosts with two operating systems, and one connected host for each. The first
+/// connected host has an engine.
 async fn site() -> Fleet {
     site_with("rocky-9", "stable-20.10").await
 }
 
-/// The same with another system in the place of Rocky Linux 9, and a channel.
+/// Like [`site`], with the given OS profile instead of Rocky Linux 9, and the given channel.
 async fn site_with(profile: &str, channel: &str) -> Fleet {
     let hosts = nobody();
     let rows = [
@@ -38,13 +40,13 @@ async fn site_with(profile: &str, channel: &str) -> Fleet {
     hosts
 }
 
-/// Takes the internet from the hosts of the cluster.
+/// Disconnects the cluster hosts from the internet.
 fn cut_off(hosts: &Fleet) {
     let cluster = [HostId(0), HostId(1)];
     hosts.world(|world| world.network.without_outside.extend(cluster));
 }
 
-/// Installs the engine of a channel on a host with Ubuntu 22.04.
+/// Installs the engine from a channel on an Ubuntu 22.04 host.
 async fn install_engine(hosts: &Fleet, host: HostId, channel: &str) {
     let engine = format!(
         "curl -fsSL https://repos.mirantis.com/ubuntu/gpg | gpg --dearmor > /usr/share/keyrings/x.gpg
@@ -55,7 +57,7 @@ async fn install_engine(hosts: &Fleet, host: HostId, channel: &str) {
     assert_eq!(hosts.run_script(host, &engine).await, 0);
 }
 
-/// Makes a bundle with some of the connected hosts.
+/// Builds a bundle on the given connected hosts.
 async fn bundle(hosts: &Fleet, config: &str, from: &[&str]) -> (tempfile::TempDir, String) {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("site.tar").display().to_string();
@@ -74,7 +76,7 @@ async fn apply(hosts: &Fleet, config: &str, file: &str) -> Ran {
     run_words(hosts, config, &words, Given::default()).await
 }
 
-/// What a host has of launchpad, of package repositories and of images.
+/// Lists a host's temporary files and package repositories, and counts its images.
 const TRACES: &str = "ls -A /var/tmp /etc/apt/sources.list.d /etc/yum.repos.d /etc/zypp/repos.d 2>/dev/null; docker image ls -q | wc -l";
 
 async fn traces(hosts: &Fleet, host: HostId) -> String {
@@ -85,7 +87,7 @@ async fn traces(hosts: &Fleet, host: HostId) -> String {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_cluster_without_internet_is_installed_from_a_bundle() {
+async fn installs_an_air_gapped_cluster_from_a_bundle() {
     let hosts = site().await;
     let before = [
         traces(&hosts, CONNECTED[0]).await,
@@ -144,7 +146,7 @@ async fn sles_and_el_10_are_installed_from_a_bundle() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_bundle_that_lacks_something_is_refused_before_any_change() {
+async fn incomplete_bundle_is_rejected_before_any_change() {
     let hosts = site().await;
     let (_directory, file) = bundle(&hosts, CONFIG, &["lab@10.77.1.21"]).await;
     hosts.forget_counts();
@@ -171,7 +173,7 @@ async fn a_bundle_that_lacks_something_is_refused_before_any_change() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_bundle_needs_a_host_with_an_engine() {
+async fn building_a_bundle_requires_a_host_with_an_engine() {
     let hosts = site().await;
     let words = ["bundle", "--from", "lab@10.77.1.22"];
 
@@ -240,7 +242,7 @@ async fn msr_is_installed_and_upgraded_from_a_bundle() {
     }
 }
 
-/// A site with a Windows worker. The connected Windows host has a running engine.
+/// Returns a site with a Windows worker. The connected Windows host has a running engine.
 async fn site_with_windows() -> Fleet {
     let hosts = site_with("windows-2022", "stable-25.0").await;
     hosts.host(CONNECTED[1], |host| {
@@ -267,10 +269,10 @@ async fn site_with_windows() -> Fleet {
     hosts
 }
 
-/// The connected hosts: one with Linux, and one with Windows.
+/// The connected hosts: first Windows, then Linux.
 const BOTH: [&str; 2] = ["lab@10.77.1.22", "lab@10.77.1.21"];
 
-/// What launchpad keeps on the worker.
+/// Lists the files in launchpad's directory on the worker.
 fn kept_on_worker(hosts: &Fleet) -> Vec<String> {
     let directory = "/C:/Program Files/launchpad";
     let names = hosts.host(HostId(1), |host| {
@@ -280,7 +282,7 @@ fn kept_on_worker(hosts: &Fleet) -> Vec<String> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_windows_worker_without_internet_is_installed_from_a_bundle() {
+async fn installs_an_air_gapped_windows_worker_from_a_bundle() {
     let hosts = site_with_windows().await;
     let config = with_windows();
     let before = CONNECTED.map(|host| hosts.snapshot(host));
@@ -313,7 +315,7 @@ async fn a_windows_worker_without_internet_is_installed_from_a_bundle() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn engines_of_windows_workers_are_upgraded_from_a_newer_bundle() {
+async fn upgrades_windows_engines_from_a_newer_bundle() {
     let hosts = site_with("windows-2022", "stable-23.0").await;
     let newer = with_windows();
     let older = newer.replace("stable-25.0", "stable-23.0");
@@ -334,7 +336,7 @@ async fn engines_of_windows_workers_are_upgraded_from_a_newer_bundle() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_a_bundle_lacks_for_windows_is_told_before_any_change() {
+async fn missing_windows_content_is_reported_before_any_change() {
     let hosts = site_with("windows-2022", "stable-25.0").await;
     let config = with_windows();
     let (_directory, file) = bundle(&hosts, &config, &BOTH[1..]).await;
@@ -369,7 +371,7 @@ async fn a_windows_host_without_an_engine_collects_packages_only() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_bundle_has_only_the_installer_that_the_checksum_names() {
+async fn installer_with_a_wrong_checksum_is_rejected() {
     let hosts = site_with("windows-2022", "stable-25.0").await;
     let before = hosts.snapshot(CONNECTED[1]);
     let sum = "0".repeat(64);

@@ -1,10 +1,10 @@
-//! `check ssh`, and what other commands say of the same troubles.
+//! Tests `check ssh`, and how other commands report the same access problems.
 
 use fleet::access::{TROUBLES, Trouble};
 
 use super::*;
 
-/// Returns the class of the finding that a trouble leads to, and whether a run comes through.
+/// Returns the expected finding class for an access problem, and whether a run still succeeds.
 fn expected(trouble: Trouble) -> (&'static str, bool) {
     match trouble {
         Trouble::Refused => ("refused", false),
@@ -27,7 +27,7 @@ fn json(ran: &Ran) -> serde_json::Value {
     serde_json::from_str(&ran.stdout).unwrap_or_else(|_| panic!("{}{}", ran.stdout, ran.stderr))
 }
 
-/// The worker behind a bastion, which is the manager.
+/// Returns a configuration that uses the manager as the worker's bastion.
 fn behind_a_bastion() -> String {
     CONFIG.replace(
         "ssh: {address: 10.77.1.11, user: lab}",
@@ -36,7 +36,7 @@ fn behind_a_bastion() -> String {
 }
 
 #[tokio::test(start_paused = true)]
-async fn good_hosts_are_told_with_the_way_to_them() {
+async fn healthy_hosts_are_listed_with_connection_details() {
     let hosts = bare();
     let before = hosts.snapshots();
 
@@ -65,9 +65,9 @@ async fn good_hosts_are_told_with_the_way_to_them() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn each_trouble_is_told_with_a_next_move_and_changes_nothing() {
+async fn each_access_problem_is_reported_with_a_hint_and_changes_nothing() {
     for trouble in TROUBLES {
-        let (class, comes_through) = expected(*trouble);
+        let (class, succeeds) = expected(*trouble);
         let hosts = bare();
         let at = usize::from(*trouble != Trouble::NoForwarding);
         hosts.trouble(HostId(at), *trouble, true);
@@ -77,21 +77,17 @@ async fn each_trouble_is_told_with_a_next_move_and_changes_nothing() {
         let ran = run(&hosts, &config, "check ssh --output json").await;
         let plan = run(&hosts, &config, "plan").await;
 
-        let status = u8::from(!comes_through);
+        let status = u8::from(!succeeds);
         assert_eq!(ran.status, status, "{trouble:?}: {}", ran.stdout);
         let found = json(&ran);
         let finding = &found["hosts"][1]["findings"][0];
         assert_eq!(finding["class"], class, "{trouble:?}: {found:#}");
         assert!(finding["hint"].is_string(), "{trouble:?}: {finding}");
         assert_eq!(found["hosts"][0]["state"], "ok", "{trouble:?}: {found:#}");
-        let of_plan = if comes_through { 3 } else { 1 };
-        assert_eq!(plan.status, of_plan, "{trouble:?}: {}", plan.stderr);
-        let says_what_to_do = plan.stderr.contains("hint: ");
-        assert!(
-            comes_through || says_what_to_do,
-            "{trouble:?}: {}",
-            plan.stderr
-        );
+        let plan_status = if succeeds { 3 } else { 1 };
+        assert_eq!(plan.status, plan_status, "{trouble:?}: {}", plan.stderr);
+        let has_hint = plan.stderr.contains("hint: ");
+        assert!(succeeds || has_hint, "{trouble:?}: {}", plan.stderr);
         assert_eq!(sent(&hosts).1, 0, "{trouble:?}");
         let changed = fleet::snapshot::differences(&before, &hosts.snapshots());
         assert_eq!(changed, [""; 0], "{trouble:?}");
@@ -99,7 +95,7 @@ async fn each_trouble_is_told_with_a_next_move_and_changes_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn once_the_trouble_is_over_the_same_command_converges() {
+async fn apply_succeeds_after_the_access_problem_is_fixed() {
     for trouble in TROUBLES.iter().filter(|it| !expected(**it).1) {
         let hosts = bare();
         let at = usize::from(*trouble != Trouble::NoForwarding);
@@ -122,7 +118,7 @@ async fn once_the_trouble_is_over_the_same_command_converges() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_dead_subnet_is_one_error() {
+async fn unreachable_subnet_is_reported_as_one_error() {
     let fleet = nobody();
     let mut rows = String::new();
     for number in 1..=40_u8 {
@@ -157,9 +153,9 @@ async fn a_dead_subnet_is_one_error() {
     }
 }
 
-/// sudo-rs, the sudo of Ubuntu 26.04, has words of its own, and knows no `requiretty`.
+/// sudo-rs, the sudo of Ubuntu 26.04, has different messages and does not support `requiretty`.
 #[tokio::test(start_paused = true)]
-async fn what_sudo_rs_refuses_is_told_with_a_remedy() {
+async fn sudo_rs_password_prompt_is_reported_with_a_hint() {
     for (trouble, status) in [(Trouble::SudoPassword, 1), (Trouble::Requiretty, 0)] {
         let fleet = nobody();
         let mut spec = HostSpec::new("m1", [10, 77, 1, 1].into());
@@ -183,7 +179,7 @@ async fn what_sudo_rs_refuses_is_told_with_a_remedy() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_host_that_hangs_is_left_in_time_and_told_where() {
+async fn hanging_host_times_out_and_reports_the_stage() {
     let hosts = bare();
     hosts.plan_verdict(HostId(1), 1, fleet::fault::Verdict::Hang);
     let started = tokio::time::Instant::now();
@@ -201,16 +197,16 @@ async fn a_host_that_hangs_is_left_in_time_and_told_where() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_was_typed_wrong_is_told_as_that() {
+async fn unknown_target_is_a_usage_error() {
     let ran = run(&bare(), CONFIG, "check ssh -t nowhere").await;
 
     assert_eq!(ran.status, 2, "{}", ran.stderr);
     assert!(ran.stderr.contains("no host `nowhere`"), "{}", ran.stderr);
 }
 
-/// `id` may run as root there, and little else.
+/// The sudo rules of this host allow `id`, but few other commands.
 #[tokio::test(start_paused = true)]
-async fn rights_for_some_commands_are_not_those_of_root() {
+async fn partial_sudo_rights_are_rejected() {
     let fleet = nobody();
     let mut spec = HostSpec::new("m1", [10, 77, 1, 1].into());
     "lab".clone_into(&mut spec.login);

@@ -1,4 +1,4 @@
-//! Cleanups and `reset` keep what belongs to others.
+//! Cleanups and `reset` keep resources that launchpad did not create.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use fleet::{Fleet, HostId};
 
 use crate::{CONFIG, bare, installed, run};
 
-/// Makes the vendor's installers fail at a point of their operation.
+/// Makes the vendor's installers fail at the given stage.
 pub(crate) fn fail_installers_at(hosts: &Fleet, point: &str) {
     let fault = [("UCP_SIM_AT", point), ("UCP_SIM_FAIL", "no quorum of etcd")];
     let fault = fault.map(|(name, value)| (name.to_owned(), value.to_owned()));

@@ -1,5 +1,5 @@
-//! `client-config` on simulated clusters: any manager, bundles and kubeconfig files as they are
-//! left on this machine.
+//! Tests `client-config` on simulated clusters: failover between managers, and the client bundles
+//! and kubeconfig files that it writes.
 
 use fleet::fault::{Blow, When};
 use fleet::host::ApiAnswer;
@@ -8,7 +8,7 @@ use tokio::sync::mpsc::unbounded_channel;
 
 use super::*;
 
-/// The configuration with three managers and no worker.
+/// Returns a configuration with three managers and no workers.
 fn three() -> String {
     let mut config = CONFIG.replace("role: worker", "role: manager");
     config = config.replace("10.77.1.11", "10.77.1.2");
@@ -18,7 +18,6 @@ fn three() -> String {
     )
 }
 
-/// Three bare managers.
 fn bare_managers() -> Fleet {
     let fleet = nobody();
     for last in [1, 2, 3] {
@@ -36,7 +35,7 @@ async fn managers() -> Fleet {
     let fleet = bare_managers();
     let ran = run(&fleet, &three(), "apply").await;
     assert_eq!(ran.status, 0, "{}", ran.stderr);
-    // MKE restarts the proxies of new managers once more, when their certificates have all names.
+    // MKE restarts the proxies of new managers again once their certificates include all SANs.
     tokio::time::sleep(Duration::from_secs(60)).await;
     fleet.forget_counts();
     fleet
@@ -54,7 +53,7 @@ fn json(ran: &Ran) -> serde_json::Value {
     serde_json::from_str(&ran.stdout).unwrap_or_else(|_| panic!("{}{}", ran.stdout, ran.stderr))
 }
 
-/// Returns whether there is anything below the directory of bundles.
+/// Lists the entries of the directory that holds client bundles.
 fn bundles(home: &Path) -> Vec<String> {
     let directory = bundle(home).parent().unwrap().to_owned();
     let Ok(entries) = std::fs::read_dir(directory) else {
@@ -66,7 +65,7 @@ fn bundles(home: &Path) -> Vec<String> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_bundle_is_for_its_user_alone() {
+async fn client_bundle_is_private() {
     let ran = run(&installed().await, CONFIG, "client-config --trace").await;
 
     assert_eq!(ran.status, 0, "{}", ran.stderr);
@@ -95,7 +94,7 @@ async fn a_bundle_is_for_its_user_alone() {
         assert_eq!(mode(path.parent().unwrap()), 0o700, "{}", path.display());
     }
     assert_eq!(mode(directory.parent().unwrap()), 0o700);
-    // Neither the password nor the key is anywhere else.
+    // The password and the key must not appear in any other file or in the output.
     let key = read(&directory.join("key.pem"));
     let key = key.lines().nth(1).unwrap();
     let elsewhere = files
@@ -110,7 +109,7 @@ async fn a_bundle_is_for_its_user_alone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_bundle_is_described_as_data() {
+async fn json_output_describes_the_bundle() {
     let ran = run(
         &installed().await,
         CONFIG,
@@ -148,7 +147,7 @@ async fn a_bundle_is_described_as_data() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_manager_that_is_down_is_not_missed() {
+async fn fails_over_if_a_manager_is_down() {
     let hosts = managers().await;
     hosts.host(HostId(0), |host| host.sshd = Sshd::Down);
 
@@ -159,7 +158,7 @@ async fn a_manager_that_is_down_is_not_missed() {
     assert_eq!(ran.stderr, "");
 }
 
-/// Lets the API of managers answer with this where a bundle is asked for.
+/// Makes the given managers respond to client bundle requests with `status` and `text`.
 async fn answer(hosts: &Fleet, managers: &[usize], status: u16, text: &str) {
     for id in managers {
         let answer = ApiAnswer {
@@ -173,7 +172,7 @@ async fn answer(hosts: &Fleet, managers: &[usize], status: u16, text: &str) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_manager_whose_answer_is_of_no_use_is_not_missed() {
+async fn fails_over_if_a_manager_returns_an_invalid_response() {
     for (status, text) in [
         (503, "no healthy upstream"),
         (500, ""),
@@ -190,7 +189,7 @@ async fn a_manager_whose_answer_is_of_no_use_is_not_missed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn answers_that_are_no_bundle_leave_the_older_one() {
+async fn invalid_response_keeps_the_previous_bundle() {
     for (status, text, told) in [
         (
             403,
@@ -236,7 +235,7 @@ async fn answers_that_are_no_bundle_leave_the_older_one() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn ctrl_c_leaves_the_older_bundle_or_a_whole_new_one() {
+async fn ctrl_c_never_leaves_a_partial_bundle() {
     let hosts = installed().await;
     let first = run(&hosts, CONFIG, "client-config").await;
     assert_eq!(first.status, 0, "{}", first.stderr);
@@ -263,7 +262,7 @@ async fn ctrl_c_leaves_the_older_bundle_or_a_whole_new_one() {
             let press = tokio::spawn(async move {
                 if sent.await.is_ok() {
                     tokio::time::sleep(Duration::from_millis(pause)).await;
-                    // The command may be over.
+                    // The command may already have finished.
                     let _ = send.send(2);
                 }
                 std::future::pending::<()>().await;
@@ -287,7 +286,7 @@ async fn ctrl_c_leaves_the_older_bundle_or_a_whole_new_one() {
     assert!(interrupted > 2, "{interrupted} of {steps} steps");
 }
 
-/// Returns the events of a run by name, without those of its commands.
+/// Returns the events of a run, except for command and output events.
 fn events(ran: &Ran) -> Vec<serde_json::Value> {
     let files = ran.files();
     let log = files
@@ -303,7 +302,7 @@ fn events(ran: &Ran) -> Vec<serde_json::Value> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn its_events_are_those_of_one_phase() {
+async fn emits_the_events_of_a_single_phase() {
     let hosts = installed().await;
     let wrong = CONFIG.replace("${PASSWORD}", "not-the-password");
 
@@ -333,7 +332,7 @@ async fn its_events_are_those_of_one_phase() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_managers_are_asked() {
+async fn connects_only_to_managers() {
     let hosts = installed().await;
     hosts.host(HostId(1), |host| host.sshd = Sshd::Silent);
 
@@ -344,7 +343,7 @@ async fn only_managers_are_asked() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn managers_that_all_fail_alike_are_one_error() {
+async fn identical_manager_failures_are_reported_as_one_error() {
     let hosts = bare_managers();
     for id in [0, 1, 2] {
         hosts.host(HostId(id), |host| host.sshd = Sshd::Down);
@@ -370,7 +369,7 @@ async fn managers_that_all_fail_alike_are_one_error() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_failure_leaves_the_older_bundle() {
+async fn failed_login_keeps_the_previous_bundle() {
     let hosts = installed().await;
     let first = run(&hosts, CONFIG, "client-config").await;
     let before = read(&bundle(first.home.path()).join("key.pem"));
@@ -396,7 +395,7 @@ async fn a_failure_leaves_the_older_bundle() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_new_bundle_replaces_the_old_one_whole() {
+async fn new_bundle_replaces_all_old_files() {
     let hosts = installed().await;
     let first = run(&hosts, CONFIG, "client-config").await;
     let directory = bundle(first.home.path());
@@ -412,7 +411,7 @@ async fn a_new_bundle_replaces_the_old_one_whole() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_engine_that_does_not_answer_is_told_within_its_time() {
+async fn unresponsive_engine_times_out() {
     let hosts = installed().await;
     hosts.plan_blow(HostId(0), When::At(hosts.elapsed()), Blow::HangEngine(None));
     tokio::time::sleep(Duration::from_secs(1)).await;
@@ -433,7 +432,7 @@ async fn an_engine_that_does_not_answer_is_told_within_its_time() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_access_is_merged_into_a_kubeconfig() {
+async fn merges_credentials_into_a_kubeconfig() {
     let hosts = installed().await;
     let home = tempfile::tempdir().unwrap();
     let path = home.path().join(".kube/config");
@@ -459,7 +458,7 @@ async fn the_access_is_merged_into_a_kubeconfig() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_command_for_kubectl_names_a_file_that_it_would_not_read() {
+async fn kubectl_hint_names_a_non_default_kubeconfig() {
     let hosts = installed().await;
 
     for (given, file) in [
@@ -486,7 +485,7 @@ async fn the_command_for_kubectl_names_a_file_that_it_would_not_read() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_kubeconfig_may_be_a_link_and_has_to_be_one() {
+async fn merge_follows_symlinks_and_rejects_invalid_kubeconfigs() {
     let hosts = installed().await;
     let home = tempfile::tempdir().unwrap();
     let link = home.path().join("link");
@@ -507,7 +506,7 @@ async fn a_kubeconfig_may_be_a_link_and_has_to_be_one() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_missing_here_is_told_before_anybody_is_connected_to() {
+async fn local_problems_are_reported_before_connecting() {
     let hosts = bare();
     let nameless = CONFIG.replace("    adminUsername: admin\n", "");
     let without = CONFIG.replace("    adminPassword: ${PASSWORD}\n", "");
@@ -539,7 +538,7 @@ async fn what_is_missing_here_is_told_before_anybody_is_connected_to() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn older_scripts_work_on_and_are_told_better() {
+async fn deprecated_command_and_flags_work_with_warnings() {
     let line = "download-bundle --username bob --Password hunter22";
 
     let ran = run(&installed().await, CONFIG, line).await;
@@ -559,7 +558,7 @@ async fn older_scripts_work_on_and_are_told_better() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_wrong_password_is_told_once_for_all_managers() {
+async fn wrong_password_is_reported_once_for_all_managers() {
     let wrong = three().replace("${PASSWORD}", "not-the-password");
 
     let ran = run(&managers().await, &wrong, "client-config").await;
@@ -571,7 +570,7 @@ async fn a_wrong_password_is_told_once_for_all_managers() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_image_that_knows_the_ca_is_pulled_where_nobody_has_it() {
+async fn pulls_the_bootstrapper_image_if_it_is_missing() {
     let hosts = installed().await;
     let hook = CONFIG.replacen(
         "user: lab}",
@@ -593,7 +592,7 @@ async fn the_image_that_knows_the_ca_is_pulled_where_nobody_has_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_login_that_is_never_answered_ends_within_a_minute() {
+async fn hanging_login_times_out_within_a_minute() {
     let hosts = installed().await;
     assert_eq!(
         hosts

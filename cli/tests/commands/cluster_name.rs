@@ -1,4 +1,4 @@
-//! The recorded name keeps the configuration of one cluster from destroying another.
+//! The recorded cluster name prevents one cluster's configuration from destroying another cluster.
 
 use crate::site::{Site, assert_has};
 
@@ -11,7 +11,7 @@ async fn assert_name(site: &Site, manager: &str, name: &str) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn another_name_removes_nothing() {
+async fn name_mismatch_blocks_destructive_commands() {
     let mut site = Site::installed(&["m1", "w1"], &[]).await;
     (site.name, site.cluster) = ("other", "prune: true");
     site.hosts.remove("w1");
@@ -23,7 +23,7 @@ async fn another_name_removes_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn other_changes_warn_and_only_a_rename_changes_the_name() {
+async fn name_mismatch_warns_until_the_cluster_is_renamed() {
     let mut site = Site::installed(&["m1"], &["m2"]).await;
     site.name = "other";
     site.hosts.insert("m2", "");

@@ -1,4 +1,5 @@
-//! A damaged cluster is repaired first, or refused before any change. The harness checks the invariants of each run.
+//! A run either repairs a damaged cluster first, or refuses before any change. The harness checks
+//! the invariants of each run.
 
 use crate::site::{Site, assert_has, settle};
 
@@ -6,7 +7,8 @@ const MANAGERS: [&str; 3] = ["m1", "m2", "m3"];
 const STOP: &str = "systemctl stop docker.socket docker.service";
 const IS_UPGRADED: &str = "docker version --format '{{.Server.Version}}' | grep -q ^26";
 
-/// Returns three managers, of which `m3` is lost and not in the configuration, and newer engines to install.
+/// Returns a site with three managers and a pending engine upgrade. `m3` is powered off and removed
+/// from the configuration.
 async fn with_lost_manager() -> Site {
     let mut site = Site::installed(&MANAGERS, &["m4"]).await;
     site.fleet.power_off(site.id("m3"));
@@ -17,14 +19,14 @@ async fn with_lost_manager() -> Site {
 }
 
 #[tokio::test(start_paused = true)]
-async fn engines_are_not_restarted_beside_a_lost_manager() {
+async fn engines_are_not_restarted_while_a_manager_is_lost() {
     let mut site = with_lost_manager().await;
 
     for command in ["plan", "apply"] {
         let reason = "only 1 of 3 managers would be available, and a quorum needs 2 (down: m3)";
         site.expect_refusal(command, reason).await;
     }
-    // A swarm that shrinks to two during the run is not exempt.
+    // The quorum check also applies if the swarm shrinks to two managers during the run.
     site.cluster = "prune: true";
     site.expect_refusal("apply", "only 1 of 2 managers").await;
 }
@@ -34,7 +36,8 @@ async fn a_lost_manager_is_replaced_before_engines_are_upgraded() {
     let mut site = with_lost_manager().await;
     site.hosts.insert("m4", "");
     site.cluster = "prune: true";
-    // The new release of MKE needs the new engines first, and the new manager needs that release.
+    // The new MKE release requires the engine upgrade first, and the new manager requires that
+    // release.
     site.mke = "3.8.12";
     site.expect_refusal("apply", "only 1 of 2 managers").await;
     site.mke = "3.8.8";
@@ -76,7 +79,7 @@ async fn a_hanging_manager_is_restarted_only_after_a_stopped_one_is_back() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_hanging_manager_is_not_restarted_beside_a_lost_one() {
+async fn hanging_manager_is_not_restarted_while_another_is_lost() {
     let site = with_lost_manager().await;
     site.make_leader("m1");
     site.hang_engine("m2").await;
@@ -94,7 +97,7 @@ async fn a_hanging_manager_with_autolock_is_not_restarted() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_hanging_replica_is_not_restarted_beside_a_lost_one() {
+async fn hanging_replica_is_not_restarted_while_another_is_lost() {
     let mut site = Site::installed(&["m1", "r1", "r2", "r3"], &[]).await;
     site.fleet.power_off(site.id("r3"));
     site.hosts.remove("r3");
@@ -132,7 +135,7 @@ async fn the_health_check_does_not_wait_for_a_node_that_the_run_removes() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_install_of_msr_with_an_outdated_password_names_the_setting() {
+async fn msr_install_with_an_outdated_password_names_the_setting() {
     let mut site = Site::installed(&["m1"], &["r1"]).await;
     site.hosts.insert("r1", "");
     site.edits = vec![("adminPassword: ", "adminPassword: old-")];
@@ -211,7 +214,7 @@ async fn a_lost_replica_is_replaced_before_engines_are_upgraded() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_healthy_replica_is_removed_after_the_upgrade_of_msr() {
+async fn healthy_replica_is_removed_after_the_msr_upgrade() {
     let mut site = Site::installed(&["m1", "r1", "r2", "r3"], &["r4"]).await;
     site.hosts.remove("r3");
     site.hosts.insert("r4", "");
@@ -224,7 +227,7 @@ async fn a_healthy_replica_is_removed_after_the_upgrade_of_msr() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn stopped_engines_of_most_replicas_are_started() {
+async fn starts_stopped_engines_on_a_majority_of_replicas() {
     let site = Site::installed(&["m1", "r1", "r2", "r3"], &[]).await;
     for host in ["r2", "r3"] {
         site.on(host, STOP).await;
@@ -238,7 +241,7 @@ async fn stopped_engines_of_most_replicas_are_started() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_replica_that_a_reset_has_left_does_not_pass_for_a_new_registry() {
+async fn replica_left_by_a_reset_is_not_mistaken_for_a_new_registry() {
     let site = Site::installed(&["m1", "r1"], &[]).await;
     site.on("r1", STOP).await;
     site.expect("reset --force", 1).await;

@@ -1,4 +1,4 @@
-//! `describe` where it cannot see the cluster: it says so, and does not end well.
+//! `describe` reports an error and fails if it cannot read the cluster state.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ const REPORTS: [&str; 4] = [
     "describe hosts --output json",
 ];
 
-/// Three managers and a worker, and their configuration.
+/// Returns an installed cluster of three managers and a worker, and its configuration.
 async fn three_managers() -> (Fleet, String) {
     let hosts = bare();
     let mut config = CONFIG.to_owned();
@@ -39,7 +39,7 @@ pub(super) async fn strike(hosts: &Fleet, host: usize, blow: Blow) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_election_is_waited_for_or_named() {
+async fn waits_for_a_leader_election_or_reports_it() {
     let mut seen = [0, 0];
     for wait in [0, 4, 8, 30] {
         let (hosts, config) = three_managers().await;
@@ -51,7 +51,7 @@ async fn an_election_is_waited_for_or_named() {
 
         assert!(hosts.elapsed() - started < Duration::from_secs(25));
         let is_named = ran.stderr.contains("the swarm has no leader: ");
-        // The node of the killed engine may still be on its way back.
+        // The node whose engine was killed may still be rejoining.
         let is_whole = ["3/4 ready", "4/4 ready"]
             .iter()
             .any(|ready| ran.stdout.contains(ready));
@@ -68,7 +68,7 @@ async fn an_election_is_waited_for_or_named() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_lost_quorum_is_named_and_an_error() {
+async fn lost_quorum_is_an_error() {
     let (hosts, config) = three_managers().await;
     for host in [2, 3] {
         strike(&hosts, host, Blow::BreakEngine(None)).await;
@@ -89,7 +89,7 @@ async fn a_lost_quorum_is_named_and_an_error() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn managers_that_answer_and_do_not_reach_each_other_are_no_half_install() {
+async fn partitioned_managers_are_not_mistaken_for_a_partial_install() {
     let (hosts, config) = three_managers().await;
     for (host, other) in [(0, 2), (0, 3), (2, 3)] {
         strike(&hosts, host, Blow::Part(HostId(host), HostId(other), None)).await;
@@ -107,7 +107,7 @@ async fn managers_that_answer_and_do_not_reach_each_other_are_no_half_install() 
 }
 
 #[tokio::test(start_paused = true)]
-async fn silent_engines_of_all_managers_are_an_error() {
+async fn fails_if_no_manager_engine_responds() {
     let hosts = installed().await;
     strike(&hosts, 0, Blow::BreakEngine(None)).await;
 
@@ -124,7 +124,7 @@ async fn silent_engines_of_all_managers_are_an_error() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_engine_that_only_root_may_ask_is_not_called_dead() {
+async fn missing_sudo_is_not_reported_as_an_unresponsive_engine() {
     for (host, trouble) in [
         (1, Trouble::SudoPassword),
         (0, Trouble::SudoPassword),
@@ -140,7 +140,7 @@ async fn an_engine_that_only_root_may_ask_is_not_called_dead() {
         assert!(!ran.stdout.contains("not answering"), "{}", ran.stdout);
         assert!(ran.stderr.contains("`lab` is not root"), "{}", ran.stderr);
         assert!(ran.stderr.contains("hint: "), "{}", ran.stderr);
-        // Its managers know its node.
+        // The manager still reports the status of an inaccessible worker.
         let nodes = ran.stdout.matches("ready").count();
         assert_eq!(nodes, if host == 1 { 2 } else { 0 }, "{}", ran.stdout);
     }

@@ -1,4 +1,4 @@
-//! File systems that nothing can be written to: found before any change, each told once.
+//! Full and read-only file systems are detected before any change, and each is reported once.
 
 use std::time::Duration;
 
@@ -28,7 +28,8 @@ async fn a_full_disk_stops_plan_and_apply_before_any_change() {
             let told = "10.77.1.11: `/` is full: 0 KiB are free";
             assert!(ran.stderr.contains(told), "{command}: {}", ran.stderr);
             assert!(ran.stderr.contains("free disk space"), "{}", ran.stderr);
-            // Five places are on it, and the engine would want room there, too.
+            // Five checked paths are on this file system. The engine's free space check must not
+            // report it again.
             assert!(!ran.stderr.contains("of free disk"), "{}", ran.stderr);
             assert_eq!(sent(&hosts).1, 0, "{command}: {}", ran.stderr);
         }
@@ -55,7 +56,7 @@ async fn read_only_file_systems_stop_the_run_before_any_change() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_data_of_the_engine_is_looked_for_where_it_will_be() {
+async fn checks_the_configured_data_root() {
     let hosts = bare();
     let mount = "mkdir /data; mount -t tmpfs -o ro none /data";
     assert_eq!(hosts.run_script(WORKER, mount).await, 0);
@@ -73,7 +74,7 @@ async fn the_data_of_the_engine_is_looked_for_where_it_will_be() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reset_makes_room_on_a_full_disk() {
+async fn reset_can_be_planned_on_a_full_disk() {
     let hosts = installed().await;
     fill(&hosts, WORKER).await;
 

@@ -1,4 +1,5 @@
-//! A drained node returns to service or is named, and is changed only when it is known to be empty.
+//! A drained node is either returned to service or reported. It is changed only after the drain is
+//! confirmed to be complete.
 
 use std::time::Duration;
 
@@ -34,7 +35,7 @@ fn answer(hosts: &Fleet, path: &str, status: u16, time: Option<Duration>) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_cannot_be_uncordoned_is_named_and_returned_by_the_next_run() {
+async fn failed_uncordon_is_reported_and_retried_by_the_next_run() {
     let (hosts, config) = outdated().await;
     let outage = Duration::from_mins(20);
     let watched = hosts.clone();
@@ -57,7 +58,7 @@ async fn a_node_that_cannot_be_uncordoned_is_named_and_returned_by_the_next_run(
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_whose_upgrade_fails_is_named_as_drained() {
+async fn failed_upgrade_reports_that_the_node_stays_drained() {
     let (hosts, config) = outdated().await;
     fail_program(&hosts, WORKER, "apt-get", "*install*").await;
 
@@ -73,7 +74,7 @@ async fn a_node_whose_upgrade_fails_is_named_as_drained() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_failed_task_query_does_not_end_the_drain() {
+async fn failed_task_query_does_not_count_as_drained() {
     let (hosts, config) = outdated().await;
     fail_program(&hosts, MANAGER, "docker", "'node ps'*").await;
 
@@ -87,7 +88,7 @@ async fn a_failed_task_query_does_not_end_the_drain() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_unreadable_pod_list_does_not_end_the_drain() {
+async fn unreadable_pod_list_does_not_count_as_drained() {
     let (hosts, config) = outdated().await;
     answer(&hosts, "/api/v1/pods", 200, None);
 

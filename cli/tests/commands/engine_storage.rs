@@ -1,4 +1,4 @@
-//! Settings with which an engine would no longer find its data.
+//! Tests storage settings that would make an engine lose access to its data.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ const STOP: &str = "systemctl stop docker.socket docker";
 const MOVE: &str = "mkdir -p /data /etc/docker && mv /var/lib/docker /data/docker";
 const EDIT: &str = r#"echo '{"data-root": "/data/docker"}' >/etc/docker/daemon.json"#;
 
-/// Returns the configuration with more keys for the worker.
+/// Returns the configuration with extra keys for the worker.
 fn worker_with(keys: &str) -> String {
     let worker = "10.77.1.11, user: lab}\n";
     CONFIG.replace(worker, &format!("{worker}    {keys}\n"))
@@ -31,7 +31,7 @@ async fn assert_applies(hosts: &Fleet, config: &str) {
     assert_eq!(ran.status, 0, "{}", ran.stderr);
 }
 
-/// Returns the error output of an `apply` that is refused because of a setting.
+/// Asserts that `apply` is refused because of `setting`, and returns its stderr.
 async fn assert_refused(hosts: &Fleet, config: &str, setting: &str) -> String {
     hosts.forget_counts();
     let ran = run(hosts, config, "apply").await;
@@ -41,7 +41,7 @@ async fn assert_refused(hosts: &Fleet, config: &str, setting: &str) -> String {
     ran.stderr
 }
 
-/// Fails if the worker has joined again as a new node.
+/// Asserts that the worker has not rejoined as a new node.
 async fn assert_same_node(hosts: &Fleet) {
     let nodes = r#"test "$(docker node ls --filter role=worker --format '{{.Status}}')" = Ready"#;
     assert_eq!(hosts.run_script(MANAGER, nodes).await, 0);
@@ -115,7 +115,7 @@ async fn a_manual_edit_is_refused_only_if_the_engine_would_restart() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn data_that_was_moved_by_hand_is_accepted() {
+async fn manually_moved_data_is_accepted() {
     let start = "systemctl start docker";
     for commands in [&[STOP, MOVE, EDIT, start][..], &[STOP, MOVE]] {
         let hosts = installed().await;
@@ -152,7 +152,7 @@ async fn a_data_root_from_a_flag_or_a_link_does_not_block_restarts() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_hint_for_devicemapper_leads_to_an_upgrade() {
+async fn following_the_devicemapper_hint_allows_the_upgrade() {
     let hosts = bare();
     hosts.add_engine_repository("https://repos.mirantis.com", "stable-25.0");
     let old = worker_with("mcrConfig: {storage-driver: devicemapper}");

@@ -1,4 +1,4 @@
-//! `exec`, `upload` and `download` on simulated hosts.
+//! Tests `exec`, `upload` and `download` on simulated hosts.
 
 use serde_json::{Value, json};
 use tokio::sync::mpsc::unbounded_channel;
@@ -17,7 +17,7 @@ fn objects(ran: &Ran) -> Vec<Value> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn one_host_speaks_for_itself() {
+async fn single_host_output_and_status_are_passed_through() {
     let fleet = bare();
     let text = "printf 'no line end'; echo words >&2; exit 37";
 
@@ -33,7 +33,7 @@ async fn one_host_speaks_for_itself() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_line_of_the_shell_in_one_word_is_told_how_to_be_written() {
+async fn shell_command_in_one_argument_gets_a_hint() {
     let fleet = bare();
 
     let ran = exec(&fleet, &["exec", "-r", "worker", "uptime; id"]).await;
@@ -55,7 +55,7 @@ async fn a_line_of_the_shell_in_one_word_is_told_how_to_be_written() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_file_that_may_not_be_read_is_told_in_plain_words() {
+async fn unreadable_file_suggests_sudo() {
     let fleet = bare();
 
     let ran = exec(
@@ -74,7 +74,7 @@ async fn a_file_that_may_not_be_read_is_told_in_plain_words() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_directory_that_may_not_be_written_to_is_told_in_plain_words() {
+async fn unwritable_directory_suggests_sudo() {
     let fleet = bare();
 
     for (path, place) in [
@@ -95,7 +95,7 @@ async fn a_directory_that_may_not_be_written_to_is_told_in_plain_words() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn words_arrive_as_they_were_typed() {
+async fn arguments_are_passed_verbatim() {
     let fleet = bare();
     let words = [
         "printf", "%s|", "a b", "it's", "$HOME", "*", "", "-l", "--all",
@@ -111,7 +111,7 @@ async fn words_arrive_as_they_were_typed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn several_hosts_have_to_be_allowed_and_are_told_apart() {
+async fn multiple_hosts_require_all_and_get_prefixed_output() {
     let fleet = bare();
 
     let refused = exec(&fleet, &["exec", "hostname"]).await;
@@ -135,7 +135,7 @@ async fn several_hosts_have_to_be_allowed_and_are_told_apart() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn in_turn_the_first_failure_is_the_last_and_in_parallel_all_are_done() {
+async fn sequential_exec_stops_at_the_first_failure_but_parallel_does_not() {
     let fleet = bare();
 
     let in_turn = exec(&fleet, &["exec", "-A", "sh", "-c", "echo x; exit 3"]).await;
@@ -157,7 +157,7 @@ async fn in_turn_the_first_failure_is_the_last_and_in_parallel_all_are_done() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn json_is_one_object_for_each_host() {
+async fn json_output_has_one_object_per_host() {
     let fleet = bare();
     let words = [
         "exec",
@@ -185,7 +185,7 @@ async fn json_is_one_object_for_each_host() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn standard_input_is_read_only_where_it_is_asked_for() {
+async fn stdin_is_forwarded_only_with_the_stdin_flag() {
     let fleet = bare();
     let given = || Given {
         stdin: b"to all\n".to_vec(),
@@ -205,7 +205,7 @@ async fn standard_input_is_read_only_where_it_is_asked_for() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_host_is_left_when_its_time_is_over_and_so_is_what_runs_there() {
+async fn timeout_kills_the_remote_command() {
     let fleet = bare();
     let words = [
         "exec",
@@ -230,7 +230,7 @@ async fn a_host_is_left_when_its_time_is_over_and_so_is_what_runs_there() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn ctrl_c_ends_what_runs_on_hosts() {
+async fn ctrl_c_kills_remote_commands() {
     let fleet = bare();
     let (send, signals) = unbounded_channel();
     let press = tokio::spawn(async move {
@@ -267,7 +267,7 @@ async fn ctrl_c_ends_what_runs_on_hosts() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_host_that_cannot_be_reached_is_no_exit_status() {
+async fn unreachable_host_exits_with_255() {
     let fleet = bare();
     fleet.host(HostId(1), |host| host.sshd = Sshd::Down);
 
@@ -284,7 +284,7 @@ async fn a_host_that_cannot_be_reached_is_no_exit_status() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn operating_systems_are_asked_for() {
+async fn filters_hosts_by_operating_system() {
     let fleet = bare();
 
     let linux = exec(&fleet, &["exec", "-A", "-o", "linux", "hostname"]).await;
@@ -304,7 +304,7 @@ async fn operating_systems_are_asked_for() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_makes_no_sense_is_refused_before_anything_is_connected_to() {
+async fn invalid_arguments_are_rejected_before_connecting() {
     let fleet = bare();
     for (words, text) in [
         (
@@ -337,7 +337,7 @@ async fn what_makes_no_sense_is_refused_before_anything_is_connected_to() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn files_go_up_and_come_back_as_they_are() {
+async fn upload_and_download_preserve_content_and_mode() {
     let fleet = bare();
     let home = tempfile::tempdir().unwrap();
     let work = home.path().join("work");
@@ -407,7 +407,7 @@ async fn files_go_up_and_come_back_as_they_are() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_copy_that_fails_leaves_nothing() {
+async fn failed_download_leaves_no_files() {
     let fleet = bare();
 
     let missing = exec(&fleet, &["download", "-f", "/no/such", "here"]).await;

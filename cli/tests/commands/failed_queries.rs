@@ -1,11 +1,11 @@
-//! A query that fails is not an empty answer.
+//! A failed query must not be treated as an empty result.
 
 use fleet::{Fleet, HostId};
 
 use crate::cleanups::assert_succeeds;
 use crate::{CONFIG, installed, run, sent};
 
-/// Makes a program of a host fail if its arguments match a shell pattern.
+/// Makes a program on a host fail if its arguments match a shell pattern.
 pub(crate) async fn fail_program(hosts: &Fleet, host: HostId, program: &str, pattern: &str) {
     let wrapper = format!(
         "cat >/usr/local/bin/{program} <<'END'

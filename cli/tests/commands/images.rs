@@ -1,10 +1,10 @@
-//! Images that come from this machine: hosts that lack them get them, and nobody needs a registry.
+//! Tests `imageDir`: local images are sent to the hosts that lack them, so no registry is needed.
 
 use fleet::files::Credentials;
 
 use super::*;
 
-/// Saves the images of an installed cluster into an archive of this machine, those whose names have a part.
+/// Saves the images of an installed cluster whose names contain `part` to a local archive.
 async fn saved(part: &str) -> tempfile::TempDir {
     let hosts = installed().await;
     let list = format!("docker image ls --format '{{{{.Repository}}}}:{{{{.Tag}}}}' | grep {part}");
@@ -59,7 +59,7 @@ async fn a_cluster_is_installed_without_a_registry() {
     );
 }
 
-/// A manager and seven workers without an engine, and a configuration with a directory of images.
+/// Returns a bare manager and seven bare workers, and a configuration that sets `imageDir`.
 fn eight(images: &Path) -> (Fleet, String) {
     let hosts = nobody();
     let mut rows = String::new();
@@ -82,14 +82,14 @@ fn eight(images: &Path) -> (Fleet, String) {
     (hosts, format!("{head}{rows}  mcr:{tail}"))
 }
 
-/// Returns how many archives this machine has sent, all hosts together.
+/// Returns the bytes sent to all hosts, as a multiple of the archive size.
 fn archives_sent(hosts: &Fleet, images: &Path) -> f64 {
     let size = std::fs::metadata(images.join("all.tar")).unwrap().len();
     let sent: u64 = hosts.world(|world| world.traffic.values().map(|one| one.sent).sum());
     sent as f64 / size as f64
 }
 
-/// Fails if something of a copy is left on a host: a file, a process, a port.
+/// Asserts that host-to-host copies left no files, processes or open ports behind.
 fn assert_clean(hosts: &Fleet) {
     let programs = ["launchpad-images", "docker save", "sshd: root@notty"];
     for host in 0..8 {
@@ -112,7 +112,7 @@ fn assert_clean(hosts: &Fleet) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn eight_hosts_get_an_archive_that_is_sent_once() {
+async fn archive_is_uploaded_once_for_eight_hosts() {
     let images = saved("/ucp:").await;
     let (hosts, config) = eight(images.path());
 
@@ -127,7 +127,7 @@ async fn eight_hosts_get_an_archive_that_is_sent_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_host_that_cannot_copy_gets_an_upload() {
+async fn falls_back_to_upload_if_a_host_cannot_copy_from_a_peer() {
     let images = saved("/ucp:").await;
     let (hosts, config) = eight(images.path());
     assert_eq!(hosts.run_script(HostId(7), "rm /usr/bin/ssh").await, 0);
@@ -141,8 +141,8 @@ async fn a_host_that_cannot_copy_gets_an_upload() {
     assert_clean(&hosts);
 }
 
-/// Waits until a worker hands out images, takes its power, and returns it.
-async fn cut_off_a_source(hosts: &Fleet) -> HostId {
+/// Waits until a worker serves images, then powers it off and returns its id.
+async fn power_off_a_source(hosts: &Fleet) -> HostId {
     let serves = |host: &HostId| {
         hosts.host(*host, |host| {
             let mut processes = host.processes.all().values();
@@ -159,12 +159,12 @@ async fn cut_off_a_source(hosts: &Fleet) -> HostId {
 }
 
 #[tokio::test(start_paused = true)]
-async fn hosts_copy_from_another_source_if_one_loses_its_power() {
+async fn hosts_switch_to_another_source_after_a_power_loss() {
     let images = saved("/ucp:").await;
     let (hosts, config) = eight(images.path());
     let lost = std::sync::Mutex::new(None);
     let watch = async {
-        *lost.lock().unwrap() = Some(cut_off_a_source(&hosts).await);
+        *lost.lock().unwrap() = Some(power_off_a_source(&hosts).await);
         std::future::pending().await
     };
 
@@ -183,7 +183,7 @@ async fn hosts_copy_from_another_source_if_one_loses_its_power() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_archive_that_no_engine_could_load_stops_the_run_before_any_change() {
+async fn invalid_archive_stops_the_run_before_any_change() {
     let images = tempfile::tempdir().unwrap();
     std::fs::write(images.path().join("notes.tar"), "no archive").unwrap();
     let own = format!("user: lab}}\n    imageDir: {}", images.path().display());

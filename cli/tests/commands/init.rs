@@ -1,4 +1,4 @@
-//! `init` and `schema`: a first configuration, and what editors are told of it.
+//! Tests `init`, which generates a configuration, and `schema`, which describes it for editors.
 
 use std::collections::VecDeque;
 use std::io;
@@ -11,13 +11,13 @@ use tokio::sync::mpsc::unbounded_channel;
 
 use super::*;
 
-/// A person who has made up her mind.
-struct Person {
+/// Replies to prompts from a fixed list, and records the prompts.
+struct ScriptedReplies {
     answers: Mutex<VecDeque<&'static str>>,
     asked: Arc<Mutex<Vec<String>>>,
 }
 
-impl Ask for Person {
+impl Ask for ScriptedReplies {
     fn secret(&self, _: &str) -> io::Result<Option<SecretString>> {
         Ok(None)
     }
@@ -29,8 +29,8 @@ impl Ask for Person {
     }
 }
 
-/// A command that was answered.
-struct Held {
+/// The result of an `init` command, including its prompts.
+struct InitOutput {
     status: u8,
     stdout: String,
     stderr: String,
@@ -38,18 +38,18 @@ struct Held {
     home: tempfile::TempDir,
 }
 
-/// Runs `init` in a directory of its own; without answers, nobody is there to ask.
-async fn init(home: tempfile::TempDir, line: &str, answers: &[&'static str]) -> Held {
+/// Runs `init` in its own directory. If `answers` is empty, the run is non-interactive.
+async fn init(home: tempfile::TempDir, line: &str, answers: &[&'static str]) -> InitOutput {
     init_on(home, line, answers, false).await
 }
 
-/// The same, with a standard output that is a terminal, or none.
+/// Like [`init`], but sets whether stdout is a terminal.
 async fn init_on(
     home: tempfile::TempDir,
     line: &str,
     answers: &[&'static str],
     is_terminal: bool,
-) -> Held {
+) -> InitOutput {
     let (stdout, stderr) = (Capture::default(), Capture::default());
     let work = home.path().join("work");
     std::fs::create_dir_all(&work).unwrap();
@@ -69,7 +69,7 @@ async fn init_on(
     world.stdout.is_terminal = is_terminal;
     let asked = Arc::new(Mutex::new(Vec::new()));
     if !answers.is_empty() {
-        world.ask = Arc::new(Person {
+        world.ask = Arc::new(ScriptedReplies {
             answers: Mutex::new(answers.iter().copied().collect()),
             asked: Arc::clone(&asked),
         });
@@ -78,7 +78,7 @@ async fn init_on(
     let words: Vec<OsString> = words.map(Into::into).collect();
     let status = cli::run(world, words).await;
     let asked = asked.lock().unwrap().clone();
-    Held {
+    InitOutput {
         status,
         stdout: stdout.text(),
         stderr: stderr.text(),
@@ -91,7 +91,7 @@ fn home() -> tempfile::TempDir {
     tempfile::tempdir().unwrap()
 }
 
-/// Returns the warnings of a configuration that loads, and the configuration as it is used.
+/// Returns the warnings and the effective form of a valid configuration.
 async fn described(text: &str) -> (String, String) {
     let ran = run(&nobody(), text, "describe config").await;
     assert_eq!(ran.status, 0, "{}\n{text}", ran.stderr);
@@ -99,17 +99,18 @@ async fn described(text: &str) -> (String, String) {
 }
 
 #[tokio::test]
-async fn without_a_person_and_flags_the_template_says_what_is_to_be_done() {
-    let held = init(home(), "init", &[]).await;
+async fn non_interactive_init_prints_a_template_with_todos() {
+    let result = init(home(), "init", &[]).await;
 
-    assert_eq!(held.status, 0, "{}", held.stderr);
+    assert_eq!(result.status, 0, "{}", result.stderr);
     assert!(
-        held.stderr
+        result
+            .stderr
             .contains("Next: complete the 2 lines marked TODO, then run"),
         "{}",
-        held.stderr
+        result.stderr
     );
-    let warnings = run(&nobody(), &held.stdout, "validate").await.stderr;
+    let warnings = run(&nobody(), &result.stdout, "validate").await.stderr;
     assert_eq!(
         warnings.matches("warning[LP-C0086]: to do: ").count(),
         2,
@@ -118,14 +119,19 @@ async fn without_a_person_and_flags_the_template_says_what_is_to_be_done() {
 }
 
 #[tokio::test]
-async fn flags_say_it_all() {
+async fn complete_flags_skip_all_prompts() {
     let line = "init -k mke --name prod --hosts 10.0.0.1-10.0.0.3 --hosts node[1-2].example.com \
                 --user ops --key ~/.ssh/prod --managers 3 --mke-version 3.9.2 -a -u \
                 --disable-telemetry";
-    let held = init(home(), line, &["nobody asks"]).await;
+    let result = init(home(), line, &["nobody asks"]).await;
 
-    assert_eq!((held.status, held.asked.len()), (0, 0), "{}", held.stderr);
-    let (_, shown) = described(&held.stdout).await;
+    assert_eq!(
+        (result.status, result.asked.len()),
+        (0, 0),
+        "{}",
+        result.stderr
+    );
+    let (_, shown) = described(&result.stdout).await;
     assert_eq!(shown.matches("role: manager").count(), 3, "{shown}");
     assert_eq!(shown.matches("user: ops").count(), 5, "{shown}");
     assert!(shown.contains("channel: stable-29.2"), "{shown}");
@@ -133,49 +139,49 @@ async fn flags_say_it_all() {
 }
 
 #[tokio::test]
-async fn an_inventory_gives_hosts_and_roles() {
+async fn reads_hosts_and_roles_from_an_inventory() {
     let home = home();
     std::fs::create_dir(home.path().join("work")).unwrap();
     let text = "[managers]\nm1 ansible_host=10.0.0.1\n[workers]\nw[1:2].example.com\n";
     std::fs::write(home.path().join("work/hosts.ini"), text).unwrap();
 
-    let held = init(home, "init --inventory hosts.ini --user ops", &[]).await;
+    let result = init(home, "init --inventory hosts.ini --user ops", &[]).await;
 
-    assert_eq!(held.status, 0, "{}", held.stderr);
+    assert_eq!(result.status, 0, "{}", result.stderr);
     assert_eq!(
-        held.stdout.matches("- role: manager").count(),
+        result.stdout.matches("- role: manager").count(),
         1,
         "{}",
-        held.stdout
+        result.stdout
     );
     assert!(
-        held.stdout.contains("address: w2.example.com"),
+        result.stdout.contains("address: w2.example.com"),
         "{}",
-        held.stdout
+        result.stdout
     );
 }
 
 #[tokio::test]
-async fn hosts_of_other_groups_are_not_installed() {
+async fn skips_hosts_in_unrelated_inventory_groups() {
     let home = home();
     std::fs::create_dir(home.path().join("work")).unwrap();
     let text = "all:\n  children:\n    managers: {hosts: {m1: {ansible_host: 10.0.0.1}}}\n    \
                 db: {hosts: {db1: {ansible_host: 10.0.0.99}}}\n";
     std::fs::write(home.path().join("work/hosts.yaml"), text).unwrap();
 
-    let held = init(home, "init --inventory hosts.yaml --user ops", &[]).await;
+    let result = init(home, "init --inventory hosts.yaml --user ops", &[]).await;
 
-    assert_eq!(held.status, 0, "{}", held.stderr);
+    assert_eq!(result.status, 0, "{}", result.stderr);
     assert!(
-        held.stderr.contains("skipped db1 (group \"db\")\n"),
+        result.stderr.contains("skipped db1 (group \"db\")\n"),
         "{}",
-        held.stderr
+        result.stderr
     );
-    assert_eq!(held.stdout.matches("address:").count(), 1);
+    assert_eq!(result.stdout.matches("address:").count(), 1);
 }
 
 #[tokio::test]
-async fn an_interview_asks_for_what_flags_do_not_say() {
+async fn prompts_for_values_not_given_as_flags() {
     let home = home();
     std::fs::create_dir(home.path().join(".ssh")).unwrap();
     for (name, text) in [
@@ -200,11 +206,11 @@ async fn an_interview_asks_for_what_flags_do_not_say() {
         "root",
     ];
 
-    let held = init(home, "init --name east", &answers[1..]).await;
+    let result = init(home, "init --name east", &answers[1..]).await;
 
-    assert_eq!(held.status, 0, "{}", held.stderr);
+    assert_eq!(result.status, 0, "{}", result.stderr);
     assert_eq!(
-        held.asked,
+        result.asked,
         [
             "Version of MKE [3.8.8]: ",
             "Version of MKE [3.8.8]: ",
@@ -220,23 +226,25 @@ async fn an_interview_asks_for_what_flags_do_not_say() {
         ]
     );
     assert!(
-        held.stderr.contains("`three` is not a version\n"),
+        result.stderr.contains("`three` is not a version\n"),
         "{}",
-        held.stderr
+        result.stderr
     );
     assert!(
-        held.stderr
+        result
+            .stderr
             .contains("Keys: ~/.ssh/id_ed25519, ~/.ssh/id_rsa"),
         "{}",
-        held.stderr
+        result.stderr
     );
     assert!(
-        held.stderr
+        result
+            .stderr
             .contains("use an odd number of managers: 2 tolerate no more failures than 1"),
         "{}",
-        held.stderr
+        result.stderr
     );
-    let (_, shown) = described(&held.stdout).await;
+    let (_, shown) = described(&result.stdout).await;
     assert_eq!(shown.matches("role: manager").count(), 3, "{shown}");
     assert_eq!(shown.matches("role: msr").count(), 1, "{shown}");
     assert!(shown.contains("version: 3.8.9"), "{shown}");
@@ -244,25 +252,26 @@ async fn an_interview_asks_for_what_flags_do_not_say() {
     assert!(shown.contains("adminUsername: root"), "{shown}");
     let next = "Next: run `export MKE_ADMIN_PASSWORD=…` with the password of your choice, then run \
                 `launchpad plan`\n";
-    assert!(held.stderr.ends_with(next), "{}", held.stderr);
+    assert!(result.stderr.ends_with(next), "{}", result.stderr);
 }
 
 #[tokio::test]
 async fn on_a_terminal_the_configuration_is_written_to_a_file() {
-    let held = init_on(home(), "init --hosts 10.0.0.1 --user ops", &[], true).await;
+    let result = init_on(home(), "init --hosts 10.0.0.1 --user ops", &[], true).await;
 
-    assert_eq!(held.status, 0, "{}", held.stderr);
-    let file = held.home.path().join("work/launchpad.yaml");
+    assert_eq!(result.status, 0, "{}", result.stderr);
+    let file = result.home.path().join("work/launchpad.yaml");
     assert!(std::fs::read_to_string(&file).unwrap().contains("10.0.0.1"));
-    assert_eq!(held.stdout, "");
+    assert_eq!(result.stdout, "");
     assert!(
-        held.stderr
+        result
+            .stderr
             .contains("Wrote launchpad.yaml (1 host). Next: "),
         "{}",
-        held.stderr
+        result.stderr
     );
 
-    let again = init_on(held.home, "init", &["nobody asks"], true).await;
+    let again = init_on(result.home, "init", &["nobody asks"], true).await;
     assert_eq!(
         (again.status, again.asked.len()),
         (2, 0),
@@ -274,18 +283,19 @@ async fn on_a_terminal_the_configuration_is_written_to_a_file() {
 }
 
 #[tokio::test]
-async fn who_leaves_the_interview_gets_no_file() {
-    let held = init(home(), "init --output launchpad.yaml", &["east"]).await;
+async fn end_of_input_writes_no_file() {
+    let result = init(home(), "init --output launchpad.yaml", &["east"]).await;
 
-    assert_eq!(held.status, 1, "{}", held.stderr);
+    assert_eq!(result.status, 1, "{}", result.stderr);
     assert!(
-        held.stderr
+        result
+            .stderr
             .contains("error: the input ended: nothing was written"),
         "{}",
-        held.stderr
+        result.stderr
     );
     assert_eq!(
-        std::fs::read_dir(held.home.path().join("work"))
+        std::fs::read_dir(result.home.path().join("work"))
             .unwrap()
             .count(),
         0
@@ -293,7 +303,7 @@ async fn who_leaves_the_interview_gets_no_file() {
 }
 
 #[tokio::test]
-async fn a_signal_ends_the_interview_and_leaves_nothing() {
+async fn signal_during_a_prompt_writes_no_file() {
     let home = home();
     std::fs::create_dir(home.path().join("work")).unwrap();
     let (sender, signals) = unbounded_channel();
@@ -310,7 +320,7 @@ async fn a_signal_ends_the_interview_and_leaves_nothing() {
     };
     let (answer, waits) = std::sync::mpsc::channel();
     let mut world = rehearsal::world(&nobody(), setting);
-    world.ask = Arc::new(Silent(Mutex::new(waits)));
+    world.ask = Arc::new(BlockingPrompt(Mutex::new(waits)));
     let words = ["launchpad", "init", "--output", "x.yaml"].map(OsString::from);
 
     let status = cli::run(world, words.into()).await;
@@ -323,10 +333,10 @@ async fn a_signal_ends_the_interview_and_leaves_nothing() {
     );
 }
 
-/// A person who says nothing until the test is over.
-struct Silent(Mutex<std::sync::mpsc::Receiver<()>>);
+/// Blocks at the prompt until the test ends.
+struct BlockingPrompt(Mutex<std::sync::mpsc::Receiver<()>>);
 
-impl Ask for Silent {
+impl Ask for BlockingPrompt {
     fn secret(&self, _: &str) -> io::Result<Option<SecretString>> {
         Ok(None)
     }
@@ -338,7 +348,7 @@ impl Ask for Silent {
 }
 
 #[tokio::test]
-async fn a_file_is_replaced_only_where_that_is_asked_for() {
+async fn existing_file_is_replaced_only_with_force() {
     let line = "init --hosts 10.0.0.1 --user ops --output launchpad.yaml";
     let first = init(home(), line, &[]).await;
     assert_eq!(first.status, 0, "{}", first.stderr);
@@ -366,7 +376,7 @@ async fn a_file_is_replaced_only_where_that_is_asked_for() {
 }
 
 #[tokio::test]
-async fn what_makes_no_cluster_is_refused_and_nothing_is_printed() {
+async fn invalid_arguments_are_rejected_without_output() {
     for (line, told) in [
         (
             "init --hosts 10.0.0.1-10.0.0.4 --managers 2",
@@ -401,11 +411,11 @@ async fn what_makes_no_cluster_is_refused_and_nothing_is_printed() {
         ("init --inventory nothing.ini", "cannot read the inventory"),
         ("init --kind k0s", "invalid value 'k0s'"),
     ] {
-        let held = init(home(), line, &[]).await;
-        assert_ne!(held.status, 0, "{line}");
-        assert!(held.stderr.contains(told), "{line}: {}", held.stderr);
-        assert_eq!(held.stdout, "", "{line}");
-        let left = std::fs::read_dir(held.home.path().join("work")).unwrap();
+        let result = init(home(), line, &[]).await;
+        assert_ne!(result.status, 0, "{line}");
+        assert!(result.stderr.contains(told), "{line}: {}", result.stderr);
+        assert_eq!(result.stdout, "", "{line}");
+        let left = std::fs::read_dir(result.home.path().join("work")).unwrap();
         assert_eq!(left.count(), 0, "{line}");
     }
 }
@@ -419,15 +429,15 @@ async fn the_next_step_names_the_file_that_was_written() {
     ] {
         let line = format!("init --hosts 10.0.0.1 --user ops --output {file}");
 
-        let held = init(home(), &line, &[]).await;
+        let result = init(home(), &line, &[]).await;
 
         let told = format!("then run `{command}`\n");
-        assert!(held.stderr.contains(&told), "{file}: {}", held.stderr);
+        assert!(result.stderr.contains(&told), "{file}: {}", result.stderr);
     }
 }
 
 #[tokio::test]
-async fn the_schema_is_data() {
+async fn schema_prints_valid_json() {
     let ran = run(&nobody(), CONFIG, "schema").await;
 
     let schema: serde_json::Value = serde_json::from_str(&ran.stdout).unwrap();

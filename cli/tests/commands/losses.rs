@@ -1,4 +1,4 @@
-//! Plans, questions and `spec.cluster.protect` know what a run destroys.
+//! Plans, confirmation prompts and `spec.cluster.protect` account for everything a run destroys.
 
 use serde_json::{Value, json};
 
@@ -13,7 +13,7 @@ fn answering(answer: &'static str) -> Given {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_plan_names_the_nodes_that_it_removes_and_asks() {
+async fn node_removals_are_listed_and_require_confirmation() {
     let mut site = Site::installed(&["m1", "m2", "m3", "w1"], &[]).await;
     site.hosts.retain(|name, _| *name == "m1");
     site.cluster = "prune: true";
@@ -34,7 +34,7 @@ async fn a_plan_names_the_nodes_that_it_removes_and_asks() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_restart_asks_and_announces_its_outage() {
+async fn restart_prompt_announces_the_outage() {
     let mut site = Site::installed(&["m1"], &["w1"]).await;
     site.hosts.insert("w1", "");
     let joined = site.expect_with(answering("n"), "apply", 0).await;
@@ -47,7 +47,7 @@ async fn a_restart_asks_and_announces_its_outage() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reset_asks_after_its_plan_and_names_all_that_is_lost() {
+async fn reset_prompt_lists_all_losses() {
     let mut site = Site::installed(&["m1", "r1", "w1"], &[]).await;
     site.hosts.remove("w1");
 
@@ -88,7 +88,7 @@ async fn a_reset_without_a_quorum_warns_that_it_cannot_check_the_cluster() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_protected_cluster_changes_but_loses_nothing() {
+async fn protected_cluster_allows_only_non_destructive_changes() {
     let mut site = Site::installed(&["m1", "w1"], &[]).await;
     site.cluster = "prune: true, protect: true";
     site.hosts.insert("w1", "mcrConfig: {debug: true}");

@@ -1,8 +1,8 @@
-//! `migrate`, and old configurations that are run as they are.
+//! Tests `migrate`, and running old configurations without migrating them.
 
 use super::*;
 
-/// A configuration that was written in 2020.
+/// A configuration in the 2020 format.
 const OLD: &str = "# our cluster
 apiVersion: launchpad.mirantis.com/v1beta1
 kind: UCP
@@ -29,7 +29,7 @@ spec:
 ";
 
 #[tokio::test(start_paused = true)]
-async fn a_configuration_of_five_years_ago_gives_a_plan_and_three_warnings() {
+async fn v1beta1_configuration_plans_with_three_warnings() {
     let old = OLD.replace("--admin-password=s3cret-of-admin", "--force-minimums");
     let planned = run(&bare(), &old, "plan").await;
     let ran = run(&bare(), &old, "validate").await;
@@ -60,7 +60,7 @@ async fn a_configuration_of_five_years_ago_gives_a_plan_and_three_warnings() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn mistakes_in_an_old_configuration_are_told_by_its_own_keys_and_lines() {
+async fn errors_refer_to_the_original_keys_and_lines() {
     let wrong = OLD
         .replace("sshPort: 22", "sshPort: many")
         .replace("version: 3.8.8", "version: new");
@@ -79,7 +79,7 @@ async fn mistakes_in_an_old_configuration_are_told_by_its_own_keys_and_lines() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_newest_form_is_printed_and_nothing_is_written() {
+async fn prints_the_latest_format_without_writing_files() {
     let ran = run(&nobody(), OLD, "migrate").await;
 
     assert_eq!(ran.status, 0, "{}", ran.stderr);
@@ -122,7 +122,7 @@ spec:
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_file_is_replaced_and_the_old_text_kept() {
+async fn write_replaces_the_file_and_keeps_a_backup() {
     let ran = run(&nobody(), OLD, "migrate --write").await;
 
     assert_eq!((ran.status, ran.stdout.as_str()), (0, ""), "{}", ran.stderr);
@@ -145,12 +145,12 @@ async fn a_file_is_replaced_and_the_old_text_kept() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_becomes_of_a_flag_is_told_once() {
+async fn each_migrated_flag_is_reported_once() {
     let user = "--admin-username=admin";
     for (text, set, dropped) in [
         (OLD.to_owned(), 2, 0),
         (OLD.replace(user, "--force-minimums"), 1, 0),
-        // The last one counts.
+        // The last occurrence wins.
         (OLD.replace(user, "--admin-password=older"), 1, 1),
     ] {
         let ran = run(&nobody(), &text, "migrate").await;
@@ -162,7 +162,7 @@ async fn what_becomes_of_a_flag_is_told_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_difference_is_shown() {
+async fn diff_prints_a_unified_diff() {
     let ran = run(&nobody(), OLD, "migrate --diff").await;
 
     assert_eq!(ran.status, 0, "{}", ran.stderr);
@@ -178,7 +178,7 @@ async fn a_difference_is_shown() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn standard_input_is_migrated_but_not_replaced() {
+async fn stdin_can_be_migrated_but_not_with_write() {
     let ran = run(&nobody(), OLD, "migrate -c -").await;
     assert_eq!(ran.status, 0, "{}", ran.stderr);
     assert!(ran.stdout.contains("mke/v1.6"));
@@ -194,12 +194,12 @@ async fn standard_input_is_migrated_but_not_replaced() {
 }
 
 #[test]
-fn where_nothing_can_be_written_the_old_file_stays_as_it_was() {
+fn failed_write_keeps_the_original_file() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("launchpad.yaml");
     std::fs::write(&file, OLD).unwrap();
 
-    // No file may become larger than nothing: what a full disk is, too.
+    // A file size limit of zero simulates a full disk.
     let ran = std::process::Command::new("sh")
         .args([
             "-c",

@@ -1,4 +1,4 @@
-//! MSR from its installation to its removal.
+//! Tests the MSR lifecycle, from installation to removal.
 
 use std::time::Duration;
 
@@ -36,7 +36,7 @@ spec:
     installFlags: [--replica-https-port=4443]
 ";
 
-/// Bare hosts, one of them a spare one for MSR.
+/// Returns bare hosts, including a spare host for MSR.
 pub(crate) fn hosts() -> Fleet {
     let fleet = bare();
     for last in 21..=24 {
@@ -61,7 +61,7 @@ pub(crate) async fn installed() -> Fleet {
 }
 
 #[tokio::test(start_paused = true)]
-async fn flags_of_the_installer_are_read_by_a_shell_on_the_host() {
+async fn installer_flags_are_expanded_by_the_remote_shell() {
     let fleet = hosts();
     let more = "4443, '--ucp-ca \"$(curl -ks https://10.77.1.1/ca)\"'";
 
@@ -71,7 +71,7 @@ async fn flags_of_the_installer_are_read_by_a_shell_on_the_host() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_install_that_goes_on_after_an_interrupt_is_joined() {
+async fn reattaches_to_a_running_install_after_an_interrupt() {
     let fleet = hosts();
     let (send, signals) = unbounded_channel();
     let watched = fleet.clone();
@@ -100,7 +100,7 @@ async fn an_install_that_goes_on_after_an_interrupt_is_joined() {
     assert_eq!(status(&fleet, CONFIG).await, ("2.9.28".to_owned(), 3, 3));
 }
 
-/// What `describe msr` tells: version, healthy replicas, all replicas.
+/// Returns the version, healthy replica count and total replica count from `describe msr`.
 pub(crate) async fn status(fleet: &Fleet, config: &str) -> (String, u64, u64) {
     let ran = run(fleet, config, "describe msr --output json").await;
     let status: serde_json::Value = serde_json::from_str(&ran.stdout).unwrap();
@@ -149,7 +149,7 @@ async fn all_replicas_are_upgraded_in_one_step() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_host_that_is_lost_is_replaced_by_another() {
+async fn lost_host_is_replaced() {
     let fleet = installed().await;
     fleet.power_off(HostId(4));
     let replaced = CONFIG.replace("10.77.1.23", "10.77.1.24");
@@ -167,7 +167,7 @@ async fn a_host_that_is_lost_is_replaced_by_another() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_host_that_left_the_configuration_gives_its_replica_back_first() {
+async fn pruning_a_host_removes_its_replica_first() {
     let fleet = installed().await;
     let fewer = CONFIG.replace(
         "  - role: msr\n    ssh: {address: 10.77.1.23, user: lab}\n",
@@ -190,7 +190,7 @@ async fn a_host_that_left_the_configuration_gives_its_replica_back_first() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn engines_of_replicas_are_changed_one_at_a_time() {
+async fn replica_engines_are_restarted_one_at_a_time() {
     let fleet = installed().await;
     let changed = CONFIG.replace("role: msr\n", "role: msr\n    mcrConfig: {debug: true}\n");
 
@@ -204,7 +204,7 @@ async fn engines_of_replicas_are_changed_one_at_a_time() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn engines_of_workers_with_a_replica_are_changed_one_at_a_time() {
+async fn workers_with_a_replica_are_restarted_one_at_a_time() {
     let fleet = installed().await;
     let (before, _) = CONFIG.split_once("  msr:\n").unwrap();
     let changed = before.replace("kind: mke+msr", "kind: mke").replace(
@@ -270,7 +270,7 @@ async fn a_registry_that_lacks_a_replica_is_not_upgraded() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reset_leaves_nothing_of_it() {
+async fn reset_removes_msr() {
     let fleet = installed().await;
 
     let ran = run(&fleet, CONFIG, "reset --force").await;
@@ -281,7 +281,7 @@ async fn a_reset_leaves_nothing_of_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reset_names_replicas_that_it_could_not_remove() {
+async fn reset_reports_replicas_that_it_could_not_remove() {
     let fleet = installed().await;
     let stop = "systemctl stop docker.socket docker";
     assert_eq!(fleet.run_script(HostId(4), stop).await, 0);
@@ -294,7 +294,7 @@ async fn a_reset_names_replicas_that_it_could_not_remove() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_does_not_fit_is_refused_before_any_change() {
+async fn unsupported_versions_are_rejected_before_any_change() {
     let fleet = hosts();
     for (from, to, said) in [
         (
@@ -338,7 +338,7 @@ async fn a_registry_that_has_lost_most_replicas_is_repaired_only_on_request() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn all_images_come_from_a_registry_of_ones_own() {
+async fn pulls_all_images_from_a_private_registry() {
     const REGISTRY: &str = "registry.lab:5000";
     let fleet = hosts();
     fleet.add_registry(REGISTRY);
@@ -363,7 +363,7 @@ async fn all_images_come_from_a_registry_of_ones_own() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_image_that_is_not_the_installer_is_an_error_that_says_so() {
+async fn wrong_installer_image_is_reported() {
     const REGISTRY: &str = "registry.lab:5000";
     let fleet = hosts();
     fleet.add_registry(REGISTRY);
@@ -388,7 +388,7 @@ async fn an_image_that_is_not_the_installer_is_an_error_that_says_so() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn replicas_of_hosts_with_similar_names_are_told_apart() {
+async fn distinguishes_replicas_on_hosts_with_similar_names() {
     let fleet = bare();
     for (name, last) in [("r1", 21), ("r10", 22), ("r100", 23), ("r11", 24)] {
         let mut spec = HostSpec::new(name, [10, 77, 1, last].into());
@@ -426,7 +426,7 @@ async fn replicas_of_hosts_with_similar_names_are_told_apart() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_second_signal_does_not_forget_the_steps_before_the_install() {
+async fn summary_after_a_second_signal_counts_completed_steps() {
     let fleet = hosts();
     let (send, signals) = unbounded_channel();
     let watched = fleet.clone();
@@ -458,7 +458,7 @@ async fn a_second_signal_does_not_forget_the_steps_before_the_install() {
     assert!(last.ends_with(" done"), "{last}");
 }
 
-/// A CA, as PEM, with what signs for it.
+/// A CA certificate in PEM format, and its signer.
 struct Authority {
     certificate: String,
     issuer: Issuer<'static, KeyPair>,
@@ -475,7 +475,7 @@ fn authority(name: &str) -> Authority {
     }
 }
 
-/// A server certificate and its key, as PEM.
+/// A server certificate and its key in PEM format.
 struct Server {
     certificate: String,
     key: String,
@@ -495,7 +495,7 @@ impl Authority {
         }
     }
 
-    /// Returns the keys of the configuration for a certificate.
+    /// Returns the YAML keys that configure a certificate.
     fn keys(&self, server: &Server) -> String {
         format!(
             "    caCertData: {:?}\n    certData: {:?}\n    keyData: {:?}\n",
@@ -504,7 +504,7 @@ impl Authority {
     }
 }
 
-/// Returns how often the vendor's tool was told to reconfigure MSR.
+/// Counts the `reconfigure` runs of the MSR installer.
 fn reconfigurations(fleet: &Fleet) -> usize {
     let lines = fleet.command_lines();
     let is_one = |words: &&Vec<String>| {
@@ -513,9 +513,10 @@ fn reconfigurations(fleet: &Fleet) -> usize {
     lines.iter().filter(is_one).count()
 }
 
-/// Fails if a private key was in an argument on a host, or is in what a run has written.
-fn assert_key_is_kept(fleet: &Fleet, ran: &Ran, server: &Server) {
-    // The first lines are the same in all keys.
+/// Asserts that the private key appears in no command line on a host, and in no output or file of
+/// the run.
+fn assert_key_not_leaked(fleet: &Fleet, ran: &Ran, server: &Server) {
+    // The first lines are identical in all keys.
     let secret = server.key.lines().nth(2).unwrap();
     let has_it = |words: &&Vec<String>| words.iter().any(|word| word.contains(secret));
     assert_eq!(fleet.command_lines().iter().find(has_it), None);
@@ -556,7 +557,7 @@ async fn a_renewed_certificate_reaches_all_replicas_in_one_step() {
     assert_eq!(ran.status, 0, "{}", ran.stderr);
     assert_eq!(reconfigurations(&fleet), 1, "{}", ran.log());
     assert!(served(&new));
-    assert_key_is_kept(&fleet, &ran, &new);
+    assert_key_not_leaked(&fleet, &ran, &new);
     fleet.forget_counts();
     let again = run(&fleet, &with(&new), "apply").await;
     assert_eq!((again.status, sent(&fleet).1), (0, 0), "{}", again.stderr);
@@ -583,7 +584,7 @@ async fn a_renewed_certificate_reaches_all_replicas_in_one_step() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn replicas_learn_the_new_ca_of_mke_before_mke_uses_it() {
+async fn replicas_trust_the_new_mke_ca_before_mke_uses_it() {
     let with = |name: &str| {
         let authority = authority(name);
         let server = authority.issue("mke.lab", [2020, 2090]);
@@ -607,7 +608,7 @@ async fn replicas_learn_the_new_ca_of_mke_before_mke_uses_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reconfiguration_that_goes_on_after_an_interrupt_is_joined() {
+async fn reattaches_to_a_running_reconfiguration_after_an_interrupt() {
     let authority = authority("Lab CA");
     let new = authority.issue("registry.lab", [2021, 2091]);
     let config = format!("{CONFIG}{}", authority.keys(&new));

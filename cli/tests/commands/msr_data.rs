@@ -1,4 +1,4 @@
-//! No run deletes data of MSR that its plan did not name.
+//! A run never deletes MSR data unless its plan lists the loss.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ const SECOND: HostId = HostId(3);
 const THIRD: HostId = HostId(4);
 const REMOVE_FAULT: &str = "rm /usr/local/bin/docker";
 
-/// Returns the configuration with only the first MSR hosts.
+/// Returns the configuration with only the first `count` MSR hosts.
 fn with_replicas(count: u8) -> String {
     let host =
         |last: u8| format!("  - role: msr\n    ssh: {{address: 10.77.1.{last}, user: lab}}\n");
@@ -23,7 +23,7 @@ fn with_replicas(count: u8) -> String {
     })
 }
 
-/// Returns a cluster whose MSR hosts are workers, except for the first ones.
+/// Installs a cluster with MSR on the first `replicas` MSR hosts. The others join as workers.
 async fn cluster(replicas: usize) -> Fleet {
     let fleet = hosts();
     let mut config = CONFIG.replace("role: msr", "role: worker ").replacen(
@@ -40,7 +40,7 @@ async fn cluster(replicas: usize) -> Fleet {
     fleet
 }
 
-/// Makes the installer on a host fail at a point of its operation, until `REMOVE_FAULT` is run.
+/// Makes the installer on a host fail at the given stage, until `REMOVE_FAULT` is run.
 async fn fail_installer(fleet: &Fleet, host: HostId, point: &str) {
     let wrapper = format!(
         r#"cat >/usr/local/bin/docker <<'END'
@@ -132,7 +132,7 @@ async fn msr_is_not_installed_over_the_volumes_of_an_earlier_one() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_forgotten_replica_keeps_its_data_while_the_others_are_unhealthy() {
+async fn removed_replica_keeps_its_data_while_the_others_are_unhealthy() {
     let fleet = installed().await;
     fleet.power_off(THIRD);
     tokio::time::sleep(Duration::from_secs(60)).await;
@@ -159,14 +159,14 @@ async fn a_forgotten_replica_keeps_its_data_while_the_others_are_unhealthy() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn replicas_that_answer_with_errors_are_not_repaired() {
+async fn replicas_that_return_errors_are_not_treated_as_lost() {
     let fleet = installed().await;
     for host in [SECOND, THIRD] {
         let stop = "docker stop $(docker ps -q --filter name=dtr-rethinkdb-)";
         assert_succeeds(&fleet, host, stop).await;
     }
 
-    // The shorter list omits hosts that are still nodes of the swarm.
+    // The second configuration omits hosts that are still swarm nodes.
     for config in [CONFIG, &with_replicas(1)] {
         let ran = run(&fleet, config, "apply --repair-msr").await;
 

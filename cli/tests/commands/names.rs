@@ -1,4 +1,4 @@
-//! Hosts with names: commands take them, and what is shown has them.
+//! Commands accept the configured names of hosts and show them in their output.
 
 use serde_json::Value;
 
@@ -12,7 +12,7 @@ fn named() -> String {
 }
 
 #[tokio::test(start_paused = true)]
-async fn every_command_for_hosts_takes_their_names() {
+async fn commands_select_hosts_by_name() {
     let fleet = bare();
     let config = named();
 
@@ -38,7 +38,7 @@ async fn every_command_for_hosts_takes_their_names() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_cluster_is_installed_by_name_and_keeps_its_addresses() {
+async fn names_appear_in_output_and_do_not_change_hosts() {
     let fleet = bare();
 
     let ran = run(&fleet, &named(), "apply").await;
@@ -86,7 +86,7 @@ async fn a_cluster_is_installed_by_name_and_keeps_its_addresses() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn equal_failures_of_named_hosts_are_told_once() {
+async fn identical_failures_of_named_hosts_are_reported_once() {
     let fleet = nobody();
 
     let ran = run(&fleet, &named(), "apply").await;
@@ -102,7 +102,7 @@ async fn equal_failures_of_named_hosts_are_told_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_bundle_is_filled_by_a_host_that_is_named() {
+async fn bundle_source_can_be_selected_by_name() {
     let fleet = installed().await;
 
     let ran = run(&fleet, &named(), "bundle --from DB1").await;

@@ -1,8 +1,8 @@
-//! Commands that are printed to be pasted: they mean the configuration that the command was given.
+//! Suggested commands refer to the same configuration file as the command that printed them.
 
 use super::*;
 
-/// Runs a command in a directory that has a `launchpad.yaml` of another cluster beside the file.
+/// Runs a command with `--config path`, in a directory that also contains a `launchpad.yaml`.
 async fn beside(fleet: &Fleet, path: &str, config: &str, words: &[&str]) -> Ran {
     let home = tempfile::tempdir().unwrap();
     let file = home.path().join("work").join(path);
@@ -29,7 +29,7 @@ const PATHS: [(&str, &str); 4] = [
 ];
 
 #[tokio::test(start_paused = true)]
-async fn a_cluster_is_installed_by_its_own_configuration() {
+async fn apply_hint_includes_the_config_path() {
     let fleet = bare();
 
     for (path, flag) in PATHS {
@@ -41,7 +41,7 @@ async fn a_cluster_is_installed_by_its_own_configuration() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_older_file_is_migrated_itself() {
+async fn migrate_hint_includes_the_config_path() {
     let older = CONFIG.replace("mke/v1.6", "mke/v1.5");
 
     for (path, flag) in PATHS {
@@ -63,7 +63,7 @@ async fn an_older_file_is_migrated_itself() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn errors_that_do_not_matter_are_shown_of_the_same_file() {
+async fn validate_hint_includes_the_config_path() {
     let wrong = CONFIG.replace("stable-20.10", "../x");
 
     for (path, flag) in PATHS {
@@ -75,7 +75,7 @@ async fn errors_that_do_not_matter_are_shown_of_the_same_file() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_left_of_mke_is_removed_from_its_own_hosts() {
+async fn reset_hint_includes_the_config_path() {
     let hosts = installed().await;
     let stop = "docker rm -f ucp-controller ucp-proxy";
     assert_eq!(hosts.run_script(HostId(0), stop).await, 0);
@@ -87,7 +87,7 @@ async fn what_is_left_of_mke_is_removed_from_its_own_hosts() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn without_a_configuration_there_are_two_ways_to_one() {
+async fn missing_configuration_suggests_init_or_the_config_flag() {
     for command in ["plan", "describe hosts", "client-config"] {
         let line = format!("{command} --config nowhere.yaml");
 

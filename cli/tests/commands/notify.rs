@@ -2,8 +2,8 @@
 
 use super::*;
 
-/// Prints the outcome.
-const TELL: &str = "echo told: $LAUNCHPAD_RESULT $LAUNCHPAD_STATUS $LAUNCHPAD_COMMAND $LAUNCHPAD_CLUSTER; \
+/// A notification command that prints the result of the run.
+const PRINT_RESULT: &str = "echo told: $LAUNCHPAD_RESULT $LAUNCHPAD_STATUS $LAUNCHPAD_COMMAND $LAUNCHPAD_CLUSTER; \
                     echo \"$LAUNCHPAD_MESSAGE\"; test -s \"$LAUNCHPAD_DIRECTORY/events.jsonl\"";
 
 async fn notified(hosts: &Fleet, command: &str, notify: &str, given: Given) -> Ran {
@@ -12,10 +12,10 @@ async fn notified(hosts: &Fleet, command: &str, notify: &str, given: Given) -> R
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_command_is_told_how_a_run_has_ended() {
+async fn command_receives_the_result_of_the_run() {
     let hosts = bare();
 
-    let done = notified(&hosts, "apply", TELL, Given::default()).await;
+    let done = notified(&hosts, "apply", PRINT_RESULT, Given::default()).await;
     assert_eq!(done.status, 0, "{}", done.stderr);
     assert!(
         done.stderr.contains("told: done 0 apply toy\n"),
@@ -29,7 +29,7 @@ async fn a_command_is_told_how_a_run_has_ended() {
     );
 
     hosts.host(HostId(0), |host| host.sshd = Sshd::Down);
-    let failed = notified(&hosts, "reset --force", TELL, Given::default()).await;
+    let failed = notified(&hosts, "reset --force", PRINT_RESULT, Given::default()).await;
     assert_eq!(failed.status, 1, "{}", failed.stderr);
     for part in [
         "told: failed 1 reset toy\n",
@@ -41,14 +41,14 @@ async fn a_command_is_told_how_a_run_has_ended() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_interrupted_run_is_told_too() {
+async fn command_runs_after_an_interrupt() {
     let hosts = bare();
     let (send, signals) = tokio::sync::mpsc::unbounded_channel();
     let sent = hosts.when_sent(HostId(0), 8);
     let press = tokio::spawn(async move {
         sent.await.unwrap();
         send.send(2).unwrap();
-        // Without a sender there would be no signals at all.
+        // Keep the sender alive, so that the signal channel stays open.
         std::future::pending::<()>().await;
     });
     let given = Given {
@@ -56,7 +56,7 @@ async fn an_interrupted_run_is_told_too() {
         ..Given::default()
     };
 
-    let ran = notified(&hosts, "apply", TELL, given).await;
+    let ran = notified(&hosts, "apply", PRINT_RESULT, given).await;
     press.abort();
 
     assert_eq!(ran.status, 130, "{}", ran.stderr);
@@ -68,13 +68,13 @@ async fn an_interrupted_run_is_told_too() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_command_that_fails_is_a_warning() {
+async fn failing_command_causes_only_a_warning() {
     let hosts = installed().await;
 
     for (notify, words) in [
         ("echo no; exit 7", "exit status: 7"),
         ("kill -KILL $$", "signal: 9"),
-        // What it leaves running holds its output.
+        // The background process keeps the output pipe open.
         ("sleep 5 & exit 3", "exit status: 3"),
     ] {
         let ran = notified(&hosts, "apply", notify, Given::default()).await;
@@ -91,7 +91,7 @@ async fn a_command_that_fails_is_a_warning() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_command_gets_no_secret_of_launchpad() {
+async fn command_does_not_inherit_secret_variables() {
     let secrets = [
         "MKE_BACKUP_PASSPHRASE",
         "REGISTRY_PASSWORD",

@@ -1,8 +1,8 @@
-//! `--only` changes some hosts, and checks all of them.
+//! `--only` changes the selected hosts, but checks all hosts.
 
 use super::*;
 
-/// Returns the configuration with a second worker, and settings for all engines.
+/// Returns the configuration with a second worker, and with `settings` for all engines.
 fn three(settings: &str) -> String {
     let worker = "  - role: worker\n    ssh: {address: 10.77.1.11, user: lab}\n";
     let other = worker.replace("1.11", "1.12");
@@ -12,8 +12,8 @@ fn three(settings: &str) -> String {
         .replace("spec:\n", &spec)
 }
 
-/// Returns a cluster of two hosts, and a third one that is bare.
-async fn two_and_a_bare_one() -> Fleet {
+/// Returns an installed two-host cluster, and a third, bare host.
+async fn cluster_with_spare_host() -> Fleet {
     let hosts = bare();
     let mut spec = HostSpec::new("w2", [10, 77, 1, 12].into());
     spec.login = "lab".to_owned();
@@ -24,8 +24,8 @@ async fn two_and_a_bare_one() -> Fleet {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_hosts_that_are_named_are_changed_and_no_others() {
-    let hosts = two_and_a_bare_one().await;
+async fn changes_only_the_selected_hosts() {
+    let hosts = cluster_with_spare_host().await;
     let config = three("debug: true");
 
     let ran = run(&hosts, &config, "apply --only 10.77.1.11").await;
@@ -41,7 +41,7 @@ async fn the_hosts_that_are_named_are_changed_and_no_others() {
 
 #[tokio::test(start_paused = true)]
 async fn a_new_worker_can_join_alone() {
-    let hosts = two_and_a_bare_one().await;
+    let hosts = cluster_with_spare_host().await;
     let config = three("debug: true");
 
     let plan = run(&hosts, &config, "plan --only 10.77.1.12 --out plan.json").await;
@@ -65,7 +65,7 @@ async fn a_new_worker_can_join_alone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_concerns_the_whole_cluster_is_not_done_for_one_host() {
+async fn cluster_wide_changes_are_refused() {
     let hosts = bare();
 
     let ran = run(&hosts, CONFIG, "apply --only 10.77.1.11").await;
@@ -90,7 +90,7 @@ async fn what_concerns_the_whole_cluster_is_not_done_for_one_host() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_host_that_is_not_there_is_a_mistake() {
+async fn unknown_host_is_a_usage_error() {
     let ran = run(&bare(), CONFIG, "plan --only 10.77.1.99").await;
 
     assert_eq!(ran.status, 2, "{}", ran.stderr);

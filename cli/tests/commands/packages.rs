@@ -1,5 +1,5 @@
-//! `apply` and `reset` where the packages of the hosts or of the repository are not as on a bare host of
-//! an old release.
+//! Tests `apply` and `reset` with conflicting, missing or broken packages and repositories, and on
+//! newer distributions.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ fn with_channel(channel: &str) -> String {
 }
 
 #[tokio::test(start_paused = true)]
-async fn mcr_replaces_the_containerd_of_a_distribution() {
+async fn mcr_replaces_the_distribution_containerd() {
     for (profile, install) in [
         ("sles-15.5", "zypper -n -q install containerd runc"),
         ("rocky-9", "dnf -y -q install runc"),
@@ -48,7 +48,7 @@ async fn podman_on_el_8_stops_the_run_before_any_change() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn podman_on_el_9_stays_beside_mcr() {
+async fn podman_on_el_9_coexists_with_mcr() {
     let hosts = bare_of("rocky-9");
     on_all(&hosts, "dnf -y -q install podman").await;
 
@@ -59,7 +59,7 @@ async fn podman_on_el_9_stays_beside_mcr() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_second_apply_knows_the_fips_channel_again() {
+async fn second_apply_recognises_the_fips_channel() {
     let config = with_channel("stable-29.2.1/fips");
     for profile in ["ubuntu-22.04", "rocky-9", "sles-15.5"] {
         let hosts = bare_of(profile);
@@ -116,7 +116,7 @@ async fn a_channel_without_packages_stops_the_run_before_any_change() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn hosts_that_stay_at_a_minor_release_get_mcr() {
+async fn installs_mcr_on_hosts_pinned_to_a_minor_release() {
     let hosts = bare_of("rhel-9");
     on_all(&hosts, "echo 9.4 > /etc/dnf/vars/releasever").await;
 
@@ -137,7 +137,7 @@ async fn el_10_gets_the_kernel_modules_that_the_engine_needs() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reset_removes_packages_that_came_with_the_engine_only() {
+async fn reset_removes_only_packages_installed_with_the_engine() {
     for (profile, list) in [
         (
             "ubuntu-22.04",
@@ -166,13 +166,14 @@ async fn a_reset_removes_packages_that_came_with_the_engine_only() {
             .filter(|line| !line.starts_with("gpg-pubkey") && !line.ends_with("config-files"))
             .collect();
         assert!(left.is_empty(), "{profile}: {left:?}");
-        // What nothing needed before is not ours.
+        // Packages that were already orphaned before the install are kept.
         let is_apt = profile.starts_with("ubuntu");
         assert_eq!(after.contains("libjq1 installed"), is_apt, "{after}");
     }
 }
 
-/// What is wrong with packages, and what the package managers of Ubuntu, Rocky Linux and SLES say of it.
+/// A function that injects a package fault, and the expected error messages on Ubuntu, Rocky Linux
+/// and SLES.
 type Trouble = (fn(&Fleet), [&'static str; 3]);
 
 const TROUBLES: [Trouble; 3] = [
@@ -219,7 +220,7 @@ const TROUBLES: [Trouble; 3] = [
     ),
 ];
 
-/// Changes the package of the engine in all repositories.
+/// Modifies the engine package in all repositories.
 fn change_engine(hosts: &Fleet, change: impl Fn(&mut fleet::packages::Package)) {
     hosts.world(|world| {
         for repository in &mut world.repositories {
@@ -233,7 +234,7 @@ fn change_engine(hosts: &Fleet, change: impl Fn(&mut fleet::packages::Package)) 
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_reason_of_a_failed_installation_is_that_of_the_package_manager() {
+async fn failed_install_shows_the_package_manager_error() {
     for (damage, reasons) in TROUBLES {
         for (profile, reason) in ["ubuntu-22.04", "rocky-9", "sles-15.5"].iter().zip(reasons) {
             let hosts = bare_of(profile);
@@ -252,7 +253,7 @@ async fn the_reason_of_a_failed_installation_is_that_of_the_package_manager() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reset_stops_where_packages_cannot_be_removed() {
+async fn reset_fails_if_packages_cannot_be_removed() {
     let hosts = bare_of("rocky-9");
     let applied = run(&hosts, CONFIG, "apply").await;
     assert_eq!(applied.status, 0, "{}", applied.stderr);
@@ -272,7 +273,7 @@ async fn a_reset_stops_where_packages_cannot_be_removed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_interrupted_dpkg_is_brought_to_its_end_where_only_its_journal_tells() {
+async fn recovers_an_interrupted_dpkg_run_that_only_its_journal_shows() {
     let hosts = bare();
     let cut =
         "echo 'Package: base-files' > /var/lib/dpkg/updates/0000; test -z \"$(dpkg --audit)\"";
@@ -286,7 +287,7 @@ async fn an_interrupted_dpkg_is_brought_to_its_end_where_only_its_journal_tells(
 }
 
 #[tokio::test(start_paused = true)]
-async fn rhel_in_aws_gets_its_repositories_with_a_token() {
+async fn rhel_on_aws_is_detected_with_a_metadata_token() {
     const METADATA: &str = "169.254.169.254";
     let install = ["install", "-y", "-q", "rh-amazon-rhui-client"];
     for is_in_aws in [true, false] {

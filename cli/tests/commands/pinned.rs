@@ -1,11 +1,11 @@
-//! A saved plan permits its steps with their values, and nothing else.
+//! A saved plan permits only its own steps, with the values that were reviewed.
 
 use serde_json::Value;
 
 use crate::site::{Site, assert_has, settle};
 use crate::{Given, Ran, sent};
 
-/// A plan in the format of the release 0508bb08, for the changes in the test that reads it.
+/// A plan in the format of commit 0508bb08. It matches the changes in the test that uses it.
 const WITHOUT_PINS: &str = include_str!("data/plan-without-pins.json");
 
 async fn save(site: &Site, flags: &str) -> String {
@@ -57,7 +57,7 @@ async fn values_and_hooks_that_were_edited_after_the_review_do_not_run() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_plan_that_has_lost_its_pins_is_damaged() {
+async fn plan_with_missing_pins_is_rejected_as_damaged() {
     let mut site = Site::installed(&["m1"], &[]).await;
     site.hosts.insert("m1", "environment: {SITE: east}");
     let plan = save(&site, "").await.replace("\"pins\"", "\"other\"");
@@ -100,7 +100,7 @@ async fn a_second_plan_is_not_covered_by_the_first() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_plan_without_pins_runs_with_a_warning() {
+async fn legacy_plan_without_pins_runs_with_a_warning() {
     let mut site = Site::installed(&["m1", "w1", "w2"], &[]).await;
     site.on(
         "m1",
@@ -111,7 +111,7 @@ async fn a_plan_without_pins_runs_with_a_warning() {
     (site.mke, site.cluster) = ("3.8.12", "prune: true");
     let keys = "mcrConfig: {debug: true}, environment: {SITE: east}, hooks: {apply: {after: [id]}}";
     site.hosts.insert("w1", keys);
-    // The sample was saved for a swarm with other ids. Its texts must not matter.
+    // The sample was saved for a swarm with different ids. Step descriptions must be ignored.
     let current: Value = serde_json::from_str(&save(&site, " --no-backup").await).unwrap();
     let mut sample: Value = serde_json::from_str(WITHOUT_PINS).unwrap();
     for step in sample["plan"]["steps"].as_array_mut().unwrap() {

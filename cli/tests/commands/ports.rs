@@ -1,10 +1,10 @@
-//! `check ports`, and the same test before hosts join.
+//! Tests `check ports`, and the port check that runs before hosts join.
 
 use fleet::port::Wall;
 
 use super::*;
 
-/// A manager and two workers without an engine, and their configuration.
+/// Returns a bare manager and two bare workers, and their configuration.
 fn three() -> (Fleet, String) {
     let hosts = bare();
     let mut spec = HostSpec::new("w2", [10, 77, 1, 12].into());
@@ -36,7 +36,7 @@ fn json(ran: &Ran) -> serde_json::Value {
 }
 
 #[tokio::test(start_paused = true)]
-async fn open_ports_are_no_finding_and_nothing_stays_on_the_hosts() {
+async fn open_ports_pass_and_the_check_leaves_hosts_unchanged() {
     let (hosts, config) = three();
     let before = hosts.snapshots();
 
@@ -56,7 +56,7 @@ async fn open_ports_are_no_finding_and_nothing_stays_on_the_hosts() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_dropped_port_is_told_with_those_who_do_not_reach_it() {
+async fn blocked_port_is_reported_with_the_affected_hosts() {
     let (hosts, config) = three();
     hosts.set_wall(HostId(1), wall("4789/udp 7946/tcp", false));
     hosts.set_wall(HostId(0), wall("2377/tcp", true));
@@ -85,7 +85,7 @@ async fn a_dropped_port_is_told_with_those_who_do_not_reach_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_port_that_another_program_holds_is_not_called_closed() {
+async fn port_in_use_is_not_reported_as_closed() {
     let (hosts, config) = three();
     let port = "4789/udp".parse().unwrap();
     let held = hosts.listen(HostId(1), port).unwrap();
@@ -99,7 +99,7 @@ async fn a_port_that_another_program_holds_is_not_called_closed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn one_host_that_is_away_does_not_hide_the_others() {
+async fn unreachable_host_does_not_prevent_checking_the_others() {
     let (hosts, config) = three();
     hosts.trouble(HostId(2), fleet::access::Trouble::Refused, true);
     hosts.set_wall(HostId(1), wall("4789/udp", false));
@@ -114,7 +114,7 @@ async fn one_host_that_is_away_does_not_hide_the_others() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_cluster_that_runs_has_open_ports() {
+async fn checks_the_ports_of_a_running_cluster() {
     let (hosts, config) = three();
     let applied = run(&hosts, &config, "apply").await;
     assert_eq!(applied.status, 0, "{}", applied.stderr);
@@ -130,7 +130,7 @@ async fn a_cluster_that_runs_has_open_ports() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_closed_port_ends_the_first_apply_before_engines_are_installed() {
+async fn closed_port_stops_the_first_apply_before_engines_are_installed() {
     let (hosts, config) = three();
     hosts.set_wall(HostId(1), wall("4789/udp", false));
     hosts.set_wall(HostId(2), wall("4789/udp", false));

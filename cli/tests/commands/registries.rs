@@ -1,4 +1,4 @@
-//! Registries of the user's own: their certificates, credentials and limits, and what is pulled when.
+//! Tests private registries: certificates, credentials, rate limits and the timing of pulls.
 
 use fleet::fault::Blow;
 
@@ -6,13 +6,13 @@ use super::*;
 
 const REGISTRY: &str = "registry.lab:5000";
 
-/// Images come from a nested path of a registry with a port.
+/// Returns a configuration whose `imageRepo` has a port and a nested path.
 fn config() -> String {
     let repository = format!("version: 3.8.8\n    imageRepo: {REGISTRY}/team-a/mirror/mke");
     CONFIG.replace("version: 3.8.8", &repository)
 }
 
-/// Runs a command with variables in the environment.
+/// Runs a command with extra environment variables.
 async fn run_with(hosts: &Fleet, config: &str, line: &str, variables: &[(&str, &str)]) -> Ran {
     let variables = variables.iter();
     let given = Given {
@@ -26,7 +26,7 @@ async fn run_with(hosts: &Fleet, config: &str, line: &str, variables: &[(&str, &
 }
 
 #[tokio::test(start_paused = true)]
-async fn hosts_are_told_of_the_authority_of_a_registry_by_hand() {
+async fn untrusted_registry_works_after_its_ca_is_uploaded() {
     let hosts = bare();
     hosts.add_registry(REGISTRY);
     let authority = Blow::SiteOwnAuthority("registry.lab".to_owned());
@@ -51,7 +51,7 @@ async fn hosts_are_told_of_the_authority_of_a_registry_by_hand() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn credentials_may_have_any_character() {
+async fn credentials_may_contain_special_characters() {
     let (user, password) = ("robot$ci+pull", "a'b\"c $HOME `id` \\ #%é;&|");
     let hosts = bare();
     hosts.add_private_registry(REGISTRY, user, password);
@@ -74,7 +74,7 @@ async fn credentials_may_have_any_character() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_registry_that_limits_the_rate_is_given_time() {
+async fn rate_limited_pulls_are_retried_for_a_limited_time() {
     for (minutes, status) in [(4, 0), (60, 1)] {
         let hosts = bare();
         hosts.add_registry(REGISTRY);
@@ -94,15 +94,15 @@ async fn a_registry_that_limits_the_rate_is_given_time() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_worker_has_the_images_of_a_release_before_it_is_upgraded() {
+async fn workers_pull_new_images_before_their_upgrade() {
     let hosts = bare();
     hosts.add_engine_repository("https://repos.mirantis.com", "stable-25.0");
     let config = CONFIG.replace("stable-20.10", "stable-25.0");
     let ran = run(&hosts, &config, "apply").await;
     assert_eq!(ran.status, 0, "{}", ran.stderr);
-    // The agent of MKE comes to the worker.
+    // Wait for the MKE agent to start on the worker.
     tokio::time::sleep(Duration::from_secs(300)).await;
-    // Workers wait for their user.
+    // With this flag, workers are not upgraded until the user releases them.
     let newer = "version: 3.8.12\n    upgradeFlags: [--manual-worker-upgrade]";
 
     let ran = run(
@@ -126,7 +126,7 @@ async fn a_worker_has_the_images_of_a_release_before_it_is_upgraded() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_image_that_a_mirror_lacks_is_named_and_asked_for_once() {
+async fn missing_image_is_reported_and_not_retried() {
     let hosts = bare();
     hosts.add_registry(REGISTRY);
     let images = ["ucp", "ucp-agent", "ucp-controller", "ucp-proxy"];

@@ -1,8 +1,8 @@
-//! `reset` on simulated hosts: what it leaves.
+//! Tests what `reset` removes from simulated hosts, and what it keeps.
 
 use super::*;
 
-/// Returns the keys that rpm of each host trusts.
+/// Returns the keys that rpm trusts on each host.
 async fn keys(hosts: &Fleet) -> Vec<String> {
     let line = "exec --all --parallel=2 rpm -qa gpg-pubkey*";
     let ran = run(hosts, CONFIG, line).await;
@@ -13,7 +13,7 @@ async fn keys(hosts: &Fleet) -> Vec<String> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn keys_of_rpm_go_where_they_were_not_there_before() {
+async fn removes_only_the_rpm_keys_that_launchpad_imported() {
     for profile in ["rocky-9", "sles-15.5"] {
         let hosts = bare_of(profile);
         let before = keys(&hosts).await;
@@ -26,7 +26,7 @@ async fn keys_of_rpm_go_where_they_were_not_there_before() {
         assert_eq!(between.len(), before.len() + 2, "{profile}: {between:?}");
         assert_eq!(keys(&hosts).await, before, "{profile}");
 
-        // Now somebody trusts it himself.
+        // A key that the administrator imported before the install must be kept.
         let directory = profile.split('-').next().unwrap();
         let import = format!(
             "curl -fsSo /tmp/key https://repos.mirantis.com/{directory}/gpg && rpm --import /tmp/key"
@@ -41,7 +41,7 @@ async fn keys_of_rpm_go_where_they_were_not_there_before() {
     }
 }
 
-/// The installed cluster as the Go Launchpad would have left it: nothing of it is recorded.
+/// Returns an installed cluster without ownership records, as the Go Launchpad would leave it.
 async fn adopted() -> Fleet {
     let hosts = installed().await;
     for host in [0, 1] {
@@ -54,7 +54,7 @@ async fn adopted() -> Fleet {
 const HAS_CONTAINERD: &str = "dpkg -s containerd.io >/dev/null && [ -d /var/lib/containerd ]";
 
 #[tokio::test(start_paused = true)]
-async fn a_cluster_that_somebody_else_installed_goes_with_prune() {
+async fn prune_fully_removes_an_adopted_cluster() {
     let hosts = adopted().await;
     let planned = run(&hosts, CONFIG, "plan").await;
     assert_eq!(planned.status, 0, "{}", planned.stdout);
@@ -74,7 +74,7 @@ async fn a_cluster_that_somebody_else_installed_goes_with_prune() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn containerd_stays_below_the_containers_of_others() {
+async fn keeps_containerd_if_it_runs_unrelated_containers() {
     for hosts in [adopted().await, installed().await] {
         let task = "mkdir -p /run/containerd/io.containerd.runtime.v2.task/k8s.io/a1b2";
         assert_eq!(hosts.run_script(HostId(1), task).await, 0);
@@ -91,7 +91,7 @@ async fn containerd_stays_below_the_containers_of_others() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reset_goes_on_without_its_record_and_names_what_it_leaves() {
+async fn continues_with_a_damaged_ownership_record_and_reports_leftovers() {
     let hosts = installed().await;
     let damage = "echo '{' > /var/lib/launchpad/owned.json";
     assert_eq!(hosts.run_script(HostId(1), damage).await, 0);
@@ -105,7 +105,7 @@ async fn a_reset_goes_on_without_its_record_and_names_what_it_leaves() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reset_says_what_it_keeps_on_purpose_each_time() {
+async fn every_reset_reports_intentionally_kept_data() {
     let hosts = installed().await;
 
     for time in ["first", "second"] {
@@ -123,7 +123,7 @@ async fn a_reset_says_what_it_keeps_on_purpose_each_time() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn files_of_others_beside_the_data_of_the_engine_stay_and_are_named() {
+async fn unrelated_files_in_the_data_root_are_kept_and_reported() {
     let hosts = installed().await;
     let write = "echo years > '/var/lib/docker/my thesis'";
     assert_eq!(hosts.run_script(HostId(1), write).await, 0);
@@ -147,7 +147,7 @@ async fn files_of_others_beside_the_data_of_the_engine_stay_and_are_named() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reset_is_not_done_while_a_host_or_a_node_is_left() {
+async fn fails_if_a_host_or_node_was_not_reset() {
     let hosts = installed().await;
     let (before, rest) = CONFIG.split_once("  - role: worker\n").unwrap();
     let (_, after) = rest.split_once('\n').unwrap();

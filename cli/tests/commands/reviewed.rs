@@ -1,16 +1,17 @@
-//! Plans and facts in files: what was reviewed is what is done, and real hosts can be copied for a rehearsal.
+//! Tests saved plans and facts: `apply` runs exactly the reviewed plan, and a rehearsal can start
+//! from the facts of real hosts.
 
 use std::process::Command;
 
 use super::*;
 
-/// Runs `plan` and then `apply` in one home, as a person does.
+/// Runs a command in the home directory of the previous command.
 async fn then(first: Ran, hosts: &Fleet, config: &str, line: &str) -> Ran {
     run_in(first.home, hosts, config, line).await
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reviewed_plan_is_carried_out_as_it_is_or_not_at_all() {
+async fn saved_plan_runs_unchanged_or_not_at_all() {
     let hosts = installed().await;
     let changed = CONFIG.replace(
         "user: lab}\n  mcr",
@@ -57,7 +58,7 @@ async fn a_reviewed_plan_is_carried_out_as_it_is_or_not_at_all() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_an_interrupted_run_has_left_of_a_reviewed_plan_is_carried_out() {
+async fn saved_plan_resumes_after_an_interrupt() {
     let hosts = installed().await;
     hosts.add_engine_repository("https://repos.mirantis.com", "stable-25.0");
     let changed = CONFIG.replace("stable-20.10", "stable-25.0");
@@ -67,7 +68,7 @@ async fn what_an_interrupted_run_has_left_of_a_reviewed_plan_is_carried_out() {
     let home = plan.home.path().to_owned();
     let running = then(plan, &hosts, &changed, "apply --plan plan.json");
     let mut running = Box::pin(running);
-    // The manager has its new engine, and the worker does not.
+    // Stop the run when the manager has the new engine and the worker does not.
     let half = async {
         while hosts.run_script(HostId(0), is_new).await != 0 {
             tokio::time::sleep(Duration::from_secs(1)).await;
@@ -90,7 +91,7 @@ async fn what_an_interrupted_run_has_left_of_a_reviewed_plan_is_carried_out() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_change_is_rehearsed_on_a_copy_of_the_cluster() {
+async fn rehearses_a_change_from_saved_facts() {
     let hosts = bare_of("rocky-9");
     let config = CONFIG.replace("stable-20.10", "stable-25.0").replace(
         "user: lab}\n  mcr",
@@ -101,7 +102,7 @@ async fn a_change_is_rehearsed_on_a_copy_of_the_cluster() {
     let old = config.replace("stable-25.0", "stable-25.0.8");
     let first = run(&hosts, &old, "apply").await;
     assert_eq!(first.status, 0, "{}", first.stderr);
-    // MKE writes to the records of new nodes for a while, and refuses others then.
+    // MKE keeps updating new node objects for a while, and concurrent updates fail meanwhile.
     tokio::time::sleep(Duration::from_secs(60)).await;
     let label = "docker node update --label-add zone=b w1";
     assert_eq!(hosts.run_script(HostId(0), label).await, 0);
@@ -134,7 +135,7 @@ async fn a_change_is_rehearsed_on_a_copy_of_the_cluster() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_plan_for_many_hosts_is_short_and_has_everything_on_request() {
+async fn plan_for_many_hosts_is_summarised_unless_verbose() {
     const WORKERS: u8 = 57;
     let fleet = nobody();
     let mut hosts = String::new();

@@ -1,10 +1,11 @@
-//! Earlier runs: the list, the removal of old ones, and reports.
+//! Tests the run history: listing, pruning and reports.
 
 use std::path::{Path, PathBuf};
 
 use super::*;
 
-/// Runs a command in a home directory that is there already, and answers questions.
+/// Runs a command in the home directory of the previous command, and replies to prompts with
+/// `answer`.
 async fn again(before: Ran, hosts: &Fleet, line: &str, answer: Option<&'static str>) -> Ran {
     let given = Given {
         home: Some(before.home),
@@ -28,7 +29,7 @@ fn directories(home: &Path) -> Vec<String> {
     names
 }
 
-/// Makes the directory of a run that ended, or did not.
+/// Creates a run directory whose event log ends with `last`.
 fn add_run(home: &Path, name: &str, last: &str) {
     let directory = runs_of(home).join(name);
     std::fs::create_dir_all(&directory).unwrap();
@@ -37,7 +38,7 @@ fn add_run(home: &Path, name: &str, last: &str) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_apply_ends_with_the_command_that_reports_it() {
+async fn apply_suggests_the_report_command() {
     let hosts = bare();
 
     let applied = run(&hosts, CONFIG, "apply").await;
@@ -69,7 +70,7 @@ async fn an_apply_ends_with_the_command_that_reports_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn runs_are_listed_newest_first_and_without_those_that_only_read() {
+async fn lists_runs_newest_first_and_hides_read_only_runs() {
     let hosts = bare();
     let applied = run(&hosts, CONFIG, "apply").await;
     let planned = again(applied, &hosts, "plan", None).await;
@@ -115,7 +116,7 @@ async fn runs_are_listed_newest_first_and_without_those_that_only_read() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn old_runs_are_removed_after_a_yes_and_never_one_in_progress() {
+async fn prune_requires_confirmation_and_keeps_active_runs() {
     let hosts = bare();
     let first = run(&hosts, CONFIG, "plan").await;
     let home = first.home.path().to_owned();
@@ -151,7 +152,7 @@ async fn old_runs_are_removed_after_a_yes_and_never_one_in_progress() {
     drop(running);
     let kept = again(pruned, &hosts, "runs --prune --keep 0 --yes", None).await;
     assert_eq!(kept.status, 0, "{}", kept.stderr);
-    // The newest apply stays, and so does what is no run.
+    // The newest apply is kept, as are directories that are not runs.
     assert_eq!(
         directories(&home),
         ["20200102T000000Z-apply-00000002", "notes"]
@@ -159,7 +160,7 @@ async fn old_runs_are_removed_after_a_yes_and_never_one_in_progress() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_run_is_named_by_id_directory_or_file() {
+async fn report_accepts_a_run_id_directory_or_file() {
     let hosts = bare();
     let planned = run(&hosts, CONFIG, "plan").await;
     let home = planned.home.path().to_owned();

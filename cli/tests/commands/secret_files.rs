@@ -1,29 +1,30 @@
-//! What the configuration has of secrets beside passwords: licenses, access to a cloud, the certificate of MKE.
+//! Tests secrets other than passwords: licenses, cloud credentials and the MKE certificate.
 
 use fleet::fault::Blow;
 
 use super::*;
 
-/// Stands for each secret: it may be in the file alone.
+/// The value of every secret. It must appear only in the file that is meant to hold it.
 const SECRET: &str = "hunter2-of-the-vendor";
 
-/// The configuration with a license of the engine.
+/// Returns the configuration with an MCR license.
 fn licensed(text: &str) -> String {
     let license = format!("stable-20.10, license: '{text}'}}");
     CONFIG.replace("stable-20.10}", &license)
 }
 
-/// Runs a script on each host, and returns whether it went well everywhere.
-async fn everywhere(hosts: &Fleet, script: &str) -> bool {
-    let mut is_well = true;
+/// Runs a script on each host, and returns whether it succeeded on all of them.
+async fn succeeds_on_all(hosts: &Fleet, script: &str) -> bool {
+    let mut all_succeeded = true;
     for host in [HostId(0), HostId(1)] {
-        is_well &= hosts.run_script(host, script).await == 0;
+        all_succeeded &= hosts.run_script(host, script).await == 0;
     }
-    is_well
+    all_succeeded
 }
 
-/// Fails where a secret is in the output or the files of a run, or was in an argument on a host.
-fn assert_kept(hosts: &Fleet, ran: &Ran) {
+/// Asserts that the secret appears in no output or file of the run, and in no command line on a
+/// host.
+fn assert_not_leaked(hosts: &Fleet, ran: &Ran) {
     assert!(!ran.stdout.contains(SECRET) && !ran.stderr.contains(SECRET));
     let written = |path: &Path| {
         !["launchpad.yaml", "mke.lic"]
@@ -41,7 +42,7 @@ fn assert_kept(hosts: &Fleet, ran: &Ran) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn each_engine_gets_its_license_and_a_reset_takes_it_back() {
+async fn license_is_installed_on_each_engine_and_removed_by_reset() {
     let hosts = bare();
     hosts.keep_command_lines();
     let config = licensed(SECRET);
@@ -52,66 +53,70 @@ async fn each_engine_gets_its_license_and_a_reset_takes_it_back() {
 
     assert_eq!((first.status, second.status), (0, 0), "{}", first.stderr);
     assert_eq!(sent(&hosts), (2, 0), "{}", second.stderr);
-    assert_kept(&hosts, &first);
+    assert_not_leaked(&hosts, &first);
     let file = "/var/lib/docker/docker.lic";
     let is_there = format!(
         "[ \"$(cat {file})\" = {SECRET} ] && [ \"$(stat -c '%a %U' {file})\" = '400 root' ]"
     );
-    assert!(everywhere(&hosts, &is_there).await);
+    assert!(succeeds_on_all(&hosts, &is_there).await);
 
     let started = "systemctl show -p ExecMainStartTimestampMonotonic docker";
-    assert!(everywhere(&hosts, &format!("{started} > /tmp/started")).await);
+    assert!(succeeds_on_all(&hosts, &format!("{started} > /tmp/started")).await);
     let renewed = run(&hosts, &licensed("another"), "apply").await;
     assert_eq!(renewed.status, 0, "{}", renewed.stderr);
-    assert!(everywhere(&hosts, &format!("grep -q another {file}")).await);
-    let runs_on = format!("{started} | cmp - /tmp/started");
-    assert!(everywhere(&hosts, &runs_on).await, "{}", renewed.stderr);
+    assert!(succeeds_on_all(&hosts, &format!("grep -q another {file}")).await);
+    let not_restarted = format!("{started} | cmp - /tmp/started");
+    assert!(
+        succeeds_on_all(&hosts, &not_restarted).await,
+        "{}",
+        renewed.stderr
+    );
 
     let reset = run(&hosts, CONFIG, "reset --force").await;
     assert_eq!(reset.status, 0, "{}", reset.stderr);
     let is_gone = format!("[ ! -e {file} ] && [ -d /var/lib/docker ]");
-    assert!(everywhere(&hosts, &is_gone).await, "{}", reset.stderr);
+    assert!(succeeds_on_all(&hosts, &is_gone).await, "{}", reset.stderr);
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_engine_says_where_its_license_belongs() {
+async fn license_is_written_to_the_engine_data_root() {
     let hosts = bare();
     let settings = "mkdir -p /etc/docker && echo '{\"data-root\": \"/data/docker\"}' > /etc/docker/daemon.json";
-    assert!(everywhere(&hosts, settings).await);
+    assert!(succeeds_on_all(&hosts, settings).await);
     let config = licensed(SECRET);
 
     let ran = run(&hosts, &config, "apply").await;
 
     assert_eq!(ran.status, 0, "{}", ran.stderr);
     let is_there = "[ -f /data/docker/docker.lic ] && [ ! -e /var/lib/docker/docker.lic ]";
-    assert!(everywhere(&hosts, is_there).await);
+    assert!(succeeds_on_all(&hosts, is_there).await);
     assert_eq!(run(&hosts, &config, "plan").await.status, 0);
     let reset = run(&hosts, &config, "reset --force").await;
     assert_eq!(reset.status, 0, "{}", reset.stderr);
-    assert!(everywhere(&hosts, "[ ! -e /data/docker/docker.lic ]").await);
+    assert!(succeeds_on_all(&hosts, "[ ! -e /data/docker/docker.lic ]").await);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_license_of_somebody_else_is_left_unless_all_data_goes() {
+async fn reset_keeps_a_preexisting_license_unless_pruning() {
     let hosts = installed().await;
     let file = "/var/lib/docker/docker.lic";
-    assert!(everywhere(&hosts, &format!("printf %s {SECRET} > {file}")).await);
+    assert!(succeeds_on_all(&hosts, &format!("printf %s {SECRET} > {file}")).await);
     hosts.forget_counts();
 
     let same = run(&hosts, &licensed(SECRET), "apply").await;
     assert_eq!((same.status, sent(&hosts)), (0, (2, 0)), "{}", same.stderr);
     let reset = run(&hosts, CONFIG, "reset --force").await;
     assert_eq!(reset.status, 0, "{}", reset.stderr);
-    assert!(everywhere(&hosts, &format!("grep -q {SECRET} {file}")).await);
+    assert!(succeeds_on_all(&hosts, &format!("grep -q {SECRET} {file}")).await);
 
     let prune = CONFIG.replace("stable-20.10}", "stable-20.10, prune: true}");
     let reset = run(&hosts, &prune, "reset --force").await;
     assert_eq!(reset.status, 0, "{}", reset.stderr);
-    assert!(everywhere(&hosts, "[ ! -e /var/lib/docker ]").await);
+    assert!(succeeds_on_all(&hosts, "[ ! -e /var/lib/docker ]").await);
 }
 
 #[tokio::test(start_paused = true)]
-async fn secrets_of_the_installer_are_in_no_argument() {
+async fn installer_secrets_do_not_appear_in_command_lines() {
     let hosts = bare();
     hosts.keep_command_lines();
     let home = tempfile::tempdir().unwrap();
@@ -129,19 +134,19 @@ async fn secrets_of_the_installer_are_in_no_argument() {
     let ran = run_in(home, &hosts, &config, "apply").await;
 
     assert_eq!(ran.status, 0, "{}", ran.stderr);
-    assert_kept(&hosts, &ran);
+    assert_not_leaked(&hosts, &ran);
     let has_license = "docker config inspect ucp-cluster-state | grep '\"Data\"' | cut -d '\"' -f 4 | \
                        base64 -d | grep -q '\"has_license\":true'";
     assert_eq!(hosts.run_script(HostId(0), has_license).await, 0);
 }
 
-/// The configuration with a cloud.
+/// Returns the configuration with the given `spec.mke.cloud` keys.
 fn in_cloud(cloud: &str) -> String {
     let text = format!("    version: 3.8.8\n    cloud: {{{cloud}}}\n");
     CONFIG.replace("    version: 3.8.8\n", &text)
 }
 
-/// Returns which of the hosts have a kubelet, when the agents of MKE have had their time.
+/// Waits for the MKE agents to settle, then returns whether each host has a kubelet.
 async fn kubelets(hosts: &Fleet) -> [bool; 2] {
     tokio::time::sleep(Duration::from_secs(300)).await;
     let known = hosts.kubernetes(HostId(0), |kubernetes| {
@@ -151,7 +156,7 @@ async fn kubelets(hosts: &Fleet) -> [bool; 2] {
 }
 
 #[tokio::test(start_paused = true)]
-async fn each_host_has_the_configuration_of_its_cloud_before_mke_comes() {
+async fn cloud_configuration_is_written_before_mke_is_installed() {
     for (provider, file) in [("azure", "azure.json"), ("openstack", "openstack.conf")] {
         let hosts = bare();
         hosts.keep_command_lines();
@@ -163,25 +168,25 @@ async fn each_host_has_the_configuration_of_its_cloud_before_mke_comes() {
 
         assert_eq!((first.status, second.status), (0, 0), "{}", first.stderr);
         assert_eq!(sent(&hosts), (2, 0), "{}", second.stderr);
-        assert_kept(&hosts, &first);
+        assert_not_leaked(&hosts, &first);
         assert_eq!(kubelets(&hosts).await, [true, true], "{provider}");
         let path = format!("/etc/kubernetes/{file}");
         let is_there = format!("grep -q {SECRET} {path} && [ $(stat -c %a {path}) = 600 ]");
-        assert!(everywhere(&hosts, &is_there).await);
+        assert!(succeeds_on_all(&hosts, &is_there).await);
 
         let another = config.replace(SECRET, "another");
         let renewed = run(&hosts, &another, "apply").await;
         assert_eq!(renewed.status, 0, "{}", renewed.stderr);
-        assert!(everywhere(&hosts, &format!("grep -q another {path}")).await);
+        assert!(succeeds_on_all(&hosts, &format!("grep -q another {path}")).await);
         let reset = run(&hosts, CONFIG, "reset --force").await;
         assert_eq!(reset.status, 0, "{}", reset.stderr);
-        assert!(everywhere(&hosts, "[ ! -e /etc/kubernetes ]").await);
+        assert!(succeeds_on_all(&hosts, "[ ! -e /etc/kubernetes ]").await);
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn mke_is_told_the_cloud_with_and_without_a_file() {
-    // Without its file, the kubelets of this cloud do not start: MKE knows the provider.
+async fn cloud_provider_is_passed_to_mke_without_a_config_file() {
+    // Azure kubelets do not start without their file, which shows that MKE received the provider.
     for (provider, kubelet) in [("aws", true), ("azure", false)] {
         let hosts = bare();
         let config = in_cloud(&format!("provider: {provider}"));
@@ -190,11 +195,11 @@ async fn mke_is_told_the_cloud_with_and_without_a_file() {
 
         assert_eq!(ran.status, 0, "{}", ran.stderr);
         assert_eq!(kubelets(&hosts).await, [kubelet; 2], "{provider}");
-        assert!(everywhere(&hosts, "[ ! -e /etc/kubernetes ]").await);
+        assert!(succeeds_on_all(&hosts, "[ ! -e /etc/kubernetes ]").await);
     }
 }
 
-/// Returns CA, certificate and key by which the manager of a cluster serves, as the configuration has them.
+/// Returns the CA, certificate and key of the cluster's manager as configuration keys.
 async fn certificate(hosts: &Fleet) -> String {
     let script = "cd \"$(docker volume inspect ucp-node-certs --format '{{.Mountpoint}}')\" && cat controller.json";
     let words = [
@@ -216,7 +221,7 @@ async fn certificate(hosts: &Fleet) -> String {
 }
 
 #[tokio::test(start_paused = true)]
-async fn mke_serves_with_the_certificate_of_the_user_and_reads_a_new_one() {
+async fn mke_uses_a_custom_certificate_and_reloads_it_after_renewal() {
     let other = installed().await;
     let first = CONFIG.replace("version: 3.8.8", &certificate(&other).await);
     let renewed = run(
@@ -244,9 +249,9 @@ async fn mke_serves_with_the_certificate_of_the_user_and_reads_a_new_one() {
     let ran = run(&hosts, &second, "apply").await;
 
     assert_eq!(ran.status, 0, "{}", ran.stderr);
-    let runs_on = format!("{started} | cmp - /tmp/started");
+    let not_restarted = format!("{started} | cmp - /tmp/started");
     assert_eq!(
-        hosts.run_script(HostId(0), &runs_on).await,
+        hosts.run_script(HostId(0), &not_restarted).await,
         1,
         "{}",
         ran.stderr
@@ -257,11 +262,11 @@ async fn mke_serves_with_the_certificate_of_the_user_and_reads_a_new_one() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_configuration_of_somebody_else_is_not_lost() {
+async fn preexisting_mke_config_is_not_overwritten() {
     let hosts = bare();
     let data = "version: 3.8.8\n    configData: '[scheduling_configuration]'";
     let config = CONFIG.replace("version: 3.8.8", data);
-    // The engine is there, and nothing of MKE.
+    // A failed install leaves the engine in place, without MKE.
     let failing = Blow::Bootstrapper(BTreeMap::from([
         ("UCP_SIM_AT".to_owned(), "started".to_owned()),
         ("UCP_SIM_FAIL".to_owned(), "not today".to_owned()),
@@ -276,7 +281,7 @@ async fn a_configuration_of_somebody_else_is_not_lost() {
     assert_eq!(refused.status, 1, "{}", refused.stderr);
     let next = "docker config rm com.docker.ucp.config";
     assert!(refused.stderr.contains(next), "{}", refused.stderr);
-    // It is still there.
+    // The removal succeeds, so the config still existed.
     assert_eq!(hosts.run_script(HostId(0), next).await, 0);
     let ran = run(&hosts, &config, "apply").await;
     assert_eq!(ran.status, 0, "{}", ran.stderr);

@@ -1,4 +1,4 @@
-//! Settings of the engine that it refuses: who gets them, and how a cluster gets well again.
+//! Tests settings that the engine rejects: which hosts receive them, and how the cluster recovers.
 
 use fleet::build::HostSpec;
 use fleet::{Fleet, HostId};
@@ -8,16 +8,16 @@ use crate::{CONFIG, bare, bare_of, installed, run};
 const MANAGER: HostId = HostId(0);
 const WORKER: HostId = HostId(1);
 
-/// The engine keeps this namespace to itself; only it says so.
+/// A label in a reserved namespace. Only the engine itself detects this error.
 const REFUSED: &str = "labels: [com.docker.shelf=3]";
 
-/// The configuration with settings for the engine of each host.
+/// Returns the configuration with the given `mcrConfig` on each host.
 fn with(settings: &str) -> String {
     let host = format!("user: lab}}\n    mcrConfig: {{{settings}}}\n");
     CONFIG.replace("user: lab}\n", &host)
 }
 
-/// The same with a channel, and with hosts whose package repository has it.
+/// Returns a cluster whose engines were installed from `channel`.
 async fn installed_from(channel: &str) -> Fleet {
     let hosts = bare();
     hosts.add_engine_repository("https://repos.mirantis.com", channel);
@@ -26,16 +26,16 @@ async fn installed_from(channel: &str) -> Fleet {
     hosts
 }
 
-async fn holds(hosts: &Fleet, host: HostId, script: &str) -> bool {
+async fn succeeds(hosts: &Fleet, host: HostId, script: &str) -> bool {
     hosts.run_script(host, script).await == 0
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_engine_checks_its_new_settings_before_they_are_written() {
+async fn new_settings_are_validated_before_they_are_written() {
     let hosts = installed_from("stable-25.0").await;
     for (settings, said, key) in [
         (REFUSED, "label com.docker.shelf=3 is not allowed", "labels"),
-        // Only the flags of its service tell.
+        // This conflict is visible only in the flags of the engine's service.
         (
             "hosts: [\"tcp://127.0.0.1:2375\"]",
             "both as a flag and in the configuration file: hosts",
@@ -53,16 +53,16 @@ async fn an_engine_checks_its_new_settings_before_they_are_written() {
         }
         for host in [MANAGER, WORKER] {
             let is_untouched = format!("! grep -q {key} /etc/docker/daemon.json && docker version");
-            assert!(holds(&hosts, host, &is_untouched).await, "{host:?}");
+            assert!(succeeds(&hosts, host, &is_untouched).await, "{host:?}");
         }
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_old_engine_tries_settings_before_others_get_them() {
+async fn old_engines_test_new_settings_on_one_host_first() {
     let hosts = installed().await;
     let started = "systemctl show -p ExecMainStartTimestampMonotonic docker > /tmp/started";
-    assert!(holds(&hosts, MANAGER, started).await);
+    assert!(succeeds(&hosts, MANAGER, started).await);
 
     let ran = run(&hosts, &with(REFUSED), "apply").await;
 
@@ -75,11 +75,11 @@ async fn an_old_engine_tries_settings_before_others_get_them() {
         assert!(ran.stderr.contains(part), "{part}: {}", ran.stderr);
     }
     for host in [MANAGER, WORKER] {
-        let is_well = "! grep -q shelf /etc/docker/daemon.json && docker version";
-        assert!(holds(&hosts, host, is_well).await, "{host:?}");
+        let is_healthy = "! grep -q shelf /etc/docker/daemon.json && docker version";
+        assert!(succeeds(&hosts, host, is_healthy).await, "{host:?}");
     }
     let is_same = "systemctl show -p ExecMainStartTimestampMonotonic docker | cmp - /tmp/started";
-    assert!(holds(&hosts, MANAGER, is_same).await);
+    assert!(succeeds(&hosts, MANAGER, is_same).await);
 
     let good = with("labels: [shelf=3]");
     let ran = run(&hosts, &good, "apply").await;
@@ -87,13 +87,13 @@ async fn an_old_engine_tries_settings_before_others_get_them() {
     assert_eq!(ran.status, 0, "{}", ran.stderr);
     for host in [MANAGER, WORKER] {
         let has_it = "docker info --format '{{.Labels}}' | grep -q shelf=3";
-        assert!(holds(&hosts, host, has_it).await, "{host:?}");
+        assert!(succeeds(&hosts, host, has_it).await, "{host:?}");
     }
     assert_eq!(run(&hosts, &good, "plan").await.status, 0);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_new_host_tries_settings_that_launchpad_does_not_know() {
+async fn unknown_settings_are_tested_on_one_new_host_first() {
     let hosts = bare();
     hosts.add_engine_repository("https://repos.mirantis.com", "stable-29.2");
     let config = with("brand-new: 1").replace("stable-20.10", "stable-29.2");
@@ -102,12 +102,12 @@ async fn a_new_host_tries_settings_that_launchpad_does_not_know() {
 
     assert_eq!(ran.status, 1, "{}", ran.stderr);
     let has_it = "grep -q brand-new /etc/docker/daemon.json";
-    assert!(!holds(&hosts, MANAGER, has_it).await, "{}", ran.stderr);
-    assert!(holds(&hosts, WORKER, has_it).await, "{}", ran.stderr);
+    assert!(!succeeds(&hosts, MANAGER, has_it).await, "{}", ran.stderr);
+    assert!(succeeds(&hosts, WORKER, has_it).await, "{}", ran.stderr);
 }
 
 #[tokio::test(start_paused = true)]
-async fn settings_that_only_the_engine_refuses_reach_one_new_host() {
+async fn rejected_settings_reach_only_one_new_host() {
     for (profile, settings, said, key) in [
         ("ubuntu-22.04", REFUSED, "is not allowed", "labels"),
         ("rocky-9", REFUSED, "is not allowed", "labels"),
@@ -120,7 +120,7 @@ async fn settings_that_only_the_engine_refuses_reach_one_new_host() {
         ),
     ] {
         let hosts = bare_of(profile);
-        // Engines look at the scheme of mirrors since version 28.
+        // Engines validate the URL scheme of mirrors since version 28.
         hosts.add_engine_repository("https://repos.mirantis.com", "stable-29.2");
         let config = with(settings).replace("stable-20.10", "stable-29.2");
 
@@ -136,13 +136,13 @@ async fn settings_that_only_the_engine_refuses_reach_one_new_host() {
             );
         }
         let has_it = format!("grep -q {key} /etc/docker/daemon.json");
-        assert!(!holds(&hosts, MANAGER, &has_it).await, "{}", ran.stderr);
-        assert!(holds(&hosts, WORKER, &has_it).await, "{}", ran.stderr);
+        assert!(!succeeds(&hosts, MANAGER, &has_it).await, "{}", ran.stderr);
+        assert!(succeeds(&hosts, WORKER, &has_it).await, "{}", ran.stderr);
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn settings_that_every_engine_takes_hold_up_no_new_host() {
+async fn known_safe_settings_need_no_canary_host() {
     let settings = "log-opts: {max-size: 10m}, debug: true, labels: [shelf=3]";
 
     let plan = run(&bare(), &with(settings), "plan").await;
@@ -156,7 +156,7 @@ async fn settings_that_every_engine_takes_hold_up_no_new_host() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn settings_that_a_new_service_has_as_flags_stop_the_run_before_any_change() {
+async fn settings_that_conflict_with_service_flags_stop_the_run_before_any_change() {
     let hosts = bare();
     let config = with("hosts: [\"tcp://127.0.0.1:2375\"]");
 
@@ -164,18 +164,18 @@ async fn settings_that_a_new_service_has_as_flags_stop_the_run_before_any_change
 
     assert_eq!(ran.status, 1, "{}", ran.stderr);
     assert!(ran.stderr.contains("has it as a flag"), "{}", ran.stderr);
-    assert!(holds(&hosts, MANAGER, "[ ! -e /var/lib/launchpad ]").await);
+    assert!(succeeds(&hosts, MANAGER, "[ ! -e /var/lib/launchpad ]").await);
 }
 
-/// What an administrator writes by hand, and the engine refuses.
+/// A manual edit of `daemon.json` that prevents the engine from starting.
 const BREAK: &str = "echo '{\"log-opts\": {\"max-file\": 3}}' >/etc/docker/daemon.json
 systemctl restart docker
 ! docker version";
 
 #[tokio::test(start_paused = true)]
-async fn the_only_manager_is_repaired_by_the_right_setting() {
+async fn valid_settings_repair_the_only_manager() {
     let hosts = installed().await;
-    assert!(holds(&hosts, MANAGER, BREAK).await);
+    assert!(succeeds(&hosts, MANAGER, BREAK).await);
     let config = with("log-opts: {max-file: 3}");
 
     let plan = run(&hosts, &config, "plan").await;
@@ -190,7 +190,7 @@ async fn the_only_manager_is_repaired_by_the_right_setting() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn managers_that_are_all_down_are_repaired_by_the_right_setting() {
+async fn valid_settings_repair_a_cluster_with_all_managers_down() {
     let hosts = bare();
     let spec = HostSpec::new("m2", [10, 77, 1, 2].into());
     let second = hosts.add_host(&spec).unwrap();
@@ -200,7 +200,7 @@ async fn managers_that_are_all_down_are_repaired_by_the_right_setting() {
     let ran = run(&hosts, &three(CONFIG).replace(": 3}}", ": 2}}"), "apply").await;
     assert_eq!(ran.status, 0, "{}", ran.stderr);
     for host in [MANAGER, second] {
-        assert!(holds(&hosts, host, BREAK).await);
+        assert!(succeeds(&hosts, host, BREAK).await);
     }
 
     let config = three(&with("log-opts: {max-file: 3}"));
@@ -211,13 +211,13 @@ async fn managers_that_are_all_down_are_repaired_by_the_right_setting() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn engines_that_never_started_are_repaired_by_the_right_setting() {
+async fn valid_settings_repair_engines_that_never_started() {
     for profile in [fleet::profile::DEFAULT, "rocky-9"] {
         let hosts = bare_of(profile);
         let ran = run(&hosts, &with(REFUSED), "apply").await;
         assert_eq!(ran.status, 1, "{profile}: {}", ran.stderr);
         let has_packages = "command -v dockerd && ! docker version";
-        assert!(holds(&hosts, WORKER, has_packages).await, "{profile}");
+        assert!(succeeds(&hosts, WORKER, has_packages).await, "{profile}");
 
         let good = with("labels: [shelf=3]");
         let ran = run(&hosts, &good, "apply").await;
@@ -228,7 +228,7 @@ async fn engines_that_never_started_are_repaired_by_the_right_setting() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn installers_reach_an_engine_that_selinux_guards() {
+async fn installers_can_access_the_engine_under_selinux() {
     let hosts = bare_of("rocky-9");
 
     let ran = run(&hosts, CONFIG, "apply").await;
@@ -244,7 +244,7 @@ async fn installers_reach_an_engine_that_selinux_guards() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn sudo_is_taken_without_a_trial_on_request() {
+async fn apply_and_reset_work_with_sudooverride() {
     let hosts = bare();
     let config = CONFIG.replace("user: lab}\n", "user: lab}\n    sudooverride: true\n");
 

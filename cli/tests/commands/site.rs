@@ -1,15 +1,15 @@
-//! An installed cluster of named hosts, whose configuration a test changes.
+//! A fixture for tests that change the configuration of an installed cluster with named hosts.
 
 use fleet::fault::{Blow, When};
 
 use super::*;
 
-/// Simulated hosts, and the configuration of the next command.
+/// Simulated hosts, and the configuration for the next command.
 pub(crate) struct Site {
     pub(crate) fleet: Fleet,
-    /// The names of all hosts, in the order of the fleet. The first letter gives the role: `m`, `w` or `r`.
+    /// All host names, in fleet order. The first letter gives the role: `m`, `w` or `r` (MSR).
     names: Vec<&'static str>,
-    /// The hosts of the configuration, with more keys for each.
+    /// The hosts in the configuration, each with its extra keys.
     pub(crate) hosts: BTreeMap<&'static str, &'static str>,
     pub(crate) name: &'static str,
     pub(crate) channel: &'static str,
@@ -17,12 +17,12 @@ pub(crate) struct Site {
     pub(crate) msr: &'static str,
     /// The keys of `spec.cluster`.
     pub(crate) cluster: &'static str,
-    /// Replacements in the text of the configuration.
+    /// Text replacements to apply to the configuration.
     pub(crate) edits: Vec<(&'static str, &'static str)>,
 }
 
 impl Site {
-    /// Installs a cluster on some hosts, and leaves the `spare` ones bare.
+    /// Installs a cluster on the hosts in `names`, and leaves the `spare` hosts bare.
     pub(crate) async fn installed(names: &[&'static str], spare: &[&'static str]) -> Self {
         let site = Self {
             fleet: nobody(),
@@ -90,7 +90,7 @@ spec:
         HostId(self.names.iter().position(|one| *one == name).unwrap())
     }
 
-    /// Runs a command that has to end with `status`.
+    /// Runs a command and asserts that it exits with `status`.
     pub(crate) async fn expect(&self, line: &str, status: u8) -> Ran {
         self.expect_with(Given::default(), line, status).await
     }
@@ -103,7 +103,7 @@ spec:
         ran
     }
 
-    /// Runs a command that has to fail for `reason` before any change.
+    /// Runs a command and asserts that it fails with `reason` before any change.
     pub(crate) async fn expect_refusal(&self, line: &str, reason: &str) -> Ran {
         let ran = self.expect(line, 1).await;
         assert_has(&ran.stderr, reason);
@@ -111,13 +111,13 @@ spec:
         ran
     }
 
-    /// Runs a script as root, which has to succeed.
+    /// Runs a script as root and asserts that it succeeds.
     pub(crate) async fn on(&self, name: &str, script: &str) {
         let status = self.fleet.run_script(self.id(name), script).await;
         assert_eq!(status, 0, "{name}: {script}");
     }
 
-    /// Checks the nodes of the swarm, as the first manager sees them.
+    /// Asserts that the first manager lists exactly these swarm nodes.
     pub(crate) async fn assert_nodes(&self, names: &str) {
         let list = "docker node ls --format '{{.Hostname}}' | sort | tr '\\n' ' '";
         let manager = self.hosts.keys().next().unwrap();
@@ -132,7 +132,7 @@ spec:
         });
     }
 
-    /// Makes an engine accept queries without answering them. Its node keeps working.
+    /// Makes an engine accept requests without responding. Its node keeps working.
     pub(crate) async fn hang_engine(&self, name: &str) {
         let now = When::At(self.fleet.elapsed());
         self.fleet
@@ -140,7 +140,7 @@ spec:
         settle().await;
     }
 
-    /// Replaces a host with a bare one at the same address.
+    /// Replaces a host with a bare host at the same address.
     pub(crate) async fn wipe(&self, name: &str) {
         self.fleet.power_off(self.id(name));
         let spare = hosts::fleet(2, EPOCH);
@@ -168,7 +168,7 @@ fn spec(name: &str) -> HostSpec {
     spec
 }
 
-/// Gives the managers the time to notice a change.
+/// Waits long enough for the managers to notice a change.
 pub(crate) async fn settle() {
     tokio::time::sleep(Duration::from_secs(60)).await;
 }

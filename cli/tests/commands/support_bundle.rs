@@ -1,10 +1,10 @@
-//! `support-bundle`: everything that is asked for, in one file, whatever hosts do not answer.
+//! `support-bundle` collects diagnostics into one archive, even if some hosts are unreachable.
 
 use std::io::Read as _;
 
 use super::*;
 
-/// Returns the files of a support bundle, without the directory that they are in.
+/// Returns the files of a support bundle, with the top-level directory stripped from their paths.
 fn members(path: &Path) -> BTreeMap<String, String> {
     let file = std::fs::File::open(path).unwrap();
     let mut archive = tar::Archive::new(flate2::read::GzDecoder::new(file));
@@ -40,7 +40,7 @@ async fn collected(before: Ran, hosts: &Fleet) -> (Ran, BTreeMap<String, String>
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_bundle_has_logs_and_state_of_all_hosts_and_no_secret() {
+async fn contains_logs_and_state_of_all_hosts_without_secrets() {
     let hosts = bare();
     let applied = run(&hosts, CONFIG, "apply").await;
     assert_eq!(applied.status, 0, "{}", applied.stderr);
@@ -90,7 +90,7 @@ async fn a_bundle_has_logs_and_state_of_all_hosts_and_no_secret() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_bundle_has_logs_and_state_of_windows_workers() {
+async fn contains_logs_and_state_of_windows_workers() {
     let hosts = windows::mixed("windows-2022");
     let applied = run(&hosts, &windows::with_windows(), "apply").await;
     assert_eq!(applied.status, 0, "{}", applied.stderr);
@@ -111,7 +111,7 @@ async fn a_bundle_has_logs_and_state_of_windows_workers() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn hosts_that_do_not_answer_are_named_in_the_bundle() {
+async fn lists_unreachable_hosts() {
     let hosts = installed().await;
     hosts.host(HostId(1), |host| host.sshd = Sshd::Down);
     let described = run(&hosts, CONFIG, "describe hosts").await;

@@ -1,8 +1,8 @@
-//! Errors in parts of the configuration that a command does not read.
+//! Tests errors in parts of the configuration that a command does not use.
 
 use super::*;
 
-/// Commands that do not install, with what they print on an installed cluster.
+/// Commands that install nothing, each with its expected output on an installed cluster.
 const COMMANDS: &[(&str, &str)] = &[
     ("describe hosts", "10.77.1.11"),
     ("describe mke", "1/1 healthy"),
@@ -14,14 +14,14 @@ const COMMANDS: &[(&str, &str)] = &[
     ("reset --force", ""),
 ];
 
-/// Returns the configuration with a wrong line in place of a right one.
+/// Returns the configuration with the first occurrence of `right` replaced by `wrong`.
 fn with(right: &str, wrong: &str) -> String {
     assert!(CONFIG.contains(right), "{right}");
     CONFIG.replacen(right, wrong, 1)
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_error_that_only_an_install_meets_stops_nothing_else() {
+async fn install_only_errors_do_not_block_other_commands() {
     let worker = "ssh: {address: 10.77.1.11, user: lab}";
     let documents = [
         with("{channel: stable-20.10}", "{channel: 'no channel'}"),
@@ -58,7 +58,7 @@ async fn an_error_that_only_an_install_meets_stops_nothing_else() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn credentials_are_missed_only_by_those_who_log_in() {
+async fn missing_credentials_block_only_commands_that_log_in() {
     let hosts = installed().await;
     let document = CONFIG.replace("${PASSWORD}", "${FORGOTTEN}");
 
@@ -84,7 +84,7 @@ async fn credentials_are_missed_only_by_those_who_log_in() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_error_that_a_command_meets_stops_it() {
+async fn errors_in_keys_that_a_command_uses_are_fatal() {
     let hosts = installed().await;
     let worker = "ssh: {address: 10.77.1.11, user: lab}";
     let prune = with("stable-20.10}", "stable-20.10, prune: perhaps}");

@@ -1,4 +1,4 @@
-//! What is seldom on a machine or a host, and worked wrong in earlier installers of MKE.
+//! Tests uncommon local and host setups that earlier MKE installers mishandled.
 
 use fleet::access::Trouble;
 use fleet::fault::Blow;
@@ -7,7 +7,7 @@ use super::describe::strike;
 use super::*;
 
 #[tokio::test(start_paused = true)]
-async fn hosts_without_curl_and_gpg_get_them() {
+async fn installs_curl_and_gpg_if_missing() {
     let hosts = bare();
     on_all(&hosts, "apt-get remove -y curl gnupg").await;
 
@@ -19,7 +19,7 @@ async fn hosts_without_curl_and_gpg_get_them() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn everything_runs_through_a_sudo_that_was_not_tried() {
+async fn sudooverride_runs_whole_pipelines_as_root() {
     let hosts = bare();
     let config = CONFIG.replace("user: lab}", "user: lab}\n    sudooverride: true");
     let ids = "id -u; true | id -u";
@@ -33,7 +33,7 @@ async fn everything_runs_through_a_sudo_that_was_not_tried() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reset_needs_nothing_from_outside() {
+async fn reset_works_without_internet_access() {
     let hosts = installed().await;
     let all = [HostId(0), HostId(1)];
     hosts.world(|world| world.network.without_outside.extend(all));
@@ -44,7 +44,7 @@ async fn a_reset_needs_nothing_from_outside() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_host_whose_engine_is_dead_for_good_is_reset() {
+async fn resets_a_host_with_a_permanently_broken_engine() {
     let hosts = installed().await;
     strike(&hosts, 1, Blow::BreakEngine(None)).await;
     let prunes = CONFIG.replace(
@@ -60,7 +60,7 @@ async fn a_host_whose_engine_is_dead_for_good_is_reset() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_hook_has_half_an_hour() {
+async fn hooks_time_out_after_30_minutes() {
     let hosts = installed().await;
     let endless = "user: lab}\n    hooks: {apply: {after: [sleep 100000]}}";
 
@@ -73,7 +73,7 @@ async fn a_hook_has_half_an_hour() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_host_that_drops_packets_does_not_hold_up_the_others() {
+async fn host_that_drops_packets_does_not_block_the_others() {
     let hosts = installed().await;
     hosts.trouble(HostId(1), Trouble::Filtered, true);
 
@@ -85,7 +85,7 @@ async fn a_host_that_drops_packets_does_not_hold_up_the_others() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_directory_of_images_that_is_not_there_is_named() {
+async fn missing_image_directory_is_reported() {
     let own = "user: lab}\n    imageDir: /no/such/directory";
 
     let ran = run(&bare(), &CONFIG.replace("user: lab}", own), "apply").await;
@@ -110,7 +110,7 @@ async fn a_registry_user_needs_a_password() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn debug_variables_of_other_programs_are_none_of_ours() {
+async fn ignores_the_debug_variable_of_other_programs() {
     let debug = [("DEBUG".to_owned(), "express:*".to_owned())];
     let given = Given {
         environment: debug.into(),
@@ -124,7 +124,7 @@ async fn debug_variables_of_other_programs_are_none_of_ours() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_password_that_mke_makes_up_is_kept_for_its_user_alone() {
+async fn generated_admin_password_is_stored_privately() {
     let hosts = bare();
     let without = CONFIG.replace("    adminPassword: ${PASSWORD}\n", "");
 

@@ -1,4 +1,4 @@
-//! Engines that are replaced by newer ones, and nodes that are taken out of the cluster.
+//! Tests engine upgrades and node removal.
 
 use fleet::daemon::mke::kubernetes::{Budget, Kind as Owner, Limit, Workload};
 
@@ -7,12 +7,12 @@ use super::*;
 const REPOSITORY: &str = "https://repos.mirantis.com";
 const WORKERS: u8 = 4;
 
-/// A cluster with one manager and some workers, and its configuration.
+/// Returns an installed cluster of one manager and several workers, and its configuration.
 async fn cluster(profile: &str) -> (Fleet, String) {
     cluster_of(profile, "stable-20.10").await
 }
 
-/// The same with engines of a channel.
+/// Like [`cluster`], with engines from the given channel.
 async fn cluster_of(profile: &str, channel: &str) -> (Fleet, String) {
     let fleet = nobody();
     let mut hosts = String::new();
@@ -37,7 +37,7 @@ async fn cluster_of(profile: &str, channel: &str) -> (Fleet, String) {
     let config = format!("{start}{hosts}  mcr:{end}").replace("stable-20.10", channel);
     let ran = run(&fleet, &config, "apply").await;
     assert_eq!(ran.status, 0, "{}", ran.stderr);
-    // MKE writes to the records of new nodes for a while, and refuses others then.
+    // MKE keeps updating new node objects for a while, and concurrent updates fail meanwhile.
     tokio::time::sleep(Duration::from_secs(60)).await;
     fleet.forget_counts();
     (fleet, config)
@@ -50,7 +50,7 @@ async fn on_manager(hosts: &Fleet, script: &str) -> u8 {
 const ALL_ACTIVE: &str = "! docker node ls --format '{{.Availability}}' | grep -vx Active";
 
 #[tokio::test(start_paused = true)]
-async fn engines_are_upgraded_to_those_of_the_channel() {
+async fn engines_are_upgraded_to_the_configured_channel() {
     for profile in ["ubuntu-22.04", "rocky-9", "sles-15.5"] {
         let (hosts, config) = cluster(profile).await;
         let config = config.replace("stable-20.10", "stable-25.0");
@@ -83,7 +83,7 @@ async fn engines_are_upgraded_to_those_of_the_channel() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn newer_engines_of_a_channel_are_named_and_installed_on_request() {
+async fn newer_engines_in_the_channel_are_reported_and_installed_on_request() {
     for profile in ["ubuntu-22.04", "rocky-9"] {
         let (hosts, config) = cluster_of(profile, "stable-25.0.8").await;
         let config = config.replace("stable-25.0.8", "stable-25.0");
@@ -144,7 +144,7 @@ async fn a_worker_that_cannot_be_drained_can_be_skipped() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_host_can_be_left_out_of_upgrades() {
+async fn mcrupgradeskip_excludes_a_host_from_upgrades() {
     let (hosts, config) = cluster("ubuntu-22.04").await;
     let own = "address: 10.77.1.3, user: lab}";
     let config = config
@@ -163,7 +163,7 @@ async fn a_host_can_be_left_out_of_upgrades() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_engine_never_goes_back() {
+async fn engine_downgrade_is_refused() {
     let (hosts, config) = cluster("ubuntu-22.04").await;
     let newer = config.replace("stable-20.10", "stable-25.0");
     let upgraded = run(&hosts, &newer, "apply").await;
@@ -182,7 +182,7 @@ async fn an_engine_never_goes_back() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_an_administrator_has_drained_stays_so() {
+async fn manually_drained_node_stays_drained() {
     let (hosts, config) = cluster("ubuntu-22.04").await;
     let drain = "docker node update --availability drain w2 >/dev/null";
     assert_eq!(on_manager(&hosts, drain).await, 0);
@@ -195,13 +195,13 @@ async fn a_node_that_an_administrator_has_drained_stays_so() {
     .await;
 
     assert_eq!(ran.status, 0, "{}", ran.stderr);
-    let only_his = "test \"$(docker node ls --filter role=worker --format '{{.Hostname}} {{.Availability}}' \
+    let only_w2_drained = "test \"$(docker node ls --filter role=worker --format '{{.Hostname}} {{.Availability}}' \
                     | grep -v Active)\" = 'w2 Drain'";
-    assert_eq!(on_manager(&hosts, only_his).await, 0);
+    assert_eq!(on_manager(&hosts, only_w2_drained).await, 0);
 }
 
 #[tokio::test(start_paused = true)]
-async fn nodes_that_left_the_configuration_go_where_that_is_asked_for() {
+async fn unlisted_nodes_are_removed_only_with_prune() {
     let (hosts, config) = cluster("ubuntu-22.04").await;
     let gone = "  - {role: worker, ssh: {address: 10.77.1.4, user: lab}}\n";
     let config = config.replace(gone, "");
@@ -224,7 +224,7 @@ async fn nodes_that_left_the_configuration_go_where_that_is_asked_for() {
         plan.stdout
     );
     assert_eq!(removed.status, 0, "{}", removed.stderr);
-    // Its host is not in the configuration any more, so it is cleaned by its owner.
+    // The host is no longer in the configuration, so the user has to clean it up.
     let next = "docker swarm leave --force";
     assert!(removed.stderr.contains(next), "{}", removed.stderr);
     let is_gone = "! docker node ls | grep -q w3 && docker node ls | grep -q w4";
@@ -239,7 +239,7 @@ async fn a_node_that_has_just_died_is_removed_without_a_long_wait() {
     let config = config
         .replace(gone, "")
         .replace("  mcr:", "  cluster: {prune: true}\n  mcr:");
-    // The managers do not know it yet.
+    // The managers have not yet noticed the failure when the run starts.
     hosts.power_off(HostId(3));
 
     let started = hosts.elapsed();
@@ -266,7 +266,7 @@ async fn nodes_that_launchpad_has_not_added_are_never_removed() {
     assert_eq!(on_manager(&hosts, "docker node ls | grep -q w3").await, 0);
 }
 
-/// Two pods of a web server, on the first two workers.
+/// Returns a workload of two web server pods on the first two workers.
 fn web() -> Workload {
     Workload {
         replicas: 2,
@@ -276,7 +276,7 @@ fn web() -> Workload {
 }
 
 #[tokio::test(start_paused = true)]
-async fn pods_leave_a_worker_before_its_engine_is_upgraded() {
+async fn pods_are_evicted_before_the_engine_upgrade() {
     let (hosts, config) = cluster("ubuntu-22.04").await;
     let budget = Budget::new("web", Limit::MinAvailable(1));
     hosts.run_pods(&web(), Some(&budget));
@@ -297,7 +297,7 @@ async fn pods_leave_a_worker_before_its_engine_is_upgraded() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_budget_that_keeps_pods_stops_the_upgrade_unless_it_is_forced() {
+async fn disruption_budget_blocks_the_upgrade_unless_forced() {
     let (hosts, config) = cluster("ubuntu-22.04").await;
     let budget = Budget::new("web", Limit::MinAvailable(2));
     hosts.run_pods(&web(), Some(&budget));
@@ -305,7 +305,7 @@ async fn a_budget_that_keeps_pods_stops_the_upgrade_unless_it_is_forced() {
     let config = config.replace("stable-20.10", "stable-25.0");
 
     let stopped = run(&hosts, &config, "apply --concurrency 1").await;
-    let serves_on = on_manager(&hosts, ALL_ACTIVE).await;
+    let all_active_status = on_manager(&hosts, ALL_ACTIVE).await;
     let is_cordoned = |host| hosts.snapshot(HostId(host)).contains_key("kubernetes");
     let left = (0..=usize::from(WORKERS)).any(is_cordoned);
     let forced = run(&hosts, &config, "apply --force-drain --drain-timeout 1m").await;
@@ -314,12 +314,12 @@ async fn a_budget_that_keeps_pods_stops_the_upgrade_unless_it_is_forced() {
     for part in ["default/web", "disruption budget web", "--force-drain"] {
         assert!(stopped.stderr.contains(part), "{part}: {}", stopped.stderr);
     }
-    assert_eq!((serves_on, left), (0, false), "{}", stopped.stderr);
+    assert_eq!((all_active_status, left), (0, false), "{}", stopped.stderr);
     assert_eq!(forced.status, 0, "{}", forced.stderr);
 }
 
 #[tokio::test(start_paused = true)]
-async fn nodes_that_a_killed_run_has_left_out_of_service_come_back_first() {
+async fn nodes_drained_by_a_killed_run_are_restored_first() {
     let (hosts, config) = cluster("ubuntu-22.04").await;
     let budget = Budget::new("web", Limit::MinAvailable(2));
     hosts.run_pods(&web(), Some(&budget));
@@ -343,7 +343,7 @@ async fn nodes_that_a_killed_run_has_left_out_of_service_come_back_first() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_new_worker_costs_the_others_one_question() {
+async fn adding_a_worker_sends_one_command_to_each_existing_worker() {
     let (hosts, config) = cluster("ubuntu-22.04").await;
     let mut spec = HostSpec::new("w5", [10, 77, 1, 9].into());
     spec.login = "lab".to_owned();

@@ -1,4 +1,4 @@
-//! Upgrades of MKE, and the backups before them.
+//! Tests MKE upgrades and the backups that precede them.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -25,17 +25,17 @@ spec:
     installFlags: [--san=10.77.1.1]
 ";
 
-/// The same with another release of MKE.
+/// Returns the configuration with the given MKE version.
 fn with(version: &str) -> String {
     CONFIG.replace("3.8.8", version)
 }
 
-/// A manager and a worker with a release of MKE; nothing is counted yet.
+/// Installs the given MKE version on a manager and a worker, and resets the command counts.
 async fn installed(version: &str) -> Fleet {
     installed_as(&with(version)).await
 }
 
-/// The same as a configuration has them.
+/// Like [`installed`], with the given configuration.
 async fn installed_as(config: &str) -> Fleet {
     let fleet = bare();
     fleet.add_engine_repository("https://repos.mirantis.com", "stable-25.0");
@@ -65,7 +65,7 @@ async fn mke_is_upgraded_after_a_backup() {
     assert_eq!(ran.status, 0, "{}", ran.stderr);
     assert_eq!(version(&hosts).await, "3.8.12");
     let files = backups(ran.home.path());
-    // The backup, and its key.
+    // The backup and its key.
     assert_eq!(files.len(), 2, "{files:?}");
     hosts.forget_counts();
     let again = run(&hosts, &with("3.8.12"), "apply").await;
@@ -73,7 +73,7 @@ async fn mke_is_upgraded_after_a_backup() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_fresh_backup_is_not_made_again() {
+async fn recent_backup_is_reused() {
     let hosts = installed("3.8.8").await;
 
     let first = run(&hosts, CONFIG, "backup").await;
@@ -87,13 +87,13 @@ async fn a_fresh_backup_is_not_made_again() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_backup_of_another_cluster_or_an_empty_one_does_not_count() {
+async fn empty_backups_and_backups_of_other_clusters_are_ignored() {
     let hosts = installed("3.8.8").await;
     let first = run(&hosts, CONFIG, "backup").await;
     assert_eq!(first.status, 0, "{}", first.stderr);
 
     for file in backups(first.home.path()) {
-        // The id of the swarm is at the end.
+        // The file name ends with the swarm id.
         let name = file.to_str().unwrap();
         let (start, _) = name.rsplit_once('-').unwrap();
         std::fs::rename(name, format!("{start}-other.tar.gpg")).unwrap();
@@ -111,7 +111,7 @@ async fn a_backup_of_another_cluster_or_an_empty_one_does_not_count() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_backup_that_cannot_be_kept_stops_the_run_before_any_change() {
+async fn unusable_backup_directory_stops_the_run_before_any_change() {
     let hosts = installed("3.8.8").await;
     let home = tempfile::tempdir().unwrap();
     let file = home.path().join("file");
@@ -126,7 +126,7 @@ async fn a_backup_that_cannot_be_kept_stops_the_run_before_any_change() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_upgrade_without_a_backup_has_to_be_asked_for() {
+async fn no_backup_flag_skips_the_backup() {
     let hosts = installed("3.8.8").await;
 
     let ran = run(&hosts, &with("3.8.12"), "apply --no-backup").await;
@@ -137,7 +137,7 @@ async fn an_upgrade_without_a_backup_has_to_be_asked_for() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_the_vendor_does_not_upgrade_is_refused_with_the_way() {
+async fn unsupported_upgrade_is_refused_with_the_supported_path() {
     let hosts = installed("3.7.12").await;
 
     for (version, parts) in [
@@ -161,7 +161,7 @@ async fn what_the_vendor_does_not_upgrade_is_refused_with_the_way() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_failed_upgrade_is_told_with_the_release_that_runs() {
+async fn failed_upgrade_reports_the_running_version() {
     let faults = |point: &str| {
         let fault = [("UCP_SIM_AT", point), ("UCP_SIM_FAIL", "no quorum of etcd")];
         BTreeMap::from(fault.map(|(name, value)| (name.to_owned(), value.to_owned())))
@@ -187,7 +187,7 @@ async fn a_failed_upgrade_is_told_with_the_release_that_runs() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn workers_follow_when_the_managers_are_upgraded_also_in_the_next_run() {
+async fn later_run_finishes_upgrading_the_workers() {
     let hosts = installed("3.8.8").await;
     let is_upgraded = "docker ps --format '{{.Image}}' | grep -q '/ucp-agent:3.8.12$'";
 
@@ -215,7 +215,7 @@ async fn workers_follow_when_the_managers_are_upgraded_also_in_the_next_run() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn workers_that_are_held_back_are_named_until_they_are_released() {
+async fn held_workers_are_reported_until_they_are_released() {
     let hosts = installed("3.8.8").await;
     let manual = with("3.8.12") + "    upgradeFlags: [--manual-worker-upgrade]\n";
     let release = "docker node update --label-rm com.docker.ucp.upgrade-hold w1";
@@ -234,7 +234,7 @@ async fn workers_that_are_held_back_are_named_until_they_are_released() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_upgrade_asks_on_a_terminal_unless_it_is_told_yes() {
+async fn upgrade_prompts_on_a_terminal_unless_yes_is_passed() {
     let hosts = installed("3.8.8").await;
     let ask = async |answer: &'static str, words: &[&str]| -> Ran {
         let given = Given {
@@ -257,7 +257,7 @@ async fn an_upgrade_asks_on_a_terminal_unless_it_is_told_yes() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_way_to_a_release_is_shown_with_the_hosts_that_need_an_engine_first() {
+async fn upgrade_path_lists_hosts_that_need_a_newer_engine() {
     let hosts = crate::installed().await;
 
     let ran = run(&hosts, crate::CONFIG, "plan --path 3.9.7").await;
@@ -285,7 +285,7 @@ async fn the_way_to_a_release_is_shown_with_the_hosts_that_need_an_engine_first(
     );
 }
 
-/// Returns the code blocks of a page with their languages, in their order.
+/// Returns the language and text of each code block of a Markdown page, in order.
 fn blocks(page: &str) -> Vec<(&str, &str)> {
     let parts = page.split("\n```").collect::<Vec<_>>();
     let blocks = parts.iter().skip(1).step_by(2);
@@ -295,7 +295,7 @@ fn blocks(page: &str) -> Vec<(&str, &str)> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_page_about_upgrades_leads_from_3_7_to_3_9() {
+async fn documented_steps_upgrade_from_3_7_to_3_9() {
     let page = include_str!("../../../docs/upgrading.md");
     let (_, way) = page.split_once("## From MKE 3.7").unwrap();
     let (way, _) = way.split_once("\n## ").unwrap();

@@ -1,4 +1,4 @@
-//! What a user needs if an upgrade of MKE fails: a usable backup, and the release of each manager.
+//! Recovery from a failed MKE upgrade requires a usable backup and the version of each manager.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -40,7 +40,7 @@ async fn an_upgrade_names_the_backup_that_it_relies_on() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_damaged_backup_does_not_count() {
+async fn damaged_backup_is_ignored() {
     let (hosts, config) = cluster(1).await;
     let damages: [fn(&Path); 4] = [
         |file| std::fs::write(file, &std::fs::read(file).unwrap()[..1000]).unwrap(),
@@ -80,7 +80,7 @@ async fn a_failed_upgrade_lists_the_release_of_each_manager_after_the_rollback()
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_upgrade_that_dies_without_a_rollback_lists_the_new_release() {
+async fn installer_crash_without_a_rollback_reports_the_new_version() {
     let (hosts, config) = cluster(3).await;
     let fault = [("UCP_SIM_AT", "deployed"), ("UCP_SIM_EXIT", "1")];
     let fault = fault.map(|(name, value)| (name.to_owned(), value.to_owned()));

@@ -1,4 +1,4 @@
-//! `validate` and `explain`: what needs no host.
+//! Tests `validate` and `explain`, which need no hosts.
 
 use std::io::Write as _;
 use std::os::unix::fs::PermissionsExt as _;
@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::{CONFIG, Given, PASSWORD, Ran, nobody, run, run_words, sent};
 
-/// Runs a command beside files of the current directory.
+/// Runs a command with the given files in the working directory.
 async fn run_beside(files: &[(&str, &str)], line: &str) -> Ran {
     let home = tempfile::tempdir().unwrap();
     let directory = home.path().join("work");
@@ -30,7 +30,7 @@ async fn run_at(home: tempfile::TempDir, line: &str, stdin: Vec<u8>) -> Ran {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_valid_configuration_is_called_so_and_nobody_is_connected_to() {
+async fn valid_configuration_passes_without_connecting() {
     let hosts = nobody();
 
     let ran = run(&hosts, CONFIG, "validate").await;
@@ -61,7 +61,7 @@ async fn warnings_are_shown_and_do_not_fail() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn errors_of_one_file_do_not_hide_those_of_another() {
+async fn reports_errors_for_every_file() {
     let wrong = CONFIG.replace("role: worker", "role: wroker");
     let files = [
         ("a.yaml", wrong.as_str()),
@@ -87,7 +87,7 @@ async fn errors_of_one_file_do_not_hide_those_of_another() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn programs_get_all_problems_as_data() {
+async fn json_output_lists_all_problems() {
     let keys: String = (0..30).map(|index| format!("key{index}: 1\n")).collect();
     let wrong = CONFIG.replace("role: worker", "role: wroker") + &keys;
     let files = [("a.yaml", wrong.as_str())];
@@ -123,7 +123,7 @@ async fn programs_get_all_problems_as_data() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn people_get_twenty_problems_and_a_count() {
+async fn text_output_shows_twenty_problems_and_counts_the_rest() {
     let keys: String = (0..30).map(|index| format!("key{index}: 1\n")).collect();
 
     let ran = run(&nobody(), &format!("{CONFIG}{keys}"), "validate").await;
@@ -148,7 +148,7 @@ async fn people_get_twenty_problems_and_a_count() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn standard_input_is_a_file_as_any_other_and_there_is_one() {
+async fn stdin_is_accepted_as_a_file_only_once() {
     let home = || tempfile::tempdir().unwrap();
     let text = CONFIG.replace("kind: mke", "kind: mkf").into_bytes();
 
@@ -167,7 +167,7 @@ async fn standard_input_is_a_file_as_any_other_and_there_is_one() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_no_phase_can_do_yet_is_a_warning_here_and_an_error_of_a_run() {
+async fn unsupported_version_is_a_warning_for_validate_and_an_error_for_plan() {
     let config = CONFIG.replace("3.8.8", "4.1.0");
 
     let valid = run(&nobody(), &config, "validate").await;
@@ -187,7 +187,7 @@ async fn what_no_phase_can_do_yet_is_a_warning_here_and_an_error_of_a_run() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_bundle_wants_somebody_to_log_in_as() {
+async fn client_config_requires_admin_credentials() {
     let config = CONFIG.replace("    adminPassword: ${PASSWORD}\n", "");
 
     let ran = run(&nobody(), &config, "client-config").await;
@@ -197,8 +197,8 @@ async fn a_bundle_wants_somebody_to_log_in_as() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_not_simulated_has_a_code() {
-    // Two hosts behind one address.
+async fn configuration_that_cannot_be_simulated_has_an_error_code() {
+    // Two hosts share one address.
     let config = CONFIG.replace("10.77.1.11, ", "10.77.1.1, port: 2222, ");
 
     let ran = run(&nobody(), &config, "rehearse").await;
@@ -208,7 +208,7 @@ async fn what_is_not_simulated_has_a_code() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_private_key_that_others_may_read_is_told_of() {
+async fn warns_about_a_world_readable_private_key() {
     let with_mode = async |mode: u32| {
         let home = tempfile::tempdir().unwrap();
         let key = home.path().join("id");
@@ -237,7 +237,7 @@ async fn a_private_key_that_others_may_read_is_told_of() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_private_key_that_is_not_there_is_told_of() {
+async fn warns_about_a_missing_private_key() {
     let config = CONFIG.replacen("user: lab", "user: lab, keyPath: keys/gone", 1);
 
     let ran = run(&nobody(), &config, "validate").await;
@@ -249,13 +249,13 @@ async fn a_private_key_that_is_not_there_is_told_of() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn files_of_any_size_are_read_up_to_their_limit() {
+async fn oversized_files_are_rejected_without_reading_them_fully() {
     let home = tempfile::tempdir().unwrap();
     let directory = home.path().join("work");
     std::fs::create_dir_all(&directory).unwrap();
     let large = |name: &str| {
         let file = std::fs::File::create(directory.join(name)).unwrap();
-        // It takes no room on the disk, and would not fit into memory.
+        // A sparse file that would not fit into memory.
         file.set_len(1_000_000_000_000).unwrap();
     };
     large("large.yaml");
@@ -308,7 +308,7 @@ fn make_pipe(path: &Path) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_directory_is_no_configuration() {
+async fn directory_is_rejected_as_a_configuration() {
     let home = tempfile::tempdir().unwrap();
     std::fs::create_dir_all(home.path().join("work/d.yaml")).unwrap();
 
@@ -324,7 +324,7 @@ async fn a_directory_is_no_configuration() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_code_is_explained() {
+async fn explain_describes_an_error_code() {
     for line in ["explain LP-C0038", "explain c38", "explain LP-C38"] {
         let ran = run(&nobody(), "", line).await;
 
@@ -340,7 +340,7 @@ async fn a_code_is_explained() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_code_that_is_not_there_has_a_neighbour_if_one_is_near() {
+async fn unknown_code_suggests_a_similar_code() {
     for (code, near) in [
         ("LP-X0038", "did you mean `LP-C0038`? "),
         ("LP-C0300", "did you mean `LP-C0030`? "),
@@ -370,7 +370,7 @@ async fn all_codes_are_listed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn secrets_are_shown_where_they_are_asked_for_by_name() {
+async fn show_secrets_applies_only_to_describe_config() {
     let shown = run(&nobody(), CONFIG, "describe config --show-secrets").await;
     let refused = run(&nobody(), CONFIG, "describe hosts --show-secrets").await;
 
@@ -384,7 +384,7 @@ async fn secrets_are_shown_where_they_are_asked_for_by_name() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_server_certificate_that_cannot_be_used_is_an_error_before_anybody_is_connected_to() {
+async fn invalid_server_certificate_is_rejected_before_connecting() {
     let certificates = "caCertData: a, certData: b, keyData: c";
     let mke = CONFIG.replace(
         "version: 3.8.8\n",
