@@ -1,13 +1,14 @@
-//! Random trials on simulated hosts. Every run has to keep the invariants of `cli::simulate::invariants`.
+//! Random trials on simulated hosts. Every run must satisfy the invariants in
+//! `cli::simulate::invariants`.
 //!
-//! Each seed is one trial of each kind:
+//! Each seed produces one trial of each kind:
 //!
-//! - `trial`: a command on three managers and a worker, with one fault. The same command then has to converge to the
-//!   result of an undisturbed run.
-//! - `changes`: random changes of a healthy or damaged cluster, with or without a fault.
+//! - `trial`: a command on three managers and a worker, with one fault. Repeating the command must
+//!   then converge to the result of a fault-free run.
+//! - `changes`: random changes to a healthy or damaged cluster, with or without a fault.
 //!
-//! `SIMULATE_SEEDS=FROM..TO` runs other seeds than those of `./dev test` (`./dev simulate --seeds N`). A trial that
-//! fails prints its seed and what it drew.
+//! Set `SIMULATE_SEEDS=FROM..TO` to override the seeds of `./dev test`, as
+//! `./dev simulate --seeds N` does. A failed trial prints its seed and its random choices.
 
 #![cfg(feature = "fleet")]
 #![allow(
@@ -44,7 +45,7 @@ mod windows;
 
 use std::ops::Range;
 
-/// How many seeds `cargo test` runs.
+/// Number of seeds that `cargo test` runs.
 const SEEDS: u64 = 50;
 
 fn seeds() -> Range<u64> {

@@ -1,8 +1,8 @@
-//! One trial of a running cluster. Its seed draws three things independently: a start state, one to three changes of the
-//! configuration, and a fault.
+//! A trial on a running cluster. Its seed selects three things independently: a start state, one to
+//! three configuration changes, and a fault.
 //!
-//! Every run has to keep the invariants. Without a fault, `apply` succeeds at the first try, or refuses before any change.
-//! It may refuse only a damaged cluster, or a change that is not legal.
+//! Every run must satisfy the invariants. Without a fault, `apply` either succeeds on the first
+//! attempt or refuses before any change. It may refuse only a damaged cluster or an invalid change.
 
 use std::fmt;
 use std::time::Duration;
@@ -20,16 +20,17 @@ use crate::cluster::{self, EPOCH, Ran, in_its_own_time, settle};
 use crate::draft::{BALANCER, Draft, Machine};
 use crate::event::{self, Event};
 use crate::mutation::{self, MIRROR, NEWER_CHANNEL, PROXY, REGISTRY};
-use crate::trial::{TRIES, check_always, must_succeed};
+use crate::trial::{TRIES, check_run, must_succeed};
 
-/// How long the fake MKE counts an interrupted backup as running. The hint tells the operator to wait.
+/// Time until the fake MKE stops treating an interrupted backup as running. The error hint advises
+/// the operator to wait.
 const BACKUP_EXPIRY: Duration = Duration::from_secs(3600);
 
 /// The state of the cluster before the change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Start {
     Healthy,
-    /// A manager has no power.
+    /// A manager is powered off.
     Dead,
     /// The engine of a manager was stopped.
     Stopped,
@@ -39,9 +40,9 @@ enum Start {
 
 struct Trial {
     seed: u64,
-    /// The configuration that is installed first.
+    /// The initial configuration.
     before: String,
-    /// How many of the machines it has.
+    /// Number of machines in the initial configuration.
     installed: usize,
     leader: HostId,
     start: Start,
@@ -49,11 +50,11 @@ struct Trial {
     draft: Draft,
     changes: Vec<String>,
     event: Event,
-    /// The host and the number of the command at which the event happens.
+    /// The host and the command number at which the event occurs.
     place: (HostId, u64),
 }
 
-/// Runs the trial of a seed.
+/// Runs the trial for a seed.
 pub(crate) fn run(seed: u64) -> Result<(), String> {
     in_its_own_time(async {
         let (trial, fleet) = Trial::draw(seed);
@@ -87,7 +88,8 @@ impl Trial {
         }
         let count = draft.rng.random_range(1..=3);
         let changes = (0..count).map(|_| mutation::mutate(&mut draft)).collect();
-        // A cluster is found only through a manager that stays, and a registry is joined only through a replica.
+        // Finding the cluster requires a remaining manager, and joining MSR requires a remaining
+        // replica.
         for role in ["manager", "msr"] {
             let old = draft.machines[..installed]
                 .iter()
@@ -140,7 +142,7 @@ impl Trial {
     async fn apply(&self, fleet: &Fleet, signals: event::Signals) -> Result<Ran, String> {
         let config = self.draft.document.to_string();
         let ran = cluster::run(fleet, config, &["apply"], signals).await?;
-        check_always(fleet, &ran).map(|()| ran)
+        check_run(fleet, &ran).map(|()| ran)
     }
 
     /// Installs the cluster, and brings it into its start state.
@@ -150,7 +152,8 @@ impl Trial {
         };
         run(&["apply"]).await?;
         settle().await;
-        // With a wiped worker, a second pod may have nowhere to go, and would rightly block the drain.
+        // If a worker was wiped, a second pod may have no node to move to, and would correctly
+        // block the drain.
         let workload = Workload {
             replicas: if self.start == Start::Wiped { 1 } else { 2 },
             ..Workload::new(Kind::ReplicaSet, "web")
@@ -189,7 +192,7 @@ impl Trial {
                 fleet.world(|world| world.hosts[self.damaged.0] = fresh);
             }
         }
-        // The load balancer prefers the managers that will work throughout.
+        // The load balancer prefers managers that stay available throughout the trial.
         let machines = self.draft.machines.iter().enumerate();
         let mut managers: Vec<_> = machines.filter(|(_, one)| one.role == "manager").collect();
         let is_damaged = |one: &Machine| self.draft.damaged.as_ref() == Some(&one.address);
@@ -204,11 +207,11 @@ impl Trial {
     }
 }
 
-/// Returns whether a run has ended with an error before the first step of its last plan.
+/// Returns whether a run failed before the first step of its last plan.
 fn is_refusal(ran: &Ran) -> bool {
     let mut has_begun = false;
     let mut plans_again = false;
-    for line in ran.told.lines() {
+    for line in ran.event_log.lines() {
         let event: Value = serde_json::from_str(line).unwrap();
         match event["event"].as_str().unwrap() {
             "planned" => plans_again = event["plan"]["plan_again"].is_string(),
@@ -220,7 +223,8 @@ fn is_refusal(ran: &Ran) -> bool {
     ran.status != 0 && !has_begun
 }
 
-/// Returns whether MKE has rejected changed credentials. A run learns that only at the first step that needs them.
+/// Returns whether MKE rejected changed credentials. A run detects this only at the first step that
+/// needs them.
 fn is_denied(ran: &Ran) -> bool {
     ran.printed.contains("MKE does not accept the password")
 }
@@ -229,7 +233,7 @@ fn spec_of(machine: &Machine) -> HostSpec {
     HostSpec::new(&machine.name, machine.address.parse().unwrap())
 }
 
-/// Returns bare hosts, with all sites that a mutation can name.
+/// Returns bare hosts, and all external services that a mutation can refer to.
 fn fleet_of(seed: u64, machines: &[Machine]) -> Fleet {
     let fleet = hosts::fleet(seed, EPOCH);
     let mut managers = Vec::new();
@@ -249,7 +253,8 @@ fn fleet_of(seed: u64, machines: &[Machine]) -> Fleet {
     fleet
 }
 
-/// Draws a fault for half of the trials. Early commands are more likely, because every run sends them.
+/// Picks a fault for half of the trials. Early commands are more likely, because every run sends
+/// them.
 fn draw_fault(rng: &mut SmallRng, fleet: &Fleet, machines: &[Machine]) -> (Event, (HostId, u64)) {
     let host = rng.random_range(0..machines.len());
     let latest = *[8, 20, 50].choose(rng).unwrap();

@@ -1,4 +1,4 @@
-//! Four hosts, and commands that are run on them.
+//! A simulated four-host cluster, and helpers that run commands against it.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -13,40 +13,40 @@ use fleet::{Fleet, HostId};
 use phase::{Envelope, Sink};
 use tokio::sync::mpsc::UnboundedReceiver;
 
-/// A time, as any other.
+/// An arbitrary start time for the simulated clock.
 pub(crate) const EPOCH: Duration = Duration::from_secs(1_795_000_000);
 
-/// What must be seen nowhere.
+/// A secret that must not appear in any output.
 pub(crate) const SECRET: &str = "correct-horse-battery";
 
-/// The hosts: name and last byte of the address.
+/// The name and last address octet of each host.
 pub(crate) const HOSTS: [(&str, u8); 4] = [("m1", 11), ("m2", 12), ("m3", 13), ("w1", 21)];
 
-/// The bastion, which is the host after them: name and last byte of the address.
+/// The name and last address octet of the bastion, which follows [`HOSTS`] in the fleet.
 pub(crate) const BASTION: (&str, u8) = ("b1", 250);
 
-/// The hosts in the order in which they are named.
+/// The default host order, as in [`HOSTS`].
 pub(crate) const ORDER: [usize; 4] = [0, 1, 2, 3];
 
-/// Does something in a time of its own.
+/// Runs a future on a new runtime with its own simulated clock.
 pub(crate) fn in_its_own_time<T>(work: impl Future<Output = T>) -> T {
     rehearsal::runtime().unwrap().block_on(work)
 }
 
-/// What a host is.
+/// The operating system of a host.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Machine {
     /// Ubuntu 22.04.
     Plain,
-    /// The same, with OpenRC in place of systemd.
+    /// Ubuntu 22.04 with OpenRC instead of systemd.
     OpenRc,
-    /// Ubuntu 26.04: coreutils of uutils, sudo-rs.
+    /// Ubuntu 26.04, with uutils coreutils and sudo-rs.
     Rust,
     /// Windows Server 2022, for workers.
     Windows,
 }
 
-/// Three managers, and a worker with Windows.
+/// Three Linux managers and a Windows worker.
 pub(crate) const WITH_WINDOWS: [Machine; 4] = [
     Machine::Plain,
     Machine::Plain,
@@ -54,50 +54,48 @@ pub(crate) const WITH_WINDOWS: [Machine; 4] = [
     Machine::Windows,
 ];
 
-/// Lets what still goes on come to its end.
+/// Waits for background activity on the hosts to finish.
 pub(crate) async fn settle() {
     tokio::time::sleep(Duration::from_secs(120)).await;
 }
 
-/// What a command left behind.
+/// The result of a command.
 pub(crate) struct Ran {
-    /// Its exit status.
     pub(crate) status: u8,
-    /// Everything that it printed.
+    /// The combined stdout and stderr.
     pub(crate) printed: String,
-    /// Everything that it told its sinks, as JSON.
-    pub(crate) told: String,
+    /// All emitted events, as JSON lines.
+    pub(crate) event_log: String,
 }
 
-/// A cluster that is worked on.
+/// The cluster under test, and the settings for its configuration.
 pub(crate) struct Cluster {
     pub(crate) fleet: Fleet,
     /// The order of the hosts in the configuration.
     pub(crate) order: Vec<usize>,
-    /// The channel of the engine.
+    /// The configured MCR channel.
     pub(crate) channel: &'static str,
     /// A channel with newer engines.
     pub(crate) newer_channel: &'static str,
     /// Whether the hosts are reached through a bastion.
     pub(crate) has_bastion: bool,
-    /// The release of MKE that the configuration asks for.
+    /// The configured MKE version.
     pub(crate) mke: &'static str,
-    /// Whether the configuration asks for more than it did at first.
+    /// Whether the configuration has extra settings that the initial install did not have.
     pub(crate) is_changed: bool,
-    /// Whether what it asks for then has a proxy.
+    /// Whether the extra settings include a proxy.
     pub(crate) has_proxy: bool,
-    /// Whether the last host is for MSR.
+    /// Whether the last host has the MSR role.
     has_registry: bool,
-    /// Whether it has Windows.
+    /// Whether the worker runs Windows.
     has_windows: bool,
-    /// Whether it is reached over WinRM then.
+    /// Whether the Windows worker is reached over WinRM.
     pub(crate) uses_win_rm: bool,
 }
 
 impl Cluster {
-    /// Returns four bare hosts. With one seed of eight, what runs their services is OpenRC; with another
-    /// they have Ubuntu 26.04, and with a third some of them. With a fourth, one of them is for MSR, and with a fifth the
-    /// worker has Windows.
+    /// Returns four bare hosts. Five of every eight seeds select a variant: OpenRC, Ubuntu 26.04 on
+    /// all hosts, Ubuntu 26.04 on some hosts, an MSR host, or a Windows worker.
     pub(crate) fn new(seed: u64, order: &[usize]) -> Self {
         let machines = match seed % 8 {
             2 => [Machine::Rust; 4],
@@ -113,7 +111,7 @@ impl Cluster {
         }
     }
 
-    /// Returns four bare hosts of these kinds.
+    /// Returns four bare hosts with the given operating systems.
     pub(crate) fn with(seed: u64, order: &[usize], machines: [Machine; 4]) -> Self {
         let fleet = hosts::fleet(seed, EPOCH);
         for ((name, last), machine) in HOSTS.into_iter().zip(machines) {
@@ -159,7 +157,7 @@ impl Cluster {
         }
     }
 
-    /// Puts one more host in front of them.
+    /// Adds a bastion in front of the hosts.
     pub(crate) fn behind_a_bastion(mut self) -> Self {
         let (name, last) = BASTION;
         let spec = HostSpec::new(name, [10, 0, 0, last].into());
@@ -231,7 +229,7 @@ impl Cluster {
         )
     }
 
-    /// Runs a command with the configuration of the cluster, as [`run`] does.
+    /// Calls [`run`] with the cluster's configuration.
     pub(crate) async fn run(
         &self,
         words: &[&str],
@@ -240,7 +238,7 @@ impl Cluster {
         run(&self.fleet, self.config(), words, signals).await
     }
 
-    /// Returns how many commands each host was sent since the last [`Fleet::forget_counts`].
+    /// Returns the number of commands sent to each host since the last [`Fleet::forget_counts`].
     pub(crate) fn counts(&self) -> Vec<(HostId, u64)> {
         let sent = self.fleet.sent();
         let count = |index: usize| {
@@ -254,7 +252,7 @@ impl Cluster {
     }
 }
 
-/// Returns the world of a command that reads its configuration from standard input.
+/// Returns the `World` for a command that reads its configuration from stdin.
 pub(crate) fn world(
     fleet: &Fleet,
     config: String,
@@ -274,7 +272,7 @@ pub(crate) fn world(
     rehearsal::world(fleet, setting)
 }
 
-/// Runs a command. Fails if it takes more than six hours of simulated time, or breaks an invariant.
+/// Runs a command. Fails if it exceeds six hours of simulated time or violates an invariant.
 pub(crate) async fn run(
     fleet: &Fleet,
     config: String,
@@ -282,9 +280,9 @@ pub(crate) async fn run(
     signals: Option<UnboundedReceiver<i32>>,
 ) -> Result<Ran, String> {
     let printed = Capture::default();
-    let told = Tape::default();
+    let event_log = EventRecorder::default();
     let mut world = world(fleet, config, &printed, signals);
-    world.listeners.push(Arc::new(told.clone()));
+    world.listeners.push(Arc::new(event_log.clone()));
     let line = [&["launchpad", words[0], "-c", "-"], &words[1..]].concat();
     let line: Vec<std::ffi::OsString> = line.iter().map(Into::into).collect();
     let judge = Judge::attach(fleet, &mut world, &line).await;
@@ -306,21 +304,21 @@ pub(crate) async fn run(
     Ok(Ran {
         status,
         printed,
-        told: told.text(),
+        event_log: event_log.text(),
     })
 }
 
-/// Keeps what sinks are told.
+/// A sink that records events as JSON lines.
 #[derive(Clone, Default)]
-struct Tape(Arc<Mutex<String>>);
+struct EventRecorder(Arc<Mutex<String>>);
 
-impl Tape {
+impl EventRecorder {
     fn text(&self) -> String {
         self.0.lock().unwrap().clone()
     }
 }
 
-impl Sink for Tape {
+impl Sink for EventRecorder {
     fn receive(&self, envelope: &Envelope) {
         let line = serde_json::to_string(envelope).unwrap();
         let mut text = self.0.lock().unwrap();

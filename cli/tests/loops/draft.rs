@@ -7,10 +7,10 @@ use serde_json::{Value, json};
 
 use crate::cluster::SECRET;
 
-/// The name of the load balancer in front of the managers.
+/// The DNS name of the load balancer in front of the managers.
 pub(crate) const BALANCER: &str = "mke.example.com";
 
-/// A host of the fleet. It stays there when it leaves the configuration.
+/// A simulated host. It remains in the fleet after it is removed from the configuration.
 #[derive(Clone)]
 pub(crate) struct Machine {
     pub(crate) name: String,
@@ -23,14 +23,14 @@ pub(crate) struct Draft {
     pub(crate) document: Value,
     /// All hosts that were ever in the document.
     pub(crate) machines: Vec<Machine>,
-    /// The address of the damaged host, if there is one.
+    /// The address of the damaged host, if any.
     pub(crate) damaged: Option<String>,
     /// Whether launchpad may refuse the changes even on a healthy cluster.
     pub(crate) may_be_refused: bool,
 }
 
 impl Draft {
-    /// Draws a cluster, with its hosts in any order.
+    /// Generates a random cluster, with its hosts in random order.
     pub(crate) fn new(mut rng: SmallRng) -> Self {
         let counts = [
             ("manager", &[1, 2, 3, 3, 3, 3, 3, 5][..]),
@@ -85,7 +85,7 @@ impl Draft {
             .count()
     }
 
-    /// Adds a bare host at any position, and returns its address.
+    /// Adds a bare host at a random position, and returns its address.
     pub(crate) fn add(&mut self, role: &'static str) -> String {
         let number = self.machines.len() + 1;
         let address = format!("10.0.0.{number}");
@@ -104,7 +104,7 @@ impl Draft {
         address
     }
 
-    /// Returns `spec.msr`, which it adds if necessary.
+    /// Returns `spec.msr`, creating it if necessary.
     pub(crate) fn msr(&mut self) -> &mut Value {
         let msr = &mut self.document["spec"]["msr"];
         if msr.is_null() {
@@ -113,7 +113,7 @@ impl Draft {
         msr
     }
 
-    /// Returns the position of any host; half of the time, that of the damaged one.
+    /// Returns the position of a random host. Picks the damaged host, if any, half of the time.
     pub(crate) fn pick(&mut self) -> usize {
         let damaged = self.damaged.clone().filter(|_| self.rng.random_bool(0.5));
         let is_damaged = |host: &Value| host["ssh"]["address"].as_str() == damaged.as_deref();
@@ -122,7 +122,7 @@ impl Draft {
         position.unwrap_or_else(|| self.rng.random_range(0..count))
     }
 
-    /// Takes a host out of the configuration, and turns `prune` on.
+    /// Removes a host from the configuration, and enables `prune`.
     pub(crate) fn remove(&mut self, position: usize) -> Machine {
         let host = self.hosts().remove(position);
         self.document["spec"]["cluster"]["prune"] = json!(true);

@@ -1,4 +1,4 @@
-//! What can happen, and where.
+//! Selects and schedules the fault of a trial.
 
 use std::fmt;
 use std::time::Duration;
@@ -13,25 +13,24 @@ use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
 use crate::cluster::{BASTION, Cluster, HOSTS};
 
-/// Which command is disturbed.
+/// The operation into which a fault is injected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Work {
     /// An apply on bare hosts.
     Install,
-    /// An apply with nothing to do.
+    /// A no-op apply.
     Again,
-    /// An apply of a configuration that asks for more.
+    /// An apply that adds settings.
     Change,
-    /// An apply of a configuration with a newer channel of the engine.
+    /// An apply that upgrades MCR to a newer channel.
     Upgrade,
-    /// An apply of a configuration with a newer release of MKE.
+    /// An apply that upgrades MKE.
     Release,
-    /// A reset.
     Reset,
 }
 
 impl Work {
-    /// Returns the words of the command line.
+    /// Returns the command-line arguments.
     pub(crate) fn words(self) -> &'static [&'static str] {
         match self {
             Self::Install | Self::Again | Self::Change | Self::Upgrade | Self::Release => {
@@ -42,18 +41,17 @@ impl Work {
     }
 }
 
-/// What happens.
+/// The disturbance that a trial injects.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Event {
-    /// Nothing.
     Nothing,
-    /// Something goes wrong.
+    /// A simulated fault.
     Strike(Box<EventSpec>),
-    /// The user presses Ctrl-C, so often.
+    /// The user presses Ctrl-C this many times.
     Abort(u8),
 }
 
-/// A trial: which command is disturbed, by what, and where.
+/// The parameters of a trial: the operation, the fault and its injection point.
 #[derive(Debug, Clone)]
 pub(crate) struct Plan {
     pub(crate) seed: u64,
@@ -65,12 +63,12 @@ pub(crate) struct Plan {
     pub(crate) number: u64,
 }
 
-/// Returns whether the hosts of a seed are behind a bastion.
+/// Returns whether a seed puts the hosts behind a bastion.
 fn has_bastion(seed: u64) -> bool {
     seed % 4 == 1
 }
 
-/// Returns the bare hosts of a seed.
+/// Returns the bare hosts for a seed.
 pub(crate) fn cluster(seed: u64, order: &[usize]) -> Cluster {
     let cluster = Cluster::new(seed, order);
     match has_bastion(seed) {
@@ -79,7 +77,7 @@ pub(crate) fn cluster(seed: u64, order: &[usize]) -> Cluster {
     }
 }
 
-/// What happens to a bastion, and for how many seconds at most.
+/// The possible bastion faults, each with its maximum duration in seconds.
 const STRIKES: [(What, Option<u64>); 7] = [
     (What::Cut, None),
     (What::RestartSshd, None),
@@ -90,7 +88,7 @@ const STRIKES: [(What, Option<u64>); 7] = [
     (What::Access, Some(240)),
 ];
 
-/// Draws what happens to the bastion during a run of a length.
+/// Picks a bastion fault that starts within `length` of the start of the run.
 fn strike(rng: &mut SmallRng, length: Duration) -> EventSpec {
     let (what, longest) = *STRIKES.choose(rng).unwrap();
     let at = Duration::from_millis(rng.random_range(0..=length.as_millis() as u64));
@@ -112,7 +110,7 @@ fn strike(rng: &mut SmallRng, length: Duration) -> EventSpec {
     }
 }
 
-/// Draws the order of the hosts and the command of a seed.
+/// Picks the host order and the operation for a seed.
 pub(crate) fn draw(seed: u64) -> (SmallRng, Vec<usize>, Work) {
     let mut rng = SmallRng::seed_from_u64(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15));
     let mut order: Vec<usize> = (0..HOSTS.len()).collect();
@@ -134,15 +132,15 @@ pub(crate) fn draw(seed: u64) -> (SmallRng, Vec<usize>, Work) {
     (rng, order, work)
 }
 
-/// What an undisturbed run does.
+/// Statistics of a fault-free run.
 pub(crate) struct Undisturbed {
-    /// How many commands it sends to each host.
+    /// Number of commands sent to each host.
     pub(crate) counts: Vec<(HostId, u64)>,
-    /// How long it takes.
+    /// Duration of the run.
     pub(crate) length: Duration,
 }
 
-/// Draws what happens, from what an undisturbed run does.
+/// Picks a fault and its injection point, based on the statistics of a fault-free run.
 pub(crate) fn plan(
     seed: u64,
     mut rng: SmallRng,
@@ -189,7 +187,7 @@ fn event(rng: &mut SmallRng, fleet: &Fleet, host: HostId, number: u64) -> Event 
                 host: HOSTS[host.0].0.to_owned(),
                 command: number,
             };
-            // Only managers have much to say to each other.
+            // Only managers exchange enough traffic for a partition to matter.
             let others: Vec<String> = (0..3)
                 .filter(|other| *other != host.0)
                 .map(|other| HOSTS[other].0.to_owned())
@@ -199,10 +197,10 @@ fn event(rng: &mut SmallRng, fleet: &Fleet, host: HostId, number: u64) -> Event 
     }
 }
 
-/// The signals that the user will send.
+/// The signals that the simulated user sends.
 pub(crate) type Signals = Option<UnboundedReceiver<i32>>;
 
-/// Waits until the faults of a run have passed, and cancels those that have not happened.
+/// Waits for the active faults of a run to end, and cancels the pending faults.
 pub(crate) async fn end_faults(fleet: &Fleet) {
     tokio::time::sleep(Duration::from_secs(300)).await;
     fleet.forget_faults();
@@ -211,7 +209,8 @@ pub(crate) async fn end_faults(fleet: &Fleet) {
 }
 
 impl Event {
-    /// Returns the scenario that repeats it with `launchpad rehearse`, as far as there is one.
+    /// Returns a scenario that reproduces the event with `launchpad rehearse`. Scenarios cannot
+    /// express Ctrl-C, so it becomes a comment.
     pub(crate) fn scenario(&self, host: &str, number: u64) -> String {
         match self {
             Self::Nothing => "events: []".to_owned(),
@@ -220,7 +219,7 @@ impl Event {
         }
     }
 
-    /// Schedules the event. Ctrl-C comes when `host` is sent its command of that `number`.
+    /// Schedules the event. Ctrl-C is pressed when command `number` is sent to `host`.
     pub(crate) fn prepare(&self, fleet: &Fleet, (host, number): (HostId, u64)) -> Signals {
         match self {
             Self::Nothing => None,
@@ -239,7 +238,7 @@ impl Event {
                 tokio::spawn(async move {
                     if sent.await.is_ok() {
                         for _ in 0..times {
-                            // The run may be over.
+                            // The run may already have finished.
                             let _ = sender.send(2);
                             tokio::time::sleep(Duration::from_secs(1)).await;
                         }
@@ -268,7 +267,7 @@ impl fmt::Display for Plan {
 }
 
 impl Plan {
-    /// Returns the scenario that repeats it with `launchpad rehearse`, as far as there is one.
+    /// Returns the scenario of the trial's event; see [`Event::scenario`].
     pub(crate) fn scenario(&self) -> String {
         self.event.scenario(HOSTS[self.host.0].0, self.number)
     }
@@ -279,7 +278,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_failed_trials_print_is_the_scenario_that_repeats_them() {
+    fn printed_scenario_reproduces_the_trial_event() {
         let counts = [50, 30, 30, 20].into_iter().enumerate();
         let run = Undisturbed {
             counts: counts.map(|(at, count)| (HostId(at), count)).collect(),

@@ -1,10 +1,10 @@
-//! Commands that have to succeed, and be simulated as a whole.
+//! Helpers for commands that must succeed and be fully simulated.
 
 use fleet::traffic::Kind;
 
 use crate::cluster::{Cluster, Machine, ORDER, Ran, settle};
 
-/// Runs a command that has to succeed, without anything that is not simulated.
+/// Runs a command, and asserts that it succeeds and uses only simulated features.
 pub(crate) async fn good(cluster: &Cluster, words: &[&str]) -> Ran {
     let ran = cluster.run(words, None).await.unwrap();
     assert_eq!(ran.status, 0, "{words:?}: {}", ran.printed);
@@ -15,7 +15,7 @@ pub(crate) async fn good(cluster: &Cluster, words: &[&str]) -> Ran {
     ran
 }
 
-/// Returns a cluster that was installed on hosts, and has come to rest.
+/// Installs a cluster on the given machines, and waits for it to settle.
 pub(crate) async fn installed(machines: [Machine; 4]) -> Cluster {
     let cluster = Cluster::with(1, &ORDER, machines);
     good(&cluster, &["apply"]).await;
@@ -23,7 +23,7 @@ pub(crate) async fn installed(machines: [Machine; 4]) -> Cluster {
     cluster
 }
 
-/// Returns how many changes hosts were sent by another `apply`.
+/// Runs `apply` again, and returns the number of mutating commands that it sent.
 pub(crate) async fn changes_of_another_apply(cluster: &Cluster) -> usize {
     cluster.fleet.forget_counts();
     good(cluster, &["apply"]).await;

@@ -1,4 +1,5 @@
-//! The judge notices each broken invariant. The tests play a careless run: they send its events, and change the hosts.
+//! Tests that the judge detects a violation of each invariant. Each test imitates a faulty run by
+//! emitting its events and changing the hosts.
 
 use std::time::Duration;
 
@@ -14,7 +15,7 @@ use crate::trial::must_succeed;
 
 const STOP: &str = "systemctl stop docker.socket docker.service";
 
-/// The hosts: each has the address `10.0.0.<position + 1>`.
+/// The name and role of each host. Its address is `10.0.0.<position + 1>`.
 const HOSTS: [(&str, &str); 8] = [
     ("m1", "manager"),
     ("m2", "manager"),
@@ -32,7 +33,8 @@ struct Run {
     events: Emitter,
 }
 
-/// Installs the first `count` hosts, plays a run that ends with `ending`, and returns its violations.
+/// Installs the first `count` hosts, imitates a run that ends with `ending`, and returns the
+/// violations.
 fn judge(count: usize, ending: Ending, play: impl AsyncFnOnce(&Run)) -> Vec<String> {
     in_its_own_time(async {
         let hosts = HOSTS[..count]
@@ -103,7 +105,7 @@ impl Run {
         self.events.emit(serde_json::from_value(event).unwrap());
     }
 
-    /// Shows a plan with a step, and starts it.
+    /// Emits a plan that contains `step`, and then the start of that step.
     fn start(&self, step: &Value) {
         self.emit(json!({"event": "planned", "plan": {"steps": [step], "skipped": []}}));
         self.emit(json!({"event": "step-started", "step": step}));
@@ -115,7 +117,7 @@ impl Run {
         must_succeed(&ran.unwrap()).unwrap();
     }
 
-    /// Runs a script as a planned step that declares nothing.
+    /// Runs a script as a planned step that declares no losses or outage.
     async fn step(&self, host: &str, script: &str) {
         self.start(&step(host));
         self.exec(host, script).await;
@@ -123,7 +125,7 @@ impl Run {
 }
 
 #[test]
-fn a_replaced_swarm_breaks_identity_and_data() {
+fn replacing_the_swarm_violates_the_identity_and_data_invariants() {
     let found = judge(1, Ending::Failed, async |run| {
         let script = "docker swarm leave --force && docker swarm init && docker rm canary";
         run.start(&with(
@@ -190,7 +192,7 @@ fn a_fault_during_the_step_excuses_a_lost_majority() {
 }
 
 #[test]
-fn replicas_keep_their_majority_and_workers_their_window() {
+fn detects_a_lost_replica_majority_and_too_many_unavailable_workers() {
     let found = judge(8, Ending::Failed, async |run| {
         run.step("m1", "docker node update --availability drain w1")
             .await;
@@ -210,7 +212,7 @@ fn replicas_keep_their_majority_and_workers_their_window() {
 }
 
 #[test]
-fn a_step_needs_a_plan_and_success_needs_an_empty_next_plan() {
+fn detects_unplanned_steps_and_missing_convergence() {
     let found = judge(4, Ending::Done, async |run| {
         run.emit(json!({"event": "step-started", "step": step("w1")}));
         let script = "docker node update --label-rm com.mirantis.launchpad.managed w1";

@@ -1,4 +1,4 @@
-//! What the loops have found, each by itself: how it was is told by the name.
+//! Regression tests for bugs that the random trials found.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,20 +9,21 @@ use fleet::snapshot::{Snapshot, differences};
 
 use crate::cluster::{Cluster, HOSTS, ORDER, Ran, in_its_own_time};
 
-/// Returns which command of a host has a title, from 1, as an undisturbed run tells it.
+/// Returns the 1-based number of the first command on `host` that starts with `title`, according to
+/// the events of a fault-free run.
 fn number_of(ran: &Ran, host: HostId, title: &str) -> u64 {
     let address = format!("10.0.0.{}", HOSTS[host.0].1);
     let events = ran
-        .told
+        .event_log
         .lines()
         .map(|line| serde_json::from_str::<serde_json::Value>(line).unwrap());
-    // The test of ports is a session of each host that no event tells of.
-    let is_its = |event: &serde_json::Value| {
+    // The port check uses one session on each host, but emits no command event.
+    let is_host_command = |event: &serde_json::Value| {
         event["event"] == "command-started" && event["host"] == address.as_str()
             || event["event"] == "step-started" && event["step"]["phase"] == "check-ports"
     };
     let titles: Vec<String> = events
-        .filter(is_its)
+        .filter(is_host_command)
         .map(|event| event["command"].as_str().unwrap_or("test ports").to_owned())
         .collect();
     let at = titles.iter().position(|one| one.starts_with(title));
@@ -36,7 +37,7 @@ async fn installed() -> (Cluster, Ran) {
     (cluster, ran)
 }
 
-/// Returns what an undisturbed command tells, and what hosts are after it.
+/// Returns the result of a fault-free command, and a snapshot of the hosts afterwards.
 async fn reference(words: &[&str], from_installed: bool) -> (Ran, Snapshot) {
     let cluster = if from_installed {
         installed().await.0
@@ -51,7 +52,7 @@ async fn reference(words: &[&str], from_installed: bool) -> (Ran, Snapshot) {
 }
 
 #[test]
-fn an_install_that_failed_half_way_does_not_keep_the_next_one_from_beginning() {
+fn partial_install_does_not_block_the_next_install() {
     for point in ["stored", "deployed", "finished"] {
         let faults = BTreeMap::from([
             ("UCP_SIM_AT".to_owned(), point.to_owned()),
@@ -71,9 +72,9 @@ fn an_install_that_failed_half_way_does_not_keep_the_next_one_from_beginning() {
     }
 }
 
-/// Resets hosts of which one has trouble with a command, and then once more: in the end they have to
-/// be as they are where nothing happens. The first reset ends with `status`.
-fn reset_goes_on(host: HostId, title: &str, trouble: &Verdict, status: u8) {
+/// Runs a reset in which one command has a fault, and asserts that it exits with `status`. A second
+/// reset must then leave the hosts in the same state as a fault-free reset.
+fn assert_reset_recovers(host: HostId, title: &str, trouble: &Verdict, status: u8) {
     let reset = ["reset", "--force"];
     let (ran, expected) = in_its_own_time(reference(&reset, true));
     let number = number_of(&ran, host, title);
@@ -103,27 +104,27 @@ fn failure() -> Verdict {
 }
 
 #[test]
-fn a_reset_that_stopped_between_managers_goes_on() {
-    reset_goes_on(HostId(0), "docker swarm leave", &failure(), 1);
+fn reset_resumes_after_failing_between_managers() {
+    assert_reset_recovers(HostId(0), "docker swarm leave", &failure(), 1);
 }
 
 #[test]
-fn a_reset_that_stopped_at_its_last_command_leaves_no_directory() {
-    reset_goes_on(HostId(3), "tidy up", &failure(), 1);
+fn reset_resumes_after_its_last_command_fails() {
+    assert_reset_recovers(HostId(3), "tidy up", &failure(), 1);
 }
 
 #[test]
-fn a_reset_that_lost_a_host_while_it_removed_the_engine_goes_on_there() {
+fn reset_survives_a_disconnect_during_engine_removal() {
     for title in [
         "remove the packages of the engine",
         "let systemd read its units again",
     ] {
-        reset_goes_on(HostId(3), title, &Verdict::LoseAfter, 0);
+        assert_reset_recovers(HostId(3), title, &Verdict::LoseAfter, 0);
     }
 }
 
 #[test]
-fn a_reset_goes_on_where_an_engine_restarts_while_its_node_leaves() {
+fn reset_survives_an_engine_restart_while_a_node_leaves() {
     for (host, title) in [
         (3, "docker swarm leave"),
         (3, "read the swarm membership"),
@@ -151,7 +152,7 @@ fn a_reset_goes_on_where_an_engine_restarts_while_its_node_leaves() {
 }
 
 #[test]
-fn a_dropped_connection_ends_no_install() {
+fn install_survives_a_dropped_connection() {
     let (ran, _) = in_its_own_time(reference(&["apply"], false));
     for (host, title) in [
         (0, "acquire the run lock"),
@@ -183,7 +184,7 @@ fn a_dropped_connection_ends_no_install() {
 }
 
 #[test]
-fn a_look_whose_answer_was_lost_is_looked_again() {
+fn query_is_retried_if_its_response_is_lost() {
     let (ran, _) = in_its_own_time(reference(&["apply"], false));
     let number = number_of(&ran, HostId(0), "read the swarm membership");
 
@@ -196,11 +197,11 @@ fn a_look_whose_answer_was_lost_is_looked_again() {
     });
 
     assert_eq!(ran.status, 0, "{}", ran.printed);
-    assert!(ran.told.contains("look again"), "{}", ran.printed);
+    assert!(ran.event_log.contains("look again"), "{}", ran.printed);
 }
 
 #[test]
-fn a_lock_survives_a_gap_in_the_network() {
+fn lock_survives_a_short_network_outage() {
     let (ran, _) = in_its_own_time(reference(&["apply"], false));
     let number = number_of(&ran, HostId(0), "renew the run lock");
 
@@ -216,7 +217,7 @@ fn a_lock_survives_a_gap_in_the_network() {
 }
 
 #[test]
-fn a_disk_that_is_full_for_a_while_costs_no_record() {
+fn ownership_record_survives_a_temporarily_full_disk() {
     let (ran, expected) = in_its_own_time(reference(&["apply"], false));
     let number = number_of(&ran, HostId(0), "start the MKE installer");
 
@@ -242,7 +243,7 @@ fn a_disk_that_is_full_for_a_while_costs_no_record() {
 }
 
 #[test]
-fn a_lock_that_a_reboot_took_is_told_as_such() {
+fn lock_lost_in_a_reboot_is_reported() {
     let ran = in_its_own_time(async {
         let cluster = Cluster::new(1, &ORDER);
         cluster
@@ -258,7 +259,7 @@ fn a_lock_that_a_reboot_took_is_told_as_such() {
 }
 
 #[test]
-fn a_run_that_joins_a_killed_installer_leaves_nothing_that_blocks_the_next_install() {
+fn reattaching_to_a_killed_installer_does_not_block_the_next_install() {
     for seed in [275, 295] {
         crate::trial::run(seed).unwrap();
     }

@@ -1,4 +1,4 @@
-//! Changes of a configuration. Every key of the schema has one, or a reason why it has none.
+//! Random configuration changes. Every schema key has a mutation or a documented exemption.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::draft::{BALANCER, Draft};
 
-/// The other package repository, registry and proxy that mutations name.
+/// The alternative package repository, registry and proxy that mutations refer to.
 pub(crate) const MIRROR: &str = "https://packages.example.com";
 pub(crate) const REGISTRY: &str = "registry.example.com";
 pub(crate) const PROXY: &str = "http://proxy.example.com:3128";
@@ -17,11 +17,11 @@ pub(crate) const PROXY: &str = "http://proxy.example.com:3128";
 /// The channel that engines are upgraded to.
 pub(crate) const NEWER_CHANNEL: &str = "stable-26.1";
 
-/// A change that takes more than one value. It returns its description.
+/// A change that needs more than a fixed value. `apply` returns its description.
 struct Mutation {
-    /// The keys that it covers, as `BLOCK.KEY` of the schema.
+    /// The schema keys that the mutation covers, as `BLOCK.KEY`.
     keys: &'static [&'static str],
-    /// How often it is drawn, compared with the others.
+    /// The relative probability of being selected.
     weight: u32,
     apply: fn(&mut Draft) -> String,
 }
@@ -73,7 +73,7 @@ const MUTATIONS: &[Mutation] = &[
     }),
 ];
 
-/// Keys, each with another value than the one that a cluster starts with.
+/// Keys, each with a value that differs from the initial configuration.
 const VALUES: &[(&str, &str)] = &[
     ("document.kind", r#""mke+msr""#),
     ("metadata.name", r#""renamed""#),
@@ -145,7 +145,7 @@ const VALUES: &[(&str, &str)] = &[
     ("update.mcr", r#""newest""#),
 ];
 
-/// Keys of [`VALUES`] whose new value can contradict the cluster, or another change.
+/// Keys of [`VALUES`] whose new value can conflict with the cluster or with another change.
 const REFUSABLE: &[&str] = &[
     "metadata.name",
     "cluster.protect",
@@ -153,7 +153,7 @@ const REFUSABLE: &[&str] = &[
     "mke.adminPassword",
 ];
 
-/// Keys without a mutation, by reason. `BLOCK.*` stands for all keys of a block.
+/// Keys without a mutation, grouped by reason. `BLOCK.*` matches all keys of a block.
 const LEFT_OUT: &[(&str, &[&str])] = &[
     ("it has only one value", &["document.apiVersion"]),
     (
@@ -231,7 +231,7 @@ pub(crate) fn mutate(draft: &mut Draft) -> String {
     (mutation.unwrap().apply)(draft)
 }
 
-/// Sets a key. A key of hosts is set on one of them, or on all.
+/// Sets a key. A host key is set either on one random host or on all hosts.
 fn set(draft: &mut Draft, key: &str, value: Value) -> String {
     let (block, name) = key.split_once('.').unwrap();
     let mut description = format!("{key} = {value}");
@@ -272,7 +272,8 @@ fn add_host(draft: &mut Draft) -> String {
     format!("add the {role} {}", draft.add(role))
 }
 
-/// Replaces the host instead if the cluster cannot do without it: pods need a second worker to move to.
+/// Removes a random host, or replaces it if the cluster needs it. Two workers are needed, so that
+/// pods can move during a drain.
 fn remove_host(draft: &mut Draft) -> String {
     let position = draft.pick();
     let role = draft.hosts()[position]["role"].as_str().unwrap().to_owned();
@@ -302,7 +303,7 @@ fn change_role(draft: &mut Draft) -> String {
     format!("make {} a {}", host["ssh"]["address"], host["role"])
 }
 
-/// Sets one of the settings with which an engine no longer finds its state.
+/// Sets a random storage setting that would make the engine lose access to its data.
 fn move_engine_state(draft: &mut Draft) -> String {
     draft.may_be_refused = true;
     let settings = [
@@ -332,7 +333,7 @@ fn set_certificate(draft: &mut Draft, block: &str) -> String {
         .push(DnType::CommonName, "trial");
     let (authority_key, key) = (KeyPair::generate().unwrap(), KeyPair::generate().unwrap());
     let root = authority.self_signed(&authority_key).unwrap();
-    // Hosts may still be added.
+    // Include the addresses of hosts that later mutations may add.
     let addresses = (1..20).map(|number| format!("10.0.0.{number}"));
     let names: Vec<String> = addresses.chain([BALANCER.to_owned()]).collect();
     let issuer = Issuer::new(authority, authority_key);

@@ -1,4 +1,4 @@
-//! Clusters on hosts whose services OpenRC runs.
+//! Tests clusters on hosts that use OpenRC.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ fn hosts() -> impl Iterator<Item = HostId> {
     (0..HOSTS.len()).map(HostId)
 }
 
-/// Returns when the file with the number of the engine was written, as text; empty without.
+/// Returns the modification time of the engine's PID file, or an empty string if it is missing.
 fn engine_since(fleet: &Fleet, host: HostId) -> String {
     let root = Credentials::root();
     fleet.host(host, |host| {
@@ -33,7 +33,7 @@ fn has(fleet: &Fleet, host: HostId, path: &str) -> bool {
 }
 
 #[test]
-fn an_install_converges_and_starts_with_the_host() {
+fn install_converges_and_enables_the_engine_at_boot() {
     in_its_own_time(async {
         let cluster = installed(ALL).await;
 
@@ -46,7 +46,7 @@ fn an_install_converges_and_starts_with_the_host() {
 }
 
 #[test]
-fn one_host_with_openrc_is_as_good_as_the_others() {
+fn mixed_openrc_and_systemd_cluster_converges() {
     in_its_own_time(async {
         let cluster = installed([
             Machine::Plain,
@@ -135,7 +135,7 @@ fn an_engine_that_was_killed_is_started_by_the_next_run() {
 }
 
 #[test]
-fn an_engine_that_does_not_come_up_is_told_with_the_end_of_its_log() {
+fn engine_start_failure_shows_the_log_tail() {
     in_its_own_time(async {
         let cluster = installed(ALL).await;
         let now = cluster.fleet.elapsed();
@@ -155,7 +155,7 @@ fn an_engine_that_does_not_come_up_is_told_with_the_end_of_its_log() {
 }
 
 #[test]
-fn a_cluster_comes_back_after_a_boot() {
+fn cluster_recovers_after_a_reboot() {
     in_its_own_time(async {
         let cluster = installed(ALL).await;
 
@@ -168,7 +168,7 @@ fn a_cluster_comes_back_after_a_boot() {
 }
 
 #[test]
-fn proxies_of_engines_are_refused_with_what_to_do() {
+fn engine_proxy_settings_are_refused_with_a_hint() {
     in_its_own_time(async {
         let mut cluster = Cluster::with(1, &ORDER, ALL);
         (cluster.is_changed, cluster.has_proxy) = (true, true);

@@ -1,4 +1,4 @@
-//! One trial: an undisturbed run, the same run disturbed, and the run that mends it.
+//! A fault trial: a fault-free run, the same run with a fault, and the runs that recover from it.
 
 use std::time::Duration;
 
@@ -11,13 +11,13 @@ use fleet::traffic::Kind;
 use crate::cluster::{Cluster, Ran, SECRET, settle};
 use crate::event::{self, Event, Plan, Undisturbed, Work};
 
-/// How often the same command may have to be given until it is through.
+/// Maximum number of reruns until the command must succeed.
 pub(crate) const TRIES: usize = 3;
 
-/// How long an election may take: when the leader goes, no manager answers before there is another.
+/// Maximum duration of a leader election. No manager responds until a new leader is elected.
 const ELECTION: Duration = Duration::from_secs(21);
 
-/// Runs the trial of a seed.
+/// Runs the trial for a seed.
 pub(crate) fn run(seed: u64) -> Result<(), String> {
     let runtime = cli::simulate::rehearsal::runtime().unwrap();
     let (rng, order, work) = event::draw(seed);
@@ -32,13 +32,13 @@ pub(crate) fn run(seed: u64) -> Result<(), String> {
         .map_err(|why| format!("{plan}\n{why}\nagain: ./dev simulate --seed {seed}"))
 }
 
-/// Returns a cluster on which the work can begin.
+/// Returns a cluster in the start state for `work`.
 async fn prepared(seed: u64, order: &[usize], work: Work) -> Result<Cluster, String> {
     let mut cluster = event::cluster(seed, order);
     if work != Work::Install {
         let ran = cluster.run(&["apply"], None).await?;
         must_succeed(&ran)?;
-        // MKE goes on to its last container when the command has ended.
+        // MKE is still starting containers when the command ends.
         settle().await;
     }
     cluster.is_changed = work == Work::Change;
@@ -67,12 +67,12 @@ async fn undisturbed(
         length: cluster.fleet.elapsed() - started,
     };
     settle().await;
-    check_always(&cluster.fleet, &ran)?;
+    check_run(&cluster.fleet, &ran)?;
     let snapshots = cluster.fleet.snapshots();
     Ok((cluster, run, snapshots))
 }
 
-/// A dry run changes nothing, and says whether there is something to do.
+/// Checks that a dry run changes nothing, and that its status shows whether changes are pending.
 async fn dry_run(cluster: &Cluster, work: Work) -> Result<(), String> {
     let before = cluster.fleet.snapshots();
     let words: &[&str] = match work {
@@ -106,8 +106,8 @@ async fn disturbed(plan: &Plan, expected: &Snapshot) -> Result<(), String> {
     let signals = plan.event.prepare(&cluster.fleet, (plan.host, plan.number));
     let watch = Watch::start(&cluster.fleet, 443);
     let first = cluster.run(plan.work.words(), signals).await?;
-    check_always(&cluster.fleet, &first)?;
-    if plan.event == Event::Nothing || is_survived(plan, &first) {
+    check_run(&cluster.fleet, &first)?;
+    if plan.event == Event::Nothing || must_survive(plan, &first) {
         must_succeed(&first)?;
     }
     check_api(&cluster, plan, &watch, &first)?;
@@ -115,7 +115,7 @@ async fn disturbed(plan: &Plan, expected: &Snapshot) -> Result<(), String> {
     let mut last = first;
     for _ in 0..TRIES {
         last = cluster.run(plan.work.words(), None).await?;
-        check_always(&cluster.fleet, &last)?;
+        check_run(&cluster.fleet, &last)?;
         if last.status == 0 {
             break;
         }
@@ -127,11 +127,12 @@ async fn disturbed(plan: &Plan, expected: &Snapshot) -> Result<(), String> {
     let found: Vec<String> = differences(expected, &cluster.fleet.snapshots())
         .into_iter()
         .filter(|line| !is_left_by_another_leader(line))
-        // Chance names the record that MKE keeps of a backup, and the replicas are numbered anew with each change.
+        // MKE names its backup records randomly, and the MSR member list is renumbered on each
+        // change.
         .filter(|line| {
             !line.contains(" config ucp-backup-") && !line.contains(" config dtr-members-")
         })
-        // A lock that could not be given back is taken over by the next run that needs one.
+        // A lock that could not be released remains until a later run needs it and takes it over.
         .filter(|line| !(did_nothing && line.contains("file /run/launchpad/lock")))
         .collect();
     if !found.is_empty() {
@@ -144,8 +145,9 @@ async fn disturbed(plan: &Plan, expected: &Snapshot) -> Result<(), String> {
     nothing_to_do(&cluster, plan).await
 }
 
-/// One connection that is dropped ends no run, but where a command of the user was under way.
-fn is_survived(plan: &Plan, ran: &Ran) -> bool {
+/// Returns whether the run must survive its fault. A single dropped connection must not fail a run,
+/// unless it interrupts a user's hook.
+fn must_survive(plan: &Plan, ran: &Ran) -> bool {
     let drops = [
         What::LoseCommand,
         What::LoseAnswer,
@@ -156,15 +158,15 @@ fn is_survived(plan: &Plan, ran: &Ran) -> bool {
     is_dropped && !ran.printed.contains("hook 1 could not be run")
 }
 
-/// Which managers held the run lock, and on which the bootstrapper was asked, tells which of them led
-/// when; that nobody holds the lock now is what counts.
+/// Returns whether a difference only reflects which manager was the leader: the leader holds the
+/// run lock and pulls the bootstrapper image. It only matters that the lock is now released.
 fn is_left_by_another_leader(line: &str) -> bool {
     let lock = ["file /run/launchpad:", "file /run/launchpad/last-run:"];
     let is_lock = lock.iter().any(|one| line.contains(one));
     is_lock || (line.starts_with('+') && line.contains(" image docker.io/mirantis/ucp:"))
 }
 
-/// The next run changes nothing.
+/// Checks that another run changes nothing.
 async fn nothing_to_do(cluster: &Cluster, plan: &Plan) -> Result<(), String> {
     cluster.fleet.forget_counts();
     let ran = cluster.run(plan.work.words(), None).await?;
@@ -190,8 +192,8 @@ pub(crate) fn must_succeed(ran: &Ran) -> Result<(), String> {
     ))
 }
 
-/// What is never so, whatever happens.
-pub(crate) fn check_always(fleet: &Fleet, ran: &Ran) -> Result<(), String> {
+/// Checks the conditions that must hold after every run, with or without faults.
+pub(crate) fn check_run(fleet: &Fleet, ran: &Ran) -> Result<(), String> {
     let unknown = fleet.not_simulated();
     if !unknown.is_empty() {
         return Err(format!("not simulated: {unknown:?}"));
@@ -204,7 +206,7 @@ pub(crate) fn check_always(fleet: &Fleet, ran: &Ran) -> Result<(), String> {
     }
     for (what, text) in [
         ("what was printed", &ran.printed),
-        ("the events", &ran.told),
+        ("the events", &ran.event_log),
     ] {
         if text.contains(SECRET) {
             return Err(format!("the password is in {what}"));
@@ -216,7 +218,8 @@ pub(crate) fn check_always(fleet: &Fleet, ran: &Ran) -> Result<(), String> {
     Ok(())
 }
 
-/// Nobody but a blow takes more than one manager away at a time, or the API as a whole.
+/// Checks that launchpad itself never takes down more than one manager at a time, or the whole API.
+/// Injected host faults and resets are exempt.
 fn check_api(cluster: &Cluster, plan: &Plan, watch: &Watch, ran: &Ran) -> Result<(), String> {
     let is_blow = matches!(&plan.event, Event::Strike(event) if !event.is_of_command());
     let is_ours = !is_blow && plan.work != Work::Reset;
@@ -231,7 +234,8 @@ fn check_api(cluster: &Cluster, plan: &Plan, watch: &Watch, ran: &Ran) -> Result
     let whole = outages
         .iter()
         .find(|outage| outage.host.is_none() && outage.lasted > ELECTION);
-    // While MKE is installed there is no API, and the vendor's tool decides the order of an upgrade.
+    // There is no API during the MKE install, and the vendor's tool controls the order of an
+    // upgrade.
     let keeps_api = !matches!(plan.work, Work::Install | Work::Release);
     match whole.filter(|_| is_ours && keeps_api) {
         Some(outage) => Err(format!(
@@ -242,9 +246,9 @@ fn check_api(cluster: &Cluster, plan: &Plan, watch: &Watch, ran: &Ran) -> Result
     }
 }
 
-/// Failing at each command is what most seeds do; this one is always there.
+/// Most seeds inject a fault into a random command. This fixed case runs regardless of the seeds.
 #[test]
-fn a_trial_without_an_event_converges() {
+fn install_converges_after_a_lost_response() {
     let plan = Plan {
         seed: 0,
         order: vec![0, 1, 2, 3],

@@ -1,4 +1,4 @@
-//! Clusters on hosts of Ubuntu 26.04, whose coreutils are those of uutils and whose sudo is sudo-rs.
+//! Tests clusters on Ubuntu 26.04, which uses uutils coreutils and sudo-rs.
 
 use fleet::HostId;
 
@@ -8,7 +8,7 @@ use crate::good::{changes_of_another_apply, good, installed};
 const ALL: [Machine; 4] = [Machine::Rust; 4];
 
 #[test]
-fn an_install_converges_and_a_reset_takes_it_away() {
+fn install_converges_and_reset_removes_it() {
     in_its_own_time(async {
         let cluster = installed(ALL).await;
         let first = HostId(0);
@@ -24,7 +24,7 @@ fn an_install_converges_and_a_reset_takes_it_away() {
 }
 
 #[test]
-fn hosts_of_both_kinds_make_one_cluster_that_takes_changes() {
+fn mixed_gnu_and_uutils_cluster_applies_changes() {
     in_its_own_time(async {
         let mut cluster =
             installed([Machine::Plain, Machine::Rust, Machine::Rust, Machine::Plain]).await;
