@@ -1,4 +1,4 @@
-//! The binary as the program that `ssh` starts to ask something.
+//! Tests the binary as the `SSH_ASKPASS` helper of `ssh`.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "tests")]
 
@@ -17,7 +17,7 @@ fn ask(socket: &Path, question: &str) -> Output {
 }
 
 #[test]
-fn a_question_goes_to_the_run_that_waits_and_its_answer_to_ssh() {
+fn relays_the_prompt_to_the_run_and_the_reply_to_ssh() {
     let directory = tempfile::tempdir().unwrap();
     let socket = directory.path().join("ask");
     let listener = UnixListener::bind(&socket).unwrap();
@@ -38,7 +38,7 @@ fn a_question_goes_to_the_run_that_waits_and_its_answer_to_ssh() {
 }
 
 #[test]
-fn without_somebody_who_answers_ssh_gets_none() {
+fn fails_without_output_if_no_run_is_listening() {
     let directory = tempfile::tempdir().unwrap();
 
     let output = ask(&directory.path().join("nobody"), "Password: ");

@@ -1,8 +1,7 @@
-//! Runs the commands that were recorded on lab hosts on simulated hosts, and compares the answers.
-//! The format of recordings, and how they are made:
-//! `sim/conformance/README.md`.
+//! Replays commands recorded on lab hosts against simulated hosts, and compares the answers. See
+//! `sim/conformance/README.md` for the recording format and procedure.
 //!
-//! `CONFORMANCE_DIFFERENCES=directory` writes what differs there.
+//! Set `CONFORMANCE_DIFFERENCES=directory` to write the differences to that directory.
 
 #![cfg(feature = "fleet")]
 #![allow(
@@ -26,7 +25,7 @@ fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
 }
 
-/// Returns the root of the repository.
+/// Returns the directory of the conformance data.
 fn data() -> PathBuf {
     root().join(conformance::DATA)
 }
@@ -35,7 +34,7 @@ fn rules() -> Rules {
     Rules::parse(&std::fs::read_to_string(data().join("normalise.md")).unwrap()).unwrap()
 }
 
-/// Recordings that are not equal yet, each with the reason.
+/// Returns the recordings that are known to differ. `unequal.txt` gives the reason for each.
 fn unequal() -> BTreeSet<String> {
     let text = std::fs::read_to_string(data().join("unequal.txt")).unwrap();
     let lines = text
@@ -47,14 +46,14 @@ fn unequal() -> BTreeSet<String> {
 }
 
 /// A recording, the answer of the simulated host, and the difference between the two.
-struct Judged {
+struct Comparison {
     recording: Recording,
     answer: Answer,
     difference: Option<String>,
 }
 
-/// Runs all recordings of a state.
-fn run(state: &str, rules: &Rules) -> Vec<Judged> {
+/// Replays all recordings of a state.
+fn run(state: &str, rules: &Rules) -> Vec<Comparison> {
     let state = State::named(state).unwrap();
     let recordings = Recording::read_all(&root(), state).unwrap();
     let runtime = cli::simulate::rehearsal::runtime().unwrap();
@@ -65,7 +64,7 @@ fn run(state: &str, rules: &Rules) -> Vec<Judged> {
             let answer = lab.run(&recording).await;
             let difference = difference(rules, &recording, &answer)
                 .map(|lines| format!("# {} ({})\n{lines}", recording.name, recording.from));
-            judged.push(Judged {
+            judged.push(Comparison {
                 recording,
                 answer,
                 difference,
@@ -75,7 +74,7 @@ fn run(state: &str, rules: &Rules) -> Vec<Judged> {
     })
 }
 
-/// Returns the recordings of a state that differ, and how.
+/// Returns the path and the diff of each recording of a state that differs.
 fn differences(state: &str) -> Vec<(String, String)> {
     let judged = run(state, &rules()).into_iter();
     let differing = judged.filter_map(|one| {
@@ -121,48 +120,48 @@ fn judge(state: &str) {
 }
 
 #[test]
-fn bare_hosts_answer_as_those_of_the_lab() {
+fn bare_hosts_match_the_recordings() {
     judge("bare");
 }
 
 #[test]
-fn hosts_change_as_those_of_the_lab() {
+fn mutating_commands_match_the_recordings() {
     judge("changes");
 }
 
 #[test]
-fn workers_answer_as_those_of_the_lab() {
+fn workers_match_the_recordings() {
     judge("worker");
 }
 
 #[test]
-fn managers_answer_as_those_of_the_lab() {
+fn managers_match_the_recordings() {
     judge("manager");
 }
 
 #[test]
-fn hosts_with_dnf_answer_as_real_ones() {
+fn dnf_hosts_match_the_recordings() {
     judge("el9");
 }
 
 #[test]
-fn hosts_with_zypper_answer_as_real_ones() {
+fn zypper_hosts_match_the_recordings() {
     judge("sles15");
 }
 
 #[test]
-fn hosts_with_openrc_answer_as_real_ones() {
+fn openrc_hosts_match_the_recordings() {
     judge("openrc");
 }
 
 #[test]
-fn hosts_with_uutils_answer_as_real_programs() {
+fn uutils_hosts_match_the_recordings() {
     judge("uutils");
 }
 
-/// Several programs have answered there, so each recording says which.
+/// These recordings come from several programs, so each must name its program and version.
 #[test]
-fn recordings_of_uutils_say_which_program_has_answered() {
+fn uutils_recordings_name_their_program_version() {
     let recordings = Recording::read_all(&root(), State::named("uutils").unwrap()).unwrap();
 
     for recording in recordings {
@@ -190,12 +189,13 @@ fn every_recorded_answer_has_a_command() {
     }
 }
 
-/// Lies that are told in an answer, each in another place.
-const LIES: usize = 12;
+/// Number of corruptions applied to each answer, each at a different position.
+const CORRUPTIONS: usize = 12;
 
-/// A judge that notices nothing proves nothing: nearly every change of a value has to be noticed.
+/// Guards against overly lenient normalisation: the comparison must detect nearly every changed
+/// value.
 #[test]
-fn a_changed_value_is_noticed() {
+fn comparison_detects_changed_values() {
     let rules = rules();
     let (mut told, mut noticed, mut missed) = (0, 0, Vec::new());
     for state in ["bare", "changes", "el9", "sles15", "openrc", "uutils"] {
@@ -203,12 +203,12 @@ fn a_changed_value_is_noticed() {
             .iter()
             .filter(|one| one.difference.is_none())
         {
-            for number in 0..LIES {
-                let Some(lie) = lie(&one.answer, number) else {
+            for number in 0..CORRUPTIONS {
+                let Some(corrupted) = corrupt(&one.answer, number) else {
                     continue;
                 };
                 told += 1;
-                if difference(&rules, &one.recording, &lie).is_some() {
+                if difference(&rules, &one.recording, &corrupted).is_some() {
                     noticed += 1;
                 } else {
                     missed.push(one.recording.name.clone());
@@ -223,8 +223,8 @@ fn a_changed_value_is_noticed() {
     );
 }
 
-/// Changes one value of an answer: a number, a word, or the status.
-fn lie(answer: &Answer, number: usize) -> Option<Answer> {
+/// Changes one value of an answer: a number, a word or the exit status.
+fn corrupt(answer: &Answer, number: usize) -> Option<Answer> {
     if number == 0 {
         return Some(Answer {
             status: answer.status + 1,
@@ -242,7 +242,7 @@ fn lie(answer: &Answer, number: usize) -> Option<Answer> {
         was_word = is_word;
     }
     let count = places.len();
-    let at = *places.get(count * (number - 1) / (LIES - 1))?;
+    let at = *places.get(count * (number - 1) / (CORRUPTIONS - 1))?;
     let mut stdout = answer.stdout.clone();
     let other = if &stdout[at..=at] == "7" { "8" } else { "7" };
     stdout.replace_range(at..=at, other);
@@ -253,9 +253,10 @@ fn lie(answer: &Answer, number: usize) -> Option<Answer> {
     })
 }
 
-/// No script is recognised by its text: with other names, line ends and quotes it does the same.
+/// The simulator must interpret scripts rather than match their text: changing names, line breaks
+/// and quoting must not change the result.
 #[test]
-fn scripts_do_the_same_in_other_words() {
+fn equivalent_scripts_give_the_same_results() {
     let rules = rules();
     let mut compared = 0;
     for state in ["bare", "changes", "el9", "sles15", "openrc", "uutils"] {
@@ -276,7 +277,7 @@ fn scripts_do_the_same_in_other_words() {
             answers
         });
         for (one, (script, answer)) in plain.iter().zip(mutated) {
-            // Numbers of lines are those of the text.
+            // Shell errors contain line numbers, which the mutation changes.
             if one.recording.from == "hook" || one.answer.stderr.contains("/bin/sh: ") {
                 continue;
             }

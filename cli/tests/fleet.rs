@@ -1,4 +1,4 @@
-//! `launchpad fleet`, whole: simulated hosts that other programs reach.
+//! End-to-end tests of `launchpad fleet`, which serves simulated hosts to other programs.
 
 #![cfg(feature = "fleet")]
 #![allow(clippy::unwrap_used, clippy::panic, reason = "tests")]
@@ -13,18 +13,18 @@ use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
 
-/// Longer than anything here takes, shorter than a hang is noticed by a person.
-const SOON: Duration = Duration::from_secs(120);
+/// Timeout for detecting a hang; longer than any operation in these tests.
+const TIMEOUT: Duration = Duration::from_secs(120);
 
-/// A fleet that is up; it goes with the test.
-struct Up {
+/// A running fleet, which is killed on drop.
+struct RunningFleet {
     home: TempDir,
     child: Child,
 }
 
-impl Drop for Up {
+impl Drop for RunningFleet {
     fn drop(&mut self) {
-        // It may have ended by itself.
+        // The process may already have exited.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
@@ -44,7 +44,7 @@ fn text(output: &[u8]) -> String {
     String::from_utf8_lossy(output).into_owned()
 }
 
-impl Up {
+impl RunningFleet {
     fn start(words: &[&str]) -> Self {
         Self::start_in(tempfile::tempdir().unwrap(), words)
     }
@@ -63,9 +63,9 @@ impl Up {
         up
     }
 
-    /// Waits until the hosts are there.
+    /// Waits until the hosts are ready.
     fn wait(&mut self) {
-        let end = Instant::now() + SOON;
+        let end = Instant::now() + TIMEOUT;
         while !self.path("launchpad.yaml").exists() {
             assert!(Instant::now() < end, "it does not come up");
             assert_eq!(self.child.try_wait().unwrap(), None, "it has left");
@@ -97,8 +97,8 @@ impl Up {
 }
 
 #[test]
-fn a_fleet_is_served_steered_and_closed() {
-    let mut up = Up::start(&["--time", "instant"]);
+fn fleet_serves_ssh_accepts_control_commands_and_shuts_down() {
+    let mut up = RunningFleet::start(&["--time", "instant"]);
 
     let named = up.ssh(&["m1", "hostname; whoami"]);
     assert_eq!(
@@ -140,7 +140,7 @@ fn a_fleet_is_served_steered_and_closed() {
 
     let injected = up.fleet(&["inject", "w1", "access", "trouble=refused"]);
     assert!(injected.status.success(), "{}", text(&injected.stderr));
-    let end = Instant::now() + SOON;
+    let end = Instant::now() + TIMEOUT;
     while !text(&up.ssh(&["w1", "true"]).stderr).contains("Connection refused") {
         assert!(Instant::now() < end, "the fault is not noticed");
     }
@@ -168,7 +168,7 @@ fn a_fleet_is_served_steered_and_closed() {
 }
 
 #[test]
-fn what_a_fleet_prints_can_be_pasted() {
+fn printed_commands_can_be_pasted() {
     let home = tempfile::tempdir().unwrap();
     let printed = home.path().join("printed");
     let directory = "./sim 100% Köln's";
@@ -183,11 +183,11 @@ fn what_a_fleet_prints_can_be_pasted() {
             directory,
         ])
         .stdout(std::fs::File::create(&printed).unwrap());
-    let mut up = Up {
+    let mut up = RunningFleet {
         child: command.spawn().unwrap(),
         home,
     };
-    let end = Instant::now() + SOON;
+    let end = Instant::now() + TIMEOUT;
     let is_whole = |text: &String| text.contains("fleet down");
     let read = || std::fs::read_to_string(&printed).unwrap();
     while !is_whole(&read()) {
@@ -199,7 +199,7 @@ fn what_a_fleet_prints_can_be_pasted() {
         let mut lines = text.lines().map(str::trim);
         lines.find(|line| line.starts_with(start)).unwrap()
     };
-    // In another directory, as whoever pastes it may be.
+    // The user may paste the command in a different directory.
     let paste = |line: String| {
         let program = PathBuf::from(env!("CARGO_BIN_EXE_launchpad"));
         let path = format!("{}:/usr/bin:/bin", program.parent().unwrap().display());
@@ -223,8 +223,8 @@ fn what_a_fleet_prints_can_be_pasted() {
 }
 
 #[test]
-fn its_files_are_for_the_user_alone_and_its_directory_for_one_fleet() {
-    let up = Up::start(&[]);
+fn fleet_directory_is_private_and_exclusive() {
+    let up = RunningFleet::start(&[]);
     let mode = |path: PathBuf| std::fs::metadata(path).unwrap().permissions().mode() & 0o777;
 
     assert_eq!(mode(up.path("")), 0o700);
@@ -241,7 +241,7 @@ fn its_files_are_for_the_user_alone_and_its_directory_for_one_fleet() {
 }
 
 #[test]
-fn too_few_open_files_are_told_before_it_begins() {
+fn low_open_file_limit_is_reported_at_startup() {
     let home = tempfile::tempdir().unwrap();
     let mut command = Command::new("/bin/sh");
     command
@@ -266,8 +266,8 @@ fn too_few_open_files_are_told_before_it_begins() {
 }
 
 #[test]
-fn launchpad_itself_finds_the_hosts_as_the_configuration_says() {
-    let up = Up::start(&["--time", "instant"]);
+fn generated_configuration_reaches_all_hosts() {
+    let up = RunningFleet::start(&["--time", "instant"]);
 
     let mut command = launchpad(&up.home);
     command.args([
@@ -291,12 +291,12 @@ fn launchpad_itself_finds_the_hosts_as_the_configuration_says() {
 }
 
 #[test]
-fn the_host_keys_that_it_writes_are_those_that_servers_show() {
+fn generated_host_keys_match_the_servers() {
     for algorithms in ["ssh-ed25519", "ecdsa-sha2-nistp256", "-ecdsa*"] {
         let home = tempfile::tempdir().unwrap();
         let scenario = format!("ssh: {{host-key-algorithms: [\"{algorithms}\"]}}\n");
         std::fs::write(home.path().join("keys.yaml"), scenario).unwrap();
-        let up = Up::start_in(home, &["--time", "instant", "--scenario", "keys.yaml"]);
+        let up = RunningFleet::start_in(home, &["--time", "instant", "--scenario", "keys.yaml"]);
 
         let mut command = launchpad(&up.home);
         command.args(["exec", "--config", "sim/launchpad.yaml", "--all", "true"]);
@@ -308,8 +308,8 @@ fn the_host_keys_that_it_writes_are_those_that_servers_show() {
 }
 
 #[test]
-fn the_api_of_an_installed_cluster_answers_through_a_host() {
-    let up = Up::start(&["--time", "instant", "--from", "installed"]);
+fn installed_cluster_api_is_reachable_through_a_host() {
+    let up = RunningFleet::start(&["--time", "instant", "--from", "installed"]);
 
     let node = up.ssh(&["m1", "sudo docker node ls --format '{{.Hostname}}' | wc -l"]);
     assert_eq!(text(&node.stdout), "8\n", "{}", text(&node.stderr));
@@ -326,13 +326,13 @@ fn the_api_of_an_installed_cluster_answers_through_a_host() {
     let told = command.output().unwrap();
     let mke = text(&told.stdout);
     assert!(mke.contains("3.8.8"), "{mke}{}", text(&told.stderr));
-    // Clients dial the first name of the cluster.
+    // Clients connect to the first SAN of the cluster.
     let config = std::fs::read_to_string(up.path("ssh_config")).unwrap();
     let mut words = config.split_whitespace();
     let address = words.find(|word| word.starts_with("127.")).unwrap();
     assert!(mke.contains(&format!("https://{address}/")), "{mke}");
 
-    // As it was installed: for its listeners, too.
+    // The generated configuration matches the installed cluster, including the listener addresses.
     let mut command = launchpad(&up.home);
     let again = command.args(["apply", "--config", "sim/launchpad.yaml"]);
     let again = again.output().unwrap();
@@ -343,10 +343,10 @@ fn the_api_of_an_installed_cluster_answers_through_a_host() {
 }
 
 #[test]
-fn ansible_keeps_the_connections_of_fleets_apart() {
+fn each_fleet_has_its_own_ansible_control_path() {
     let ways: Vec<String> = (0..2)
         .map(|_| {
-            let up = Up::start(&["--time", "instant"]);
+            let up = RunningFleet::start(&["--time", "instant"]);
             let inventory = std::fs::read_to_string(up.path("inventory.yaml")).unwrap();
             let mut lines = inventory.lines().map(str::trim);
             let line = lines.find(|line| line.starts_with("ansible_control_path: "));
@@ -358,8 +358,8 @@ fn ansible_keeps_the_connections_of_fleets_apart() {
     assert!(ways[0].ends_with("-%%h-%%p\""), "{}", ways[0]);
 }
 
-/// Runs `client-config` in a shell, after other words of it.
-fn client_config(up: &Up, before: &str) -> Output {
+/// Runs `client-config` in a shell, after the shell commands in `before`.
+fn client_config(up: &RunningFleet, before: &str) -> Output {
     let mut shell = Command::new("sh");
     let line = format!("{before}exec \"$0\" client-config --config sim/launchpad.yaml");
     shell.args(["-c", &line, env!("CARGO_BIN_EXE_launchpad")]);
@@ -369,15 +369,15 @@ fn client_config(up: &Up, before: &str) -> Output {
 }
 
 #[test]
-fn a_full_disk_leaves_the_older_bundle() {
-    let up = Up::start(&["--time", "instant", "--from", "installed"]);
+fn full_disk_keeps_the_previous_client_bundle() {
+    let up = RunningFleet::start(&["--time", "instant", "--from", "installed"]);
     let first = client_config(&up, "");
     assert!(first.status.success(), "{}", text(&first.stderr));
     let printed = text(&first.stdout);
     let directory = PathBuf::from(printed.lines().next().unwrap());
     let key = std::fs::read(directory.join("key.pem")).unwrap();
 
-    // No file can become longer than nothing: the log of the run neither, which does not stop it.
+    // A file size limit of zero also breaks the run log, but that alone does not stop the run.
     let full = client_config(&up, "trap '' XFSZ; ulimit -f 0; ");
 
     let told = text(&full.stderr);
@@ -390,7 +390,7 @@ fn a_full_disk_leaves_the_older_bundle() {
 }
 
 #[test]
-fn bastions_let_in_whom_the_configuration_names() {
+fn bastions_accept_the_configured_users() {
     let home = tempfile::tempdir().unwrap();
     let config = "apiVersion: launchpad.mirantis.com/mke/v1.6
 kind: mke
@@ -407,7 +407,7 @@ spec:
   mke: {version: 3.8.8, adminUsername: admin, adminPassword: s3cret}
 ";
     std::fs::write(home.path().join("jump.yaml"), config).unwrap();
-    let up = Up::start_in(home, &["--time", "instant", "-c", "jump.yaml"]);
+    let up = RunningFleet::start_in(home, &["--time", "instant", "-c", "jump.yaml"]);
 
     let mut command = launchpad(&up.home);
     let ran = command
@@ -424,8 +424,8 @@ spec:
 }
 
 #[test]
-fn an_unknown_fault_is_answered_with_those_that_there_are() {
-    let up = Up::start(&["--time", "instant"]);
+fn unknown_fault_error_lists_the_valid_faults() {
+    let up = RunningFleet::start(&["--time", "instant"]);
 
     let ran = up.fleet(&["inject", "m1", "power-on"]);
 
@@ -442,8 +442,8 @@ fn an_unknown_fault_is_answered_with_those_that_there_are() {
 }
 
 #[test]
-fn a_key_that_is_not_there_is_the_trouble_of_one_host() {
-    let up = Up::start(&["--time", "instant"]);
+fn missing_key_file_affects_only_its_host() {
+    let up = RunningFleet::start(&["--time", "instant"]);
     let config = std::fs::read_to_string(up.path("launchpad.yaml")).unwrap();
     let at = config.rfind("keyPath: ").unwrap();
     let broken = format!(
@@ -484,7 +484,7 @@ fn signals_that_were_ignored_at_the_start_stay_ignored() {
         .stdout(Stdio::null())
         .stderr(Stdio::null());
     let child = command.spawn().unwrap();
-    let mut up = Up { home, child };
+    let mut up = RunningFleet { home, child };
     up.wait();
     let pid = up.child.id().to_string();
     let send = |signal: &str| {
@@ -520,7 +520,7 @@ spec:
     installFlags: [--calico-vxlan=true, --force-minimums]
 ";
     std::fs::write(home.path().join("launchpad.yaml"), config).unwrap();
-    let up = Up::start_in(home, &["--time", "instant"]);
+    let up = RunningFleet::start_in(home, &["--time", "instant"]);
 
     let mut command = launchpad(&up.home);
     command.args([
@@ -537,7 +537,7 @@ spec:
     for said in [over_winrm, over_ssh] {
         assert_eq!(text(&said.stdout).trim(), "w1", "{}", text(&said.stderr));
     }
-    // The engine breaks all connections when it joins, and the host reboots before.
+    // The host reboots, and its engine then drops all connections when it joins the swarm.
     let mut command = launchpad(&up.home);
     command.args(["apply", "-c", "sim/launchpad.yaml"]);
     let applied = command.output().unwrap();

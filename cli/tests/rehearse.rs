@@ -1,4 +1,4 @@
-//! `launchpad rehearse`, whole: what users see of it.
+//! End-to-end tests of the output of `launchpad rehearse`.
 
 #![cfg(feature = "fleet")]
 #![allow(clippy::unwrap_used, clippy::panic, reason = "tests")]
@@ -25,7 +25,7 @@ spec:
     installFlags: [--san=mke.example.com]
 ";
 
-/// A home directory with a configuration in it.
+/// Returns a home directory that contains a configuration with the given hook.
 fn home(hook: &str) -> TempDir {
     let home = tempfile::tempdir().unwrap();
     std::fs::write(
@@ -53,7 +53,7 @@ fn rehearse(home: &TempDir, words: &[&str]) -> (String, String, i32) {
     (text(stdout), text(stderr), status.code().unwrap())
 }
 
-/// Leaves out what is real time.
+/// Removes the line that reports wall-clock time.
 fn without_real_time(text: &str) -> String {
     let lines = text.lines().filter(|line| !line.contains("rehearsed in"));
     lines.collect::<Vec<_>>().join("\n")
@@ -61,7 +61,7 @@ fn without_real_time(text: &str) -> String {
 
 #[test]
 fn a_rehearsal_that_breaks_an_invariant_fails() {
-    // The hook takes the worker out of the swarm again, so the run succeeds and does not converge.
+    // The hook removes the worker from the swarm again, so the run succeeds but does not converge.
     let home = home("\"true\"], after: [\"sudo docker swarm leave\"");
 
     let (out, error, status) = rehearse(&home, &[]);
@@ -94,7 +94,7 @@ fn an_install_is_rehearsed() {
 }
 
 #[test]
-fn every_name_of_docker_hub_is_simulated() {
+fn all_docker_hub_aliases_are_simulated() {
     for repository in ["docker.io/mirantis", "index.docker.io/mirantis", "mirantis"] {
         let home = home("hostname");
         let text = CONFIG.replace("HOOK", "hostname") + &format!("    imageRepo: {repository}\n");
@@ -107,7 +107,7 @@ fn every_name_of_docker_hub_is_simulated() {
 }
 
 #[test]
-fn workers_can_have_windows() {
+fn rehearses_windows_workers() {
     let home = home("hostname");
     let text = CONFIG.replace("HOOK", "hostname").replace(
         "[--san=mke.example.com]",
@@ -157,7 +157,7 @@ fn workers_can_have_windows() {
 }
 
 #[test]
-fn each_warning_about_the_configuration_is_told_once() {
+fn configuration_warnings_are_reported_once() {
     let home = home("\"true\"");
 
     for words in [
@@ -172,7 +172,7 @@ fn each_warning_about_the_configuration_is_told_once() {
 }
 
 #[test]
-fn it_writes_nothing_but_its_own_directory() {
+fn writes_only_to_its_run_directory() {
     let home = home("\"true\"");
 
     rehearse(&home, &[]);
@@ -198,7 +198,7 @@ fn names(path: &std::path::Path) -> Vec<String> {
 }
 
 #[test]
-fn the_scenario_of_the_documentation_can_be_played() {
+fn documented_scenario_runs() {
     let docs = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/rehearse.md");
     let docs = std::fs::read_to_string(docs).unwrap();
     let (_, scenarios) = docs.split_once("## Scenarios").unwrap();
@@ -213,7 +213,7 @@ fn the_scenario_of_the_documentation_can_be_played() {
 }
 
 #[test]
-fn equal_seeds_give_equal_rehearsals() {
+fn same_seed_gives_the_same_output() {
     let home = home("\"true\"");
 
     let first = rehearse(&home, &["--seed", "7"]);
@@ -222,7 +222,8 @@ fn equal_seeds_give_equal_rehearsals() {
     assert_eq!(without_real_time(&first.0), without_real_time(&second.0));
 }
 
-/// Returns a home with an upgrade of engines and MKE on three workers: `old.yaml` is the state before it.
+/// Returns a home directory whose configuration upgrades MCR and MKE on a cluster with three
+/// workers. `old.yaml` describes the state before the upgrade.
 fn home_with_upgrade() -> TempDir {
     let home = home("\"true\"");
     let workers = "  - {role: worker, ssh: {address: 10.1.0.3, user: ops}}\n  \
@@ -239,7 +240,7 @@ fn home_with_upgrade() -> TempDir {
 }
 
 #[test]
-fn equal_seeds_upgrade_workers_in_the_same_order() {
+fn same_seed_upgrades_workers_in_the_same_order() {
     let home = home_with_upgrade();
     let upgrade = || {
         let (out, error, status) = rehearse(&home, &["--from", "old.yaml", "--seed", "7"]);
@@ -269,7 +270,7 @@ fn a_worker_that_is_drained_twice_counts_once() {
 }
 
 #[test]
-fn chance_is_told_as_the_scenario_that_repeats_it() {
+fn random_events_are_printed_as_a_reproducible_scenario() {
     let home = home("\"true\"");
     let chance = home.path().join("chance.yaml");
     std::fs::write(&chance, "random-events: 2\n").unwrap();
@@ -288,7 +289,7 @@ fn chance_is_told_as_the_scenario_that_repeats_it() {
 }
 
 #[test]
-fn events_that_never_happened_are_told() {
+fn reports_events_that_never_fired() {
     let home = home("\"true\"");
     let scenario = "events: [{at: 9h, host: 10.1.0.1, do: reboot}]\n";
     std::fs::write(home.path().join("late.yaml"), scenario).unwrap();
@@ -301,7 +302,7 @@ fn events_that_never_happened_are_told() {
 }
 
 #[test]
-fn an_unknown_program_of_a_hook_is_told_and_with_strict_it_fails() {
+fn unknown_hook_program_is_reported_and_fails_in_strict_mode() {
     let home = home("frobnicate --all");
 
     let (out, _, status) = rehearse(&home, &[]);
@@ -316,7 +317,7 @@ fn an_unknown_program_of_a_hook_is_told_and_with_strict_it_fails() {
 }
 
 #[test]
-fn a_hook_that_would_fail_fails() {
+fn failing_hook_fails_the_rehearsal() {
     let home = home("test -e /nowhere");
 
     let (out, error, status) = rehearse(&home, &[]);
@@ -333,7 +334,7 @@ fn a_hook_that_would_fail_fails() {
 }
 
 #[test]
-fn a_scenario_disturbs_an_installed_cluster() {
+fn scenario_runs_against_an_installed_cluster() {
     let home = home("\"true\"");
     let scenario = "events:\n- {at: 1s, host: 10.1.0.2, do: restart-sshd}\n";
     std::fs::write(home.path().join("storm.yaml"), scenario).unwrap();
@@ -352,7 +353,7 @@ fn an_engine_that_is_killed_during_an_install_is_a_disruption() {
     for (event, is_killed) in [
         ("{at: 1m, host: 10.1.0.1, do: kill-engine}", true),
         ("{at: 1m, host: 10.1.0.1, do: break-engine, for: 5s}", true),
-        // There is none yet.
+        // The engine is not installed yet.
         ("{at: 0s, host: 10.1.0.1, do: kill-engine}", false),
     ] {
         let scenario = format!("events: [{event}]\n");
@@ -366,7 +367,7 @@ fn an_engine_that_is_killed_during_an_install_is_a_disruption() {
 }
 
 #[test]
-fn a_reboot_of_the_scenario_is_a_disruption() {
+fn scenario_reboot_is_reported_as_a_disruption() {
     let home = home("\"true\"");
     for what in ["reboot", "power-off"] {
         let scenario = format!("events: [{{at: 0s, host: 10.1.0.2, do: {what}}}]\n");
@@ -382,7 +383,7 @@ fn a_reboot_of_the_scenario_is_a_disruption() {
 }
 
 #[test]
-fn a_change_is_rehearsed_from_the_configuration_before_it() {
+fn rehearses_a_change_from_the_previous_configuration() {
     let home = home("\"true\"");
     let path = |name: &str| home.path().join(name);
     let old = std::fs::read_to_string(path("launchpad.yaml")).unwrap();
@@ -430,11 +431,11 @@ fn a_change_is_rehearsed_from_the_configuration_before_it() {
 }
 
 #[test]
-fn a_start_that_has_the_change_already_is_refused() {
+fn start_state_with_nothing_to_rehearse_is_rejected() {
     let home = home("\"true\"");
     let path = home.path().join("launchpad.yaml");
     let text = std::fs::read_to_string(&path).unwrap();
-    // A hook is something to do each time.
+    // Remove the hook, because hooks run every time and make the plan non-empty.
     std::fs::write(
         &path,
         text.replace("    hooks: {apply: {before: [\"true\"]}}\n", ""),
@@ -462,7 +463,7 @@ fn a_start_that_has_the_change_already_is_refused() {
 }
 
 #[test]
-fn a_verdict_names_what_was_assumed_and_what_cannot_be() {
+fn verdict_lists_assumptions_and_incompatibilities() {
     let home = home("\"true\"");
     let text = std::fs::read_to_string(home.path().join("launchpad.yaml")).unwrap();
     for (right, wrong, status, told) in [
@@ -510,7 +511,7 @@ fn a_verdict_names_what_was_assumed_and_what_cannot_be() {
 }
 
 #[test]
-fn a_host_of_rhel_without_a_subscription_is_found_before_any_change() {
+fn unregistered_rhel_host_is_detected_before_any_change() {
     let home = home("\"true\"");
     let scenario = "hosts: [{host: 10.1.0.2, os: rhel-9, subscription: false}]\n";
     std::fs::write(home.path().join("rhel.yaml"), scenario).unwrap();
@@ -526,7 +527,7 @@ fn a_host_of_rhel_without_a_subscription_is_found_before_any_change() {
 }
 
 #[test]
-fn the_flags_of_the_command_are_those_of_its_rehearsal() {
+fn command_flags_apply_to_the_rehearsal() {
     let home = home("\"true\"");
     let scenario = "hosts: [{host: 10.1.0.2, troubles: [refused]}]\n";
     std::fs::write(home.path().join("down.yaml"), scenario).unwrap();
@@ -550,7 +551,7 @@ fn a_reset_is_rehearsed() {
 
     assert_eq!(status, 0, "{error}");
     assert!(out.contains("destroy"), "{out}");
-    // The install before it takes minutes.
+    // The reported time must exclude the preceding install, which takes minutes.
     let api = out.lines().find(|line| line.contains("API  ")).unwrap();
     assert!(
         api.contains("gone for good after") && !api.contains('m'),
@@ -642,7 +643,7 @@ fn an_install_is_rehearsed_on_hosts_with_openrc() {
 }
 
 #[test]
-fn hosts_behind_the_systems_openssh_are_rehearsed_without_it() {
+fn openssh_hosts_are_rehearsed_without_the_ssh_binary() {
     let home = home("\"true\"");
     let config = CONFIG.replace("HOOK", "\"true\"").replace(
         "ssh: {address: 10.1.0.2, user: ops}",
@@ -650,7 +651,7 @@ fn hosts_behind_the_systems_openssh_are_rehearsed_without_it() {
     );
     std::fs::write(home.path().join("open.yaml"), config).unwrap();
 
-    // There is no PATH, so there is no `ssh`.
+    // PATH is unset, so `ssh` cannot be found.
     let (out, error, status) = rehearse(&home, &["--config", "open.yaml"]);
 
     assert_eq!(status, 0, "{error}");
@@ -658,7 +659,7 @@ fn hosts_behind_the_systems_openssh_are_rehearsed_without_it() {
 }
 
 #[test]
-fn without_a_configuration_there_is_an_example() {
+fn uses_a_built_in_example_without_a_configuration() {
     let home = tempfile::tempdir().unwrap();
 
     let (out, error, status) = rehearse(&home, &[]);
@@ -673,7 +674,7 @@ fn without_a_configuration_there_is_an_example() {
 }
 
 #[test]
-fn an_install_and_a_reset_are_rehearsed_on_every_family() {
+fn rehearses_install_and_reset_on_every_os_family() {
     let home = home("\"true\"");
     let systems = [
         ("rocky-9", "amd64"),
@@ -714,7 +715,7 @@ fn an_install_and_a_reset_are_rehearsed_on_every_family() {
 }
 
 #[test]
-fn hooks_that_begin_with_docker_run_with_the_rights_they_need() {
+fn hooks_that_start_with_docker_run_with_sudo() {
     let home = home("uptime; docker ps --quiet");
     let path = home.path().join("launchpad.yaml");
     let text = std::fs::read_to_string(&path).unwrap();
@@ -732,7 +733,7 @@ fn hooks_that_begin_with_docker_run_with_the_rights_they_need() {
 }
 
 #[test]
-fn what_only_the_real_installer_knows_is_assumed_and_told() {
+fn unknown_installer_flags_are_reported_as_assumptions() {
     let home = home("uptime");
     let path = home.path().join("launchpad.yaml");
     let text = std::fs::read_to_string(&path).unwrap();
@@ -749,7 +750,7 @@ fn what_only_the_real_installer_knows_is_assumed_and_told() {
 }
 
 #[test]
-fn registries_are_there_by_name_and_by_address() {
+fn registries_are_simulated_by_name_and_by_address() {
     for registry in [
         "10.5.5.5:5000/mirantis",
         "10.5.5.5/mirantis",
@@ -768,7 +769,7 @@ fn registries_are_there_by_name_and_by_address() {
 }
 
 #[test]
-fn a_repository_that_is_slow_for_a_moment_stops_nobody() {
+fn short_repository_outage_does_not_fail_the_run() {
     let home = home("uptime");
     let silent = |time: &str| {
         let text = format!(
@@ -786,7 +787,7 @@ fn a_repository_that_is_slow_for_a_moment_stops_nobody() {
 }
 
 #[test]
-fn a_scenario_and_its_summary_call_hosts_by_their_names() {
+fn scenarios_and_summaries_use_host_names() {
     let home = home("uptime");
     let config = CONFIG
         .replace("- role: worker", "- role: worker\n    name: db1")

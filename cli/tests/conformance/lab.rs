@@ -1,4 +1,4 @@
-//! A fleet that is as the lab's hosts are.
+//! A simulated fleet that mirrors the lab hosts.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -42,13 +42,12 @@ spec:
     installFlags: [--san=10.77.1.1, --san=10.77.1.2, --san=10.77.1.3, --force-minimums]
 ";
 
-/// Hosts as those of the lab.
 pub(crate) struct Lab {
     fleet: Fleet,
 }
 
 impl Lab {
-    /// Returns hosts in a state.
+    /// Creates the hosts in the given state.
     pub(crate) async fn of(state: &State) -> Self {
         let fleet = hosts::fleet(7, EPOCH);
         if matches!(state.system, System::Rocky | System::Sles) {
@@ -71,9 +70,9 @@ impl Lab {
             spec.mounts = mounts();
             spec.open_files = 20_000;
             let host = fleet.add_host(&spec).unwrap();
-            furnish(&fleet, host);
+            add_image_files(&fleet, host);
         }
-        add_outside(&fleet);
+        add_external_services(&fleet);
         let names = [
             "docker.io/mirantis/busybox:1",
             "private.lab/mirantis/busybox:1",
@@ -85,7 +84,7 @@ impl Lab {
         Self { fleet }
     }
 
-    /// Runs a command as launchpad would.
+    /// Runs a recorded command in the same way as launchpad.
     pub(crate) async fn run(&self, recording: &Recording) -> Answer {
         let mut words = Vec::new();
         for word in recording.words() {
@@ -151,7 +150,7 @@ impl Lab {
     }
 }
 
-/// The address that the lab gives a host.
+/// Returns the lab address of a host.
 fn address(host: &str) -> [u8; 4] {
     let last = match host {
         "m1" => 1,
@@ -163,7 +162,7 @@ fn address(host: &str) -> [u8; 4] {
     [10, 77, 1, last]
 }
 
-/// The kernel of the machine that the lab runs on.
+/// Returns the kernel of the machine that runs the lab.
 fn kernel() -> Kernel {
     Kernel {
         release: "6.18.44-fc-v782".to_owned(),
@@ -173,7 +172,7 @@ fn kernel() -> Kernel {
     }
 }
 
-/// A volume below `/var/lib`, and memory below `/tmp`.
+/// Returns the mounts of a lab host, including a volume at `/var/lib` and a tmpfs at `/tmp`.
 fn mounts() -> Vec<Mount> {
     let mount = |point: &str, device: &str, kind: &str, size: u64, used: u64| Mount {
         point: point.to_owned(),
@@ -190,8 +189,8 @@ fn mounts() -> Vec<Mount> {
     ]
 }
 
-/// What the image of the lab's hosts has of its own.
-fn furnish(fleet: &Fleet, host: HostId) {
+/// Adds the files that are specific to the lab's host image.
+fn add_image_files(fleet: &Fleet, host: HostId) {
     let root = Credentials::root();
     let now = EPOCH - Duration::from_secs(86_400);
     fleet.host(host, |host| {
@@ -204,16 +203,16 @@ fn furnish(fleet: &Fleet, host: HostId) {
     });
 }
 
-/// What is around the hosts: the lab's archive, its repository with an engine repacked from Debian,
-/// and its registries.
-fn add_outside(fleet: &Fleet) {
+/// Adds the lab's external services: the package archive, the repository with an engine repackaged
+/// from Debian, and the registries.
+fn add_external_services(fleet: &Fleet) {
     fleet.add_archive_at("archive.lab");
     fleet.add_engine_repository("https://repos.mirantis.com", "stable-20.10");
     fleet.world(|world| {
         if let Some(site) = world.network.sites.get_mut("repos.mirantis.com") {
             site.address = [10, 77, 255, 2].into();
         }
-        // The lab's packages do not tell how much they take, and recommend none.
+        // The lab's packages declare no installed size and no recommended packages.
         for repository in &mut world.repositories {
             if repository.component == "stable-20.10" {
                 let packages = repository.packages.iter().map(|package| {
@@ -261,6 +260,6 @@ async fn install(fleet: &Fleet) {
     let status = rehearsal::run(fleet, setting, &["launchpad", "apply", "-c", "-"]).await;
     assert_eq!(status, 0, "{}", seen.text());
     assert_eq!(fleet.host(HostId(0), |host| host.name.clone()), "m1");
-    // Agents on all nodes have had their time.
+    // Wait for the agents on all nodes to settle.
     tokio::time::sleep(Duration::from_secs(30)).await;
 }

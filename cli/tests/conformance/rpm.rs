@@ -1,4 +1,4 @@
-//! Hosts with rpm, like those on which `el9` and `sles15` were recorded.
+//! Simulates the RPM-based hosts on which `el9` and `sles15` were recorded.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -13,7 +13,7 @@ use fleet::packages::rpm::relation;
 use fleet::packages::{Installed, Package, PackageFile, Repository, Signature};
 use fleet::{Fleet, HostId};
 
-/// The key that everything is signed by.
+/// The signing key of all packages and repositories.
 const KEY: &str = "DCBA36D7C5115BFCA530F844DE738B733220337A";
 
 const DNF: &str = "[main]\ngpgcheck=1\ninstallonly_limit=3\nclean_requirements_on_remove=True\n\
@@ -27,7 +27,7 @@ const SLES: &str = "[SLES15-SP5]\nname=SLES15-SP5\nenabled=1\nautorefresh=1\n\
                     baseurl=http://archive.lab/sles15/base\ngpgcheck=1\n\
                     gpgkey=http://archive.lab/sles15/gpg\n";
 
-/// Adds the hosts of a state, and what is around them.
+/// Adds the host of a state, and the repositories and sites that it uses.
 pub(crate) fn add(fleet: &Fleet, state: &State, now: Duration) {
     let is_sles = state.system == System::Sles;
     let mut spec = HostSpec::new("m1", [10, 77, 1, 1].into());
@@ -36,7 +36,7 @@ pub(crate) fn add(fleet: &Fleet, state: &State, now: Duration) {
     let host = fleet.add_host(&spec).unwrap();
     let dist = state.name;
     let all = read(dist);
-    furnish(fleet, host, &all, is_sles, now);
+    configure_host(fleet, host, &all, is_sles, now);
     let mirantis = match is_sles {
         true => "sles/15/x86_64",
         false => "rocky/9/x86_64",
@@ -97,8 +97,8 @@ fn armoured() -> String {
     format!("{begin}\n\n{KEY}\n{end}\n")
 }
 
-/// Gives a host the packages and settings of the recordings.
-fn furnish(
+/// Gives a host the packages and settings that it had during the recordings.
+fn configure_host(
     fleet: &Fleet,
     host: HostId,
     all: &[(String, Arc<Package>)],
@@ -148,7 +148,7 @@ fn furnish(
     }
 }
 
-/// Reads the table of packages for a state: where each is, and the package.
+/// Reads the package table of a state, and returns each package with its location.
 fn read(dist: &str) -> Vec<(String, Arc<Package>)> {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../sim/conformance/packages.txt");
     let text = std::fs::read_to_string(path).unwrap();

@@ -1,9 +1,9 @@
-//! A server behind a server.
+//! Tests connections through a bastion.
 
 use crate::server::Server;
 
 #[test]
-fn a_server_behind_another_need_not_wait_for_an_acknowledgement() {
+fn sends_one_keepalive_through_a_bastion_to_avoid_a_delayed_ack() {
     let server = Server::start("LogLevel DEBUG1");
     let text = server.read("launchpad.yaml");
     let (manager, rest) = text.split_once("  - role: worker").unwrap();

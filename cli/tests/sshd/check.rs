@@ -1,4 +1,5 @@
-//! `check ssh`: what real servers do wrong, told by class, with what they said and a next move.
+//! Tests `check ssh` against real servers: each problem is reported with its class, the server's
+//! message and a hint.
 
 use std::io::Read as _;
 use std::net::TcpListener;
@@ -16,12 +17,11 @@ fn check(server: &Server) -> (Ran, Value) {
     (ran, found)
 }
 
-/// Makes sure that both hosts have one finding of a class, with words of the other side and a next
-/// move.
-fn assert_found(server: &Server, class: &str, words: &str, comes_through: bool) {
+/// Asserts that both hosts have a finding of `class` that contains `words` and has a hint.
+fn assert_found(server: &Server, class: &str, words: &str, succeeds: bool) {
     let (ran, found) = check(server);
 
-    assert_eq!(ran.status, Some(i32::from(!comes_through)), "{found:#}");
+    assert_eq!(ran.status, Some(i32::from(!succeeds)), "{found:#}");
     let hosts = found["hosts"].as_array().unwrap();
     assert_eq!(hosts.len(), 2, "{found:#}");
     for host in hosts {
@@ -43,7 +43,7 @@ fn assert_found(server: &Server, class: &str, words: &str, comes_through: bool) 
 }
 
 #[test]
-fn a_good_server() {
+fn healthy_server_has_no_findings() {
     let server = Server::start("");
 
     let (ran, found) = check(&server);
@@ -60,7 +60,7 @@ fn a_good_server() {
 }
 
 #[test]
-fn a_server_that_is_not_there() {
+fn reports_a_refused_connection() {
     let mut server = Server::start("");
     server.stop();
 
@@ -68,7 +68,7 @@ fn a_server_that_is_not_there() {
 }
 
 #[test]
-fn a_key_that_nobody_has_authorised() {
+fn reports_an_unauthorised_key() {
     let server = Server::start("");
     let stranger = server.home.path().join("stranger");
     keygen(&stranger);
@@ -78,7 +78,7 @@ fn a_key_that_nobody_has_authorised() {
 }
 
 #[test]
-fn a_host_key_that_has_changed() {
+fn reports_a_changed_host_key() {
     let server = Server::start("");
     keygen(&server.home.path().join("other"));
     let other = server.read("other.pub");
@@ -90,28 +90,28 @@ fn a_host_key_that_has_changed() {
 }
 
 #[test]
-fn a_login_shell_that_greets() {
+fn reports_a_login_shell_that_prints_a_greeting() {
     let server = Server::start("ForceCommand echo Welcome; eval \"$SSH_ORIGINAL_COMMAND\"");
 
     assert_found(&server, "greeting", "Welcome", true);
 }
 
 #[test]
-fn a_login_shell_that_ends() {
+fn reports_a_login_shell_that_exits() {
     let server = Server::start("ForceCommand echo 'This account is not available.'; exit 1");
 
     assert_found(&server, "no-shell", "not available", false);
 }
 
 #[test]
-fn few_sessions() {
+fn reports_a_low_session_limit() {
     let server = Server::start("MaxSessions 1");
 
     assert_found(&server, "max-sessions", "1", true);
 }
 
 #[test]
-fn no_algorithm_in_common() {
+fn reports_an_algorithm_mismatch() {
     let server = Server::start("KexAlgorithms diffie-hellman-group14-sha256");
     server.write(".ssh/config", "Host *\n  KexAlgorithms curve25519-sha256\n");
     let text = server.read("launchpad.yaml");
@@ -130,13 +130,13 @@ fn no_algorithm_in_common() {
 }
 
 #[test]
-fn a_server_that_hangs_up_before_a_word() {
+fn reports_a_connection_reset_before_the_banner() {
     let mut server = Server::start("");
     server.stop();
     let listener = TcpListener::bind(("127.0.0.1", server.port)).unwrap();
     std::thread::spawn(move || {
         for stream in listener.incoming() {
-            // What the client sends is left unread: it gets a reset.
+            // Closing the socket with unread data sends a TCP reset to the client.
             drop(stream.unwrap());
         }
     });
@@ -145,7 +145,7 @@ fn a_server_that_hangs_up_before_a_word() {
 }
 
 #[test]
-fn a_server_of_something_else() {
+fn reports_a_non_ssh_server() {
     let mut server = Server::start("");
     server.stop();
     let listener = TcpListener::bind(("127.0.0.1", server.port)).unwrap();

@@ -1,5 +1,5 @@
-//! The binary against a private sshd: what a real server and a real terminal show, and nothing else
-//! does.
+//! Runs the binary against a private sshd, to test behaviour that needs a real server or a real
+//! terminal.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "tests")]
 
@@ -13,5 +13,5 @@ mod terminal;
 
 use std::time::Duration;
 
-/// Longer than anything here takes, shorter than a hang is noticed by a person.
-const SOON: Duration = Duration::from_secs(60);
+/// Timeout for detecting a hang; longer than any operation in these tests.
+const TIMEOUT: Duration = Duration::from_secs(60);

@@ -1,4 +1,4 @@
-//! A private sshd, and a home directory of somebody who may log in to it.
+//! A private sshd, and the home directory of a user who can log in to it.
 
 use std::fs;
 use std::path::Path;
@@ -6,8 +6,8 @@ use std::process::{Child, Command, Stdio};
 
 use crate::port::{ReservedPort, wait_for_sshd};
 
-/// A running server, and a home directory with a configuration that names it: twice, as a manager
-/// by `ssh`, and as a worker by `openSSH`.
+/// A running server and a home directory. The configuration lists the server twice: as a manager
+/// with `ssh`, and as a worker with `openSSH`.
 pub(crate) struct Server {
     pub(crate) home: tempfile::TempDir,
     pub(crate) port: u16,
@@ -15,7 +15,7 @@ pub(crate) struct Server {
     _reserved: ReservedPort,
 }
 
-/// What a program did.
+/// The exit status and output of a program.
 pub(crate) struct Ran {
     pub(crate) status: Option<i32>,
     pub(crate) stdout: String,
@@ -29,7 +29,7 @@ impl Drop for Server {
 }
 
 impl Server {
-    /// Starts one with further settings.
+    /// Starts a server with additional `sshd_config` settings.
     pub(crate) fn start(settings: &str) -> Self {
         let home = tempfile::tempdir().unwrap();
         keygen(&home.path().join("key"));
@@ -55,7 +55,7 @@ impl Server {
         let _ = self.process.wait();
     }
 
-    /// Writes a file in the home directory, and the directories that it is in.
+    /// Writes a file in the home directory, creating its parent directories.
     pub(crate) fn write(&self, name: &str, text: &str) {
         let path = self.home.path().join(name);
         fs::create_dir_all(path.parent().unwrap()).unwrap();
@@ -75,7 +75,7 @@ impl Server {
             .env("HOME", self.home.path())
             .env("NO_COLOR", "1")
             .env_remove("SSH_AUTH_SOCK")
-            // As under systemd: who somebody is does not hang on it.
+            // As under systemd: finding the user name must not depend on these variables.
             .env_remove("USER")
             .env_remove("LOGNAME")
             .stdin(Stdio::null())
@@ -89,7 +89,7 @@ impl Server {
     }
 }
 
-/// Makes a pair of keys.
+/// Generates a key pair.
 pub(crate) fn keygen(path: &Path) {
     let made = Command::new("ssh-keygen")
         .args(["-q", "-t", "ed25519", "-N", "", "-f"])
@@ -126,7 +126,7 @@ fn write_configuration(home: &Path, port: u16) {
 }
 
 fn spawn(home: &Path) -> Child {
-    // Only root needs it, and only where no packaged server has made it.
+    // sshd needs this directory only when run as root. A packaged sshd may have created it.
     let _ = fs::create_dir_all("/run/sshd");
     Command::new("/usr/sbin/sshd")
         .args(["-D", "-E"])

@@ -1,11 +1,11 @@
-//! ssh_config of whoever runs launchpad, with a real `ssh` beside it.
+//! Tests how launchpad applies the user's `~/.ssh/config`.
 
 use crate::server::Server;
 
 #[test]
-fn match_exec_counts_only_where_it_is_allowed() {
+fn match_exec_runs_only_if_allowed() {
     let server = Server::start("");
-    // The port is right only where the program was run: it leaves a file, too.
+    // The port is correct only if the `Match exec` command runs. That command also creates a file.
     let text = server.read("launchpad.yaml");
     let (manager, rest) = text.split_once("  - role: worker").unwrap();
     let (_, products) = rest.split_once("  mcr:").unwrap();

@@ -1,4 +1,4 @@
-//! `exec` and `reset` at a real terminal: a pseudo-terminal that the binary is started on.
+//! Tests interactive commands by starting the binary on a pseudo-terminal.
 
 use std::fs::File;
 use std::io::{Read as _, Write as _};
@@ -11,16 +11,16 @@ use std::time::{Duration, Instant};
 use rustix::pty::OpenptFlags;
 use rustix::termios::{LocalModes, Winsize};
 
-use crate::SOON;
+use crate::TIMEOUT;
 use crate::server::Server;
 
-/// What a terminal has shown so far.
+/// The terminal output so far.
 type Shown = Arc<(Mutex<String>, Condvar)>;
 
-/// A terminal with launchpad on it.
+/// A pseudo-terminal on which launchpad runs.
 struct Terminal {
     keys: File,
-    /// The other side, so that its modes can be looked at.
+    /// The child's side of the pseudo-terminal, kept open to inspect its modes.
     screen: OwnedFd,
     shown: Shown,
     process: Child,
@@ -48,8 +48,8 @@ impl Terminal {
         let screen = rustix::pty::ioctl_tiocgptpeer(&keys, flags).unwrap();
         rustix::termios::tcsetwinsize(&keys, size(81, 23)).unwrap();
         let stream = || Stdio::from(screen.try_clone().unwrap());
-        // It makes the terminal that of its session, as a login does. Tests in the background have SIGINT ignored, and so
-        // would everything that they start.
+        // `setsid --ctty` makes this the controlling terminal, as a login does. `env` restores
+        // SIGINT, which background tests ignore and their children would inherit as ignored.
         let process = Command::new("setsid")
             .args(["--ctty", "--wait", "env", "--default-signal=INT"])
             .arg(program)
@@ -87,12 +87,12 @@ impl Terminal {
         self.keys.write_all(keys.as_bytes()).unwrap();
     }
 
-    /// Waits until the terminal has shown something.
+    /// Waits until the terminal output contains `text`.
     fn wait_for(&self, text: &str) {
         let (shown, news) = &*self.shown;
         let seen = shown.lock().unwrap();
         let (seen, wait) = news
-            .wait_timeout_while(seen, SOON, |seen| !seen.contains(text))
+            .wait_timeout_while(seen, TIMEOUT, |seen| !seen.contains(text))
             .unwrap();
         assert!(!wait.timed_out(), "no `{text}` in:\n{seen}");
     }
@@ -112,7 +112,7 @@ impl Terminal {
             if let Some(status) = self.process.try_wait().unwrap() {
                 return status;
             }
-            if started.elapsed() > SOON {
+            if started.elapsed() > TIMEOUT {
                 panic!("it does not end:\n{}", self.shown.0.lock().unwrap());
             }
             std::thread::sleep(Duration::from_millis(10));
@@ -120,8 +120,8 @@ impl Terminal {
     }
 }
 
-/// What somebody does at a terminal: looks at its size, changes it, presses Ctrl-C, leaves.
-fn sit_at(server: &Server, target: &str) {
+/// Runs an interactive session: checks the terminal size, resizes it, presses Ctrl-C and exits.
+fn check_interactive_session(server: &Server, target: &str) {
     let script = "trap 'echo caught' INT; stty size; echo \"$TERM\"; \
                   until [ \"$(stty size)\" = '50 132' ]; do sleep 0.05; done; echo resized; \
                   while [ -z \"$line\" ]; do read line; done; echo \"read $line\"; exit 7";
@@ -142,28 +142,28 @@ fn sit_at(server: &Server, target: &str) {
 }
 
 #[test]
-fn a_host_is_given_the_terminal() {
+fn interactive_exec_works_over_ssh() {
     let server = Server::start("");
 
-    sit_at(&server, "127.0.0.1");
+    check_interactive_session(&server, "127.0.0.1");
 }
 
 #[test]
-fn a_host_of_the_systems_ssh_is_given_the_terminal() {
+fn interactive_exec_works_over_openssh() {
     let server = Server::start("");
 
-    sit_at(&server, "localhost.");
+    check_interactive_session(&server, "localhost.");
 }
 
 #[test]
-fn this_machine_is_given_the_terminal() {
+fn interactive_exec_works_on_localhost() {
     let server = Server::start("");
 
-    sit_at(&server, "localhost");
+    check_interactive_session(&server, "localhost");
 }
 
 #[test]
-fn without_a_command_there_is_a_shell() {
+fn exec_without_a_command_opens_a_shell() {
     let server = Server::start("");
     let mut terminal = Terminal::start(server.home.path(), &["exec", "-t", "127.0.0.1"]);
 
@@ -175,7 +175,7 @@ fn without_a_command_there_is_a_shell() {
 }
 
 #[test]
-fn a_signal_gives_the_terminal_back() {
+fn terminal_is_restored_after_a_signal() {
     let server = Server::start("");
     let words = [
         "exec",
@@ -190,7 +190,7 @@ fn a_signal_gives_the_terminal_back() {
     terminal.wait_for("begun");
     assert!(!terminal.echoes(), "the host has it");
 
-    // `setsid` has become launchpad: it forks only where it leads a group.
+    // This is launchpad's PID: `setsid` forks only if it is a process group leader.
     let process = terminal.process.id().to_string();
     let told = Command::new("kill").args(["-TERM", &process]).status();
     assert!(told.unwrap().success());
@@ -200,7 +200,7 @@ fn a_signal_gives_the_terminal_back() {
 }
 
 #[test]
-fn a_command_whose_output_is_kept_asks_at_the_terminal() {
+fn prompts_on_the_terminal_if_output_is_piped() {
     let server = Server::start("");
     let script = "set -o pipefail; \"$0\" exec --confirm --first true 2>&1 | tee log";
     let words = ["-c", script, env!("CARGO_BIN_EXE_launchpad")];
