@@ -1,17 +1,13 @@
-//! Asks a person before a plan is carried out.
+//! User confirmation of a plan before it is executed.
 
 use async_trait::async_trait;
 
 use crate::failure::Failure;
 use crate::plan::PlanReport;
 
-/// Decides whether a plan may be carried out, once it is known and before anything is changed.
+/// Approves or rejects a plan before any change is made.
 #[async_trait]
 pub trait Consent: Send + Sync {
-    /// Returns when the run may begin.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the person says no; then nothing is changed.
+    /// Returns `Ok` if the plan is approved. An error ends the run without executing the plan.
     async fn ask(&self, plan: &PlanReport) -> Result<(), Failure>;
 }

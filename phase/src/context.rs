@@ -1,4 +1,4 @@
-//! What a running phase may use beside its facts.
+//! The context that is passed to a running phase.
 
 use std::sync::Arc;
 
@@ -11,17 +11,15 @@ use crate::limits::{ConcurrencyClass, Limits};
 use crate::roster::{HostId, Roster};
 use crate::stop::Stop;
 
-/// What a running phase may use: the shared world of the product, events, the stop signal.
+/// Gives a running phase access to the product's shared state, the event stream and the stop
+/// signal.
 pub struct Context<D: Domain> {
     /// Configuration and host handles.
     pub shared: Arc<D::Shared>,
-    /// The stop signal of the run.
     pub stop: Stop,
-    /// The bounds of the run.
     pub limits: Limits,
-    /// The names of the hosts.
     pub roster: Roster,
-    /// Id of the phase that runs.
+    /// Id of the current phase.
     pub phase: &'static str,
     pub(crate) emitter: Emitter,
 }
@@ -40,12 +38,11 @@ impl<D: Domain> Clone for Context<D> {
 }
 
 impl<D: Domain> Context<D> {
-    /// Emits an event.
     pub fn emit(&self, event: Event) {
         self.emitter.emit(event);
     }
 
-    /// Says how far a long step is.
+    /// Reports the progress of a long step.
     pub fn progress(&self, host: HostId, message: impl Into<String>) {
         self.emit(Event::Progress {
             phase: self.phase.to_owned(),
@@ -54,7 +51,7 @@ impl<D: Domain> Context<D> {
         });
     }
 
-    /// Warns about one host, or about the cluster.
+    /// Emits a warning for a host, or for the cluster if `host` is `None`.
     pub fn warn(&self, host: Option<HostId>, message: impl Into<String>, hint: Option<&str>) {
         self.emit(Event::Warning {
             host: host.map(|id| self.roster.name(id).to_owned()),
@@ -63,10 +60,10 @@ impl<D: Domain> Context<D> {
         });
     }
 
-    /// Does something on each of `items` at the same time, within the bound of `work`.
+    /// Runs `action` on all `items` concurrently, within the concurrency limit of `class`.
     ///
-    /// Results come back in the order of `items`. An item whose turn has not come when the run
-    /// starts to stop yields `None`.
+    /// Results are in the order of `items`. Items that have not started when the run begins to stop
+    /// yield `None`.
     pub async fn on_each_host<T, R, F>(
         &self,
         items: impl IntoIterator<Item = T>,

@@ -1,4 +1,4 @@
-//! The phases that one plan is made of: the usual list of the command, or a repair of a damaged cluster.
+//! Selects the phases of a plan: the command's usual list, or the repair of a damaged cluster.
 
 use std::collections::BTreeSet;
 
@@ -8,9 +8,9 @@ use crate::hosts::Hosts;
 use crate::plan::{Plan, PlanReport};
 use crate::roster::{HostId, Roster};
 
-/// The phases for a damaged cluster, in place of the usual list.
+/// The phases that replace the usual list if the cluster is damaged.
 pub struct Repair<D: Domain> {
-    /// The phases, in their order.
+    /// The phases, in execution order.
     pub list: Vec<Box<dyn AnyPhase<D>>>,
     /// Set if the rest of the run can be planned only after the repair.
     pub first: Option<FirstPlan>,
@@ -18,13 +18,13 @@ pub struct Repair<D: Domain> {
 
 /// A plan that changes only the hosts whose facts are incomplete. A second plan follows it.
 pub struct FirstPlan {
-    /// These hosts.
+    /// The hosts with incomplete facts.
     pub hosts: BTreeSet<HostId>,
-    /// Why the rest is unknown, as a phrase.
+    /// Why the rest of the run cannot be planned yet, as a phrase.
     pub reason: String,
 }
 
-/// The phases of one plan, and which of their steps belong to it.
+/// The phases of one plan, with the rules that filter their steps.
 pub struct Course<'a, D: Domain> {
     usual: &'a [Box<dyn AnyPhase<D>>],
     repair: Option<Repair<D>>,
@@ -33,7 +33,7 @@ pub struct Course<'a, D: Domain> {
 }
 
 impl<'a, D: Domain> Course<'a, D> {
-    /// Returns the course of `repair`, or else of the `usual` phases.
+    /// Uses the phases of `repair` if there is one, and the `usual` phases otherwise.
     pub fn new(usual: &'a [Box<dyn AnyPhase<D>>], repair: Option<Repair<D>>) -> Self {
         Self {
             usual,
@@ -42,7 +42,7 @@ impl<'a, D: Domain> Course<'a, D> {
         }
     }
 
-    /// Leaves out the steps of `first` that must not run twice.
+    /// Excludes the non-repeatable steps that the `first` plan has already executed.
     pub(crate) fn after(mut self, first: &PlanReport, roster: &Roster) -> Self {
         let executed = first.steps.iter().filter_map(|step| {
             let host = roster.ids().find(|id| roster.name(*id) == step.host)?;
@@ -52,13 +52,13 @@ impl<'a, D: Domain> Course<'a, D> {
         self
     }
 
-    /// Returns the phases in their order.
+    /// Returns the phases in execution order.
     pub(crate) fn list(&self) -> &[Box<dyn AnyPhase<D>>] {
         let repair = self.repair.as_ref();
         repair.map_or(self.usual, |repair| &repair.list)
     }
 
-    /// Returns the limits of this plan, if a second one follows it.
+    /// Returns the restrictions on this plan if a second plan follows it.
     pub(crate) fn first(&self) -> Option<&FirstPlan> {
         self.repair.as_ref()?.first.as_ref()
     }

@@ -1,4 +1,4 @@
-//! What a product supplies to the manager: what it knows of hosts, and how it learns it.
+//! The interface between a product and the manager: fact types, observation and safety rules.
 
 use async_trait::async_trait;
 use serde::Serialize;
@@ -10,55 +10,54 @@ use crate::hosts::{Hosts, States};
 use crate::roster::HostId;
 use crate::safety::{Hazard, Verdict};
 
-/// The types of one product.
+/// The product-specific types and rules that the manager is generic over.
 #[async_trait]
 pub trait Domain: Send + Sync + Sized + 'static {
-    /// Configuration and host handles; does not change during a run.
+    /// Configuration and host handles. Immutable during a run.
     type Shared: Send + Sync;
-    /// What was observed on one host. Holds no secret: plans and events print it.
+    /// The observed state of one host. Must not contain secrets, because plans and events print it.
     type Facts: Clone + Default + Serialize + Send + Sync;
-    /// What this run has done to one host and later steps have to know; no observation tells it.
+    /// Records of this run's changes to one host that later steps need but cannot observe.
     type Notes: Clone + Default + Serialize + Send + Sync;
-    /// What is known about the cluster as a whole.
+    /// Cluster-wide facts.
     type Cluster: Clone + Default + Serialize + Send + Sync;
-    /// A part of the facts that a step can change.
+    /// A subset of the facts that a step can change.
     type Aspect: Copy + Send + Sync;
 
-    /// The part of the facts that [`Domain::hazard`] reads.
+    /// The subset of the facts that [`Domain::hazard`] reads.
     const HEALTH: Self::Aspect;
 
-    /// Derives what is known about the cluster from its hosts. Pure; the only source of it.
+    /// Derives the cluster facts from the host states. Pure, and the only source of cluster facts.
     fn summarise(shared: &Self::Shared, hosts: &States<Self>) -> Self::Cluster;
 
-    /// Whether the run may go on without this host when the budget allows it (workers).
+    /// Returns whether the run may continue without this host (a worker) if the exclusion budget
+    /// allows it.
     fn may_be_excluded(shared: &Self::Shared, host: HostId) -> bool;
 
-    /// Whether this run may change a host. One that it may not is looked at and checked all the same.
+    /// Returns whether this run may change a host. All hosts are observed and checked regardless.
     fn may_be_changed(_shared: &Self::Shared, _host: HostId) -> bool {
         true
     }
 
-    /// Whether a host of the cluster does not do its work at the moment.
+    /// Returns whether a host of the cluster is currently out of service.
     fn is_down(cluster: &Self::Cluster, facts: &Self::Facts) -> bool;
 
-    /// Returns the hosts whose facts decide whether a step is safe; none if it cannot endanger a majority. Steps with
-    /// witnesses run one at a time, each after the facts of its witnesses were read again.
+    /// Returns the hosts whose facts determine whether a step is safe, or none if the step cannot
+    /// endanger a quorum. Steps with witnesses run one at a time, each after the facts of its
+    /// witnesses have been refreshed.
     fn witnesses(step: &AnyStep, hosts: &Hosts<Self>) -> Vec<HostId>;
 
-    /// Judges whether a step may run now. `start` has the facts that the plan was made from; `witnesses` has the
-    /// current facts of the witnesses that answer. Pure.
+    /// Checks whether a step is safe to run now, and returns the hazard if it is not. Pure.
     ///
-    /// # Errors
-    ///
-    /// Returns why the step must not run.
+    /// `start` contains the facts that the plan was made from. `witnesses` contains the current
+    /// facts of the witnesses that respond.
     fn hazard(step: &AnyStep, start: &Hosts<Self>, witnesses: &Hosts<Self>) -> Verdict;
 
-    /// Compares the facts of a host before and after `step`: first as predicted, then as observed. There is no step
-    /// between two plans of a run. Pure.
+    /// Compares the facts of a host before and after `step`, and fails on any loss that the step
+    /// does not declare. Pure.
     ///
-    /// # Errors
-    ///
-    /// Returns what the host loses although the step does not declare it.
+    /// Called first with the predicted facts, then with the observed ones. `step` is `None` for the
+    /// check between the two plans of a run.
     fn check_transition(
         step: Option<&AnyStep>,
         start: &Hosts<Self>,
@@ -66,14 +65,10 @@ pub trait Domain: Send + Sync + Sized + 'static {
         after: &Self::Facts,
     ) -> Result<(), Hazard>;
 
-    /// Returns the groups of members that need a majority, with their sizes.
+    /// Returns the name and size of each group of members that needs a quorum.
     fn sizes(hosts: &Hosts<Self>) -> Vec<(&'static str, usize)>;
 
-    /// Reads an aspect of a host again, after a step that may have changed it.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the host does not answer.
+    /// Refreshes one aspect of a host's facts after a step that may have changed it.
     async fn observe(
         cx: &Context<Self>,
         host: HostId,

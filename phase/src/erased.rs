@@ -1,4 +1,4 @@
-//! One form behind all phases, whatever their type of change.
+//! Type erasure for phases, so that phases with different change types fit in one list.
 
 use std::any::Any;
 
@@ -14,7 +14,7 @@ use crate::plan::{Plan, Prediction};
 use crate::rollout::Scope;
 use crate::step::Step;
 
-/// A change without its type.
+/// A type-erased change.
 pub struct AnyChange {
     pub(crate) what: String,
     pub(crate) value: serde_json::Value,
@@ -23,10 +23,11 @@ pub struct AnyChange {
     inner: Box<dyn Any + Send + Sync>,
 }
 
-/// A step without the type of its change.
+/// A step with a type-erased change.
 pub type AnyStep = Step<AnyChange>;
 
-/// A [`Phase`] as an entry of a list. Every phase is one; nothing implements it by hand.
+/// A type-erased [`Phase`]. Implemented for every phase by a blanket impl; do not implement it
+/// manually.
 #[async_trait]
 pub trait AnyPhase<D: Domain>: Send + Sync {
     /// See [`Phase::id`].
@@ -72,7 +73,7 @@ fn erased<D: Domain, P: Phase<D>>(phase: &P, step: Step<P::Change>, hosts: &Host
     })
 }
 
-/// Returns the step around a reference to its typed change.
+/// Downcasts the change of a step to its concrete type.
 fn typed<C: 'static>(step: &AnyStep) -> Result<Step<&C>, Failure> {
     let change = step.change.inner.downcast_ref();
     let foreign = || Failure::new("a step was handed to a phase that did not plan it");
@@ -97,13 +98,13 @@ impl<D: Domain, P: Phase<D>> AnyPhase<D> for P {
         match Phase::plan(self, hosts) {
             Plan::Skip(reason) => Plan::Skip(reason),
             Plan::Steps(steps) => {
-                let is_meant = |step: &Step<P::Change>| {
+                let is_allowed = |step: &Step<P::Change>| {
                     let mut disturbed = step.also.iter().chain([&step.host]);
                     self.serves_others()
                         || disturbed.all(|host| D::may_be_changed(&hosts.shared, *host))
                 };
                 let had_steps = !steps.is_empty();
-                let steps: Vec<_> = steps.into_iter().filter(is_meant).collect();
+                let steps: Vec<_> = steps.into_iter().filter(is_allowed).collect();
                 if had_steps && steps.is_empty() {
                     return Plan::skip("only hosts that this run leaves alone would be changed");
                 }

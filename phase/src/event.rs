@@ -1,8 +1,8 @@
-//! The stream of events: what happens in a run, as data.
+//! The event stream of a run.
 //!
-//! Every run has exactly one first event ([`Event::RunStarted`]) and exactly one last
-//! ([`Event::RunFinished`]), also when it is interrupted or panics. Nothing here is coloured or
-//! worded for a screen; `report` makes sentences.
+//! Every run starts with exactly one [`Event::RunStarted`] and ends with exactly one
+//! [`Event::RunFinished`], even if it is interrupted or panics. Events are plain data; the `report`
+//! crate formats them for display.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -12,24 +12,23 @@ use tokio::time::Instant;
 use crate::failure::Failure;
 use crate::plan::{PlanReport, PlannedStep};
 
-/// One event with its place in the stream.
+/// An event with its sequence number and timestamp.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Envelope {
-    /// Place in the stream, from 0, without gaps.
+    /// Zero-based sequence number, without gaps.
     pub index: u64,
     /// Milliseconds since the run started.
     pub at_ms: u64,
-    /// What happened.
     #[serde(flatten)]
     pub event: Event,
 }
 
-/// A phase of the run as the first event lists it.
+/// The id and title of a phase, as listed in [`Event::RunStarted`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PhaseName {
-    /// Id (`install-mke`).
+    /// For example `install-mke`.
     pub id: String,
-    /// Title ("Install MKE").
+    /// For example "Install MKE".
     pub title: String,
 }
 
@@ -37,214 +36,199 @@ pub struct PhaseName {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Ending {
-    /// Everything is as the configuration says.
+    /// The cluster matches the configuration.
     Done,
-    /// Only looked; the plan says what would change, if anything.
+    /// The run only made a plan, which lists the pending changes, if any.
     Planned,
-    /// Done, but for hosts that were excluded.
+    /// The run succeeded on all hosts except the excluded ones.
     Partial,
     /// A phase failed.
     Failed,
     /// Stopped by a signal or by `--timeout`.
     Interrupted,
-    /// The program itself failed.
+    /// Launchpad panicked.
     Panicked,
 }
 
-/// Which output stream of a command a line came from.
+/// The output stream of a command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Stream {
-    /// Standard output.
     Stdout,
-    /// Standard error.
     Stderr,
 }
 
-/// What happened.
+/// An event of a run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "kebab-case")]
 pub enum Event {
     /// The first event.
     RunStarted {
-        /// Id of the run, unique.
+        /// Unique id of the run.
         run_id: String,
         /// Version of launchpad.
         version: String,
-        /// The command (`apply`).
+        /// The launchpad command, for example `apply`.
         command: String,
         /// Name of the cluster.
         cluster: String,
-        /// RFC 3339 time of the start.
+        /// Start time in RFC 3339 format.
         started_at: String,
         /// Names of the hosts in configuration order.
         hosts: Vec<String>,
-        /// The phases in their order.
+        /// The phases in execution order.
         phases: Vec<PhaseName>,
     },
-    /// The whole plan: after discovery, and again where it had to be made anew.
+    /// The complete plan. Emitted after discovery, and again whenever the run replans.
     Planned {
-        /// The plan.
         plan: PlanReport,
     },
-    /// The first host is in this phase.
+    /// The first host has entered the phase.
     PhaseStarted {
         /// Id of the phase.
         phase: String,
     },
-    /// No host had anything to do.
+    /// The phase had no steps for any host.
     PhaseSkipped {
         /// Id of the phase.
         phase: String,
-        /// Why, as a full phrase.
+        /// The reason, as a full phrase.
         reason: String,
     },
-    /// The last host is through.
+    /// The last host has left the phase.
     PhaseFinished {
         /// Id of the phase.
         phase: String,
-        /// Whether all that was planned is done: no host failed, or left the run before its work here.
+        /// Whether all planned steps completed: no host failed or left the run before its steps in
+        /// this phase.
         ok: bool,
-        /// From its first host to its last, in milliseconds.
+        /// Time from the first host entering the phase to the last host leaving it.
         duration_ms: u64,
     },
-    /// A step of the plan starts.
     StepStarted {
-        /// The step.
         step: PlannedStep,
     },
-    /// A step of the plan has ended.
     StepFinished {
         /// Id of the phase.
         phase: String,
         /// Name of the host.
         host: String,
-        /// Whether it succeeded, postconditions included.
+        /// Whether the step succeeded and met its postconditions.
         ok: bool,
-        /// How long it took, in milliseconds.
         duration_ms: u64,
     },
-    /// Something was found out about a host or the cluster.
+    /// A fact about a host or the cluster was gathered.
     FactGathered {
-        /// Name of the host; absent for the cluster.
+        /// Name of the host, or `None` for a cluster fact.
         host: Option<String>,
         /// Name of the fact.
         fact: String,
-        /// Its value.
         value: serde_json::Value,
     },
     /// A command was sent to a host.
     CommandStarted {
         /// Name of the host.
         host: String,
-        /// Number of the command, unique in the run.
+        /// Command id, unique within the run.
         id: u64,
         /// The command or its title, redacted.
         command: String,
-        /// Whether it only reads.
+        /// Whether the command is read-only.
         reads_only: bool,
     },
     /// A command printed a line.
     OutputLine {
         /// Name of the host.
         host: String,
-        /// Number of the command.
+        /// Id of the command.
         id: u64,
-        /// The stream it came from.
         stream: Stream,
         /// The line, redacted, without control characters.
         line: String,
     },
-    /// A command ended.
     CommandFinished {
         /// Name of the host.
         host: String,
-        /// Number of the command.
+        /// Id of the command.
         id: u64,
-        /// How it ended (`exit status 0`, `connection lost`).
+        /// The outcome, for example `exit status 0` or `connection lost`.
         status: String,
-        /// How long it took, in milliseconds.
         duration_ms: u64,
     },
-    /// Something is tried again.
+    /// An operation failed and will be retried.
     Retrying {
         /// Name of the host.
         host: String,
-        /// What is tried.
+        /// The operation that is retried.
         what: String,
-        /// The number of the try that failed, from 1.
+        /// Number of the failed attempt, starting at 1.
         attempt: u32,
-        /// The pause before the next one, in milliseconds.
+        /// Delay before the next attempt.
         delay_ms: u64,
-        /// Why the last try failed.
+        /// The error of the failed attempt.
         error: String,
     },
-    /// A long step says how far it is.
+    /// Progress of a long step.
     Progress {
         /// Id of the phase.
         phase: String,
         /// Name of the host.
         host: String,
-        /// What is going on, as a phrase.
+        /// The current activity, as a phrase.
         message: String,
     },
-    /// Something the user should know, that does not stop the run.
+    /// A problem that does not stop the run.
     Warning {
-        /// Name of the host, where it is about one.
+        /// Name of the host, if the warning concerns a single host.
         host: Option<String>,
         /// The warning, as a phrase.
         message: String,
-        /// One step that the user can take.
+        /// A suggested next step for the user.
         hint: Option<String>,
     },
-    /// Something failed.
+    /// A step, a check or the run failed.
     Failed {
-        /// The failure.
         failure: Failure,
     },
-    /// A host leaves the run; the others go on.
+    /// A host was removed from the run. The other hosts continue.
     #[serde(rename = "set-aside")]
     Excluded {
         /// Name of the host.
         host: String,
-        /// Why.
         failure: Failure,
     },
-    /// What a failed phase had made was removed again.
+    /// The cleanup of a failed step has run.
     CleanedUp {
         /// Id of the phase.
         phase: String,
         /// Name of the host.
         host: String,
-        /// Whether that worked.
+        /// Whether the cleanup succeeded.
         ok: bool,
     },
-    /// No new step starts from here on.
+    /// The run is stopping and starts no new steps.
     Stopping {
-        /// Why (`signal 2`, `timeout`, `lock lost`, `failed`).
+        /// For example `signal 2`, `timeout`, `lock lost` or `failed`.
         reason: String,
     },
     /// The last event.
     RunFinished {
-        /// How the run ended.
         ending: Ending,
-        /// Steps that were carried out.
+        /// Number of successful steps.
         steps_done: u64,
-        /// Hosts that were excluded, by name.
+        /// Names of the excluded hosts.
         #[serde(rename = "set_aside")]
         excluded: Vec<String>,
-        /// Length of the run, in milliseconds.
         duration_ms: u64,
     },
 }
 
-/// Takes events as they happen. Called on the run's own task: it must not block for long.
+/// Receives events as they occur. Sinks are called on the run's task and must not block for long.
 pub trait Sink: Send + Sync {
-    /// Takes one event.
     fn receive(&self, envelope: &Envelope);
 }
 
-/// Numbers events and hands them to the sinks.
+/// Assigns sequence numbers to events and dispatches them to the sinks.
 #[derive(Clone)]
 pub struct Emitter {
     inner: Arc<EmitterInner>,
@@ -260,12 +244,12 @@ struct EmitterInner {
 struct Numbering {
     next: u64,
     finished: bool,
-    /// How many steps have succeeded.
+    /// Number of successful steps.
     steps_done: u64,
 }
 
 impl Emitter {
-    /// Makes an emitter; its clock starts now.
+    /// Creates an emitter. Event timestamps are relative to this call.
     pub fn new(sinks: Vec<Arc<dyn Sink>>) -> Self {
         let inner = EmitterInner {
             started: Instant::now(),
@@ -277,9 +261,9 @@ impl Emitter {
         }
     }
 
-    /// Hands an event to every sink, in one order for all of them.
+    /// Dispatches an event to every sink. All sinks see events in the same order.
     ///
-    /// After [`Event::RunFinished`] nothing more is handed on.
+    /// Events after [`Event::RunFinished`] are dropped.
     pub fn emit(&self, event: Event) {
         let mut numbering = self
             .inner
@@ -302,19 +286,19 @@ impl Emitter {
         }
     }
 
-    /// Returns how many steps have succeeded, also if the run is cut off in the middle of others.
+    /// Returns the number of successful steps. Accurate even if the run is aborted mid-step.
     pub(crate) fn steps_done(&self) -> u64 {
         let numbering = self.inner.next.lock();
         numbering.unwrap_or_else(PoisonError::into_inner).steps_done
     }
 
-    /// Returns the milliseconds since the emitter was made.
+    /// Returns the milliseconds since the emitter was created.
     pub fn elapsed_ms(&self) -> u64 {
         millis(self.inner.started.elapsed())
     }
 }
 
-/// Returns whole milliseconds, saturating.
+/// Converts a duration to whole milliseconds, saturating on overflow.
 pub fn millis(duration: std::time::Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }

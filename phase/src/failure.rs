@@ -1,4 +1,4 @@
-//! An error as data, so that it can cross the event stream and be grouped over hosts.
+//! A serialisable error that can be sent as an event and grouped across hosts.
 
 use std::error::Error;
 use std::fmt;
@@ -8,24 +8,24 @@ use serde::{Deserialize, Serialize};
 /// Why a step, a check or a run failed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Failure {
-    /// What could not be done, lower case, without the host.
+    /// The error message, in lower case and without the host name.
     pub message: String,
     /// The causes, outermost first.
     pub causes: Vec<String>,
-    /// Name of the host, where the failure is one host's.
+    /// Name of the host, if the failure is specific to one host.
     pub host: Option<String>,
-    /// Where the host was connected to, if its name does not say it.
+    /// The address of the host, if it differs from the name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub address: Option<String>,
     /// Id of the phase, filled in by the manager.
     pub phase: Option<String>,
     /// The remote command that failed.
     pub command: Option<FailedCommand>,
-    /// One step that the user can take.
+    /// A suggested next step for the user.
     pub hint: Option<String>,
-    /// Whether the host could not be reached at all.
+    /// Whether the host was unreachable.
     pub unreachable: bool,
-    /// Whether the others go on without this host, whatever else has failed.
+    /// Whether the other hosts continue without this host, regardless of the exclusion budget.
     #[serde(skip)]
     pub spares_others: bool,
     /// Whether the run stops even if the host could be excluded.
@@ -38,14 +38,13 @@ pub struct Failure {
 pub struct FailedCommand {
     /// The command as text, redacted.
     pub command: String,
-    /// Its exit status as text (`exit status 3`, `signal KILL`).
+    /// The exit status as text, for example `exit status 3` or `signal KILL`.
     pub status: String,
     /// The last lines of its standard error.
     pub stderr_tail: Vec<String>,
 }
 
 impl Failure {
-    /// Makes a failure with a message.
     pub fn new(message: impl Into<String>) -> Self {
         Self {
             message: message.into(),
@@ -68,42 +67,40 @@ impl Failure {
         self
     }
 
-    /// Sets the hint.
     #[must_use]
     pub fn hint(mut self, hint: impl Into<String>) -> Self {
         self.hint = Some(hint.into());
         self
     }
 
-    /// Sets the failed command.
     #[must_use]
     pub fn command(mut self, command: FailedCommand) -> Self {
         self.command = Some(command);
         self
     }
 
-    /// Names the host, unless one is named already.
+    /// Sets the host, unless it is already set.
     #[must_use]
     pub fn on_host(mut self, host: &str) -> Self {
         self.host.get_or_insert_with(|| host.to_owned());
         self
     }
 
-    /// Says where the host is, unless its name does.
+    /// Records the address of the host if it differs from the name.
     #[must_use]
     pub fn reached_at(mut self, name: &str, address: &str) -> Self {
         self.address = (name != address).then(|| address.to_owned());
         self
     }
 
-    /// Names the phase, unless one is named already.
+    /// Sets the phase, unless it is already set.
     #[must_use]
     pub fn in_phase(mut self, phase: &str) -> Self {
         self.phase.get_or_insert_with(|| phase.to_owned());
         self
     }
 
-    /// Lets the others go on without this host.
+    /// Lets the other hosts continue without this host.
     #[must_use]
     pub fn sparing_others(mut self) -> Self {
         self.spares_others = true;
@@ -140,12 +137,12 @@ impl fmt::Display for Failure {
 
 impl Error for Failure {}
 
-/// Returns an error with its sources as one line.
+/// Formats an error and its sources as one line.
 pub fn chain(error: &dyn Error) -> String {
     texts(error).join(": ")
 }
 
-/// Returns the texts of an error and its sources, outermost first.
+/// Returns the messages of an error and its sources, outermost first.
 fn texts(error: &dyn Error) -> Vec<String> {
     let mut texts = vec![error.to_string()];
     let mut source = error.source();

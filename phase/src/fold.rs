@@ -1,4 +1,4 @@
-//! The whole plan, worked out over predicted facts: what `plan` prints and `apply` announces.
+//! Computes the complete plan from predicted facts, as shown by `plan` and `apply`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -16,16 +16,15 @@ use crate::roster::{HostId, Roster};
 use crate::safety;
 use crate::step::Disruption;
 
-/// A plan, and what keeps it from being carried out.
+/// A plan and the failures that block its execution.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Folded {
-    /// The plan.
     pub plan: PlanReport,
-    /// The first step that is unsafe, and rollouts that too many hosts are down for.
+    /// The first unsafe step, and rollouts that cannot proceed because too many hosts are down.
     pub blocked: Vec<Failure>,
 }
 
-/// Plans every phase of a course in order, each over the facts that the ones before it predict.
+/// Plans the phases of a course in order, each against the facts predicted by the previous phases.
 pub fn fold<D: Domain>(course: &Course<'_, D>, roster: &Roster, observed: &Hosts<D>) -> Folded {
     let mut folding = Folding {
         roster,
@@ -97,18 +96,19 @@ pub fn fold<D: Domain>(course: &Course<'_, D>, roster: &Roster, observed: &Hosts
 struct Folding<'a, D: Domain> {
     roster: &'a Roster,
     start: &'a Hosts<D>,
-    /// All hosts, as the phases so far leave them.
+    /// The predicted state of all hosts after the phases planned so far.
     all: Hosts<D>,
-    /// The states of hosts as JSON: what one step leads to is what the next one begins with.
+    /// Host states cached as JSON, because the result of one step is the input of the next.
     values: BTreeMap<HostId, (Arc<HostState<D>>, Value)>,
-    /// The first unsafe step. Later ones would be judged by predictions that never come true.
+    /// The first unsafe step. Later steps are not reported, because their checks rely on
+    /// predictions that will never come true.
     refusal: Option<Failure>,
-    /// Whether there is a change that is not incidental.
+    /// Whether the plan has a non-incidental change.
     is_needed: bool,
 }
 
 impl<D: Domain> Folding<'_, D> {
-    /// Checks a step, applies its prediction to `hosts`, and returns it as data.
+    /// Checks a step, applies its prediction to `hosts`, and returns its serialisable form.
     fn take(
         &mut self,
         phase: &dyn AnyPhase<D>,
@@ -163,7 +163,7 @@ fn resized<D: Domain>(before: &Hosts<D>, after: &Hosts<D>) -> Vec<Resize> {
     resizes.filter(|size| size.from != size.to).collect()
 }
 
-/// Returns the hosts that are down, those that could not be reached among them.
+/// Returns the hosts that are down, including unreachable ones.
 pub(crate) fn down<D: Domain>(roster: &Roster, hosts: &Hosts<D>) -> Vec<HostId> {
     let is_down = |host: &HostId| {
         let facts = hosts.facts_of(*host);
@@ -172,8 +172,8 @@ pub(crate) fn down<D: Domain>(roster: &Roster, hosts: &Hosts<D>) -> Vec<HostId> 
     roster.ids().filter(is_down).collect()
 }
 
-/// Returns why a rollout could not change the healthy hosts that it has to change: hosts that are
-/// down and stay so leave it no place.
+/// Returns a failure if a rollout must change healthy hosts, but its window is filled by hosts that
+/// are down and will not be repaired.
 fn blocked(
     title: &str,
     roster: &Roster,
@@ -214,7 +214,7 @@ pub(crate) fn hosts_are(number: usize) -> String {
     }
 }
 
-/// Returns the first names, and how many more there are.
+/// Lists the first five names, followed by the number of remaining names.
 pub fn some(names: &[&str]) -> String {
     const SHOWN: usize = 5;
     let shown = names[..names.len().min(SHOWN)].join(", ");
@@ -229,14 +229,14 @@ pub(crate) fn value<D: Domain>(hosts: &Hosts<D>, host: HostId) -> Value {
     serde_json::to_value(hosts.get(host)).unwrap_or_default()
 }
 
-/// Returns what a step leads to, from the state of its host before and after it.
+/// Returns the predictions of a step, given the state of its host before and after the step.
 pub(crate) fn predictions(step: &AnyStep, before: &Value, after: &Value) -> Vec<Prediction> {
     let mut predicts = differences(before, after);
     predicts.extend(step.change.shows.iter().cloned());
     predicts
 }
 
-/// Returns a step as data, without its predictions and its outage.
+/// Returns the serialisable form of a step, without predictions or outage.
 pub(crate) fn describe(phase: &str, roster: &Roster, step: &AnyStep) -> PlannedStep {
     PlannedStep {
         phase: phase.to_owned(),

@@ -1,4 +1,4 @@
-//! The hosts that take part in a phase, with what is known of them and of their cluster.
+//! The hosts that take part in a phase, with their state and the cluster facts.
 
 use std::collections::BTreeMap;
 use std::ops::{Index, IndexMut};
@@ -11,20 +11,20 @@ use crate::plan::Plan;
 use crate::roster::HostId;
 use crate::step::Step;
 
-/// What is known of one host.
+/// The facts and notes of one host.
 #[derive(Serialize)]
 #[serde(bound = "")]
 pub struct HostState<D: Domain> {
-    /// What was observed.
+    /// The observed state.
     #[serde(flatten)]
     pub facts: D::Facts,
-    /// What this run has done.
+    /// Records of the changes made by this run.
     #[serde(flatten)]
     pub notes: D::Notes,
 }
 
 impl<D: Domain> HostState<D> {
-    /// Returns the state of a host that was just observed.
+    /// Creates a state from freshly observed facts, with empty notes.
     pub fn observed(facts: D::Facts) -> Self {
         let notes = D::Notes::default();
         Self { facts, notes }
@@ -40,16 +40,16 @@ impl<D: Domain> Clone for HostState<D> {
     }
 }
 
-/// What is known of hosts, in configuration order. Shared, and copied only where it changes.
+/// Host states in configuration order. Each state is copy-on-write.
 pub type States<D> = BTreeMap<HostId, Arc<HostState<D>>>;
 
-/// Some hosts with what is known of them, and of the cluster.
+/// A set of hosts with their state and the cluster facts.
 ///
-/// `hosts[id]` panics for a host that does not take part; the manager refuses steps for such hosts.
+/// `hosts[id]` panics if the host is not in the set. The manager rejects steps for such hosts.
 pub struct Hosts<D: Domain> {
     /// Configuration and host handles.
     pub shared: Arc<D::Shared>,
-    /// What is known of the cluster; derived by [`Domain::summarise`], never written by phases.
+    /// Cluster facts, derived by [`Domain::summarise`]. Phases never write them.
     pub cluster: Arc<D::Cluster>,
     pub(crate) states: States<D>,
 }
@@ -61,7 +61,7 @@ impl<D: Domain> Clone for Hosts<D> {
 }
 
 impl<D: Domain> Hosts<D> {
-    /// Returns hosts as they were observed, and their cluster.
+    /// Creates the set from observed facts and derives the cluster facts.
     pub fn new(shared: Arc<D::Shared>, facts: BTreeMap<HostId, D::Facts>) -> Self {
         let states = facts
             .into_iter()
@@ -75,13 +75,13 @@ impl<D: Domain> Hosts<D> {
         }
     }
 
-    /// Returns those of `wanted` that are there, with the same cluster.
+    /// Returns the subset listed in `wanted`, with the same cluster facts. Unknown ids are ignored.
     pub(crate) fn only(&self, wanted: &[HostId]) -> Self {
         let state = |host: &HostId| Some((*host, Arc::clone(self.states.get(host)?)));
         self.with_states(wanted.iter().filter_map(state).collect())
     }
 
-    /// Returns other hosts with the same cluster.
+    /// Returns a set with the given states and the same cluster facts.
     pub(crate) fn with_states(&self, states: States<D>) -> Self {
         Self {
             shared: Arc::clone(&self.shared),
@@ -100,7 +100,6 @@ impl<D: Domain> Hosts<D> {
         self.states.iter().map(|(host, state)| (*host, &**state))
     }
 
-    /// Returns what is known of a host.
     pub fn get(&self, host: HostId) -> Option<&HostState<D>> {
         self.states.get(&host).map(|state| &**state)
     }
@@ -112,23 +111,21 @@ impl<D: Domain> Hosts<D> {
             .map(|(host, state)| (*host, &state.facts))
     }
 
-    /// Returns the facts of a host.
     pub fn facts_of(&self, host: HostId) -> Option<&D::Facts> {
         self.get(host).map(|state| &state.facts)
     }
 
-    /// Returns whether there is no host.
     pub fn is_empty(&self) -> bool {
         self.states.is_empty()
     }
 
-    /// Returns whether `state` is what is known of a host, unchanged.
+    /// Returns whether `state` is still the current state of a host, by pointer equality.
     pub(crate) fn is_at(&self, host: HostId, state: &Arc<HostState<D>>) -> bool {
         let own = self.states.get(&host);
         own.is_some_and(|own| Arc::ptr_eq(own, state))
     }
 
-    /// Returns the hosts of which `later` knows something else.
+    /// Returns the hosts whose state was modified in `later`.
     pub(crate) fn changed_in(&self, later: &Self) -> Vec<HostId> {
         let later = later.states.iter();
         let changed = later.filter(|(host, state)| !self.is_at(**host, state));
@@ -156,8 +153,8 @@ impl<D: Domain> IndexMut<HostId> for Hosts<D> {
 }
 
 impl<C> Plan<C> {
-    /// Returns the steps that `decide` finds, at most one for each host, or a plan to skip for
-    /// `reason` if there are none.
+    /// Plans at most one step per host with `decide`. If there are no steps, the phase is skipped
+    /// with `reason`.
     pub fn for_each<D: Domain>(
         hosts: &Hosts<D>,
         reason: &str,

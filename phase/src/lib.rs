@@ -1,33 +1,33 @@
-//! The phase manager: plans what has to change and walks the hosts through it.
+//! The phase manager: plans changes and executes them on the hosts.
 //!
-//! It knows no product and no host: a product hands in a [`Domain`] (its configuration, the facts
-//! of one host, the facts of the cluster) and lists of phases. The one rule: deciding is pure
-//! (`plan`, `predict`, `check`), doing is a short async function, and the same deciding code
-//! serves a dry run and a real one.
+//! This crate is independent of products and host types. A product supplies a [`Domain`] (its
+//! configuration, host facts and cluster facts) and lists of phases. Decisions (`plan`, `predict`,
+//! `check`) are pure, side effects are confined to short async functions, and dry runs share their
+//! decision code with real runs.
 //!
 //! | module | holds |
 //! |---|---|
-//! | [`domain`] | what a product supplies: facts, notes, how hosts are observed |
-//! | [`roster`] | the numbers and names of all hosts |
-//! | [`hosts`] | the hosts that take part in a phase, with what is known of them |
-//! | [`phases`] | the traits of phases: observe, check, change, close |
-//! | [`rollout`] | who takes part in a phase, and how many hosts may be unavailable |
+//! | [`domain`] | the interface to a product: facts, notes, observation |
+//! | [`roster`] | host ids and names |
+//! | [`hosts`] | the hosts that take part in a phase, with their state |
+//! | [`phases`] | the phase traits: observe, check, change, close |
+//! | [`rollout`] | the scope of a phase, and the limit on unavailable hosts |
 //! | [`step`] | steps: target, disruption, losses, cleanup |
 //! | [`plan`] | plans, and facts known only after apply |
 //! | [`course`] | the phases of one plan: the usual list, or a repair |
-//! | [`safety`] | the safety check, in the plan and before each step |
-//! | [`permission`] | only planned steps run |
-//! | [`fold`] | the whole plan, worked out over predicted facts |
-//! | [`consent`] | asks a person before a plan is carried out |
-//! | [`manager`] | the run: observe, check, plan, lock, walk, close |
-//! | [`walk`] | hosts at their own pace, phases of several hosts, hosts excluded |
-//! | [`context`] | what a running phase may use: events, stop signal, limits |
-//! | [`limits`] | bounds by kind of work |
+//! | [`safety`] | the safety check, during planning and before each step |
+//! | [`permission`] | restricts a run to the planned steps |
+//! | [`fold`] | computes the complete plan from predicted facts |
+//! | [`consent`] | user confirmation of a plan |
+//! | [`manager`] | the run lifecycle: observe, check, plan, lock, walk, close |
+//! | [`walk`] | concurrent execution: per-host phases, joint phases, host exclusion |
+//! | [`context`] | the context of a running phase: events, stop signal, limits |
+//! | [`limits`] | concurrency limits by kind of work |
 //! | [`stop`] | graceful and immediate stop |
 //! | [`lock`] | the run lock |
-//! | [`event`] | the typed, serialisable stream of events |
-//! | [`failure`] | an error as data: message, causes, command, hint |
-//! | [`wait`] | waiting for a condition with a deadline and the last status seen |
+//! | [`event`] | the typed, serialisable event stream |
+//! | [`failure`] | serialisable errors: message, causes, command, hint |
+//! | [`wait`] | polling for a condition, with a deadline |
 
 pub mod consent;
 pub mod context;

@@ -1,4 +1,4 @@
-//! Bounds on what is done at the same time, by kind of work.
+//! Concurrency limits by kind of work.
 
 use std::sync::Arc;
 
@@ -6,22 +6,22 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::stop::Stop;
 
-/// The kind of work that a phase does; each kind has its own bound.
+/// The kind of work that a phase does. Each kind has its own concurrency limit.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
 pub enum ConcurrencyClass {
-    /// Waits for the host itself (its package manager, its engine): costs us nothing.
+    /// Work on the host itself (package manager, engine), which loads no shared resource.
     #[default]
     Own,
-    /// Asks the host for everything that there is to know of it: answers of many hosts are held at the
-    /// same time, and read on this machine.
+    /// Gathers all facts of a host. The local machine buffers and parses the responses of many
+    /// hosts at once.
     Look,
-    /// Joins a node to the swarm, or changes its record there: load on the managers.
+    /// Joins a node to the swarm or updates its node record, which loads the managers.
     Swarm,
-    /// Pulls images: load on a registry, which may limit the rate.
+    /// Pulls images, which loads a registry and may be rate-limited.
     Pull,
 }
 
-/// How many may be at work at the same time.
+/// The concurrency limits of a run.
 #[derive(Debug, Clone)]
 pub struct Limits {
     hosts: Option<Arc<Semaphore>>,
@@ -30,7 +30,7 @@ pub struct Limits {
     pull: Arc<Semaphore>,
 }
 
-/// What a host holds while a phase changes it.
+/// The permits that a host holds while a phase operates on it.
 #[derive(Debug)]
 pub struct Permits {
     _host: Option<OwnedSemaphorePermit>,
@@ -38,18 +38,19 @@ pub struct Permits {
 }
 
 impl Limits {
-    /// How many nodes join the swarm, or have their records changed, at the same time. A join is a
-    /// certificate and a few entries in the log of raft, some 10 ms of the leader's time; the
-    /// second or so that it takes otherwise is the node's own. With 8, a thousand workers take three
-    /// minutes longer.
+    /// Maximum number of concurrent swarm joins and node updates.
+    ///
+    /// A join costs the leader about 10 ms, for a certificate and a few raft log entries. The
+    /// remaining second or so is spent on the joining node. With a limit of 8, a thousand workers
+    /// take three minutes longer.
     const SWARM: usize = 64;
 
-    /// How many hosts are asked for all of their facts at the same time: as many as are connected to
-    /// in a second, so that nobody waits for a place but where hosts do not answer.
+    /// Maximum number of hosts that gather facts concurrently. This matches the number of
+    /// connections opened per second, so hosts queue only if other hosts are unresponsive.
     pub(crate) const LOOK: usize = 256;
 
-    /// Makes limits from `--parallel-hosts`: hosts that are worked on at the same time, all by
-    /// default. Zero counts as one.
+    /// Creates the limits. `parallel_hosts` is the value of `--parallel-hosts`: the maximum number
+    /// of hosts to process in parallel, unlimited by default. Zero is treated as one.
     pub fn new(parallel_hosts: Option<usize>) -> Self {
         let semaphore = |count: usize| Arc::new(Semaphore::new(count.clamp(1, 1 << 16)));
         Self {
@@ -60,7 +61,7 @@ impl Limits {
         }
     }
 
-    /// Waits for a place; `None` when the run is stopping and no new step may start.
+    /// Acquires the permits for `class`. Returns `None` if the run is stopping.
     pub async fn enter(&self, class: ConcurrencyClass, stop: &Stop) -> Option<Permits> {
         let kind = match class {
             ConcurrencyClass::Own => None,
@@ -69,7 +70,7 @@ impl Limits {
             ConcurrencyClass::Pull => Some(&self.pull),
         };
         let permits = async {
-            // One order everywhere, kind before host, so that two kinds cannot wait in a circle.
+            // Always acquire the class permit before the host permit, to avoid deadlocks.
             let kind = acquire(kind).await?;
             let host = acquire(self.hosts.as_ref()).await?;
             Some(Permits {
@@ -94,7 +95,7 @@ impl Default for Limits {
 async fn acquire(semaphore: Option<&Arc<Semaphore>>) -> Option<Option<OwnedSemaphorePermit>> {
     match semaphore {
         None => Some(None),
-        // The semaphores are never closed; a closed one would mean that no step may start.
+        // The semaphores are never closed. If one were, no step could start.
         Some(semaphore) => Arc::clone(semaphore).acquire_owned().await.ok().map(Some),
     }
 }
@@ -104,7 +105,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn each_kind_of_work_has_its_own_bound() {
+    async fn each_concurrency_class_has_its_own_limit() {
         let limits = Limits::new(None);
         let stop = Stop::new();
         for (class, most) in [

@@ -1,8 +1,8 @@
-//! The run lock: what changes a cluster holds it, so that two runs cannot hurt each other.
+//! The run lock, which prevents concurrent runs from changing the same cluster.
 //!
-//! Where the lock lives is the product's business ([`LockStore`]): it must take it atomically and
-//! judge its age by the clock of the host that holds it. A holder renews it every 10 s; without a
-//! heartbeat for 60 s it is stale and may be taken over.
+//! The product provides the storage ([`LockStore`]). The store must acquire the lock atomically and
+//! measure its age with the clock of the host that stores it. The holder renews the lock every
+//! 10 s. After 60 s without a heartbeat, the lock is stale and may be taken over.
 
 use std::time::Duration;
 
@@ -13,80 +13,67 @@ use tokio::time::Instant;
 use crate::failure::Failure;
 use crate::stop::{Stop, StopReason};
 
-/// How often a holder renews the lock.
+/// Interval between lock renewals.
 pub const HEARTBEAT: Duration = Duration::from_secs(10);
 
-/// After what time without a heartbeat a lock is stale.
+/// Time without a heartbeat after which a lock is stale.
 pub const STALE_AFTER: Duration = Duration::from_secs(60);
 
-/// After what time without a renewed lock a holder stops: before anybody may take it over.
+/// Time without a successful renewal after which the holder stops. Shorter than [`STALE_AFTER`], so
+/// that it stops before another run can take the lock over.
 const GIVE_UP_AFTER: Duration = Duration::from_secs(45);
 
-/// Who holds the lock.
+/// Identifies the holder of the lock.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LockRecord {
-    /// Id of the run.
     pub run_id: String,
     /// `user@machine` of the holder.
     pub owner: String,
-    /// The command (`apply`).
+    /// The launchpad command, for example `apply`.
     pub command: String,
-    /// RFC 3339 time of the start.
+    /// Start time of the run in RFC 3339 format.
     pub started_at: String,
 }
 
-/// What came of an attempt to take the lock.
+/// The result of an attempt to acquire the lock.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Acquired {
-    /// The lock is ours. `undisturbed` says that no other run has ended on the cluster since the
-    /// facts were gathered: without it they have to be gathered again.
+    /// This run acquired the lock.
     Ours {
-        /// Whether the facts that were gathered are still those of the cluster.
+        /// Whether no other run has finished on the cluster since the facts were gathered. If
+        /// false, the facts must be gathered again.
         undisturbed: bool,
     },
-    /// Somebody else holds it.
+    /// Another run holds the lock.
     Held {
-        /// Who.
         by: LockRecord,
-        /// Since their last heartbeat.
+        /// Time since the holder's last heartbeat.
         age: Duration,
     },
 }
 
-/// What came of a heartbeat.
+/// The result of a heartbeat.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Renewed {
-    /// The lock is still ours.
+    /// This run still holds the lock.
     Kept,
-    /// It is not.
+    /// This run has lost the lock.
     Gone {
-        /// The host where it was.
+        /// The host that stored the lock.
         host: String,
     },
 }
 
-/// Where the lock lives.
+/// Storage for the run lock. Its methods fail if the storage is unreachable or not writable.
 #[async_trait]
 pub trait LockStore: Send + Sync {
-    /// Takes the lock if it is free, stale, or to be broken (`--break-lock`).
-    ///
-    /// # Errors
-    ///
-    /// Fails where the place of the lock cannot be reached or written.
+    /// Acquires the lock if it is free or stale, or if `break_lock` (`--break-lock`) is set.
     async fn acquire(&self, record: &LockRecord, break_lock: bool) -> Result<Acquired, Failure>;
 
     /// Sends a heartbeat.
-    ///
-    /// # Errors
-    ///
-    /// Fails where the place of the lock cannot be reached.
     async fn renew(&self, record: &LockRecord) -> Result<Renewed, Failure>;
 
-    /// Gives the lock back, if it is ours.
-    ///
-    /// # Errors
-    ///
-    /// Fails where the place of the lock cannot be reached.
+    /// Releases the lock if this run holds it.
     async fn release(&self, record: &LockRecord) -> Result<(), Failure>;
 }
 
@@ -107,19 +94,18 @@ pub fn held_failure(by: &LockRecord, age: Duration) -> Failure {
     )
 }
 
-/// How often a held lock is looked at again.
-const LOOK_AGAIN: Duration = Duration::from_secs(1);
+/// Polling interval for a lock that another run holds.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Takes the lock; returns whether the facts are still those of the cluster.
+/// Acquires the lock and returns whether the gathered facts are still current.
 ///
-/// A held lock is watched until its holder is known to live, by one more heartbeat (10 s at the
-/// most), or to be dead: then it is taken over, as after a run that was killed. `waiting` is told
-/// once that there is somebody to wait for.
+/// If another run holds the lock, this calls `waiting` once and polls. A new heartbeat (within
+/// 10 s) proves that the holder is alive. If the lock goes stale instead, for example because the
+/// holder was killed, it is taken over.
 ///
 /// # Errors
 ///
-/// Fails where a living holder has the lock, where the run stops meanwhile, and where the place of
-/// the lock cannot be reached.
+/// Fails if the holder is alive, if this run stops while waiting, or if the store is unreachable.
 pub async fn take(
     store: &dyn LockStore,
     record: &LockRecord,
@@ -134,25 +120,26 @@ pub async fn take(
             Acquired::Ours { undisturbed } => return Ok(undisturbed),
             Acquired::Held { by, age } => (by, age),
         };
-        let lives = match &known {
+        let is_alive = match &known {
             None => {
                 waiting(&by);
                 false
             }
             Some((run_id, last)) => *run_id != by.run_id || age < *last,
         };
-        if lives || Instant::now() >= give_up {
+        if is_alive || Instant::now() >= give_up {
             return Err(held_failure(&by, age));
         }
         known = Some((by.run_id.clone(), age));
         tokio::select! {
-            () = tokio::time::sleep(LOOK_AGAIN) => {}
+            () = tokio::time::sleep(POLL_INTERVAL) => {}
             () = stop.stopping() => return Err(held_failure(&by, age)),
         }
     }
 }
 
-/// Renews the lock until it is dropped, or lost: then the run stops.
+/// Renews the lock until this future is dropped. If the lock is lost, stops the run and returns the
+/// reason.
 pub async fn keep(store: &dyn LockStore, record: &LockRecord, stop: &Stop) -> Failure {
     let mut last = Instant::now();
     loop {
@@ -165,13 +152,13 @@ pub async fn keep(store: &dyn LockStore, record: &LockRecord, stop: &Stop) -> Fa
     }
 }
 
-/// Sends a heartbeat; tries again until `give_up`.
+/// Sends a heartbeat, retrying until `give_up`.
 async fn renew(
     store: &dyn LockStore,
     record: &LockRecord,
     give_up: Instant,
 ) -> Result<(), Failure> {
-    let mut trouble = None;
+    let mut last_error = None;
     loop {
         let next_try = Instant::now() + Duration::from_secs(2);
         match tokio::time::timeout_at(give_up, store.renew(record)).await {
@@ -184,21 +171,21 @@ async fn renew(
                 return Err(Failure::new(message).on_host(&host).hint(hint));
             }
             Ok(Err(failure)) if Instant::now() < give_up => {
-                trouble = Some(failure);
+                last_error = Some(failure);
                 tokio::time::sleep_until(next_try).await;
             }
             Ok(Err(failure)) => return Err(not_renewed(Some(failure))),
-            Err(_elapsed) => return Err(not_renewed(trouble)),
+            Err(_elapsed) => return Err(not_renewed(last_error)),
         }
     }
 }
 
-/// Explains why a lock was given up, from the last trouble with it.
-fn not_renewed(trouble: Option<Failure>) -> Failure {
+/// Builds the failure for a renewal that timed out, with the last error as its cause.
+fn not_renewed(last_error: Option<Failure>) -> Failure {
     let seconds = GIVE_UP_AFTER.as_secs();
     let mut failure = Failure::new(format!("the run lock could not be renewed for {seconds} s"));
-    if let Some(trouble) = trouble {
-        failure.causes.push(trouble.to_string());
+    if let Some(last_error) = last_error {
+        failure.causes.push(last_error.to_string());
     }
     failure.hint("check that the managers can be reached, then run again")
 }

@@ -1,4 +1,4 @@
-//! A run from its first event to its last: observe, check, plan, lock, walk, close.
+//! The lifecycle of a run: observe, check, plan, lock, walk, close.
 
 mod discover;
 
@@ -28,102 +28,96 @@ use crate::roster::{HostId, Roster};
 use crate::stop::{Stop, StopReason};
 use crate::walk::{Rules, walk};
 
-/// How long the tidying at the end of a run may take.
-const CLOSING: Duration = Duration::from_secs(30);
+/// Timeout for the cleanup at the end of a run.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How long leaving at once may take.
-const LEAVING: Duration = Duration::from_secs(2);
+/// Timeout for releasing the lock after an immediate stop or a panic.
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The phases of one command of a product.
 pub struct Manager<D: Domain> {
-    /// Look at the hosts, in this order.
+    /// The phases that gather facts, in execution order.
     pub observe: Vec<Box<dyn Observe<D>>>,
-    /// Judge what was seen; all findings are reported at once.
+    /// The checks of the gathered facts. All findings are reported together.
     pub checks: Vec<Box<dyn Check<D>>>,
-    /// Change what has to be changed, in this order.
+    /// The phases that make changes, in execution order.
     pub list: Vec<Box<dyn AnyPhase<D>>>,
-    /// Returns the phases that take the place of `list` if the cluster is damaged. Pure.
+    /// Returns the phases that replace `list` if the cluster is damaged. Pure.
     pub repair: fn(&Hosts<D>) -> Option<Repair<D>>,
-    /// Tidy up at the end, whatever it is.
+    /// The cleanup phases, which run after both success and failure.
     pub closing: Vec<Box<dyn Closing<D>>>,
 }
 
-/// What a run plays on.
+/// The environment of a run.
 pub struct Stage<'a, D: Domain> {
     /// Configuration and host handles.
     pub shared: Arc<D::Shared>,
-    /// The names of the hosts.
     pub roster: Roster,
-    /// Where events go; the observers of the host handles use the same.
+    /// The event emitter, shared with the observers of the host handles.
     pub emitter: Emitter,
-    /// Where the run lock lives; none for a command that never changes anything.
+    /// Storage for the run lock, or `None` for read-only commands.
     pub store: Option<&'a dyn LockStore>,
-    /// The stop signal.
     pub stop: Stop,
 }
 
-/// How far a run goes.
+/// Selects which stages of a run are executed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mode {
-    /// Observe and check only (`describe`): hosts that cannot be reached are reported, not fatal.
+    /// Only observe (`describe`). Unreachable hosts are reported, but are not fatal.
     Observe,
     /// Observe, check and plan.
     Plan,
-    /// Everything.
+    /// Observe, check, plan and execute the plan.
     Run,
 }
 
-/// What a run is told.
+/// The options of a run.
 pub struct Options {
-    /// Id of the run, unique.
+    /// Unique id of the run.
     pub run_id: String,
     /// Version of launchpad.
     pub version: String,
-    /// The command (`apply`).
+    /// The launchpad command, for example `apply`.
     pub command: String,
     /// Name of the cluster.
     pub cluster: String,
-    /// RFC 3339 time of the start.
+    /// Start time in RFC 3339 format.
     pub started_at: String,
     /// `user@machine`, for the run lock.
     pub owner: String,
-    /// How far to go.
     pub mode: Mode,
-    /// Bounds by kind of work.
     pub limits: Limits,
-    /// How many hosts may be excluded (`--allow-unreachable`).
+    /// Maximum number of excluded hosts (`--allow-unreachable`).
     pub allow_unreachable: usize,
-    /// Whether a failed phase removes what it made (`--disable-cleanup` says no).
+    /// Whether a failed step removes the resources it created. False with `--disable-cleanup`.
     pub clean_up: bool,
     /// Stop gracefully after this time (`--timeout`).
     pub timeout: Option<Duration>,
     /// Take the run lock over (`--break-lock`).
     pub break_lock: bool,
-    /// Approves a plan before it is carried out; without it, every plan is approved.
+    /// Approves a plan before it is executed. If `None`, every plan is approved.
     pub consent: Option<Arc<dyn Consent>>,
 }
 
-/// How a run ended, with all that is known then.
+/// The result and final state of a run.
 pub struct RunReport<D: Domain> {
-    /// How it ended.
     pub ending: Ending,
     /// The plan that was shown.
     pub plan: PlanReport,
-    /// The hosts that could be observed, and their cluster.
+    /// The hosts that were observed successfully, and the cluster facts.
     pub hosts: Hosts<D>,
-    /// Every failure, in the order it was found.
+    /// All failures, in order of occurrence.
     pub failures: Vec<Failure>,
-    /// The hosts that were excluded.
     pub excluded: Vec<(HostId, Failure)>,
     /// Why the run stopped early, if it did.
     pub stopped: Option<StopReason>,
 }
 
-/// The way a run has come, kept outside of it so that an interruption can tell of it.
+/// The state of a run. Stored outside the run's future, so that it survives an interruption.
 struct Outcome<D: Domain> {
     report: RunReport<D>,
     lock: Option<LockRecord>,
-    /// The warnings of checks that were reported already.
+    /// Check warnings that have already been reported.
     warned: BTreeSet<(Option<HostId>, String)>,
 }
 
@@ -149,7 +143,7 @@ impl<D: Domain> Outcome<D> {
 }
 
 impl<D: Domain> Manager<D> {
-    /// Runs the phases. Never fails itself: the report says how it ended.
+    /// Runs the phases. Failures are returned in the report.
     pub async fn run(&self, stage: Stage<'_, D>, options: &Options) -> RunReport<D> {
         let Stage {
             shared,
@@ -179,13 +173,14 @@ impl<D: Domain> Manager<D> {
             }
         };
         if let (Some(store), Some(record)) = (store, outcome.lock.take()) {
-            // Left at once, or panicked: whoever comes next shall not have to wait for 60 s.
-            let _ = tokio::time::timeout(LEAVING, store.release(&record)).await;
+            // After an immediate stop or a panic, release the lock so that the next run does not
+            // have to wait 60 s for it to go stale.
+            let _ = tokio::time::timeout(RELEASE_TIMEOUT, store.release(&record)).await;
         }
         self.finish(&cx, outcome, panicked, options.mode)
     }
 
-    /// Returns the names of all phases, in their order.
+    /// Returns the names of all phases in execution order.
     pub fn phases(&self) -> Vec<PhaseName> {
         let observed = self.observe.iter().map(|phase| (phase.id(), phase.title()));
         let checked = self.checks.iter().map(|phase| (phase.id(), phase.title()));
@@ -235,7 +230,7 @@ impl<D: Domain> Manager<D> {
         self.close(cx, outcome).await;
     }
 
-    /// Makes a plan and shows it; returns whether it has steps that are safe and confirmed.
+    /// Computes and emits a plan. Returns whether it is non-empty, safe and confirmed.
     async fn is_approved(
         &self,
         cx: &Context<D>,
@@ -255,7 +250,7 @@ impl<D: Domain> Manager<D> {
         may_begin && options.mode == Mode::Run && self.has_consent(cx, options, outcome).await
     }
 
-    /// Asks whether the plan may be carried out; a run that stops meanwhile does not wait for the answer.
+    /// Requests confirmation of the plan. Returns false immediately if the run stops meanwhile.
     async fn has_consent(
         &self,
         cx: &Context<D>,
@@ -310,7 +305,7 @@ impl<D: Domain> Manager<D> {
         };
         let walked = async {
             if !undisturbed {
-                // Another run has ended since we looked: look again, and show the new plan.
+                // Another run has finished since discovery. Refresh the facts and replan.
                 outcome.report.excluded.clear();
                 self.discover(cx, options, outcome).await;
                 if !outcome.may_continue(cx) {
@@ -329,7 +324,7 @@ impl<D: Domain> Manager<D> {
             tokio::select! {
                 () = &mut walked => None,
                 failure = keeping => {
-                    // Running steps end; no new one starts.
+                    // Let running steps finish. No new steps start.
                     walked.await;
                     Some(failure)
                 }
@@ -355,7 +350,7 @@ impl<D: Domain> Manager<D> {
         outcome.report.failures.push(failure);
     }
 
-    /// Carries the plan out, and then the second plan if the first could not know the rest.
+    /// Executes the plan. If it covers only a repair, also computes and executes the second plan.
     async fn walk(
         &self,
         cx: &Context<D>,
@@ -417,7 +412,7 @@ impl<D: Domain> Manager<D> {
                 .collect();
             while running.next().await.is_some() {}
         };
-        if tokio::time::timeout(CLOSING, closing).await.is_err() {
+        if tokio::time::timeout(CLOSE_TIMEOUT, closing).await.is_err() {
             cx.warn(
                 None,
                 "cleanup did not finish on all hosts within 30 s",
@@ -478,8 +473,9 @@ impl<D: Domain> Manager<D> {
     }
 }
 
-/// Stops gracefully when the time is over, and says why whenever the run begins to stop. Ends
-/// only where running steps have not ended two minutes after that.
+/// Stops the run gracefully when `timeout` expires, and emits [`Event::Stopping`] when the run
+/// begins to stop for any reason. Completes only if steps are still running two minutes after the
+/// timeout.
 async fn expire<D: Domain>(timeout: Option<Duration>, cx: &Context<D>) {
     let announce = async {
         cx.stop.stopping().await;
@@ -508,5 +504,5 @@ async fn expire<D: Domain>(timeout: Option<Duration>, cx: &Context<D>) {
     }
 }
 
-/// How long running steps may take to end once `--timeout` is over.
+/// Grace period for running steps after `--timeout` has expired.
 const GRACE: Duration = Duration::from_secs(120);

@@ -1,4 +1,4 @@
-//! The plan as the permission of a run: each of its steps allows one execution, and nothing else runs.
+//! Restricts a run to its plan. Each planned step permits exactly one execution.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,6 @@ use crate::step::Loss;
 pub struct Permissions<'a>(BTreeMap<(String, String), Vec<&'a PlannedStep>>);
 
 impl<'a> Permissions<'a> {
-    /// Returns the permissions of a plan.
     pub fn of(plan: &'a PlanReport) -> Self {
         let mut unused: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for step in &plan.steps {
@@ -25,8 +24,8 @@ impl<'a> Permissions<'a> {
         unused.is_some_and(|unused| !unused.is_empty())
     }
 
-    /// Uses up the planned step with the same phase, target and digest. Returns false if there is none, or if it
-    /// announced less than `step` would disrupt or destroy.
+    /// Consumes the planned step with the same phase, target and digest. Returns false if there is
+    /// no such step, or if `step` is more disruptive or destructive than announced.
     pub fn take(&mut self, step: &PlannedStep) -> bool {
         let allows = |planned: &&PlannedStep| {
             let is_announced = |loss: &Loss| planned.losses.iter().any(|it| it.kind == loss.kind);

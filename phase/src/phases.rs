@@ -1,4 +1,4 @@
-//! The traits of phases: what observes, checks, changes and closes.
+//! The traits for the four kinds of phases: observe, check, change and close.
 
 use std::fmt;
 
@@ -15,30 +15,26 @@ use crate::rollout::{Rollout, Scope};
 use crate::roster::HostId;
 use crate::step::Step;
 
-/// Looks at a host and writes what it sees into its facts; changes nothing on it.
+/// A read-only phase that gathers the facts of a host.
 #[async_trait]
 pub trait Observe<D: Domain>: Send + Sync + 'static {
-    /// Id of the phase (`gather-facts`).
+    /// Id of the phase, for example `gather-facts`.
     fn id(&self) -> &'static str;
 
-    /// Title of the phase ("Gather facts").
+    /// Title of the phase, for example "Gather facts".
     fn title(&self) -> &'static str;
 
-    /// Returns whether this host has to be looked at, given what is known of it so far.
+    /// Returns whether the phase applies to this host, given the facts gathered so far.
     fn is_needed(&self, _shared: &D::Shared, _host: HostId, _facts: &D::Facts) -> bool {
         true
     }
 
-    /// The kind of work that it is.
+    /// Selects the concurrency limit that applies to this phase.
     fn class(&self) -> ConcurrencyClass {
         ConcurrencyClass::Own
     }
 
-    /// Looks at one host.
-    ///
-    /// # Errors
-    ///
-    /// Fails where the host cannot be reached or its answer cannot be read.
+    /// Gathers the facts of one host. Fails if the host is unreachable or its response is invalid.
     async fn observe(
         &self,
         cx: &Context<D>,
@@ -47,30 +43,28 @@ pub trait Observe<D: Domain>: Send + Sync + 'static {
     ) -> Result<(), Failure>;
 }
 
-/// How bad a finding is.
+/// The severity of a finding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Severity {
     /// The run stops before any change.
     Error,
-    /// The run goes on.
+    /// The run continues.
     Warning,
 }
 
-/// One problem that a check found.
+/// A problem reported by a check.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Finding {
-    /// The host it is about; `None` for the cluster.
+    /// The affected host, or `None` for the cluster.
     pub host: Option<HostId>,
-    /// What is wrong, as a phrase.
+    /// The problem, as a phrase.
     pub message: String,
-    /// One step that mends it.
+    /// A suggested fix.
     pub hint: Option<String>,
-    /// How bad it is.
     pub severity: Severity,
 }
 
 impl Finding {
-    /// Makes an error with its fix.
     pub fn error(
         host: impl Into<Option<HostId>>,
         message: impl Into<String>,
@@ -84,7 +78,6 @@ impl Finding {
         }
     }
 
-    /// Makes a warning with its fix.
     pub fn warning(
         host: impl Into<Option<HostId>>,
         message: impl Into<String>,
@@ -97,84 +90,87 @@ impl Finding {
     }
 }
 
-/// Judges what was observed; pure. All findings of all checks are reported at once.
+/// A pure check of the gathered facts. The findings of all checks are reported together.
 pub trait Check<D: Domain>: Send + Sync + 'static {
-    /// Id of the phase (`validate-facts`).
+    /// Id of the phase, for example `validate-facts`.
     fn id(&self) -> &'static str;
 
-    /// Title of the phase ("Validate facts").
+    /// Title of the phase, for example "Validate facts".
     fn title(&self) -> &'static str;
 
-    /// Returns every problem.
+    /// Returns all findings.
     fn check(&self, hosts: &Hosts<D>) -> Vec<Finding>;
 }
 
-/// Changes hosts: `plan` decides, `predict` says what a step leads to, `run` does it.
+/// A phase that changes hosts. `plan` selects the steps, `predict` computes the effect of a step,
+/// and `run` executes it.
 #[async_trait]
 pub trait Phase<D: Domain>: Send + Sync + 'static {
-    /// What a step does; its `Display` is an imperative phrase, and neither form holds a secret.
+    /// The change that a step makes. Its `Display` output is an imperative phrase. Neither that
+    /// output nor the serialised form may contain secrets.
     type Change: fmt::Display + Serialize + Send + Sync + 'static;
 
-    /// Id of the phase (`install-mcr`).
+    /// Id of the phase, for example `install-mcr`.
     fn id(&self) -> &'static str;
 
-    /// Title of the phase.
     fn title(&self) -> &'static str;
 
-    /// Returns who takes part: as few hosts as the truth allows. Pure.
+    /// Returns the hosts that take part, which should be as few as correctness allows. Pure.
     fn scope(&self, _shared: &D::Shared, _cluster: &D::Cluster) -> Scope {
         Scope::EachHost(Rollout::default())
     }
 
-    /// Decides what to do with the hosts that take part; pure. [`Scope`] says whether these are all
-    /// of them or one at a time.
+    /// Plans the steps for the participating hosts. Pure. Depending on the [`Scope`], `hosts`
+    /// contains all participants or one at a time.
     fn plan(&self, hosts: &Hosts<D>) -> Plan<Self::Change>;
 
-    /// Writes the facts that a step will lead to, and the notes of this run; pure.
+    /// Writes the facts that a step is expected to produce, and updates the notes. Pure.
     ///
-    /// The manager takes the notes over when the step begins, and compares the facts with what it
-    /// reads after the step.
+    /// The manager adopts the notes when the step starts, and compares the predicted facts with the
+    /// observed ones after the step.
     fn predict(&self, step: &Step<&Self::Change>, hosts: &mut Hosts<D>);
 
-    /// Returns every value that a step writes or runs, secrets included; only their digest is kept. The step runs only
-    /// if they are the same as in the plan, so leave out what earlier steps can change. By default, the change itself.
+    /// Returns every value that a step writes or executes, including secrets. Only their digest is
+    /// stored. Defaults to the change itself.
+    ///
+    /// The step runs only if the values match the plan, so omit values that earlier steps can
+    /// change.
     fn values(&self, step: &Step<&Self::Change>, _hosts: &Hosts<D>) -> serde_json::Value {
         serde_json::json!(step.change)
     }
 
-    /// Returns what a change leads to beside the facts of its host, for the plan that is shown: values
-    /// that other hosts know. None by default.
+    /// Returns additional predictions for the displayed plan: values that are stored on other
+    /// hosts, and so are not among the facts of the step's host. Empty by default.
     fn shows(&self, _change: &Self::Change) -> Vec<Prediction> {
         Vec::new()
     }
 
-    /// Which of the facts a step changes. The manager reads them again, on each host for which
-    /// `predict` has written something. None by default: the step changes no fact, or `run` writes
-    /// what it has read itself.
+    /// Returns the aspect of the facts that a step changes. The manager refreshes that aspect on
+    /// every host that `predict` modified.
+    ///
+    /// The default, `None`, is for steps that change no facts, or whose `run` updates them itself.
     fn changes(&self) -> Option<D::Aspect> {
         None
     }
 
-    /// Returns whether a step may be carried out again where the connection was lost over it. True
-    /// by default: `run` does no harm if it runs twice. False for commands of the user.
+    /// Returns whether a step may be retried after a lost connection. True by default, which
+    /// requires `run` to be idempotent. False for user-defined commands.
     fn is_repeatable(&self) -> bool {
         true
     }
 
-    /// Returns whether its steps serve other hosts than the one that they are carried out on. False by default:
-    /// such a step is left out where the run may not change its host ([`Domain::may_be_changed`]).
+    /// Returns whether the steps act on behalf of hosts other than the executing one. If false (the
+    /// default), steps are skipped on hosts that the run may not change
+    /// ([`Domain::may_be_changed`]).
     fn serves_others(&self) -> bool {
         false
     }
 
-    /// Carries one step out.
+    /// Executes one step.
     ///
-    /// If the connection is lost, the manager connects again, reads the facts that the step changes,
-    /// and calls this a second time.
-    ///
-    /// # Errors
-    ///
-    /// Fails if a host does not do what it should; a broken prediction is found by the manager.
+    /// If the connection is lost, the manager reconnects, refreshes the facts that the step
+    /// changes, and calls this method again. The manager also checks the postconditions, so
+    /// implementations do not need to.
     async fn run(
         &self,
         cx: &Context<D>,
@@ -182,11 +178,9 @@ pub trait Phase<D: Domain>: Send + Sync + 'static {
         hosts: &mut Hosts<D>,
     ) -> Result<(), Failure>;
 
-    /// Carries out the [`Step::cleanup`] of a failed step. Returns whether there was anything to do.
+    /// Runs the [`Step::cleanup`] of a failed step. Returns whether there was anything to clean up.
     ///
-    /// # Errors
-    ///
-    /// A failure here is reported beside the one that led to it.
+    /// An error is reported in addition to the original failure.
     async fn clean_up(
         &self,
         _cx: &Context<D>,
@@ -197,17 +191,13 @@ pub trait Phase<D: Domain>: Send + Sync + 'static {
     }
 }
 
-/// Tidies a host at the end of a run, whatever its end; must be quick and may be run twice.
+/// Cleans up a host at the end of a run, after success or failure. Must be fast and idempotent.
 #[async_trait]
 pub trait Closing<D: Domain>: Send + Sync + 'static {
-    /// Id of the phase (`close-connection`).
+    /// Id of the phase, for example `close-connection`.
     fn id(&self) -> &'static str;
 
-    /// Tidies one host.
-    ///
-    /// # Errors
-    ///
-    /// A failure is reported as a warning.
+    /// Cleans up one host. An error is reported as a warning.
     async fn close(
         &self,
         cx: &Context<D>,

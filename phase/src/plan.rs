@@ -1,4 +1,4 @@
-//! Plans: what a phase will do to which host, why, and how disruptive it is.
+//! Plans: the steps of each phase, with their hosts, reasons and disruption levels.
 
 use std::collections::BTreeSet;
 
@@ -7,27 +7,26 @@ use serde::{Deserialize, Serialize};
 use crate::roster::HostId;
 use crate::step::{Disruption, HOST, Loss, NODE, Step};
 
-/// What a phase has to do.
+/// The plan of one phase.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Plan<C> {
-    /// Nothing, for this reason: a full phrase ("MKE 3.8.8 is already installed").
+    /// The phase is skipped. The reason is a full phrase ("MKE 3.8.8 is already installed").
     Skip(String),
-    /// These steps, in this order.
+    /// The steps, in execution order.
     Steps(Vec<Step<C>>),
 }
 
 impl<C> Plan<C> {
-    /// Returns a plan to do nothing.
     pub fn skip(reason: impl Into<String>) -> Self {
         Self::Skip(reason.into())
     }
 
-    /// Returns a plan of one step.
+    /// Creates a plan with a single step.
     pub fn step(host: HostId, change: C, why: impl Into<String>, disruption: Disruption) -> Self {
         Self::Steps(vec![Step::new(host, change, why, disruption)])
     }
 
-    /// Returns a plan of one step that changes the cluster, executed by `host`.
+    /// Creates a plan with a single step that runs on `host` and changes the cluster.
     pub fn cluster_step(
         host: HostId,
         change: C,
@@ -39,7 +38,7 @@ impl<C> Plan<C> {
             .into()
     }
 
-    /// Returns the steps, or a plan to skip for `reason` if there are none.
+    /// Creates a plan from `steps`. If there are none, the phase is skipped with `reason`.
     pub fn steps_or_skip(steps: Vec<Step<C>>, reason: impl Into<String>) -> Self {
         if steps.is_empty() {
             Self::Skip(reason.into())
@@ -55,15 +54,14 @@ impl<C> From<Step<C>> for Plan<C> {
     }
 }
 
-/// The text by which events and plans show a fact that only the run can tell.
+/// Placeholder in events and plans for a fact that is unknown until its step has run.
 pub const KNOWN_AFTER_APPLY: &str = "(known after apply)";
 
-/// A fact that a prediction may be unable to name.
+/// A fact whose value may be unknown at planning time.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Known<T> {
-    /// The fact is known.
     Is(T),
-    /// The step that was planned will make it so, and only then can it be read.
+    /// The value is available only after the planned step has run.
     AfterApply,
 }
 
@@ -92,39 +90,40 @@ impl<T: Serialize> Serialize for Known<T> {
     }
 }
 
-/// A step as data: what the plan shows, and what events carry.
+/// The serialisable form of a step, used in plans and events.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlannedStep {
-    /// Id of the phase (`install-mke`).
+    /// Id of the phase, for example `install-mke`.
     pub phase: String,
-    /// Name of the host that executes it.
+    /// Name of the host that executes the step.
     pub host: String,
-    /// What is changed: `cluster`, `node:<id>` or `host:<name>`. Empty in files of releases without targets.
+    /// `cluster`, `node:<id>` or `host:<name>`. Empty in files from releases that predate targets.
     #[serde(default)]
     pub target: String,
-    /// What is done, as an imperative phrase.
+    /// The change, as an imperative phrase.
     pub what: String,
-    /// The reason.
+    /// The reason for the change.
     pub why: String,
-    /// How much it disturbs what runs on the host.
+    /// The impact on the workloads of the host.
     pub disruption: Disruption,
-    /// Other hosts that it disturbs as much.
+    /// Other hosts that are disrupted to the same degree.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub also: Vec<String>,
     /// The typed change of the phase.
     pub change: serde_json::Value,
-    /// The facts that this step leads to.
+    /// The predicted changes to facts.
     pub predicts: Vec<Prediction>,
-    /// What it destroys.
+    /// The resources that the step destroys.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub losses: Vec<Loss>,
-    /// The outage that it causes in a cluster that is too small to keep a majority.
+    /// The outage that the step causes if the cluster is too small to keep its quorum.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outage: Option<String>,
-    /// What is done if it fails.
+    /// The cleanup that runs if the step fails.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cleanup: Option<String>,
-    /// SHA-256 of the values that it writes or runs. Not serialised: it would let a reader test guesses of a secret.
+    /// SHA-256 of the values that the step writes or executes. Not serialised, because it would
+    /// allow offline guessing of secrets.
     #[serde(skip)]
     pub digest: [u8; 32],
 }
@@ -144,27 +143,27 @@ impl PlannedStep {
 /// A fact of a host before and after a step.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Prediction {
-    /// Path of the fact (`engine.version`).
+    /// Path of the fact, for example `engine.version`.
     pub fact: String,
-    /// Its value when the plan was made.
+    /// The value at planning time.
     pub from: serde_json::Value,
-    /// Its value after the step; [`KNOWN_AFTER_APPLY`] where only the run can tell.
+    /// The value after the step, or [`KNOWN_AFTER_APPLY`] if it cannot be predicted.
     pub to: serde_json::Value,
 }
 
-/// A phase that has nothing to do.
+/// A phase without steps.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SkippedPhase {
     /// Id of the phase.
     pub phase: String,
-    /// The reason, as a full phrase; of the first host where it differs between hosts.
+    /// The reason, as a full phrase. If it differs between hosts, this is the first host's reason.
     pub reason: String,
 }
 
-/// The whole plan of a run.
+/// The complete plan of a run.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlanReport {
-    /// All steps, in the order of the phase list and of the hosts.
+    /// All steps, ordered by phase and then by host.
     pub steps: Vec<PlannedStep>,
     /// The phases with no step for any host.
     pub skipped: Vec<SkippedPhase>,
@@ -179,35 +178,33 @@ pub struct PlanReport {
 /// The size of a group of members before and after a plan.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Resize {
-    /// The group (`managers`).
+    /// Name of the group, for example `managers`.
     pub group: String,
-    /// Its size before.
     pub from: usize,
-    /// Its size after.
     pub to: usize,
 }
 
 impl PlanReport {
-    /// Returns whether the plan changes anything; hooks of the user do not count.
+    /// Returns whether the plan changes anything. User hooks do not count as changes.
     pub fn has_changes(&self) -> bool {
         self.steps
             .iter()
             .any(|step| step.disruption > Disruption::None)
     }
 
-    /// Returns everything that the plan destroys, once each, the most severe first.
+    /// Returns the distinct losses of the plan, most severe first.
     pub fn losses(&self) -> BTreeSet<&Loss> {
         self.steps.iter().flat_map(|step| &step.losses).collect()
     }
 
-    /// Returns the outages that the plan causes, once each.
+    /// Returns the distinct outages that the plan causes.
     pub fn outages(&self) -> BTreeSet<&str> {
         let steps = self.steps.iter();
         steps.filter_map(|step| step.outage.as_deref()).collect()
     }
 }
 
-/// Returns where two serialised facts differ, leaf by leaf, in the order of their paths.
+/// Returns the leaves that differ between two sets of serialised facts, ordered by path.
 pub fn differences(before: &serde_json::Value, after: &serde_json::Value) -> Vec<Prediction> {
     let mut found = Vec::new();
     collect_differences("", before, after, &mut found);
@@ -249,9 +246,9 @@ fn collect_differences(
     });
 }
 
-/// Returns the predictions of a step that did not come true: `(fact, expected, found)`.
+/// Returns the unmet predictions of a step as `(fact, expected, found)`.
 ///
-/// Only what the prediction changed is compared; what it cannot know is taken as it is.
+/// Only facts that the prediction changed are compared. Facts known only after apply are ignored.
 pub fn unmet_postconditions(
     before: &serde_json::Value,
     predicted: &serde_json::Value,
@@ -280,7 +277,7 @@ fn at(value: &serde_json::Value, path: &str) -> serde_json::Value {
     if path.is_empty() {
         return value.clone();
     }
-    // Keys may hold dots themselves (`com.docker.ucp.SANs`): try the longest key first.
+    // Keys may contain dots (`com.docker.ucp.SANs`), so try the whole path as a key first.
     if let serde_json::Value::Object(map) = value {
         if let Some(found) = map.get(path) {
             return found.clone();
@@ -305,7 +302,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_unmet_postcondition_names_expected_and_found() {
+    fn unmet_postcondition_reports_expected_and_actual_values() {
         let before = json!({"engine": {"version": null}, "labels": {"a.b": "1"}});
         let predicted = json!({"engine": {"version": "25.0"}, "labels": {"a.b": "2"}});
         let seen = json!({"engine": {"version": "24.0"}, "labels": {"a.b": "2"}});
@@ -319,7 +316,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fact_known_after_apply_is_no_postcondition() {
+    fn postconditions_ignore_facts_known_after_apply() {
         let before = json!({"id": null});
         let predicted = json!({"id": KNOWN_AFTER_APPLY});
 

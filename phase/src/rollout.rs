@@ -1,4 +1,4 @@
-//! Who takes part in a phase, and how many hosts may be unavailable while it goes on.
+//! The scope of a phase, and the limit on unavailable hosts during a rollout.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -11,25 +11,25 @@ use crate::limits::ConcurrencyClass;
 use crate::roster::HostId;
 use crate::stop::Stop;
 
-/// Who takes part in a phase, and how they relate to each other.
+/// The hosts that take part in a phase, and how they are synchronised.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Scope {
-    /// Every host at its own pace. The phase sees one host at a time.
+    /// Hosts proceed independently. The phase sees one host at a time.
     EachHost(Rollout),
-    /// These hosts wait for each other. The phase sees all of them; its steps run one after the
-    /// other, in the order of the plan.
+    /// A joint phase: the listed hosts wait for each other. The phase sees all of them, and its
+    /// steps run sequentially in plan order.
     Together(Vec<HostId>),
 }
 
-/// How a phase goes over hosts that do not wait for each other.
+/// Settings for a phase in which hosts proceed independently.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Rollout {
-    /// The hosts that take part; all by default.
+    /// The hosts that take part, or `None` for all hosts.
     pub hosts: Option<BTreeSet<HostId>>,
-    /// The kind of work, which bounds how many hosts do it at the same time.
+    /// Selects the concurrency limit.
     pub class: ConcurrencyClass,
-    /// How many of the hosts may be unavailable at the same time. A host that is changed counts as
-    /// unavailable from its first step to its last, and so does one that is down.
+    /// Maximum number of unavailable hosts. A host is unavailable while it is down, and from its
+    /// first step to its last while it is being changed.
     pub max_unavailable: Option<Bound>,
 }
 
@@ -41,7 +41,7 @@ impl Rollout {
             .is_none_or(|hosts| hosts.contains(&host))
     }
 
-    /// Returns how many hosts may be unavailable, of `all` in the cluster.
+    /// Returns the maximum number of unavailable hosts, given a cluster of `all` hosts.
     pub(crate) fn window(&self, all: usize) -> Option<usize> {
         let count = self.hosts.as_ref().map_or(all, BTreeSet::len);
         self.max_unavailable.map(|bound| bound.of(count).max(1))
@@ -51,14 +51,12 @@ impl Rollout {
 /// A number of hosts: `5` or `10%`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Bound {
-    /// So many.
     Hosts(usize),
-    /// So many of a hundred.
     Percent(u8),
 }
 
 impl Bound {
-    /// Returns how many of `hosts` that is, rounded down.
+    /// Resolves the bound against a total of `hosts`, rounding down.
     pub fn of(self, hosts: usize) -> usize {
         match self {
             Self::Hosts(count) => count,
@@ -97,39 +95,39 @@ impl FromStr for Bound {
     }
 }
 
-/// The hosts of a run that are unavailable: those that are down, and those that are being changed.
+/// Tracks the unavailable hosts of a run, which are either down or being changed.
 ///
-/// One window serves all phases, so that two of them cannot take twice as many hosts away.
+/// All phases share one window, so that two overlapping phases cannot double the limit.
 pub(crate) struct Window {
     unavailable: Mutex<BTreeMap<HostId, Unavailable>>,
-    /// Not a `watch` channel: that wakes hosts in a random order, and rehearsals could not be repeated.
+    /// A `watch` channel would wake hosts in random order and make rehearsals non-deterministic.
     changed: Notify,
 }
 
-/// Why a host is unavailable, and whether that can end.
+/// The reason why a host is unavailable, which determines whether it can still recover.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Unavailable {
-    /// A phase is changing it.
+    /// A phase is changing the host.
     Changing,
-    /// It is down, and has come to this phase of the list.
+    /// The host is down and has reached the phase with index `at`.
     Down { at: usize },
-    /// It is down, and has left the run.
+    /// The host is down and has left the run.
     Lost,
 }
 
-/// What a host that wants to be changed is told.
+/// The result of requesting a slot in the window.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Entry {
-    /// It may be changed now.
+    /// The host may be changed now.
     Open,
     /// The run is stopping.
     Stopped,
-    /// Hosts that are down, this many, fill the window, and none of them will be repaired.
+    /// The window is filled by this many hosts that are down and will not be repaired.
     Full(usize),
 }
 
 impl Window {
-    /// Makes the window of a run in which these hosts are down; some of them have `left` it.
+    /// Creates the window from the hosts that are `down` and those that have `left` the run.
     pub(crate) fn new(down: &[HostId], left: &[HostId]) -> Self {
         let down = down.iter().map(|host| (*host, Unavailable::Down { at: 0 }));
         let lost = left.iter().map(|host| (*host, Unavailable::Lost));
@@ -145,8 +143,8 @@ impl Window {
             .unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Waits until `host` may be changed by the phase at `index`, so that at most `most` hosts of
-    /// its rollout are unavailable. A host that is down needs no place: it has one.
+    /// Waits until the phase at `index` can change `host` with at most `most` hosts of the rollout
+    /// unavailable. A host that is down already occupies a slot and does not wait.
     pub(crate) async fn enter(
         &self,
         host: HostId,
@@ -193,14 +191,14 @@ impl Window {
         is_stuck.then_some(Entry::Full(others.len()))
     }
 
-    /// Notes that a host was changed and does its work.
+    /// Frees the slot of a host that is back in service.
     pub(crate) fn leave(&self, host: HostId) {
         if self.lock().remove(&host).is_some() {
             self.changed.notify_waiters();
         }
     }
 
-    /// Notes that a host has come to the phase at `index`.
+    /// Records that a host has reached the phase at `index`.
     pub(crate) fn reached(&self, host: HostId, index: usize) {
         if let Some(Unavailable::Down { at }) = self.lock().get_mut(&host) {
             *at = index;
@@ -208,7 +206,8 @@ impl Window {
         }
     }
 
-    /// Notes that a host has left the run; it stays unavailable if it `is_down` or was being changed.
+    /// Records that a host has left the run. It stays unavailable if it `is_down` or was being
+    /// changed.
     pub(crate) fn lose(&self, host: HostId, is_down: bool) {
         let mut unavailable = self.lock();
         if is_down || unavailable.contains_key(&host) {
@@ -241,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn a_percentage_of_few_hosts_is_one() {
+    fn percentage_bound_allows_at_least_one_host() {
         let rollout = Rollout {
             hosts: Some(BTreeSet::from([A, B, C])),
             max_unavailable: Some(Bound::Percent(10)),
@@ -252,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn a_host_that_is_down_needs_no_place_and_takes_one() {
+    fn down_host_occupies_a_slot_and_enters_without_waiting() {
         let window = Window::new(&[A], &[]);
 
         assert_eq!(window.try_enter(B, 3, &all(), 1), None);
@@ -263,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn hosts_outside_of_the_rollout_do_not_count() {
+    fn hosts_outside_the_rollout_do_not_count() {
         let window = Window::new(&[A], &[]);
         let rollout = Rollout {
             hosts: Some(BTreeSet::from([B, C])),
@@ -274,18 +273,18 @@ mod tests {
     }
 
     #[test]
-    fn hosts_that_will_not_be_repaired_close_the_window() {
+    fn hosts_that_will_not_be_repaired_fill_the_window() {
         let window = Window::new(&[A], &[B]);
         assert_eq!(window.try_enter(C, 3, &all(), 2), None);
 
-        // It has passed the phase and is still down.
+        // A has passed the phase and is still down.
         window.reached(A, 4);
 
         assert_eq!(window.try_enter(C, 3, &all(), 2), Some(Entry::Full(2)));
     }
 
     #[test]
-    fn a_host_that_failed_while_it_was_changed_keeps_its_place() {
+    fn host_that_fails_during_a_change_keeps_its_slot() {
         let window = Window::new(&[], &[]);
         assert_eq!(window.try_enter(A, 3, &all(), 1), Some(Entry::Open));
 

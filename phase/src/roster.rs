@@ -1,11 +1,11 @@
-//! The hosts of a run by their numbers and names.
+//! The ids and names of the hosts of a run.
 
 use std::fmt;
 use std::sync::Arc;
 
 use serde::Serialize;
 
-/// The place of a host in the configuration, from 0.
+/// The zero-based index of a host in the configuration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(transparent)]
 pub struct HostId(pub usize);
@@ -23,19 +23,17 @@ pub struct Roster {
 }
 
 impl Roster {
-    /// Makes a roster from the names in configuration order.
+    /// Creates a roster from the names in configuration order.
     pub fn new(names: impl IntoIterator<Item = impl Into<String>>) -> Self {
         Self {
             names: names.into_iter().map(Into::into).collect(),
         }
     }
 
-    /// Returns the number of hosts.
     pub fn len(&self) -> usize {
         self.names.len()
     }
 
-    /// Returns whether there is no host.
     pub fn is_empty(&self) -> bool {
         self.names.is_empty()
     }
@@ -45,7 +43,7 @@ impl Roster {
         (0..self.names.len()).map(HostId)
     }
 
-    /// Returns the name of a host; `?` for an id that is not on the roster.
+    /// Returns the name of a host, or `?` for an unknown id.
     pub fn name(&self, host: HostId) -> &str {
         self.names.get(host.0).map_or("?", String::as_str)
     }

@@ -1,7 +1,8 @@
-//! The safety check. The manager applies it to every step, in the plan and again in the run; phases cannot skip it.
+//! The safety check. The manager applies it to every step, during planning and again before
+//! execution. Phases cannot bypass it.
 //!
-//! The [`Domain`] supplies the rules. They judge a step by its target, its disruption, its losses and its prediction,
-//! never by its phase.
+//! The [`Domain`] supplies the rules. They evaluate the target, disruption, losses and prediction
+//! of a step, never its phase.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -19,23 +20,23 @@ use crate::roster::{HostId, Roster};
 use crate::step::{Disruption, Target};
 use crate::wait::{Look, Polling};
 
-/// How long a hazard may last before the step is refused: after an election, members are reported as down for a while.
-const SETTLE: Duration = Duration::from_secs(90);
+/// Time to wait for a hazard to clear before the step is refused. After a leader election, members
+/// are briefly reported as down.
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(90);
 
-/// A witness that does not answer within this time counts as down.
-const ANSWER: Duration = Duration::from_secs(30);
+/// Timeout for a witness to respond, after which it counts as down.
+const WITNESS_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Why a step must not run, or a run must not continue.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Hazard {
     /// The reason, as a phrase.
     pub reason: String,
-    /// A next step that is safe.
+    /// A safe next step for the user.
     pub hint: String,
 }
 
 impl Hazard {
-    /// Returns a hazard.
     pub fn new(reason: impl Into<String>, hint: impl Into<String>) -> Self {
         Self {
             reason: reason.into(),
@@ -43,7 +44,7 @@ impl Hazard {
         }
     }
 
-    /// Returns the failure of a step that has not started.
+    /// Converts the hazard into the failure of a step that was refused before it started.
     pub(crate) fn refusal(self, step: &AnyStep, roster: &Roster) -> Failure {
         let message = format!("refusing to {}: {}", step.change.what, self.reason);
         let failure = Failure::new(message).hint(self.hint).stopping_run();
@@ -53,17 +54,18 @@ impl Hazard {
         }
     }
 
-    /// Returns the failure for damage that was found on a host.
+    /// Converts the hazard into a failure that reports damage on a host.
     pub(crate) fn damage(self, host: &str) -> Failure {
         let failure = Failure::new(self.reason).hint(self.hint);
         failure.on_host(host).stopping_run()
     }
 }
 
-/// The result of the check: the outage that a permitted step causes, if any, or why the step must not run.
+/// The result of the safety check: the outage, if any, that a permitted step causes, or the hazard
+/// that blocks the step.
 pub type Verdict = Result<Option<String>, Hazard>;
 
-/// Judges a step, given the facts at the `start` of the run and those of its `witnesses`. Pure.
+/// Checks a step against the facts at the `start` of the run and those of its `witnesses`. Pure.
 pub(crate) fn judge<D: Domain>(step: &AnyStep, start: &Hosts<D>, witnesses: &Hosts<D>) -> Verdict {
     if step.disruption == Disruption::Destroy && step.losses.is_empty() {
         return Err(Hazard::new(
@@ -74,7 +76,7 @@ pub(crate) fn judge<D: Domain>(step: &AnyStep, start: &Hosts<D>, witnesses: &Hos
     D::hazard(step, start, witnesses)
 }
 
-/// Judges what a step is predicted to do to the hosts that it changes. Pure.
+/// Checks the predicted effect of a step on every host that it changes. Pure.
 pub(crate) fn judge_prediction<D: Domain>(
     step: &AnyStep,
     start: &Hosts<D>,
@@ -87,7 +89,7 @@ pub(crate) fn judge_prediction<D: Domain>(
     })
 }
 
-/// Returns the witnesses of a step with their facts: from `hosts`, or else from `others`.
+/// Returns the witnesses of a step, with their facts from `hosts` or, failing that, from `others`.
 pub(crate) fn witnesses<D: Domain>(
     step: &AnyStep,
     hosts: &Hosts<D>,
@@ -101,7 +103,7 @@ pub(crate) fn witnesses<D: Domain>(
     hosts.with_states(ids.into_iter().filter_map(state).collect())
 }
 
-/// Judges a step with fresh facts of its witnesses, and waits for a hazard to pass.
+/// Checks a step against fresh facts of its witnesses, waiting for transient hazards to clear.
 pub(crate) async fn confirm<D: Domain>(
     cx: &Context<D>,
     step: &AnyStep,
@@ -114,7 +116,7 @@ pub(crate) async fn confirm<D: Domain>(
     }
     let last = Mutex::new(None);
     let what = "the cluster to tolerate the step";
-    let waited = cx.wait_until(step.host, what, Polling::until(SETTLE), || async {
+    let waited = cx.wait_until(step.host, what, Polling::until(SETTLE_TIMEOUT), || async {
         let fresh = refresh(cx, witnesses).await;
         if fresh.is_empty() {
             return Ok(Look::NotYet("no host reports its health".to_owned()));
@@ -131,12 +133,15 @@ pub(crate) async fn confirm<D: Domain>(
     waited.map_err(|timeout| last.map_or(timeout, refuse))
 }
 
-/// Reads the facts of the witnesses again, and leaves out those that do not answer.
+/// Refreshes the facts of the witnesses, omitting those that do not respond.
 async fn refresh<D: Domain>(cx: &Context<D>, witnesses: &Hosts<D>) -> Hosts<D> {
     let read = |id: HostId| async move {
         let mut facts = witnesses[id].facts.clone();
         let observed = D::observe(cx, id, D::HEALTH, &mut facts);
-        let answered = matches!(tokio::time::timeout(ANSWER, observed).await, Ok(Ok(())));
+        let answered = matches!(
+            tokio::time::timeout(WITNESS_TIMEOUT, observed).await,
+            Ok(Ok(()))
+        );
         answered.then(|| (id, Arc::new(HostState::observed(facts))))
     };
     let reads: Vec<_> = witnesses.ids().map(read).collect();

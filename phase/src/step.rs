@@ -1,4 +1,4 @@
-//! Steps: one change, its target, and what it disrupts and destroys.
+//! Steps: a change with its target, disruption level and losses.
 
 use std::fmt;
 
@@ -6,33 +6,34 @@ use serde::{Deserialize, Serialize};
 
 use crate::roster::{HostId, Roster};
 
-/// One change of a host, a node or the cluster.
+/// One change to a host, a node or the cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Step<C> {
     /// The host that executes the step.
     pub host: HostId,
-    /// What is changed.
     pub target: Target,
-    /// What is done: a typed value of the phase; its `Display` is an imperative phrase.
+    /// The phase-specific change. Its `Display` output is an imperative phrase.
     pub change: C,
     /// The reason, as a phrase ("the engine is not installed").
     pub why: String,
-    /// How much it disturbs what runs on the host.
+    /// The impact on the workloads of the host.
     pub disruption: Disruption,
-    /// Other hosts that it disturbs as much.
+    /// Other hosts that are disrupted to the same degree.
     pub also: Vec<HostId>,
-    /// What it destroys.
+    /// The resources that the step destroys.
     pub losses: Vec<Loss>,
-    /// What [`Phase::clean_up`](crate::Phase::clean_up) does if the step fails. Without this, it is not called.
+    /// Describes the cleanup after a failure. If `None`,
+    /// [`Phase::clean_up`](crate::Phase::clean_up) is not called.
     pub cleanup: Option<Cleanup>,
     /// Whether the step is planned only together with other changes.
     pub is_incidental: bool,
-    /// The name of an operation that outlives runs. If an earlier run has left it running, the step only waits for it.
+    /// The name of an operation that can outlive a run. If an earlier run left the operation
+    /// running, the step only waits for it to finish.
     pub joins: Option<&'static str>,
 }
 
 impl<C> Step<C> {
-    /// Returns a step that changes `host`.
+    /// Creates a step that changes `host`.
     pub fn new(host: HostId, change: C, why: impl Into<String>, disruption: Disruption) -> Self {
         Self {
             host,
@@ -48,7 +49,7 @@ impl<C> Step<C> {
         }
     }
 
-    /// Names other hosts that the step disturbs as much as its own.
+    /// Declares other hosts that the step disrupts as much as its own host.
     #[must_use]
     pub fn also_on(mut self, hosts: impl IntoIterator<Item = HostId>) -> Self {
         let host = self.host;
@@ -56,14 +57,14 @@ impl<C> Step<C> {
         self
     }
 
-    /// Makes the cluster the target.
+    /// Sets the target to the cluster.
     #[must_use]
     pub fn for_cluster(mut self) -> Self {
         self.target = Target::Cluster;
         self
     }
 
-    /// Makes the member of the cluster with this id the target.
+    /// Sets the target to the node with this id.
     #[must_use]
     pub fn for_node(mut self, id: impl Into<String>) -> Self {
         self.target = Target::Node(id.into());
@@ -85,7 +86,7 @@ impl<C> Step<C> {
         self
     }
 
-    /// Declares what happens if the step fails.
+    /// Declares the cleanup that runs if the step fails.
     #[must_use]
     pub fn on_failure(mut self, cleanup: Cleanup) -> Self {
         self.cleanup = Some(cleanup);
@@ -97,7 +98,7 @@ impl<C> Step<C> {
         self.losses.iter().any(|loss| loss.kind == kind)
     }
 
-    /// Returns the same step with another change.
+    /// Returns a copy of the step with a different change.
     pub fn with_change<T>(&self, change: T) -> Step<T> {
         Step {
             host: self.host,
@@ -113,7 +114,7 @@ impl<C> Step<C> {
         }
     }
 
-    /// Returns the target as plans name it: `cluster`, `node:<id>` or `host:<name>`.
+    /// Formats the target for a plan: `cluster`, `node:<id>` or `host:<name>`.
     pub(crate) fn target_name(&self, roster: &Roster) -> String {
         match &self.target {
             Target::Host => format!("{HOST}{}", roster.name(self.host)),
@@ -123,13 +124,13 @@ impl<C> Step<C> {
     }
 }
 
-/// The prefix of a target that is a host.
+/// Prefix of host targets.
 pub(crate) const HOST: &str = "host:";
-/// The prefix of a target that is a node.
+/// Prefix of node targets.
 pub(crate) const NODE: &str = "node:";
 
-/// What a step changes. The executing host is part of a step's identity only if it is the target, so the leader may
-/// move between the plan and the step.
+/// The object that a step changes. The executing host is part of a step's identity only if it is
+/// the target, so the leader may change between planning and execution.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Target {
     /// The host that executes the step.
@@ -140,16 +141,16 @@ pub enum Target {
     Cluster,
 }
 
-/// How much a step disturbs what runs on a host, from least to most.
+/// The impact of a step on the workloads of a host, from least to most disruptive.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
 )]
 #[serde(rename_all = "kebab-case")]
 pub enum Disruption {
-    /// Runs something that is not a change of the cluster (hooks of the user).
+    /// Does not change the cluster, for example a user hook.
     #[default]
     None,
-    /// Changes files, packages or records; nothing that runs notices.
+    /// Changes files, packages or records without affecting running workloads.
     Live,
     /// Restarts the container engine of the host, or its containers.
     Restart,
@@ -171,10 +172,10 @@ impl fmt::Display for Disruption {
     }
 }
 
-/// Something that a step destroys. Summaries, questions and reports are derived from these.
+/// A resource that a step destroys. Summaries, confirmation prompts and reports are derived from
+/// the losses.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Loss {
-    /// Its kind.
     pub kind: LossKind,
     /// A noun phrase ("the worker `w1` (10.0.0.21)").
     pub what: String,
@@ -184,9 +185,9 @@ pub struct Loss {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum LossKind {
-    /// The cluster, with its identity and its majority.
+    /// The cluster, including its identity and quorum.
     Cluster,
-    /// The content or the majority of the registry.
+    /// The content or the quorum of the registry.
     Registry,
     /// Volumes or directories of a host.
     Data,
@@ -200,18 +201,18 @@ pub enum LossKind {
     Software,
 }
 
-/// What is done if a step fails, as an imperative phrase.
+/// The cleanup after a failed step, described by an imperative phrase.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Cleanup {
-    /// Removes what the step created, and nothing that existed before it. `--disable-cleanup` skips this.
+    /// Removes only the resources that the step created. Skipped with `--disable-cleanup`.
     Remove(&'static str),
-    /// Puts back into service what the step took out of it. This is never skipped, and also runs if the next step of
-    /// the same target is refused.
+    /// Restores the service that the step suspended. Never skipped, and also runs if the next step
+    /// for the same target is refused.
     Restore(&'static str),
 }
 
 impl Cleanup {
-    /// Returns the phrase.
+    /// Returns the description.
     pub fn what(self) -> &'static str {
         let (Self::Remove(what) | Self::Restore(what)) = self;
         what

@@ -1,19 +1,19 @@
-//! The stop signal: graceful first, immediate second.
+//! The stop signal of a run, with a graceful and an immediate stage.
 
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
-/// Why a run stops before its end.
+/// Why a run stops early.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum StopReason {
     /// A step failed.
     Failed,
-    /// SIGINT, SIGTERM or SIGHUP; the number of the signal.
+    /// SIGINT, SIGTERM or SIGHUP, with the signal number.
     Signal(i32),
-    /// The time given with `--timeout` is over.
+    /// `--timeout` expired.
     Timeout,
     /// The run lock was lost.
     LockLost,
@@ -40,12 +40,11 @@ impl Default for Stop {
 }
 
 impl Stop {
-    /// Makes a signal that is not given yet.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Asks to start no new step. The first reason is kept.
+    /// Requests a graceful stop, after which no new steps start. The first reason is kept.
     pub fn gracefully(&self, reason: StopReason) {
         self.state.send_if_modified(|state| {
             let first = state.graceful.is_none();
@@ -56,7 +55,7 @@ impl Stop {
         });
     }
 
-    /// Asks to leave at once.
+    /// Requests an immediate stop.
     pub fn now(&self, reason: StopReason) {
         self.state.send_modify(|state| {
             state.graceful.get_or_insert(reason);
@@ -64,7 +63,7 @@ impl Stop {
         });
     }
 
-    /// Takes one signal of the operating system: the first is graceful, the second immediate.
+    /// Handles an OS signal. The first one stops the run gracefully, the second one immediately.
     pub fn signal(&self, number: i32) {
         let by_signal = matches!(self.state.borrow().graceful, Some(StopReason::Signal(_)));
         if by_signal {
@@ -75,35 +74,35 @@ impl Stop {
         }
     }
 
-    /// Returns why the run stops, if it does.
+    /// Returns the stop reason, if a stop was requested.
     pub fn reason(&self) -> Option<StopReason> {
         self.state.borrow().graceful
     }
 
-    /// Returns whether no new step may start.
+    /// Returns whether a stop was requested.
     pub fn is_stopping(&self) -> bool {
         self.reason().is_some()
     }
 
-    /// Waits until no new step may start.
+    /// Waits until a stop is requested for any reason.
     pub async fn stopping(&self) {
         self.wait(|state| state.graceful.is_some()).await;
     }
 
-    /// Waits until a signal of the operating system or the deadline asks to stop: what a step
-    /// that can be resumed later listens to. A failure elsewhere is no reason to leave it.
+    /// Waits until a stop is requested by an OS signal, the timeout or the loss of the lock.
+    /// Resumable steps use this, because a failure on another host is no reason to cancel them.
     pub async fn interrupted(&self) {
         self.wait(|state| !matches!(state.graceful, None | Some(StopReason::Failed)))
             .await;
     }
 
-    /// Waits until everything has to be left at once.
+    /// Waits until an immediate stop is requested.
     pub async fn immediate(&self) {
         self.wait(|state| state.now).await;
     }
 
-    async fn wait(&self, is_it: impl FnMut(&State) -> bool) {
-        // The sender lives in self, so that the channel cannot be closed while we wait.
-        let _ = self.state.subscribe().wait_for(is_it).await;
+    async fn wait(&self, predicate: impl FnMut(&State) -> bool) {
+        // `self` owns the sender, so the channel cannot close during the wait.
+        let _ = self.state.subscribe().wait_for(predicate).await;
     }
 }

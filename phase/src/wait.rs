@@ -1,4 +1,4 @@
-//! Waiting for a condition: fast first, then slower, with a deadline and the last status seen.
+//! Polls for a condition, with backoff and a deadline.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -10,25 +10,25 @@ use crate::domain::Domain;
 use crate::failure::Failure;
 use crate::roster::HostId;
 
-/// How long a wait goes on before it says what it waits for.
-const QUIET: Duration = Duration::from_secs(2);
+/// Delay before the first progress report of a wait.
+const PROGRESS_DELAY: Duration = Duration::from_secs(2);
 
-/// How often a wait says at most what it has seen.
-const PAUSE: Duration = Duration::from_secs(10);
+/// Minimum interval between progress reports.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 
-/// How often to check a condition, and for how long.
+/// Polling intervals and timeout.
 #[derive(Debug, Clone, Copy)]
 pub struct Polling {
-    /// The pause after the first look.
+    /// The initial interval.
     pub first: Duration,
-    /// The longest pause between two looks; each is half as long again as the one before it.
+    /// The maximum interval. The interval grows by a factor of 1.5 after each poll.
     pub longest: Duration,
-    /// When to give up, from the start of the wait.
+    /// Timeout, measured from the start of the wait.
     pub deadline: Duration,
 }
 
 impl Polling {
-    /// Looks after 0.25 s first and every 3 s at last, until `deadline` has passed.
+    /// Polls at intervals that grow from 0.25 s to 3 s, until `deadline` has passed.
     pub fn until(deadline: Duration) -> Self {
         Self {
             first: Duration::from_millis(250),
@@ -38,21 +38,21 @@ impl Polling {
     }
 }
 
-/// What one look saw.
+/// The result of one poll.
 #[derive(Debug)]
 pub enum Look<T> {
-    /// It is so; the wait is over.
+    /// The condition is met.
     Done(T),
-    /// Not yet; a phrase that says what was seen instead.
+    /// The condition is not met yet. Contains the current status as a phrase.
     NotYet(String),
 }
 
-/// Looks until it is so, or the deadline has passed.
+/// Polls until the condition is met or the deadline has passed.
 ///
 /// # Errors
 ///
-/// A look that fails ends the wait with its error. A passed deadline is an error that names
-/// `what` and the last status seen. A look that is still under way at the deadline is dropped.
+/// An error from `look` ends the wait and is returned. The timeout error includes `what` and the
+/// last status. A poll that is still in progress at the deadline is cancelled.
 pub async fn wait_until<T, F>(
     what: &str,
     polling: Polling,
@@ -69,10 +69,10 @@ where
             Ok(Ok(Look::Done(value))) => return Ok(value),
             Ok(Ok(Look::NotYet(status))) => last = status,
             Ok(Err(failure)) => return Err(failure),
-            Err(_elapsed) => return Err(gave_up(what, polling.deadline, &last)),
+            Err(_elapsed) => return Err(timeout_failure(what, polling.deadline, &last)),
         }
         if Instant::now() + pause >= end {
-            return Err(gave_up(what, polling.deadline, &last));
+            return Err(timeout_failure(what, polling.deadline, &last));
         }
         tokio::time::sleep(pause).await;
         pause = (pause + pause / 2).min(polling.longest);
@@ -80,12 +80,8 @@ where
 }
 
 impl<D: Domain> Context<D> {
-    /// Does what [`wait_until`] does for a step of `host`, and says what was seen last: two seconds
-    /// after the start, and then each time that it has changed.
-    ///
-    /// # Errors
-    ///
-    /// As [`wait_until`].
+    /// Like [`wait_until`], but also reports the status as progress of `host`: first after two
+    /// seconds, then whenever it changes, at most every ten seconds.
     pub async fn wait_until<T, F>(
         &self,
         host: HostId,
@@ -96,11 +92,11 @@ impl<D: Domain> Context<D> {
     where
         F: Future<Output = Result<Look<T>, Failure>>,
     {
-        let said = Mutex::new((Instant::now() + QUIET, String::new()));
-        let tell = |status: &str| {
-            let mut said = said.lock().unwrap_or_else(PoisonError::into_inner);
-            if Instant::now() >= said.0 && said.1 != status {
-                *said = (Instant::now() + PAUSE, status.to_owned());
+        let reported = Mutex::new((Instant::now() + PROGRESS_DELAY, String::new()));
+        let report = |status: &str| {
+            let mut reported = reported.lock().unwrap_or_else(PoisonError::into_inner);
+            if Instant::now() >= reported.0 && reported.1 != status {
+                *reported = (Instant::now() + PROGRESS_INTERVAL, status.to_owned());
                 self.progress(host, format!("waiting: {status}"));
             }
         };
@@ -109,7 +105,7 @@ impl<D: Domain> Context<D> {
             async {
                 let seen = seen.await;
                 if let Ok(Look::NotYet(status)) = &seen {
-                    tell(status);
+                    report(status);
                 }
                 seen
             }
@@ -118,7 +114,7 @@ impl<D: Domain> Context<D> {
     }
 }
 
-fn gave_up(what: &str, deadline: Duration, last: &str) -> Failure {
+fn timeout_failure(what: &str, deadline: Duration, last: &str) -> Failure {
     Failure::new(format!(
         "waited {} s for {what}; last seen: {last}",
         deadline.as_secs()

@@ -1,9 +1,9 @@
-//! Takes all hosts through the list of phases, each at its own pace.
+//! Runs the list of phases on all hosts concurrently.
 //!
-//! The participants of a phase that is carried out together hand in their states and wait; the last one
-//! to arrive coordinates: it carries the phase out for all of them. Other hosts wait for the end. When
-//! the run stops, a phase that has not begun ends at once, so that no host waits for one that will
-//! never come.
+//! In a joint phase ([`Scope::Together`]), the participants submit their states and wait. The last
+//! one to arrive becomes the coordinator and executes the phase for all of them. All other hosts
+//! wait for the phase to end. When the run stops, a joint phase that has not started ends
+//! immediately, so that no host waits for a participant that will never arrive.
 
 mod execute;
 
@@ -31,34 +31,34 @@ use crate::roster::HostId;
 use crate::step::{Disruption, Target};
 use crate::stop::StopReason;
 
-/// What the walk of all hosts led to.
-pub struct Walked<D: Domain> {
-    /// What was last known of every host, and of the cluster.
+/// The result of a walk.
+pub struct WalkResult<D: Domain> {
+    /// The last known state of every host and of the cluster.
     pub hosts: Hosts<D>,
-    /// Why the run failed: one failure a host.
+    /// The failures of the run, at most one per host.
     pub failures: Vec<Failure>,
     /// The hosts that were excluded, with the reason.
     pub excluded: Vec<(HostId, Failure)>,
 }
 
-/// What a walk is held to.
+/// The constraints on a walk.
 pub struct Rules<'a> {
-    /// The plan that was shown: no other step runs.
+    /// The plan that was shown. Only its steps may run.
     pub shown: &'a PlanReport,
-    /// How many more hosts may be excluded.
+    /// Number of additional hosts that may be excluded.
     pub budget: usize,
-    /// Whether a failed phase removes what it made.
+    /// Whether a failed step removes the resources it created.
     pub clean_up: bool,
 }
 
-/// Walks all hosts through the phases of `course`.
+/// Runs the phases of `course` on all hosts.
 pub async fn walk<D: Domain>(
     cx: &Context<D>,
     course: &Course<'_, D>,
     rules: &Rules<'_>,
     hosts: Hosts<D>,
-) -> Walked<D> {
-    // Hosts that were excluded before the walk never come to a phase.
+) -> WalkResult<D> {
+    // Hosts that were excluded before the walk never reach any phase.
     let absent: Vec<HostId> = cx
         .roster
         .ids()
@@ -66,7 +66,7 @@ pub async fn walk<D: Domain>(
         .collect();
     let ids = cx.roster.ids().map(|id| (cx.roster.name(id), id)).collect();
     let list = course.list();
-    let walks = Walks {
+    let walks = Walker {
         cx,
         course,
         list,
@@ -74,9 +74,9 @@ pub async fn walk<D: Domain>(
         start: hosts.clone(),
         permissions: Mutex::new(Permissions::of(rules.shown)),
         hazardous: tokio::sync::Mutex::default(),
-        places: list
+        phase_states: list
             .iter()
-            .map(|phase| Place::new(hosts.states.len(), due(phase.id(), rules.shown, &ids)))
+            .map(|phase| PhaseState::new(hosts.states.len(), due(phase.id(), rules.shown, &ids)))
             .collect(),
         window: Window::new(&down(&cx.roster, &hosts), &absent),
         state: Mutex::new(State {
@@ -105,14 +105,14 @@ pub async fn walk<D: Domain>(
         .into_inner()
         .unwrap_or_else(PoisonError::into_inner);
     hosts.cluster = state.cluster;
-    Walked {
+    WalkResult {
         hosts,
         failures: state.failures,
         excluded: state.excluded,
     }
 }
 
-/// Returns how many steps of a phase were shown for each host.
+/// Returns the number of planned steps of a phase for each host.
 fn due(phase: &str, shown: &PlanReport, ids: &BTreeMap<&str, HostId>) -> BTreeMap<HostId, usize> {
     let mut due = BTreeMap::new();
     for step in shown.steps.iter().filter(|step| step.phase == phase) {
@@ -123,7 +123,7 @@ fn due(phase: &str, shown: &PlanReport, ids: &BTreeMap<&str, HostId>) -> BTreeMa
     due
 }
 
-struct Walks<'a, D: Domain> {
+struct Walker<'a, D: Domain> {
     cx: &'a Context<D>,
     course: &'a Course<'a, D>,
     list: &'a [Box<dyn AnyPhase<D>>],
@@ -131,17 +131,18 @@ struct Walks<'a, D: Domain> {
     /// The facts that the plan was made from.
     start: Hosts<D>,
     permissions: Mutex<Permissions<'a>>,
-    /// Held from the safety check of a step with witnesses to its end: two such steps may each be safe alone.
+    /// Serialises steps with witnesses, from the safety check to the end of the step. Two such
+    /// steps can be safe individually but unsafe together.
     hazardous: tokio::sync::Mutex<()>,
-    places: Vec<Place<D>>,
+    phase_states: Vec<PhaseState<D>>,
     window: Window,
     state: Mutex<State<D>>,
 }
 
 struct State<D: Domain> {
     cluster: Arc<D::Cluster>,
-    /// Every host as it was when it last took part in a phase with others: what the cluster is
-    /// derived from, so that it does not depend on how fast hosts are.
+    /// The state of each host as of its last joint phase. The cluster facts are derived from these
+    /// states, so that they do not depend on the relative speed of the hosts.
     known: States<D>,
     failures: Vec<Failure>,
     excluded: Vec<(HostId, Failure)>,
@@ -149,25 +150,25 @@ struct State<D: Domain> {
     budget: usize,
 }
 
-/// One entry of the list during the walk.
-struct Place<D: Domain> {
+/// The state of one phase during the walk.
+struct PhaseState<D: Domain> {
     scope: OnceLock<Scope>,
     tally: Mutex<Tally>,
     together: Mutex<Together<D>>,
     changed: Notify,
 }
 
-/// Who has been where: a phase starts with its first host and finishes with its last.
+/// The progress of a phase, which starts with its first host and finishes with its last.
 struct Tally {
     started: Option<Instant>,
-    to_come: usize,
+    remaining_hosts: usize,
     skipped: Option<String>,
     failed: bool,
-    /// How many steps of each host were shown and are not done.
+    /// Number of planned steps that each host has not completed yet.
     due: BTreeMap<HostId, usize>,
 }
 
-/// The hosts of a phase that wait for each other.
+/// The barrier at which the participants of a joint phase wait.
 struct Together<D: Domain> {
     arrived: States<D>,
     stage: Stage,
@@ -180,23 +181,23 @@ enum Stage {
     Over,
 }
 
-/// What a host does next in a phase of several hosts.
+/// The next action of a host in a joint phase.
 enum Turn<D: Domain> {
-    /// Carry the phase out for these hosts.
+    /// Execute the phase for these hosts.
     Coordinate(States<D>),
-    /// The phase is over, or will never begin.
+    /// The phase has ended or will never start.
     Leave,
-    /// Wait for the others, or for the end.
+    /// Wait for the other participants, or for the phase to end.
     Wait,
 }
 
-impl<D: Domain> Place<D> {
+impl<D: Domain> PhaseState<D> {
     fn new(hosts: usize, due: BTreeMap<HostId, usize>) -> Self {
         Self {
             scope: OnceLock::new(),
             tally: Mutex::new(Tally {
                 started: None,
-                to_come: hosts,
+                remaining_hosts: hosts,
                 skipped: None,
                 failed: false,
                 due,
@@ -214,16 +215,16 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Why a host leaves the list before its end.
-enum Left {
+/// Why a host leaves the walk early.
+enum EarlyExit {
     /// The run is stopping.
     Stopped,
     /// A step of this host failed.
     Failed(Box<Failure>),
 }
 
-impl<D: Domain> Walks<'_, D> {
-    /// Takes one host through the list; `own` holds this host alone.
+impl<D: Domain> Walker<'_, D> {
+    /// Runs all phases for one host. `own` contains only that host.
     async fn one(&self, host: HostId, mut own: Hosts<D>) -> Hosts<D> {
         for (index, phase) in self.list.iter().enumerate() {
             self.window.reached(host, index);
@@ -231,19 +232,19 @@ impl<D: Domain> Walks<'_, D> {
                 phase: phase.id(),
                 ..self.cx.clone()
             };
-            // All earlier phases of several hosts are over by now: every host works out the same.
-            let scope = self.places[index]
+            // All earlier joint phases have ended, so every host would compute the same scope.
+            let scope = self.phase_states[index]
                 .scope
                 .get_or_init(|| phase.scope(&cx.shared, &lock(&self.state).cluster));
             let result = match scope {
                 Scope::Together(participants) => {
                     let takes_part = participants.contains(&host);
-                    self.attend(&cx, index, participants, host, takes_part, &mut own)
+                    self.run_joint_phase(&cx, index, participants, host, takes_part, &mut own)
                         .await
                 }
                 Scope::EachHost(rollout) if rollout.includes(host) => {
                     own.cluster = Arc::clone(&lock(&self.state).cluster);
-                    self.carry_out(&cx, index, Some((host, rollout)), &mut own)
+                    self.run_phase(&cx, index, Some((host, rollout)), &mut own)
                         .await
                 }
                 Scope::EachHost(_) => Ok(()),
@@ -260,8 +261,8 @@ impl<D: Domain> Walks<'_, D> {
         own
     }
 
-    /// Takes one host through a phase of several hosts.
-    async fn attend(
+    /// Runs a joint phase from the perspective of one host.
+    async fn run_joint_phase(
         &self,
         cx: &Context<D>,
         index: usize,
@@ -269,22 +270,22 @@ impl<D: Domain> Walks<'_, D> {
         host: HostId,
         takes_part: bool,
         own: &mut Hosts<D>,
-    ) -> Result<(), Left> {
-        let place = &self.places[index];
+    ) -> Result<(), EarlyExit> {
+        let phase_state = &self.phase_states[index];
         if takes_part {
-            lock(&place.together).arrived.append(&mut own.states);
+            lock(&phase_state.together).arrived.append(&mut own.states);
         }
         let mut result = Ok(());
         loop {
-            let changed = place.changed.notified();
-            match self.turn(cx, place, participants, host, own) {
+            let changed = phase_state.changed.notified();
+            match self.turn(cx, phase_state, participants, host, own) {
                 Turn::Leave if result.is_ok() && cx.stop.is_stopping() => {
-                    return Err(Left::Stopped);
+                    return Err(EarlyExit::Stopped);
                 }
                 Turn::Leave => return result,
                 Turn::Coordinate(hosts) => result = self.coordinate(cx, index, hosts).await,
                 Turn::Wait => {
-                    let is_waiting = lock(&place.together).stage == Stage::Waiting;
+                    let is_waiting = lock(&phase_state.together).stage == Stage::Waiting;
                     tokio::select! {
                         biased;
                         () = changed => {}
@@ -295,17 +296,18 @@ impl<D: Domain> Walks<'_, D> {
         }
     }
 
-    /// Decides what a host does next in a phase of several hosts; takes its state back when it leaves.
+    /// Determines the next action of a host in a joint phase. On leaving, moves the host's state
+    /// back into `own`.
     fn turn(
         &self,
         cx: &Context<D>,
-        place: &Place<D>,
+        phase_state: &PhaseState<D>,
         participants: &[HostId],
         host: HostId,
         own: &mut Hosts<D>,
     ) -> Turn<D> {
         let state = lock(&self.state);
-        let mut together = lock(&place.together);
+        let mut together = lock(&phase_state.together);
         let stopping = cx.stop.is_stopping();
         let complete = participants
             .iter()
@@ -324,50 +326,51 @@ impl<D: Domain> Walks<'_, D> {
         }
     }
 
-    /// Carries a phase out for the hosts that have gathered, and lets them go on.
+    /// Executes a joint phase for its participants, then wakes the waiting hosts.
     async fn coordinate(
         &self,
         cx: &Context<D>,
         index: usize,
         states: States<D>,
-    ) -> Result<(), Left> {
+    ) -> Result<(), EarlyExit> {
         let mut hosts = Hosts {
             shared: Arc::clone(&cx.shared),
             cluster: Arc::clone(&lock(&self.state).cluster),
             states,
         };
-        let result = self.carry_out(cx, index, None, &mut hosts).await;
+        let result = self.run_phase(cx, index, None, &mut hosts).await;
         {
             let mut state = lock(&self.state);
             state.known.extend(hosts.states.clone());
             state.cluster = hosts.cluster;
         }
-        if matches!(result, Err(Left::Failed(_))) {
+        if matches!(result, Err(EarlyExit::Failed(_))) {
             cx.stop.gracefully(StopReason::Failed);
         }
-        let place = &self.places[index];
+        let phase_state = &self.phase_states[index];
         {
-            let mut together = lock(&place.together);
+            let mut together = lock(&phase_state.together);
             together.arrived = hosts.states;
             together.stage = Stage::Over;
         }
-        place.changed.notify_waiters();
+        phase_state.changed.notify_waiters();
         result
     }
 
-    /// Plans a phase and carries its steps out, for one host of a rollout or for several together.
+    /// Plans and executes a phase, either for one host of a rollout or for a joint phase.
     ///
-    /// A host of a rollout holds its place from its first step to its last, and is not left in
-    /// between: a worker that was drained comes back also where the run is stopping.
-    async fn carry_out(
+    /// A host in a rollout holds its slot from its first step to its last, and a graceful stop does
+    /// not interrupt that sequence. A drained worker is therefore returned to service even if the
+    /// run is stopping.
+    async fn run_phase(
         &self,
         cx: &Context<D>,
         index: usize,
         alone: Option<(HostId, &Rollout)>,
         hosts: &mut Hosts<D>,
-    ) -> Result<(), Left> {
+    ) -> Result<(), EarlyExit> {
         if cx.stop.is_stopping() {
-            return Err(Left::Stopped);
+            return Err(EarlyExit::Stopped);
         }
         let phase = &*self.list[index];
         let steps = match self.course.plan(phase, hosts) {
@@ -390,7 +393,7 @@ impl<D: Domain> Walks<'_, D> {
             let continued = previous
                 .filter(|previous| step.target == Target::Host && previous.host == step.host);
             if alone.is_none() && continued.is_none() && cx.stop.is_stopping() {
-                return Err(Left::Stopped);
+                return Err(EarlyExit::Stopped);
             }
             let result = self.execute(cx, index, step, continued, hosts).await;
             if alone.is_none() {
@@ -402,7 +405,7 @@ impl<D: Domain> Walks<'_, D> {
             previous = Some(step);
         }
         if let Some((host, rollout)) = alone {
-            // Where hosts have places, the last step waits until the host does its work again.
+            // In a rollout with a window, the last step waits until the host is back in service.
             let is_up = || !D::is_down(&hosts.cluster, &hosts[host].facts);
             if rollout.max_unavailable.is_some() || is_up() {
                 self.window.leave(host);
@@ -418,7 +421,7 @@ impl<D: Domain> Walks<'_, D> {
         index: usize,
         host: HostId,
         rollout: &Rollout,
-    ) -> Result<Permits, Left> {
+    ) -> Result<Permits, EarlyExit> {
         if let Some(most) = rollout.window(cx.roster.len()) {
             match self
                 .window
@@ -426,29 +429,31 @@ impl<D: Domain> Walks<'_, D> {
                 .await
             {
                 Entry::Open => {}
-                Entry::Stopped => return Err(Left::Stopped),
+                Entry::Stopped => return Err(EarlyExit::Stopped),
                 Entry::Full(down) => {
                     let message = format!(
                         "not changed: {} unavailable, and at most {most} may be at the same time",
                         hosts_are(down)
                     );
                     let hint = "bring them back, then run again";
-                    return Err(Left::Failed(Box::new(Failure::new(message).hint(hint))));
+                    return Err(EarlyExit::Failed(Box::new(
+                        Failure::new(message).hint(hint),
+                    )));
                 }
             }
         }
         let permits = cx.limits.enter(rollout.class, &cx.stop).await;
-        permits.ok_or(Left::Stopped)
+        permits.ok_or(EarlyExit::Stopped)
     }
 
-    /// Returns the steps that the plan showed. Any other step stops the run, except an optional one that the plan
-    /// does not have at all: that is left out.
+    /// Returns the steps that the displayed plan permits. Any other step is an error, except an
+    /// optional step that is entirely absent from the plan, which is skipped.
     fn permitted(
         &self,
         phase: &str,
         steps: Vec<AnyStep>,
         hosts: &Hosts<D>,
-    ) -> Result<Vec<AnyStep>, Left> {
+    ) -> Result<Vec<AnyStep>, EarlyExit> {
         let mut permitted = Vec::new();
         for step in steps {
             let host = self.cx.roster.name(step.host);
@@ -469,24 +474,24 @@ impl<D: Domain> Walks<'_, D> {
                 ))
                 .hint("the cluster has changed since the plan was made: run `launchpad plan` to see what is left")
             };
-            return Err(Left::Failed(Box::new(failure.on_host(host))));
+            return Err(EarlyExit::Failed(Box::new(failure.on_host(host))));
         }
         Ok(permitted)
     }
 
     fn skipped(&self, index: usize, reason: String) {
-        lock(&self.places[index].tally)
+        lock(&self.phase_states[index].tally)
             .skipped
             .get_or_insert(reason);
     }
 
-    /// Counts one host through a phase, or out of it.
+    /// Records that a host has passed or abandoned a phase. The last host ends the phase.
     fn count(&self, index: usize, ok: bool) {
         let phase = self.list[index].id();
-        let mut tally = lock(&self.places[index].tally);
-        tally.to_come = tally.to_come.saturating_sub(1);
+        let mut tally = lock(&self.phase_states[index].tally);
+        tally.remaining_hosts = tally.remaining_hosts.saturating_sub(1);
         tally.failed |= !ok;
-        if tally.to_come > 0 {
+        if tally.remaining_hosts > 0 {
             return;
         }
         if let Some(started) = tally.started {
@@ -503,19 +508,20 @@ impl<D: Domain> Walks<'_, D> {
         }
     }
 
-    /// Returns whether a phase has steps of a host that were not done, by the plan that was shown. Without,
-    /// nothing is missing there if the host never comes.
-    fn lacks_work(&self, index: usize, host: HostId) -> bool {
-        let tally = lock(&self.places[index].tally);
+    /// Returns whether a host has uncompleted planned steps in a phase. If it has none, the phase
+    /// can succeed without the host.
+    fn has_pending_steps(&self, index: usize, host: HostId) -> bool {
+        let tally = lock(&self.phase_states[index].tally);
         tally.due.get(&host).is_some_and(|due| *due > 0)
     }
 
-    /// Takes a host off the list: excluded if the budget allows it, else the run stops.
-    fn leave(&self, index: usize, host: HostId, left: Left) {
-        let has_failed = matches!(left, Left::Failed(_));
-        if let Left::Failed(failure) = left {
+    /// Removes a host from the walk. A failed host is excluded if the budget allows it; otherwise
+    /// the run stops.
+    fn leave(&self, index: usize, host: HostId, left: EarlyExit) {
+        let has_failed = matches!(left, EarlyExit::Failed(_));
+        if let EarlyExit::Failed(failure) = left {
             match failure.spares_others {
-                // It does its work as before.
+                // The host is still in service.
                 true => self.window.leave(host),
                 false => self.window.lose(host, failure.unreachable),
             }
@@ -542,13 +548,13 @@ impl<D: Domain> Walks<'_, D> {
             }
         }
         lock(&self.state).absent.insert(host);
-        self.count(index, !has_failed && !self.lacks_work(index, host));
+        self.count(index, !has_failed && !self.has_pending_steps(index, host));
         for later in index + 1..self.list.len() {
-            self.count(later, !self.lacks_work(later, host));
+            self.count(later, !self.has_pending_steps(later, host));
         }
-        // Phases that waited for this host look again: they begin without it, or end.
-        for place in &self.places {
-            place.changed.notify_waiters();
+        // Wake the joint phases that wait for this host, so that they start without it or end.
+        for phase_state in &self.phase_states {
+            phase_state.changed.notify_waiters();
         }
     }
 }

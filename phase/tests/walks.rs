@@ -1,4 +1,5 @@
-//! Runs of toy phases on a paused clock: pace, phases of several hosts, stops, excluded hosts, the lock.
+//! Tests the manager with toy phases on a paused clock: concurrency, joint phases, stopping, host
+//! exclusion and locking.
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
@@ -42,30 +43,30 @@ struct Cluster {
     formed: bool,
 }
 
-/// What the toy hosts do; seconds are virtual.
+/// The behaviour of the toy hosts. Durations are in virtual time.
 #[derive(Default)]
 struct Shared {
     managers: usize,
-    /// How many hosts may be installed at the same time.
+    /// Maximum number of concurrent installations.
     max_unavailable: Option<Bound>,
     /// Hosts that are down when the run begins.
     down: Vec<usize>,
     /// Hosts that have an engine when the run begins.
     installed: Vec<usize>,
-    /// How many hosts take part in forming the cluster, beside the managers.
+    /// Number of non-manager hosts that take part in forming the cluster.
     other_participants: usize,
     install_seconds: BTreeMap<usize, u64>,
     forming_seconds: u64,
     install_fails: Vec<usize>,
-    /// Hosts whose connection is lost over the install, and how often.
+    /// Number of times that each host loses its connection during the installation.
     drops: Mutex<BTreeMap<usize, usize>>,
-    lies: Vec<usize>,
+    misses_postcondition: Vec<usize>,
     unreachable: Vec<usize>,
     already_installed: bool,
     install_needs_restart: bool,
     forming_panics: bool,
-    at_work: AtomicUsize,
-    most_at_work: AtomicUsize,
+    running_installs: AtomicUsize,
+    max_running_installs: AtomicUsize,
     installs_begun: AtomicUsize,
     cleaned: Mutex<Vec<usize>>,
 }
@@ -190,8 +191,10 @@ impl Phase<Toy> for Install {
     ) -> Result<(), Failure> {
         let host = step.host;
         cx.shared.installs_begun.fetch_add(1, Ordering::SeqCst);
-        let now = cx.shared.at_work.fetch_add(1, Ordering::SeqCst) + 1;
-        cx.shared.most_at_work.fetch_max(now, Ordering::SeqCst);
+        let now = cx.shared.running_installs.fetch_add(1, Ordering::SeqCst) + 1;
+        cx.shared
+            .max_running_installs
+            .fetch_max(now, Ordering::SeqCst);
         let seconds = cx
             .shared
             .install_seconds
@@ -199,7 +202,7 @@ impl Phase<Toy> for Install {
             .copied()
             .unwrap_or(10);
         tokio::time::sleep(Duration::from_secs(seconds)).await;
-        cx.shared.at_work.fetch_sub(1, Ordering::SeqCst);
+        cx.shared.running_installs.fetch_sub(1, Ordering::SeqCst);
         if cx.shared.install_fails.contains(&host.0) {
             return Err(Failure::new("cannot install the engine"));
         }
@@ -210,7 +213,7 @@ impl Phase<Toy> for Install {
             return Err(Failure::new("the connection was lost").unreachable());
         }
         let facts = &mut hosts[host].facts;
-        facts.installed = !cx.shared.lies.contains(&host.0);
+        facts.installed = !cx.shared.misses_postcondition.contains(&host.0);
         facts.needs_restart = cx.shared.install_needs_restart;
         Ok(())
     }
@@ -435,10 +438,10 @@ async fn run_with(world: World, store: Option<&dyn LockStore>) -> Ran {
     }
 }
 
-fn count(ran: &Ran, is_it: impl Fn(&Event) -> bool) -> usize {
+fn count(ran: &Ran, predicate: impl Fn(&Event) -> bool) -> usize {
     ran.events
         .iter()
-        .filter(|envelope| is_it(&envelope.event))
+        .filter(|envelope| predicate(&envelope.event))
         .count()
 }
 
@@ -461,7 +464,7 @@ async fn every_host_ends_as_planned_and_steps_match_the_plan() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_slow_worker_does_not_hold_up_a_phase_of_the_managers() {
+async fn slow_worker_does_not_delay_a_manager_phase() {
     let mut world = world(1000, 3);
     world.shared.forming_seconds = 420;
     world.shared.install_seconds.insert(999, 500);
@@ -469,7 +472,7 @@ async fn a_slow_worker_does_not_hold_up_a_phase_of_the_managers() {
     let ran = run(world).await;
 
     assert_eq!(ran.report.ending, Ending::Done);
-    // 500 s for the straggler and 1 s to join: not 500 + 420.
+    // The slow worker takes 500 s plus 1 s to join, in parallel with the 420 s of forming.
     assert!((500..=505).contains(&ran.seconds), "{} s", ran.seconds);
 }
 
@@ -509,7 +512,7 @@ async fn a_failing_manager_ends_the_run_without_a_hang() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn every_failing_host_is_reported_and_none_starts_after_the_first() {
+async fn reports_all_failures_and_starts_no_host_after_the_first_failure() {
     let mut world = world(20, 3);
     world.shared.max_unavailable = Some(Bound::Hosts(5));
     world.shared.install_fails = vec![0, 1, 2, 3, 4];
@@ -534,7 +537,7 @@ async fn a_worker_within_the_budget_is_excluded() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_phase_is_done_without_a_host_that_had_nothing_to_do_there() {
+async fn phase_succeeds_if_the_excluded_host_had_no_steps_in_it() {
     let mut world = world(6, 3);
     world.shared.install_fails = vec![5];
     world.options.allow_unreachable = 1;
@@ -549,7 +552,7 @@ async fn a_phase_is_done_without_a_host_that_had_nothing_to_do_there() {
             _ => None,
         });
     let ends: BTreeMap<&str, bool> = ends.collect();
-    // The last host failed in the first, takes no part in the second, and was to join.
+    // The last host failed `install`, takes no part in `form`, and had a step planned in `join`.
     assert_eq!(
         (ends["install"], ends["form"], ends["join"]),
         (false, true, false)
@@ -582,7 +585,7 @@ async fn unreachable_workers_count_against_the_budget() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_phase_of_all_hosts_together_does_not_wait_for_a_host_that_was_never_reached() {
+async fn joint_phase_does_not_wait_for_an_unreachable_host() {
     let mut world = world(5, 3);
     world.shared.unreachable = vec![4];
     world.shared.other_participants = 2;
@@ -595,7 +598,7 @@ async fn a_phase_of_all_hosts_together_does_not_wait_for_a_host_that_was_never_r
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_step_goes_on_after_the_connection_was_lost() {
+async fn step_is_retried_after_a_lost_connection() {
     let world = world(5, 3);
     world.shared.drops.lock().unwrap().extend([(0, 1), (4, 2)]);
 
@@ -611,7 +614,7 @@ async fn a_step_goes_on_after_the_connection_was_lost() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_connection_that_is_lost_each_time_fails_the_step() {
+async fn step_fails_if_every_attempt_loses_the_connection() {
     let world = world(4, 3);
     world.shared.drops.lock().unwrap().insert(3, 9);
 
@@ -623,9 +626,9 @@ async fn a_connection_that_is_lost_each_time_fails_the_step() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_step_that_misses_its_postcondition_has_failed() {
+async fn unmet_postcondition_fails_the_step() {
     let mut world = world(4, 3);
-    world.shared.lies = vec![3];
+    world.shared.misses_postcondition = vec![3];
 
     let ran = run(world).await;
 
@@ -637,7 +640,7 @@ async fn a_step_that_misses_its_postcondition_has_failed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_step_that_is_more_disruptive_than_shown_is_refused() {
+async fn step_more_disruptive_than_planned_is_refused() {
     let mut world = world(4, 3);
     world.shared.install_needs_restart = true;
 
@@ -649,7 +652,7 @@ async fn a_step_that_is_more_disruptive_than_shown_is_refused() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_first_signal_lets_running_steps_end() {
+async fn first_signal_lets_running_steps_finish() {
     let world = world(4, 3);
     let stop = world.stop.clone();
     let signal = async {
@@ -671,7 +674,7 @@ async fn the_first_signal_lets_running_steps_end() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_interrupted_discovery_is_not_done() {
+async fn interrupted_discovery_is_reported_as_unsuccessful() {
     let world = world(4, 3);
     world.stop.signal(2);
 
@@ -688,7 +691,7 @@ async fn an_interrupted_discovery_is_not_done() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_second_signal_leaves_at_once_and_counts_what_was_done() {
+async fn second_signal_stops_immediately_and_counts_completed_steps() {
     let mut world = world(4, 3);
     world.shared.install_seconds.insert(3, 1);
     let stop = world.stop.clone();
@@ -711,7 +714,7 @@ async fn the_second_signal_leaves_at_once_and_counts_what_was_done() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stop_at_any_second_ends_the_run() {
+async fn signal_at_any_time_ends_the_run() {
     for second in 0..25 {
         let mut world = world(7, 3);
         world.shared.forming_seconds = 5;
@@ -734,7 +737,7 @@ async fn a_stop_at_any_second_ends_the_run() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_passed_timeout_stops_the_run() {
+async fn expired_timeout_stops_the_run() {
     let mut world = world(4, 3);
     world.options.timeout = Some(Duration::from_secs(12));
     world.shared.forming_seconds = 60;
@@ -746,7 +749,7 @@ async fn a_passed_timeout_stops_the_run() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_panic_is_told_in_the_last_event() {
+async fn panic_is_reported_as_the_result_of_the_run() {
     let mut world = world(4, 3);
     world.shared.forming_panics = true;
 
@@ -782,18 +785,18 @@ async fn warnings_do_not_stop_the_run() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn parallel_hosts_bounds_those_at_work() {
+async fn parallel_hosts_limits_concurrency() {
     let mut world = world(12, 3);
     world.options.limits = Limits::new(Some(4));
 
     let ran = run(world).await;
 
     assert_eq!(ran.report.ending, Ending::Done);
-    assert_eq!(ran.shared.most_at_work.load(Ordering::SeqCst), 4);
+    assert_eq!(ran.shared.max_running_installs.load(Ordering::SeqCst), 4);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_plan_changes_nothing() {
+async fn plan_mode_changes_nothing() {
     let mut world = world(4, 3);
     world.options.mode = Mode::Plan;
 
@@ -821,7 +824,7 @@ async fn a_phase_starts_with_its_first_host_and_finishes_with_its_last() {
     assert_eq!(finished.at_ms, 60_000);
 }
 
-/// A person who says no.
+/// Rejects every plan.
 struct Refuses;
 
 #[async_trait]
@@ -833,7 +836,7 @@ impl Consent for Refuses {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_plan_that_is_refused_is_not_carried_out() {
+async fn rejected_plan_is_not_executed() {
     let mut refused = world(3, 1);
     refused.options.consent = Some(Arc::new(Refuses));
 

@@ -93,7 +93,7 @@ impl<D: Domain> Manager<D> {
             }
         }
         let mut budget = match options.mode {
-            // The plan of the others is worth seeing, too.
+            // A plan for the remaining hosts is still useful.
             Mode::Plan => usize::MAX,
             Mode::Observe | Mode::Run => options.allow_unreachable.saturating_sub(excluded.len()),
         };
@@ -142,7 +142,7 @@ impl<D: Domain> Manager<D> {
                 phase: phase.id(),
                 ..cx.clone()
             };
-            // Looking changes nothing: it can be left at any point.
+            // Observation is read-only, so it is safe to cancel at any point.
             let seen = tokio::select! {
                 biased;
                 () = cx.stop.interrupted() => return (host, Ok(None)),

@@ -4,7 +4,7 @@ use futures_util::StreamExt;
 use futures_util::stream;
 use tokio::time::Instant;
 
-use super::{Left, Walks, lock};
+use super::{EarlyExit, Walker, lock};
 use crate::context::Context;
 use crate::domain::Domain;
 use crate::erased::{AnyPhase, AnyStep};
@@ -18,11 +18,12 @@ use crate::roster::HostId;
 use crate::safety;
 use crate::step::Cleanup;
 
-/// Maximum number of attempts at a step that loses its connection.
+/// Maximum number of attempts for a step that loses its connection.
 const ATTEMPTS: u32 = 3;
 
-impl<D: Domain> Walks<'_, D> {
-    /// Carries a step out if it is safe, and cleans up if it fails. `previous` is the step before it on the same host.
+impl<D: Domain> Walker<'_, D> {
+    /// Executes a step if it is safe, and cleans up if it fails. `previous` is the preceding step
+    /// on the same host.
     pub(super) async fn execute(
         &self,
         cx: &Context<D>,
@@ -30,7 +31,7 @@ impl<D: Domain> Walks<'_, D> {
         step: &AnyStep,
         previous: Option<&AnyStep>,
         hosts: &mut Hosts<D>,
-    ) -> Result<(), Left> {
+    ) -> Result<(), EarlyExit> {
         let phase = &*self.list[index];
         let mut predicted = hosts.clone();
         phase.predict(step, &mut predicted);
@@ -48,7 +49,7 @@ impl<D: Domain> Walks<'_, D> {
         let may_stop = previous.is_none() && !witnesses.is_empty();
         let checked = tokio::select! {
             biased;
-            () = cx.stop.stopping(), if may_stop => return Err(Left::Stopped),
+            () = cx.stop.stopping(), if may_stop => return Err(EarlyExit::Stopped),
             checked = check => checked,
         };
         let (mut failure, cleaned) = match checked {
@@ -62,10 +63,10 @@ impl<D: Domain> Walks<'_, D> {
             failure = self.clean_up(cx, phase, step, hosts, failure).await;
         }
         let failure = failure.on_host(cx.roster.name(step.host));
-        Err(Left::Failed(Box::new(failure)))
+        Err(EarlyExit::Failed(Box::new(failure)))
     }
 
-    /// Runs a step, reads what it has changed, and compares that with the prediction.
+    /// Runs a step, refreshes the facts that it changed, and compares them with the prediction.
     async fn run_verified(
         &self,
         cx: &Context<D>,
@@ -83,7 +84,7 @@ impl<D: Domain> Walks<'_, D> {
         let started = self.step_started(cx, index, step, &before, predicted);
         let mut result = run_step(cx, phase, step, &touched, hosts).await;
         if let (Ok(()), Some(aspect)) = (&result, phase.changes()) {
-            result = look_again(cx, aspect, &touched, hosts).await;
+            result = refresh_facts(cx, aspect, &touched, hosts).await;
         }
         if result.is_ok() {
             result = touched.iter().try_for_each(|&host| {
@@ -99,7 +100,7 @@ impl<D: Domain> Walks<'_, D> {
         result
     }
 
-    /// Runs the cleanup that a step has declared; returns the failure that led to it.
+    /// Runs the declared cleanup of a step, and returns the original failure.
     async fn clean_up(
         &self,
         cx: &Context<D>,
@@ -118,7 +119,7 @@ impl<D: Domain> Walks<'_, D> {
             Err(error) => {
                 let message = format!("cannot clean up: {error}");
                 cx.warn(Some(step.host), message, None);
-                // The host is still out of service, so it keeps its place in the window.
+                // The host is still out of service, so it keeps its slot in the window.
                 failure.spares_others = false;
                 false
             }
@@ -140,7 +141,7 @@ impl<D: Domain> Walks<'_, D> {
         predicted: &Hosts<D>,
     ) -> Instant {
         {
-            let mut tally = lock(&self.places[index].tally);
+            let mut tally = lock(&self.phase_states[index].tally);
             if tally.started.is_none() {
                 tally.started = Some(Instant::now());
                 cx.emit(Event::PhaseStarted {
@@ -163,7 +164,11 @@ impl<D: Domain> Walks<'_, D> {
         started: Instant,
         ok: bool,
     ) {
-        if ok && let Some(due) = lock(&self.places[index].tally).due.get_mut(&step.host) {
+        if ok
+            && let Some(due) = lock(&self.phase_states[index].tally)
+                .due
+                .get_mut(&step.host)
+        {
             *due = due.saturating_sub(1);
         }
         cx.emit(Event::StepFinished {
@@ -204,15 +209,15 @@ async fn run_step<D: Domain>(
             error: failure.to_string(),
         });
         attempt += 1;
-        // Connects again, and shows the next try how far the last one has come.
+        // Reconnect and refresh the facts, so that the retry sees any partial progress.
         if let Some(aspect) = phase.changes() {
-            look_again(cx, aspect, touched, hosts).await?;
+            refresh_facts(cx, aspect, touched, hosts).await?;
         }
     }
 }
 
-/// Reads an aspect of some hosts again.
-async fn look_again<D: Domain>(
+/// Refreshes one aspect of the facts of the `touched` hosts.
+async fn refresh_facts<D: Domain>(
     cx: &Context<D>,
     aspect: D::Aspect,
     touched: &[HostId],
@@ -233,7 +238,7 @@ async fn look_again<D: Domain>(
     Ok(())
 }
 
-/// Compares the prediction of a step with what was read after it.
+/// Compares the prediction of a step with the facts observed after it.
 fn check_postconditions<D: Domain>(
     before: &D::Facts,
     predicted: &D::Facts,

@@ -1,4 +1,4 @@
-//! Runs with a lock: held by others, left behind, taken away, given back.
+//! Tests the run lock: contention, stale locks, loss and release.
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -11,13 +11,13 @@ use tokio::time::Instant;
 
 use super::{count, run_with, world};
 
-/// A lock in memory that can be held by somebody else, be taken away, or have been used since.
+/// An in-memory lock that can simulate another holder, a lost lock or an intervening run.
 #[derive(Default)]
 struct Store {
     held_by_other: bool,
-    /// The holder was killed 5 s before the first look at its lock.
+    /// The holder was killed 5 s before the first attempt to acquire the lock.
     holder_is_dead: bool,
-    looked_at: Mutex<Option<Instant>>,
+    first_attempt_at: Mutex<Option<Instant>>,
     disturbed: bool,
     lost_after: Option<usize>,
     renewed: AtomicUsize,
@@ -27,11 +27,15 @@ struct Store {
 #[async_trait]
 impl LockStore for Store {
     async fn acquire(&self, record: &LockRecord, break_lock: bool) -> Result<Acquired, Failure> {
-        let first = *self.looked_at.lock().unwrap().get_or_insert(Instant::now());
+        let first = *self
+            .first_attempt_at
+            .lock()
+            .unwrap()
+            .get_or_insert(Instant::now());
         let age = Duration::from_secs(5) + first.elapsed();
         let age = match self.holder_is_dead {
             true => age,
-            // It sends a heartbeat every 10 s.
+            // A live holder sends a heartbeat every 10 s.
             false => age.saturating_sub(Duration::from_secs(age.as_secs() / 10 * 10)),
         };
         if self.held_by_other && !break_lock && age <= phase::lock::STALE_AFTER {
@@ -62,7 +66,7 @@ impl LockStore for Store {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_held_lock_refuses_and_names_the_holder() {
+async fn held_lock_fails_the_run_and_names_the_holder() {
     let store = Store {
         held_by_other: true,
         ..Store::default()
@@ -77,7 +81,7 @@ async fn a_held_lock_refuses_and_names_the_holder() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_lock_of_a_run_that_was_killed_is_waited_for() {
+async fn waits_for_the_lock_of_a_killed_run_to_expire() {
     let store = Store {
         held_by_other: true,
         holder_is_dead: true,
@@ -91,12 +95,12 @@ async fn the_lock_of_a_run_that_was_killed_is_waited_for() {
 
     assert_eq!(ran.report.ending, Ending::Done);
     assert!((55..90).contains(&ran.seconds), "{} s", ran.seconds);
-    let told = |event: &Event| matches!(event, Event::Warning { message, .. } if message.contains("other@there"));
-    assert_eq!(count(&ran, told), 1);
+    let names_holder = |event: &Event| matches!(event, Event::Warning { message, .. } if message.contains("other@there"));
+    assert_eq!(count(&ran, names_holder), 1);
 }
 
 #[tokio::test(start_paused = true)]
-async fn whoever_waits_for_a_lock_can_be_interrupted() {
+async fn waiting_for_the_lock_can_be_interrupted() {
     let store = Store {
         held_by_other: true,
         holder_is_dead: true,
@@ -140,7 +144,7 @@ async fn a_lost_lock_stops_new_steps_and_names_its_host() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_disturbed_cluster_is_looked_at_again() {
+async fn replans_if_another_run_finished_since_discovery() {
     let store = Store {
         disturbed: true,
         ..Store::default()
@@ -156,7 +160,7 @@ async fn a_disturbed_cluster_is_looked_at_again() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_lock_is_given_back_whatever_the_end() {
+async fn lock_is_released_however_the_run_ends() {
     for case in 0..4 {
         let store = Store::default();
         let mut world = world(4, 3);
@@ -181,7 +185,7 @@ async fn the_lock_is_given_back_whatever_the_end() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn nothing_to_do_needs_no_lock() {
+async fn run_without_changes_does_not_take_the_lock() {
     let store = Store {
         held_by_other: true,
         ..Store::default()

@@ -1,4 +1,4 @@
-//! Hosts that are taken away, changed and brought back, a few at a time.
+//! Tests rolling changes with a limit on unavailable hosts.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -12,7 +12,7 @@ use serde::Serialize;
 
 use super::{Cluster, Ran, Shared, Toy, World, run, world};
 
-/// Drains a host, installs the engine and brings the host back; 10 s each.
+/// Drains a host, installs the engine and returns the host to service. Each step takes 10 s.
 struct Upgrade;
 
 #[derive(Serialize, PartialEq)]
@@ -79,7 +79,7 @@ impl Phase<Toy> for Upgrade {
     }
 }
 
-/// Hosts to upgrade, of which so many may be unavailable; none is a manager.
+/// Creates `hosts` outdated workers, of which at most `max_unavailable` may be unavailable.
 fn old(hosts: usize, max_unavailable: &str) -> World {
     let mut world = world(hosts, 0);
     world.list = vec![Box::new(Upgrade)];
@@ -87,7 +87,7 @@ fn old(hosts: usize, max_unavailable: &str) -> World {
     world
 }
 
-/// Returns the hosts that were away at each moment, in the order in which that changed.
+/// Returns the successive sets of drained hosts, one for each drain or return.
 fn away(ran: &Ran) -> Vec<BTreeSet<&str>> {
     let mut now = BTreeSet::new();
     let mut all = Vec::new();
@@ -110,7 +110,7 @@ fn most_away(ran: &Ran) -> usize {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_host_keeps_its_place_from_its_first_step_to_its_last() {
+async fn host_holds_its_slot_from_its_first_step_to_its_last() {
     for (bound, most) in [("2", 2), ("50%", 3), ("1%", 1)] {
         let ran = run(old(6, bound)).await;
 
@@ -121,7 +121,7 @@ async fn a_host_keeps_its_place_from_its_first_step_to_its_last() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn hosts_that_are_down_count_against_changes_to_healthy_ones() {
+async fn down_hosts_count_towards_max_unavailable() {
     let mut world = old(6, "3");
     world.shared.down = vec![4, 5];
     world.shared.installed = vec![4, 5];
@@ -133,7 +133,7 @@ async fn hosts_that_are_down_count_against_changes_to_healthy_ones() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_host_that_is_down_and_to_be_changed_goes_first() {
+async fn down_hosts_are_changed_first() {
     let mut world = old(6, "1");
     world.shared.down = vec![3, 5];
 
@@ -147,7 +147,7 @@ async fn a_host_that_is_down_and_to_be_changed_goes_first() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn hosts_that_are_down_and_fill_the_window_stop_the_run_before_any_change() {
+async fn run_fails_before_any_change_if_down_hosts_fill_the_window() {
     let mut world = old(6, "2");
     world.shared.down = vec![4, 5];
     world.shared.installed = vec![4, 5];
@@ -163,7 +163,7 @@ async fn hosts_that_are_down_and_fill_the_window_stop_the_run_before_any_change(
 }
 
 #[tokio::test(start_paused = true)]
-async fn hosts_that_are_down_do_not_keep_others_from_being_repaired() {
+async fn full_window_does_not_block_the_repair_of_a_down_host() {
     let mut world = old(6, "2");
     world.shared.down = vec![3, 4, 5];
     world.shared.installed = vec![0, 1, 2, 4, 5];
@@ -175,7 +175,7 @@ async fn hosts_that_are_down_do_not_keep_others_from_being_repaired() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_host_that_could_not_be_changed_keeps_its_place() {
+async fn failed_host_keeps_its_slot() {
     let mut world = old(4, "1");
     world.shared.install_fails = vec![0];
     world.options.allow_unreachable = 4;
@@ -193,7 +193,7 @@ async fn a_host_that_could_not_be_changed_keeps_its_place() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_interrupted_run_brings_back_the_hosts_that_it_has_drained() {
+async fn interrupted_run_returns_drained_hosts_to_service() {
     let world = old(6, "2");
     let stop = world.stop.clone();
     let signal = async {
