@@ -1,8 +1,8 @@
 //! The run directory: `~/.mirantis-launchpad/cluster/<name>/runs/<time>-<command>-<run id>/`.
 //!
-//! It is made anew for every run and nothing in it is ever overwritten. `apply.log` in the
-//! directory of the cluster is a link to the log of the newest apply, as scripts expect it.
-//! Only the user may read any of it.
+//! Every run gets a new directory, and its files are never overwritten. For compatibility with
+//! existing scripts, `apply.log` in the cluster directory links to the log of the latest apply.
+//! Everything is readable only by the owner.
 
 use std::fmt::Write as _;
 use std::fs::{DirBuilder, File, OpenOptions};
@@ -12,36 +12,28 @@ use std::path::{Path, PathBuf};
 use jiff::Timestamp;
 use secrecy::{ExposeSecret as _, SecretString};
 
-/// How often a name that is taken is tried with another number behind it.
+/// Maximum number of numeric suffixes to try if a name is taken.
 const TRIES: usize = 100;
 
-/// Why there is no run directory.
+/// An error creating the run directory.
 #[derive(Debug, thiserror::Error)]
 pub enum DirectoryError {
-    /// A name would lead somewhere else.
+    /// A name is not safe to use as a path component.
     #[error("cannot use `{name}` as the name of a directory")]
-    UnsafeName {
-        /// The name.
-        name: String,
-    },
-    /// A directory cannot be made.
+    UnsafeName { name: String },
     #[error("cannot create the directory `{}`", path.display())]
     Create {
-        /// The directory.
         path: PathBuf,
-        /// The cause.
         #[source]
         source: io::Error,
     },
 }
 
-/// Why `apply.log` does not point to this run.
+/// An error linking `apply.log` to the log of this run.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot link `{}` to the log of this run", path.display())]
 pub struct LinkError {
-    /// The link.
     pub path: PathBuf,
-    /// The cause.
     #[source]
     pub source: io::Error,
 }
@@ -59,11 +51,8 @@ pub struct RunDirectory {
 }
 
 impl RunDirectory {
-    /// Makes the directory of a run.
-    ///
-    /// # Errors
-    ///
-    /// Fails if a name is no plain file name, or if a directory cannot be made.
+    /// Creates the directory of a run. Fails if `cluster`, `command` or `run_id` is not a plain
+    /// file name.
     pub fn create(
         home: &Path,
         cluster: &str,
@@ -104,37 +93,32 @@ impl RunDirectory {
         })
     }
 
-    /// Returns whether this is the run of an apply, to which `apply.log` shall point.
+    /// Returns whether this run is an apply, and therefore the target of `apply.log`.
     pub fn is_apply(&self) -> bool {
         self.is_apply
     }
 
-    /// Returns the command that writes a report of this run; none if it changes no host.
+    /// Returns the command that generates a report of this run, or `None` for read-only runs.
     pub(crate) fn report_command(&self) -> Option<String> {
         let id = &self.run_id;
         (!self.reads_only).then(|| format!("launchpad report {id}"))
     }
 
-    /// Returns the path of the directory.
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// Returns the path of the plain log.
+    /// Returns the path of the plain-text log.
     pub fn log(&self) -> PathBuf {
         self.path.join("launchpad.log")
     }
 
-    /// Returns the path of the events.
+    /// Returns the path of the event log.
     pub fn events(&self) -> PathBuf {
         self.path.join("events.jsonl")
     }
 
-    /// Makes a file in the directory that only the user may read.
-    ///
-    /// # Errors
-    ///
-    /// Fails if it exists already, or cannot be made.
+    /// Creates a file that only the owner can read. Fails if the file already exists.
     pub fn create_file(&self, path: &Path) -> io::Result<File> {
         let mut options = OpenOptions::new();
         options.append(true).create_new(true);
@@ -143,14 +127,12 @@ impl RunDirectory {
         options.open(path)
     }
 
-    /// Lets `apply.log` of the cluster point to the log of this run, in one step.
+    /// Atomically points the cluster's `apply.log` to the log of this run. On failure, the previous
+    /// link stays in place.
     ///
-    /// A log of an older launchpad that has this name is kept as `apply-until-<time>.log`. Where
-    /// there are no symbolic links, `apply.log` is a file that holds the path of the log.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the link cannot be made; the old one is in place then.
+    /// A regular `apply.log` from an older launchpad is preserved as `apply-until-<time>.log`. If
+    /// symbolic links are unavailable, `apply.log` is a text file that contains the path of the
+    /// log.
     pub fn link_apply_log(&self) -> Result<(), LinkError> {
         let path = self.cluster.join("apply.log");
         let link = || {
@@ -159,7 +141,8 @@ impl RunDirectory {
             let target = Path::new("runs").join(&self.name).join("launchpad.log");
             self.point(&fresh, &target)?;
             std::fs::rename(&fresh, &path).inspect_err(|_| {
-                // What is in the way of the rename is reported; the leftover only goes too.
+                // Removing the temporary link is best effort; the rename error is the one to
+                // report.
                 let _ = std::fs::remove_file(&fresh);
             })
         };
@@ -220,8 +203,8 @@ pub fn bundle_directory(home: &Path, cluster: &str, user: &str) -> PathBuf {
         .join(part_of(user))
 }
 
-/// Returns a name as a part of a path: what may lead elsewhere, or is none on some systems, is
-/// written as `%` and two digits for each byte, so that no two names become one.
+/// Encodes a name as a path component. Characters that allow path traversal or are invalid on some
+/// systems are percent-encoded, so that distinct names never collide.
 fn part_of(name: &str) -> String {
     let is_fit = |char: char| is_plain(char) || matches!(char, '@' | '+');
     let mut part = String::new();
@@ -242,12 +225,8 @@ fn part_of(name: &str) -> String {
     format!("%{}", part.replace('.', "%2E"))
 }
 
-/// Keeps a password in the directory of a cluster, for the user alone; returns the file. One that
-/// is there already is not overwritten.
-///
-/// # Errors
-///
-/// Fails if the file cannot be made.
+/// Saves a password to an owner-only file in the cluster directory, and returns its path. Existing
+/// files are never overwritten.
 pub fn keep_password(home: &Path, cluster: &str, password: &SecretString) -> io::Result<PathBuf> {
     let directory = cluster_directory(home, cluster);
     private(DirBuilder::new().recursive(true)).create(&directory)?;
@@ -263,7 +242,7 @@ pub fn keep_password(home: &Path, cluster: &str, password: &SecretString) -> io:
     Ok(path)
 }
 
-/// What an `apply.log` that is no link begins with.
+/// Prefix of an `apply.log` that is a text file standing in for a link.
 const POINTER: &str = "The log of the newest apply is here: ";
 
 fn is_pointer(path: &Path) -> io::Result<bool> {
@@ -288,7 +267,7 @@ fn private(builder: &mut DirBuilder) -> &mut DirBuilder {
     builder
 }
 
-/// Makes something under the first name that is free: `name`, `name-2`, `name-3`.
+/// Calls `make` with `name`, `name-2`, `name-3` and so on, until it finds an unused name.
 fn first_free<T>(name: &str, make: impl Fn(&str) -> io::Result<T>) -> io::Result<(String, T)> {
     let mut tried = name.to_owned();
     let mut number = 1;
@@ -309,7 +288,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_name_of_a_user_leads_out_of_the_directory() {
+    fn user_names_cannot_escape_the_bundle_directory() {
         for (user, part) in [
             ("admin", "admin"),
             ("jane.doe@example.com", "jane.doe@example.com"),

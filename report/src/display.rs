@@ -1,9 +1,9 @@
-//! Prints what happens at its own pace.
+//! Prints the progress of a run without blocking the run.
 //!
-//! The sink only queues lines; a task prints them, at most eight times a second, with the live
-//! lines of a terminal below. A stream that stands still (a paused terminal, a pipe nobody reads)
-//! holds back this task and nobody else: states are skipped, and where too many lines wait, the
-//! oldest are counted instead of printed. The last state is always printed.
+//! The sink only queues lines. A separate task prints them at most eight times per second, followed
+//! by the live status lines on a terminal. A blocked stream (a paused terminal, a full pipe) stalls
+//! only that task: intermediate frames are skipped, and if the queue overflows, the oldest lines
+//! are dropped and counted. The final state is always printed.
 
 use std::collections::VecDeque;
 use std::io::{self, Write};
@@ -23,22 +23,23 @@ use crate::summary;
 use crate::terminal::{self, Painter, Size};
 use crate::writer::{Writer, Writing};
 
-/// The shortest time between two pictures.
+/// Minimum interval between two frames.
 const REFRESH: Duration = Duration::from_millis(125);
 
-/// The longest time between two pictures of live lines: clocks go on.
+/// Maximum interval between two frames of live lines, so that elapsed times keep updating.
 const TICK: Duration = Duration::from_secs(1);
 
-/// How often, and from when on, plain lines tell of a long step.
+/// Without live lines: the duration after which a running step is reported, and the interval
+/// between these reports.
 const HEARTBEAT: Duration = Duration::from_secs(30);
 
-/// How many lines may wait for a stream that stands still.
-const WAITING_LINES: usize = 10_000;
+/// Maximum number of lines queued for a blocked stream.
+const MAX_QUEUED_LINES: usize = 10_000;
 
-/// How long the last words may take to be written.
-const LAST_WORDS: Duration = Duration::from_secs(600);
+/// Timeout for writing the remaining output at the end of a run.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// The fold that all sinks read, and when it last changed.
+/// The run state that all sinks read, and the time of its last update.
 pub(crate) struct Shared(Mutex<Seen>);
 
 #[derive(Clone)]
@@ -47,19 +48,19 @@ struct Seen {
     at: Instant,
 }
 
-/// The sink that keeps the fold up to date: it comes first.
+/// Updates the shared run state. Must be the first sink.
 pub(crate) struct FoldSink(pub(crate) Arc<Shared>);
 
-/// The sink that queues lines for the task.
+/// Queues lines for the display task.
 pub(crate) struct DisplaySink {
     pub(crate) shared: Arc<Shared>,
     pub(crate) queue: Arc<Queue>,
-    pub(crate) talk: Talk,
+    pub(crate) settings: DisplaySettings,
 }
 
-/// What is said, and how.
+/// Settings for the content and format of the displayed lines.
 #[derive(Clone)]
-pub(crate) struct Talk {
+pub(crate) struct DisplaySettings {
     pub(crate) verbosity: Verbosity,
     pub(crate) live: bool,
     pub(crate) repeat_with: Option<String>,
@@ -67,25 +68,22 @@ pub(crate) struct Talk {
     pub(crate) log: Option<String>,
 }
 
-/// A stream to talk on.
+/// An output stream and its capabilities.
 pub struct Output {
-    /// The stream.
     pub writer: Box<dyn Write + Send>,
-    /// How it is written to.
     pub writing: Writing,
-    /// Whether live lines can be drawn: a terminal that understands cursor movement.
+    /// Whether the stream is a terminal that supports cursor movement, which live lines require.
     pub live: bool,
-    /// Whether there are colours.
     pub style: Style,
-    /// Tells the size of the terminal; asked for every picture, as it may change.
+    /// Returns the terminal size. Called for every frame, because the terminal may be resized.
     pub size: Box<dyn Fn() -> Size + Send + Sync>,
 }
 
-/// Lines that wait to be printed.
+/// Lines waiting to be printed.
 pub(crate) struct Queue {
     lines: Mutex<Waiting>,
     changed: Notify,
-    /// How many want nothing to be printed for now.
+    /// Number of active [`Held`] guards. The display is paused while this is nonzero.
     holders: AtomicUsize,
 }
 
@@ -95,7 +93,7 @@ struct Waiting {
     left_out: u64,
 }
 
-/// The task that prints.
+/// The task that prints the queued lines and the live lines.
 pub(crate) struct Display {
     shared: Arc<Shared>,
     queue: Arc<Queue>,
@@ -106,30 +104,30 @@ pub(crate) struct Display {
     size: Box<dyn Fn() -> Size + Send + Sync>,
 }
 
-/// Asks the display to be quiet, from wherever something else wants to talk to the user.
+/// A handle that pauses the display, so that other code can prompt the user.
 #[derive(Clone)]
 pub struct Holder {
     pub(crate) queue: Arc<Queue>,
     pub(crate) asked: mpsc::Sender<oneshot::Sender<()>>,
 }
 
-/// Keeps the display quiet until it is dropped.
+/// A guard that keeps the display paused until it is dropped.
 pub struct Held {
     queue: Arc<Queue>,
 }
 
 impl Holder {
-    /// Takes the live lines away and prints nothing until the result is dropped.
+    /// Clears the live lines and pauses the display until the returned guard is dropped.
     ///
-    /// Returns when everything before it is on the screen, so that a question can be asked. What
-    /// happens in the meantime is printed afterwards.
+    /// Returns once all earlier output has been written, so that a prompt can follow. Lines queued
+    /// during the pause are printed afterwards.
     pub async fn hold(&self) -> Held {
         self.queue.holders.fetch_add(1, Ordering::SeqCst);
         let held = Held {
             queue: Arc::clone(&self.queue),
         };
         let (quiet, is_quiet) = oneshot::channel();
-        // Both fail only when the display has ended: then it is quiet.
+        // Both calls fail only if the display task has ended, so there is nothing to pause.
         if self.asked.send(quiet).await.is_ok() {
             let _ = is_quiet.await;
         }
@@ -145,7 +143,7 @@ impl Drop for Held {
 }
 
 impl Output {
-    /// Makes an output for a stream; see [`Output::live`] for what `TERM` decides.
+    /// Creates an output for a stream. `TERM=dumb` disables [`Output::live`] and colours.
     ///
     /// `no_color` and `term` are the values of `NO_COLOR` and `TERM`.
     pub fn new(
@@ -163,14 +161,14 @@ impl Output {
         }
     }
 
-    /// Sets what tells the size of the terminal.
+    /// Sets the function that returns the terminal size.
     #[must_use]
     pub fn sized_by(mut self, size: impl Fn() -> Size + Send + Sync + 'static) -> Self {
         self.size = Box::new(size);
         self
     }
 
-    /// Says that the stream is in memory and never blocks.
+    /// Marks the stream as an in-memory stream that never blocks.
     #[must_use]
     pub fn in_memory(mut self) -> Self {
         self.writing = Writing::Inline;
@@ -190,7 +188,7 @@ impl Shared {
         read(&self.seen().fold)
     }
 
-    /// Reads the fold together with the time of now, in milliseconds since the start of the run.
+    /// Calls `read` with the run state and the current time, in milliseconds since the run started.
     fn read_now<T>(&self, read: impl FnOnce(&Fold, u64) -> T) -> T {
         let seen = self.seen();
         let now_ms = seen.fold.at_ms + phase::event::millis(seen.at.elapsed());
@@ -212,17 +210,22 @@ impl Sink for FoldSink {
 
 impl Sink for DisplaySink {
     fn receive(&self, envelope: &Envelope) {
-        let talk = &self.talk;
+        let settings = &self.settings;
         let event = &envelope.event;
-        if talk.live && !terminal::scrolls(event, talk.verbosity) {
+        if settings.live && !terminal::scrolls(event, settings.verbosity) {
             return self.queue.changed.notify_one();
         }
         let lines = self.shared.read(|fold| {
-            let mut lines = plain::lines(fold, envelope, talk.verbosity);
+            let mut lines = plain::lines(fold, envelope, settings.verbosity);
             if matches!(event, Event::RunFinished { .. }) {
-                let (again, log) = (talk.repeat_with.as_deref(), talk.log.as_deref());
-                lines.extend(summary::pointers(fold, again, talk.report.as_deref(), log));
-                lines.retain(|line| line.level <= talk.verbosity.level());
+                let (again, log) = (settings.repeat_with.as_deref(), settings.log.as_deref());
+                lines.extend(summary::pointers(
+                    fold,
+                    again,
+                    settings.report.as_deref(),
+                    log,
+                ));
+                lines.retain(|line| line.level <= settings.verbosity.level());
             }
             lines
         });
@@ -239,12 +242,12 @@ impl Queue {
         }
     }
 
-    /// Adds lines; where too many wait, the oldest are left out.
+    /// Appends lines, dropping the oldest ones if the queue is full.
     pub(crate) fn push(&self, at_ms: u64, lines: Vec<Line>) {
         {
             let mut waiting = self.waiting();
             for line in lines {
-                if waiting.lines.len() == WAITING_LINES {
+                if waiting.lines.len() == MAX_QUEUED_LINES {
                     waiting.lines.pop_front();
                     waiting.left_out += 1;
                 }
@@ -280,7 +283,7 @@ impl Display {
         }
     }
 
-    /// Prints until `finished` resolves, then the rest; returns the first error of the stream.
+    /// Prints until `finished` resolves, then flushes the queue. Returns the first write error.
     pub(crate) async fn run(
         mut self,
         mut asked: mpsc::Receiver<oneshot::Sender<()>>,
@@ -293,14 +296,14 @@ impl Display {
             let due = self.due(drawn_at, is_dirty, beat);
             tokio::select! {
                 biased;
-                // Dropped or told: both are the end.
+                // Both a message and a dropped sender end the loop.
                 _ = &mut finished => break,
                 Some(quiet) = asked.recv() => {
-                    let calmed = self.calm();
+                    let cleared = self.clear_live_lines();
                     tokio::select! {
                         biased;
                         _ = &mut finished => break,
-                        () = calmed => drop(quiet.send(())),
+                        () = cleared => drop(quiet.send(())),
                     }
                 }
                 () = self.queue.changed.notified(), if !is_dirty => is_dirty = true,
@@ -311,7 +314,7 @@ impl Display {
                     }
                     drawn_at = Some(Instant::now());
                     if self.writer.is_free() && !self.queue.is_held() {
-                        let text = self.picture(true);
+                        let text = self.render_frame(true);
                         drop(self.writer.put(text));
                         is_dirty = false;
                     }
@@ -320,18 +323,18 @@ impl Display {
         }
         let rest = async {
             self.writer.ready().await;
-            let text = self.picture(false);
+            let text = self.render_frame(false);
             drop(self.writer.put(text));
             self.writer.close().await
         };
-        match timeout(LAST_WORDS, rest).await {
+        match timeout(FLUSH_TIMEOUT, rest).await {
             Ok(None) => Ok(()),
             Ok(Some(error)) => Err(error),
             Err(elapsed) => Err(io::Error::new(io::ErrorKind::TimedOut, elapsed)),
         }
     }
 
-    /// Returns when to draw next.
+    /// Returns the time of the next frame.
     fn due(&self, drawn_at: Option<Instant>, is_dirty: bool, beat: Instant) -> Instant {
         let Some(drawn_at) = drawn_at else {
             return if is_dirty { Instant::now() } else { beat };
@@ -345,7 +348,7 @@ impl Display {
         }
     }
 
-    /// Queues a line for each long step, where there are no live lines to show it.
+    /// Queues a heartbeat line for each long-running step, unless live lines already show it.
     fn beat(&self) {
         if self.live {
             return;
@@ -357,19 +360,19 @@ impl Display {
         self.queue.push(now_ms, lines);
     }
 
-    /// Takes the live lines away; over when that is on the screen.
-    async fn calm(&mut self) {
+    /// Clears the live lines and waits for the write to complete.
+    async fn clear_live_lines(&mut self) {
         self.writer.ready().await;
-        let text = self.picture(false);
-        // An error is a thread that has ended: nothing is on the screen any more.
+        let text = self.render_frame(false);
+        // An error means that the writer thread has ended, so there is nothing to wait for.
         let _ = self.writer.put(text).await;
     }
 
-    /// Returns all waiting lines as text, with the live lines below where wanted.
-    fn picture(&mut self, with_live: bool) -> String {
+    /// Renders the queued lines, followed by the live lines if `with_live` is set.
+    fn render_frame(&mut self, with_live: bool) -> String {
         let waiting = self.queue.take();
         let with_live = with_live && self.live;
-        // Only the live lines are made under the lock: whoever emits waits for it.
+        // Render only the live lines under the lock, because it blocks the emitter.
         let (started_at, live) = self.shared.read_now(|fold, now_ms| {
             let live = if with_live {
                 terminal::live_lines(fold, now_ms, (self.size)(), self.style)

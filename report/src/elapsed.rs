@@ -1,4 +1,4 @@
-//! Durations for people.
+//! Human-readable durations.
 
 use std::fmt;
 
@@ -27,7 +27,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn shows_as_much_as_one_wants_to_know() {
+    fn precision_decreases_for_longer_durations() {
         let shown = |ms| Elapsed(ms).to_string();
 
         assert_eq!(shown(0), "0.0s");

@@ -1,7 +1,7 @@
-//! Failures for people: message, host, phase, command, stderr, causes, hint.
+//! Formats failures for display: message, host, phase, command, stderr, causes and hint.
 //!
-//! Equal failures of many hosts are one block, so that a repository that is down is one error and
-//! not two hundred.
+//! Identical failures on different hosts are merged, so that a repository outage produces one error
+//! instead of two hundred.
 
 use phase::Failure;
 
@@ -9,29 +9,28 @@ use crate::fold::Titles;
 use crate::phrases::name_hosts;
 use crate::printable::{printable, printable_lines};
 
-/// How many lines of a failed command's stderr are shown.
+/// Maximum number of stderr lines shown for a failed command.
 const STDERR_LINES: usize = 20;
 
 /// Failures that differ only in their host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Group<'a> {
-    /// The first of them.
+    /// The first failure of the group.
     pub failure: &'a Failure,
-    /// The hosts, in the order they failed; empty where it is no host's failure.
+    /// The hosts in order of failure. Empty if the failure is not specific to a host.
     pub hosts: Vec<&'a str>,
-    /// How many there are.
+    /// Number of failures in the group.
     pub count: usize,
 }
 
-/// Puts equal failures together, in the order of their first.
+/// Groups equal failures, in order of first occurrence.
 ///
-/// Failures are equal if everything but the stderr of their command is, once each one's own host
-/// name is taken out of its text.
+/// The comparison ignores the stderr of the command and any mention of the failure's own host.
 pub fn group<'a>(failures: impl IntoIterator<Item = &'a Failure>) -> Vec<Group<'a>> {
     let mut groups: Vec<Group<'a>> = Vec::new();
     let mut places = std::collections::HashMap::new();
     for failure in failures {
-        let place = *places.entry(likeness(failure)).or_insert_with(|| {
+        let place = *places.entry(grouping_key(failure)).or_insert_with(|| {
             groups.push(Group {
                 failure,
                 hosts: Vec::new(),
@@ -50,7 +49,7 @@ pub fn group<'a>(failures: impl IntoIterator<Item = &'a Failure>) -> Vec<Group<'
     groups
 }
 
-/// Returns the lines of a group of failures; the first one is its headline.
+/// Formats a group of failures as lines, starting with the headline.
 pub fn block(group: &Group<'_>, titles: &Titles) -> Vec<String> {
     let failure = group.failure;
     let mut lines = Vec::new();
@@ -88,7 +87,7 @@ pub fn block(group: &Group<'_>, titles: &Titles) -> Vec<String> {
     lines
 }
 
-/// Returns failures as text, equal ones of many hosts as one, without colours.
+/// Formats failures as uncoloured text, merging equal failures of different hosts.
 pub fn text<'a>(failures: impl IntoIterator<Item = &'a Failure>, titles: &Titles) -> String {
     let mut text = String::new();
     for group in group(failures) {
@@ -101,7 +100,7 @@ pub fn text<'a>(failures: impl IntoIterator<Item = &'a Failure>, titles: &Titles
     text
 }
 
-/// Returns a failure as one line: host, message, causes.
+/// Formats a failure as one line: host, message and causes.
 pub fn one_line(failure: &Failure) -> String {
     printable(&failure.to_string()).into_owned()
 }
@@ -121,8 +120,8 @@ fn stderr(group: &Group<'_>, tail: &[String]) -> Vec<String> {
     lines
 }
 
-/// Returns all that makes failures of two hosts the same, as one text.
-fn likeness(failure: &Failure) -> String {
+/// Returns the key by which failures of different hosts are grouped.
+fn grouping_key(failure: &Failure) -> String {
     let host = failure.host.as_deref();
     let address = failure.address.as_deref();
     let command = failure.command.as_ref();
@@ -133,20 +132,20 @@ fn likeness(failure: &Failure) -> String {
         command.map(|command| &command.command),
         command.map(|command| &command.status),
     ];
-    let mut likeness = String::new();
+    let mut grouping_key = String::new();
     for part in parts.into_iter().chain(failure.causes.iter().map(Some)) {
         let text = part.map(|text| without_host(text, host, "<host>"));
         let text = text.map(|text| without_host(&text, address, "<host>"));
-        likeness.push_str(&text.unwrap_or_default());
-        likeness.push('\0');
+        grouping_key.push_str(&text.unwrap_or_default());
+        grouping_key.push('\0');
     }
     if host.is_some() {
-        likeness.push_str("on a host");
+        grouping_key.push_str("on a host");
     }
-    likeness
+    grouping_key
 }
 
-/// Replaces a host's own name, and its name without the port, where they stand as a word.
+/// Replaces whole-word occurrences of a host name, both with and without its port.
 pub(crate) fn without_host(text: &str, host: Option<&str>, with: &str) -> String {
     let Some(host) = host.filter(|host| !host.is_empty()) else {
         return text.to_owned();
@@ -209,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn equal_errors_of_many_hosts_are_one() {
+    fn merges_equal_errors_of_different_hosts() {
         let failures: Vec<Failure> = (1..=37)
             .map(|i| {
                 failure(
@@ -234,7 +233,7 @@ error: 37 hosts: cannot install `docker-ee`
     }
 
     #[test]
-    fn different_errors_stay_apart() {
+    fn different_errors_are_not_merged() {
         let mut other = failure("w2", Vec::new());
         other.causes = vec!["disk full".to_owned()];
         let failures = [failure("w1", Vec::new()), other, failure("w3", Vec::new())];
@@ -246,7 +245,7 @@ error: 37 hosts: cannot install `docker-ee`
     }
 
     #[test]
-    fn an_address_is_a_name_without_its_port() {
+    fn grouping_ignores_the_host_address_with_or_without_port() {
         let refused = |host: &str, text: &str| {
             let mut failure = Failure::new("cannot connect").on_host(host);
             failure.causes = vec![text.to_owned()];

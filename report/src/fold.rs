@@ -1,7 +1,7 @@
-//! The state of a run, worked out from its events.
+//! The state of a run, derived from its events.
 //!
-//! Pure: the same events give the same state, live or read from a file. Every sink reads this
-//! instead of keeping books of its own.
+//! The same events always produce the same state, whether they arrive live or are read from a file.
+//! All sinks share this state instead of tracking their own.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,108 +9,98 @@ use jiff::{SignedDuration, Timestamp};
 use phase::event::PhaseName;
 use phase::{Ending, Envelope, Event, Failure, PlanReport, PlannedStep};
 
-/// How many of the slowest steps are kept.
+/// Number of slowest steps and hosts to report.
 const SLOWEST: usize = 3;
 
 /// The state of a run.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Fold {
-    /// What the first event said; none before it.
+    /// Metadata from the first event, or `None` before that event.
     pub run: Option<Run>,
-    /// The titles of the phases.
     pub titles: Titles,
-    /// The phases, in their order.
+    /// The phases in execution order.
     pub phases: Vec<PhaseState>,
-    /// The steps that are running, by phase and host.
+    /// Running steps, by phase and host.
     pub steps: BTreeMap<(String, String), RunningStep>,
-    /// The commands that are running, by their number.
+    /// Running commands, by id.
     pub commands: BTreeMap<u64, RunningCommand>,
-    /// The step that the last event ended.
+    /// Set if the latest event finished a step.
     pub ended_step: Option<EndedStep>,
-    /// The command that the last event ended.
+    /// Set if the latest event finished a command.
     pub ended_command: Option<RunningCommand>,
-    /// Hosts of which something was found out.
+    /// Hosts with at least one gathered fact.
     pub observed: BTreeSet<String>,
-    /// Hosts that something is tried on again.
+    /// Pending retries, by host.
     pub retries: BTreeMap<String, Retry>,
-    /// Failures, in the order they came.
+    /// Failures in order of occurrence.
     pub failures: Vec<Failure>,
     /// Hosts that were excluded, with the reason.
     pub excluded: Vec<(String, Failure)>,
-    /// Counts of what happened.
     pub counts: Counts,
-    /// The slowest steps that have ended, slowest first.
+    /// The slowest finished steps, slowest first.
     pub slowest_steps: Vec<EndedStep>,
     /// The time that each host has spent in steps, in milliseconds.
     pub host_ms: BTreeMap<String, u64>,
-    /// Why no new step starts, if so.
+    /// The stop reason, if the run is stopping.
     pub stopping: Option<String>,
-    /// How the run ended, once it has.
+    /// The result of the run, once it has ended.
     pub ended: Option<Ended>,
-    /// Time of the last event, in milliseconds since the start.
+    /// Time of the latest event, in milliseconds since the start of the run.
     pub at_ms: u64,
 }
 
-/// What the first event says of a run.
+/// The metadata of a run, from its first event.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Run {
-    /// Id of the run.
     pub id: String,
     /// Version of launchpad.
     pub version: String,
-    /// The command.
     pub command: String,
     /// Name of the cluster.
     pub cluster: String,
-    /// Time of the start; none where it could not be read.
+    /// Start time, or `None` if it could not be parsed.
     pub started_at: Option<Timestamp>,
     /// Names of the hosts.
     pub hosts: Vec<String>,
 }
 
-/// The titles of phases by their ids.
+/// Phase titles by phase id.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Titles(BTreeMap<String, String>);
 
 impl Titles {
-    /// Takes the titles from a list of phases.
     pub fn new(phases: &[PhaseName]) -> Self {
         let pair = |phase: &PhaseName| (phase.id.clone(), phase.title.clone());
         Self(phases.iter().map(pair).collect())
     }
 
-    /// Returns the title of a phase; its id where there is none.
+    /// Returns the title of a phase, falling back to its id.
     pub fn of<'a>(&'a self, id: &'a str) -> &'a str {
         self.0.get(id).map_or(id, String::as_str)
     }
 }
 
-/// How far a phase is.
+/// The progress of a phase.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PhaseState {
-    /// Id of the phase.
     pub id: String,
-    /// Where it stands.
     pub status: PhaseStatus,
-    /// Its hosts, with their steps.
+    /// Step counts by host.
     pub hosts: BTreeMap<String, HostSteps>,
 }
 
-/// Where a phase stands.
+/// The lifecycle status of a phase.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PhaseStatus {
-    /// No host is there yet.
+    /// No host has reached the phase yet.
     Waiting,
-    /// Since this time, in milliseconds since the start of the run.
     Running {
-        /// When the first host came.
+        /// When the first host entered the phase, in milliseconds since the start of the run.
         since_ms: u64,
     },
-    /// Nothing to do.
     Skipped,
-    /// Over.
     Finished {
-        /// Whether all that was planned is done.
+        /// Whether all planned steps completed.
         ok: bool,
     },
 }
@@ -118,105 +108,94 @@ pub enum PhaseStatus {
 /// The steps of one host in one phase.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct HostSteps {
-    /// How many there are, as far as is known.
+    /// Number of steps known so far, including completed ones.
     pub planned: usize,
-    /// How many have succeeded.
+    /// Number of successful steps.
     pub done: usize,
-    /// Whether one failed.
+    /// Whether any step failed.
     pub failed: bool,
 }
 
-/// A step that is running.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RunningStep {
-    /// The step.
     pub step: PlannedStep,
-    /// When it started, in milliseconds since the start of the run.
+    /// Start time, in milliseconds since the start of the run.
     pub since_ms: u64,
-    /// How far it says it is.
+    /// The latest progress message.
     pub progress: Option<String>,
 }
 
-/// A step that has ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EndedStep {
     /// Id of the phase.
     pub phase: String,
     /// Name of the host.
     pub host: String,
-    /// What was done; the id of the phase where its start was not seen.
+    /// The description of the step, or the phase id if its start event is missing.
     pub what: String,
-    /// How long it took, in milliseconds.
     pub duration_ms: u64,
 }
 
-/// A command that is running.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RunningCommand {
     /// Name of the host.
     pub host: String,
     /// The command, redacted.
     pub command: String,
-    /// When it started, in milliseconds since the start of the run.
+    /// Start time, in milliseconds since the start of the run.
     pub since_ms: u64,
 }
 
-/// Something that has failed on a host, and is tried again.
+/// An operation that failed on a host and is being retried.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Retry {
-    /// What is tried.
+    /// The operation that is retried.
     pub what: String,
-    /// Why the last attempt failed, and how many there were.
+    /// The number and error of the latest attempt.
     pub progress: String,
-    /// When the first one failed, in milliseconds since the start of the run.
+    /// Time of the first failure, in milliseconds since the start of the run.
     pub since_ms: u64,
 }
 
-/// Something that runs on a host, for a display.
+/// The current activity of a host, for display.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Busy<'a> {
     /// Name of the host.
     pub host: &'a str,
-    /// What is done there.
+    /// The description of the activity.
     pub what: &'a str,
-    /// How far it says it is.
+    /// The latest progress message.
     pub progress: Option<&'a str>,
-    /// Since when, in milliseconds since the start of the run.
+    /// Start time, in milliseconds since the start of the run.
     pub since_ms: u64,
 }
 
-/// Counts of what happened.
+/// Event counters of a run.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Counts {
-    /// Steps that have succeeded.
     pub steps_done: u64,
-    /// Steps that did not.
     pub steps_failed: u64,
-    /// Commands that only read.
+    /// Read-only commands.
     pub reads: u64,
-    /// Commands that may change something.
+    /// Commands that may change a host.
     pub changes: u64,
-    /// Tries that were repeated.
     pub retries: u64,
-    /// Warnings.
     pub warnings: u64,
-    /// Plans made, the first one included.
+    /// Number of plans, including the first.
     pub plans: u64,
 }
 
-/// How a run ended.
+/// The result of a run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Ended {
-    /// In which way.
     pub ending: Ending,
-    /// Steps that were carried out.
+    /// Number of successful steps.
     pub steps_done: u64,
-    /// Length of the run, in milliseconds.
     pub duration_ms: u64,
 }
 
 impl Fold {
-    /// Takes in one event.
+    /// Updates the state with one event.
     pub fn apply(&mut self, envelope: &Envelope) {
         self.at_ms = envelope.at_ms;
         self.ended_step = None;
@@ -275,7 +254,7 @@ impl Fold {
                 ..
             } => {
                 self.counts.retries += 1;
-                // A host that has not said anything yet is waited for since the start.
+                // If the host has never responded, the wait began at the start of the run.
                 let is_new = !self.observed.contains(host);
                 let first = self.retries.get(host).map(|retry| retry.since_ms);
                 let first = first.or(is_new.then_some(0));
@@ -297,7 +276,7 @@ impl Fold {
             }
             Event::Warning { .. } => self.counts.warnings += 1,
             Event::Failed { failure } => self.failures.push(failure.clone()),
-            Event::Excluded { host, failure } => self.put_aside(host, failure),
+            Event::Excluded { host, failure } => self.exclude(host, failure),
             Event::Stopping { reason } => self.stopping = Some(reason.clone()),
             Event::RunFinished {
                 ending,
@@ -305,7 +284,7 @@ impl Fold {
                 excluded,
                 duration_ms,
             } => {
-                // A run that looked again may have found a host that it had excluded before.
+                // A host that was excluded earlier may have been reached by a later discovery.
                 self.excluded.retain(|(host, _)| excluded.contains(host));
                 self.ended = Some(Ended {
                     ending: *ending,
@@ -316,41 +295,45 @@ impl Fold {
         }
     }
 
-    /// Returns the wall-clock time of the start of the run, where it is known.
+    /// Returns the wall-clock start time of the run, if known.
     pub fn started_at(&self) -> Option<Timestamp> {
         self.run.as_ref()?.started_at
     }
 
-    /// Returns a phase that has been listed or has started.
+    /// Looks up a phase that was listed at the start of the run or has started since.
     pub fn phase(&self, id: &str) -> Option<&PhaseState> {
         self.phases.iter().find(|phase| phase.id == id)
     }
 
-    /// Returns how many hosts of a phase are through, and how many there are.
+    /// Returns the number of hosts that have completed a phase, and the total number of its hosts.
     ///
-    /// A phase that only looks has no steps: the hosts of which something was found out count.
-    pub fn hosts_through(&self, phase: &PhaseState) -> (usize, usize) {
+    /// Read-only phases have no steps, so a host counts as complete once it has a gathered fact.
+    pub fn hosts_completed(&self, phase: &PhaseState) -> (usize, usize) {
         if phase.hosts.is_empty() {
             let all = self.run.as_ref().map_or(0, |run| run.hosts.len());
             return (self.observed.len().min(all), all);
         }
-        let through = phase.hosts.values().filter(|host| host.is_through());
-        (through.count(), phase.hosts.len())
+        let completed = phase.hosts.values().filter(|host| host.is_complete());
+        (completed.count(), phase.hosts.len())
     }
 
-    /// Returns how many steps there are to carry out, those that are done included.
+    /// Returns the total number of steps, including completed ones.
     pub fn steps_planned(&self) -> usize {
         let hosts = self.phases.iter().flat_map(|phase| phase.hosts.values());
         hosts.map(|steps| steps.planned).sum()
     }
 
-    /// Returns what is running, longest first: steps, or commands where no step is running, and what is tried again.
+    /// Returns the current activities, longest-running first: the running steps (or commands, if no
+    /// step is running) and pending retries.
     pub fn busy(&self) -> Vec<Busy<'_>> {
         let mut busy: Vec<Busy<'_>> = if self.steps.is_empty() {
             let asked = self.commands.values().map(Busy::command);
             asked.chain(self.silent()).collect()
         } else {
-            self.steps.values().map(|step| self.at_work(step)).collect()
+            self.steps
+                .values()
+                .map(|step| self.step_activity(step))
+                .collect()
         };
         let hosts: BTreeSet<&str> = busy.iter().map(|busy| busy.host).collect();
         let retries = self.retries.iter();
@@ -360,16 +343,16 @@ impl Fold {
         busy
     }
 
-    /// Returns the hosts that have not said anything yet, while the run looks at them.
+    /// Returns the hosts that have not responded yet during discovery.
     fn silent(&self) -> impl Iterator<Item = Busy<'_>> {
         let looks = self.counts.plans == 0 && self.ended.is_none();
         let run = self.run.as_ref().filter(|_| looks);
         let asked: BTreeSet<&str> = self.commands.values().map(|it| it.host.as_str()).collect();
         let hosts = run.into_iter().flat_map(|run| &run.hosts);
         let hosts = hosts.filter(move |host| {
-            let has_spoken = self.observed.contains(*host) || asked.contains(host.as_str());
+            let has_responded = self.observed.contains(*host) || asked.contains(host.as_str());
             let is_known = self.retries.contains_key(*host) || self.is_excluded(host);
-            !has_spoken && !is_known
+            !has_responded && !is_known
         });
         hosts.map(|host| Busy {
             host,
@@ -383,8 +366,8 @@ impl Fold {
         self.excluded.iter().any(|(other, _)| other == host)
     }
 
-    /// Returns a step that is running. If its host has to be reached again first, that is its progress.
-    fn at_work<'a>(&'a self, running: &'a RunningStep) -> Busy<'a> {
+    /// Returns the activity of a running step. A pending retry on its host overrides its progress.
+    fn step_activity<'a>(&'a self, running: &'a RunningStep) -> Busy<'a> {
         let retry = self.retries.get(&running.step.host);
         let retry = retry.map(|retry| retry.progress.as_str());
         Busy {
@@ -395,7 +378,7 @@ impl Fold {
         }
     }
 
-    /// Returns the hosts that spent most time in steps, slowest first.
+    /// Returns the hosts that spent the most time in steps, slowest first.
     pub fn slowest_hosts(&self) -> Vec<(&str, u64)> {
         let mut hosts: Vec<(&str, u64)> = self
             .host_ms
@@ -438,7 +421,7 @@ impl Fold {
     fn take_plan(&mut self, plan: &PlanReport) {
         self.counts.plans += 1;
         for phase in &mut self.phases {
-            // What was done stays; what was only planned is planned anew.
+            // Keep the completed steps. The new plan replaces the pending ones.
             phase.hosts.retain(|_, steps| steps.done > 0);
             for steps in phase.hosts.values_mut() {
                 steps.planned = steps.done;
@@ -453,7 +436,7 @@ impl Fold {
     fn start_step(&mut self, step: &PlannedStep, at_ms: u64) {
         let phase = self.phase_mut(&step.phase);
         let steps = phase.hosts.entry(step.host.clone()).or_default();
-        // A later plan may find more to do than the one that was shown.
+        // A later plan may contain more steps than the displayed one.
         steps.planned = steps.planned.max(steps.done + 1);
         let running = RunningStep {
             step: step.clone(),
@@ -494,7 +477,7 @@ impl Fold {
         self.ended_step = Some(ended);
     }
 
-    fn put_aside(&mut self, host: &str, failure: &Failure) {
+    fn exclude(&mut self, host: &str, failure: &Failure) {
         self.retries.remove(host);
         self.excluded.retain(|(other, _)| other != host);
         self.excluded.push((host.to_owned(), failure.clone()));
@@ -510,7 +493,7 @@ impl Fold {
     }
 }
 
-/// Returns the wall-clock time of a moment of a run that started at `started_at`.
+/// Converts an offset from the start of a run to wall-clock time.
 pub fn time_of(started_at: Option<Timestamp>, at_ms: u64) -> Option<Timestamp> {
     let since = SignedDuration::from_millis(i64::try_from(at_ms).unwrap_or(i64::MAX));
     started_at?.checked_add(since).ok()
@@ -527,7 +510,7 @@ impl PhaseState {
 }
 
 impl HostSteps {
-    fn is_through(self) -> bool {
+    fn is_complete(self) -> bool {
         !self.failed && self.done >= self.planned
     }
 }

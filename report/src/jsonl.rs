@@ -1,8 +1,8 @@
 //! The files of the run directory: `events.jsonl` and `launchpad.log`.
 //!
-//! These are the only sinks that may hold the run back: every event is written before the run goes
-//! on, so that they are whole up to the last event even when launchpad is killed. A file that
-//! cannot be written is given up at its first error, which is kept; the run goes on.
+//! These are the only sinks that may block the run. Each event is written before the run continues,
+//! so the files are complete up to the last event even if launchpad is killed. After a write error,
+//! the error is recorded, the file is closed, and the run continues.
 
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -15,18 +15,16 @@ use crate::line::{self, Level, Line, Stamp, Verbosity};
 use crate::plain;
 use crate::style::Style;
 
-/// Why a run has no complete log.
+/// An error writing a log file of a run.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot write `{}`", path.display())]
 pub struct LogError {
-    /// The file.
     pub path: PathBuf,
-    /// The cause.
     #[source]
     pub source: io::Error,
 }
 
-/// The first error of all files of a run: one warning, however many files fail.
+/// The first error across all log files of a run, so that the user gets only one warning.
 #[derive(Clone)]
 pub(crate) struct FirstError {
     first: Arc<Mutex<Option<LogError>>>,
@@ -41,7 +39,7 @@ impl FirstError {
         }
     }
 
-    /// Keeps an error and warns of it, if it is the first.
+    /// Records an error and prints a warning, unless an error is already recorded.
     pub(crate) fn report(&self, error: LogError, at_ms: u64) {
         let mut first = self.first.lock().unwrap_or_else(PoisonError::into_inner);
         if first.is_some() {
@@ -64,7 +62,7 @@ impl FirstError {
     }
 }
 
-/// A file that is given up at its first error.
+/// A file that is closed after its first write error.
 struct File {
     path: PathBuf,
     writer: Mutex<Option<Box<dyn Write + Send>>>,
@@ -121,7 +119,7 @@ impl Sink for JsonLines {
     }
 }
 
-/// Writes everything that happens as time-stamped lines.
+/// Writes all events as timestamped lines of text.
 pub(crate) struct PlainLog {
     file: File,
     shared: Arc<Shared>,
@@ -146,7 +144,7 @@ impl Sink for PlainLog {
     }
 }
 
-/// Returns what the log of a run says of an event: everything, with time and level.
+/// Formats an event for the run log, at full verbosity and with time and level.
 ///
 /// `fold` is the state after the event.
 pub fn log_text(fold: &crate::fold::Fold, envelope: &Envelope) -> String {

@@ -1,30 +1,29 @@
-//! Sinks of the event stream: what a run says, and where.
+//! Sinks for the event stream: terminal output, log files and reports.
 //!
-//! It knows events, plans and failures of `phase`, and no product. Everything is written to
-//! writers that are handed in: who owns stdout and stderr is the business of the caller.
-//! The one rule: making text is pure, printing it never holds the run back. Only the files of the
-//! run directory may.
+//! This crate depends on the events, plans and failures of `phase`, but on no product. It writes to
+//! writers supplied by the caller, which owns stdout and stderr. Formatting is pure, and printing
+//! never blocks the run; only writes to the run directory may block it.
 //!
 //! | module | holds |
 //! |---|---|
-//! | [`sinks`] | opens all sinks of a run and closes them at its end |
-//! | [`fold`] | the state of a run, worked out from its events; every sink reads it |
+//! | [`sinks`] | opens and closes the sinks of a run |
+//! | [`fold`] | the state of a run, derived from its events and shared by all sinks |
 //! | [`plain`] | events as lines of text |
-//! | [`mod@line`] | a line, and what stands before it |
-//! | [`terminal`] | the live lines of a terminal |
-//! | [`display`] | the task that prints lines and live lines at its own pace |
+//! | [`mod@line`] | output lines, their levels and prefixes |
+//! | [`terminal`] | the live status lines on a terminal |
+//! | [`display`] | the task that prints lines without blocking the run |
 //! | [`jsonl`] | `events.jsonl` and `launchpad.log` |
 //! | [`directory`] | the run directory |
 //! | [`plan`] | plans as text and as JSON |
 //! | [`table`] | aligned tables, as text and as JSON |
-//! | [`errors`] | failures for people, equal ones of many hosts as one |
-//! | [`summary`] | the last words of a run |
-//! | [`page`] | the report of a run: one HTML page |
-//! | [`runs`] | the runs whose directories are there |
-//! | [`phrases`] | numbers and hosts as phrases |
-//! | [`printable`] | text of a remote side without control characters |
-//! | [`elapsed`] | durations for people |
-//! | [`style`] | colours, where wanted |
+//! | [`errors`] | formats failures, and merges equal ones across hosts |
+//! | [`summary`] | the summary at the end of a run |
+//! | [`page`] | the HTML report of a run |
+//! | [`runs`] | stored runs and their retention |
+//! | [`phrases`] | formats counts and lists of hosts |
+//! | [`printable`] | strips control characters from remote text |
+//! | [`elapsed`] | human-readable durations |
+//! | [`style`] | optional colours |
 
 pub mod directory;
 pub mod display;

@@ -1,63 +1,60 @@
-//! Lines of text: how weighty each is, how much of them is shown, and what stands before them.
+//! Output lines: log levels, verbosity and prefixes.
 
 use jiff::Timestamp;
 use unicode_width::UnicodeWidthStr as _;
 
 use crate::style::{Style, Tone};
 
-/// How much is said.
+/// The amount of output.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub enum Verbosity {
     /// Warnings and failures (`describe`).
     Quiet,
-    /// What happens.
+    /// Also progress.
     #[default]
     Normal,
-    /// And the commands.
+    /// Also commands.
     Debug,
-    /// And their output, and every fact.
+    /// Also command output and all facts.
     Trace,
 }
 
-/// How weighty a line is.
+/// The log level of a line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
-    /// Something failed.
     Error,
-    /// Something to look at.
     Warn,
-    /// What happens.
+    /// Progress of the run.
     Info,
     /// A command.
     Debug,
-    /// A line of output, a fact.
+    /// Command output or a fact.
     Trace,
 }
 
 /// One line of text.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Line {
-    /// How weighty it is.
     pub level: Level,
-    /// Whether it begins a message; the others belong to the one before.
+    /// Whether the line starts a message. If false, it continues the previous message.
     pub leads: bool,
-    /// The text, printable.
+    /// The text, without control characters.
     pub text: String,
 }
 
-/// What stands before the text of a line.
+/// The prefix of a line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Stamp {
-    /// RFC 3339 time in UTC with milliseconds, and the level: the log of a run.
+    /// RFC 3339 UTC time with milliseconds, and the level. Used for the run log.
     Log,
-    /// Hours, minutes and seconds in UTC, and the level: a stderr that is no terminal.
+    /// UTC time of day and the level. Used if stderr is not a terminal.
     Clock,
-    /// Only `warning:` and `error:`: a terminal.
+    /// Only `warning:` and `error:`. Used on a terminal.
     Bare,
 }
 
 impl Verbosity {
-    /// Returns the least weighty level that is shown.
+    /// Returns the least severe level that is shown.
     pub fn level(self) -> Level {
         match self {
             Self::Quiet => Level::Warn,
@@ -69,12 +66,10 @@ impl Verbosity {
 }
 
 impl Line {
-    /// Makes a line that says what happens.
     pub fn info(text: impl Into<String>) -> Self {
         Self::new(Level::Info, text)
     }
 
-    /// Makes a line of a level.
     pub fn new(level: Level, text: impl Into<String>) -> Self {
         Self {
             level,
@@ -83,7 +78,7 @@ impl Line {
         }
     }
 
-    /// Makes a message of several lines.
+    /// Creates a multi-line message.
     pub fn message(level: Level, texts: impl IntoIterator<Item = String>) -> Vec<Self> {
         texts
             .into_iter()
@@ -97,9 +92,9 @@ impl Line {
     }
 }
 
-/// Returns the text of a line as a terminal with so many columns shows it, broken between words.
+/// Formats a line for a terminal, word-wrapped to `columns`.
 ///
-/// What people copy stays whole: code between backticks, commands, paths, output of hosts.
+/// Text that users copy is never wrapped: code in backticks, commands, paths and host output.
 pub fn print_within(line: &Line, columns: usize, style: Style) -> String {
     let plain = print(line, Stamp::Bare, None, Style::default());
     let is_copied = COPIED.iter().any(|start| line.text.starts_with(start));
@@ -123,13 +118,13 @@ pub fn print_within(line: &Line, columns: usize, style: Style) -> String {
     print(&Line { text, ..*line }, Stamp::Bare, None, style)
 }
 
-/// How lines begin that are there to be copied.
+/// Prefixes of lines that users copy, and that are therefore never wrapped.
 const COPIED: [&str; 4] = ["  log: ", "  repeat with: ", "  report: ", "    | "];
 
-/// Stands for a space where a line must not be broken.
+/// Temporarily replaces spaces at which a line must not wrap.
 const GUARD: char = '\u{a0}';
 
-/// Guards the spaces between backticks.
+/// Replaces the spaces between backticks with [`GUARD`].
 fn guard_code(text: &str) -> String {
     let mut is_code = false;
     let guarded = text.chars().map(|char| {
@@ -139,7 +134,7 @@ fn guard_code(text: &str) -> String {
     guarded.collect()
 }
 
-/// Returns the text of a line as it is printed, without the line end.
+/// Formats a line with its prefix, without a trailing newline.
 pub fn print(line: &Line, stamp: Stamp, at: Option<Timestamp>, style: Style) -> String {
     let tone = match line.level {
         Level::Error => Tone::Bad,
@@ -187,7 +182,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn long_lines_are_broken_between_words_and_never_in_code() {
+    fn wraps_long_lines_between_words_but_not_inside_code() {
         let hint =
             "  hint: set `HOME`, or run `launchpad apply --config prod.yaml --yes` once more";
         let lines = [

@@ -1,11 +1,11 @@
-//! Numbers and hosts as phrases.
+//! Formats counts and lists of hosts.
 
 use crate::printable::printable;
 
-/// How many hosts are named before the rest is counted.
+/// Maximum number of hosts that are listed by name.
 const NAMED_HOSTS: usize = 5;
 
-/// Names hosts: the first five, "and 32 more".
+/// Lists the first five hosts, followed by a count of the rest ("and 32 more").
 pub fn name_hosts(hosts: &[&str]) -> String {
     let named: Vec<_> = hosts
         .iter()
@@ -19,7 +19,7 @@ pub fn name_hosts(hosts: &[&str]) -> String {
     }
 }
 
-/// Returns a number with its noun.
+/// Formats a number with a singular or plural noun.
 pub(crate) fn count(number: usize, noun: &str) -> String {
     match number {
         1 => format!("1 {noun}"),
@@ -27,7 +27,7 @@ pub(crate) fn count(number: usize, noun: &str) -> String {
     }
 }
 
-/// Returns hosts as a phrase: their number and their names.
+/// Formats the number of hosts, followed by their names.
 pub(crate) fn counted_hosts(hosts: &[&str]) -> String {
     format!("{} ({})", count(hosts.len(), "host"), name_hosts(hosts))
 }

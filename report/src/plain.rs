@@ -1,7 +1,8 @@
-//! Events as lines of text.
+//! Formats events as lines of text.
 //!
-//! Pure: an event and the state after it in, lines out. The log of a run, a stderr that is no
-//! terminal and what scrolls above the live lines of a terminal are all made here.
+//! Formatting is a pure function of an event and the state after it. The same lines are used for
+//! the run log, for stderr if it is not a terminal, and for the output above the live lines on a
+//! terminal.
 
 use phase::event::Stream;
 use phase::{Disruption, Envelope, Event, PlanReport};
@@ -15,24 +16,25 @@ use crate::plan;
 use crate::printable::{fit, printable};
 use crate::summary;
 
-/// Returns the lines that say what has happened.
+/// Formats an event.
 ///
-/// `fold` is the state after the event. Unless more is wanted, details are left out: they are in the log of the run.
+/// `fold` is the state after the event. At normal verbosity, details are omitted; the run log still
+/// contains them.
 pub fn lines(fold: &Fold, envelope: &Envelope, verbosity: Verbosity) -> Vec<Line> {
     let shown = verbosity.level();
-    // The frequent ones first: most of their text is never shown.
-    if least_weighty(&envelope.event) > shown {
+    // Filter by level before formatting, because the most frequent events are rarely shown.
+    if most_severe_level(&envelope.event) > shown {
         return Vec::new();
     }
     if verbosity <= Verbosity::Normal && is_detail(fold, &envelope.event) {
         return Vec::new();
     }
-    let mut lines = say(fold, &envelope.event);
+    let mut lines = format_event(fold, &envelope.event);
     lines.retain(|line| line.level <= shown);
     lines
 }
 
-/// Returns the lines that say what has been running for long.
+/// Returns status lines for activities that have been running for at least `long_ms`.
 pub fn heartbeat(fold: &Fold, now_ms: u64, long_ms: u64) -> Vec<Line> {
     if fold.ended.is_some() {
         return Vec::new();
@@ -63,8 +65,8 @@ pub fn heartbeat(fold: &Fold, now_ms: u64, long_ms: u64) -> Vec<Line> {
     lines
 }
 
-/// Returns whether something else says the same: the end of the run tells each failure once, the end of a phase
-/// counts its hosts, and what takes long is named by live lines or heartbeats.
+/// Returns whether an event is redundant with other output: the final summary lists each failure,
+/// the end of a phase counts its hosts, and live lines or heartbeats show long-running steps.
 fn is_detail(fold: &Fold, event: &Event) -> bool {
     let has_steps = |phase: &str| fold.phase(phase).is_some_and(|it| !it.hosts.is_empty());
     match event {
@@ -78,9 +80,9 @@ fn is_detail(fold: &Fold, event: &Event) -> bool {
         | Event::Progress { .. }
         | Event::Failed { .. }
         | Event::Excluded { .. } => true,
-        // The command prints it.
+        // The `plan` command prints the plan itself.
         Event::Planned { .. } => fold.run.as_ref().is_some_and(|run| run.command == "plan"),
-        // Whoever takes the signal says so, and what another one does.
+        // The signal handler prints its own message, including the effect of a second signal.
         Event::Stopping { reason } => reason.starts_with("signal"),
         Event::RunStarted { .. }
         | Event::FactGathered { .. }
@@ -92,7 +94,7 @@ fn is_detail(fold: &Fold, event: &Event) -> bool {
     }
 }
 
-fn least_weighty(event: &Event) -> Level {
+fn most_severe_level(event: &Event) -> Level {
     match event {
         Event::OutputLine { .. } | Event::FactGathered { .. } => Level::Trace,
         Event::CommandStarted { .. } | Event::CommandFinished { .. } => Level::Debug,
@@ -112,7 +114,7 @@ fn least_weighty(event: &Event) -> Level {
     }
 }
 
-fn say(fold: &Fold, event: &Event) -> Vec<Line> {
+fn format_event(fold: &Fold, event: &Event) -> Vec<Line> {
     let title = |phase: &str| printable(fold.titles.of(phase)).into_owned();
     match event {
         Event::RunStarted {
@@ -282,14 +284,14 @@ fn phase_finished(fold: &Fold, phase: &str, ok: bool, duration_ms: u64) -> Line 
         return Line::info(format!("{title}: done in {took}{where_to}"));
     }
     if has_failed(fold, phase) {
-        let text = format!("{title}: failed after {took}{}", hosts.told());
+        let text = format!("{title}: failed after {took}{}", hosts.suffix());
         return Line::new(Level::Error, text);
     }
-    // Hosts that failed elsewhere, or a run that was stopped, never got here.
-    Line::info(format!("{title}: stopped after {took}{}", hosts.told()))
+    // The phase itself did not fail: its hosts failed earlier, or the run was stopped.
+    Line::info(format!("{title}: stopped after {took}{}", hosts.suffix()))
 }
 
-/// How far the hosts of a phase have come.
+/// The number of hosts of a phase in each state.
 #[derive(Debug, Default)]
 struct HostCounts {
     done: usize,
@@ -316,8 +318,8 @@ impl HostCounts {
         counts
     }
 
-    /// Says it of several hosts, behind a colon.
-    fn told(&self) -> String {
+    /// Formats the counts with a leading colon. Empty if there are fewer than two hosts.
+    fn suffix(&self) -> String {
         if self.done + self.failed + self.unfinished + self.not_started < 2 {
             return String::new();
         }
@@ -335,7 +337,7 @@ impl HostCounts {
     }
 }
 
-/// Returns whether it is this phase that a host has failed in.
+/// Returns whether any failure occurred in this phase.
 fn has_failed(fold: &Fold, phase: &str) -> bool {
     let excluded = fold.excluded.iter().map(|(_, failure)| failure);
     let mut failures = fold.failures.iter().chain(excluded);
@@ -402,15 +404,15 @@ mod tests {
         }
     }
 
-    /// Returns all lines about some events.
-    fn said(events: impl IntoIterator<Item = Event>) -> Vec<Line> {
-        said_with(events, Verbosity::Trace)
+    /// Returns the lines for `events` at full verbosity.
+    fn rendered(events: impl IntoIterator<Item = Event>) -> Vec<Line> {
+        rendered_with(events, Verbosity::Trace)
     }
 
-    fn said_with(events: impl IntoIterator<Item = Event>, verbosity: Verbosity) -> Vec<Line> {
+    fn rendered_with(events: impl IntoIterator<Item = Event>, verbosity: Verbosity) -> Vec<Line> {
         let mut fold = Fold::default();
         let events = (0..).zip(events);
-        let said = events.flat_map(|(index, event)| {
+        let rendered = events.flat_map(|(index, event)| {
             let envelope = Envelope {
                 index,
                 at_ms: 0,
@@ -419,11 +421,11 @@ mod tests {
             fold.apply(&envelope);
             lines(&fold, &envelope, verbosity)
         });
-        said.collect()
+        rendered.collect()
     }
 
     #[test]
-    fn a_phase_tells_how_far_its_hosts_have_come() {
+    fn finished_phase_reports_host_counts() {
         let hosts = ["a", "b", "c"];
         let plan = PlanReport {
             steps: hosts.map(step).to_vec(),
@@ -435,7 +437,7 @@ mod tests {
             ok,
             duration_ms: 1,
         };
-        for (ends, failed, told) in [
+        for (ends, failed, suffix) in [
             (
                 vec![("a", true), ("b", true), ("c", true)],
                 false,
@@ -461,9 +463,12 @@ mod tests {
             }
             events.push(finished("join-workers", is_all));
 
-            let said = said(events);
+            let rendered = rendered(events);
 
-            assert_eq!(said.last().unwrap().text, format!("join-workers: {told}"));
+            assert_eq!(
+                rendered.last().unwrap().text,
+                format!("join-workers: {suffix}")
+            );
         }
     }
 
@@ -502,9 +507,9 @@ mod tests {
             },
         ];
 
-        let said = said_with(events, Verbosity::Normal);
+        let rendered = rendered_with(events, Verbosity::Normal);
 
-        let texts: Vec<&str> = said.iter().map(|line| line.text.as_str()).collect();
+        let texts: Vec<&str> = rendered.iter().map(|line| line.text.as_str()).collect();
         assert_eq!(
             texts,
             [
@@ -520,7 +525,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_phase_that_failed_is_said_to_have_failed() {
+    fn only_the_failing_phase_is_reported_as_failed() {
         let failure = Failure::new("the connection was lost").in_phase("prepare-hosts");
         let events = [
             Event::Failed { failure },
@@ -528,10 +533,10 @@ mod tests {
             finished("join-workers", false),
         ];
 
-        let said = said(events);
+        let rendered = rendered(events);
 
         let about = |phase: &str| {
-            let found = said.iter().rfind(|line| line.text.starts_with(phase));
+            let found = rendered.iter().rfind(|line| line.text.starts_with(phase));
             found.map(|line| (line.level, line.text.clone()))
         };
         let (level, text) = about("prepare-hosts").unwrap();

@@ -1,33 +1,33 @@
-//! Plans for people and for programs.
+//! Formats plans as text and as JSON.
 //!
 //! # JSON
 //!
-//! [`to_json`] returns an object with these keys; keys may be added, none is removed or changes
-//! its meaning while `schema` stays the same.
+//! [`to_json`] returns an object with the following keys. Within a `schema` version, keys may be
+//! added, but are never removed or redefined.
 //!
 //! | key | holds |
 //! |---|---|
 //! | `schema` | `1` |
-//! | `changes` | whether the plan changes anything (hooks of the user do not count) |
+//! | `changes` | whether the plan changes anything (user hooks do not count) |
 //! | `summary.hosts` | number of hosts that change |
 //! | `summary.steps` | number of steps that change something |
-//! | `summary.hooks` | number of steps that change nothing of the cluster |
+//! | `summary.hooks` | number of steps that run user hooks |
 //! | `summary.restart`, `.reboot`, `.destroy` | number of hosts with such a step |
 //! | `sizes[]` | groups whose size changes (`managers`, `MSR replicas`): `group`, `from`, `to` |
 //! | `losses[]` | everything that the plan destroys: `kind`, `what` |
 //! | `plan_again` | why a second plan follows these steps, or `null` |
-//! | `steps[]` | in the order they would be carried out |
+//! | `steps[]` | the steps in execution order |
 //! | `steps[].phase`, `.title` | id and title of the phase |
 //! | `steps[].host` | name of the host that executes the step |
-//! | `steps[].target` | what is changed: `cluster`, `node:<id>` or `host:<name>` |
-//! | `steps[].losses[]` | what the step destroys |
-//! | `steps[].outage`, `.cleanup` | the outage that it causes, and what is done if it fails; or `null` |
-//! | `steps[].what`, `.why` | what is done and why, as phrases |
+//! | `steps[].target` | the object that the step changes: `cluster`, `node:<id>` or `host:<name>` |
+//! | `steps[].losses[]` | the resources that the step destroys |
+//! | `steps[].outage`, `.cleanup` | the outage that the step causes and its cleanup on failure, or `null` |
+//! | `steps[].what`, `.why` | the change and its reason, as phrases |
 //! | `steps[].disruption` | `none`, `live`, `restart`, `reboot` or `destroy` |
-//! | `steps[].also[]` | other hosts that the step disturbs as much |
+//! | `steps[].also[]` | other hosts that are disrupted to the same degree |
 //! | `steps[].change` | the typed change of the phase |
-//! | `steps[].predicts[]` | `fact`, `from`, `to`; `to` is `(known after apply)` where only the run can tell |
-//! | `skipped[]` | phases with nothing to do: `phase`, `title`, `reason` |
+//! | `steps[].predicts[]` | `fact`, `from`, `to`; `to` is `(known after apply)` if it cannot be predicted |
+//! | `skipped[]` | phases without steps: `phase`, `title`, `reason` |
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -42,31 +42,33 @@ use crate::phrases::{count, name_hosts};
 use crate::printable::{fit, printable};
 use crate::style::{Style, Tone};
 
-/// How much of a value is shown.
+/// Maximum display width of a value.
 const VALUE_COLUMNS: usize = 60;
 
-/// Maximum number of losses that are listed one by one.
+/// Maximum number of losses that are listed individually.
 const LOSSES: usize = 10;
 
-/// How much of a plan is shown.
+/// The level of detail of a displayed plan.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Detail {
-    /// Steps that change something, a few hosts of many, and the facts that tell a person something.
+    /// Only hooks and steps that change something, with truncated host lists and the most relevant
+    /// facts.
     Short,
-    /// All hosts, and all facts.
+    /// All steps, hosts and facts.
     Full,
 }
 
-/// What a plan comes down to.
+/// The totals of a plan.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Summary {
     /// Hosts that change.
     pub hosts: usize,
     /// Steps that change something.
     pub steps: usize,
-    /// Steps that change nothing of the cluster: hooks of the user.
+    /// Steps that run user hooks.
     pub hooks: usize,
-    /// All other steps, as a run counts them: a login to a registry is one that changes nothing.
+    /// All steps except hooks, matching the count of a run. Includes steps that change nothing,
+    /// such as a registry login.
     pub carried_out: usize,
     /// Hosts whose engine or containers restart.
     pub restart: usize,
@@ -76,14 +78,13 @@ pub struct Summary {
     pub destroy: usize,
     /// Nodes that are removed.
     pub removed_nodes: usize,
-    /// Replicas of MSR that are removed.
+    /// MSR replicas that are removed.
     pub removed_replicas: usize,
     /// The groups whose size changes, if anything is removed.
     pub sizes: Vec<Resize>,
 }
 
 impl Summary {
-    /// Counts what a plan does.
     pub fn of(plan: &PlanReport) -> Self {
         let changing = || {
             plan.steps
@@ -118,7 +119,8 @@ impl Summary {
     }
 }
 
-/// Returns the hosts that a step changes. The removal of a node changes that node, not the host that executes it.
+/// Returns the hosts that a step changes. Removing a node changes that node, not the executing
+/// host.
 fn changed(step: &PlannedStep) -> Vec<&str> {
     match step.changes_node() {
         true => vec![&step.target],
@@ -174,7 +176,8 @@ impl fmt::Display for Summary {
     }
 }
 
-/// Returns what the user must know before a plan runs, one sentence each: losses, outages, and a second plan.
+/// Returns the warnings to show before a plan runs, one sentence each: losses, outages and the need
+/// for a second plan.
 pub fn consequences(plan: &PlanReport) -> Vec<String> {
     let losses = plan.losses();
     let listed = losses.iter().take(LOSSES);
@@ -198,7 +201,8 @@ pub fn consequences(plan: &PlanReport) -> Vec<String> {
         .collect()
 }
 
-/// Returns a plan as text: by phase, equal steps of many hosts as one, with a summary at its end.
+/// Formats a plan as text, grouped by phase and followed by a summary. Equal steps of different
+/// hosts are merged.
 pub fn text(plan: &PlanReport, titles: &Titles, style: Style, detail: Detail) -> String {
     let mut lines = by_phase(plan, titles, style, detail);
     let summary = Summary::of(plan).to_string();
@@ -217,7 +221,7 @@ pub fn text(plan: &PlanReport, titles: &Titles, style: Style, detail: Detail) ->
     lines.join("\n") + "\n"
 }
 
-/// Returns a plan as JSON; see the front page of this module.
+/// Formats a plan as JSON. See the module documentation for the schema.
 pub fn to_json(plan: &PlanReport, titles: &Titles) -> Value {
     let summary = Summary::of(plan);
     let step = |step: &PlannedStep| {
@@ -307,8 +311,8 @@ fn what(step: &PlannedStep, style: Style) -> String {
     format!("{} {disruption}", printable(&step.what))
 }
 
-/// Returns the predictions that are shown. In short those that tell a person something: not those of hashes and whole
-/// records, nor of numbers that the run will replace by others, nor that what is removed is gone.
+/// Returns the predictions to display. The short form omits hashes, whole records, numbers that are
+/// known only after apply, and values that a removal clears.
 fn shown(step: &PlannedStep, detail: Detail) -> impl Iterator<Item = &Prediction> {
     let is_hash = |value: &Value| {
         let text = value.as_str().unwrap_or_default();
@@ -321,13 +325,13 @@ fn shown(step: &PlannedStep, detail: Detail) -> impl Iterator<Item = &Prediction
         Value::Bool(true) | Value::Number(_) | Value::Object(_) => false,
     };
     let removes = step.disruption == Disruption::Destroy;
-    let is_telling = move |Prediction { from, to, .. }: &Prediction| {
+    let is_relevant = move |Prediction { from, to, .. }: &Prediction| {
         let is_count = from.is_number() && *to == phase::plan::KNOWN_AFTER_APPLY;
         let is_record = from.is_object() || to.is_object();
         !(is_hash(from) || is_hash(to) || is_count || is_record || removes && is_nothing(to))
     };
     let all = step.predicts.iter();
-    all.filter(move |prediction| detail == Detail::Full || is_telling(prediction))
+    all.filter(move |prediction| detail == Detail::Full || is_relevant(prediction))
 }
 
 fn prediction(prediction: &Prediction) -> String {
@@ -343,7 +347,7 @@ fn prediction(prediction: &Prediction) -> String {
     format!("    {fact}: {from} -> {to}")
 }
 
-/// Returns what a list such as `a,b` gets at its end.
+/// Returns the items appended to a comma-separated list, if `to` extends `from`.
 fn longer_list<'v>(from: &'v Value, to: &'v Value) -> Option<&'v str> {
     let from = from.as_str().filter(|from| !from.is_empty())?;
     to.as_str()?.strip_prefix(from)?.strip_prefix(',')
@@ -364,8 +368,8 @@ fn unique<'a>(names: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
     names.filter(|name| seen.insert(*name)).collect()
 }
 
-/// Puts steps together that differ only in their host, in what is not shown, and in what hosts had before: each has
-/// another node id. In full, each stands by itself, in the order of the run.
+/// Groups steps that differ only in their host, in hidden predictions, or in previous values (such
+/// as node ids). At full detail, steps are not grouped and stay in execution order.
 fn merged<'a>(
     steps: impl Iterator<Item = &'a PlannedStep>,
     detail: Detail,
@@ -378,14 +382,14 @@ fn merged<'a>(
     for step in steps {
         let facts = shown(step, detail).map(|one| json!([one.fact, one.to]));
         let facts: Vec<Value> = facts.collect();
-        let likeness = (
+        let grouping_key = (
             &step.what,
             &step.why,
             &step.also,
             step.disruption,
             Value::from(facts).to_string(),
         );
-        let place = *places.entry(likeness).or_insert_with(|| {
+        let place = *places.entry(grouping_key).or_insert_with(|| {
             groups.push(Vec::new());
             groups.len() - 1
         });
@@ -399,7 +403,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn steps_are_counted_as_the_run_counts_them() {
+    fn step_count_includes_logins_but_not_hooks() {
         let step = |(phase, disruption): &(&str, Disruption)| PlannedStep {
             phase: (*phase).to_owned(),
             host: "m1".to_owned(),

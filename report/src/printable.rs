@@ -1,17 +1,17 @@
-//! Text of a remote side without what could steer a terminal.
+//! Strips terminal control sequences from remote text.
 //!
-//! A host, a log line of a vendor's container or a file name may hold escape sequences. They are
-//! taken out before anything is printed, so that no remote side can move the cursor, set the
-//! title, hide a line or reorder it.
+//! Host output, container logs and file names may contain escape sequences. They are removed before
+//! printing, so that a remote system cannot move the cursor, set the window title, or hide or
+//! reorder text.
 
 use std::borrow::Cow;
 
 use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 
-/// Returns `text` as one printable line: no escape sequences, no control characters, no
-/// characters that reorder text; line ends and tabs become spaces.
+/// Converts `text` to a single printable line. Removes escape sequences, control characters and
+/// bidirectional controls, and replaces newlines and tabs with spaces.
 pub fn printable(text: &str) -> Cow<'_, str> {
-    if !text.chars().any(is_steering) {
+    if !text.chars().any(is_control_char) {
         return Cow::Borrowed(text.trim_end());
     }
     let mut clean = String::with_capacity(text.len());
@@ -22,21 +22,21 @@ pub fn printable(text: &str) -> Cow<'_, str> {
             '\u{9b}' => skip_control_sequence(&mut chars),
             '\u{90}' | '\u{98}' | '\u{9d}' | '\u{9e}' | '\u{9f}' => skip_string(&mut chars),
             '\n' | '\t' => clean.push(' '),
-            other if is_steering(other) => {}
+            other if is_control_char(other) => {}
             other => clean.push(other),
         }
     }
     Cow::Owned(clean)
 }
 
-/// Returns the printable lines of a text that may have several.
+/// Splits `text` into lines and makes each one printable.
 pub fn printable_lines(text: &str) -> Vec<String> {
     text.lines()
         .map(|line| printable(line).into_owned())
         .collect()
 }
 
-/// Returns as much of `text` as fits into `columns`; what is cut off shows as `…`.
+/// Truncates `text` to `columns`, marking the cut with `…`.
 pub fn fit(text: &str, columns: usize) -> Cow<'_, str> {
     if text.width() <= columns {
         return Cow::Borrowed(text);
@@ -56,15 +56,15 @@ pub fn fit(text: &str, columns: usize) -> Cow<'_, str> {
     Cow::Owned(kept)
 }
 
-/// Returns `text` filled up with spaces to `columns`.
+/// Pads `text` with spaces to a width of `columns`.
 pub fn pad(text: &str, columns: usize) -> String {
     let missing = columns.saturating_sub(text.width());
     format!("{text}{}", " ".repeat(missing))
 }
 
-fn is_steering(char: char) -> bool {
-    // Beside controls: marks, embeddings, overrides and isolates of the bidirectional algorithm
-    // (they reorder what is shown), line and paragraph separators, the byte order mark.
+fn is_control_char(char: char) -> bool {
+    // In addition to control characters: bidirectional marks, embeddings, overrides and isolates
+    // (which reorder text), line and paragraph separators, and the byte order mark.
     char.is_control()
         || matches!(char, '\u{200e}' | '\u{200f}' | '\u{061c}' | '\u{feff}')
         || ('\u{2028}'..='\u{202e}').contains(&char)
@@ -95,7 +95,7 @@ fn skip_control_sequence(chars: &mut std::str::Chars<'_>) {
     }
 }
 
-/// Skips to the end of a string sequence (title, device control): BEL, ST or its two-byte form.
+/// Skips a string sequence (title, device control) up to its terminator: BEL, ST or `ESC \`.
 fn skip_string(chars: &mut std::str::Chars<'_>) {
     while let Some(char) = chars.next() {
         match char {
@@ -117,7 +117,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn takes_out_what_steers_a_terminal() {
+    fn strips_terminal_control_sequences() {
         let cases = [
             ("plain", "plain"),
             ("\u{1b}[31mred\u{1b}[0m", "red"),
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn wide_characters_count_twice_when_a_line_is_cut() {
+    fn truncation_counts_wide_characters_as_two_columns() {
         assert_eq!(fit("日本語", 6), "日本語");
         assert_eq!(fit("日本語", 5), "日本…");
         assert_eq!(fit("abcdef", 4), "abc…");

@@ -1,6 +1,7 @@
-//! The runs whose directories are there: what they were, how they ended, which are old.
+//! Lists stored runs, reads their results and applies the retention policy.
 //!
-//! Directories that no run has made are left alone, and a file that cannot be read is a run of which little is known.
+//! Directories that launchpad did not create are ignored. A run with unreadable files is still
+//! listed, with incomplete details.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{File, TryLockError};
@@ -13,43 +14,41 @@ use phase::{Ending, Envelope, Event};
 use crate::page::history::changes;
 use crate::page::read::lines;
 
-/// A run whose directory is there.
+/// A run that has a directory on disk.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KeptRun {
-    /// Its directory.
     pub directory: PathBuf,
     /// Name of the cluster.
     pub cluster: String,
-    /// What was run: `apply`, `plan`, `rehearse-apply`.
+    /// The command, for example `apply`, `plan` or `rehearse-apply`.
     pub kind: String,
-    /// Id of the run.
     pub id: String,
-    /// When it started.
     pub started_at: Timestamp,
 }
 
-/// How a run went, at a glance.
+/// A short summary of a run.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Glance {
-    /// How it ended; none if its last event is missing.
+    /// `None` if the final event is missing.
     pub ending: Option<Ending>,
-    /// How long it took, or when its last event came, in milliseconds.
+    /// Duration of the run, or the time of its latest event if it has not ended.
     pub duration_ms: u64,
-    /// Hosts of which something was changed.
+    /// The hosts that were changed.
     pub changed: BTreeSet<String>,
 }
 
-/// Which runs are old.
+/// The retention policy for stored runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Retention {
-    /// Those that started longer ago than this.
+    /// Runs that started longer ago than this are expired.
     pub older_than: SignedDuration,
-    /// But for the newest of each cluster: so many that can change something, and as many that only read.
+    /// Number of recent runs per cluster to keep regardless of age. Read-only runs and other runs
+    /// are counted separately.
     pub keep: usize,
 }
 
 impl KeptRun {
-    /// Returns the run of a directory; none if no run has made it.
+    /// Parses the path of a run directory. Returns `None` for any other directory.
     pub fn of(directory: &Path) -> Option<Self> {
         let name = directory.file_name()?.to_str()?;
         let (time, rest) = name.split_once('-')?;
@@ -58,7 +57,7 @@ impl KeptRun {
             .to_zoned(jiff::tz::TimeZone::UTC)
             .ok()?
             .timestamp();
-        // Of two runs with one name, the second ends with `-2`.
+        // If two runs have the same name, the second gets the suffix `-2`.
         let is_id =
             |text: &str| text.len() == 8 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
         let (kind, id) = match rest.rsplit_once('-')? {
@@ -76,26 +75,22 @@ impl KeptRun {
         })
     }
 
-    /// Returns whether the run could change no host: it only looked, or was a rehearsal.
+    /// Returns whether the run was read-only or a rehearsal.
     pub fn reads_only(&self) -> bool {
         reads_only(&self.kind)
     }
 
-    /// Returns the path of its events.
+    /// Returns the path of the event log.
     pub fn events(&self) -> PathBuf {
         self.directory.join("events.jsonl")
     }
 
-    /// Returns whether a launchpad is at work on it: that one holds a lock on its events.
+    /// Returns whether the run is in progress, as indicated by a lock on its event log.
     pub fn is_in_progress(&self) -> bool {
         is_in_progress(&self.events())
     }
 
-    /// Reads how it went.
-    ///
-    /// # Errors
-    ///
-    /// Fails if its events cannot be read.
+    /// Reads the summary of the run from its event log.
     pub fn glance(&self) -> io::Result<Glance> {
         let mut file = BufReader::new(File::open(self.events())?);
         let mut glance = Glance::default();
@@ -104,7 +99,7 @@ impl KeptRun {
         Ok(glance)
     }
 
-    /// Returns how much room its files take, in bytes.
+    /// Returns the total size of the run's files in bytes.
     pub fn size(&self) -> u64 {
         let files = std::fs::read_dir(&self.directory)
             .into_iter()
@@ -119,7 +114,7 @@ impl KeptRun {
 
 impl Glance {
     fn take(&mut self, line: &[u8], running: &mut BTreeMap<(String, String), bool>) {
-        // Most lines are output of commands: their time is enough.
+        // Most lines are command output, so extract only their timestamp instead of parsing them.
         let start = String::from_utf8_lossy(&line[..line.len().min(120)]);
         let time = start.split_once("\"at_ms\":").map(|(_, rest)| rest);
         let time = time.and_then(|rest| rest.split(|char: char| !char.is_ascii_digit()).next());
@@ -159,7 +154,7 @@ impl Glance {
     }
 }
 
-/// Returns whether runs of a kind change no host.
+/// Returns whether runs of this kind leave all hosts unchanged.
 pub(crate) fn reads_only(kind: &str) -> bool {
     const READING: &[&str] = &[
         "plan",
@@ -171,14 +166,14 @@ pub(crate) fn reads_only(kind: &str) -> bool {
     READING.contains(&kind) || kind.ends_with("-plan") || kind.starts_with("rehearse-")
 }
 
-/// Returns whether a launchpad holds a lock on its events.
+/// Returns whether a launchpad process holds a lock on the event log at `events`.
 pub fn is_in_progress(events: &Path) -> bool {
-    // Without the file there is nothing to write to any more.
+    // A missing event log means that the run is not in progress.
     File::open(events)
         .is_ok_and(|file| matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock)))
 }
 
-/// Returns the runs of all clusters below a home directory, newest first.
+/// Returns the runs of all clusters under a home directory, newest first.
 pub fn kept(home: &Path) -> Vec<KeptRun> {
     let clusters = directories(&home.join(".mirantis-launchpad").join("cluster"));
     let runs = clusters
@@ -191,7 +186,7 @@ pub fn kept(home: &Path) -> Vec<KeptRun> {
     runs
 }
 
-/// Returns the directories in a directory; links do not count.
+/// Returns the subdirectories of `path`, ignoring symbolic links.
 fn directories(path: &Path) -> Vec<PathBuf> {
     let entries = std::fs::read_dir(path).into_iter().flatten().flatten();
     let is_directory =
@@ -202,9 +197,9 @@ fn directories(path: &Path) -> Vec<PathBuf> {
         .collect()
 }
 
-/// Returns the runs that are old; `runs` are in their order, newest first.
+/// Returns the expired runs. `runs` must be sorted newest first.
 ///
-/// The newest `apply` of a cluster is never old: `apply.log` leads to it.
+/// The latest `apply` of a cluster never expires, because `apply.log` links to it.
 pub fn old(runs: &[KeptRun], retention: Retention, now: Timestamp) -> Vec<&KeptRun> {
     let mut newer: BTreeMap<(&str, bool), usize> = BTreeMap::new();
     let mut applied = BTreeSet::new();
@@ -230,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn only_directories_of_runs_are_runs() {
+    fn parses_only_valid_run_directory_names() {
         let apply = run("20260112T101500Z-apply-5c1d02ab").unwrap();
         assert_eq!(
             (apply.cluster.as_str(), apply.kind.as_str()),
@@ -259,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn the_newest_runs_and_the_newest_apply_are_never_old() {
+    fn retention_keeps_recent_runs_and_the_latest_apply() {
         let names = [
             "20260601T000000Z-plan-00000006",
             "20260501T000000Z-reset-00000005",

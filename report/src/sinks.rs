@@ -1,4 +1,4 @@
-//! Opens all sinks of a run, and closes them at its end.
+//! Opens and closes the sinks of a run.
 
 use std::io;
 use std::path::PathBuf;
@@ -9,20 +9,22 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
 
 use crate::directory::RunDirectory;
-use crate::display::{Display, DisplaySink, FoldSink, Holder, Output, Queue, Shared, Talk};
+use crate::display::{
+    Display, DisplaySettings, DisplaySink, FoldSink, Holder, Output, Queue, Shared,
+};
 use crate::fold::Fold;
 use crate::jsonl::{FirstError, JsonLines, LogError, PlainLog};
 use crate::line::Verbosity;
 
-/// What the sinks of a run are told.
+/// Options for [`Sinks::open`].
 pub struct SinksOptions {
-    /// Where the talk goes.
+    /// The stream for progress output.
     pub stderr: Output,
-    /// The run directory; none where nothing shall be kept.
+    /// The run directory, or `None` to write no files.
     pub directory: Option<RunDirectory>,
-    /// How much is said on stderr; the log of the run always holds everything.
+    /// The verbosity of stderr. The run log always contains everything.
     pub verbosity: Verbosity,
-    /// The command line that repeats the run (`launchpad apply -c prod.yaml`).
+    /// The command line that repeats the run, for example `launchpad apply -c prod.yaml`.
     pub repeat_with: Option<String>,
 }
 
@@ -37,29 +39,29 @@ pub struct Sinks {
     directory: Option<PathBuf>,
 }
 
-/// How the sinks of a run fared, and what they have seen.
+/// The errors of the sinks and the final state of the run.
 #[derive(Debug)]
 pub struct FinishReport {
-    /// The first file that could not be written; the user has been warned of it.
+    /// The first error writing a log file. The user has already been warned.
     pub log_error: Option<LogError>,
-    /// Why not everything could be printed.
+    /// The first error writing to stderr.
     pub display_error: Option<io::Error>,
-    /// The last state of the run.
+    /// The final state of the run.
     pub fold: Fold,
-    /// The run directory; none if nothing was kept.
+    /// The run directory, if there is one.
     pub directory: Option<PathBuf>,
 }
 
 impl Sinks {
-    /// Opens the sinks of a run and starts to print; must be called within a Tokio runtime.
+    /// Opens the sinks of a run and starts the display task. Requires a Tokio runtime.
     ///
-    /// Never fails: a file that cannot be made or written is one warning, printed and kept for
-    /// the [`FinishReport`].
+    /// Never fails. The first error creating or writing a file is printed as a warning and returned
+    /// in the [`FinishReport`].
     pub fn open(options: SinksOptions) -> Self {
         let shared = Arc::new(Shared::new());
         let queue = Arc::new(Queue::new());
         let error = FirstError::new(Arc::clone(&queue));
-        let talk = Talk {
+        let settings = DisplaySettings {
             verbosity: options.verbosity,
             live: options.stderr.live,
             repeat_with: options.repeat_with,
@@ -69,7 +71,7 @@ impl Sinks {
                 .and_then(RunDirectory::report_command),
             log: log_of(options.directory.as_ref()),
         };
-        // The order matters: the fold first, what may hold the run back next, the talk last.
+        // The order matters: first the state, then the files (which may block), then the display.
         let mut sinks: Vec<Arc<dyn Sink>> = vec![Arc::new(FoldSink(Arc::clone(&shared)))];
         if let Some(directory) = &options.directory {
             sinks.extend(files(directory, &shared, &error));
@@ -77,7 +79,7 @@ impl Sinks {
         sinks.push(Arc::new(DisplaySink {
             shared: Arc::clone(&shared),
             queue: Arc::clone(&queue),
-            talk,
+            settings,
         }));
         let (asked, asking) = mpsc::channel(1);
         let (finish, finished) = oneshot::channel();
@@ -95,27 +97,27 @@ impl Sinks {
         }
     }
 
-    /// Returns the sinks, for [`phase::Emitter::new`]; their order is part of it.
+    /// Returns the sinks for [`phase::Emitter::new`]. Their order must be preserved.
     pub fn sinks(&self) -> Vec<Arc<dyn Sink>> {
         self.sinks.clone()
     }
 
-    /// Returns what keeps the display quiet while something else talks to the user.
+    /// Returns a handle that pauses the display during prompts.
     pub fn holder(&self) -> Holder {
         self.holder.clone()
     }
 
-    /// Returns the state of the run as it is now.
+    /// Returns a snapshot of the run state.
     pub fn fold(&self) -> Fold {
         self.shared.read(Fold::clone)
     }
 
-    /// Prints the rest and ends.
+    /// Prints the remaining output and stops the display task.
     ///
-    /// Waits for a stream that stands still, for ten minutes: the end of a run must not be lost.
-    /// Sinks that are dropped instead print the rest, too, but nobody waits for them.
+    /// Waits up to ten minutes for a blocked stream, so that the final summary is not lost.
+    /// Dropping the sinks also prints the remaining output, but does not wait for it.
     pub async fn finish(self) -> FinishReport {
-        // Fails only if the task has ended, which the handle tells.
+        // Fails only if the task has already ended; the join handle reports its result.
         let _ = self.finish.send(());
         let display_error = match self.display.await {
             Ok(result) => result.err(),
@@ -146,7 +148,8 @@ fn files(directory: &RunDirectory, shared: &Arc<Shared>, error: &FirstError) -> 
     };
     let events = directory.events();
     if let Some(file) = open(&events) {
-        // It tells others that this run is in progress. Without locks, a file system cannot tell.
+        // The lock tells other processes that this run is in progress. It is best effort, because
+        // some file systems do not support locks.
         let _ = file.try_lock();
         let file = Box::new(file);
         sinks.push(Arc::new(JsonLines::new(&events, file, error.clone())));

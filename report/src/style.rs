@@ -1,36 +1,34 @@
-//! Colours, where they are wanted.
+//! Optional colours for terminal output.
 
 use anstyle::{AnsiColor, Effects};
 
-/// Whether text carries colours.
+/// Whether output is coloured.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Style {
-    /// No escape sequence.
+    /// No escape sequences.
     #[default]
     Plain,
-    /// Colours of the terminal.
+    /// ANSI colours.
     Coloured,
 }
 
-/// What a piece of text is, for its colour.
+/// The role of a piece of text, which determines its colour.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Tone {
-    /// A title.
     Title,
-    /// Something went well.
+    /// Success.
     Good,
-    /// Something to look at.
     Warn,
-    /// Something failed.
+    /// Failure.
     Bad,
-    /// Less important than the rest.
+    /// Secondary information.
     Faint,
-    /// As everything else.
+    /// Unstyled text.
     Normal,
 }
 
 impl Style {
-    /// Returns the style that an environment asks for.
+    /// Selects the style based on the stream and the environment.
     ///
     /// `no_color` and `term` are the values of `NO_COLOR` and `TERM`. An empty `NO_COLOR` counts
     /// as not set (<https://no-color.org>).
@@ -65,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn colours_need_a_terminal_that_can_and_a_user_who_wants_them() {
+    fn colours_require_a_capable_terminal_and_respect_no_color() {
         assert_eq!(Style::wanted(true, None, Some("xterm")), Style::Coloured);
         assert_eq!(Style::wanted(true, Some(""), None), Style::Coloured);
         assert_eq!(Style::wanted(true, Some("1"), None), Style::Plain);
@@ -74,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn plain_text_has_no_escape() {
+    fn plain_style_emits_no_escape_sequences() {
         for tone in [Tone::Title, Tone::Good, Tone::Warn, Tone::Bad, Tone::Faint] {
             assert_eq!(Style::Plain.paint(tone, "text"), "text");
             assert!(Style::Coloured.paint(tone, "text").starts_with('\u{1b}'));

@@ -1,4 +1,4 @@
-//! The last words of a run: how it ended, what failed, what was left out, what took longest.
+//! The summary at the end of a run: result, failures, excluded hosts and slowest steps.
 
 use phase::{Ending, Failure};
 
@@ -9,16 +9,16 @@ use crate::line::{Level, Line};
 use crate::phrases::{count, counted_hosts};
 use crate::printable::printable;
 
-/// Runs that were shorter than this do not tell what took longest.
-const WORTH_A_LOOK_MS: u64 = 10_000;
+/// Minimum duration of a run for the slowest steps to be reported.
+const SLOWEST_THRESHOLD_MS: u64 = 10_000;
 
-/// Returns the lines that end a run; none where it has not ended.
+/// Returns the summary lines, or no lines if the run has not ended.
 pub fn lines(fold: &Fold) -> Vec<Line> {
     let Some(ended) = &fold.ended else {
         return Vec::new();
     };
     let mut lines = Vec::new();
-    // What did not come to its end because the user wanted it so is no error.
+    // Failures in an interrupted run are only warnings, because the user requested the stop.
     let level = match ended.ending {
         Ending::Interrupted => Level::Warn,
         _ => Level::Error,
@@ -33,9 +33,9 @@ pub fn lines(fold: &Fold) -> Vec<Line> {
     lines
 }
 
-/// Returns the lines that say where to go on: how to repeat the run, how to see all of it, where its log is.
+/// Returns the follow-up lines: the command to repeat the run, the report command and the log path.
 ///
-/// `report` is the command that writes a report of it.
+/// `report` is the command that generates a report of the run.
 pub fn pointers(
     fold: &Fold,
     repeat_with: Option<&str>,
@@ -62,7 +62,7 @@ pub fn pointers(
     };
     point(level, "repeat with", repeat_with.filter(|_| again));
     point(level, "report", report.filter(|_| has_worked));
-    // Whose run went well needs no log.
+    // After a successful run, the log path is only shown at debug level.
     let weight = if again { level } else { Level::Debug };
     point(weight, "log", log);
     lines
@@ -86,7 +86,7 @@ fn excluded(fold: &Fold) -> Vec<Line> {
     lines
 }
 
-/// What was running when the run was left at once: the remote side may still be at it.
+/// Lists the steps that were running at an immediate stop. They may still be running on the hosts.
 fn left_running(fold: &Fold, ended: &Ended) -> Vec<Line> {
     let line = |running: &crate::fold::RunningStep| {
         let elapsed = Elapsed(ended.duration_ms.saturating_sub(running.since_ms));
@@ -101,7 +101,7 @@ fn left_running(fold: &Fold, ended: &Ended) -> Vec<Line> {
 }
 
 fn slowest(fold: &Fold, ended: &Ended) -> Vec<Line> {
-    if ended.duration_ms < WORTH_A_LOOK_MS || fold.slowest_steps.is_empty() {
+    if ended.duration_ms < SLOWEST_THRESHOLD_MS || fold.slowest_steps.is_empty() {
         return Vec::new();
     }
     let steps: Vec<String> = fold
@@ -121,7 +121,7 @@ fn slowest(fold: &Fold, ended: &Ended) -> Vec<Line> {
         format!("Slowest steps: {}", steps.join(", ")),
         format!("Slowest hosts: {}", hosts.join(", ")),
     ];
-    // For the log: a person reads them in the report.
+    // Logged at debug level, because the HTML report is the place where users read these timings.
     texts
         .map(|text| Line::new(Level::Debug, printable(&text)))
         .to_vec()
@@ -133,7 +133,7 @@ fn last_line(fold: &Fold, ended: &Ended) -> Line {
     let steps = count(done, "step");
     let so_far = match done {
         0 if fold.counts.changes == 0 => "nothing was changed".to_owned(),
-        // The first one has failed, or was left in the middle.
+        // The first step failed or was interrupted.
         0 => "no step was completed".to_owned(),
         done => format!(
             "{done} of {} done",

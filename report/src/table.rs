@@ -4,7 +4,7 @@ use unicode_width::UnicodeWidthStr;
 
 use crate::printable::{pad, printable};
 
-/// What a cell without a value shows.
+/// Placeholder for a missing value.
 const MISSING: &str = "n/a";
 
 /// Rows of text under a header.
@@ -15,7 +15,7 @@ pub struct Table {
 }
 
 impl Table {
-    /// Makes a table with a header (`ADDRESS`, `INTERNAL_IP`) and no rows.
+    /// Creates an empty table with the given column names, such as `ADDRESS` and `INTERNAL_IP`.
     pub fn new<T: Into<String>>(header: impl IntoIterator<Item = T>) -> Self {
         Self {
             header: header.into_iter().map(Into::into).collect(),
@@ -23,7 +23,7 @@ impl Table {
         }
     }
 
-    /// Adds a row. Cells that it lacks count as missing; cells too many are left out.
+    /// Adds a row. Short rows are padded with missing values, and extra cells are ignored.
     pub fn row(&mut self, cells: impl IntoIterator<Item = Option<String>>) {
         let mut row: Vec<Option<String>> = cells
             .into_iter()
@@ -34,7 +34,7 @@ impl Table {
         self.rows.push(row);
     }
 
-    /// Returns the table as aligned text, `n/a` where a value is missing.
+    /// Formats the table as aligned text, with `n/a` for missing values.
     pub fn to_text(&self) -> String {
         let shown = |cell: &Option<String>| match cell {
             Some(text) if !text.is_empty() => text.clone(),
@@ -59,8 +59,8 @@ impl Table {
         text
     }
 
-    /// Returns the rows as a JSON array of objects: the keys are the header in lower case, a
-    /// missing value is `null`.
+    /// Formats the rows as a JSON array of objects. Keys are the column names in lower case, and
+    /// missing values are `null`.
     pub fn to_json(&self) -> serde_json::Value {
         let object = |row: &Vec<Option<String>>| -> serde_json::Map<String, serde_json::Value> {
             let names = self.header.iter().map(|name| name.to_lowercase());
@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn aligns_columns_and_names_what_is_missing() {
+    fn aligns_columns_and_marks_missing_values() {
         let expected = "\
 ADDRESS                HOSTNAME  ROLE
 10.0.0.1               日本      n/a
@@ -99,7 +99,7 @@ node-with-a-long-name  n/a       worker
     }
 
     #[test]
-    fn json_has_null_for_what_is_missing() {
+    fn missing_values_are_null_in_json() {
         let expected = json!([
             {"address": "10.0.0.1", "hostname": "日本", "role": null},
             {"address": "node-with-a-long-name", "hostname": null, "role": "worker"},

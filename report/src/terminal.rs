@@ -1,8 +1,8 @@
-//! The live lines of a terminal: phases, the slowest hosts, totals.
+//! The live status lines on a terminal: phases, slowest hosts and totals.
 //!
-//! Pure: the state of the run in, text out. The block stands below everything else that is
-//! printed and is drawn over its last form, by cursor movement and nothing more: the cursor stays
-//! visible and no mode of the terminal is changed, so that a killed launchpad leaves nothing behind.
+//! Rendering is a pure function of the run state. The live lines appear below all other output and
+//! are redrawn in place using only cursor movement. The cursor stays visible and no terminal modes
+//! are changed, so the terminal needs no reset if launchpad is killed.
 
 use phase::Event;
 use unicode_width::UnicodeWidthStr;
@@ -14,21 +14,19 @@ use crate::phrases::count;
 use crate::printable::{fit, pad, printable};
 use crate::style::{Style, Tone};
 
-/// How many running phases are shown.
+/// Maximum number of running phases shown.
 const PHASES: usize = 4;
 
-/// How many busy hosts are shown.
+/// Maximum number of busy hosts shown.
 const HOSTS: usize = 6;
 
-/// How wide the column of host names gets.
+/// Maximum width of the host name column.
 const HOST_COLUMNS: usize = 24;
 
 /// The size of a terminal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Size {
-    /// Characters per line.
     pub columns: usize,
-    /// Lines.
     pub rows: usize,
 }
 
@@ -41,9 +39,9 @@ impl Default for Size {
     }
 }
 
-/// Returns whether an event is worth a line that scrolls above the live lines.
+/// Returns whether an event is printed above the live lines.
 ///
-/// What the live lines show anyway is not, unless the user wants to see everything.
+/// Events that the live lines already show are printed only at debug verbosity or higher.
 pub fn scrolls(event: &Event, verbosity: Verbosity) -> bool {
     if verbosity >= Verbosity::Debug {
         return true;
@@ -71,7 +69,7 @@ pub fn scrolls(event: &Event, verbosity: Verbosity) -> bool {
     }
 }
 
-/// Returns the live lines: at most twelve, none before the run and after it.
+/// Returns up to twelve live lines, or none before and after the run.
 pub fn live_lines(fold: &Fold, now_ms: u64, size: Size, style: Style) -> Vec<String> {
     let Some(run) = fold.run.as_ref().filter(|_| fold.ended.is_none()) else {
         return Vec::new();
@@ -80,18 +78,18 @@ pub fn live_lines(fold: &Fold, now_ms: u64, size: Size, style: Style) -> Vec<Str
     let running = fold.phases.iter().filter_map(running);
     let (running, looking): (Vec<_>, Vec<_>) =
         running.partition(|(phase, _)| !phase.hosts.is_empty());
-    // Several phases look at a host one after the other: hosts go through them at their own pace.
+    // Hosts pass through the discovery phases independently, so show these phases as one line.
     if let Some((phase, since_ms)) = looking.first() {
-        let (through, all) = fold.hosts_through(phase);
+        let (completed, all) = fold.hosts_completed(phase);
         let elapsed = Elapsed(now_ms.saturating_sub(*since_ms));
-        let text = format!("Check the current state: {through}/{all} hosts, {elapsed}");
+        let text = format!("Check the current state: {completed}/{all} hosts, {elapsed}");
         lines.push((Tone::Title, text));
     }
     for (phase, since_ms) in running.iter().take(PHASES) {
-        let (through, all) = fold.hosts_through(phase);
+        let (completed, all) = fold.hosts_completed(phase);
         let title = printable(fold.titles.of(&phase.id));
         let elapsed = Elapsed(now_ms.saturating_sub(*since_ms));
-        let text = format!("{title}: {through}/{all} hosts, {elapsed}");
+        let text = format!("{title}: {completed}/{all} hosts, {elapsed}");
         lines.push((Tone::Title, text));
     }
     if running.len() > PHASES {
@@ -116,13 +114,13 @@ pub fn live_lines(fold: &Fold, now_ms: u64, size: Size, style: Style) -> Vec<Str
     if let Some(reason) = &fold.stopping {
         last.push_str(&format!(", stopping ({reason})"));
     }
-    // One line of the screen is the cursor's; what is cut off is the detail, not the total.
+    // Reserve one row for the cursor. If space is short, drop details and keep the totals.
     let room = size.rows.saturating_sub(2);
     lines.truncate(room);
     if room > 0 {
         lines.push((Tone::Faint, printable(&last).into_owned()));
     }
-    // A line that filled the last column would wrap on some terminals.
+    // Some terminals wrap a line that fills the last column.
     let columns = size.columns.saturating_sub(1);
     lines
         .iter()
@@ -147,7 +145,7 @@ fn busy_lines(fold: &Fold, now_ms: u64) -> Vec<(Tone, String)> {
     let columns = hosts.iter().map(|host| host.width()).max().unwrap_or(0);
     let line = |(busy, host): (&Busy<'_>, &String)| {
         let elapsed = Elapsed(now_ms.saturating_sub(busy.since_ms));
-        // What changes comes first: long lines are cut off at their end.
+        // Put the progress first, because long lines are truncated at the end.
         let what = match busy.progress {
             Some(progress) => format!("{} ({})", printable(progress), printable(busy.what)),
             None => printable(busy.what).into_owned(),
@@ -158,18 +156,18 @@ fn busy_lines(fold: &Fold, now_ms: u64) -> Vec<(Tone, String)> {
     shown.iter().zip(&hosts).map(line).collect()
 }
 
-/// Draws the live lines over their last form.
+/// Redraws the live lines in place.
 #[derive(Debug, Default)]
 pub struct Painter {
     drawn: usize,
 }
 
 impl Painter {
-    /// Returns what has to be written so that `above` scrolls by and `live` stands below it.
+    /// Returns the output that erases the previous live lines, then prints `above` and `live`.
     pub fn frame(&mut self, above: &[String], live: &[String]) -> String {
         let mut frame = String::new();
         if self.drawn > 0 {
-            // To the first live line, then clear from there to the end of the screen.
+            // Move to the first live line, then clear to the end of the screen.
             frame.push_str(&format!("\r\u{1b}[{}A\u{1b}[J", self.drawn));
         }
         for line in above.iter().chain(live) {

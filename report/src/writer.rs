@@ -1,36 +1,36 @@
-//! Writes to a stream that may be slow, or stand still, without holding anybody else back.
+//! Writes to a slow or blocked stream without blocking other tasks.
 
 use std::io::{self, Write};
 
 use tokio::sync::{mpsc, oneshot};
 
-/// How a stream is written to.
+/// Selects where writes to a stream are performed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Writing {
-    /// On a thread of its own: the stream may block (a terminal, a pipe, a file).
+    /// On a dedicated thread, for streams that may block (a terminal, a pipe, a file).
     Thread,
-    /// On the printing task: the stream is in memory.
+    /// On the display task, for in-memory streams.
     Inline,
 }
 
-/// Writes whole pieces of text, one after the other.
+/// Writes chunks of text in order.
 pub(crate) enum Writer {
-    /// On the caller's task: the writer never blocks.
+    /// Writes on the caller's task. The stream must never block.
     Inline(Inline),
-    /// On a thread of its own.
+    /// Writes on a dedicated thread.
     Thread {
         pieces: mpsc::Sender<Piece>,
         ended: oneshot::Receiver<Option<io::Error>>,
     },
 }
 
-/// A piece of text, and who wants to know that it was written.
+/// A chunk of text, with a channel that signals when it has been written.
 pub(crate) struct Piece {
     text: String,
     written: oneshot::Sender<()>,
 }
 
-/// A writer with the first error that it met; nothing is written after that.
+/// A writer that records its first error and discards all later writes.
 pub(crate) struct Inline {
     writer: Box<dyn Write + Send>,
     error: Option<io::Error>,
@@ -49,13 +49,13 @@ impl Writer {
     }
 
     fn on_thread(mut inline: Inline) -> Self {
-        // One piece may wait while one is being written: a state that was missed is not missed.
+        // Buffer only one chunk besides the one being written. Skipping frames is harmless.
         let (pieces, mut incoming) = mpsc::channel::<Piece>(1);
         let (tell, ended) = oneshot::channel();
         std::thread::spawn(move || {
             while let Some(piece) = incoming.blocking_recv() {
                 inline.write(&piece.text);
-                // Who asked may have gone in the meantime; nobody is left to tell then.
+                // The receiver may already have been dropped.
                 let _ = piece.written.send(());
             }
             let _ = tell.send(inline.error);
@@ -63,7 +63,7 @@ impl Writer {
         Self::Thread { pieces, ended }
     }
 
-    /// Returns whether a piece can be taken without a wait.
+    /// Returns whether the writer can accept a chunk without waiting.
     pub(crate) fn is_free(&self) -> bool {
         match self {
             Self::Inline(_) => true,
@@ -71,22 +71,23 @@ impl Writer {
         }
     }
 
-    /// Waits until a piece can be taken; may be given up at any time.
+    /// Waits until the writer can accept a chunk. Cancel safe.
     pub(crate) async fn ready(&mut self) {
         match self {
             Self::Inline(_) => {}
-            // An error is a thread that has ended: it takes anything, and forgets it.
+            // An error means that the thread has ended, so further chunks are discarded.
             Self::Thread { pieces, .. } => drop(pieces.reserve().await),
         }
     }
 
-    /// Takes a piece; to be called when the writer is free. The result tells when it is written.
+    /// Submits a chunk. Call this only if the writer is free. The returned receiver resolves once
+    /// the chunk has been written.
     pub(crate) fn put(&mut self, text: String) -> oneshot::Receiver<()> {
         let (written, done) = oneshot::channel();
         match self {
             Self::Inline(inline) => {
                 inline.write(&text);
-                // The other end is here.
+                // Cannot fail, because `done` is still in scope.
                 let _ = written.send(());
             }
             Self::Thread { pieces, .. } => drop(pieces.try_send(Piece { text, written })),

@@ -1,24 +1,23 @@
-//! Steps of many hosts that are the same work: they are told once.
+//! Groups equivalent steps of different hosts, so that the report lists them once.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
 
 use crate::errors::without_host;
 
-/// What stands for the name or the address of a host.
+/// Placeholder for the name or address of a host.
 const HOST: &str = "…";
 
-/// Things that are alike, in the order of their first.
+/// A group of equivalent items.
 pub(super) struct Alike<'a, T> {
-    /// What they have in common.
+    /// The common description.
     pub(super) what: String,
-    /// All of them.
     pub(super) members: Vec<&'a T>,
 }
 
-/// Puts things together whose texts differ only in names and addresses of hosts.
+/// Groups items whose texts differ only in host names and addresses, in order of first occurrence.
 ///
-/// `key` returns the host, the text, and what else must be the same.
+/// `key` returns the host, the text, and any other values that must be equal.
 pub(super) fn alike<'a, T, K: std::hash::Hash + Eq>(
     things: impl IntoIterator<Item = &'a T>,
     key: impl Fn(&'a T) -> (&'a str, &'a str, K),
@@ -38,7 +37,7 @@ pub(super) fn alike<'a, T, K: std::hash::Hash + Eq>(
         groups[place].members.push(thing);
     }
     for group in &mut groups {
-        // One alone keeps its own words.
+        // A group with a single member keeps its original text.
         if let [only] = group.members.as_slice() {
             key(only).1.clone_into(&mut group.what);
         }
@@ -46,7 +45,7 @@ pub(super) fn alike<'a, T, K: std::hash::Hash + Eq>(
     groups
 }
 
-/// Returns a text without the name of its host and without addresses.
+/// Replaces the host name and all IP addresses in a text with a placeholder.
 fn without_addresses(text: &str, host: &str) -> String {
     let text = without_host(text, Some(host), HOST);
     let is_address = |text: &&str| text.trim_matches(['[', ']']).parse::<IpAddr>().is_ok();
@@ -67,7 +66,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn steps_that_differ_in_addresses_are_alike() {
+    fn groups_steps_that_differ_only_in_addresses() {
         let steps = [
             ("a", "join the swarm, at 10.0.0.1:2377"),
             ("b", "join the swarm, at 10.0.0.2:2377"),

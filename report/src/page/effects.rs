@@ -1,4 +1,4 @@
-//! What the run did to the cluster: disturbance, times without MKE's API, versions; and the plan.
+//! Report sections on the effects of a run: disruptions, MKE API outages, versions and the plan.
 
 use std::collections::BTreeSet;
 
@@ -10,10 +10,10 @@ use super::markup::Markup;
 use crate::elapsed::Elapsed;
 use crate::phrases::{count, name_hosts};
 
-/// How many rows a table has at most.
-const MOST_ROWS: usize = 200;
+/// Maximum number of rows in a table.
+const MAX_ROWS: usize = 200;
 
-/// Writes what was disturbed, and which versions there are.
+/// Writes the sections on disruptions, versions and the slowest steps.
 pub(super) fn write(page: &mut Markup, history: &History) {
     write_disturbance(page, history);
     write_versions(page, history);
@@ -36,7 +36,7 @@ fn write_disturbance(page: &mut Markup, history: &History) {
         return;
     }
     page.table(&["What", "Effect", "Hosts", "When, from the start", "Longest"]);
-    for group in groups.iter().take(MOST_ROWS) {
+    for group in groups.iter().take(MAX_ROWS) {
         let end = |work: &&Work| work.to_ms.unwrap_or(history.duration_ms());
         let from = group
             .members
@@ -64,10 +64,10 @@ fn write_disturbance(page: &mut Markup, history: &History) {
         ]);
     }
     page.tags("</tbody></table>\n");
-    if !history.absences.is_empty() {
+    if !history.downtimes.is_empty() {
         page.tags("<h3>Managers that did not answer</h3>\n");
         page.table(&["Manager", "What the health check saw", "From", "For"]);
-        for one in history.absences.iter().take(MOST_ROWS) {
+        for one in history.downtimes.iter().take(MAX_ROWS) {
             let lasted = one
                 .to_ms
                 .unwrap_or(history.duration_ms())
@@ -84,7 +84,7 @@ fn write_disturbance(page: &mut Markup, history: &History) {
     page.tags("</section>\n");
 }
 
-/// Returns when MKE's API did not answer, as the health checks have seen it.
+/// Describes the availability of the MKE API, as observed by the health checks.
 fn availability(history: &History) -> String {
     let outages = history.outages();
     if !outages.is_empty() {
@@ -110,7 +110,7 @@ fn write_versions(page: &mut Markup, history: &History) {
     page.table(&["Component", "Before", "After", "Hosts"]);
     let of_mke = rows.iter().filter(|row| row.component == Component::Mke);
     let is_one_mke = of_mke.count() == 1;
-    for row in rows.iter().take(MOST_ROWS) {
+    for row in rows.iter().take(MAX_ROWS) {
         let name = match row.component {
             Component::Engine => "Container engine (MCR)",
             Component::Mke => "MKE",
@@ -124,7 +124,7 @@ fn write_versions(page: &mut Markup, history: &History) {
         };
         let before = change.before.as_deref().unwrap_or("not installed");
         let hosts = row.hosts.iter().map(String::as_str).collect();
-        // Nodes that join a cluster get its release, and are not asked again.
+        // Joining nodes get the cluster's MKE version, and their own version is not queried again.
         let hosts = match is_one_mke && row.component == Component::Mke {
             true => "the whole cluster".to_owned(),
             false => hosts_text(&hosts),
@@ -165,7 +165,7 @@ fn write_slowest(page: &mut Markup, history: &History) {
     page.tags("</tbody></table>\n</section>\n");
 }
 
-/// Writes the plan; nothing if none was made.
+/// Writes the plan, if there is one.
 pub(super) fn write_plan(page: &mut Markup, history: &History) {
     let Some(plan) = history.plan.as_ref() else {
         return;
@@ -192,7 +192,7 @@ pub(super) fn write_plan(page: &mut Markup, history: &History) {
                 (&step.phase, &step.why, step.disruption),
             )
         });
-        for group in groups.iter().take(MOST_ROWS) {
+        for group in groups.iter().take(MAX_ROWS) {
             let step = group.members[0];
             let hosts = group
                 .members
@@ -224,7 +224,7 @@ pub(super) fn write_plan(page: &mut Markup, history: &History) {
     page.tags("</section>\n");
 }
 
-/// Names hosts, and counts them if there are more than can be named.
+/// Lists hosts, prefixed with their count if the list is truncated.
 pub(super) fn hosts_text(hosts: &BTreeSet<&str>) -> String {
     let names: Vec<&str> = hosts.iter().copied().collect();
     match names.len() {

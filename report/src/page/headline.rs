@@ -1,4 +1,4 @@
-//! The top of the page: did it work, what changed, how long did it take, what is left.
+//! The report header: result, changes, duration and next step.
 
 use phase::Ending;
 
@@ -8,9 +8,9 @@ use super::markup::Markup;
 use crate::elapsed::Elapsed;
 use crate::phrases::{count, counted_hosts};
 
-/// How a run stands, for the eye.
+/// The colour of the result badge.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Mood {
+enum Badge {
     Good,
     Neutral,
     Bad,
@@ -22,14 +22,14 @@ pub(super) fn title(history: &History, circumstances: Circumstances) -> String {
     format!("{}: {verdict}", subject(history))
 }
 
-/// Writes the top of the page.
+/// Writes the header of the page.
 pub(super) fn write(page: &mut Markup, history: &History, circumstances: Circumstances) {
-    let (mood, verdict) = verdict(history, circumstances);
+    let (badge, verdict) = verdict(history, circumstances);
     page.tags("<header>\n").element("p", &subject(history));
-    page.tags("<h1><span class=\"badge ").tags(match mood {
-        Mood::Good => "good\">",
-        Mood::Neutral => "neutral\">",
-        Mood::Bad => "bad\">",
+    page.tags("<h1><span class=\"badge ").tags(match badge {
+        Badge::Good => "good\">",
+        Badge::Neutral => "neutral\">",
+        Badge::Bad => "bad\">",
     });
     page.text(&verdict)
         .tags("</span> ")
@@ -55,18 +55,18 @@ fn subject(history: &History) -> String {
     }
 }
 
-fn verdict(history: &History, circumstances: Circumstances) -> (Mood, String) {
-    let (mood, text) = match history.fold.ended.as_ref().map(|ended| ended.ending) {
-        Some(Ending::Done) => (Mood::Good, "Done"),
-        Some(Ending::Planned) => (Mood::Neutral, "Planned"),
-        Some(Ending::Partial) => (Mood::Bad, "Done in part"),
-        Some(Ending::Failed) => (Mood::Bad, "Failed"),
-        Some(Ending::Interrupted) => (Mood::Bad, "Interrupted"),
-        Some(Ending::Panicked) => (Mood::Bad, "launchpad failed"),
-        None if circumstances.is_running => (Mood::Neutral, "In progress"),
-        None => (Mood::Bad, "Cut off"),
+fn verdict(history: &History, circumstances: Circumstances) -> (Badge, String) {
+    let (badge, text) = match history.fold.ended.as_ref().map(|ended| ended.ending) {
+        Some(Ending::Done) => (Badge::Good, "Done"),
+        Some(Ending::Planned) => (Badge::Neutral, "Planned"),
+        Some(Ending::Partial) => (Badge::Bad, "Done in part"),
+        Some(Ending::Failed) => (Badge::Bad, "Failed"),
+        Some(Ending::Interrupted) => (Badge::Bad, "Interrupted"),
+        Some(Ending::Panicked) => (Badge::Bad, "launchpad failed"),
+        None if circumstances.is_running => (Badge::Neutral, "In progress"),
+        None => (Badge::Bad, "Cut off"),
     };
-    (mood, text.to_owned())
+    (badge, text.to_owned())
 }
 
 fn outcome(history: &History) -> String {
@@ -83,7 +83,7 @@ fn outcome(history: &History) -> String {
     }
 }
 
-/// Returns what the reader has to do now.
+/// Returns the next step for the user.
 fn next(history: &History, circumstances: Circumstances) -> String {
     let command = history
         .fold
@@ -132,7 +132,7 @@ fn next(history: &History, circumstances: Circumstances) -> String {
     }
 }
 
-/// Returns the hosts with a step that did not end.
+/// Returns the hosts with an unfinished step.
 fn unfinished(history: &History) -> Vec<&str> {
     let open = history.work.iter().filter(|work| work.ok.is_none());
     let mut hosts: Vec<&str> = open.map(|work| work.step.host.as_str()).collect();
@@ -169,7 +169,7 @@ fn facts(history: &History, circumstances: Circumstances) -> Vec<(&'static str, 
     facts
 }
 
-/// Returns how many of the planned steps are done.
+/// Formats the numbers of completed and planned steps.
 fn steps(history: &History) -> String {
     let done = history
         .work

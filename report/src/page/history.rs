@@ -1,7 +1,7 @@
-//! What a report tells of a run, worked out from its events.
+//! The data for the report of a run, derived from its events.
 //!
-//! Pure, and bounded by the hosts and their steps: of the output of commands, only the last lines of those that
-//! failed are kept.
+//! Pure. Memory use is bounded by the number of hosts and steps, because only the last output lines
+//! of failed commands are kept.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -12,54 +12,52 @@ use serde_json::Value;
 use crate::fold::Fold;
 use crate::printable::{fit, printable};
 
-/// How many lines of a command are kept.
+/// Maximum number of output lines kept per command.
 const TAIL_LINES: usize = 20;
-/// How much of a line is kept.
+/// Maximum width of a kept line.
 const TAIL_COLUMNS: usize = 500;
-/// How many hosts keep the output of a command that failed.
-const MOST_TAILS: usize = 100;
-/// What stands for a version that the events do not tell.
+/// Maximum number of hosts for which the output of a failed command is kept.
+const MAX_TAILS: usize = 100;
+/// Placeholder for a version that is missing from the events.
 const NOT_RECORDED: &str = "not recorded";
-/// How many different warnings are kept.
-const MOST_WARNINGS: usize = 200;
+/// Maximum number of distinct warnings.
+const MAX_WARNINGS: usize = 200;
 
-/// What a report tells of a run.
+/// The data for the report of a run.
 #[derive(Debug, Clone, Default)]
 pub struct History {
-    /// What every sink knows of the run.
+    /// The run state that the sinks also use.
     pub fold: Fold,
-    /// When each phase was at work.
     pub phases: Vec<PhaseTimes>,
-    /// The steps that were started, in that order.
+    /// The started steps, in order of their start.
     pub work: Vec<Work>,
     /// The last plan, without the typed changes of the phases.
     pub plan: Option<PlanReport>,
     /// When the plan was made, in milliseconds since the start of the run.
     pub planned_ms: Option<u64>,
-    /// Warnings with their hosts, equal ones once.
-    pub warnings: Vec<Warned>,
+    /// Distinct warnings with their hosts.
+    pub warnings: Vec<WarningGroup>,
     /// Versions by component and host.
     versions: BTreeMap<(Component, String), Change>,
-    /// Times in which a manager was not well.
-    pub absences: Vec<Absence>,
-    /// The last lines of the last command that failed, by host.
+    /// Periods in which a manager was unhealthy.
+    pub downtimes: Vec<Downtime>,
+    /// The output tail of the last failed command, by host.
     pub tails: BTreeMap<String, Tail>,
-    /// Managers on which MKE has answered, and since when.
+    /// The time at which MKE was first healthy, by manager.
     managers: BTreeMap<String, u64>,
     running: BTreeMap<u64, Tail>,
     open: BTreeMap<(String, String), usize>,
 }
 
-/// When a phase was at work.
+/// The start and end times of a phase.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct PhaseTimes {
-    /// Id of the phase.
     pub id: String,
-    /// When its first host came, in milliseconds since the start of the run.
+    /// When the first host entered the phase, in milliseconds since the start of the run.
     pub from_ms: Option<u64>,
-    /// When its last host went.
+    /// When the last host left the phase.
     pub to_ms: Option<u64>,
-    /// Why it had nothing to do, if so.
+    /// The reason, if the phase was skipped.
     pub skipped: Option<String>,
 }
 
@@ -68,26 +66,25 @@ pub struct PhaseTimes {
 pub struct Work {
     /// The step, without the typed change and the predictions.
     pub step: PlannedStep,
-    /// When it started, in milliseconds since the start of the run.
+    /// Start time, in milliseconds since the start of the run.
     pub from_ms: u64,
-    /// When it ended, if it did.
+    /// End time, or `None` if the step is unfinished.
     pub to_ms: Option<u64>,
-    /// Whether it succeeded, if it ended.
+    /// Whether the step succeeded, or `None` if it is unfinished.
     pub ok: Option<bool>,
 }
 
-/// A warning, and the hosts that it is about.
+/// A warning and the hosts that it applies to.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Warned {
-    /// The warning.
+pub struct WarningGroup {
     pub message: String,
-    /// One step that the user can take.
+    /// A suggested next step for the user.
     pub hint: Option<String>,
-    /// The hosts, in the order they came; empty if it is about none.
+    /// The hosts in order of occurrence. Empty if the warning is not specific to a host.
     pub hosts: Vec<String>,
 }
 
-/// Software with a version.
+/// A software component whose version is reported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Component {
     /// The container engine.
@@ -98,52 +95,44 @@ pub enum Component {
     Msr,
 }
 
-/// A version before and after the run; none if there was none.
+/// A version before and after the run. `None` means not installed.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Change {
-    /// Before.
     pub before: Option<String>,
-    /// After.
     pub after: Option<String>,
 }
 
-/// Hosts with the same version before and after.
+/// Hosts that share the same version change.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct VersionRow {
-    /// The component.
     pub component: Component,
-    /// What became of it.
     pub change: Change,
-    /// The hosts.
     pub hosts: Vec<String>,
 }
 
-/// A time in which a manager was not well.
+/// A period in which a manager was unhealthy.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Absence {
-    /// The manager.
+pub struct Downtime {
     pub host: String,
-    /// What was wrong first.
+    /// The first problem that was observed.
     pub what: String,
-    /// When that was noticed, in milliseconds since the start of the run.
+    /// Time of that observation, in milliseconds since the start of the run.
     pub from_ms: u64,
-    /// When it was seen to be well again.
+    /// When the manager was next observed to be healthy.
     pub to_ms: Option<u64>,
 }
 
-/// The last lines of a command.
+/// The last output lines of a command.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Tail {
-    /// The host.
     pub host: String,
-    /// The command.
     pub command: String,
-    /// The lines, of both streams.
+    /// Lines from both stdout and stderr.
     pub lines: VecDeque<String>,
 }
 
 impl History {
-    /// Takes in one event.
+    /// Updates the history with one event.
     pub fn apply(&mut self, envelope: &Envelope) {
         self.fold.apply(envelope);
         let at_ms = envelope.at_ms;
@@ -170,7 +159,7 @@ impl History {
             } => self.end_step(phase, host, *ok, at_ms),
             Event::FactGathered { host, fact, value } => {
                 if let Some(host) = host {
-                    self.learn(host, fact, value, at_ms);
+                    self.record_fact(host, fact, value, at_ms);
                 }
             }
             Event::CommandStarted {
@@ -208,20 +197,20 @@ impl History {
         }
     }
 
-    /// Returns the length of the run, as far as it is known, in milliseconds.
+    /// Returns the duration of the run, or the time of its latest event if it has not ended.
     pub fn duration_ms(&self) -> u64 {
         let ended = self.fold.ended.as_ref();
         ended.map_or(self.fold.at_ms, |ended| ended.duration_ms)
     }
 
-    /// Returns the hosts of which something was changed; hooks and logins do not count.
+    /// Returns the hosts that were changed. Hooks and logins do not count as changes.
     pub fn changed_hosts(&self) -> BTreeSet<&str> {
         let done = |work: &&Work| work.ok == Some(true) && changes(&work.step);
         let done = self.work.iter().filter(done);
         done.map(|work| work.step.host.as_str()).collect()
     }
 
-    /// Returns the versions of all components, equal ones of many hosts as one row.
+    /// Returns the versions of all components, with one row for hosts that share the same change.
     pub fn versions(&self) -> Vec<VersionRow> {
         let mut rows: BTreeMap<(Component, &Change), Vec<String>> = BTreeMap::new();
         for ((component, host), change) in &self.versions {
@@ -238,20 +227,21 @@ impl History {
         rows.into_iter().map(row).collect()
     }
 
-    /// Returns the version of a component on a host, before and after.
+    /// Returns the version of a component on a host before and after the run.
     pub fn version(&self, component: Component, host: &str) -> Option<&Change> {
         self.versions.get(&(component, host.to_owned()))
     }
 
-    /// Returns the times in which no manager answered, after one had, in milliseconds since the start of the run.
+    /// Returns the periods in which no manager responded, after at least one had been healthy.
+    /// Times are in milliseconds since the start of the run.
     pub fn outages(&self) -> Vec<(u64, u64)> {
         let end = self.duration_ms();
-        let until = |absence: &Absence| absence.to_ms.unwrap_or(end);
+        let until = |downtime: &Downtime| downtime.to_ms.unwrap_or(end);
         let serves = |host: &str, at: u64| {
-            let mut of_host = self.absences.iter().filter(|one| one.host == host);
+            let mut of_host = self.downtimes.iter().filter(|one| one.host == host);
             !of_host.any(|one| one.from_ms <= at && at < until(one))
         };
-        let moments = self.absences.iter();
+        let moments = self.downtimes.iter();
         let moments: BTreeSet<u64> = moments.flat_map(|one| [one.from_ms, until(one)]).collect();
         let moments: Vec<u64> = moments.into_iter().collect();
         let mut outages: Vec<(u64, u64)> = Vec::new();
@@ -269,8 +259,8 @@ impl History {
         outages
     }
 
-    /// Returns since when MKE's API answers, in milliseconds since the start of the run: 0 if it did before. None if
-    /// no health check has looked.
+    /// Returns when the MKE API first responded, in milliseconds since the start of the run.
+    /// Returns 0 if it was already available, and `None` if no health check has observed it.
     pub fn answers_since(&self) -> Option<u64> {
         self.managers.values().min().copied()
     }
@@ -292,7 +282,8 @@ impl History {
         self.open.insert(key, self.work.len());
         let mut kept = without_change(step);
         kept.predicts = versions_of(step);
-        // Until it is known what came of it: a step may fail, and earlier releases do not tell.
+        // Mark the version as unknown until the result is confirmed: the step may fail, and events
+        // from earlier releases do not record the new version.
         let components = step.predicts.iter();
         for component in components.filter_map(|one| predicted_component(&one.fact)) {
             for host in disturbed(step) {
@@ -320,7 +311,7 @@ impl History {
         if !ok {
             return;
         }
-        // What the step was predicted to lead to has been read again, and is so.
+        // The step succeeded, so its predictions were verified as postconditions.
         let hosts: Vec<String> = disturbed(&work.step).map(str::to_owned).collect();
         for prediction in predicted {
             let Some(component) = predicted_component(&prediction.fact) else {
@@ -335,17 +326,17 @@ impl History {
         }
     }
 
-    fn learn(&mut self, host: &str, fact: &str, value: &Value, at_ms: u64) {
+    fn record_fact(&mut self, host: &str, fact: &str, value: &Value, at_ms: u64) {
         let component = match fact {
             "engine" => Component::Engine,
             "mke" => Component::Mke,
             "msr" => Component::Msr,
-            "manager" => return self.look(host, value, at_ms),
+            "manager" => return self.record_health(host, value, at_ms),
             _ => return,
         };
         let version = value.get("version").and_then(text_of);
         let key = (component, host.to_owned());
-        // What is first seen after the plan was made is new.
+        // A version that first appears after planning did not exist before the run.
         let before = version.clone().filter(|_| self.planned_ms.is_none());
         let change = self.versions.entry(key).or_insert_with(|| Change {
             before,
@@ -354,16 +345,17 @@ impl History {
         change.after = version;
     }
 
-    /// Takes in how a manager is. One that was never well yet has no absence: it is being installed.
-    fn look(&mut self, host: &str, value: &Value, at_ms: u64) {
-        let said = value.as_str().unwrap_or_default();
+    /// Records a health check of a manager. A manager that has never been healthy is still being
+    /// installed, so it does not count as down.
+    fn record_health(&mut self, host: &str, value: &Value, at_ms: u64) {
+        let status = value.as_str().unwrap_or_default();
         let mke = self.versions.get(&(Component::Mke, host.to_owned()));
         if mke.is_some_and(|change| change.before.is_some()) {
             self.managers.entry(host.to_owned()).or_insert(0);
         }
-        let mut of_host = self.absences.iter_mut().rev();
+        let mut of_host = self.downtimes.iter_mut().rev();
         let open = of_host.find(|one| one.host == host && one.to_ms.is_none());
-        if said == "well" {
+        if status == "well" {
             self.managers.entry(host.to_owned()).or_insert(at_ms);
             if let Some(open) = open {
                 open.to_ms = Some(at_ms);
@@ -371,9 +363,9 @@ impl History {
             return;
         }
         if open.is_none() && self.managers.contains_key(host) {
-            self.absences.push(Absence {
+            self.downtimes.push(Downtime {
                 host: host.to_owned(),
-                what: short(said),
+                what: short(status),
                 from_ms: at_ms,
                 to_ms: None,
             });
@@ -384,19 +376,20 @@ impl History {
         let Some(tail) = self.running.remove(&id) else {
             return;
         };
-        let is_kept = self.tails.len() < MOST_TAILS || self.tails.contains_key(&tail.host);
+        let is_kept = self.tails.len() < MAX_TAILS || self.tails.contains_key(&tail.host);
         if status != "exit status 0" && !tail.lines.is_empty() && is_kept {
             self.tails.insert(tail.host.clone(), tail);
         }
     }
 
     fn warn(&mut self, host: Option<&str>, message: &str, hint: Option<&str>) {
-        let is_same = |one: &&mut Warned| one.message == message && one.hint.as_deref() == hint;
+        let is_same =
+            |one: &&mut WarningGroup| one.message == message && one.hint.as_deref() == hint;
         let hosts = host.map(str::to_owned);
         if let Some(known) = self.warnings.iter_mut().find(is_same) {
             known.hosts.extend(hosts);
-        } else if self.warnings.len() < MOST_WARNINGS {
-            self.warnings.push(Warned {
+        } else if self.warnings.len() < MAX_WARNINGS {
+            self.warnings.push(WarningGroup {
                 message: message.to_owned(),
                 hint: hint.map(str::to_owned),
                 hosts: hosts.into_iter().collect(),
@@ -405,12 +398,12 @@ impl History {
     }
 }
 
-/// Returns whether a step changes something of the cluster: hooks and logins do not.
+/// Returns whether a step changes the cluster. Hooks and logins do not.
 pub(crate) fn changes(step: &PlannedStep) -> bool {
     step.disruption > Disruption::None
 }
 
-/// Returns all hosts that a step disturbs.
+/// Returns all hosts that a step disrupts.
 pub(crate) fn disturbed(step: &PlannedStep) -> impl Iterator<Item = &str> {
     std::iter::once(&step.host)
         .chain(&step.also)
@@ -425,11 +418,15 @@ fn without_change(step: &PlannedStep) -> PlannedStep {
     }
 }
 
-/// Returns the predictions of versions that are known before the step.
+/// Returns the version predictions of a step, except those known only after apply.
 fn versions_of(step: &PlannedStep) -> Vec<Prediction> {
-    let is_telling =
+    let is_known_version =
         |one: &&Prediction| predicted_component(&one.fact).is_some() && one.to != KNOWN_AFTER_APPLY;
-    step.predicts.iter().filter(is_telling).cloned().collect()
+    step.predicts
+        .iter()
+        .filter(is_known_version)
+        .cloned()
+        .collect()
 }
 
 fn predicted_component(fact: &str) -> Option<Component> {

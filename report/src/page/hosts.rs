@@ -1,4 +1,4 @@
-//! A row for each host: those with trouble first, then those that took longest.
+//! The host table of the report, sorted by severity of the result and then by time spent.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -8,14 +8,14 @@ use super::markup::Markup;
 use crate::elapsed::Elapsed;
 use crate::phrases::count;
 
-/// Up to how many hosts the table is open.
-const FEW: usize = 20;
-/// How many hosts the table has at most.
-const MOST: usize = 5000;
+/// The table is expanded by default if it has at most this many hosts.
+const MAX_EXPANDED_HOSTS: usize = 20;
+/// Maximum number of hosts in the table.
+const MAX_HOSTS: usize = 5000;
 
-/// What became of a host, the worst first.
+/// The result for a host, from worst to best.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-enum Fate {
+enum HostResult {
     Failed,
     Excluded,
     Unfinished,
@@ -24,7 +24,7 @@ enum Fate {
     Unchanged,
 }
 
-impl Fate {
+impl HostResult {
     fn text(self) -> &'static str {
         match self {
             Self::Failed => "failed",
@@ -38,7 +38,7 @@ impl Fate {
 
 #[derive(Default)]
 struct Row {
-    fate: Fate,
+    result: HostResult,
     steps: usize,
     busy_ms: u64,
 }
@@ -50,7 +50,7 @@ pub(super) fn write(page: &mut Markup, history: &History) {
         return;
     }
     page.tags("<section>\n<h2>Hosts</h2>\n");
-    page.tags(if rows.len() <= FEW {
+    page.tags(if rows.len() <= MAX_EXPANDED_HOSTS {
         "<details open>"
     } else {
         "<details>"
@@ -66,11 +66,11 @@ pub(super) fn write(page: &mut Markup, history: &History) {
         "Time in steps",
         "Container engine",
     ]);
-    for (host, row) in rows.iter().take(MOST) {
+    for (host, row) in rows.iter().take(MAX_HOSTS) {
         page.tags("<tr><td>")
             .text(host)
             .tags("</td><td>")
-            .tags(row.fate.text())
+            .tags(row.result.text())
             .tags("</td><td>");
         page.text(&row.steps.to_string())
             .tags("</td><td data-by=\"");
@@ -85,13 +85,13 @@ pub(super) fn write(page: &mut Markup, history: &History) {
 }
 
 fn summary(rows: &[(&str, Row)]) -> String {
-    let mut counts: BTreeMap<Fate, usize> = BTreeMap::new();
+    let mut counts: BTreeMap<HostResult, usize> = BTreeMap::new();
     for (_, row) in rows {
-        *counts.entry(row.fate).or_default() += 1;
+        *counts.entry(row.result).or_default() += 1;
     }
     let parts: Vec<String> = counts
         .iter()
-        .map(|(fate, number)| format!("{number} {}", fate.text()))
+        .map(|(result, number)| format!("{number} {}", result.text()))
         .collect();
     format!("{}: {}", count(rows.len(), "host"), parts.join(", "))
 }
@@ -100,16 +100,16 @@ fn rows(history: &History) -> Vec<(&str, Row)> {
     let mut rows: BTreeMap<&str, Row> = BTreeMap::new();
     let listed = history.fold.run.iter().flat_map(|run| &run.hosts);
     rows.extend(listed.map(|host| (host.as_str(), Row::default())));
-    let mut note = |host, fate: Fate| {
+    let mut note = |host, result: HostResult| {
         let row: &mut Row = rows.entry(host).or_default();
-        row.fate = row.fate.min(fate);
+        row.result = row.result.min(result);
     };
     for work in &history.work {
         match work.ok {
-            Some(true) if changes(&work.step) => note(&work.step.host, Fate::Changed),
+            Some(true) if changes(&work.step) => note(&work.step.host, HostResult::Changed),
             Some(true) => {}
-            Some(false) => note(&work.step.host, Fate::Failed),
-            None => note(&work.step.host, Fate::Unfinished),
+            Some(false) => note(&work.step.host, HostResult::Failed),
+            None => note(&work.step.host, HostResult::Unfinished),
         }
     }
     for host in history
@@ -118,10 +118,10 @@ fn rows(history: &History) -> Vec<(&str, Row)> {
         .iter()
         .filter_map(|failure| failure.host.as_deref())
     {
-        note(host, Fate::Failed);
+        note(host, HostResult::Failed);
     }
     for (host, _) in &history.fold.excluded {
-        note(host, Fate::Excluded);
+        note(host, HostResult::Excluded);
     }
     for work in &history.work {
         if let Some(row) = rows.get_mut(work.step.host.as_str()) {
@@ -131,7 +131,7 @@ fn rows(history: &History) -> Vec<(&str, Row)> {
         }
     }
     let mut rows: Vec<(&str, Row)> = rows.into_iter().collect();
-    rows.sort_by_key(|(_, row)| (row.fate, Reverse(row.busy_ms)));
+    rows.sort_by_key(|(_, row)| (row.result, Reverse(row.busy_ms)));
     rows
 }
 

@@ -1,24 +1,24 @@
-//! Writes HTML. Tags are literals of this crate; everything else is text, and stays text.
+//! An HTML builder. Tags must be string literals, and all other content is escaped.
 
 use std::fmt::Write as _;
 
 use crate::printable::printable;
 
-/// Up to how many characters the text of a cell stays in one line.
+/// Table cells of at most this many characters are not wrapped.
 const SHORT: usize = 24;
 
-/// HTML that is being written.
+/// An HTML document under construction.
 #[derive(Debug, Default)]
 pub(super) struct Markup(String);
 
 impl Markup {
-    /// Adds tags.
+    /// Appends raw markup.
     pub(super) fn tags(&mut self, tags: &'static str) -> &mut Self {
         self.0.push_str(tags);
         self
     }
 
-    /// Adds text, also as the value of an attribute in quotes.
+    /// Appends escaped text. Also safe inside a quoted attribute value.
     pub(super) fn text(&mut self, text: &str) -> &mut Self {
         for char in printable(text).chars() {
             match char {
@@ -33,7 +33,7 @@ impl Markup {
         self
     }
 
-    /// Adds text in which words in backticks are code.
+    /// Appends escaped text, rendering spans in backticks as code.
     pub(super) fn prose(&mut self, text: &str) -> &mut Self {
         if text.matches('`').count() % 2 == 1 {
             return self.text(text);
@@ -47,17 +47,17 @@ impl Markup {
         self
     }
 
-    /// Adds an element that holds text.
+    /// Appends an element that contains `text`.
     pub(super) fn element(&mut self, name: &'static str, text: &str) -> &mut Self {
         self.tags("<").tags(name).tags(">").text(text);
         self.tags("</").tags(name).tags(">")
     }
 
-    /// Adds a row of a table.
+    /// Appends a table row.
     pub(super) fn row(&mut self, cells: &[&str]) -> &mut Self {
         self.tags("<tr>");
         for cell in cells {
-            // Names, numbers and times are not broken into two lines.
+            // Keep names, numbers and times on one line.
             let is_short = cell.chars().count() <= SHORT;
             self.tags(if is_short {
                 "<td class=\"short\">"
@@ -78,22 +78,21 @@ impl Markup {
         self.tags("</tr></thead><tbody>\n")
     }
 
-    /// Adds a number with one digit behind the point.
+    /// Appends a number with two decimal places.
     pub(super) fn number(&mut self, number: f64) -> &mut Self {
         // Writing to a string cannot fail.
         let _ = write!(self.0, "{number:.2}");
         self
     }
 
-    /// Returns the HTML.
     pub(super) fn finish(self) -> String {
         self.0
     }
 
-    /// Adds text whose spaces at both ends count.
+    /// Appends escaped text, preserving a trailing space.
     fn phrase(&mut self, text: &str) -> &mut Self {
         self.text(text);
-        // Making text printable takes the spaces at its end.
+        // `printable` trims trailing whitespace.
         if text.ends_with(' ') {
             self.0.push(' ');
         }
@@ -112,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn text_never_becomes_markup() {
+    fn text_is_escaped() {
         let text = "<script>alert('1')</script> & \"\u{1b}[31mred\u{1b}[0m\" \u{202e}abc";
 
         let html = written(|page| {
@@ -126,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn words_in_backticks_are_code() {
+    fn renders_backtick_spans_as_code() {
         let prose = |text: &str| {
             written(|page| {
                 page.prose(text);

@@ -1,19 +1,20 @@
-//! One self-contained HTML page about a run.
+//! The report of a run as a self-contained HTML page.
 //!
-//! [`html`] is pure: a [`History`] in, a page out. The page loads nothing, needs no script to be read, and its security
-//! policy allows only the style and the script that are part of it.
+//! [`html`] is a pure function from a [`History`] to a page. The page loads no external resources
+//! and is readable without JavaScript. Its content security policy allows only its own inline style
+//! and script.
 //!
 //! | module | holds |
 //! |---|---|
-//! | [`read`] | reads the events of a run, as far as they can be read |
-//! | [`history`] | what the page tells, worked out from the events |
-//! | `markup` | writes HTML: text stays text |
-//! | `headline` | the answer: did it work, what changed, how long, what is left |
-//! | `problems` | failures, hosts that were excluded, warnings |
+//! | [`read`] | reads the events of a run, skipping invalid lines |
+//! | [`history`] | the report data, derived from the events |
+//! | `markup` | an HTML builder that escapes text |
+//! | `headline` | the header: result, changes, duration, next step |
+//! | `problems` | failures, excluded hosts, warnings |
 //! | `timeline` | phases and hosts over time |
-//! | `effects` | what was disturbed, versions, the plan |
-//! | `hosts` | every host |
-//! | `alike` | steps of many hosts that are the same work |
+//! | `effects` | disruptions, versions, the plan |
+//! | `hosts` | the host table |
+//! | `alike` | groups equivalent steps of different hosts |
 
 mod alike;
 mod effects;
@@ -30,23 +31,23 @@ use base64::engine::general_purpose::STANDARD;
 use sha2::{Digest as _, Sha256};
 
 pub use self::history::History;
-pub use self::read::{Understood, events};
+pub use self::read::{ParseCounts, events};
 
 use self::markup::Markup;
 
 const STYLE: &str = include_str!("style.css");
 const SCRIPT: &str = include_str!("script.js");
 
-/// What the events of a run do not say themselves.
+/// Information about a run that is not in its events.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Circumstances {
     /// Whether the run is still in progress.
     pub is_running: bool,
-    /// Lines of the file that were not understood.
+    /// Number of lines in the event log that could not be parsed.
     pub unread: u64,
 }
 
-/// Returns the page about a run.
+/// Renders the report of a run.
 pub fn html(history: &History, circumstances: Circumstances) -> String {
     let mut page = Markup::default();
     let title = headline::title(history, circumstances);
@@ -78,7 +79,7 @@ pub fn html(history: &History, circumstances: Circumstances) -> String {
     page.finish()
 }
 
-/// Returns how a security policy names a script or a style that is part of the page.
+/// Returns the content security policy hash of an inline script or style.
 fn source_of(text: &str) -> String {
     format!("sha256-{}", STANDARD.encode(Sha256::digest(text)))
 }

@@ -1,19 +1,19 @@
-//! Failures with their cause, hint and last output; hosts that were excluded; what is left to do; warnings.
+//! Report sections on failures, excluded hosts, remaining steps and warnings.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use phase::{Ending, Failure};
 
 use super::effects::hosts_text;
-use super::history::{History, Warned};
+use super::history::{History, WarningGroup};
 use super::markup::Markup;
 use crate::errors::{Group, group};
 use crate::phrases::{count, name_hosts};
 
-/// How many different failures are shown.
-const MOST: usize = 50;
+/// Maximum number of distinct failures shown.
+const MAX_FAILURES: usize = 50;
 
-/// Writes the failures; nothing if there are none.
+/// Writes the failures, if there are any.
 pub(super) fn write(page: &mut Markup, history: &History) {
     let excluded: Vec<Failure> = history
         .fold
@@ -29,8 +29,8 @@ pub(super) fn write(page: &mut Markup, history: &History) {
     page.tags("<section>\n<h2>What went wrong</h2>\n");
     let all = failures.iter().map(|one| (one, "failed"));
     let all = all.chain(left_out.iter().map(|one| (one, "excluded")));
-    let more = (failures.len() + left_out.len()).saturating_sub(MOST);
-    for (group, kind) in all.take(MOST) {
+    let more = (failures.len() + left_out.len()).saturating_sub(MAX_FAILURES);
+    for (group, kind) in all.take(MAX_FAILURES) {
         write_group(page, history, group, kind);
     }
     if more > 0 {
@@ -83,7 +83,8 @@ fn entry(page: &mut Markup, name: &'static str, value: &str) {
         .tags("</dd></div>");
 }
 
-/// Writes the last output of the first host: what the failure carries, else what the command printed.
+/// Writes the last output of the group's first host: the stderr stored in the failure, or else the
+/// output of the host's last failed command.
 fn write_output(page: &mut Markup, history: &History, group: &Group<'_>) {
     let of_failure = group
         .failure
@@ -110,7 +111,8 @@ fn write_output(page: &mut Markup, history: &History, group: &Group<'_>) {
     page.tags("</pre></figure>\n");
 }
 
-/// Writes which steps of the plan were not carried out; nothing if the run has done or only planned them.
+/// Writes the planned steps that were not completed. Writes nothing for a successful run or a dry
+/// run.
 pub(super) fn write_left(page: &mut Markup, history: &History) {
     let ending = history.fold.ended.as_ref().map(|ended| ended.ending);
     let Some(plan) = history.plan.as_ref() else {
@@ -156,13 +158,13 @@ pub(super) fn write_left(page: &mut Markup, history: &History) {
     page.tags("</tbody></table>\n</section>\n");
 }
 
-/// Writes the warnings; nothing if there are none.
+/// Writes the warnings, if there are any.
 pub(super) fn write_warnings(page: &mut Markup, history: &History) {
     if history.warnings.is_empty() {
         return;
     }
     page.tags("<section>\n<h2>Warnings</h2>\n<ul>\n");
-    for Warned {
+    for WarningGroup {
         message,
         hint,
         hosts,

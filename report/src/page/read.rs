@@ -1,46 +1,42 @@
-//! Reads `events.jsonl`, as far as it can be read.
+//! A tolerant reader for `events.jsonl`.
 //!
-//! A file may be cut off in the middle of a line, come from an earlier or a later launchpad, or be damaged: what is
-//! not understood is counted and left out.
+//! The file may be truncated mid-line, corrupted, or written by another version of launchpad. Lines
+//! that cannot be parsed are counted and skipped.
 
 use std::io::{self, BufRead, Read as _};
 
 use phase::Envelope;
 
-/// The longest line that is read, in bytes: the plan of some thousand hosts fits.
+/// Maximum line length in bytes, large enough for the plan of several thousand hosts.
 const LONGEST_LINE: u64 = 256 << 20;
 
-/// How much of a file was understood.
+/// Counts of the parsed and skipped lines of a file.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Understood {
-    /// Lines that are events.
+pub struct ParseCounts {
+    /// Lines that were parsed as events.
     pub events: u64,
-    /// Lines that are not, or events of a kind that this version does not know.
+    /// Invalid lines, and events of a kind that this version does not support.
     pub others: u64,
 }
 
-/// Hands on every event of a file, one after the other.
-///
-/// # Errors
-///
-/// Fails if the file cannot be read.
-pub fn events(mut file: impl BufRead, mut take: impl FnMut(&Envelope)) -> io::Result<Understood> {
-    let mut understood = Understood::default();
+/// Calls `take` for each event in a file, in order. Fails only on I/O errors.
+pub fn events(mut file: impl BufRead, mut take: impl FnMut(&Envelope)) -> io::Result<ParseCounts> {
+    let mut parse_counts = ParseCounts::default();
     lines(&mut file, |line| {
         match serde_json::from_str::<Envelope>(&String::from_utf8_lossy(line)) {
             Ok(envelope) => {
-                understood.events += 1;
+                parse_counts.events += 1;
                 take(&envelope);
             }
             Err(_) if line.trim_ascii().is_empty() => {}
-            // New kinds may come, and the last line may be cut off.
-            Err(_) => understood.others += 1,
+            // Later versions may add event kinds, and the last line may be truncated.
+            Err(_) => parse_counts.others += 1,
         }
     })?;
-    Ok(understood)
+    Ok(parse_counts)
 }
 
-/// Hands on every line of a file; what is longer than any event is cut.
+/// Calls `take` for each line of a file. Lines longer than [`LONGEST_LINE`] are split.
 pub(crate) fn lines(file: &mut impl BufRead, mut take: impl FnMut(&[u8])) -> io::Result<()> {
     let mut line = Vec::new();
     loop {

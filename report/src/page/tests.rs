@@ -1,22 +1,22 @@
-//! Whole pages, from streams of events.
+//! Tests that render complete pages from event streams.
 
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
 use super::*;
 
-/// A run as an earlier release has written it: an upgrade of the engine of one host, and a failure on another.
+/// Events written by an earlier release: an engine upgrade on one host and a failure on another.
 const RUN: &str = include_str!("run.jsonl");
 
-fn history(text: &str) -> (History, Understood) {
+fn history(text: &str) -> (History, ParseCounts) {
     let mut history = History::default();
-    let understood = events(text.as_bytes(), |envelope| history.apply(envelope)).unwrap();
-    (history, understood)
+    let parse_counts = events(text.as_bytes(), |envelope| history.apply(envelope)).unwrap();
+    (history, parse_counts)
 }
 
 fn page(text: &str) -> String {
-    let (history, understood) = history(text);
-    let unread = understood.others;
+    let (history, parse_counts) = history(text);
+    let unread = parse_counts.others;
     html(
         &history,
         Circumstances {
@@ -26,7 +26,7 @@ fn page(text: &str) -> String {
     )
 }
 
-/// Returns the names of all tags, without style and script.
+/// Returns the names of all tags in the body, excluding the style and the script.
 fn tags(page: &str) -> std::collections::BTreeSet<&str> {
     let body = page.split_once("<body>").unwrap().1;
     let body = body.split_once("<script>").unwrap().0;
@@ -37,7 +37,7 @@ fn tags(page: &str) -> std::collections::BTreeSet<&str> {
 }
 
 #[test]
-fn a_page_tells_what_happened() {
+fn page_shows_the_result_failures_and_effects_of_a_run() {
     let page = page(RUN);
 
     for part in [
@@ -57,7 +57,7 @@ fn a_page_tells_what_happened() {
 }
 
 #[test]
-fn a_stream_that_is_cut_off_anywhere_gives_a_page() {
+fn truncated_stream_renders_a_complete_page() {
     for cut in (0..RUN.len())
         .filter(|cut| RUN.is_char_boundary(*cut))
         .step_by(7)
@@ -70,17 +70,17 @@ fn a_stream_that_is_cut_off_anywhere_gives_a_page() {
 }
 
 #[test]
-fn what_is_not_understood_is_counted_and_left_out() {
+fn invalid_lines_are_counted_and_skipped() {
     let more = "{\"index\":90,\"at_ms\":1,\"event\":\"of-a-later-release\"}\nno json\n\n\u{0}\n";
 
-    let (_, understood) = history(&format!("{RUN}{more}"));
+    let (_, parse_counts) = history(&format!("{RUN}{more}"));
 
-    assert_eq!(understood.others, 3);
-    assert_eq!(understood.events, RUN.lines().count() as u64);
+    assert_eq!(parse_counts.others, 3);
+    assert_eq!(parse_counts.events, RUN.lines().count() as u64);
 }
 
 #[test]
-fn a_page_runs_no_script_but_its_own() {
+fn page_runs_only_its_own_script() {
     let page = page(RUN);
 
     assert!(page.contains("default-src &#39;none&#39;"), "{page}");
@@ -92,7 +92,7 @@ fn a_page_runs_no_script_but_its_own() {
     );
 }
 
-/// Puts a text in the place of every text of an event that comes from a host or a configuration.
+/// Replaces every string in an event that can come from a host or the configuration with `text`.
 fn replace(value: &mut Value, text: &str) {
     const KEPT: &[&str] = &[
         "event",
@@ -127,7 +127,7 @@ fn with_text(text: &str) -> String {
     stream
 }
 
-fn stays_text(text: &str) {
+fn assert_escaped(text: &str) {
     let usual = page(RUN);
     let mut known = tags(&usual);
     known.extend(["code", "/code"]);
@@ -144,7 +144,7 @@ fn stays_text(text: &str) {
 }
 
 #[test]
-fn text_of_hosts_stays_text() {
+fn text_from_hosts_is_escaped() {
     for text in [
         "<script>alert(1)</script>",
         "\"><img src=x onerror=alert(1)>",
@@ -153,7 +153,7 @@ fn text_of_hosts_stays_text() {
         "&lt;b&gt;",
         "\u{1b}[31m<i>\u{1b}[0m \u{202e}evil",
     ] {
-        stays_text(text);
+        assert_escaped(text);
     }
 }
 
@@ -161,13 +161,13 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 64, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn any_text_stays_text(text in "[<>&\"'`/a-z \\PC]{0,40}") {
-        stays_text(&text);
+    fn arbitrary_text_is_escaped(text in "[<>&\"'`/a-z \\PC]{0,40}") {
+        assert_escaped(&text);
     }
 }
 
 #[test]
-fn many_hosts_are_one_row_but_for_those_that_deviate() {
+fn timeline_merges_hosts_except_outliers() {
     let mut stream = String::new();
     let mut add = |at_ms: u64, mut event: Value| {
         event["index"] = 0.into();
@@ -212,7 +212,7 @@ fn many_hosts_are_one_row_but_for_those_that_deviate() {
 }
 
 #[test]
-fn a_page_about_a_thousand_hosts_is_small() {
+fn page_for_a_thousand_hosts_is_under_one_megabyte() {
     let hosts: Vec<String> = (0..1000)
         .map(|host| format!("worker-{host}.rack-{}.example.com", host % 40))
         .collect();
@@ -233,7 +233,7 @@ fn a_page_about_a_thousand_hosts_is_small() {
             }}));
         }
         for (index, host) in hosts.iter().enumerate() {
-            // Some fail, and each failure is another one.
+            // Some steps fail, each with a different error.
             let ok = index % 100 != phase;
             lines.push(json!({
                 "event": "step-finished", "phase": format!("phase-{phase}"), "host": host, "ok": ok, "duration_ms": 1

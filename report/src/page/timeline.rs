@@ -1,7 +1,7 @@
-//! Phases and hosts over time.
+//! The timeline section of the report.
 //!
-//! Each phase with steps has a row, which opens to its hosts. Of many hosts, those that deviate stand first; the
-//! others are one row for each kind of work.
+//! Each phase with steps has a row that expands to its hosts. If there are many hosts, outliers are
+//! listed first, and the rest are merged into one row per kind of step.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,24 +11,24 @@ use super::markup::Markup;
 use crate::elapsed::Elapsed;
 use crate::phrases::count;
 
-/// Up to how many steps of a phase are shown one by one.
-const FEW: usize = 12;
-/// Up to how many hosts with the same step are shown one by one.
-const ALONE: usize = 3;
-/// How many slow steps of a kind are shown one by one.
-const MOST_DEVIATING: usize = 10;
-/// How many kinds of work of a phase are shown.
-const MOST_KINDS: usize = 40;
-/// How many marks the axis has at most.
+/// A phase with at most this many steps lists each step individually.
+const MAX_UNGROUPED_STEPS: usize = 12;
+/// A step that ran on at most this many hosts is listed for each host.
+const MAX_UNGROUPED_HOSTS: usize = 3;
+/// Maximum number of slow steps of one kind that are listed individually.
+const MAX_OUTLIERS: usize = 10;
+/// Maximum number of kinds of steps shown per phase.
+const MAX_KINDS: usize = 40;
+/// Maximum number of ticks on the axis.
 const MARKS: u64 = 8;
-/// The distances that marks may have, in seconds.
+/// Allowed intervals between ticks, in seconds.
 const DISTANCES: &[u64] = &[
     1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 21_600, 43_200, 86_400,
 ];
 
-/// How a bar looks.
+/// The visual style of a bar.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Look {
+enum BarStyle {
     Good,
     Bad,
     Open,
@@ -36,12 +36,12 @@ enum Look {
     Away,
 }
 
-/// A bar, in milliseconds since the start of the run.
+/// A bar on the timeline. Times are in milliseconds since the start of the run.
 #[derive(Debug, Clone, Copy)]
 struct Bar {
     from: u64,
     to: u64,
-    look: Look,
+    style: BarStyle,
 }
 
 /// Writes the timeline.
@@ -72,7 +72,7 @@ pub(super) fn write(page: &mut Markup, history: &History) {
     let away = |(from, to): (u64, u64)| Bar {
         from,
         to,
-        look: Look::Away,
+        style: BarStyle::Away,
     };
     let outages: Vec<Bar> = history.outages().into_iter().map(away).collect();
     if !outages.is_empty() {
@@ -89,7 +89,8 @@ pub(super) fn write(page: &mut Markup, history: &History) {
     page.tags("</section>\n");
 }
 
-/// Writes the row of what comes before the first step: connecting, gathering facts, checks.
+/// Writes the row for discovery, which precedes the first step: connecting, gathering facts and
+/// running checks.
 fn write_reading(page: &mut Markup, history: &History, axis: &Axis<'_>) {
     let with_steps: BTreeSet<&str> = history
         .work
@@ -110,9 +111,13 @@ fn write_reading(page: &mut Markup, history: &History, axis: &Axis<'_>) {
         let mut failures = history.fold.failures.iter();
         failures.any(|failure| failure.phase.as_deref() == Some(&phase.id))
     });
-    let look = if failed { Look::Bad } else { Look::Reading };
+    let style = if failed {
+        BarStyle::Bad
+    } else {
+        BarStyle::Reading
+    };
     let to = to.unwrap_or(end).min(end).max(from);
-    let bar = Bar { from, to, look };
+    let bar = Bar { from, to, style };
     page.tags("<details><summary class=\"row\">");
     write_row(page, axis, "Read the hosts, check, and plan", "", &[bar]);
     page.tags("</summary><p class=\"inner\">");
@@ -139,16 +144,16 @@ fn write_phase(
     let mut about = count(hosts.len(), "host");
     if !failed.is_empty() {
         about.push_str(&format!(", failed on {}", failed.len()));
-    } else if bar.look == Look::Open {
+    } else if bar.style == BarStyle::Open {
         about.push_str(", not finished");
     }
-    page.tags(match bar.look {
-        Look::Good | Look::Reading | Look::Away => "<details><summary class=\"row\">",
-        Look::Bad | Look::Open => "<details open><summary class=\"row\">",
+    page.tags(match bar.style {
+        BarStyle::Good | BarStyle::Reading | BarStyle::Away => "<details><summary class=\"row\">",
+        BarStyle::Bad | BarStyle::Open => "<details open><summary class=\"row\">",
     });
     write_row(page, axis, history.fold.titles.of(phase), &about, &[bar]);
     page.tags("</summary>\n<div class=\"inner\">\n");
-    if steps.len() <= FEW {
+    if steps.len() <= MAX_UNGROUPED_STEPS {
         steps.iter().for_each(|work| write_step(page, axis, work));
     } else {
         write_many(page, axis, steps);
@@ -156,8 +161,8 @@ fn write_phase(
     page.tags("</div></details>\n");
 }
 
-/// Writes steps of many hosts by what they do, and how that went: what failed first. A few are shown one by one, and
-/// so are those that were slow.
+/// Writes the steps of many hosts, grouped by description and result, with failures first. Small
+/// groups and slow steps are listed individually.
 fn write_many(page: &mut Markup, axis: &Axis<'_>, steps: &[&Work]) {
     let mut groups = alike(steps, |work| (&work.step.host, &work.step.what, work.ok));
     groups.sort_by_key(|group| match group.members[0].ok {
@@ -165,18 +170,18 @@ fn write_many(page: &mut Markup, axis: &Axis<'_>, steps: &[&Work]) {
         None => 1,
         Some(true) => 2,
     });
-    for group in groups.iter().take(MOST_KINDS) {
+    for group in groups.iter().take(MAX_KINDS) {
         let slow = axis.slow_from(group);
         let mut members: Vec<&Work> = group.members.iter().map(|work| **work).collect();
         members.sort_by_key(|work| std::cmp::Reverse(axis.took(work)));
         let shown = match members.len() {
-            0..=ALONE => members.len(),
+            0..=MAX_UNGROUPED_HOSTS => members.len(),
             _ => members
                 .iter()
                 .filter(|work| axis.took(work) >= slow)
                 .count(),
         };
-        let (alone, rest) = members.split_at(shown.min(MOST_DEVIATING));
+        let (alone, rest) = members.split_at(shown.min(MAX_OUTLIERS));
         alone.iter().for_each(|work| write_step(page, axis, work));
         match rest {
             [] => {}
@@ -184,8 +189,8 @@ fn write_many(page: &mut Markup, axis: &Axis<'_>, steps: &[&Work]) {
             _ => write_group(page, axis, &group.what, rest),
         }
     }
-    if groups.len() > MOST_KINDS {
-        let more = groups.len() - MOST_KINDS;
+    if groups.len() > MAX_KINDS {
+        let more = groups.len() - MAX_KINDS;
         page.element("p", &format!("{more} more kinds of steps"));
     }
 }
@@ -225,7 +230,7 @@ fn write_step(page: &mut Markup, axis: &Axis<'_>, work: &Work) {
     page.tags("</div>\n");
 }
 
-/// Returns what was done, with how it went if not well.
+/// Returns the description of a step, prefixed with its result unless it succeeded.
 fn result(what: &str, ok: Option<bool>) -> String {
     match ok {
         Some(true) => what.to_owned(),
@@ -234,20 +239,20 @@ fn result(what: &str, ok: Option<bool>) -> String {
     }
 }
 
-/// Writes the cells of a row: name, details, bars, and how long they are together.
+/// Writes the cells of a row: name, details, bars and their total duration.
 fn write_row(page: &mut Markup, axis: &Axis<'_>, name: &str, about: &str, bars: &[Bar]) {
     page.tags("<span class=\"name\">").text(name);
     page.tags("</span><span class=\"about\">").prose(about);
     page.tags("</span><svg aria-hidden=\"true\">");
     for bar in bars {
-        page.tags("<rect class=\"").tags(match bar.look {
-            Look::Good => "good",
-            Look::Bad => "bad",
-            Look::Open => "open",
-            Look::Reading => "reading",
-            Look::Away => "away",
+        page.tags("<rect class=\"").tags(match bar.style {
+            BarStyle::Good => "good",
+            BarStyle::Bad => "bad",
+            BarStyle::Open => "open",
+            BarStyle::Reading => "reading",
+            BarStyle::Away => "away",
         });
-        // What is too short to be seen is shown all the same.
+        // Enforce a minimum width, so that short steps stay visible.
         let from = axis.percent(bar.from).min(99.5);
         let width = (axis.percent(bar.to) - from).max(0.5);
         page.tags("\" x=\"")
@@ -262,7 +267,7 @@ fn write_row(page: &mut Markup, axis: &Axis<'_>, name: &str, about: &str, bars: 
     page.tags("</span>");
 }
 
-/// The time of a run.
+/// The time axis of a run.
 struct Axis<'a> {
     history: &'a History,
     end: u64,
@@ -283,7 +288,7 @@ impl<'a> Axis<'a> {
         let fits = |distance: &&u64| self.end / (**distance * 1000) < MARKS;
         let distance = DISTANCES.iter().find(fits).copied();
         let distance = distance.unwrap_or(self.end / 1000 / MARKS + 1) * 1000;
-        // The last mark has to have room for its text.
+        // Leave room for the label of the last tick.
         (0..MARKS)
             .map(move |mark| mark * distance)
             .filter(|mark| *mark <= self.end * 95 / 100)
@@ -294,7 +299,7 @@ impl<'a> Axis<'a> {
         end.saturating_sub(work.from_ms)
     }
 
-    /// Returns from when on a step counts as slow: twice the time of most, and 5 s more than them.
+    /// Returns the threshold for a slow step: at least twice the median, and at least 5 s above it.
     fn slow_from(&self, group: &Alike<'_, &Work>) -> u64 {
         let mut times: Vec<u64> = group.members.iter().map(|work| self.took(work)).collect();
         times.sort_unstable();
@@ -303,19 +308,19 @@ impl<'a> Axis<'a> {
     }
 
     fn bar_of(&self, steps: &[&Work]) -> Bar {
-        let look = if steps.iter().any(|work| work.ok == Some(false)) {
-            Look::Bad
+        let style = if steps.iter().any(|work| work.ok == Some(false)) {
+            BarStyle::Bad
         } else if steps.iter().any(|work| work.ok.is_none()) {
-            Look::Open
+            BarStyle::Open
         } else {
-            Look::Good
+            BarStyle::Good
         };
         let from = steps.iter().map(|work| work.from_ms).min().unwrap_or(0);
         let ends = steps
             .iter()
             .map(|work| work.to_ms.unwrap_or(self.history.duration_ms()));
         let to = ends.max().unwrap_or(from);
-        Bar { from, to, look }
+        Bar { from, to, style }
     }
 }
 
