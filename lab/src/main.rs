@@ -1,14 +1,14 @@
-//! The lab of real hosts and the test cases that run on it.
+//! The lab of real hosts, and the test cases that run on it.
 //!
 //! | module | holds |
 //! |---|---|
-//! | `machine` | the machine the lab runs on: tools, apt mirror, container engine |
-//! | `recipe` | what a lab is made of, kept by a hash of its recipe |
-//! | `lab` | a running lab: services, hosts, inventories, runs of Launchpad, the watch for secrets |
-//! | `case` | test cases: what is proved, asserted from the hosts' side, and the faults that turn it red |
+//! | `machine` | the machine that runs the lab: tools, apt mirror, container engine |
+//! | `recipe` | the lab's build artefacts, cached by a hash of their recipe |
+//! | `lab` | a running lab: services, hosts, inventories, Launchpad runs, detection of leaked secrets |
+//! | `case` | test cases, with assertions on the hosts and the faults that must make them fail |
 //! | `recordings` | runs the commands of `sim/conformance`, and compares or records the answers |
-//! | `client` | client tests: other people's tools against a fleet that is up |
-//! | `drive` | the commands of this binary |
+//! | `client` | client tests: third-party tools against a running fleet |
+//! | `drive` | the subcommands of this binary |
 
 #![expect(
     clippy::print_stdout,

@@ -1,22 +1,22 @@
-//! The fake MKE behind a real engine socket: the program of the images `mirantis/ucp*`.
+//! Runs the fake MKE against a real engine socket, as the program in the `mirantis/ucp*` images.
 //!
-//! What it does is decided by `fake-mke`; here is what touches the world. One binary is every
-//! image: the first argument says what it is.
+//! The logic is in `fake-mke`; this crate performs the I/O. All images contain the same binary, and
+//! the first argument selects its role.
 //!
 //! | module | holds |
 //! |---|---|
-//! | `world` | what the process finds around it |
-//! | `drive` | the loop between a machine and the engine |
-//! | `engine` | a client of the engine's API |
-//! | `http` | one request to an engine, and its answer |
-//! | `view` | looking at the engine |
-//! | `act` | what is done to it, and to the process's own files |
-//! | `tarball` | the one file of an archive |
-//! | `certificate` | authorities and certificates |
+//! | `world` | the process environment: variables, image, randomness |
+//! | `drive` | the loop that connects the state machine to the engine |
+//! | `engine` | a client for the engine API |
+//! | `http` | HTTP requests to the engine |
+//! | `view` | reads the state of the engine |
+//! | `act` | applies changes to the engine and to local files |
+//! | `tarball` | single-file tar archives |
+//! | `certificate` | CAs and certificates |
 //! | `serve` | the HTTPS API of a controller |
-//! | `mke` | a session with a controller, for processes without an engine |
-//! | `replica` | what answers for a replica of MSR |
-//! | `print` | lines |
+//! | `mke` | a controller session, for processes without access to an engine |
+//! | `replica` | the HTTPS server of an MSR replica |
+//! | `print` | output to stdout and stderr |
 
 mod act;
 mod certificate;

@@ -1,18 +1,18 @@
 //! Commands with the answers of real hosts, and the rules for comparing answers.
 //!
-//! A recording is a command or a script, with the answer of a lab host. The lab runs the commands to
-//! compare or record the answers; a test runs them on simulated hosts. Both read, send and compare
-//! them with this crate, which reaches no host itself. What is implemented here is described in
-//! `sim/conformance/README.md`.
+//! A recording is a command or script together with the answer of a lab host. The lab runs the
+//! commands to verify or record the answers, and a test runs them on simulated hosts. Both use this
+//! crate to load, send and compare recordings; the crate itself never connects to a host. See
+//! `sim/conformance/README.md` for the specification.
 //!
 //! | module | holds |
 //! |---|---|
-//! | [`state`] | the hosts on which commands run |
-//! | [`recording`] | recordings, and the program that is sent for one |
-//! | [`answer`] | the answer of a host, and its form in a file |
-//! | [`rules`] | what differs from run to run |
-//! | [`mod@difference`] | how an answer differs from a recording |
-//! | [`packages`] | what hosts with rpm have, and what repositories offer them |
+//! | [`state`] | the host states in which commands run |
+//! | [`recording`] | recordings, and the program that is sent to a host for each |
+//! | [`answer`] | the answer of a host, and its file format |
+//! | [`rules`] | normalises output that varies between runs |
+//! | [`mod@difference`] | differences between an answer and a recording |
+//! | [`packages`] | the installed and available packages of RPM-based hosts |
 
 pub mod answer;
 pub mod difference;

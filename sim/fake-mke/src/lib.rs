@@ -1,9 +1,10 @@
 //! MKE as a state machine, for tests and the lab.
 //!
-//! What is here decides and never does: no file, socket, clock, thread or random number. An
-//! adapter owns an engine, real or simulated; it starts a [`Machine`] for one command line, gives
-//! it what it asked for, and carries out what it wants next. The same crate says what a controller
-//! answers to an HTTP request ([`controller`]). Equal inputs give equal outputs.
+//! This crate performs no I/O and uses no files, sockets, clocks, threads or randomness. An adapter
+//! owns a real or simulated engine. It starts a [`Machine`] for one command line, supplies the
+//! input that the machine requests, and executes the machine's next action. The crate also computes
+//! a controller's responses to HTTP requests ([`controller`]). The same inputs always produce the
+//! same outputs.
 //!
 //! ```text
 //! command line, environment ── Command::parse ──> Machine
@@ -11,50 +12,51 @@
 //!                next = Look | Do | Serve | Idle | Exit
 //! ```
 //!
-//! It is not MKE: there is no key-value store, and of Kubernetes only what draining a node needs. It has what an installer can tell MKE by: flags, log lines, exit status, services,
-//! containers, configs, volumes, images, and the HTTPS API of its controllers.
+//! This is not a complete MKE: it has no key-value store, and only enough of Kubernetes to drain a
+//! node. It models the behaviour that an installer can observe: flags, log lines, exit status,
+//! services, containers, configs, volumes, images and the HTTPS API of the controllers.
 //!
 //! | module | holds |
 //! |---|---|
-//! | [`command`] | what can be run, and with which flags |
-//! | [`flags`] | the parser of the bootstrapper's command line |
-//! | [`machine`] | the machine, driven step by step |
-//! | [`mailbox`] | what passes between it and its adapter |
-//! | `stage` | what an operation works with |
-//! | [`engine`] | the view of an engine, and what can be asked of one |
+//! | [`command`] | the supported commands and their flags |
+//! | [`flags`] | the parser for the bootstrapper's command line |
+//! | [`machine`] | the state machine, driven step by step |
+//! | [`mailbox`] | the messages between the machine and its adapter |
+//! | `stage` | the context of an operation |
+//! | [`engine`] | the observed state of an engine, and the actions that it supports |
 //! | `operation` | one file per operation: install, upgrade, uninstall-ucp, … |
-//! | [`fault`] | faults that a test can ask for |
-//! | [`log`] | the forms of log lines |
-//! | [`image`] | names of images |
-//! | [`state`] | what a cluster keeps in its swarm |
-//! | [`certificate`] | authorities and certificates |
-//! | [`password`] | salted hashes and made-up secrets |
-//! | [`http`] | requests and answers |
-//! | [`controller`] | what the API of a controller answers |
-//! | [`backup`] | what is known of backups |
+//! | [`fault`] | faults that tests can inject |
+//! | [`log`] | log line formats |
+//! | [`image`] | image names |
+//! | [`state`] | the cluster state that is stored in the swarm |
+//! | [`certificate`] | CAs and certificates |
+//! | [`password`] | salted hashes and generated secrets |
+//! | [`http`] | requests and responses |
+//! | [`controller`] | the API handlers of a controller |
+//! | [`backup`] | backup records and archives |
 //! | [`bundle`] | the entries of a client bundle |
 //! | [`msr`] | MSR: its bootstrapper and the health of its replicas |
 //! | [`kubernetes`] | nodes, pods, evictions and disruption budgets |
-//! | [`wire`] | HTTP and TLS, for those who serve a controller |
+//! | [`wire`] | HTTP and TLS, for adapters that serve a controller |
 //!
 //! # Faults
 //!
-//! A fault is a flag of any operation, or a variable in the environment of its container:
-//! `--sim-fail=TEXT` is `UCP_SIM_FAIL=TEXT`. All faults happen at one point of the operation, by
-//! default `checked`, when everything was looked at and nothing is changed yet.
+//! Inject a fault with a flag on any operation, or with an environment variable of its container:
+//! `--sim-fail=TEXT` is equivalent to `UCP_SIM_FAIL=TEXT`. All faults trigger at the same point of
+//! the operation. The default is `checked`, after all checks and before the first change.
 //!
-//! | flag | what happens |
+//! | flag | effect |
 //! |---|---|
 //! | `--sim-at=POINT` | moves the faults to `started`, `checked`, `pulled`, `stored`, `deployed` or `finished` |
-//! | `--sim-fail=TEXT` | a fatal line with this text, exit status 1 |
-//! | `--sim-exit=N` | exit status N behind an error line, without a fatal one |
-//! | `--sim-die` | exit status 137 without a word, as if killed |
-//! | `--sim-hold` | waits until a volume [`fault::RELEASE`] is on the node |
-//! | `--sim-slow=SECONDS` | waits that long at *every* point |
-//! | `--sim-long-line` | a line of 100 KiB, more than line readers like to buffer |
+//! | `--sim-fail=TEXT` | logs a fatal line with this text and exits with status 1 |
+//! | `--sim-exit=N` | logs an error line, but no fatal line, and exits with status N |
+//! | `--sim-die` | exits silently with status 137, as if killed |
+//! | `--sim-hold` | waits until the volume [`fault::RELEASE`] exists on the node |
+//! | `--sim-slow=SECONDS` | sleeps for this duration at *every* point |
+//! | `--sim-long-line` | logs a 100 KiB line, which exceeds the buffer of typical line readers |
 //!
-//! `docker pause` of the container holds an operation anywhere: limits are judged only after a
-//! fresh look at the engine.
+//! `docker pause` on the container can suspend an operation at any point, because timeouts are
+//! evaluated only after the engine has been polled again.
 
 pub mod backup;
 pub mod bundle;

@@ -1,55 +1,55 @@
-//! Simulated hosts: in-memory files, packages, services, a container engine, a swarm and MKE, in virtual
-//! time. The shell and the programs that run on them are the crate `userland`, above this one.
+//! Simulated hosts: in-memory files, packages, services, a container engine, a swarm and MKE, in
+//! virtual time. The shell and the programs that run on the hosts are in the `userland` crate,
+//! which depends on this one.
 //!
-//! A host behaves as the real one would: commands are parsed and run, never recognised by their
-//! text. What a host does not know fails loudly with its own error, and is listed
-//! ([`Fleet::not_simulated`]).
+//! Hosts behave like real ones: commands are parsed and executed, never matched by their text.
+//! Unsupported operations fail with a distinct error and are recorded ([`Fleet::not_simulated`]).
 //!
-//! No clock, thread, socket, file or random number of the machine is touched: time is
-//! `tokio::time`, which a rehearsal pauses, and every choice comes from the seed. Only who opens
-//! [`listener`]s gets sockets and a thread.
+//! The simulation uses no real clocks, threads, sockets, files or randomness. Time comes from
+//! `tokio::time`, which is paused during a rehearsal, and every random choice derives from the
+//! seed. The only exception is [`listener`], which uses sockets and a thread.
 //!
-//! Each module uses only modules that are listed above it. Everything above [`world`] is data and takes
-//! no lock; what follows changes that data.
+//! Each module depends only on the modules listed above it. The modules above [`world`] are plain
+//! data and take no locks; the remaining modules modify that data.
 //!
 //! | module | holds |
 //! |---|---|
 //! | [`files`] | file trees |
-//! | [`packages`] | packages, and what repositories offer |
-//! | [`environment`] | the variables of processes |
-//! | [`date`], [`pattern`], [`posix`] | times, wildcards and regular expressions as hosts write them |
-//! | [`time`] | what work costs |
-//! | [`ids`] | how hosts and sessions are numbered |
+//! | [`packages`] | installed and available packages |
+//! | [`environment`] | environment variables |
+//! | [`date`], [`pattern`], [`posix`] | date formats, glob patterns and POSIX regular expressions |
+//! | [`time`] | the virtual duration of operations |
+//! | [`ids`] | host and session ids |
 //! | `wakers` | tasks that wait for a change |
 //! | [`accounts`] | users and groups |
 //! | [`systemd`] | units and services |
 //! | [`process`] | processes and their signals |
-//! | [`port`] | ports: sockets of programs, and what a firewall keeps out |
+//! | [`port`] | listening ports and firewall rules |
 //! | [`pipe`], [`terminal`], [`stream`] | byte streams between processes |
-//! | [`network`], [`web`] | interfaces, links and sites; addresses and requests of HTTP |
-//! | [`cut`], [`traffic`] | what breaks a connection; what hosts were sent |
-//! | [`windows`] | what only Windows hosts have |
-//! | [`profile`] | operating systems as data |
-//! | [`engine`] | what container engines, registries and swarms consist of |
-//! | [`host`] | one host: everything that it is |
-//! | [`openrc`], [`pam`], [`selinux`], [`access`], [`reach`] | parts of a host that are files and settings |
+//! | [`network`], [`web`] | interfaces, links and sites; URLs and HTTP requests |
+//! | [`cut`], [`traffic`] | connection failures; a record of the traffic of each host |
+//! | [`windows`] | Windows-specific host state |
+//! | [`profile`] | operating system definitions |
+//! | [`engine`] | the data model of container engines, registries and swarms |
+//! | [`host`] | the complete state of one host |
+//! | [`openrc`], [`pam`], [`selinux`], [`access`], [`reach`] | host subsystems that consist of files and settings |
 //! | [`inside`] | hosts in containers |
-//! | [`fault`] | what goes wrong, and when |
-//! | [`world`] | all hosts and what is between them |
-//! | [`handle`] | the handle of the world, and the seam to what runs on its hosts |
-//! | [`route`] | who reaches whom |
+//! | [`fault`] | fault definitions and their triggers |
+//! | [`world`] | all hosts and the network between them |
+//! | [`handle`] | the handle to the world, and the interface to the programs on its hosts |
+//! | [`route`] | name resolution and routing |
 //! | [`launch`], [`open`] | starting programs, opening files |
 //! | [`logon`] | starting command lines on Windows hosts |
-//! | [`outside`] | repositories of packages outside of the fleet |
-//! | [`daemon`] | what container engines do |
+//! | [`outside`] | package repositories outside the fleet |
+//! | [`daemon`] | the behaviour of container engines |
 //! | [`build`] | building hosts |
-//! | [`dial`] | connections and datagrams from hosts to ports of others |
-//! | [`fetch`], [`proxy`] | HTTP from hosts, and through proxies |
-//! | [`connection`] | how hosts are reached |
-//! | [`snapshot`] | what a host is, as lines that can be compared |
-//! | [`strike`], [`power`] | letting things go wrong; boots |
-//! | [`scenario`] | what hosts are like and what goes wrong, as YAML |
-//! | [`listener`] | how hosts are reached from outside: real SSH sockets |
+//! | [`dial`] | connections and datagrams between hosts |
+//! | [`fetch`], [`proxy`] | HTTP requests from hosts, directly or through proxies |
+//! | [`connection`] | the host side of a connection |
+//! | [`snapshot`] | host state as comparable lines of text |
+//! | [`strike`], [`power`] | fault injection; power and reboots |
+//! | [`scenario`] | host properties and faults, as YAML |
+//! | [`listener`] | real SSH sockets for external clients |
 
 pub mod access;
 pub mod accounts;

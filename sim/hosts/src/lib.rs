@@ -1,7 +1,8 @@
-//! Simulated hosts as launchpad meets them: with the software of every system, behind the traits of [`rig`].
+//! Connects launchpad to simulated hosts: implements the traits of [`rig`] for hosts with the
+//! software of every supported system.
 //!
-//! Of the simulation, only this crate and `winland` know launchpad's code. The hosts themselves, in `fleet` and
-//! `userland`, share nothing with it.
+//! This crate and `winland` are the only parts of the simulation that depend on launchpad's code.
+//! The hosts themselves, in `fleet` and `userland`, share no code with launchpad.
 
 mod connection;
 mod connector;

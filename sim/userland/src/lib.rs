@@ -1,8 +1,9 @@
-//! What runs on simulated hosts: a POSIX shell, and the programs that launchpad, its users and other
-//! tools call.
+//! The software of simulated hosts: a POSIX shell, and the programs that launchpad, its users and
+//! other tools call.
 //!
-//! Commands are parsed and run, never recognised by their text. What a program does not know fails loudly
-//! with its own error, and is listed ([`Fleet::not_simulated`]). What runs on Windows hosts is the crate `winland`.
+//! Commands are parsed and executed, never matched by their text. Unsupported operations fail with
+//! a distinct error and are recorded ([`Fleet::not_simulated`]). The software of Windows hosts is
+//! in the `winland` crate.
 
 mod program;
 pub mod script;

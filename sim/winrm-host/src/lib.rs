@@ -1,19 +1,20 @@
-//! A host that speaks Windows Remote Management (MS-WSMV) with the settings of a fresh Windows: messages without TLS
-//! have to be encrypted, there are quotas and time limits. A [`Machine`] runs the commands.
+//! A Windows Remote Management (MS-WSMV) server with the default settings of Windows: messages must
+//! be encrypted unless TLS is used, and quotas and timeouts apply. A [`Machine`] runs the commands.
 //!
-//! The client in `rig` shares no code with this crate, so that a misreading of the protocol shows.
+//! The client in `rig` shares no code with this crate, so that tests expose a misreading of the
+//! protocol on either side.
 //!
 //! | module | holds |
 //! |---|---|
-//! | `machine` | what the service needs of its host |
+//! | `machine` | the interface between the service and its host |
 //! | `http` | one HTTP connection |
-//! | `login` | who a connection belongs to |
-//! | `spnego`, `ntlm`, `seal` | logins with `Negotiate`, and encrypted messages |
-//! | `frame` | encrypted messages in HTTP |
-//! | `message` | requests and answers as XML |
-//! | `fault` | what the service says when it does not do what it is asked |
-//! | `shell`, `command` | what runs |
-//! | `action` | what each request does |
+//! | `login` | authentication |
+//! | `spnego`, `ntlm`, `seal` | `Negotiate` authentication and message encryption |
+//! | `frame` | the HTTP framing of encrypted messages |
+//! | `message` | requests and responses as XML |
+//! | `fault` | the error responses of the service |
+//! | `shell`, `command` | remote shells and running commands |
+//! | `action` | the request handlers |
 
 mod action;
 mod command;

@@ -1,4 +1,4 @@
-//! Single modules of the library, in the folders that they have in `src`.
+//! Tests of individual library modules. The directory layout mirrors `src`.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "tests")]
 

@@ -1,18 +1,18 @@
-//! The listeners of the fleet, tested with clients that know nothing of it: OpenSSH, and our own `rig`.
+//! Tests the fleet's listeners with independent clients: OpenSSH and `rig`.
 //!
 //! | module | holds |
 //! |---|---|
-//! | `setup` | a fleet that listens, and the clients of the system |
+//! | `setup` | a listening fleet, and the system's client programs |
 //! | `address` | a loopback address for each fleet |
-//! | `exec` | commands: their streams, their ends |
-//! | `login` | who gets in |
-//! | `terminal` | shells that somebody types to |
-//! | `transfer` | files, over `sftp` and `scp` |
+//! | `exec` | commands: streams and termination |
+//! | `login` | authentication |
+//! | `terminal` | interactive shells |
+//! | `transfer` | file transfer over `sftp` and `scp` |
 //! | `forward` | hosts as bastions |
-//! | `ours` | many commands at once |
+//! | `ours` | many concurrent commands |
 //! | `registries` | registries over HTTPS |
-//! | `pace` | the time of hosts |
-//! | `state` | servers that stop, hosts that fall silent, faults |
+//! | `pace` | host timing and network latency |
+//! | `state` | stopped servers, unresponsive hosts, faults |
 //! | `winrm` | Windows Remote Management |
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "tests")]

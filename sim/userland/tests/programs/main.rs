@@ -1,4 +1,4 @@
-//! What people and launchpad type on simulated hosts, and what they get.
+//! Tests the commands that users and launchpad run on simulated hosts.
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
