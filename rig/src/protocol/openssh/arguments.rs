@@ -1,7 +1,7 @@
-//! The arguments of `ssh`, and what `ssh -G` says of a host: pure.
+//! Builds `ssh` arguments and parses the output of `ssh -G`. Performs no I/O.
 //!
-//! What the user says wins: first the `openSSH` block of the host, then ssh_config. Ours is only
-//! what neither speaks of, and what a master needs to be one.
+//! User settings take precedence: first the host's `openSSH` block, then ssh_config. Launchpad only
+//! adds defaults for unset options, and the options that a control master requires.
 
 use std::ffi::{OsStr, OsString};
 use std::path::Path;
@@ -10,45 +10,40 @@ use std::time::Duration;
 use crate::connection::OpenSshEndpoint;
 use crate::protocol::target;
 
-/// How long name resolution and TCP may take, where nobody says otherwise.
+/// Default timeout for name resolution and the TCP connection.
 pub(super) const CONNECT_SECONDS: u64 = 15;
-/// The pause after which a host is asked whether it is still there, where nobody says otherwise;
-/// `ssh` gives up after three questions.
+/// Default keep-alive interval. `ssh` disconnects after three unanswered keep-alives.
 const KEEP_ALIVE_SECONDS: u64 = 15;
 
-/// What `ssh -G` says of a host.
+/// The effective settings for a host, as reported by `ssh -G`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Settings {
-    /// The name or address that is connected to.
+    /// The name or address to connect to.
     pub(super) host_name: String,
-    /// The port.
     pub(super) port: u16,
-    /// The login user.
     pub(super) user: String,
-    /// The name that known_hosts has for it.
+    /// The name to look up in known_hosts.
     pub(super) host_key_alias: Option<String>,
-    /// The first host to go through.
+    /// The first jump host.
     pub(super) first_jump: Option<String>,
-    /// Whether something else than TCP leads there.
+    /// Whether ProxyJump or ProxyCommand is set.
     pub(super) has_proxy: bool,
     /// The user's own control socket.
     pub(super) control_path: Option<String>,
-    /// Variables to set on the host (`name=value`).
+    /// Environment variables to set on the host (`name=value`).
     pub(super) environment: Vec<String>,
-    /// How long connecting may take.
     connect_timeout: Option<Duration>,
-    /// How often it is tried.
     connection_attempts: u32,
-    /// Whether new host keys are asked about: somebody says so, or nobody says anything.
+    /// Whether StrictHostKeyChecking is `ask`, either explicitly or by default.
     pub(super) asks_about_keys: bool,
-    /// Whether the host is asked whether it is still there.
+    /// Whether ServerAliveInterval is non-zero.
     has_keep_alive: bool,
-    /// Settings that would make another thing of a master than one, and what undoes them.
-    undone: Vec<&'static str>,
+    /// Options that override user settings which would break a control master.
+    overrides: Vec<&'static str>,
 }
 
 impl Settings {
-    /// Returns the settings of a host of which no more is known than this.
+    /// Returns default settings for the given host, port and user.
     pub(super) fn of(host_name: &str, port: u16, user: &str) -> Self {
         Self {
             host_name: host_name.to_owned(),
@@ -59,7 +54,7 @@ impl Settings {
         }
     }
 
-    /// Reads what `ssh -G` has printed.
+    /// Parses the output of `ssh -G`.
     pub(super) fn parse(text: &str) -> Self {
         let mut settings = Self::of("", 22, "");
         for line in text.lines() {
@@ -91,9 +86,9 @@ impl Settings {
             "connectionattempts" => self.connection_attempts = value.parse().unwrap_or(1).max(1),
             "stricthostkeychecking" => self.asks_about_keys = value == "ask",
             "serveraliveinterval" => self.has_keep_alive = value != "0",
-            "remotecommand" if !is_none => self.undone.push("RemoteCommand=none"),
+            "remotecommand" if !is_none => self.overrides.push("RemoteCommand=none"),
             "forkafterauthentication" if value == "yes" => {
-                self.undone.push("ForkAfterAuthentication=no");
+                self.overrides.push("ForkAfterAuthentication=no");
             }
             _ => {}
         }
@@ -104,7 +99,7 @@ impl Settings {
         target(&self.host_name, self.port)
     }
 
-    /// Returns the name that known_hosts has for the host.
+    /// Returns the host's name in known_hosts.
     pub(super) fn known_as(&self) -> String {
         match &self.host_key_alias {
             Some(alias) => alias.clone(),
@@ -113,7 +108,7 @@ impl Settings {
         }
     }
 
-    /// Returns the server that sees our connections first.
+    /// Returns the first hop: the first jump host, or else the host itself.
     pub(super) fn first_server(&self) -> String {
         match &self.first_jump {
             Some(jump) => jump.clone(),
@@ -121,7 +116,7 @@ impl Settings {
         }
     }
 
-    /// Returns how long connecting may take; `ssh` keeps to it by itself.
+    /// Returns the total connect timeout for all attempts. `ssh` enforces it.
     pub(super) fn connect_limit(&self) -> Duration {
         let once = self
             .connect_timeout
@@ -130,34 +125,35 @@ impl Settings {
     }
 }
 
-/// Whether somebody can be asked while a connection is made.
+/// Whether `ssh` may prompt the user while connecting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Asking {
-    /// Nobody: what needs an answer fails.
-    Nobody,
-    /// Somebody answers.
-    Somebody,
+pub(super) enum Prompts {
+    /// Fail if input is required.
+    Disabled,
+    /// Forward prompts to the user.
+    Enabled,
 }
 
-/// Returns the arguments of the question how a host is reached (`ssh -G`).
-pub(super) fn question(endpoint: &OpenSshEndpoint) -> Vec<OsString> {
+/// Returns the arguments for querying a host's settings with `ssh -G`.
+pub(super) fn query(endpoint: &OpenSshEndpoint) -> Vec<OsString> {
     let mut arguments = vec![OsString::from("-G")];
-    arguments.extend(of_user(endpoint));
+    arguments.extend(user_arguments(endpoint));
     arguments.extend(destination(endpoint));
     arguments
 }
 
-/// Returns the arguments of the same question, with another ssh_config.
-pub(super) fn question_with(endpoint: &OpenSshEndpoint, config: &Path) -> Vec<OsString> {
+/// Returns the `ssh -G` arguments with a different ssh_config file.
+pub(super) fn query_with_config(endpoint: &OpenSshEndpoint, config: &Path) -> Vec<OsString> {
     let config_path = Some(config.to_owned());
-    question(&OpenSshEndpoint {
+    query(&OpenSshEndpoint {
         config_path,
         ..endpoint.clone()
     })
 }
 
-/// Returns an ssh_config that reads what the host's own question reads, and accepts new host keys
-/// where that says nothing of them: `ssh -G` prints `ask` for both.
+/// Returns an ssh_config that includes the host's usual config files, then falls back to
+/// `StrictHostKeyChecking accept-new`. This distinguishes an unset option from an explicit `ask`;
+/// `ssh -G` prints `ask` for both.
 pub(super) fn with_default_for_keys(endpoint: &OpenSshEndpoint) -> String {
     let included = match &endpoint.config_path {
         Some(path) => format!("Include \"{}\"\n", path.display()),
@@ -166,23 +162,23 @@ pub(super) fn with_default_for_keys(endpoint: &OpenSshEndpoint) -> String {
     format!("{included}Host *\nStrictHostKeyChecking accept-new\n")
 }
 
-/// Returns the arguments of a master.
+/// Returns the arguments for starting a control master.
 pub(super) fn master(
     endpoint: &OpenSshEndpoint,
     settings: &Settings,
     socket: &Path,
     log: &Path,
-    asking: Asking,
+    asking: Prompts,
 ) -> Vec<OsString> {
     let mut arguments: Vec<OsString> = ["-M", "-N", "-T", "-S"].map(OsString::from).into();
     arguments.push(unexpanded(socket));
     arguments.push("-E".into());
     arguments.push(log.into());
     let batch = match asking {
-        Asking::Nobody => "BatchMode=yes",
-        Asking::Somebody => "BatchMode=no",
+        Prompts::Disabled => "BatchMode=yes",
+        Prompts::Enabled => "BatchMode=no",
     };
-    // The first value of an option counts: these are not the user's to change.
+    // `ssh` uses the first value of an option, so the user cannot override these.
     let fixed = [
         batch,
         "LogLevel=DEBUG1",
@@ -190,8 +186,8 @@ pub(super) fn master(
         "ClearAllForwardings=yes",
     ];
     let mut options: Vec<String> = fixed.map(str::to_owned).into();
-    options.extend(settings.undone.iter().map(|&option| option.to_owned()));
-    // These are what nobody has spoken of.
+    options.extend(settings.overrides.iter().map(|&option| option.to_owned()));
+    // Defaults for options that the user has not set.
     if settings.asks_about_keys {
         options.push("StrictHostKeyChecking=accept-new".to_owned());
     }
@@ -205,13 +201,13 @@ pub(super) fn master(
         arguments.push("-o".into());
         arguments.push(option.into());
     }
-    arguments.extend(of_user(endpoint));
+    arguments.extend(user_arguments(endpoint));
     arguments.extend(destination(endpoint));
     arguments
 }
 
-/// Returns what the `openSSH` block of a host says.
-fn of_user(endpoint: &OpenSshEndpoint) -> Vec<OsString> {
+/// Converts a host's `openSSH` block to arguments.
+fn user_arguments(endpoint: &OpenSshEndpoint) -> Vec<OsString> {
     let mut arguments: Vec<OsString> = Vec::new();
     if let Some(path) = &endpoint.config_path {
         arguments.extend(["-F".into(), path.into()]);
@@ -234,7 +230,7 @@ fn of_user(endpoint: &OpenSshEndpoint) -> Vec<OsString> {
     arguments
 }
 
-/// Returns an option as `ssh` takes several values of it.
+/// Formats a multi-valued option in the syntax that `ssh` expects for that option.
 fn option(name: &str, values: &[String]) -> Vec<String> {
     let lower = name.to_ascii_lowercase();
     let is_repeated = ["identityfile", "certificatefile", "sendenv", "setenv"];
@@ -255,7 +251,7 @@ fn destination(endpoint: &OpenSshEndpoint) -> [OsString; 2] {
     ["--".into(), OsStr::new(&endpoint.address).into()]
 }
 
-/// Returns a path in which `ssh` finds nothing to expand.
+/// Escapes `%` in a path so that `ssh` does not expand tokens.
 fn unexpanded(path: &Path) -> OsString {
     match path.to_str() {
         Some(text) => text.replace('%', "%%").into(),
@@ -310,21 +306,21 @@ mod tests {
     fn master_line(endpoint: &OpenSshEndpoint, settings: &str) -> String {
         let (socket, log) = (Path::new("/run/l%d/1"), Path::new("/run/l%d/1.log"));
         let settings = Settings::parse(settings);
-        line(master(endpoint, &settings, socket, log, Asking::Nobody))
+        line(master(endpoint, &settings, socket, log, Prompts::Disabled))
     }
 
     #[test]
-    fn the_question_holds_what_the_user_says_and_nothing_else() {
-        assert_eq!(line(question(&endpoint())), "-G -- web");
+    fn query_contains_only_user_settings() {
+        assert_eq!(line(query(&endpoint())), "-G -- web");
         assert_eq!(
-            line(question(&full())),
+            line(query(&full())),
             "-G -F /etc/own config -o Compression=yes -o ServerAliveInterval=5 -i /keys/a b \
              -o IdentitiesOnly=yes -p 2222 -l ops -- fd00::1"
         );
     }
 
     #[test]
-    fn several_values_of_an_option_are_given_as_it_takes_them() {
+    fn formats_multi_valued_options() {
         let values = ["a".to_owned(), "b".to_owned()];
 
         for (name, options) in [
@@ -341,7 +337,7 @@ mod tests {
     }
 
     #[test]
-    fn a_master_adds_what_nobody_speaks_of() {
+    fn master_adds_defaults_for_unset_options() {
         assert_eq!(
             master_line(&endpoint(), BARE),
             "-M -N -T -S /run/l%%d/1 -E /run/l%d/1.log -o BatchMode=yes -o LogLevel=DEBUG1 \
@@ -352,7 +348,7 @@ mod tests {
     }
 
     #[test]
-    fn what_somebody_speaks_of_stays() {
+    fn master_keeps_user_options() {
         let cases = [
             ("stricthostkeychecking true", "StrictHostKeyChecking"),
             ("stricthostkeychecking false", "StrictHostKeyChecking"),
@@ -368,7 +364,7 @@ mod tests {
     }
 
     #[test]
-    fn the_question_about_keys_reads_the_same_files() {
+    fn host_key_query_includes_the_same_config_files() {
         let path = Path::new("/run/l/1.log");
 
         assert_eq!(
@@ -381,31 +377,31 @@ mod tests {
             "Include \"/etc/own config\"\nHost *\nStrictHostKeyChecking accept-new\n"
         );
         assert_eq!(
-            line(question_with(&endpoint(), path)),
+            line(query_with_config(&endpoint(), path)),
             "-G -F /run/l/1.log -- web"
         );
     }
 
     #[test]
-    fn a_master_stays_one_whatever_ssh_config_says() {
+    fn master_overrides_incompatible_options() {
         let said = "remotecommand tmux attach\nforkafterauthentication yes\ncontrolpersist yes\n";
 
         let text = master_line(&endpoint(), &format!("{BARE}{said}"));
 
-        for undone in [
+        for overrides in [
             "-o RemoteCommand=none",
             "-o ForkAfterAuthentication=no",
             "-o ControlPersist=no",
         ] {
-            assert!(text.contains(undone), "{text}");
+            assert!(text.contains(overrides), "{text}");
         }
-        // Older versions do not know these options: they are named only where they are set.
+        // Older versions reject these options, so they are only passed if ssh_config sets them.
         let text = master_line(&endpoint(), BARE);
         assert!(!text.contains("Fork") && !text.contains("Remote"), "{text}");
     }
 
     #[test]
-    fn settings_know_the_host_its_names_and_its_port() {
+    fn parses_host_settings() {
         let settings = Settings::parse(
             "user ops\nhostname fd00::1\nport 2222\nproxyjump a@gate:22,second\n\
              connecttimeout 4\nconnectionattempts 3\nsetenv A=b c\nsetenv B=d\n\

@@ -1,9 +1,8 @@
-//! Questions of `ssh`, on their way to whoever answers.
+//! Forwards prompts from `ssh` to the user.
 //!
-//! `ssh` starts a program for each question (`SSH_ASKPASS`). That program is launchpad once more:
-//! it hands the question over a socket in a private directory to the launchpad that waits, and
-//! prints the answer. So the terminal stays with one program, and a secret is in no argument list
-//! and in no file.
+//! `ssh` runs the `SSH_ASKPASS` program for each prompt. That program is a second launchpad
+//! process: it sends the prompt to the main process over a socket in a private directory and prints
+//! the answer. Only one process uses the terminal, and secrets never appear in arguments or files.
 
 use std::io::{self, Read as _, Write as _};
 use std::os::unix::net::UnixStream as BlockingStream;
@@ -17,32 +16,31 @@ use tokio::net::{UnixListener, UnixStream};
 use tokio::task::JoinHandle;
 use zeroize::Zeroizing;
 
-/// Tells the program that `ssh` has started where to ask.
+/// Environment variable that passes the socket path to the askpass program.
 pub const VARIABLE: &str = "LAUNCHPAD_ASKPASS";
 
-/// The longest question.
-const LONGEST: u64 = 16 << 10;
+/// Maximum prompt length in bytes.
+const MAX_PROMPT_LEN: u64 = 16 << 10;
 
-/// Answers what `ssh` asks.
+/// Answers prompts from `ssh`.
 #[async_trait]
 pub trait AskPrompt: Send + Sync {
-    /// Asks; `None` where nobody answers.
+    /// Returns the answer, or `None` if no answer is available.
     async fn ask(&self, question: &str) -> Option<SecretString>;
 }
 
-/// Asks whoever listens at a socket, and writes the answer: what the program does that `ssh`
-/// starts.
+/// Implements the askpass program: sends a prompt to `socket` and writes the answer to `output`.
 ///
 /// # Errors
 ///
-/// Fails where nobody listens, or nobody has answered.
+/// Fails if the socket has no listener or the prompt is not answered.
 pub fn answer(socket: &Path, question: &str, output: &mut dyn io::Write) -> io::Result<()> {
     let mut stream = BlockingStream::connect(socket)?;
     stream.write_all(question.as_bytes())?;
     stream.shutdown(std::net::Shutdown::Write)?;
     let mut answer = Zeroizing::new(String::new());
     stream.read_to_string(&mut answer)?;
-    // The mark of an answer: an empty one is not the same as none.
+    // The `=` prefix distinguishes an empty answer from no answer.
     let Some(answer) = answer.strip_prefix('=') else {
         return Err(io::Error::other("there was no answer"));
     };
@@ -51,31 +49,31 @@ pub fn answer(socket: &Path, question: &str, output: &mut dyn io::Write) -> io::
     output.flush()
 }
 
-/// Listens for questions, as long as it is there.
-pub(super) struct Questions(JoinHandle<()>);
+/// Listens for prompts until dropped.
+pub(super) struct PromptListener(JoinHandle<()>);
 
-impl Questions {
-    /// Listens at a socket.
+impl PromptListener {
     pub(super) fn listen(socket: &Path, ask: Arc<dyn AskPrompt>) -> io::Result<Self> {
         let listener = UnixListener::bind(socket)?;
         Ok(Self(tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
-                // One question after the other: there is one terminal. Who asked may be gone.
-                let _ = pass_on(stream, &*ask).await;
+                // Handle prompts sequentially, since there is only one terminal. Ignore errors: the
+                // client may have exited.
+                let _ = forward_prompt(stream, &*ask).await;
             }
         })))
     }
 }
 
-impl Drop for Questions {
+impl Drop for PromptListener {
     fn drop(&mut self) {
         self.0.abort();
     }
 }
 
-async fn pass_on(mut stream: UnixStream, ask: &dyn AskPrompt) -> io::Result<()> {
+async fn forward_prompt(mut stream: UnixStream, ask: &dyn AskPrompt) -> io::Result<()> {
     let mut question = String::new();
-    let mut limited = (&mut stream).take(LONGEST);
+    let mut limited = (&mut stream).take(MAX_PROMPT_LEN);
     limited.read_to_string(&mut question).await?;
     if let Some(answer) = ask.ask(&question).await {
         stream.write_all(b"=").await?;
@@ -88,11 +86,11 @@ async fn pass_on(mut stream: UnixStream, ask: &dyn AskPrompt) -> io::Result<()> 
 mod tests {
     use super::*;
 
-    /// Knows the answer to one question.
-    struct Knows;
+    /// Answers a fixed set of prompts.
+    struct FixedAnswers;
 
     #[async_trait]
-    impl AskPrompt for Knows {
+    impl AskPrompt for FixedAnswers {
         async fn ask(&self, question: &str) -> Option<SecretString> {
             let answer = match question {
                 "ops@web's password: " => "open sesame",
@@ -104,10 +102,10 @@ mod tests {
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn questions_are_answered_by_whoever_listens() {
+    async fn forwards_prompts_to_the_listener() {
         let directory = tempfile::tempdir().unwrap();
         let socket = directory.path().join("ask");
-        let questions = Questions::listen(&socket, Arc::new(Knows)).unwrap();
+        let questions = PromptListener::listen(&socket, Arc::new(FixedAnswers)).unwrap();
         let ask = |question: &'static str| {
             let socket = socket.clone();
             let ask = move || {

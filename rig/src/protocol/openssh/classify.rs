@@ -1,8 +1,8 @@
-//! What `ssh` says, as errors that can be told apart: pure.
+//! Converts `ssh` diagnostics to typed errors. Performs no I/O.
 //!
-//! `ssh` writes its own words to a log of ours, and the one line that matters stands among many.
-//! What a jump host's `ssh` says comes on standard error, where a server may greet, too: that is
-//! looked at only where the words of the log say that the way there broke.
+//! `ssh` writes its diagnostics to a log file, in which only one of many lines is relevant. The
+//! `ssh` for a jump host writes to stderr, which may also contain a server banner. Jump host errors
+//! are therefore only read from stderr if the log shows that the transport failed.
 
 use std::io;
 use std::path::PathBuf;
@@ -12,30 +12,30 @@ use std::time::Duration;
 use super::arguments::Settings;
 use crate::connection::{ConnectError, ConnectionDetails};
 
-/// What a failed `ssh` has left behind.
+/// The output of a failed `ssh` process.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Words {
-    /// Its log, with the level DEBUG1.
+pub(super) struct SshOutput {
+    /// The log, at level DEBUG1.
     pub(super) log: String,
-    /// What it and its helpers wrote to standard error.
+    /// The stderr output of `ssh` and its child processes.
     pub(super) stderr: String,
 }
 
-/// Returns the lines that are meant for people.
-fn spoken(text: &str) -> Vec<&str> {
+/// Returns the non-empty lines that are not debug output.
+fn message_lines(text: &str) -> Vec<&str> {
     let lines = text.lines().map(str::trim);
     lines
         .filter(|line| !line.is_empty() && !line.starts_with("debug"))
         .collect()
 }
 
-/// Returns the rest of the last line that has a text in it.
+/// Returns the text after `mark` in the last line that contains it.
 fn after<'a>(text: &'a str, mark: &str) -> Option<&'a str> {
     let found = text.lines().rev().find_map(|line| line.split_once(mark));
     found.map(|(_, rest)| rest.trim())
 }
 
-/// Parts of the log lines that tell how a master has logged in.
+/// Substrings of the log lines that describe a master's login.
 const LOGIN_LINES: [&str; 5] = [
     "Authenticated to ",
     "Server accepts key: ",
@@ -44,7 +44,7 @@ const LOGIN_LINES: [&str; 5] = [
     "remote software version ",
 ];
 
-/// Returns the lines of a log that tell how a master has logged in.
+/// Returns the log lines that describe a master's login.
 pub(super) fn login_lines(log: &str) -> String {
     let lines = log
         .lines()
@@ -52,9 +52,9 @@ pub(super) fn login_lines(log: &str) -> String {
     lines.collect::<Vec<_>>().join("\n")
 }
 
-/// Returns how the connection of a master was made, from its log.
+/// Extracts the connection details from a master's log.
 pub(super) fn details(log: &str, settings: &Settings) -> ConnectionDetails {
-    // The words of `ssh` itself come last: those of a jump host stand in a log of its own.
+    // Use the last match, which is for the target host. Jump hosts log separately.
     let method = after(log, "Authenticated to ").and_then(|rest| {
         let (_, method) = rest.split_once(" using \"")?;
         method.split_once('"').map(|(method, _)| method.to_owned())
@@ -74,33 +74,33 @@ pub(super) fn details(log: &str, settings: &Settings) -> ConnectionDetails {
     }
 }
 
-/// Returns why a master did not come to be.
-pub(super) fn failure(words: &Words, settings: &Settings) -> ConnectError {
-    let has_logged_in = words.log.contains("Authenticated to ");
+/// Returns the error for a master that failed to start.
+pub(super) fn failure(output: &SshOutput, settings: &Settings) -> ConnectError {
+    let has_logged_in = output.log.contains("Authenticated to ");
     let target = settings.target();
-    if let Some(error) = option_error(&words.log).or_else(|| option_error(&words.stderr)) {
+    if let Some(error) = option_error(&output.log).or_else(|| option_error(&output.stderr)) {
         return error;
     }
     if has_logged_in {
         return ConnectError::Protocol {
             target,
-            reason: format!("it ended after the login: {}", last_words(words)),
+            reason: format!("it ended after the login: {}", last_message(output)),
         };
     }
-    let error = own_failure(words, settings);
-    let broke_on_the_way = matches!(
+    let error = own_failure(output, settings);
+    let is_transport_failure = matches!(
         error,
         ConnectError::ResetBeforeAuth { .. } | ConnectError::Protocol { .. }
     );
-    if !(settings.has_proxy && broke_on_the_way) || spoken(&words.stderr).is_empty() {
+    if !(settings.has_proxy && is_transport_failure) || message_lines(&output.stderr).is_empty() {
         return error;
     }
-    jump_failure(words, settings)
+    jump_failure(output, settings)
 }
 
-/// Returns what the `ssh` of the jump host, or a proxy command, has said.
-fn jump_failure(words: &Words, settings: &Settings) -> ConnectError {
-    let text = &words.stderr;
+/// Returns the error reported by the jump host's `ssh` or by the proxy command.
+fn jump_failure(output: &SshOutput, settings: &Settings) -> ConnectError {
+    let text = &output.stderr;
     let jump = settings.first_jump.clone();
     let name = jump.unwrap_or_else(|| "the proxy command".to_owned());
     let (user, host) = match name.rsplit_once('@') {
@@ -129,17 +129,17 @@ fn jump_failure(words: &Words, settings: &Settings) -> ConnectError {
     };
     let user = settings_user(text).unwrap_or(user);
     let of_jump = Settings::of(host_name.trim_matches(['[', ']']), port, &user);
-    let its_words = Words {
+    let jump_output = SshOutput {
         log: text.clone(),
         stderr: String::new(),
     };
     ConnectError::Bastion {
-        source: Arc::new(own_failure(&its_words, &of_jump)),
+        source: Arc::new(own_failure(&jump_output, &of_jump)),
         bastion: host_name,
     }
 }
 
-/// Returns the user of `user@host: Permission denied (…).`.
+/// Extracts the user from `user@host: Permission denied (…).`.
 fn settings_user(text: &str) -> Option<String> {
     let line = text
         .lines()
@@ -148,22 +148,22 @@ fn settings_user(text: &str) -> Option<String> {
     Some(user.to_owned())
 }
 
-fn own_failure(words: &Words, settings: &Settings) -> ConnectError {
-    let text = spoken(&words.log).join("\n");
-    host_key(&text, words, settings)
+fn own_failure(output: &SshOutput, settings: &Settings) -> ConnectError {
+    let text = message_lines(&output.log).join("\n");
+    host_key(&text, output, settings)
         .or_else(|| key_file(&text))
-        .or_else(|| unsigned_key(&text, &words.log))
-        .or_else(|| login(&text, words, settings))
+        .or_else(|| unsigned_key(&text, &output.log))
+        .or_else(|| login(&text, output, settings))
         .or_else(|| network(&text, settings))
         .unwrap_or_else(|| ConnectError::Protocol {
             target: settings.target(),
-            reason: last_words(words),
+            reason: last_message(output),
         })
 }
 
-fn host_key(text: &str, words: &Words, settings: &Settings) -> Option<ConnectError> {
+fn host_key(text: &str, output: &SshOutput, settings: &Settings) -> Option<ConnectError> {
     let target = settings.known_as();
-    let shown = match after(&words.log, "debug1: Server host key: ") {
+    let shown = match after(&output.log, "debug1: Server host key: ") {
         Some(key) => format!("it shows {key}"),
         None => "it shows another one".to_owned(),
     };
@@ -180,7 +180,7 @@ fn host_key(text: &str, words: &Words, settings: &Settings) -> Option<ConnectErr
     is_unknown.then_some(ConnectError::HostKeyUnknown { target, reason })
 }
 
-/// Something is wrong with a key file, and that is why the login failed.
+/// Detects a login failure caused by an unusable key file.
 fn key_file(text: &str) -> Option<ConnectError> {
     if !text.contains("Permission denied (") {
         return None;
@@ -196,7 +196,7 @@ fn key_file(text: &str) -> Option<ConnectError> {
     let rest = after(text, "Load key ")?;
     let path = quoted(rest)?;
     let (_, reason) = rest.rsplit_once(": ")?;
-    // Without a passphrase it cannot be opened, and nobody is asked in the middle of a run.
+    // The key needs a passphrase, but prompts are disabled during a run.
     let hint = if reason.contains("passphrase") {
         format!("add it to your agent: `ssh-add '{path}'`")
     } else {
@@ -209,7 +209,7 @@ fn key_file(text: &str) -> Option<ConnectError> {
     })
 }
 
-/// The server would take a key, and nobody could sign with it.
+/// Detects a key that the server accepted but that the client could not sign with.
 fn unsigned_key(text: &str, log: &str) -> Option<ConnectError> {
     if !text.contains("Permission denied (") {
         return None;
@@ -240,20 +240,20 @@ fn quoted(text: &str) -> Option<&str> {
     rest.split_once(mark).map(|(word, _)| word)
 }
 
-fn login(text: &str, words: &Words, settings: &Settings) -> Option<ConnectError> {
+fn login(text: &str, output: &SshOutput, settings: &Settings) -> Option<ConnectError> {
     let accepted = if text.contains("Too many authentication failures") {
         "no more tries: too many keys were offered (`IdentitiesOnly yes` offers fewer)".to_owned()
     } else if let Some(methods) = after(text, "Permission denied (") {
         methods.trim_end_matches(['.', ')']).replace(',', ", ")
     } else if text.contains("No supported authentication methods available") {
-        after(&words.log, "Authentications that can continue: ")
+        after(&output.log, "Authentications that can continue: ")
             .unwrap_or("other methods")
             .to_owned()
     } else {
         return None;
     };
     let mut tried: Vec<&str> = Vec::new();
-    for line in words.log.lines() {
+    for line in output.log.lines() {
         let key = line.split_once("Offering public key: ").map(|(_, key)| key);
         if let Some(key) = key.filter(|key| !tried.contains(key)) {
             tried.push(key.trim());
@@ -267,8 +267,8 @@ fn login(text: &str, words: &Words, settings: &Settings) -> Option<ConnectError>
         }
         all => all.join(", "),
     };
-    // Where no variable names an agent, there is not this line.
-    if let Some(reason) = after(&words.log, "get_authentication_socket: ") {
+    // This line only appears if an agent socket is configured.
+    if let Some(reason) = after(&output.log, "get_authentication_socket: ") {
         let agent = format!("the agent cannot be reached ({reason})");
         return Some(ConnectError::Agent {
             agent,
@@ -331,7 +331,7 @@ fn network(text: &str, settings: &Settings) -> Option<ConnectError> {
     Some(ConnectError::ResetBeforeAuth { target, reason })
 }
 
-/// Reads `no matching host key type found. Their offer: ssh-rsa`.
+/// Parses `no matching host key type found. Their offer: ssh-rsa`.
 fn no_common_algorithm(text: &str, target: &str) -> Option<ConnectError> {
     let line = after(text, "no matching ")?;
     let (kind, offer) = line.split_once(" found. Their offer: ")?;
@@ -349,7 +349,6 @@ fn no_common_algorithm(text: &str, target: &str) -> Option<ConnectError> {
     })
 }
 
-/// Returns the error for something that took too long.
 pub(super) fn timed_out(target: String, stage: &'static str, limit: Duration) -> ConnectError {
     ConnectError::TimedOut {
         target,
@@ -358,9 +357,9 @@ pub(super) fn timed_out(target: String, stage: &'static str, limit: Duration) ->
     }
 }
 
-/// Returns what is wrong with options or ssh_config, where that is what `ssh` complains about.
+/// Detects an error in the command-line options or in ssh_config.
 pub(super) fn option_error(text: &str) -> Option<ConnectError> {
-    for line in spoken(text) {
+    for line in message_lines(text) {
         if let Some(rest) = line.split_once("Can't open user config file ") {
             let (path, reason) = rest.1.rsplit_once(": ").unwrap_or((rest.1, ""));
             return Some(ConnectError::File {
@@ -386,7 +385,7 @@ pub(super) fn option_error(text: &str) -> Option<ConnectError> {
         let path = path.trim_end_matches(':');
         let reason = rest[digits..].trim_start_matches([':', ' ']).to_owned();
         let is_error = !path.contains(' ') || path.starts_with('/');
-        if !is_error || reason.is_empty() || is_only_a_remark(&reason) {
+        if !is_error || reason.is_empty() || is_warning(&reason) {
             continue;
         }
         return Some(if path == "command-line" {
@@ -402,19 +401,19 @@ pub(super) fn option_error(text: &str) -> Option<ConnectError> {
     None
 }
 
-/// What is said of a line that does no harm.
-fn is_only_a_remark(reason: &str) -> bool {
-    // With a small letter it is a value that is not taken: an error.
+/// Returns whether a message about a config line is only a warning.
+fn is_warning(reason: &str) -> bool {
+    // Case matters: lowercase `unsupported option` reports a rejected value, which is an error.
     ["Deprecated option", "Unsupported option", "Ignored"]
         .iter()
         .any(|mark| reason.starts_with(mark))
 }
 
-/// Returns the last thing that `ssh` has said.
-pub(super) fn last_words(words: &Words) -> String {
-    let own = spoken(&words.log);
-    let all = spoken(&words.stderr);
-    let is_talk = |line: &&&str| {
+/// Returns the last diagnostic message from `ssh`.
+pub(super) fn last_message(output: &SshOutput) -> String {
+    let own = message_lines(&output.log);
+    let all = message_lines(&output.stderr);
+    let is_relevant = |line: &&&str| {
         ![
             "Transferred: ",
             "Bytes per second: ",
@@ -424,15 +423,15 @@ pub(super) fn last_words(words: &Words) -> String {
         .iter()
         .any(|mark| line.starts_with(mark))
     };
-    let last = own.iter().rev().find(is_talk).or_else(|| all.last());
+    let last = own.iter().rev().find(is_relevant).or_else(|| all.last());
     last.map_or_else(
         || "`ssh` exited without an error message".to_owned(),
         |line| (*line).to_owned(),
     )
 }
 
-/// Returns why a stream to an address was refused, from what the master has said since it was
-/// asked for.
+/// Returns the reason why a forwarding request was refused. `log` is the master's output since the
+/// request.
 pub(super) fn dial_reason(log: &str) -> Option<String> {
     let reasons: Vec<&str> = log
         .lines()
@@ -440,7 +439,7 @@ pub(super) fn dial_reason(log: &str) -> Option<String> {
         .map(|(_, reason)| reason.trim())
         .collect();
     match reasons.as_slice() {
-        // Of several it is not known which is meant.
+        // If the reasons differ, it is unknown which one belongs to this request.
         [first, rest @ ..] if rest.iter().all(|reason| reason == first) => {
             Some((*first).to_owned())
         }

@@ -1,4 +1,4 @@
-//! Words of OpenSSH 7.9 to 9.9, as it wrote them, and the errors they are.
+//! Tests error classification against verbatim messages from OpenSSH 7.9 to 9.9.
 
 use super::*;
 
@@ -13,26 +13,26 @@ fn behind(jump: &str) -> Settings {
 }
 
 fn of_log(log: &str) -> ConnectError {
-    let words = Words {
+    let output = SshOutput {
         log: log.to_owned(),
         stderr: "Welcome, stranger!\nssh: connect to host nowhere port 22: No route\n".to_owned(),
     };
-    failure(&words, &settings())
+    failure(&output, &settings())
 }
 
-/// What the log says when the way through a proxy broke.
+/// The log output when the connection through a proxy fails.
 const BROKEN_PROXY: &str = "kex_exchange_identification: Connection closed by remote host\r\n\
                             Connection closed by UNKNOWN port 65535\r\n";
 
 fn of_jump(stderr: &str) -> ConnectError {
-    let words = Words {
+    let output = SshOutput {
         log: BROKEN_PROXY.to_owned(),
         stderr: stderr.to_owned(),
     };
-    failure(&words, &behind("u@gate:2200"))
+    failure(&output, &behind("u@gate:2200"))
 }
 
-/// Returns the name of the class of an error.
+/// Returns the name of the error variant.
 fn class(error: &ConnectError) -> String {
     let text = format!("{error:?}");
     let end = text.find([' ', '(']).unwrap_or(text.len());
@@ -40,7 +40,7 @@ fn class(error: &ConnectError) -> String {
 }
 
 #[test]
-fn every_failure_has_its_class() {
+fn classifies_each_failure() {
     let cases = [
         (
             "ssh: Could not resolve hostname nope: Name or service not known",
@@ -145,7 +145,7 @@ fn every_failure_has_its_class() {
 }
 
 #[test]
-fn algorithms_that_do_not_meet_are_told_with_what_the_host_offers() {
+fn algorithm_mismatch_lists_the_server_algorithms() {
     for (kind, what, keyword) in [
         ("key exchange method", "key exchange", "KexAlgorithms"),
         ("host key type", "host key", "HostKeyAlgorithms"),
@@ -165,7 +165,7 @@ fn algorithms_that_do_not_meet_are_told_with_what_the_host_offers() {
 }
 
 #[test]
-fn how_a_login_went_is_read_from_the_log() {
+fn reads_login_details_from_the_log() {
     let log = "debug1: Server host key: ssh-ed25519 SHA256:abc\n\
                debug1: Found key in /home/u/.ssh/known_hosts:3\n\
                debug1: Server accepts key: /home/u/.ssh/id_ed25519 ED25519 SHA256:def explicit\n\
@@ -188,7 +188,7 @@ fn how_a_login_went_is_read_from_the_log() {
 }
 
 #[test]
-fn a_changed_key_names_the_new_one_and_the_place_of_the_old() {
+fn changed_key_error_shows_the_new_key_and_the_old_entry() {
     let error = of_log(
         "debug1: Server host key: ssh-ed25519 SHA256:new\r\n\
          @    WARNING: REMOTE HOST IDENTIFICATION HAS CHANGED!     @\r\n\
@@ -210,7 +210,7 @@ fn a_changed_key_names_the_new_one_and_the_place_of_the_old() {
 }
 
 #[test]
-fn a_refused_login_names_the_keys_that_were_tried() {
+fn auth_error_lists_the_offered_keys() {
     let error = of_log(
         "debug1: Offering public key: /k/a ED25519 SHA256:aa explicit\n\
          debug1: Authentications that can continue: publickey,password\n\
@@ -226,7 +226,7 @@ fn a_refused_login_names_the_keys_that_were_tried() {
 }
 
 #[test]
-fn a_key_file_that_cannot_be_used_is_named() {
+fn reports_an_unusable_key_file() {
     let denied = "ops@10.0.0.7: Permission denied (publickey).";
     let open = of_log(&format!(
         "@         WARNING: UNPROTECTED PRIVATE KEY FILE!          @\n\
@@ -255,7 +255,7 @@ fn a_key_file_that_cannot_be_used_is_named() {
 }
 
 #[test]
-fn what_a_jump_host_says_is_told_as_its_own() {
+fn attributes_jump_host_errors_to_the_jump_host() {
     let cases = [
         (
             "ssh: connect to host gate port 2200: Connection refused",
@@ -305,19 +305,19 @@ fn what_a_jump_host_says_is_told_as_its_own() {
 }
 
 #[test]
-fn a_greeting_on_standard_error_is_no_error_of_a_jump_host() {
-    let words = Words {
+fn banner_on_stderr_is_not_a_jump_host_error() {
+    let output = SshOutput {
         log: "ops@10.0.0.7: Permission denied (publickey).".to_owned(),
         stderr: "ssh: connect to host gate port 22: Connection refused\n".to_owned(),
     };
 
-    let error = failure(&words, &behind("gate"));
+    let error = failure(&output, &behind("gate"));
 
     assert_eq!(class(&error), "Auth", "{error}");
 }
 
 #[test]
-fn a_refused_stream_has_the_reason_that_is_known() {
+fn reports_the_refusal_reason_only_if_unambiguous() {
     let one = "channel 2: open failed: connect failed: Connection refused\n";
     let other = "channel 3: open failed: administratively prohibited: open failed\n";
 

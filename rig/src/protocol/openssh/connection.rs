@@ -1,4 +1,4 @@
-//! An open connection: processes and streams over a master, or over a master of their own.
+//! An open connection. Processes and streams share one master, or each use a dedicated master.
 
 use std::io;
 use std::pin::Pin;
@@ -15,10 +15,10 @@ use tokio::net::unix::pipe;
 use tokio::sync::{Mutex, watch};
 use tokio_util::task::AbortOnDropHandle;
 
-use super::master::{Hold, Master};
-use super::mux::{self, Forward, MuxError, Session, Talk, TerminalSession};
+use super::master::{Master, MasterGuard};
+use super::mux::{self, ControlConnection, Forward, MuxError, Session, TerminalSession};
 use super::pty::Resize;
-use super::{Inner, Reach, classify};
+use super::{Inner, ResolvedHost, classify};
 use crate::connection::{
     ByteStream, ConnectError, Connection, ConnectionDetails, ConnectionError, ExitStatus,
     Interactive, OpenSshEndpoint, Process, Terminal, TerminalSize,
@@ -27,10 +27,9 @@ use crate::protocol::closing::Closing;
 use crate::protocol::held::Held;
 use crate::protocol::target;
 
-/// What the log says where a host tells that a signal has ended a process; not which one.
+/// Logged when the host reports that a signal killed a process. The log omits the signal name.
 const SIGNALLED: &str = "rtype exit-signal";
 
-/// An open connection.
 pub(super) struct OpenSshConnection {
     masters: Masters,
     environment: Vec<String>,
@@ -38,25 +37,25 @@ pub(super) struct OpenSshConnection {
     is_closed: AtomicBool,
 }
 
-/// The masters that sessions go over.
+/// How sessions are assigned to masters.
 enum Masters {
-    /// All over one master.
+    /// All sessions share one master.
     Shared(Arc<Master>),
-    /// Each over a master of its own (`disableMultiplexing`).
+    /// Each session has a dedicated master (`disableMultiplexing`).
     Each {
         inner: Arc<Inner>,
         endpoint: OpenSshEndpoint,
-        /// The one that has shown that the host can be reached, until it is used.
+        /// The master from the initial connection, kept for the first session.
         first: Mutex<Option<Arc<Master>>>,
     },
 }
 
 impl OpenSshConnection {
-    /// Makes a connection of a master that answers.
+    /// Creates a connection from a running master.
     pub(super) fn new(
         inner: &Arc<Inner>,
         endpoint: &OpenSshEndpoint,
-        reach: &Reach,
+        reach: &ResolvedHost,
         master: Arc<Master>,
     ) -> Self {
         let details = classify::details(master.login(), &reach.settings);
@@ -78,7 +77,7 @@ impl OpenSshConnection {
     }
 
     /// Returns the master for the next session or stream.
-    async fn master(&self) -> Result<Hold, ConnectionError> {
+    async fn master(&self) -> Result<MasterGuard, ConnectionError> {
         if self.is_closed.load(Ordering::Acquire) {
             return Err(ConnectionError::Lost {
                 reason: "it was closed here".to_owned(),
@@ -100,7 +99,7 @@ impl OpenSshConnection {
         }
         match inner.open(endpoint).await {
             Ok((_, master)) => Ok(master.hold()),
-            // Nothing was started, and asking again may help: as with a refused session.
+            // Nothing was started and a retry may succeed, so treat this as a refused session.
             Err(error @ ConnectError::ResetBeforeAuth { .. }) => {
                 Err(ConnectionError::ChannelRefused {
                     reason: error.to_string(),
@@ -116,12 +115,12 @@ impl OpenSshConnection {
     }
 }
 
-/// Returns the error for something that was not opened.
+/// Returns the error for a session or stream that failed to open.
 async fn not_opened(master: &Master, error: MuxError) -> ConnectionError {
     match error {
         MuxError::Refused(reason) => ConnectionError::ChannelRefused { reason },
         MuxError::Gone(_) => ConnectionError::Lost {
-            reason: master.why_gone().await,
+            reason: master.exit_reason().await,
         },
         MuxError::Pipes(error) => ConnectionError::Spawn(Arc::new(error)),
         MuxError::Version(_) => ConnectionError::Lost {
@@ -134,10 +133,10 @@ async fn not_opened(master: &Master, error: MuxError) -> ConnectionError {
 impl Connection for OpenSshConnection {
     async fn exec(&self, line: &str) -> Result<Process, ConnectionError> {
         let master = self.master().await?;
-        let said = master.log_length();
+        let log_offset = master.log_length();
         let opened = mux::start_session(master.socket(), line, &self.environment).await;
         let Session {
-            talk,
+            control_connection,
             stdin,
             stdout,
             stderr,
@@ -149,7 +148,7 @@ impl Connection for OpenSshConnection {
             stdin: Box::new(Closing::new(stdin)),
             stdout: Box::new(stdout),
             stderr: Box::new(stderr),
-            exit: ended(talk, master, said).boxed(),
+            exit: ended(control_connection, master, log_offset).boxed(),
         })
     }
 
@@ -159,11 +158,11 @@ impl Connection for OpenSshConnection {
         terminal: &Terminal,
     ) -> Result<Interactive, ConnectionError> {
         let master = self.master().await?;
-        let said = master.log_length();
+        let log_offset = master.log_length();
         let (socket, environment) = (master.socket(), self.environment.as_slice());
         let opened = mux::start_in_terminal(socket, line, environment, terminal).await;
         let TerminalSession {
-            talk,
+            control_connection,
             stdin,
             stdout,
             resize,
@@ -173,10 +172,11 @@ impl Connection for OpenSshConnection {
         };
         let process = mux::process_of(socket).await;
         let sizes = terminal.size.clone();
-        let resizing = AbortOnDropHandle::new(tokio::spawn(tell_sizes(sizes, resize, process)));
+        let resizing =
+            AbortOnDropHandle::new(tokio::spawn(forward_resizes(sizes, resize, process)));
         let exit = async move {
             let _resizing = resizing;
-            ended(talk, master, said).await
+            ended(control_connection, master, log_offset).await
         };
         Ok(Interactive::Streams(Process {
             stdin: Box::new(Closing::new(stdin)),
@@ -188,11 +188,11 @@ impl Connection for OpenSshConnection {
 
     async fn dial(&self, host: &str, port: u16) -> Result<Box<dyn ByteStream>, ConnectionError> {
         let master = self.master().await?;
-        let said = master.log_length();
+        let log_offset = master.log_length();
         match mux::start_forward(master.socket(), host, port).await {
             Ok(forward) => Ok(stream(forward, master)),
             Err(MuxError::Refused(reason)) => {
-                let known = super::classify::dial_reason(&master.log_from(said));
+                let known = super::classify::dial_reason(&master.log_from(log_offset));
                 let (target, reason) = (target(host, port), known.unwrap_or(reason));
                 Err(match reason.starts_with("administratively prohibited") {
                     true => ConnectionError::DialForbidden { target, reason },
@@ -228,8 +228,8 @@ impl Connection for OpenSshConnection {
     }
 }
 
-/// Tells a master of every new size of a terminal.
-async fn tell_sizes(
+/// Forwards terminal size changes to a master.
+async fn forward_resizes(
     mut sizes: watch::Receiver<TerminalSize>,
     resize: Resize,
     process: Option<u32>,
@@ -238,38 +238,42 @@ async fn tell_sizes(
     let process = process.and_then(Pid::from_raw);
     while sizes.changed().await.is_ok() {
         let size = *sizes.borrow_and_update();
-        let told = resize.to(size).is_ok();
-        if let Some(process) = process.filter(|_| told) {
-            // It looks for itself; one that is gone has no terminal any more.
+        let is_resized = resize.to(size).is_ok();
+        if let Some(process) = process.filter(|_| is_resized) {
+            // The master reads the new size itself. Ignore errors: it may have exited.
             let _ = kill_process(process, Signal::WINCH);
         }
     }
 }
 
-/// Makes a stream of what a master has opened.
-fn stream(forward: Forward, master: Hold) -> Box<dyn ByteStream> {
+/// Wraps a forwarded connection as a byte stream.
+fn stream(forward: Forward, master: MasterGuard) -> Box<dyn ByteStream> {
     let output = Output {
         output: forward.output,
         master: Arc::new(master),
         at_end: None,
     };
     let both = tokio::io::join(output, Closing::new(forward.input));
-    // It is open as long as it is talked about.
-    Box::new(Held::new(both, forward.talk))
+    // The forward stays open as long as its control connection does.
+    Box::new(Held::new(both, forward.control_connection))
 }
 
-/// Waits for the end of a process. `ssh` passes a status on and no signal: an end without a status
-/// is a signal where the host says so, and a lost connection where the master is gone.
-async fn ended(mut talk: Talk, master: Hold, said: u64) -> Result<ExitStatus, ConnectionError> {
-    if let Some(code) = talk.ended().await {
+/// Waits for a process to exit. `ssh` forwards exit codes but not signals. A missing exit code
+/// means a signal if the log reports one, and a lost connection if the master has exited.
+async fn ended(
+    mut control_connection: ControlConnection,
+    master: MasterGuard,
+    log_offset: u64,
+) -> Result<ExitStatus, ConnectionError> {
+    if let Some(code) = control_connection.ended().await {
         return Ok(ExitStatus::Code(code));
     }
     if !master.is_alive().await {
         return Err(ConnectionError::Lost {
-            reason: master.why_gone().await,
+            reason: master.exit_reason().await,
         });
     }
-    if master.log_from(said).contains(SIGNALLED) {
+    if master.log_from(log_offset).contains(SIGNALLED) {
         return Ok(ExitStatus::Signal("unknown".to_owned()));
     }
     Err(ConnectionError::Lost {
@@ -277,11 +281,11 @@ async fn ended(mut talk: Talk, master: Hold, said: u64) -> Result<ExitStatus, Co
     })
 }
 
-/// What comes from an address behind the host.
+/// The read half of a forwarded stream.
 struct Output {
     output: pipe::Receiver,
-    master: Arc<Hold>,
-    /// At the end of the output: whether the master still answers.
+    master: Arc<MasterGuard>,
+    /// The liveness check of the master, started at EOF.
     at_end: Option<BoxFuture<'static, Result<(), String>>>,
 }
 
@@ -299,13 +303,14 @@ impl AsyncRead for Output {
                 return Poll::Ready(Ok(()));
             }
         }
-        // A pipe ends in the same masters whether the far end has closed it or the connection broke.
+        // The pipe reports EOF both for a remote close and for a lost connection. Check the master
+        // to distinguish them.
         let master = Arc::clone(&this.master);
         let at_end = this.at_end.get_or_insert_with(|| {
             let ask = async move {
                 match master.is_alive().await {
                     true => Ok(()),
-                    false => Err(master.why_gone().await),
+                    false => Err(master.exit_reason().await),
                 }
             };
             ask.boxed()

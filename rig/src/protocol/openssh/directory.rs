@@ -1,8 +1,7 @@
-//! The private directory of the sockets, and a small shell that tidies up where we cannot.
+//! The private directory for control sockets, and a watchdog shell that cleans up after a crash.
 //!
-//! A master outlives whoever started it, unless somebody ends it. A program that is killed ends
-//! nobody: so a shell waits until the pipe that leads to it is closed, and then ends the masters
-//! that are left.
+//! A master outlives its parent unless it is terminated, and a killed parent cannot clean up. The
+//! watchdog therefore waits for its stdin pipe to close, then terminates any remaining masters.
 
 use std::fs::{DirBuilder, File};
 use std::io::{self, Write as _};
@@ -13,12 +12,12 @@ use std::process::Stdio;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 
-/// The longest path of a directory that sockets fit into: a socket's name has 104 bytes where it
-/// has least, and `ssh` appends 17 to it for a moment.
-const LONGEST_PATH: usize = 104 - 17 - 12;
+/// Maximum length of the directory path. Socket paths are limited to 104 bytes on the most
+/// restrictive platforms, and `ssh` temporarily appends 17 bytes.
+const MAX_PATH_LEN: usize = 104 - 17 - 12;
 
-/// Takes `+ PID` and `- PID`; at the end of its input it ends what is left.
-const KEEPER: &str = r#"trap '' HUP INT TERM
+/// The watchdog script. Reads `+ PID` and `- PID` lines, and kills the remaining processes at EOF.
+const WATCHDOG_SCRIPT: &str = r#"trap '' HUP INT TERM
 while read -r word id; do
     case $word in
         +) left="$left $id" ;;
@@ -35,33 +34,34 @@ done
 rm -rf -- "$1"
 "#;
 
-/// A directory that only we may look into; removed with the last that is in it.
+/// A directory that only the current user can access. Removed with its contents on drop.
 #[derive(Debug)]
 pub(super) struct Directory {
     path: PathBuf,
     next: AtomicU64,
-    keeper: Mutex<File>,
+    watchdog: Mutex<File>,
 }
 
 impl Directory {
-    /// Makes a directory in the first place that takes one.
+    /// Creates the directory under the first usable entry of `places`.
     pub(super) fn create(places: &[PathBuf]) -> io::Result<Self> {
         let mut last = io::Error::other("there is no place with a name that is short enough");
         for place in places {
             let path = place.join(format!("launchpad-{:08x}", rand::random::<u32>()));
-            if path.as_os_str().as_bytes().len() > LONGEST_PATH {
+            if path.as_os_str().as_bytes().len() > MAX_PATH_LEN {
                 continue;
             }
             match DirBuilder::new().mode(0o700).create(&path) {
                 Ok(()) => {
-                    let keeper = start_keeper(&path).inspect_err(|_| {
-                        // It is empty, and the error that is told is the other one.
+                    let watchdog = start_watchdog(&path).inspect_err(|_| {
+                        // Best effort: the directory is empty, and the spawn error is the one to
+                        // report.
                         let _ = std::fs::remove_dir(&path);
                     })?;
                     return Ok(Self {
                         path,
                         next: AtomicU64::new(1),
-                        keeper: Mutex::new(keeper),
+                        watchdog: Mutex::new(watchdog),
                     });
                 }
                 Err(error) => last = error,
@@ -70,51 +70,50 @@ impl Directory {
         Err(last)
     }
 
-    /// Returns paths that nobody has been given before: of a socket, and of a log.
+    /// Returns unique paths for a socket and a log file.
     pub(super) fn next_paths(&self) -> (PathBuf, PathBuf) {
         let number = self.next.fetch_add(1, Ordering::Relaxed);
         let socket = self.path.join(number.to_string());
         (socket, self.path.join(format!("{number}.log")))
     }
 
-    /// Returns the path of the directory.
     pub(super) fn path(&self) -> &Path {
         &self.path
     }
 
-    /// Has a process ended where we cannot do it ourselves.
+    /// Registers a process for the watchdog to kill if launchpad dies.
     pub(super) fn keep(&self, process: u32) {
         self.tell('+', process);
     }
 
-    /// Takes that back: the process is gone.
+    /// Unregisters a process that has exited.
     pub(super) fn forget(&self, process: u32) {
         self.tell('-', process);
     }
 
     fn tell(&self, word: char, process: u32) {
-        let mut keeper = self.keeper.lock().unwrap_or_else(PoisonError::into_inner);
-        // Where nobody listens any more, there is nobody else to tell.
-        let _ = keeper.write_all(format!("{word} {process}\n").as_bytes());
+        let mut watchdog = self.watchdog.lock().unwrap_or_else(PoisonError::into_inner);
+        // If the watchdog has exited, there is no fallback.
+        let _ = watchdog.write_all(format!("{word} {process}\n").as_bytes());
     }
 }
 
 impl Drop for Directory {
     fn drop(&mut self) {
-        // What is left is the keeper's to remove.
+        // The watchdog removes any leftovers.
         let _ = std::fs::remove_dir_all(&self.path);
     }
 }
 
-fn start_keeper(path: &Path) -> io::Result<File> {
+fn start_watchdog(path: &Path) -> io::Result<File> {
     let mut child = tokio::process::Command::new("/bin/sh")
-        .args(["-c", KEEPER, "launchpad-keeper"])
+        .args(["-c", WATCHDOG_SCRIPT, "launchpad-keeper"])
         .arg(path)
         .current_dir("/")
         .stdin(Stdio::piped())
         .stdout(Stdio::null())
         .stderr(Stdio::null())
-        // Ctrl-C on the terminal is for us.
+        // Use a separate process group so that Ctrl-C does not reach the watchdog.
         .process_group(0)
         .spawn()?;
     let stdin = child
@@ -142,7 +141,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_is_left_when_we_are_gone_is_ended_and_what_was_forgotten_is_not() {
+    async fn watchdog_kills_only_registered_processes() {
         let place = tempfile::tempdir().unwrap();
         let directory = Directory::create(&[place.path().to_owned()]).unwrap();
         let (mut left, mut forgotten) = (sleeper(), sleeper());
@@ -163,7 +162,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_place_whose_name_is_too_long_for_sockets_is_passed_over() {
+    async fn skips_directories_too_long_for_socket_paths() {
         let place = tempfile::tempdir().unwrap();
         let long = place.path().join("x".repeat(80));
         std::fs::create_dir(&long).unwrap();

@@ -1,4 +1,4 @@
-//! One `ssh` that keeps a connection open, and opens what it is asked for over its socket.
+//! A control master: an `ssh` process that holds a connection and opens sessions on request.
 
 use std::ffi::OsString;
 use std::io::{self, Read as _, Seek as _, SeekFrom};
@@ -14,22 +14,22 @@ use tokio::process::{Child, ChildStderr};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 
-use super::classify::{self, Words};
+use super::classify::{self, SshOutput};
 use super::directory::Directory;
 use super::mux;
 use crate::retry::Backoff;
 
-/// How much of what a failed `ssh` has said is looked at.
-const LONGEST_WORDS: u64 = 256 << 10;
-/// How much the log of a master may grow before it is emptied.
-const LONGEST_LOG: u64 = 1 << 20;
-/// How long a master is given to end, before each harder way to make it.
-const ENDING: Duration = Duration::from_secs(2);
-/// The pause between two looks at a socket that is not there yet.
-const FIRST_LOOK: Duration = Duration::from_millis(4);
-const LATER_LOOKS: Duration = Duration::from_millis(60);
+/// Maximum number of bytes read from the end of a log.
+const MAX_LOG_READ: u64 = 256 << 10;
+/// Log size above which the log is truncated.
+const MAX_LOG_SIZE: u64 = 1 << 20;
+/// Timeout for each stage of a master's shutdown before escalating.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
+/// Initial polling interval while waiting for the control socket.
+const FIRST_POLL_INTERVAL: Duration = Duration::from_millis(4);
+const MAX_POLL_INTERVAL: Duration = Duration::from_millis(60);
 
-/// What a master is started with.
+/// Parameters for starting a master.
 pub(super) struct Start {
     pub(super) program: PathBuf,
     pub(super) arguments: Vec<OsString>,
@@ -39,44 +39,44 @@ pub(super) struct Start {
     pub(super) limit: Duration,
 }
 
-/// Why a master did not come to be.
+/// The reason why a master failed to start.
 #[derive(Debug)]
-pub(super) enum NoMaster {
-    /// The program cannot be started.
+pub(super) enum StartError {
+    /// The program could not be spawned.
     Program(io::Error),
-    /// It ended; these are its words.
-    Ended(Words),
-    /// It took too long.
-    TimedOut(Words),
+    /// The process exited with this output.
+    Ended(SshOutput),
+    /// The control socket was not ready in time.
+    TimedOut(SshOutput),
 }
 
-/// A master that answers; it ends when it is dropped.
+/// A running master. Dropping it terminates the process.
 #[derive(Debug)]
 pub(super) struct Master {
     socket: PathBuf,
-    /// Its log; none of one that is not ours.
+    /// The log file, or `None` for a master that the user started.
     log: Option<PathBuf>,
-    /// What its log said of the way to the host.
+    /// The log lines that describe the login.
     login: String,
-    /// Why it is gone, once it is.
+    /// The exit reason, set when the process exits.
     gone: Option<watch::Receiver<Option<String>>>,
-    /// Ends it when it is dropped, too.
+    /// Requests shutdown. Dropping the sender has the same effect.
     end: Option<mpsc::Sender<()>>,
-    /// How many things are open on it.
+    /// Number of open sessions and streams.
     open: AtomicUsize,
 }
 
-/// Something that is open on a master, and keeps it alive.
+/// A guard that keeps a master alive while a session or stream is open.
 #[derive(Debug)]
-pub(super) struct Hold(Arc<Master>);
+pub(super) struct MasterGuard(Arc<Master>);
 
-impl Drop for Hold {
+impl Drop for MasterGuard {
     fn drop(&mut self) {
         self.0.open.fetch_sub(1, Ordering::AcqRel);
     }
 }
 
-impl std::ops::Deref for Hold {
+impl std::ops::Deref for MasterGuard {
     type Target = Master;
 
     fn deref(&self) -> &Master {
@@ -85,31 +85,31 @@ impl std::ops::Deref for Hold {
 }
 
 impl Master {
-    /// Starts a master and waits until it answers.
+    /// Starts a master and waits until its control socket responds.
     pub(super) async fn start(
         start: Start,
         directory: Arc<Directory>,
-    ) -> Result<Arc<Self>, NoMaster> {
-        let mut running = Running::spawn(&start, directory).map_err(NoMaster::Program)?;
-        let is_there = tokio::select! {
+    ) -> Result<Arc<Self>, StartError> {
+        let mut running = Running::spawn(&start, directory).map_err(StartError::Program)?;
+        let is_ready = tokio::select! {
             biased;
             _ = running.child.wait() => None,
-            is_there = answers(&start.socket, start.limit) => Some(is_there),
+            is_ready = responds(&start.socket, start.limit) => Some(is_ready),
         };
-        match is_there {
+        match is_ready {
             Some(true) => {}
-            None => return Err(NoMaster::Ended(running.words().await)),
+            None => return Err(StartError::Ended(running.ssh_output().await)),
             Some(false) => {
                 running.end().await;
-                return Err(NoMaster::TimedOut(running.words().await));
+                return Err(StartError::TimedOut(running.ssh_output().await));
             }
         }
-        // The other words of the login are of no more use.
+        // The rest of the login log is no longer needed.
         let login = classify::login_lines(&read(&start.log, 0));
         empty(&start.log, 0);
         let (end, ended) = mpsc::channel(1);
-        let (tell, gone) = watch::channel(None);
-        tokio::spawn(running.attend(ended, tell));
+        let (exit_sender, gone) = watch::channel(None);
+        tokio::spawn(running.supervise(ended, exit_sender));
         Ok(Arc::new(Self {
             socket: start.socket,
             log: Some(start.log),
@@ -120,10 +120,10 @@ impl Master {
         }))
     }
 
-    /// Takes a master of the user's own, where one answers; it is not ended.
-    pub(super) async fn of_user(socket: &Path) -> Option<Arc<Self>> {
-        let answers = socket.exists() && mux::process_of(socket).await.is_some();
-        answers.then(|| {
+    /// Attaches to a master that the user started, if it responds. That master is never terminated.
+    pub(super) async fn attach_existing(socket: &Path) -> Option<Arc<Self>> {
+        let responds = socket.exists() && mux::process_of(socket).await.is_some();
+        responds.then(|| {
             Arc::new(Self {
                 socket: socket.to_owned(),
                 log: None,
@@ -135,27 +135,26 @@ impl Master {
         })
     }
 
-    /// Takes hold of it, for something that is about to be opened.
-    pub(super) fn hold(self: &Arc<Self>) -> Hold {
+    /// Returns a guard for a session or stream that is about to be opened.
+    pub(super) fn hold(self: &Arc<Self>) -> MasterGuard {
         if self.open.fetch_add(1, Ordering::AcqRel) == 0
             && let Some(log) = &self.log
         {
-            empty(log, LONGEST_LOG);
+            empty(log, MAX_LOG_SIZE);
         }
-        Hold(Arc::clone(self))
+        MasterGuard(Arc::clone(self))
     }
 
-    /// Returns what its log said of the way to the host.
+    /// Returns the log lines that describe the login.
     pub(super) fn login(&self) -> &str {
         &self.login
     }
 
-    /// Returns its socket.
     pub(super) fn socket(&self) -> &Path {
         &self.socket
     }
 
-    /// Returns whether it runs, as far as that is known without asking.
+    /// Returns whether the master appears to be running, without contacting it.
     pub(super) fn is_running(&self) -> bool {
         self.gone
             .as_ref()
@@ -163,18 +162,18 @@ impl Master {
             && self.socket.exists()
     }
 
-    /// Returns whether it answers.
+    /// Returns whether the master responds to an alive check.
     pub(super) async fn is_alive(&self) -> bool {
         self.is_running() && mux::process_of(&self.socket).await.is_some()
     }
 
-    /// Returns why it is gone; waits a moment for the words of one that is about to be.
-    pub(super) async fn why_gone(&self) -> String {
+    /// Returns the exit reason. Waits briefly in case the master is still exiting.
+    pub(super) async fn exit_reason(&self) -> String {
         let Some(gone) = &self.gone else {
             return "the master of `ssh` that is not ours ended".to_owned();
         };
         let mut gone = gone.clone();
-        let known = tokio::time::timeout(ENDING, gone.wait_for(Option::is_some)).await;
+        let known = tokio::time::timeout(SHUTDOWN_TIMEOUT, gone.wait_for(Option::is_some)).await;
         match known {
             Ok(Ok(reason)) => reason.clone(),
             _ => None,
@@ -182,50 +181,50 @@ impl Master {
         .unwrap_or_else(|| "`ssh` does not answer".to_owned())
     }
 
-    /// Returns how long its log is.
+    /// Returns the size of the log in bytes.
     pub(super) fn log_length(&self) -> u64 {
         let length = self.log.as_ref().and_then(|log| log.metadata().ok());
         length.map_or(0, |metadata| metadata.len())
     }
 
-    /// Returns what its log says from a place on.
-    pub(super) fn log_from(&self, place: u64) -> String {
+    /// Returns the log from the given byte offset.
+    pub(super) fn log_from(&self, offset: u64) -> String {
         self.log
             .as_deref()
-            .map_or_else(String::new, |log| read(log, place))
+            .map_or_else(String::new, |log| read(log, offset))
     }
 
-    /// Ends it, and waits until it has.
+    /// Terminates the master and waits for it to exit.
     pub(super) async fn close(&self) {
         let (Some(end), Some(gone)) = (&self.end, &self.gone) else {
             return;
         };
-        // Full where it was asked already, closed where it is gone.
+        // The channel is full if shutdown was already requested, and closed if the master exited.
         let _ = end.try_send(());
         let mut gone = gone.clone();
-        // Its attendant is patient for three times that, and then kills it.
-        let _ = tokio::time::timeout(ENDING * 4, gone.wait_for(Option::is_some)).await;
+        // The supervisor task takes at most three times `SHUTDOWN_TIMEOUT`, including the kill.
+        let _ = tokio::time::timeout(SHUTDOWN_TIMEOUT * 4, gone.wait_for(Option::is_some)).await;
     }
 }
 
-/// Waits until somebody answers at a socket; returns whether that was in time.
-async fn answers(socket: &Path, limit: Duration) -> bool {
-    let looks = Backoff {
-        first: FIRST_LOOK,
-        longest: LATER_LOOKS,
+/// Polls a control socket until it responds. Returns `false` on timeout.
+async fn responds(socket: &Path, limit: Duration) -> bool {
+    let backoff = Backoff {
+        first: FIRST_POLL_INTERVAL,
+        longest: MAX_POLL_INTERVAL,
         deadline: limit,
         ..Backoff::default()
     };
-    let look = || async {
+    let probe = || async {
         match socket.exists() && mux::process_of(socket).await.is_some() {
             true => Ok(()),
             false => Err(()),
         }
     };
-    looks.retry(look, |()| true, |_, _, ()| {}).await.is_ok()
+    backoff.retry(probe, |()| true, |_, _, ()| {}).await.is_ok()
 }
 
-/// The process of a master; it is killed when it is dropped.
+/// The process of a master. Killed on drop.
 struct Running {
     child: Child,
     process: Option<u32>,
@@ -245,7 +244,7 @@ impl Running {
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(Stdio::piped())
-            // A group of its own: Ctrl-C on the terminal is ours to handle.
+            // Use a separate process group so that only launchpad receives Ctrl-C.
             .process_group(0)
             .kill_on_drop(true)
             .spawn()?;
@@ -257,7 +256,7 @@ impl Running {
         let reader = child
             .stderr
             .take()
-            .map(|stream| tokio::spawn(listen(stream, Arc::clone(&stderr))));
+            .map(|stream| tokio::spawn(capture_stderr(stream, Arc::clone(&stderr))));
         Ok(Self {
             child,
             process,
@@ -269,55 +268,59 @@ impl Running {
         })
     }
 
-    /// Looks after a master until it ends, or is to end.
-    async fn attend(mut self, mut end: mpsc::Receiver<()>, tell: watch::Sender<Option<String>>) {
+    /// Supervises a master until it exits or shutdown is requested.
+    async fn supervise(
+        mut self,
+        mut end: mpsc::Receiver<()>,
+        exit_sender: watch::Sender<Option<String>>,
+    ) {
         let ended_here = tokio::select! {
             _ = self.child.wait() => false,
-            // Asked to, or nobody has it any more.
+            // Shutdown was requested, or the `Master` was dropped.
             _ = end.recv() => true,
         };
         let reason = if ended_here {
             self.end().await;
             "it was closed here".to_owned()
         } else {
-            classify::last_words(&self.words().await)
+            classify::last_message(&self.ssh_output().await)
         };
-        // Where nobody wants to know, nobody is told.
-        let _ = tell.send(Some(reason));
+        // There may be no receivers left.
+        let _ = exit_sender.send(Some(reason));
     }
 
-    /// Ends the process: it is asked, then told, then killed.
+    /// Stops the process, escalating from a terminate request to SIGTERM and then SIGKILL.
     async fn end(&mut self) {
         let asked = mux::terminate(&self.socket);
         let left = async {
             let _ = asked.await;
             self.child.wait().await
         };
-        if tokio::time::timeout(ENDING, left).await.is_ok() {
+        if tokio::time::timeout(SHUTDOWN_TIMEOUT, left).await.is_ok() {
             return;
         }
         let process = self.child.id().and_then(|id| i32::try_from(id).ok());
         if let Some(process) = process.and_then(Pid::from_raw) {
-            // It ends its helpers, too, which a kill does not.
+            // On SIGTERM, unlike SIGKILL, `ssh` also terminates its child processes.
             let _ = kill_process(process, Signal::TERM);
         }
-        if tokio::time::timeout(ENDING, self.child.wait())
+        if tokio::time::timeout(SHUTDOWN_TIMEOUT, self.child.wait())
             .await
             .is_err()
         {
-            // Nothing is left to try.
-            let _ = tokio::time::timeout(ENDING, self.child.kill()).await;
+            // Last resort; ignore errors.
+            let _ = tokio::time::timeout(SHUTDOWN_TIMEOUT, self.child.kill()).await;
         }
     }
 
-    /// Returns what the ended process has said.
-    async fn words(&mut self) -> Words {
+    /// Returns the output of the exited process.
+    async fn ssh_output(&mut self) -> SshOutput {
         if let Some(reader) = self.reader.take() {
-            // A helper that lives on may hold the stream open.
-            let _ = tokio::time::timeout(ENDING / 4, reader).await;
+            // A surviving child process may keep stderr open.
+            let _ = tokio::time::timeout(SHUTDOWN_TIMEOUT / 4, reader).await;
         }
         let stderr = self.stderr.lock().unwrap_or_else(PoisonError::into_inner);
-        Words {
+        SshOutput {
             log: read(&self.log, 0),
             stderr: String::from_utf8_lossy(&stderr).into_owned(),
         }
@@ -329,14 +332,14 @@ impl Drop for Running {
         if let Some(process) = self.process {
             self.directory.forget(process);
         }
-        // They are there or not: both is well.
+        // The files may not exist.
         let _ = std::fs::remove_file(&self.socket);
         let _ = std::fs::remove_file(&self.log);
     }
 }
 
-/// Keeps the beginning of what a stream says, and throws the rest away.
-async fn listen(mut stream: ChildStderr, kept: Arc<Mutex<Vec<u8>>>) {
+/// Captures the start of stderr and discards the rest.
+async fn capture_stderr(mut stream: ChildStderr, kept: Arc<Mutex<Vec<u8>>>) {
     let mut buffer = [0; 1024];
     while let Ok(length @ 1..) = stream.read(&mut buffer).await {
         let mut kept = kept.lock().unwrap_or_else(PoisonError::into_inner);
@@ -345,29 +348,29 @@ async fn listen(mut stream: ChildStderr, kept: Arc<Mutex<Vec<u8>>>) {
     }
 }
 
-/// Reads the end of a log, from a place on.
-fn read(path: &Path, place: u64) -> String {
+/// Reads the tail of a log, starting no earlier than the given byte offset.
+fn read(path: &Path, offset: u64) -> String {
     let open = || -> io::Result<Vec<u8>> {
         let mut file = std::fs::File::open(path)?;
         let length = file.metadata()?.len();
-        let start = place.max(length.saturating_sub(LONGEST_WORDS));
+        let start = offset.max(length.saturating_sub(MAX_LOG_READ));
         file.seek(SeekFrom::Start(start))?;
         let mut bytes = Vec::new();
-        file.take(LONGEST_WORDS).read_to_end(&mut bytes)?;
+        file.take(MAX_LOG_READ).read_to_end(&mut bytes)?;
         Ok(bytes)
     };
-    // An `ssh` that complains about its options makes no log.
+    // `ssh` does not create the log if it rejects its options.
     String::from_utf8_lossy(&open().unwrap_or_default()).into_owned()
 }
 
-/// Empties a log that is longer than some length; `ssh` appends to it.
+/// Truncates a log that exceeds `longest` bytes. This is safe because `ssh` appends to it.
 fn empty(path: &Path, longest: u64) {
     if path
         .metadata()
         .is_ok_and(|metadata| metadata.len() > longest)
         && let Ok(file) = std::fs::OpenOptions::new().write(true).open(path)
     {
-        // A log that stays long does no harm but to memory.
+        // Best effort: an untruncated log only wastes memory.
         let _ = file.set_len(0);
     }
 }

@@ -1,20 +1,20 @@
-//! SSH, spoken by the system's own `ssh`.
+//! SSH transport that uses the system's `ssh` client.
 //!
-//! What leads to a host is the user's own: ssh_config in full, smart cards, hardware keys, proxies.
-//! For each host one `ssh` keeps a connection open as a control master, with a socket in a private
-//! directory; commands and streams are asked for over that socket, without a process for each.
-//! Nothing is asked while hosts are worked on: [`OpenSshConnector::prepare`] asks before.
+//! The user's whole setup applies: all of ssh_config, smart cards, hardware keys and proxies. Each
+//! host has one `ssh` control master with a socket in a private directory. Commands and streams are
+//! requested over that socket, without spawning a process for each. The user is never prompted
+//! during a run; [`OpenSshConnector::prepare`] prompts beforehand.
 //!
-//! | module | holds |
+//! | module | contents |
 //! |---|---|
-//! | `arguments` | what `ssh` is started with, and what `ssh -G` says |
-//! | `master` | one `ssh` that keeps a connection open |
-//! | `mux` | what is said to it |
+//! | `arguments` | `ssh` arguments and `ssh -G` output |
+//! | `master` | the control master process |
+//! | `mux` | the control socket protocol |
 //! | `connection` | processes and streams |
-//! | `pty` | a terminal that is handed to it |
-//! | `classify` | what `ssh` says, as errors |
-//! | `directory` | where the sockets are, and who tidies up when we cannot |
-//! | `askpass` | questions of `ssh`, on their way to whoever answers |
+//! | `pty` | the pseudo-terminal passed to a master |
+//! | `classify` | conversion of `ssh` diagnostics to errors |
+//! | `directory` | the socket directory and cleanup after a crash |
+//! | `askpass` | forwarding of prompts to the user |
 
 mod arguments;
 mod askpass;
@@ -38,57 +38,57 @@ use futures_util::StreamExt as _;
 
 pub use self::askpass::{AskPrompt, VARIABLE as ASKPASS_VARIABLE, answer};
 
-use self::arguments::{Asking, Settings};
-use self::askpass::Questions;
-use self::classify::Words;
+use self::arguments::{Prompts, Settings};
+use self::askpass::PromptListener;
+use self::classify::SshOutput;
 use self::connection::OpenSshConnection;
 use self::directory::Directory;
-use self::master::{Master, NoMaster, Start};
+use self::master::{Master, Start, StartError};
 use super::beside;
 use super::handshakes::Handshakes;
 use crate::connection::{
     ConnectError, Connection, Connector, Endpoint, OpenSshEndpoint, Unprepared,
 };
 
-/// How long `ssh -G` may take; `Match exec` runs a program of the user.
-const ASKING: Duration = Duration::from_secs(30);
-/// How long the handshake and the login may take after the host was reached.
-const LOGGING_IN: Duration = Duration::from_secs(60);
-/// How long a person may think.
-const THINKING: Duration = Duration::from_secs(600);
-/// How many hosts are tried at the same time before a run.
-const PREPARED_AT_ONCE: usize = 64;
+/// Timeout for `ssh -G`, which may run user commands through `Match exec`.
+const QUERY_TIMEOUT: Duration = Duration::from_secs(30);
+/// Default timeout for the handshake and login, once the host is reached.
+const LOGIN_TIMEOUT: Duration = Duration::from_secs(60);
+/// Timeout for a login that prompts the user.
+const PROMPT_TIMEOUT: Duration = Duration::from_secs(600);
+/// Maximum number of hosts to connect to in parallel before a run.
+const PREPARE_CONCURRENCY: usize = 64;
 
-/// What connections by the system's `ssh` are made with.
+/// Options for connections that use the system's `ssh`.
 #[derive(Clone)]
 pub struct OpenSshOptions {
-    /// The directories that `ssh` is looked for in (`PATH`).
+    /// The directories to search for `ssh` (`PATH`).
     pub search_path: OsString,
-    /// The environment of `ssh`: its agent, its home, its display.
+    /// The environment for `ssh`, including the agent socket, home directory and display.
     pub environment: Vec<(OsString, OsString)>,
-    /// Where the directory of the sockets may be made, best first.
+    /// Candidate parents for the socket directory, in order of preference.
     pub places: Vec<PathBuf>,
-    /// How many hosts may be connected to at the same time.
+    /// Maximum number of concurrent handshakes.
     pub handshakes: usize,
-    /// How many connections to one server may be without login at the same time.
+    /// Maximum number of concurrent unauthenticated connections to one server.
     pub handshakes_per_server: usize,
-    /// How long the handshake and the login may take after the host was reached.
+    /// Timeout for the handshake and login, once the host is reached.
     pub login: Duration,
-    /// Who answers what `ssh` asks, and the program that carries the question.
+    /// The prompt handler, or `None` to disable prompts.
     pub asking: Option<Answering>,
 }
 
-/// Who answers what `ssh` asks before a run.
+/// Handles prompts from `ssh` before a run.
 #[derive(Clone)]
 pub struct Answering {
-    /// The program that `ssh` starts for a question; it has to call [`answer`].
+    /// The askpass program that `ssh` runs for each prompt. It must call [`answer`].
     pub program: PathBuf,
-    /// Who answers.
+    /// Provides the answers.
     pub ask: Arc<dyn AskPrompt>,
 }
 
 impl OpenSshOptions {
-    /// Returns what an environment says; with nobody to ask.
+    /// Derives options from environment variables. Prompts are disabled.
     pub fn of_environment(environment: Vec<(OsString, OsString)>) -> Self {
         let value = |name: &str| {
             let found = environment.iter().find(|(key, _)| key == name);
@@ -107,45 +107,45 @@ impl OpenSshOptions {
             places,
             handshakes: 64,
             handshakes_per_server: 5,
-            login: LOGGING_IN,
+            login: LOGIN_TIMEOUT,
             asking: None,
         }
     }
 }
 
-/// Connects to hosts by the system's `ssh`; cheap to clone.
+/// Connects to hosts using the system's `ssh`. Cheap to clone.
 #[derive(Clone)]
 pub struct OpenSshConnector {
     inner: Arc<Inner>,
 }
 
-/// What all connections of a run have in common.
+/// State shared by all connections of a run.
 struct Inner {
     options: OpenSshOptions,
     directory: Mutex<Option<Arc<Directory>>>,
-    reaches: Mutex<HashMap<OpenSshKey, Arc<Reach>>>,
-    /// Masters that were opened before the run, and that nobody has taken yet.
+    resolved_hosts: Mutex<HashMap<OpenSshKey, Arc<ResolvedHost>>>,
+    /// Masters that were opened before the run and are not yet in use.
     prepared: Mutex<HashMap<OpenSshKey, Vec<Arc<Master>>>>,
     handshakes: Handshakes,
 }
 
-/// What tells two hosts apart: everything that `ssh` is told of them.
+/// Identifies a host by its complete `ssh` arguments.
 type OpenSshKey = Vec<OsString>;
 
-/// How a host is reached, as `ssh -G` says.
+/// The `ssh` binary and the effective settings for a host.
 #[derive(Debug)]
-struct Reach {
+struct ResolvedHost {
     program: PathBuf,
     settings: Settings,
 }
 
 impl OpenSshConnector {
-    /// Makes a connector; nothing is started yet.
+    /// Creates a connector without starting any processes.
     pub fn new(options: OpenSshOptions) -> Self {
         Self {
             inner: Arc::new(Inner {
                 directory: Mutex::default(),
-                reaches: Mutex::default(),
+                resolved_hosts: Mutex::default(),
                 prepared: Mutex::default(),
                 handshakes: Handshakes::new(options.handshakes, options.handshakes_per_server),
                 options,
@@ -153,24 +153,24 @@ impl OpenSshConnector {
         }
     }
 
-    /// Opens the connections of all hosts where somebody can be asked: first without a question,
-    /// all at once; then, one after the other, those whose login wants an answer.
+    /// Connects to all hosts in advance if prompts are enabled. Tries all hosts in parallel without
+    /// prompts, then sequentially retries the hosts whose login requires input.
     ///
-    /// Returns what is wrong with those that were asked about. What is wrong with others may pass
-    /// and is told when they are connected to.
+    /// Returns the errors of the retried hosts only. Other errors may be transient and are reported
+    /// when the run connects to the host.
     pub async fn prepare(&self, endpoints: &[OpenSshEndpoint]) -> Vec<Unprepared> {
         let Some(answering) = &self.inner.options.asking else {
             return Vec::new();
         };
         let opening: Vec<_> = endpoints.iter().map(|it| self.inner.open(it)).collect();
-        let opened = futures_util::stream::iter(opening).buffered(PREPARED_AT_ONCE);
+        let opened = futures_util::stream::iter(opening).buffered(PREPARE_CONCURRENCY);
         let opened: Vec<_> = opened.collect().await;
         let mut unprepared = Vec::new();
         for (index, (endpoint, opened)) in endpoints.iter().zip(opened).enumerate() {
             match opened {
                 Ok((_, master)) => self.inner.keep(endpoint, master),
-                Err(error) if wants_an_answer(&error) => {
-                    match self.inner.open_asking(endpoint, answering).await {
+                Err(error) if needs_prompt(&error) => {
+                    match self.inner.open_with_prompts(endpoint, answering).await {
                         Ok(master) => self.inner.keep(endpoint, master),
                         Err(error) => unprepared.push(Unprepared { index, error }),
                     }
@@ -182,44 +182,44 @@ impl OpenSshConnector {
     }
 }
 
-/// Whether the login may succeed once the user is asked.
-fn wants_an_answer(error: &ConnectError) -> bool {
+/// Returns whether prompting the user might make the login succeed.
+fn needs_prompt(error: &ConnectError) -> bool {
     match error {
         ConnectError::Auth { .. } | ConnectError::Agent { .. } | ConnectError::KeyFile { .. } => {
             true
         }
-        ConnectError::Bastion { source, .. } => wants_an_answer(source),
+        ConnectError::Bastion { source, .. } => needs_prompt(source),
         _ => false,
     }
 }
 
 impl Inner {
-    /// Opens a master without asking anybody.
+    /// Opens a master without prompting.
     async fn open(
         &self,
         endpoint: &OpenSshEndpoint,
-    ) -> Result<(Arc<Reach>, Arc<Master>), ConnectError> {
+    ) -> Result<(Arc<ResolvedHost>, Arc<Master>), ConnectError> {
         let reach = self.reach(endpoint).await?;
         if let Some(master) = self.take_prepared(endpoint).await {
             return Ok((reach, master));
         }
         if let Some(path) = own_socket(endpoint, &reach.settings)
-            && let Some(master) = Master::of_user(path).await
+            && let Some(master) = Master::attach_existing(path).await
         {
             return Ok((reach, master));
         }
-        // A question would stop everything: whoever wants to ask gets no for an answer.
+        // A prompt would block the run, so make every prompt fail.
         let environment = [("SSH_ASKPASS", "false"), ("SSH_ASKPASS_REQUIRE", "force")];
         let environment = environment.map(|(name, value)| (name.into(), value.into()));
         let limit = reach.settings.connect_limit() + self.options.login;
         let master = self
-            .start(endpoint, &reach, Asking::Nobody, &environment, limit)
+            .start(endpoint, &reach, Prompts::Disabled, &environment, limit)
             .await?;
         Ok((reach, master))
     }
 
-    /// Opens a master; somebody answers its questions.
-    async fn open_asking(
+    /// Opens a master and forwards its prompts to the user.
+    async fn open_with_prompts(
         &self,
         endpoint: &OpenSshEndpoint,
         answering: &Answering,
@@ -228,7 +228,7 @@ impl Inner {
         let directory = self.directory()?;
         let (socket, _) = directory.next_paths();
         let questions =
-            Questions::listen(&socket, Arc::clone(&answering.ask)).map_err(no_directory)?;
+            PromptListener::listen(&socket, Arc::clone(&answering.ask)).map_err(no_directory)?;
         let environment = [
             (
                 OsString::from("SSH_ASKPASS"),
@@ -237,9 +237,9 @@ impl Inner {
             ("SSH_ASKPASS_REQUIRE".into(), "force".into()),
             (askpass::VARIABLE.into(), socket.into()),
         ];
-        let limit = reach.settings.connect_limit() + THINKING;
+        let limit = reach.settings.connect_limit() + PROMPT_TIMEOUT;
         let started = self
-            .start(endpoint, &reach, Asking::Somebody, &environment, limit)
+            .start(endpoint, &reach, Prompts::Enabled, &environment, limit)
             .await;
         drop(questions);
         started
@@ -248,8 +248,8 @@ impl Inner {
     async fn start(
         &self,
         endpoint: &OpenSshEndpoint,
-        reach: &Reach,
-        asking: Asking,
+        reach: &ResolvedHost,
+        asking: Prompts,
         environment: &[(OsString, OsString)],
         limit: Duration,
     ) -> Result<Arc<Master>, ConnectError> {
@@ -257,7 +257,7 @@ impl Inner {
         if let Some(path) = &endpoint.key_path {
             check_key(path)?;
         }
-        let _leave = self.handshakes.with(&settings.first_server()).await;
+        let _permit = self.handshakes.with(&settings.first_server()).await;
         let directory = self.directory()?;
         let (socket, log) = directory.next_paths();
         let arguments = arguments::master(endpoint, settings, &socket, &log, asking);
@@ -274,10 +274,10 @@ impl Inner {
             Err(error) => error,
         };
         Err(match error {
-            NoMaster::Program(source) => no_program(source),
-            NoMaster::Ended(words) => classify::failure(&words, settings),
-            NoMaster::TimedOut(words) => {
-                let stage = if words
+            StartError::Program(source) => no_program(source),
+            StartError::Ended(ssh_output) => classify::failure(&ssh_output, settings),
+            StartError::TimedOut(ssh_output) => {
+                let stage = if ssh_output
                     .log
                     .contains("debug1: SSH2_MSG_SERVICE_ACCEPT received")
                 {
@@ -290,7 +290,7 @@ impl Inner {
         })
     }
 
-    /// Returns the environment of an `ssh`.
+    /// Returns the environment for `ssh`, with `changed` applied.
     fn environment(&self, changed: &[(OsString, OsString)]) -> Vec<(OsString, OsString)> {
         let own = self.options.environment.iter();
         own.filter(|(name, _)| changed.iter().all(|(other, _)| other != name))
@@ -299,10 +299,10 @@ impl Inner {
             .collect()
     }
 
-    /// Finds out how a host is reached; asked once for each.
-    async fn reach(&self, endpoint: &OpenSshEndpoint) -> Result<Arc<Reach>, ConnectError> {
-        let question = arguments::question(endpoint);
-        let known = lock(&self.reaches).get(&question).cloned();
+    /// Resolves a host's settings. The result is cached per host.
+    async fn reach(&self, endpoint: &OpenSshEndpoint) -> Result<Arc<ResolvedHost>, ConnectError> {
+        let query = arguments::query(endpoint);
+        let known = lock(&self.resolved_hosts).get(&query).cloned();
         if let Some(reach) = known {
             return Ok(reach);
         }
@@ -310,17 +310,17 @@ impl Inner {
             let path = self.options.search_path.to_string_lossy();
             no_program(io::Error::other(format!("it is in none of {path}")))
         })?;
-        let mut settings = self.ask(&program, endpoint, &question).await?;
+        let mut settings = self.ask(&program, endpoint, &query).await?;
         if settings.asks_about_keys {
-            settings.asks_about_keys = self.is_key_question_open(&program, endpoint).await?;
+            settings.asks_about_keys = self.is_host_key_policy_unset(&program, endpoint).await?;
         }
-        let reach = Arc::new(Reach { program, settings });
-        lock(&self.reaches).insert(question, Arc::clone(&reach));
+        let reach = Arc::new(ResolvedHost { program, settings });
+        lock(&self.resolved_hosts).insert(query, Arc::clone(&reach));
         Ok(reach)
     }
 
-    /// Returns whether nobody says what is to be done with new host keys.
-    async fn is_key_question_open(
+    /// Returns whether the user has left StrictHostKeyChecking unset.
+    async fn is_host_key_policy_unset(
         &self,
         program: &Path,
         endpoint: &OpenSshEndpoint,
@@ -332,50 +332,50 @@ impl Inner {
         let (path, _) = self.directory()?.next_paths();
         let text = arguments::with_default_for_keys(endpoint);
         std::fs::write(&path, text).map_err(no_directory)?;
-        let question = arguments::question_with(endpoint, &path);
-        let settings = self.ask(program, endpoint, &question).await;
-        // What is left of it goes with its directory.
+        let query = arguments::query_with_config(endpoint, &path);
+        let settings = self.ask(program, endpoint, &query).await;
+        // If this fails, the file is removed with the directory.
         let _ = std::fs::remove_file(&path);
         Ok(!settings?.asks_about_keys)
     }
 
-    /// Asks `ssh -G`.
+    /// Runs `ssh -G`.
     async fn ask(
         &self,
         program: &Path,
         endpoint: &OpenSshEndpoint,
-        question: &[OsString],
+        query: &[OsString],
     ) -> Result<Settings, ConnectError> {
-        // A thousand questions at once would be a thousand processes.
-        let _leave = self.handshakes.anywhere().await;
+        // Limit concurrency, or a thousand hosts would spawn a thousand processes at once.
+        let _permit = self.handshakes.anywhere().await;
         let asked = tokio::process::Command::new(program)
-            .args(question)
+            .args(query)
             .env_clear()
             .envs(self.environment(&[]))
             .stdin(Stdio::null())
             .process_group(0)
             .kill_on_drop(true)
             .output();
-        let output = tokio::time::timeout(ASKING, asked)
+        let output = tokio::time::timeout(QUERY_TIMEOUT, asked)
             .await
             .map_err(|_elapsed| {
                 let target = endpoint.address.clone();
-                classify::timed_out(target, "reading ssh_config (`ssh -G`)", ASKING)
+                classify::timed_out(target, "reading ssh_config (`ssh -G`)", QUERY_TIMEOUT)
             })?
             .map_err(no_program)?;
         if output.status.success() {
             return Ok(Settings::parse(&String::from_utf8_lossy(&output.stdout)));
         }
-        let words = Words {
+        let ssh_output = SshOutput {
             log: String::from_utf8_lossy(&output.stderr).into_owned(),
             stderr: String::new(),
         };
         let port = endpoint.port.unwrap_or(22);
         let settings = Settings::of(&endpoint.address, port, "");
-        Err(classify::failure(&words, &settings))
+        Err(classify::failure(&ssh_output, &settings))
     }
 
-    /// Returns the directory of the sockets, which is made for the first of them.
+    /// Returns the socket directory, creating it on first use.
     fn directory(&self) -> Result<Arc<Directory>, ConnectError> {
         let mut directory = lock(&self.directory);
         if let Some(directory) = directory.as_ref() {
@@ -388,13 +388,13 @@ impl Inner {
 
     fn keep(&self, endpoint: &OpenSshEndpoint, master: Arc<Master>) {
         let mut prepared = lock(&self.prepared);
-        let of_host = prepared.entry(arguments::question(endpoint));
+        let of_host = prepared.entry(arguments::query(endpoint));
         of_host.or_default().push(master);
     }
 
-    /// Returns a master that was opened before, and that still answers.
+    /// Takes a prepared master that is still alive.
     async fn take_prepared(&self, endpoint: &OpenSshEndpoint) -> Option<Arc<Master>> {
-        let key = arguments::question(endpoint);
+        let key = arguments::query(endpoint);
         loop {
             let master = lock(&self.prepared).get_mut(&key)?.pop()?;
             if master.is_alive().await {
@@ -408,18 +408,19 @@ fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Returns the user's own control socket, where the options of the host speak of one.
+/// Returns the user's control socket if the host's options set ControlPath or ControlMaster.
 fn own_socket<'a>(endpoint: &OpenSshEndpoint, settings: &'a Settings) -> Option<&'a Path> {
-    let speaks = endpoint.options.keys().any(|name| {
+    let is_configured = endpoint.options.keys().any(|name| {
         name.eq_ignore_ascii_case("ControlPath") || name.eq_ignore_ascii_case("ControlMaster")
     });
-    let path = settings.control_path.as_deref().filter(|_| speaks)?;
+    let path = settings.control_path.as_deref().filter(|_| is_configured)?;
     Some(Path::new(path))
 }
 
-/// `ssh` only warns of a key file that is not there, and then says that no key was accepted.
+/// Checks that a key file exists. `ssh` only warns about a missing file, and then reports that no
+/// key was accepted.
 fn check_key(path: &Path) -> Result<(), ConnectError> {
-    // The public half is enough where the agent holds the other one.
+    // The public key is sufficient if the agent holds the private key.
     if path.exists() || beside(path, ".pub").exists() {
         return Ok(());
     }
@@ -441,7 +442,7 @@ fn no_directory(source: io::Error) -> ConnectError {
     ConnectError::SocketDirectory { source }
 }
 
-/// Looks for a program.
+/// Searches `search_path` for a program.
 fn find(program: &str, search_path: &OsStr) -> Option<PathBuf> {
     std::env::split_paths(search_path)
         .filter(|directory| directory.is_absolute())

@@ -1,9 +1,9 @@
-//! What is said to a master over its socket: `PROTOCOL.mux` of OpenSSH, in version 4, which every
-//! OpenSSH since 5.9 speaks.
+//! A client for the control socket protocol: OpenSSH's `PROTOCOL.mux` version 4, supported since
+//! OpenSSH 5.9.
 //!
-//! The program `ssh` would say the same for us, one process for each command. It would also
-//! connect by itself where the master refuses a session, tell a lost connection and a status of
-//! 255 with the same number, and print its own words among those of the remote command.
+//! Using `ssh` as the client would cost one process per command. `ssh` would also open a direct
+//! connection if the master refused a session, report a lost connection as exit status 255, and mix
+//! its diagnostics with the output of the remote command.
 
 use std::io::{self, IoSlice};
 use std::mem::MaybeUninit;
@@ -20,18 +20,17 @@ use super::pty::{self, Pty, Resize};
 use crate::connection::Terminal;
 use crate::retry::Backoff;
 
-/// The version of the protocol that is spoken.
 const VERSION: u32 = 4;
-/// No escape character: bytes are bytes.
+/// Disables the escape character, so that all bytes pass through unchanged.
 const NO_ESCAPE: u32 = u32::MAX;
-/// The longest packet that a master sends; a longer one is none.
-const LONGEST: u32 = 256 << 10;
-/// How long a master that has much to do may take to accept one more client.
-const ACCEPTING: Duration = Duration::from_secs(10);
-/// How long a master is given to answer what it need not ask the host about.
-const ANSWERING: Duration = Duration::from_secs(10);
-/// How long the host is given to open a session. Keep-alives of `ssh` are usually faster.
-const OPENING: Duration = Duration::from_secs(90);
+/// Maximum length of a valid packet from a master.
+const MAX_PACKET_LEN: u32 = 256 << 10;
+/// Timeout for a busy master to accept a client.
+const ACCEPT_TIMEOUT: Duration = Duration::from_secs(10);
+/// Timeout for requests that the master answers without contacting the host.
+const REPLY_TIMEOUT: Duration = Duration::from_secs(10);
+/// Timeout for the host to open a session. `ssh` keep-alives usually detect a dead host sooner.
+const OPEN_TIMEOUT: Duration = Duration::from_secs(90);
 
 const HELLO: u32 = 0x0000_0001;
 const NEW_SESSION: u32 = 0x1000_0002;
@@ -39,38 +38,37 @@ const ALIVE_CHECK: u32 = 0x1000_0004;
 const TERMINATE: u32 = 0x1000_0005;
 const NEW_STDIO_FORWARD: u32 = 0x1000_0008;
 
-/// Why a master did not do what it was asked to.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum MuxError {
-    /// It is not there, or ended in the middle.
+    /// The master is not running, or exited during the request.
     #[error("the master of `ssh` is gone")]
     Gone(#[source] io::Error),
-    /// It, or the host behind it, said no.
+    /// The master or the host refused the request.
     #[error("{0}")]
     Refused(String),
-    /// It speaks another version.
+    /// The master uses a different protocol version.
     #[error("the master of `ssh` speaks version {0} of its protocol")]
     Version(u32),
-    /// The pipes for a process could not be made.
+    /// The pipes for a process could not be created.
     #[error("cannot make pipes")]
     Pipes(#[source] io::Error),
 }
 
-/// What a master says.
+/// A message from a master.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Answer {
+enum Reply {
     Hello(u32),
     Ok,
     Refused(String),
     Exited(u32),
-    /// It answers; its process id.
+    /// The reply to an alive check, with the master's process ID.
     Alive(u32),
     Opened,
-    /// Something that we need not know.
+    /// A message type that is ignored.
     Other,
 }
 
-/// A message, as it is written down.
+/// Builds an encoded message.
 struct Packet(Vec<u8>);
 
 impl Packet {
@@ -97,8 +95,8 @@ impl Packet {
     }
 }
 
-/// Reads a message; its length is gone already.
-fn parse(bytes: &[u8]) -> Option<Answer> {
+/// Parses a message without its length prefix.
+fn parse(bytes: &[u8]) -> Option<Reply> {
     let mut rest = bytes;
     let mut number = || -> Option<u32> {
         let (first, after) = rest.split_first_chunk::<4>()?;
@@ -106,45 +104,44 @@ fn parse(bytes: &[u8]) -> Option<Answer> {
         Some(u32::from_be_bytes(*first))
     };
     Some(match number()? {
-        HELLO => Answer::Hello(number()?),
-        0x8000_0001 => Answer::Ok,
+        HELLO => Reply::Hello(number()?),
+        0x8000_0001 => Reply::Ok,
         0x8000_0002 | 0x8000_0003 => {
             let (_request, length) = (number()?, number()?);
             let text = rest.get(..usize::try_from(length).ok()?)?;
-            Answer::Refused(String::from_utf8_lossy(text).trim().to_owned())
+            Reply::Refused(String::from_utf8_lossy(text).trim().to_owned())
         }
         0x8000_0004 => {
             let (_session, status) = (number()?, number()?);
-            Answer::Exited(status)
+            Reply::Exited(status)
         }
         0x8000_0005 => {
             let (_request, process) = (number()?, number()?);
-            Answer::Alive(process)
+            Reply::Alive(process)
         }
-        0x8000_0006 => Answer::Opened,
-        _ => Answer::Other,
+        0x8000_0006 => Reply::Opened,
+        _ => Reply::Other,
     })
 }
 
-/// A conversation with a master; what it is about ends with it.
-pub(super) struct Talk {
+/// A control connection to a master. Closing it ends the associated session or stream.
+pub(super) struct ControlConnection {
     stream: UnixStream,
 }
 
-impl Talk {
-    /// Begins a conversation.
+impl ControlConnection {
     async fn begin(socket: &Path) -> Result<Self, MuxError> {
-        let mut talk = Self {
+        let mut control_connection = Self {
             stream: connect(socket).await.map_err(MuxError::Gone)?,
         };
         let greeting = Packet::new(HELLO).number(VERSION).finish();
         let greet = async {
-            talk.send(&greeting).await?;
-            talk.answer().await
+            control_connection.send(&greeting).await?;
+            control_connection.answer().await
         };
-        match bounded(ANSWERING, greet).await? {
-            Answer::Hello(VERSION) => Ok(talk),
-            Answer::Hello(other) => Err(MuxError::Version(other)),
+        match bounded(REPLY_TIMEOUT, greet).await? {
+            Reply::Hello(VERSION) => Ok(control_connection),
+            Reply::Hello(other) => Err(MuxError::Version(other)),
             _ => Err(MuxError::Gone(io::Error::other("it sends no greeting"))),
         }
     }
@@ -153,13 +150,13 @@ impl Talk {
         self.stream.write_all(packet).await.map_err(MuxError::Gone)
     }
 
-    /// Hands over a file, with the one byte that has to go with it.
-    async fn hand_over(&self, file: BorrowedFd<'_>) -> Result<(), MuxError> {
+    /// Sends a file descriptor, with the one data byte that must accompany it.
+    async fn send_fd(&self, file: BorrowedFd<'_>) -> Result<(), MuxError> {
         let send = || {
             let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];
             let mut control = SendAncillaryBuffer::new(&mut space);
             let files = [file];
-            // There is room for exactly one.
+            // The buffer has room for exactly one descriptor.
             control.push(SendAncillaryMessage::ScmRights(&files));
             let byte = [IoSlice::new(&[0])];
             let sent = rustix::net::sendmsg(&self.stream, &byte, &mut control, SendFlags::empty());
@@ -171,9 +168,9 @@ impl Talk {
             .map_err(MuxError::Gone)
     }
 
-    async fn answer(&mut self) -> Result<Answer, MuxError> {
+    async fn answer(&mut self) -> Result<Reply, MuxError> {
         let length = self.stream.read_u32().await.map_err(MuxError::Gone)?;
-        if length > LONGEST {
+        if length > MAX_PACKET_LEN {
             return Err(MuxError::Gone(io::Error::other("its answer is too long")));
         }
         let mut bytes = vec![0; usize::try_from(length).unwrap_or_default()];
@@ -182,97 +179,97 @@ impl Talk {
         parse(&bytes).ok_or_else(|| MuxError::Gone(io::Error::other("its answer is cut off")))
     }
 
-    /// Waits for the answer that says whether something was opened.
+    /// Waits for the reply to a request to open a session or stream.
     async fn opened(&mut self) -> Result<(), MuxError> {
         loop {
             match self.answer().await? {
-                Answer::Opened => return Ok(()),
-                Answer::Refused(reason) => return Err(MuxError::Refused(reason)),
+                Reply::Opened => return Ok(()),
+                Reply::Refused(reason) => return Err(MuxError::Refused(reason)),
                 _ => {}
             }
         }
     }
 
-    /// Waits until what was opened is over, outputs included; returns the exit status, where the
+    /// Waits until the session has ended and its outputs are closed. Returns the exit status if the
     /// host sent one.
     pub(super) async fn ended(&mut self) -> Option<u32> {
         let mut status = None;
         loop {
             match self.answer().await {
-                Ok(Answer::Exited(code)) => status = Some(code),
+                Ok(Reply::Exited(code)) => status = Some(code),
                 Ok(_) => {}
-                // The end of the conversation is the end of the session.
+                // The master closes the control connection when the session ends.
                 Err(_) => return status,
             }
         }
     }
 }
 
-/// A process of the host, with our ends of its pipes.
+/// A remote process and the local ends of its pipes.
 pub(super) struct Session {
-    pub(super) talk: Talk,
+    pub(super) control_connection: ControlConnection,
     pub(super) stdin: pipe::Sender,
     pub(super) stdout: pipe::Receiver,
     pub(super) stderr: pipe::Receiver,
 }
 
-/// Starts a process: `line` is given to the login shell of the host.
+/// Starts a process by passing `line` to the login shell on the host.
 pub(super) async fn start_session(
     socket: &Path,
     line: &str,
     environment: &[String],
 ) -> Result<Session, MuxError> {
-    let mut talk = Talk::begin(socket).await?;
+    let mut control_connection = ControlConnection::begin(socket).await?;
     let (stdin, their_stdin) = input()?;
     let (their_stdout, stdout) = output()?;
     let (their_stderr, stderr) = output()?;
     let request = new_session(line, environment, None);
     let open = async {
-        talk.send(&request).await?;
+        control_connection.send(&request).await?;
         for file in [&their_stdin, &their_stdout, &their_stderr] {
-            talk.hand_over(file.as_fd()).await?;
+            control_connection.send_fd(file.as_fd()).await?;
         }
-        talk.opened().await
+        control_connection.opened().await
     };
-    bounded(OPENING, open).await?;
+    bounded(OPEN_TIMEOUT, open).await?;
     Ok(Session {
-        talk,
+        control_connection,
         stdin,
         stdout,
         stderr,
     })
 }
 
-/// A process of the host in a terminal, with our ends of it.
+/// A remote process with a terminal, and the local end of that terminal.
 pub(super) struct TerminalSession {
-    pub(super) talk: Talk,
+    pub(super) control_connection: ControlConnection,
     pub(super) stdin: pipe::Sender,
     pub(super) stdout: pty::Output,
     pub(super) resize: Resize,
 }
 
-/// Starts a process in a terminal; without a line it is the login shell.
+/// Starts a process in a terminal. If `line` is `None`, starts the login shell.
 pub(super) async fn start_in_terminal(
     socket: &Path,
     line: Option<&str>,
     environment: &[String],
     terminal: &Terminal,
 ) -> Result<TerminalSession, MuxError> {
-    let mut talk = Talk::begin(socket).await?;
+    let mut control_connection = ControlConnection::begin(socket).await?;
     let size = *terminal.size.borrow();
     let pty = Pty::open(size).map_err(MuxError::Pipes)?;
     let request = new_session(line.unwrap_or_default(), environment, Some(&terminal.kind));
     let open = async {
-        talk.send(&request).await?;
+        control_connection.send(&request).await?;
         for _stream in 0..3 {
-            talk.hand_over(pty.theirs().as_fd()).await?;
+            control_connection.send_fd(pty.theirs().as_fd()).await?;
         }
-        talk.opened().await
+        control_connection.opened().await
     };
-    bounded(OPENING, open).await?;
+    bounded(OPEN_TIMEOUT, open).await?;
     let (stdin, stdout, resize) = pty.into_streams().map_err(MuxError::Pipes)?;
     Ok(TerminalSession {
-        talk,
+        control_connection,
         stdin,
         stdout,
         resize,
@@ -284,7 +281,7 @@ fn new_session(line: &str, environment: &[String], terminal: Option<&str>) -> Ve
         .number(1)
         .text("")
         .number(u32::from(terminal.is_some()))
-        // No X11, no agent, no subsystem.
+        // Disable X11 forwarding, agent forwarding and subsystem mode.
         .number(0)
         .number(0)
         .number(0)
@@ -297,20 +294,20 @@ fn new_session(line: &str, environment: &[String], terminal: Option<&str>) -> Ve
     packet.finish()
 }
 
-/// A stream to an address behind the host, with our ends of its pipes.
+/// A forwarded stream and the local ends of its pipes.
 pub(super) struct Forward {
-    pub(super) talk: Talk,
+    pub(super) control_connection: ControlConnection,
     pub(super) input: pipe::Sender,
     pub(super) output: pipe::Receiver,
 }
 
-/// Opens a stream to `host:port` as the host itself would.
+/// Opens a stream from the remote host to `host:port`.
 pub(super) async fn start_forward(
     socket: &Path,
     host: &str,
     port: u16,
 ) -> Result<Forward, MuxError> {
-    let mut talk = Talk::begin(socket).await?;
+    let mut control_connection = ControlConnection::begin(socket).await?;
     let (input, their_input) = input()?;
     let (their_output, output) = output()?;
     let request = Packet::new(NEW_STDIO_FORWARD)
@@ -320,43 +317,43 @@ pub(super) async fn start_forward(
         .number(u32::from(port))
         .finish();
     let open = async {
-        talk.send(&request).await?;
+        control_connection.send(&request).await?;
         for file in [&their_input, &their_output] {
-            talk.hand_over(file.as_fd()).await?;
+            control_connection.send_fd(file.as_fd()).await?;
         }
-        talk.opened().await
+        control_connection.opened().await
     };
-    bounded(OPENING, open).await?;
+    bounded(OPEN_TIMEOUT, open).await?;
     Ok(Forward {
-        talk,
+        control_connection,
         input,
         output,
     })
 }
 
-/// Returns the process id of a master that answers.
+/// Returns the master's process ID, or `None` if it does not respond.
 pub(super) async fn process_of(socket: &Path) -> Option<u32> {
     let request = Packet::new(ALIVE_CHECK).number(1).finish();
     let ask = async {
-        let mut talk = Talk::begin(socket).await?;
-        talk.send(&request).await?;
-        talk.answer().await
+        let mut control_connection = ControlConnection::begin(socket).await?;
+        control_connection.send(&request).await?;
+        control_connection.answer().await
     };
-    match bounded(ANSWERING, ask).await {
-        Ok(Answer::Alive(process)) => Some(process),
+    match bounded(REPLY_TIMEOUT, ask).await {
+        Ok(Reply::Alive(process)) => Some(process),
         Ok(_) | Err(_) => None,
     }
 }
 
-/// Asks a master to end.
+/// Requests that a master exit.
 pub(super) async fn terminate(socket: &Path) -> Result<(), MuxError> {
     let request = Packet::new(TERMINATE).number(1).finish();
     let ask = async {
-        let mut talk = Talk::begin(socket).await?;
-        talk.send(&request).await?;
-        talk.answer().await
+        let mut control_connection = ControlConnection::begin(socket).await?;
+        control_connection.send(&request).await?;
+        control_connection.answer().await
     };
-    bounded(ANSWERING, ask).await.map(drop)
+    bounded(REPLY_TIMEOUT, ask).await.map(drop)
 }
 
 async fn bounded<T>(
@@ -372,12 +369,12 @@ async fn bounded<T>(
     }
 }
 
-/// Connects to a socket. A master that has not accepted all others yet is asked again.
+/// Connects to a control socket, retrying while its listen backlog is full.
 async fn connect(socket: &Path) -> io::Result<UnixStream> {
     let tries = Backoff {
         first: Duration::from_millis(2),
         longest: Duration::from_millis(100),
-        deadline: ACCEPTING,
+        deadline: ACCEPT_TIMEOUT,
         ..Backoff::default()
     };
     let is_full = |error: &io::Error| error.kind() == io::ErrorKind::WouldBlock;
@@ -385,14 +382,14 @@ async fn connect(socket: &Path) -> io::Result<UnixStream> {
     tries.retry(connect, is_full, |_, _, _| {}).await
 }
 
-/// Makes a pipe that we write to, and the master reads from.
+/// Creates a pipe from this process to the master.
 fn input() -> Result<(pipe::Sender, OwnedFd), MuxError> {
     let (ours, theirs) = pipe::pipe().map_err(MuxError::Pipes)?;
     let theirs = theirs.into_blocking_fd().map_err(MuxError::Pipes)?;
     Ok((ours, theirs))
 }
 
-/// Makes a pipe that the master writes to, and we read from.
+/// Creates a pipe from the master to this process.
 fn output() -> Result<(OwnedFd, pipe::Receiver), MuxError> {
     let (theirs, ours) = pipe::pipe().map_err(MuxError::Pipes)?;
     let theirs = theirs.into_blocking_fd().map_err(MuxError::Pipes)?;
@@ -404,7 +401,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_session_is_asked_for_as_the_protocol_says() {
+    fn encodes_a_session_request() {
         let packet = new_session("true", &["A=b".to_owned()], None);
 
         let mut expected = vec![0, 0, 0, 51];
@@ -418,27 +415,24 @@ mod tests {
     }
 
     #[test]
-    fn answers_are_read_and_cut_ones_are_none() {
+    fn parses_replies_and_rejects_truncated_ones() {
         let refused = Packet::new(0x8000_0003).number(1).text("no more").finish();
         let cases = [
-            (
-                Packet::new(HELLO).number(4).finish(),
-                Some(Answer::Hello(4)),
-            ),
-            (refused.clone(), Some(Answer::Refused("no more".into()))),
+            (Packet::new(HELLO).number(4).finish(), Some(Reply::Hello(4))),
+            (refused.clone(), Some(Reply::Refused("no more".into()))),
             (
                 Packet::new(0x8000_0004).number(7).number(255).finish(),
-                Some(Answer::Exited(255)),
+                Some(Reply::Exited(255)),
             ),
             (
                 Packet::new(0x8000_0008).number(7).finish(),
-                Some(Answer::Other),
+                Some(Reply::Other),
             ),
             (refused[..refused.len() - 1].to_vec(), None),
             (Packet::new(0x8000_0004).number(7).finish(), None),
             (
                 Packet::new(0x8000_0005).number(7).number(4321).finish(),
-                Some(Answer::Alive(4321)),
+                Some(Reply::Alive(4321)),
             ),
         ];
 

@@ -1,7 +1,7 @@
-//! A terminal that is handed to a master: it sends keys and sizes to the host as those of a user.
+//! A pseudo-terminal that is passed to a master, which forwards its input and size to the host.
 //!
-//! The user's own terminal cannot be handed over: a master is in the background, where the kernel
-//! stops whoever reads from it.
+//! The user's terminal cannot be passed directly: the master runs in the background, so the kernel
+//! would stop it when it reads from that terminal.
 
 use std::io;
 use std::os::fd::{AsFd as _, OwnedFd};
@@ -15,17 +15,16 @@ use tokio::net::unix::pipe;
 
 use crate::connection::TerminalSize;
 
-/// Both sides of a terminal that nobody sits at.
+/// Both ends of a pseudo-terminal.
 pub(super) struct Pty {
     ours: OwnedFd,
     theirs: OwnedFd,
 }
 
-/// What changes the size of a terminal.
+/// A handle for resizing the terminal.
 pub(super) struct Resize(OwnedFd);
 
 impl Pty {
-    /// Makes a terminal.
     pub(super) fn open(size: TerminalSize) -> io::Result<Self> {
         let flags = OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC;
         let ours = rustix::pty::openpt(flags)?;
@@ -36,13 +35,13 @@ impl Pty {
         Ok(Self { ours, theirs })
     }
 
-    /// Returns the side of the master.
+    /// Returns the end to pass to the control master.
     pub(super) fn theirs(&self) -> &OwnedFd {
         &self.theirs
     }
 
-    /// Returns our side, once the master has taken over its own. From here on bytes go through as
-    /// they are: the terminal of the host does what a terminal does.
+    /// Returns the local end. Call this after the control master has received its end. Switches to
+    /// raw mode, because the remote terminal handles echo and line editing.
     pub(super) fn into_streams(self) -> io::Result<(pipe::Sender, Output, Resize)> {
         let mut modes = rustix::termios::tcgetattr(&self.theirs)?;
         modes.make_raw();
@@ -66,7 +65,7 @@ impl Resize {
     }
 }
 
-/// What is shown on a terminal. It ends where nobody has its other side any more.
+/// Terminal output. Reports EOF once all handles to the other end are closed.
 pub(super) struct Output(pipe::Receiver);
 
 impl AsyncRead for Output {
