@@ -1,4 +1,4 @@
-//! The algorithms that are offered: ours, as ssh_config changes them.
+//! The algorithms offered to a server: the defaults, as modified by ssh_config.
 
 use std::borrow::Cow;
 
@@ -8,12 +8,12 @@ use russh::{Preferred, cipher, kex, mac};
 use super::config::AlgorithmLists;
 use super::pattern;
 
-/// What ends the name of a certificate's algorithm.
+/// Suffix of certificate algorithm names.
 const CERTIFICATE: &str = "-cert-v01@openssh.com";
-/// Signed with SHA-1: only for those who ask for it.
+/// RSA with SHA-1 signatures. Disabled unless explicitly enabled.
 const RSA_SHA1: &str = "ssh-rsa";
 
-/// The algorithms of one host, best first.
+/// The algorithms for one host, in order of preference.
 #[derive(Debug, Clone)]
 pub(super) struct Algorithms {
     key_exchanges: Vec<kex::Name>,
@@ -21,19 +21,19 @@ pub(super) struct Algorithms {
     macs: Vec<mac::Name>,
     host_keys: Vec<Algorithm>,
     host_certificates: Vec<Algorithm>,
-    /// Whether what is known of the host may change the order of host keys.
+    /// Whether host key algorithms may be reordered to prefer the types in known_hosts.
     is_order_free: bool,
-    /// Names of what users may log in with.
+    /// The public key algorithms allowed for user authentication.
     public_keys: Vec<String>,
 }
 
 impl Algorithms {
-    /// Applies what ssh_config says.
+    /// Applies the ssh_config lists to the defaults.
     pub(super) fn choose(lists: &AlgorithmLists) -> Result<Self, String> {
         let host_keys = list(
             "HostKeyAlgorithms",
             &lists.host_keys,
-            usual_keys(),
+            default_keys(),
             all_keys(),
         )?;
         let (certificates, plain): (Vec<_>, Vec<_>) = host_keys
@@ -50,14 +50,13 @@ impl Algorithms {
             public_keys: list(
                 "PubkeyAcceptedAlgorithms",
                 &lists.public_keys,
-                usual_keys(),
+                default_keys(),
                 all_keys(),
             )?,
         })
     }
 
-    /// Returns what to offer to a host of which keys of some kinds are recorded: those are asked
-    /// for first.
+    /// Returns the algorithms to offer, preferring the key types already recorded for the host.
     pub(super) fn preferred(&self, known: &KnownKinds) -> Preferred {
         let mut exchanges = self.key_exchanges.clone();
         exchanges.extend([
@@ -92,7 +91,7 @@ impl Algorithms {
         first
     }
 
-    /// Returns whether users may log in with such a key, or with a certificate for one.
+    /// Returns whether a key or certificate of this type is allowed for user authentication.
     pub(super) fn accepts(&self, key: &Algorithm, is_certificate: bool) -> bool {
         let suffix = if is_certificate { CERTIFICATE } else { "" };
         let holds = |name: &str| {
@@ -114,16 +113,16 @@ impl Algorithms {
     }
 }
 
-/// What is recorded of a host.
+/// A summary of a host's known_hosts entries.
 #[derive(Debug, Default)]
 pub(super) struct KnownKinds {
-    /// The kinds of its keys (`ssh-ed25519`).
+    /// The recorded key types, such as `ssh-ed25519`.
     pub(super) kinds: Vec<String>,
-    /// Whether an authority signs its keys.
+    /// Whether a `@cert-authority` entry matches the host.
     pub(super) has_authority: bool,
 }
 
-/// Returns the name that a key of an algorithm has in known_hosts.
+/// Returns the key type that known_hosts uses for an algorithm.
 fn kind_of(algorithm: &Algorithm) -> &str {
     match algorithm {
         Algorithm::Rsa { .. } => RSA_SHA1,
@@ -144,7 +143,7 @@ fn rsa(hash: HashAlg) -> Algorithm {
     Algorithm::Rsa { hash: Some(hash) }
 }
 
-fn usual_keys() -> Vec<String> {
+fn default_keys() -> Vec<String> {
     let ecdsa = |curve| Algorithm::Ecdsa { curve };
     let plain = [
         Algorithm::Ed25519,
@@ -163,12 +162,12 @@ fn usual_keys() -> Vec<String> {
 }
 
 fn all_keys() -> Vec<String> {
-    let mut all = usual_keys();
+    let mut all = default_keys();
     all.extend([RSA_SHA1.to_owned(), format!("{RSA_SHA1}{CERTIFICATE}")]);
     all
 }
 
-/// Algorithms with names of their own type: the usual ones, and all.
+/// The default and the supported algorithms of one category.
 struct Known<N> {
     usual: Vec<N>,
     all: Vec<N>,
@@ -185,7 +184,7 @@ fn key_exchanges() -> Known<kex::Name> {
         .copied()
         .filter(is_real)
         .collect();
-    // Servers in FIPS mode may know no other.
+    // Servers in FIPS mode may support only these curves.
     let curves = [
         kex::ECDH_SHA2_NISTP256,
         kex::ECDH_SHA2_NISTP384,
@@ -214,7 +213,7 @@ fn ciphers() -> Known<cipher::Name> {
             cipher::AES_192_CTR,
             cipher::AES_128_CTR,
         ],
-        // Never without encryption, whatever the file says.
+        // Never disable encryption, even if ssh_config allows it.
         all: all
             .filter(|name| *name != cipher::CLEAR && *name != cipher::NONE)
             .collect(),
@@ -259,8 +258,8 @@ fn list(
     Ok(chosen)
 }
 
-/// Applies a list of ssh_config: `+` adds, `-` takes away, `^` puts in front, else it replaces.
-/// Names may be patterns; those that are not known are passed over.
+/// Applies an ssh_config algorithm list: `+` appends, `-` removes, `^` prepends, and a plain list
+/// replaces the defaults. Names may be patterns. Unknown names are ignored.
 fn assemble(text: &str, usual: &[String], all: &[String]) -> Vec<String> {
     let usual = || usual.iter().map(String::as_str);
     let (sign, rest) = match text.chars().next() {
@@ -299,7 +298,7 @@ mod tests {
         text.lines().map(str::to_owned).collect()
     }
 
-    /// Returns the ciphers that `ssh` makes of an option.
+    /// Returns the ciphers that `ssh -G` reports for an option.
     fn ciphers_of_ssh(option: &str) -> Vec<String> {
         let mut arguments = vec!["-G", "-F", "none"];
         arguments.extend((!option.is_empty()).then_some(option));
@@ -311,7 +310,7 @@ mod tests {
     }
 
     #[test]
-    fn lists_are_put_together_as_ssh_does() {
+    fn assembles_algorithm_lists_like_ssh() {
         let usual = ciphers_of_ssh("");
         let all = lines_of(&["-Q", "cipher"]);
         assert!(usual.len() > 2 && all.len() > usual.len());
@@ -335,7 +334,7 @@ mod tests {
     }
 
     #[test]
-    fn the_recorded_kinds_are_asked_for_first() {
+    fn prefers_recorded_key_types() {
         let known = KnownKinds {
             kinds: vec!["ssh-rsa".to_owned()],
             has_authority: false,
@@ -354,7 +353,7 @@ mod tests {
     }
 
     #[test]
-    fn a_list_of_host_keys_keeps_its_order() {
+    fn explicit_host_key_list_keeps_its_order() {
         let lists = AlgorithmLists {
             host_keys: Some("ssh-ed25519,rsa-sha2-256,*-cert-v01@openssh.com".to_owned()),
             ..AlgorithmLists::default()
@@ -372,7 +371,7 @@ mod tests {
     }
 
     #[test]
-    fn weak_algorithms_are_there_for_those_who_ask_and_none_never_is() {
+    fn weak_algorithms_are_opt_in_and_encryption_is_mandatory() {
         let usual = chosen(AlgorithmLists::default());
         assert!(!usual.accepts_sha1() && !usual.ciphers.contains(&cipher::AES_128_CBC));
 
@@ -388,7 +387,7 @@ mod tests {
     }
 
     #[test]
-    fn a_list_that_leaves_nothing_is_an_error() {
+    fn list_without_supported_algorithms_is_an_error() {
         let lists = AlgorithmLists {
             macs: Some("umac-64@openssh.com".to_owned()),
             ..AlgorithmLists::default()
@@ -400,7 +399,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_to_log_in_with_are_told_apart() {
+    fn filters_user_keys_by_algorithm() {
         let lists = AlgorithmLists {
             public_keys: Some("-ssh-ed25519*,rsa-sha2-512,sk-*".to_owned()),
             ..AlgorithmLists::default()

@@ -1,4 +1,4 @@
-//! Logging in: the methods, one after the other, and what became of each attempt.
+//! User authentication: tries each method in turn and records the result of each attempt.
 
 use std::sync::Arc;
 
@@ -20,15 +20,15 @@ use super::signing::SigningKey;
 use crate::connection::ConnectError;
 use crate::observer::printable;
 
-/// The methods that are known here, in the order of OpenSSH.
+/// The supported methods, in OpenSSH's order.
 const KNOWN: [MethodKind; 3] = [
     MethodKind::PublicKey,
     MethodKind::KeyboardInteractive,
     MethodKind::Password,
 ];
-/// A host that asks more often does not want to be answered.
-const ROUNDS: usize = 16;
-/// What sshd says when MaxAuthTries is reached.
+/// Maximum number of rounds, so that a server cannot prompt indefinitely.
+const MAX_ROUNDS: usize = 16;
+/// The message that sshd sends when MaxAuthTries is reached.
 const TOO_MANY: &str = "Too many authentication failures";
 
 /// A connection to an agent, and the keys that it holds.
@@ -37,8 +37,8 @@ pub(super) struct Agent {
     pub(super) identities: Vec<AgentIdentity>,
 }
 
-/// Asks an agent for its keys.
-pub(super) async fn ask_agent(socket: &std::path::Path) -> Result<Agent, String> {
+/// Connects to an agent and lists its keys.
+pub(super) async fn connect_agent(socket: &std::path::Path) -> Result<Agent, String> {
     let path = socket.display();
     let mut client = match AgentClient::connect_uds(socket).await {
         Ok(client) => client,
@@ -64,14 +64,14 @@ pub(super) async fn ask_agent(socket: &std::path::Path) -> Result<Agent, String>
     }
 }
 
-/// Who gives passwords, and where they are kept.
+/// The password provider and the password cache.
 #[derive(Clone, Copy)]
 pub(super) struct PasswordSource<'a> {
     pub(super) ask: &'a dyn AskPassword,
     pub(super) kept: &'a Passwords,
 }
 
-/// Who logs in, where, and how.
+/// Parameters for a login.
 pub(super) struct Login<'a> {
     pub(super) user: &'a str,
     pub(super) target: &'a str,
@@ -79,12 +79,12 @@ pub(super) struct Login<'a> {
     pub(super) methods: &'a Methods,
     pub(super) algorithms: &'a Algorithms,
     pub(super) offer: &'a Offer,
-    /// Nothing where passwords are not to be used.
+    /// `None` if password authentication is disabled.
     pub(super) passwords: Option<PasswordSource<'a>>,
 }
 
 impl Login<'_> {
-    /// Returns the methods to try, best first.
+    /// Returns the methods to try, in order of preference.
     fn order(&self) -> Vec<MethodKind> {
         let is_allowed = |method: &MethodKind| match method {
             MethodKind::PublicKey => self.methods.public_key,
@@ -107,14 +107,14 @@ fn name_of(method: &MethodKind) -> String {
     String::from(method)
 }
 
-/// What became of one attempt.
+/// The result of one authentication attempt.
 enum Answer {
     Accepted,
     Refused {
         remaining: MethodSet,
         is_partial: bool,
     },
-    /// It was not made, or not finished.
+    /// The attempt was skipped or aborted.
     Skipped(String),
 }
 
@@ -133,35 +133,35 @@ impl From<AuthResult> for Answer {
     }
 }
 
-/// What follows an attempt.
+/// The next step after an attempt.
 enum Next {
     Done,
-    /// The method has more to try.
-    GoOn,
-    /// The method has nothing more, or the host does not want it.
+    /// Continue with the same method.
+    Continue,
+    /// The method is exhausted, or the server does not allow it.
     OtherMethod,
-    /// The host accepted it, and wants one more.
+    /// Partial success: the server requires further authentication.
     Again,
 }
 
-/// One login.
+/// The state of a login in progress.
 struct Attempt<'a> {
     login: &'a Login<'a>,
     handle: &'a mut Handle<Client>,
     agent: Option<AgentClient<UnixStream>>,
-    /// How many of the keys were offered.
+    /// Number of keys offered so far.
     offered: usize,
-    /// How often a password was given.
+    /// Number of passwords sent so far.
     given: u32,
     tried: Vec<String>,
-    /// What the host accepted last.
+    /// The credential that the server accepted last.
     accepted: Option<String>,
-    /// The methods that the host would go on with; nothing before it says so.
+    /// The methods that can continue, or `None` until the server reports them.
     remaining: Option<MethodSet>,
     rsa: Option<Option<HashAlg>>,
 }
 
-/// Logs in, and returns what the server has accepted; or says what was tried.
+/// Logs in and returns a description of the accepted credential. The error lists all attempts.
 pub(super) async fn log_in(
     login: &Login<'_>,
     handle: &mut Handle<Client>,
@@ -178,26 +178,26 @@ pub(super) async fn log_in(
         remaining: None,
         rsa: None,
     };
-    // Each further round needs a method that the host accepted.
-    for _ in 0..ROUNDS {
+    // Another round only starts after a partial success.
+    for _ in 0..MAX_ROUNDS {
         match attempt.round().await {
             Next::Done => {
                 let opened = attempt.accepted.take();
                 return Ok(opened.unwrap_or_else(|| "nothing: the host asks for no key".to_owned()));
             }
             Next::Again => {}
-            Next::GoOn | Next::OtherMethod => break,
+            Next::Continue | Next::OtherMethod => break,
         }
     }
     Err(attempt.error())
 }
 
 impl Attempt<'_> {
-    /// Goes through the methods once.
+    /// Tries each method once.
     async fn round(&mut self) -> Next {
         for method in self.login.order() {
             if method != MethodKind::PublicKey
-                && let Next::Done = self.learn().await
+                && let Next::Done = self.query_methods().await
             {
                 return Next::Done;
             }
@@ -212,17 +212,17 @@ impl Attempt<'_> {
             };
             match next {
                 Next::Done | Next::Again => return next,
-                Next::GoOn | Next::OtherMethod => {}
+                Next::Continue | Next::OtherMethod => {}
             }
         }
         Next::OtherMethod
     }
 
-    /// Asks which methods the host wants, where it has not said so: no password is given for
-    /// nothing.
-    async fn learn(&mut self) -> Next {
+    /// Queries the server's methods if they are not yet known, to avoid sending a password
+    /// needlessly.
+    async fn query_methods(&mut self) -> Next {
         if self.remaining.is_some() || self.handle.is_closed() {
-            return Next::GoOn;
+            return Next::Continue;
         }
         match self.handle.authenticate_none(self.login.user).await {
             Ok(AuthResult::Success) => Next::Done,
@@ -230,15 +230,15 @@ impl Attempt<'_> {
                 remaining_methods, ..
             }) => {
                 self.remaining = Some(remaining_methods).filter(|methods| !methods.is_empty());
-                Next::GoOn
+                Next::Continue
             }
-            // The next attempt says the same, and why.
-            Err(_error) => Next::GoOn,
+            // The next attempt fails in the same way and reports the cause.
+            Err(_error) => Next::Continue,
         }
     }
 
-    /// Takes an answer in.
-    fn judge(&mut self, method: MethodKind, what: String, answer: Answer) -> Next {
+    /// Records the result of an attempt and decides the next step.
+    fn record_result(&mut self, method: MethodKind, what: String, answer: Answer) -> Next {
         match answer {
             Answer::Accepted => {
                 self.accepted = Some(what);
@@ -246,7 +246,7 @@ impl Attempt<'_> {
             }
             Answer::Skipped(why) => {
                 self.tried.push(format!("{what}: {why}"));
-                Next::GoOn
+                Next::Continue
             }
             Answer::Refused {
                 remaining,
@@ -258,29 +258,29 @@ impl Attempt<'_> {
                     ""
                 };
                 self.tried.push(format!("{what}{partly}"));
-                // Nothing at all is what a connection that ended looks like.
+                // An empty method list means that the connection has closed.
                 if remaining.is_empty() {
                     return Next::OtherMethod;
                 }
-                let goes_on = remaining.contains(&method);
+                let can_continue = remaining.contains(&method);
                 self.remaining = Some(remaining);
-                match (is_partial, goes_on) {
+                match (is_partial, can_continue) {
                     (true, _) => Next::Again,
-                    (false, true) => Next::GoOn,
+                    (false, true) => Next::Continue,
                     (false, false) => Next::OtherMethod,
                 }
             }
         }
     }
 
-    /// Offers the keys one after the other.
+    /// Offers each key in turn.
     async fn keys(&mut self) -> Next {
         let offer = self.login.offer;
         while let Some(credential) = offer.credentials.get(self.offered) {
             self.offered += 1;
             let answer = self.key(credential).await;
-            let next = self.judge(MethodKind::PublicKey, credential.describe(), answer);
-            if !matches!(next, Next::GoOn) || self.handle.is_closed() {
+            let next = self.record_result(MethodKind::PublicKey, credential.describe(), answer);
+            if !matches!(next, Next::Continue) || self.handle.is_closed() {
                 return next;
             }
         }
@@ -302,8 +302,8 @@ impl Attempt<'_> {
         };
         let user = self.login.user;
         let result = match (&credential.certificate, &credential.signer) {
-            // A key at hand signs at once, which saves a round trip; what an agent or a card signs is
-            // offered first, since it may ask somebody.
+            // A local key signs immediately, which saves a round trip. An agent or smart card may
+            // prompt the user, so its key is offered to the server before signing.
             (None, Signer::Key(key)) => {
                 let key = PrivateKeyWithHashAlg::new(Arc::clone(key), hash);
                 let answer = self.handle.authenticate_publickey(user, key).await;
@@ -330,14 +330,14 @@ impl Attempt<'_> {
         }
     }
 
-    /// How to sign with RSA keys here; nothing where the server wants SHA-1.
+    /// Returns the hash for RSA signatures, or `None` if the server requires SHA-1.
     async fn rsa_hash(&mut self) -> Option<HashAlg> {
         if let Some(known) = self.rsa {
             return known;
         }
         let hash = match self.handle.best_supported_rsa_hash().await {
             Ok(Some(hash)) => hash,
-            // The server does not say; every one that is still in use knows this.
+            // The server did not advertise a hash. All servers still in use support SHA-256.
             Ok(None) | Err(_) => Some(HashAlg::Sha256),
         };
         self.rsa = Some(hash);
@@ -355,8 +355,8 @@ impl Attempt<'_> {
                 Ok(result) => result.into(),
                 Err(error) => Answer::Skipped(error.to_string()),
             };
-            let next = self.judge(MethodKind::Password, "a password".to_owned(), answer);
-            if !matches!(next, Next::GoOn) || self.handle.is_closed() {
+            let next = self.record_result(MethodKind::Password, "a password".to_owned(), answer);
+            if !matches!(next, Next::Continue) || self.handle.is_closed() {
                 return next;
             }
         }
@@ -370,12 +370,12 @@ impl Attempt<'_> {
             let what = "keyboard-interactive".to_owned();
             let was_asked = self.given > before;
             let is_skipped = matches!(answer, Answer::Skipped(_));
-            let next = self.judge(MethodKind::KeyboardInteractive, what, answer);
-            // Without a question that was answered the next time would be the same.
+            let next = self.record_result(MethodKind::KeyboardInteractive, what, answer);
+            // If no prompt was answered, a retry would have the same result.
             let is_over = is_skipped || !was_asked || self.handle.is_closed();
-            if !matches!(next, Next::GoOn) || is_over {
+            if !matches!(next, Next::Continue) || is_over {
                 return match next {
-                    Next::GoOn => Next::OtherMethod,
+                    Next::Continue => Next::OtherMethod,
                     next => next,
                 };
             }
@@ -383,14 +383,14 @@ impl Attempt<'_> {
         Next::OtherMethod
     }
 
-    /// Answers what the host asks.
+    /// Runs one keyboard-interactive exchange.
     async fn dialogue(&mut self) -> Answer {
         let user = self.login.user;
         let started = self
             .handle
             .authenticate_keyboard_interactive_start(user, None);
         let mut response = started.await;
-        for _ in 0..ROUNDS {
+        for _ in 0..MAX_ROUNDS {
             let prompts = match response {
                 Ok(KeyboardInteractiveAuthResponse::Success) => return Answer::Accepted,
                 Ok(KeyboardInteractiveAuthResponse::Failure {
@@ -416,7 +416,8 @@ impl Attempt<'_> {
                     }
                 }
             }
-            // An empty answer: the host waits for one before anything else can be tried.
+            // Respond even with empty answers: the server requires a response before another method
+            // can be tried.
             let respond = self
                 .handle
                 .authenticate_keyboard_interactive_respond(answers);
@@ -468,7 +469,7 @@ impl Attempt<'_> {
         password
     }
 
-    /// Says what was tried, and what the host said.
+    /// Builds an error that lists the attempts and the server's response.
     fn error(mut self) -> ConnectError {
         let (user, target) = (self.login.user.to_owned(), self.login.target.to_owned());
         let ended = self.handle.is_closed().then(|| {
@@ -497,9 +498,9 @@ impl Attempt<'_> {
         if let Some(reason) = ended {
             accepted = format!("{accepted} ({reason})");
         }
-        let passed_over = &self.login.offer.passed_over;
-        if !passed_over.is_empty() {
-            let text = format!("not used: {}", passed_over.join(", "));
+        let skipped = &self.login.offer.skipped;
+        if !skipped.is_empty() {
+            let text = format!("not used: {}", skipped.join(", "));
             self.tried.push(text);
         }
         let tried = self.tried.join("; ");
@@ -524,7 +525,7 @@ impl Attempt<'_> {
     }
 }
 
-/// A text of the host, as it may be shown.
+/// Sanitizes and truncates text from the server for display.
 fn plain(text: &str) -> String {
     let shown: String = printable(text).chars().take(200).collect();
     shown.trim().to_owned()

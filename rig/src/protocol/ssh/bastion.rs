@@ -1,8 +1,9 @@
-//! Bastions: hosts that others are reached through.
+//! Connection pools for bastions (jump hosts).
 //!
-//! All connections with the same route share the connections to its last host. One carries many streams; where
-//! it has no room left another one is made, one at a time, and where that fails the ones that are
-//! there carry more. A bastion that cannot be reached is tried once for all who wait for it.
+//! All targets with the same route share the connections to the last bastion on that route. Each
+//! connection carries many streams. When all are full, new connections are opened one at a time; if
+//! that fails, the existing ones take the extra streams. Concurrent callers share a single attempt
+//! to reach a bastion.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -16,11 +17,11 @@ use super::hop::Hop;
 use crate::connection::{ByteStream, ConnectError};
 use crate::protocol::held::Held;
 
-/// How many streams one connection carries before another one is made. On a stock sshd each
-/// connection is a process that encrypts for its streams alone.
-const STREAMS: usize = 64;
+/// Number of streams per connection before another connection is opened. With a stock sshd, a
+/// single process encrypts all streams of a connection.
+const STREAMS_PER_CONNECTION: usize = 64;
 
-/// The connections to bastions, by the route to them.
+/// The bastion connection pools, keyed by route.
 #[derive(Default)]
 pub(super) struct Bastions {
     known: Mutex<HashMap<Hop, Arc<Bastion>>>,
@@ -34,14 +35,14 @@ impl Bastions {
     }
 }
 
-/// Makes one more connection to a bastion.
+/// Opens a new connection to a bastion.
 pub(super) type Connect = Box<dyn FnOnce() -> BoxFuture<'static, Opened> + Send>;
-/// What became of that.
+/// The result of a connection attempt.
 type Opened = Result<SshConnection, ConnectError>;
-/// The same, for all who wait for it.
+/// A connection attempt in progress, shared by all waiters.
 type Opening = Shared<BoxFuture<'static, Result<(), Arc<ConnectError>>>>;
 
-/// A host that others are reached through.
+/// The connection pool for one bastion.
 #[derive(Default)]
 pub(super) struct Bastion {
     state: Mutex<State>,
@@ -49,84 +50,78 @@ pub(super) struct Bastion {
 
 #[derive(Default)]
 struct State {
-    lines: Vec<Arc<Line>>,
+    connections: Vec<Arc<PooledConnection>>,
     opening: Option<Opening>,
 }
 
 /// One connection to a bastion.
-pub(super) struct Line {
+pub(super) struct PooledConnection {
     connection: SshConnection,
-    /// How many streams it carries.
-    carried: AtomicUsize,
-    /// How many it may carry: fewer once the bastion has said that it has no room.
-    room: AtomicUsize,
+    /// Number of open streams.
+    streams: AtomicUsize,
+    /// Maximum number of streams. Lowered if the bastion reports a resource shortage.
+    capacity: AtomicUsize,
 }
 
-/// A stream's place on a line.
-pub(super) struct Place {
-    line: Arc<Line>,
+/// A stream's slot on a connection, released on drop.
+pub(super) struct Slot {
+    pooled: Arc<PooledConnection>,
 }
 
-impl Drop for Place {
+impl Drop for Slot {
     fn drop(&mut self) {
-        self.line.carried.fetch_sub(1, Ordering::Relaxed);
+        self.pooled.streams.fetch_sub(1, Ordering::Relaxed);
     }
 }
 
-/// What is to be done for somebody who wants to get through.
+/// The outcome of requesting a slot.
 enum Next {
-    Go(Place),
+    Go(Slot),
     Wait(Opening),
 }
 
 impl Bastion {
-    /// Opens a stream from the bastion to an address. `connect` makes a connection to the bastion,
-    /// where one is needed.
-    ///
-    /// # Errors
-    ///
-    /// Fails where there is no connection and none can be made, or where the bastion does not
-    /// reach the address.
+    /// Opens a stream from the bastion to an address. Calls `connect` if a new connection to the
+    /// bastion is needed.
     pub(super) async fn dial(
         self: &Arc<Self>,
         host: &str,
         port: u16,
         connect: impl Fn() -> Connect,
-    ) -> Result<Box<dyn ByteStream>, Through> {
+    ) -> Result<Box<dyn ByteStream>, BastionError> {
         loop {
-            let place = self.place(&connect).await.map_err(Through::NotThere)?;
-            match place.line.connection.dial_from(host, port).await {
-                Ok(stream) => return Ok(Box::new(Held::new(stream, place))),
-                Err(DialFault::Full) if self.lose_room(&place) => {}
-                Err(fault) => return Err(Through::Fault(fault)),
+            let slot = self
+                .slot(&connect)
+                .await
+                .map_err(BastionError::Unreachable)?;
+            match slot.pooled.connection.dial_from(host, port).await {
+                Ok(stream) => return Ok(Box::new(Held::new(stream, slot))),
+                Err(DialFault::Full) if self.mark_full(&slot) => {}
+                Err(fault) => return Err(BastionError::Fault(fault)),
             }
         }
     }
 
-    /// Waits until there is a connection with room on it.
-    ///
-    /// # Errors
-    ///
-    /// Fails where none can be made.
-    pub(super) async fn is_there(
+    /// Waits until a connection to the bastion is available.
+    pub(super) async fn wait_until_connected(
         self: &Arc<Self>,
         connect: &impl Fn() -> Connect,
     ) -> Result<(), Arc<ConnectError>> {
-        self.place(connect).await.map(drop)
+        self.slot(connect).await.map(drop)
     }
 
-    /// Finds a place on one of the lines.
-    async fn place(
+    /// Acquires a slot on one of the connections.
+    async fn slot(
         self: &Arc<Self>,
         connect: &impl Fn() -> Connect,
-    ) -> Result<Place, Arc<ConnectError>> {
+    ) -> Result<Slot, Arc<ConnectError>> {
         loop {
             let opening = match self.next(connect) {
-                Next::Go(place) => return Ok(place),
+                Next::Go(slot) => return Ok(slot),
                 Next::Wait(opening) => opening,
             };
             if let Err(error) = opening.await {
-                // One more is not to be had: those that are there have to do.
+                // No new connection could be opened, so fall back to an existing one.
                 return self.state().least_loaded().ok_or(error);
             }
         }
@@ -134,18 +129,20 @@ impl Bastion {
 
     fn next(self: &Arc<Self>, connect: &impl Fn() -> Connect) -> Next {
         let mut state = self.state();
-        state.lines.retain(|line| line.connection.is_alive());
-        let has_room = |line: &&Arc<Line>| {
-            line.carried.load(Ordering::Relaxed) < line.room.load(Ordering::Relaxed)
+        state
+            .connections
+            .retain(|pooled| pooled.connection.is_alive());
+        let has_room = |pooled: &&Arc<PooledConnection>| {
+            pooled.streams.load(Ordering::Relaxed) < pooled.capacity.load(Ordering::Relaxed)
         };
-        if let Some(line) = state.lines.iter().find(has_room) {
-            return Next::Go(Line::take(line));
+        if let Some(pooled) = state.connections.iter().find(has_room) {
+            return Next::Go(PooledConnection::take(pooled));
         }
-        // One that has broken off says nothing any more of how it is now.
+        // Discard an aborted attempt, because its result is stale.
         state.opening.take_if(|opening| opening.peek().is_some());
         let opening = state.opening.get_or_insert_with(|| {
             let (bastion, connecting) = (Arc::clone(self), connect()());
-            // A task of its own: it goes on where the one who began it does not wait any longer.
+            // Spawn a task so that the attempt continues if the first caller is cancelled.
             let task = tokio::spawn(async move { bastion.open(connecting).await });
             let ended = async move {
                 task.await.unwrap_or_else(|error| {
@@ -167,20 +164,23 @@ impl Bastion {
         let mut state = self.state();
         state.opening = None;
         let connection = opened.map_err(Arc::new)?;
-        state.lines.push(Arc::new(Line {
+        state.connections.push(Arc::new(PooledConnection {
             connection,
-            carried: AtomicUsize::new(0),
-            room: AtomicUsize::new(STREAMS),
+            streams: AtomicUsize::new(0),
+            capacity: AtomicUsize::new(STREAMS_PER_CONNECTION),
         }));
         Ok(())
     }
 
-    /// Takes note that a line carries all that it can; returns whether there may be room
-    /// elsewhere.
-    fn lose_room(&self, place: &Place) -> bool {
-        let others = place.line.carried.load(Ordering::Relaxed).saturating_sub(1);
-        place.line.room.store(others, Ordering::Relaxed);
-        // A bastion without room for a single stream has none on any connection.
+    /// Marks a connection as full. Returns whether another connection might have capacity.
+    fn mark_full(&self, slot: &Slot) -> bool {
+        let others = slot
+            .pooled
+            .streams
+            .load(Ordering::Relaxed)
+            .saturating_sub(1);
+        slot.pooled.capacity.store(others, Ordering::Relaxed);
+        // If the bastion refuses even a single stream, a new connection will not help.
         others > 0
     }
 
@@ -190,27 +190,30 @@ impl Bastion {
 }
 
 impl State {
-    fn least_loaded(&self) -> Option<Place> {
-        let open = self.lines.iter().filter(|line| line.connection.is_alive());
-        let least = open.min_by_key(|line| line.carried.load(Ordering::Relaxed));
-        least.map(Line::take)
+    fn least_loaded(&self) -> Option<Slot> {
+        let open = self
+            .connections
+            .iter()
+            .filter(|pooled| pooled.connection.is_alive());
+        let least = open.min_by_key(|pooled| pooled.streams.load(Ordering::Relaxed));
+        least.map(PooledConnection::take)
     }
 }
 
-impl Line {
-    /// Takes a place; only where the state is locked.
-    fn take(line: &Arc<Self>) -> Place {
-        line.carried.fetch_add(1, Ordering::Relaxed);
-        Place {
-            line: Arc::clone(line),
+impl PooledConnection {
+    /// Takes a slot. The caller must hold the state lock.
+    fn take(pooled: &Arc<Self>) -> Slot {
+        pooled.streams.fetch_add(1, Ordering::Relaxed);
+        Slot {
+            pooled: Arc::clone(pooled),
         }
     }
 }
 
-/// Why nobody got through.
-pub(super) enum Through {
-    /// The bastion could not be connected to.
-    NotThere(Arc<ConnectError>),
+/// The reason why a stream through a bastion failed to open.
+pub(super) enum BastionError {
+    /// The connection to the bastion failed.
+    Unreachable(Arc<ConnectError>),
     /// The bastion did not open the stream.
     Fault(DialFault),
 }
@@ -223,7 +226,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_bastion_that_is_not_there_is_tried_once_for_all_who_wait() {
+    async fn waiters_share_one_attempt_to_an_unreachable_bastion() {
         let bastion = Arc::new(Bastion::default());
         let (tries, shut) = (Arc::new(AtomicUsize::new(0)), Arc::new(Notify::new()));
         let connect = || -> Connect {
@@ -239,7 +242,7 @@ mod tests {
             })
         };
         let mut all: Vec<_> = (0..20)
-            .map(|_| Box::pin(bastion.is_there(&connect)))
+            .map(|_| Box::pin(bastion.wait_until_connected(&connect)))
             .collect();
         for waiting in &mut all {
             assert!(poll!(waiting).is_pending());
@@ -252,7 +255,7 @@ mod tests {
             assert!(matches!(*error, ConnectError::Refused { .. }));
         }
         assert_eq!(tries.load(Ordering::SeqCst), 1);
-        let mut later = Box::pin(bastion.is_there(&connect));
+        let mut later = Box::pin(bastion.wait_until_connected(&connect));
         assert!(poll!(&mut later).is_pending());
         assert_eq!(tries.load(Ordering::SeqCst), 2);
     }

@@ -1,8 +1,7 @@
-//! One channel of a connection, as streams with bounded buffers.
+//! Exposes an SSH channel as streams with bounded buffers.
 //!
-//! The protocol library hands the messages of all channels on from one loop: a channel that
-//! nobody reads stops all others. So every channel has a task of its own that takes its messages;
-//! what it has read and nobody took is bounded.
+//! russh dispatches the messages of all channels from one loop, so an unread channel blocks the
+//! others. Each channel therefore has a task that drains its messages into a bounded buffer.
 
 use std::convert::Infallible;
 use std::io;
@@ -19,18 +18,18 @@ use russh::{Channel, ChannelMsg, ChannelReadHalf, ChannelWriteHalf, Sig};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _, DuplexStream, ReadBuf};
 use tokio::sync::{mpsc, oneshot, watch};
 
-use super::wire::Cut;
+use super::wire::CloseGuard;
 use crate::connection::{ByteStream, ConnectionError, ExitStatus, Process, TerminalSize};
 use crate::protocol::held::Held;
 
-/// How much of each output is kept for a reader that does not come.
+/// Buffer size for unread data on each output stream.
 const OUTPUT_BUFFER: usize = 256 << 10;
-/// How much of the input is kept before the window of the host counts.
+/// Buffer size for input, beyond which the server's window applies backpressure.
 const INPUT_BUFFER: usize = 64 << 10;
-/// Number of standard error in the protocol.
+/// The extended data type code for stderr.
 const STDERR: u32 = 1;
 
-/// What all channels of a connection know of it.
+/// Connection state shared by all channels.
 #[derive(Default)]
 pub(super) struct Shared {
     pub(super) closed: AtomicBool,
@@ -39,7 +38,7 @@ pub(super) struct Shared {
 }
 
 impl Shared {
-    /// Takes note of why the connection ended; the first reason is kept.
+    /// Records why the connection ended. Only the first reason is kept.
     pub(super) fn ended(&self, reason: String) {
         self.closed.store(true, Ordering::Release);
         let mut kept = self.reason.lock().unwrap_or_else(PoisonError::into_inner);
@@ -61,49 +60,48 @@ impl Shared {
     }
 }
 
-/// One channel that is open, or about to be.
-pub(super) struct Counted(Arc<Shared>);
+/// A guard that counts a channel while it is open or opening.
+pub(super) struct ChannelGuard(Arc<Shared>);
 
-impl Counted {
+impl ChannelGuard {
     pub(super) fn new(shared: Arc<Shared>) -> Self {
         shared.channels.fetch_add(1, Ordering::AcqRel);
         Self(shared)
     }
 }
 
-impl Drop for Counted {
+impl Drop for ChannelGuard {
     fn drop(&mut self) {
         self.0.channels.fetch_sub(1, Ordering::AcqRel);
     }
 }
 
-/// What belongs to a channel as long as it is open.
-pub(super) struct Belongings {
-    pub(super) counted: Counted,
-    pub(super) cut: Arc<Cut>,
-    /// How long a reader may hold up the other channels of its connection.
-    pub(super) patience: Duration,
+/// Resources that a channel holds while it is open.
+pub(super) struct ChannelResources {
+    pub(super) counted: ChannelGuard,
+    pub(super) cut: Arc<CloseGuard>,
+    /// Maximum time that a slow reader may block the other channels of the connection.
+    pub(super) stall_timeout: Duration,
 }
 
 /// How a channel ended.
 enum End {
-    /// With the status of the process.
+    /// The process exited with this status.
     Exited(ExitStatus),
-    /// The host closed it, without a status.
+    /// The server closed the channel without an exit status.
     Closed,
-    /// The host did not want to start the process.
+    /// The server refused to start the process.
     Refused,
-    /// The connection is gone.
+    /// The connection was lost.
     Lost,
-    /// Its reader held up the others for too long.
+    /// The reader blocked other channels for too long.
     Stalled,
 }
 
-/// Makes a process of a channel on which a program was started; in a terminal, it is told of every
-/// new size.
+/// Wraps a session channel as a process. If `sizes` is set, forwards terminal size changes.
 pub(super) fn process(
     channel: Channel<Msg>,
-    belongings: Belongings,
+    resources: ChannelResources,
     sizes: Option<watch::Receiver<TerminalSize>>,
 ) -> Process {
     let (stdin, stdin_far) = tokio::io::duplex(INPUT_BUFFER);
@@ -111,7 +109,7 @@ pub(super) fn process(
     let (stderr, stderr_far) = tokio::io::duplex(OUTPUT_BUFFER);
     let (hold, released) = mpsc::channel(1);
     let (exited, exit) = oneshot::channel();
-    let shared = Arc::clone(&belongings.counted.0);
+    let shared = Arc::clone(&resources.counted.0);
     tokio::spawn(async move {
         let mut outputs = Outputs {
             stdout: Some(stdout_far),
@@ -121,9 +119,9 @@ pub(super) fn process(
             stdin: stdin_far,
             sizes,
         };
-        let end = carry(channel, input, &mut outputs, released, &belongings).await;
+        let end = carry(channel, input, &mut outputs, released, &resources).await;
         drop(outputs);
-        let shared = &belongings.counted.0;
+        let shared = &resources.counted.0;
         let result = match end {
             None => return,
             Some(End::Exited(status)) => Ok(status),
@@ -137,7 +135,7 @@ pub(super) fn process(
             Some(End::Lost) => Err(shared.lost()),
             Some(End::Stalled) => Err(stalled()),
         };
-        // Who does not want to know how it ended has dropped the other end.
+        // The receiver is dropped if the caller does not need the exit status.
         let _ = exited.send(result);
     });
     let exit_hold = hold.clone();
@@ -153,8 +151,8 @@ pub(super) fn process(
     }
 }
 
-/// Makes a stream of a channel that leads to an address.
-pub(super) fn stream(channel: Channel<Msg>, belongings: Belongings) -> Box<dyn ByteStream> {
+/// Wraps a `direct-tcpip` channel as a byte stream.
+pub(super) fn stream(channel: Channel<Msg>, resources: ChannelResources) -> Box<dyn ByteStream> {
     let (input, input_far) = tokio::io::duplex(INPUT_BUFFER);
     let (output, output_far) = tokio::io::duplex(OUTPUT_BUFFER);
     let (hold, released) = mpsc::channel(1);
@@ -169,14 +167,14 @@ pub(super) fn stream(channel: Channel<Msg>, belongings: Belongings) -> Box<dyn B
             stdin: input_far,
             sizes: None,
         };
-        let end = carry(channel, input, &mut outputs, released, &belongings).await;
+        let end = carry(channel, input, &mut outputs, released, &resources).await;
         let error = match end {
-            Some(End::Lost) => Some(belongings.counted.0.lost()),
+            Some(End::Lost) => Some(resources.counted.0.lost()),
             Some(End::Stalled) => Some(stalled()),
             Some(End::Exited(_) | End::Closed | End::Refused) | None => None,
         };
         if let Some(error) = error {
-            // Set once only: here.
+            // Cannot fail: the value is only set here.
             let _ = told.set(error.to_string());
         }
         drop(outputs);
@@ -198,20 +196,20 @@ struct Outputs {
     stderr: Option<DuplexStream>,
 }
 
-/// Moves the bytes of a channel until it ends; nothing where its user dropped it.
+/// Transfers a channel's data until it ends. Returns `None` if the caller dropped the channel.
 async fn carry(
     channel: Channel<Msg>,
     input: Input,
     outputs: &mut Outputs,
     mut released: mpsc::Receiver<Infallible>,
-    belongings: &Belongings,
+    resources: &ChannelResources,
 ) -> Option<End> {
     let (mut read, write) = channel.split();
-    let _cut = &belongings.cut;
-    // A writer that waits for the window is never woken when the host closes the channel: so it
-    // lives no longer than the reader.
+    let _cut = &resources.cut;
+    // A writer that is waiting for window space is never woken when the server closes the channel,
+    // so cancel it when the reader ends.
     let end = tokio::select! {
-        end = receive(&mut read, outputs, belongings) => Some(end),
+        end = receive(&mut read, outputs, resources) => Some(end),
         () = feed(input, &write) => None,
         _ = released.recv() => None,
     };
@@ -222,7 +220,7 @@ async fn carry(
     end
 }
 
-/// What goes to a host on a channel.
+/// The data and terminal size changes to send on a channel.
 struct Input {
     stdin: DuplexStream,
     sizes: Option<watch::Receiver<TerminalSize>>,
@@ -258,9 +256,9 @@ async fn feed_bytes(mut stdin: DuplexStream, write: &ChannelWriteHalf<Msg>) {
             break;
         }
     }
-    // The answer may take long, and of a thousand hosts at the same time.
+    // Free the buffer now: the command may run for a long time, on a thousand hosts at once.
     drop(buffer);
-    // The host's answer, or its silence, is seen by the reader.
+    // The reader detects any failure.
     let _ = write.eof().await;
     std::future::pending::<()>().await;
 }
@@ -268,14 +266,14 @@ async fn feed_bytes(mut stdin: DuplexStream, write: &ChannelWriteHalf<Msg>) {
 async fn receive(
     read: &mut ChannelReadHalf,
     outputs: &mut Outputs,
-    belongings: &Belongings,
+    resources: &ChannelResources,
 ) -> End {
     let mut status = None;
     loop {
         let delivered = match read.wait().await {
-            Some(ChannelMsg::Data { data }) => deliver(&mut outputs.stdout, data, belongings).await,
+            Some(ChannelMsg::Data { data }) => deliver(&mut outputs.stdout, data, resources).await,
             Some(ChannelMsg::ExtendedData { data, ext: STDERR }) => {
-                deliver(&mut outputs.stderr, data, belongings).await
+                deliver(&mut outputs.stderr, data, resources).await
             }
             Some(ChannelMsg::Eof) => {
                 outputs.stdout = None;
@@ -292,7 +290,7 @@ async fn receive(
             }
             Some(ChannelMsg::Failure) => return End::Refused,
             Some(ChannelMsg::Close) => return status.map_or(End::Closed, End::Exited),
-            // The status came, only the closing did not.
+            // If an exit status arrived, only the close message was lost.
             None => return status.map_or(End::Lost, End::Exited),
             Some(_) => true,
         };
@@ -302,20 +300,20 @@ async fn receive(
     }
 }
 
-/// Hands bytes on; returns whether that could be done without holding up others for too long.
+/// Writes data to an output. Returns `false` if the write blocked other channels for too long.
 async fn deliver(
     output: &mut Option<DuplexStream>,
     mut data: Bytes,
-    belongings: &Belongings,
+    resources: &ChannelResources,
 ) -> bool {
-    let channels = &belongings.counted.0.channels;
+    let channels = &resources.counted.0.channels;
     while !data.is_empty() {
         let Some(stream) = output.as_mut() else {
             return true;
         };
-        match tokio::time::timeout(belongings.patience, stream.write(&data)).await {
+        match tokio::time::timeout(resources.stall_timeout, stream.write(&data)).await {
             Ok(Ok(length)) => drop(data.split_to(length)),
-            // Nobody reads it any more: the rest is thrown away.
+            // The reader was dropped, so discard the remaining data.
             Ok(Err(_)) => *output = None,
             Err(_elapsed) if channels.load(Ordering::Acquire) > 1 => return false,
             Err(_elapsed) => {}
@@ -331,7 +329,7 @@ fn name(signal: Sig) -> String {
     }
 }
 
-/// What comes from an address behind the host.
+/// The read half of a forwarded stream.
 struct Output {
     output: DuplexStream,
     broken: Arc<OnceLock<String>>,

@@ -1,4 +1,4 @@
-//! An open SSH connection: many channels over one session.
+//! An open SSH connection that multiplexes many channels.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -9,33 +9,32 @@ use russh::client::{Handle, Msg};
 use russh::{Channel, ChannelOpenFailure, Disconnect};
 use tokio::sync::oneshot;
 
-use super::channel::{self, Belongings, Counted, Shared};
+use super::channel::{self, ChannelGuard, ChannelResources, Shared};
 use super::handshake::Client;
-use super::wire::Cut;
+use super::wire::CloseGuard;
 use crate::connection::{
     ByteStream, Connection, ConnectionDetails, ConnectionError, Interactive, Process, Terminal,
     TerminalSize,
 };
 use crate::protocol::target;
 
-/// How long the host is given to take our good-bye.
-const GOOD_BYE: Duration = Duration::from_secs(1);
+/// Timeout for sending the disconnect message.
+const DISCONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// An open SSH connection.
 pub(super) struct SshConnection {
     handle: Arc<Handle<Client>>,
     shared: Arc<Shared>,
-    cut: Arc<Cut>,
-    patience: Duration,
+    cut: Arc<CloseGuard>,
+    stall_timeout: Duration,
     details: ConnectionDetails,
 }
 
-/// Why a stream from the host was not opened.
+/// The reason why a forwarded stream failed to open.
 #[derive(Debug)]
 pub(super) enum DialFault {
-    /// The host may not do that for us.
+    /// The server does not allow forwarding.
     Forbidden(String),
-    /// The host has no room for one more channel.
+    /// The server has no resources for another channel.
     Full,
     /// The host cannot connect to the address.
     Failed(String),
@@ -43,7 +42,7 @@ pub(super) enum DialFault {
     Lost(String),
 }
 
-/// What a channel is for.
+/// The type of channel to open.
 enum Purpose {
     Session,
     Dial(String, u16),
@@ -53,34 +52,34 @@ impl SshConnection {
     pub(super) fn new(
         handle: Handle<Client>,
         shared: Arc<Shared>,
-        cut: Cut,
-        patience: Duration,
+        cut: CloseGuard,
+        stall_timeout: Duration,
         details: ConnectionDetails,
     ) -> Self {
         Self {
             handle: Arc::new(handle),
             shared,
             cut: Arc::new(cut),
-            patience,
+            stall_timeout,
             details,
         }
     }
 
-    /// Takes note of the hosts that it goes through.
-    pub(super) fn led_through(mut self, through: Vec<String>) -> Self {
+    /// Records the jump hosts that this connection goes through.
+    pub(super) fn with_jump_hosts(mut self, through: Vec<String>) -> Self {
         self.details.through = through;
         self
     }
 
-    /// Opens a stream to an address as the host itself would.
+    /// Opens a stream from the remote host to an address.
     pub(super) async fn dial_from(
         &self,
         host: &str,
         port: u16,
     ) -> Result<Box<dyn ByteStream>, DialFault> {
-        let belongings = self.belongings();
+        let resources = self.resources();
         let failure = match self.open(Purpose::Dial(host.to_owned(), port)).await {
-            Ok(channel) => return Ok(channel::stream(channel, belongings)),
+            Ok(channel) => return Ok(channel::stream(channel, resources)),
             Err(russh::Error::ChannelOpenFailure(failure)) => failure,
             Err(_disconnected) => return Err(DialFault::Lost(self.shared.lost().to_string())),
         };
@@ -95,16 +94,16 @@ impl SshConnection {
         })
     }
 
-    /// Returns whether the connection is there, as far as it is known without a round trip.
+    /// Returns whether the connection appears to be open, without a round trip.
     pub(super) fn is_alive(&self) -> bool {
         !self.shared.closed.load(Ordering::Acquire) && !self.handle.is_closed()
     }
 
-    fn belongings(&self) -> Belongings {
-        Belongings {
-            counted: Counted::new(Arc::clone(&self.shared)),
+    fn resources(&self) -> ChannelResources {
+        ChannelResources {
+            counted: ChannelGuard::new(Arc::clone(&self.shared)),
             cut: Arc::clone(&self.cut),
-            patience: self.patience,
+            stall_timeout: self.stall_timeout,
         }
     }
 
@@ -121,8 +120,8 @@ impl SshConnection {
         }
     }
 
-    /// Opens a channel. Where nobody waits for it any more when it is there, it is closed again:
-    /// a session that nobody knows of would count against the limit of the host.
+    /// Opens a channel. If the caller is cancelled, the channel is closed as soon as it opens,
+    /// because a leaked session would count against the server's limit.
     async fn open(&self, purpose: Purpose) -> Result<Channel<Msg>, russh::Error> {
         let handle = Arc::clone(&self.handle);
         let (give, take) = oneshot::channel();
@@ -147,13 +146,13 @@ impl SshConnection {
 #[async_trait]
 impl Connection for SshConnection {
     async fn exec(&self, line: &str) -> Result<Process, ConnectionError> {
-        let belongings = self.belongings();
+        let resources = self.resources();
         let channel = self.session().await?;
-        // The answer is not waited for: that would be one more round trip for each command.
+        // Do not wait for the reply, which would add a round trip to every command.
         if channel.exec(true, line).await.is_err() {
             return Err(self.shared.lost());
         }
-        Ok(channel::process(channel, belongings, None))
+        Ok(channel::process(channel, resources, None))
     }
 
     async fn interact(
@@ -161,7 +160,7 @@ impl Connection for SshConnection {
         line: Option<&str>,
         terminal: &Terminal,
     ) -> Result<Interactive, ConnectionError> {
-        let belongings = self.belongings();
+        let resources = self.resources();
         let channel = self.session().await?;
         let mut sizes = terminal.size.clone();
         let TerminalSize { columns, rows } = *sizes.borrow_and_update();
@@ -178,7 +177,7 @@ impl Connection for SshConnection {
         if opened.await.is_err() {
             return Err(self.shared.lost());
         }
-        let process = channel::process(channel, belongings, Some(sizes));
+        let process = channel::process(channel, resources, Some(sizes));
         Ok(Interactive::Streams(process))
     }
 
@@ -210,9 +209,10 @@ impl Connection for SshConnection {
 
     async fn close(&self) {
         self.shared.ended("it was closed here".to_owned());
-        let good_bye = self.handle.disconnect(Disconnect::ByApplication, "", "");
-        // What does not come through is cut when the last channel is gone.
-        let _ = tokio::time::timeout(GOOD_BYE, good_bye).await;
+        let disconnect = self.handle.disconnect(Disconnect::ByApplication, "", "");
+        // If the message is not delivered, the stream is still closed when the last channel is
+        // dropped.
+        let _ = tokio::time::timeout(DISCONNECT_TIMEOUT, disconnect).await;
     }
 }
 

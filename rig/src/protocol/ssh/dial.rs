@@ -1,4 +1,4 @@
-//! TCP to the server, and what went wrong on the way.
+//! Opens the TCP connection to a server and classifies failures.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -11,11 +11,11 @@ use super::config::{AddressFamily, HostConfig};
 use crate::connection::ConnectError;
 use crate::protocol::target;
 
-/// The pause between two attempts, as in OpenSSH.
-const BETWEEN_ATTEMPTS: Duration = Duration::from_secs(1);
+/// The delay between attempts, as in OpenSSH.
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// Connects to the first address of a host that answers; tries all of them as often as ssh_config
-/// says (ConnectionAttempts).
+/// Connects to the first address of a host that responds. Tries each address up to
+/// ConnectionAttempts times.
 pub(super) async fn dial(config: &HostConfig, limit: Duration) -> Result<TcpStream, ConnectError> {
     let target = target(&config.host_name, config.port);
     let end = Instant::now() + limit;
@@ -25,10 +25,10 @@ pub(super) async fn dial(config: &HostConfig, limit: Duration) -> Result<TcpStre
     let attempts = count.saturating_mul(config.connection_attempts);
     for (number, address) in (0..attempts).zip(addresses.iter().cycle()) {
         if number > 0 && number % count == 0 {
-            let pause = BETWEEN_ATTEMPTS.min(end.saturating_duration_since(Instant::now()));
+            let pause = RETRY_DELAY.min(end.saturating_duration_since(Instant::now()));
             tokio::time::sleep(pause).await;
         }
-        // Each attempt gets its share of the time that is left.
+        // Divide the remaining time evenly among the remaining attempts.
         let left = end.saturating_duration_since(Instant::now());
         if number > 0 && left.is_zero() {
             break;
@@ -36,8 +36,8 @@ pub(super) async fn dial(config: &HostConfig, limit: Duration) -> Result<TcpStre
         let share = left / (attempts - number);
         match tokio::time::timeout(share, connect(*address, config)).await {
             Ok(Ok(stream)) => {
-                // Many small messages: waiting to fill packets would double each round trip. A
-                // socket that cannot do that works all the same.
+                // SSH sends many small messages, so Nagle's algorithm would double each round trip.
+                // The socket still works if this call fails.
                 let _ = stream.set_nodelay(true);
                 return Ok(stream);
             }
@@ -54,7 +54,7 @@ pub(super) async fn dial(config: &HostConfig, limit: Duration) -> Result<TcpStre
     Err(last.unwrap_or_else(|| no_address(config)))
 }
 
-/// Returns the addresses of a host, of the families that are wanted.
+/// Resolves a host's addresses, filtered by AddressFamily.
 async fn addresses(config: &HostConfig, end: Instant) -> Result<Vec<SocketAddr>, ConnectError> {
     let dns = |source| ConnectError::Dns {
         name: config.host_name.clone(),

@@ -1,4 +1,4 @@
-//! The handshake over a stream, up to the check of the host key.
+//! The SSH handshake, up to and including host key verification.
 
 use std::io;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -11,35 +11,32 @@ use tokio_util::io::InspectReader;
 use super::algorithms::Algorithms;
 use super::channel::Shared;
 use super::host_key::{Accepted, HostKeyCheck};
-use super::wire::{Cut, Wire};
+use super::wire::{CloseGuard, Wire};
 use crate::connection::{ByteStream, ConnectError};
 use crate::observer::printable;
 
-/// How many messages of a channel wait for its task; one holds 32 KiB at most.
+/// Maximum number of queued messages per channel. Each message holds at most 32 KiB.
 const CHANNEL_MESSAGES: usize = 32;
-/// How much of what the host says first is kept.
-const FIRST_WORDS: usize = 256;
-/// What an sshd says instead of its name when it has enough of new connections.
+/// Maximum length of the stored banner.
+const MAX_BANNER_LEN: usize = 256;
+/// Messages that sshd sends instead of its version string when it throttles new connections.
 const BUSY: [&str; 2] = ["Exceeded MaxStartups", "Not allowed at this time"];
 
-/// Why the handshake failed.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Failure {
-    /// The protocol failed.
     #[error(transparent)]
     Protocol(#[from] russh::Error),
-    /// The host key was not accepted.
     #[error(transparent)]
     HostKey(Box<ConnectError>),
 }
 
-/// Our side of the protocol.
+/// The russh client handler.
 pub(super) struct Client {
     check: HostKeyCheck,
-    /// The first key that was accepted; a later exchange of keys has to show the same host.
+    /// The first accepted host key. Later key exchanges must identify the same host.
     accepted: Arc<OnceLock<Accepted>>,
     shared: Arc<Shared>,
-    is_beyond: bool,
+    is_proxied: bool,
 }
 
 impl client::Handler for Client {
@@ -57,15 +54,15 @@ impl client::Handler for Client {
         Ok(true)
     }
 
-    /// sshd tells its keys right after a login, and holds back what it says next until that has
-    /// been acknowledged. Beyond a bastion that is up to the bastion, which puts it off for 40 ms
-    /// where it has nothing to send (see [`super::prompt`]): so it gets something.
+    /// After login, sshd announces its host keys and delays its next message until that one is
+    /// acknowledged. A bastion with no data to send delays the TCP ACK by 40 ms (see
+    /// [`super::quick_ack`]), so send a keep-alive to trigger the ACK.
     async fn openssh_ext_host_keys_announced(
         &mut self,
         _: Vec<PublicKey>,
         session: &mut Session,
     ) -> Result<(), Self::Error> {
-        if self.is_beyond {
+        if self.is_proxied {
             session.send_keepalive(true)?;
         }
         Ok(())
@@ -87,43 +84,42 @@ impl client::Handler for Client {
     }
 }
 
-/// A connection whose host key is accepted, and that has not logged in.
-pub(super) struct Greeted {
+/// A connection with a verified host key, before user authentication.
+pub(super) struct Handshake {
     pub(super) handle: Handle<Client>,
     pub(super) shared: Arc<Shared>,
-    pub(super) cut: Cut,
-    /// The key of the host.
+    pub(super) cut: CloseGuard,
     pub(super) host_key: Option<Accepted>,
-    /// What the server calls itself.
+    /// The server's version string.
     pub(super) server: Option<String>,
 }
 
-/// How a connection is to be set up.
+/// Options for the handshake.
 pub(super) struct HandshakeOptions<'a> {
     pub(super) target: &'a str,
     pub(super) algorithms: &'a Algorithms,
-    /// How long the handshake may take.
+    /// Timeout for the handshake.
     pub(super) limit: Duration,
-    /// The pause before the host is asked whether it is there; nothing for never.
+    /// The keep-alive interval, or `None` to disable keep-alives.
     pub(super) keep_alive: Option<Duration>,
-    /// How many questions may stay without an answer.
+    /// Maximum number of unanswered keep-alives.
     pub(super) missed: u32,
-    /// How long a write may make no progress.
-    pub(super) patience: Duration,
-    /// Whether the TCP connection to the server is not ours but that of a host in between.
-    pub(super) is_beyond: bool,
+    /// Timeout for a write that makes no progress.
+    pub(super) write_timeout: Duration,
+    /// Whether the TCP connection to the server is made by a bastion or proxy.
+    pub(super) is_proxied: bool,
 }
 
-/// Speaks SSH over `stream` until the keys are exchanged and the host key is accepted.
+/// Performs the key exchange over `stream` and verifies the host key.
 pub(super) async fn greet(
     stream: Box<dyn ByteStream>,
     check: HostKeyCheck,
     options: &HandshakeOptions<'_>,
-) -> Result<Greeted, ConnectError> {
-    let heard = Heard::default();
-    let listening = heard.clone();
+) -> Result<Handshake, ConnectError> {
+    let received = BannerBuffer::default();
+    let listening = received.clone();
     let stream = InspectReader::new(stream, move |bytes: &[u8]| listening.add(bytes));
-    let (wire, cut) = Wire::new(stream, options.patience);
+    let (wire, cut) = Wire::new(stream, options.write_timeout);
     let shared = Arc::new(Shared::default());
     let config = client::Config {
         preferred: options.algorithms.preferred(check.kinds()),
@@ -137,37 +133,42 @@ pub(super) async fn greet(
         check,
         accepted: Arc::clone(&accepted),
         shared: Arc::clone(&shared),
-        is_beyond: options.is_beyond,
+        is_proxied: options.is_proxied,
     };
     let speaking = client::connect_stream(Arc::new(config), wire, client);
     let target = options.target.to_owned();
     let limit = options.limit;
     match tokio::time::timeout(limit, speaking).await {
-        Ok(Ok(handle)) => Ok(Greeted {
+        Ok(Ok(handle)) => Ok(Handshake {
             handle,
             shared,
             cut,
             host_key: accepted.get().cloned(),
-            server: heard.server(),
+            server: received.server(),
         }),
         Ok(Err(Failure::HostKey(error))) => Err(*error),
-        Ok(Err(Failure::Protocol(error))) => Err(classify(error, target, &heard, &shared)),
-        Err(_elapsed) => Err(match heard.first() {
-            Some(words) if words.is_ssh => ConnectError::TimedOut {
+        Ok(Err(Failure::Protocol(error))) => Err(classify(error, target, &received, &shared)),
+        Err(_elapsed) => Err(match received.first() {
+            Some(banner) if banner.is_ssh => ConnectError::TimedOut {
                 target,
                 stage: "the SSH handshake",
                 limit,
             },
-            Some(words) => ConnectError::NotSsh {
+            Some(banner) => ConnectError::NotSsh {
                 target,
-                said: words.text,
+                said: banner.text,
             },
             None => ConnectError::NoBanner { target, limit },
         }),
     }
 }
 
-fn classify(error: russh::Error, target: String, heard: &Heard, shared: &Shared) -> ConnectError {
+fn classify(
+    error: russh::Error,
+    target: String,
+    received: &BannerBuffer,
+    shared: &Shared,
+) -> ConnectError {
     if let russh::Error::NoCommonAlgo { kind, ours, theirs } = error {
         return ConnectError::NoCommonAlgorithm {
             target,
@@ -176,15 +177,15 @@ fn classify(error: russh::Error, target: String, heard: &Heard, shared: &Shared)
             theirs,
         };
     }
-    let first = heard.first().filter(|words| !words.is_ssh);
+    let first = received.first().filter(|banner| !banner.is_ssh);
     match first {
-        Some(words) if BUSY.iter().any(|busy| words.text.starts_with(busy)) => {
-            let reason = format!("it says `{}`", words.text);
+        Some(banner) if BUSY.iter().any(|busy| banner.text.starts_with(busy)) => {
+            let reason = format!("it says `{}`", banner.text);
             ConnectError::ResetBeforeAuth { target, reason }
         }
-        Some(words) => ConnectError::NotSsh {
+        Some(banner) => ConnectError::NotSsh {
             target,
-            said: words.text,
+            said: banner.text,
         },
         None if was_closed(&error) => ConnectError::ResetBeforeAuth {
             target,
@@ -207,44 +208,44 @@ fn kind_of(kind: &russh::AlgorithmKind) -> &'static str {
     }
 }
 
-/// What the host said first.
+/// The first bytes received from the server.
 #[derive(Clone, Default)]
-struct Heard(Arc<Mutex<Vec<u8>>>);
+struct BannerBuffer(Arc<Mutex<Vec<u8>>>);
 
-/// The first words of a host.
-struct FirstWords {
-    /// Whether it spoke SSH.
+/// The server's parsed banner.
+struct Banner {
+    /// Whether the banner contains an SSH version string.
     is_ssh: bool,
-    /// The first line that says something, as it may be shown.
+    /// The first non-empty line, sanitized for display.
     text: String,
 }
 
-impl Heard {
+impl BannerBuffer {
     fn add(&self, bytes: &[u8]) {
-        let mut heard = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let room = FIRST_WORDS.saturating_sub(heard.len());
-        heard.extend_from_slice(&bytes[..bytes.len().min(room)]);
+        let mut received = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let room = MAX_BANNER_LEN.saturating_sub(received.len());
+        received.extend_from_slice(&bytes[..bytes.len().min(room)]);
     }
 
-    /// Returns the line by which an SSH server names itself.
+    /// Returns the server's version string.
     fn server(&self) -> Option<String> {
-        let heard = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let text = String::from_utf8_lossy(&heard);
+        let received = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let text = String::from_utf8_lossy(&received);
         let line = text.lines().find(|line| line.starts_with("SSH-"));
         line.map(printable)
     }
 
-    fn first(&self) -> Option<FirstWords> {
-        let heard = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if heard.is_empty() {
+    fn first(&self) -> Option<Banner> {
+        let received = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if received.is_empty() {
             return None;
         }
-        let text = String::from_utf8_lossy(&heard);
-        // Other lines may stand before the name of the server.
+        let text = String::from_utf8_lossy(&received);
+        // Other lines may precede the version string.
         let is_ssh = text.lines().any(|line| line.starts_with("SSH-"));
         let line = text.lines().find(|line| !line.trim().is_empty());
         let shown = printable(line.unwrap_or_default());
-        Some(FirstWords {
+        Some(Banner {
             is_ssh,
             text: shown.chars().take(80).collect(),
         })

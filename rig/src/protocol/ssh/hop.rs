@@ -1,4 +1,4 @@
-//! The route to a host: hosts to go through, one after the other.
+//! The route to a host, as a chain of jump hosts.
 
 use super::config::{JumpSpec, Proxy};
 use crate::connection::SshEndpoint;
@@ -6,25 +6,25 @@ use crate::connection::SshEndpoint;
 /// One host on a route, with the route to it.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct Hop {
-    /// The host; what it goes through is told by `before`.
+    /// The host. Its bastion is stored in `before`.
     pub(super) endpoint: SshEndpoint,
-    /// Who named it.
+    /// Where the host is configured.
     pub(super) named_in: NamedIn,
-    /// The host before it; nothing where ssh_config may name one.
+    /// The previous hop. If `None`, ssh_config may still specify one.
     pub(super) before: Option<Box<Hop>>,
 }
 
-/// Where a host is named: there are two opinions of who logs in where nobody says.
+/// Where a host is configured. This determines the default login user.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum NamedIn {
-    /// In `launchpad.yaml`: root does.
+    /// In `launchpad.yaml`. The default user is root.
     Configuration,
-    /// In a ProxyJump of ssh_config: the user of this machine does.
+    /// In a ProxyJump of ssh_config. The default user is the local user.
     SshConfig,
 }
 
 impl Hop {
-    /// Returns the route to a host as the configuration has it.
+    /// Returns the route to a host as configured in `launchpad.yaml`.
     pub(super) fn to(endpoint: &SshEndpoint) -> Self {
         let before = endpoint
             .bastion
@@ -40,7 +40,7 @@ impl Hop {
         }
     }
 
-    /// Returns the route over the hosts of a ProxyJump, the first of them first.
+    /// Builds a route from ProxyJump hosts, given in connection order.
     fn over(jumps: &[JumpSpec]) -> Option<Self> {
         jumps.iter().fold(None, |before, jump| {
             Some(Self {
@@ -58,8 +58,8 @@ impl Hop {
         })
     }
 
-    /// Returns the host before this one. What `launchpad.yaml` says wins over ssh_config, and of a
-    /// list of hosts only the first one may have a route of its own.
+    /// Returns the previous hop. `launchpad.yaml` overrides ssh_config. In a ProxyJump list, only
+    /// the first host may have its own route.
     pub(super) fn before(&self, proxy: &Proxy) -> Option<Self> {
         match (&self.before, proxy) {
             (Some(before), _) => Some((**before).clone()),
@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_host_of_a_list_comes_first() {
+    fn jump_hosts_keep_their_order() {
         let jumps = Proxy::Jump(vec![jump("first"), jump("second")]);
 
         let last = Hop::to(&endpoint("h", None)).before(&jumps);
@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn who_goes_the_same_way_is_known_by_it() {
+    fn hops_are_equal_only_with_the_same_route() {
         let route = |first: &str| Hop::to(&endpoint("b", Some(endpoint(first, None))));
 
         assert_eq!(route("a"), route("a"));

@@ -1,4 +1,4 @@
-//! Whether a host's certificate is one to believe.
+//! Validates host certificates.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -7,13 +7,13 @@ use russh::keys::{Algorithm, Certificate, HashAlg};
 
 use super::pattern;
 
-/// Says why a certificate does not speak for the host `name`, if it does not. Whether its
-/// authority is one to trust is for the caller to say.
+/// Returns the reason why a certificate is invalid for the host `name`, if any. The caller must
+/// check that the CA is trusted.
 pub(super) fn fault(certificate: &Certificate, name: &str, now: SystemTime) -> Option<String> {
     if certificate.cert_type() != CertType::Host {
         return Some("it is the certificate of a user".to_owned());
     }
-    // Time before 1970 is the time of a broken clock.
+    // A time before 1970 means that the clock is broken.
     let seconds = now
         .duration_since(UNIX_EPOCH)
         .map_or(0, |since| since.as_secs());
@@ -63,7 +63,7 @@ mod tests {
         assert!(output.status.success(), "{arguments:?}: {output:?}");
     }
 
-    /// Signs a host key with an authority.
+    /// Returns a certificate for a new host key, signed by a new CA.
     fn signed(arguments: &[&str]) -> Certificate {
         let directory = tempfile::tempdir().unwrap();
         let at = directory.path();
@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn names_and_times_count() {
+    fn checks_principals_and_validity() {
         // 2020-01-01 and 2030-01-01.
         let period = "20200101Z:20300101Z";
         let certificate = signed(&["-h", "-n", "web.lan,*.example.com", "-V", period]);
@@ -102,14 +102,14 @@ mod tests {
     }
 
     #[test]
-    fn a_certificate_without_names_or_end_speaks_for_all() {
+    fn unrestricted_certificate_is_valid_for_any_host() {
         let certificate = signed(&["-h"]);
 
         assert_eq!(fault(&certificate, "any", at(1_700_000_000)), None);
     }
 
     #[test]
-    fn users_and_critical_options_are_refused() {
+    fn rejects_user_certificates_and_critical_options() {
         let user = signed(&["-n", "web.lan"]);
         let reason = fault(&user, "web.lan", at(1_700_000_000)).unwrap();
         assert!(reason.contains("user"), "{reason}");

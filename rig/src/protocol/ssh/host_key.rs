@@ -1,4 +1,4 @@
-//! Whether the key of a host is accepted.
+//! Host key verification.
 
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -14,12 +14,12 @@ use super::revoked;
 use super::strictness::Strictness;
 use crate::connection::ConnectError;
 
-/// A key that was accepted, and why.
+/// An accepted host key and the source of trust.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Accepted {
-    /// Kind and fingerprint.
+    /// The key type and fingerprint.
     pub(super) key: String,
-    /// Who vouches for it.
+    /// The source of trust, for display.
     pub(super) by: String,
 }
 
@@ -30,29 +30,29 @@ pub(super) struct HostKeyCheck {
     kinds: KnownKinds,
 }
 
-/// What a check is made of.
+/// Options for verifying a host key.
 pub(super) struct CheckOptions {
     /// The host, without its port.
     pub(super) host: String,
     pub(super) port: u16,
-    /// A name that stands for the host, whatever its port.
+    /// HostKeyAlias, which replaces both the host name and the port.
     pub(super) alias: Option<String>,
     pub(super) strictness: Strictness,
     pub(super) hashed: bool,
-    /// A new key goes to the first of them.
+    /// The user's known_hosts files. New keys are added to the first file.
     pub(super) user_files: Vec<PathBuf>,
     pub(super) global_files: Vec<PathBuf>,
     pub(super) pinned: Option<PublicKey>,
-    /// Lists of keys that are accepted of nobody (RevokedHostKeys).
+    /// Files that list revoked keys (RevokedHostKeys).
     pub(super) revoked: Vec<PathBuf>,
-    /// The address that was connected to, where it is to be checked, too (CheckHostIP).
+    /// The server's IP address, if it must also be checked (CheckHostIP).
     pub(super) address: Option<IpAddr>,
-    /// The time, for certificates.
+    /// The current time, for checking certificate validity.
     pub(super) now: SystemTime,
 }
 
 impl CheckOptions {
-    /// Returns the name that is looked up, and recorded.
+    /// Returns the host's name in known_hosts.
     fn name(&self) -> String {
         match &self.alias {
             Some(alias) => alias.clone(),
@@ -60,13 +60,14 @@ impl CheckOptions {
         }
     }
 
-    /// Returns the name without a port, where it has one: a key of that name is as good.
+    /// Returns the bare host name if the port is not the default. A key recorded under that name is
+    /// also accepted.
     fn name_without_port(&self) -> Option<&str> {
         let has_port = self.alias.is_none() && self.port != 22;
         has_port.then_some(&self.host)
     }
 
-    /// Returns the name that certificates speak for.
+    /// Returns the name to match against certificate principals.
     fn principal(&self) -> String {
         let name = self.alias.as_ref().unwrap_or(&self.host);
         name.to_lowercase()
@@ -79,7 +80,7 @@ impl CheckOptions {
 }
 
 impl HostKeyCheck {
-    /// Looks up what is recorded.
+    /// Creates a check and looks up the host's recorded key types.
     pub(super) fn new(options: CheckOptions, known: Arc<KnownHosts>) -> Result<Self, ConnectError> {
         let mut check = Self {
             options,
@@ -116,12 +117,12 @@ impl HostKeyCheck {
         }
     }
 
-    /// Returns what is recorded of the host: what to ask it for.
+    /// Returns the recorded key types, which determine the algorithms to request.
     pub(super) fn kinds(&self) -> &KnownKinds {
         &self.kinds
     }
 
-    /// Accepts the key, or says why not.
+    /// Verifies the key or certificate that the server presented.
     pub(super) fn verify(
         &self,
         offered: &PublicKeyOrCertificate,
@@ -180,8 +181,8 @@ impl HostKeyCheck {
         })
     }
 
-    /// Returns the place of the authority that speaks for the host, where one does; it must do so
-    /// well.
+    /// Returns the known_hosts location of the certificate's CA, or `None` if the CA is not
+    /// trusted. Fails if the certificate is revoked, or if it is from a trusted CA but invalid.
     fn verify_certificate(
         &self,
         certificate: &Certificate,
@@ -221,12 +222,12 @@ impl HostKeyCheck {
         })
     }
 
-    /// Returns who vouches for a key.
+    /// Verifies a plain key and returns the source of trust.
     fn verify_key(&self, key: &PublicKey) -> Result<String, ConnectError> {
         let kind = key.algorithm().to_string();
         let bytes = self.bytes(key)?;
         let offered = format!("{kind} {}", fingerprint(&bytes));
-        // Hosts with one name must not record it twice.
+        // Lock so that concurrent connections to the same name do not record the key twice.
         let writing = Arc::clone(&self.known);
         let _writing = writing
             .writing
@@ -247,7 +248,7 @@ impl HostKeyCheck {
                     Judgement::Known(by) => place(by),
                     Judgement::Revoked(by) => return Err(self.revoked(&offered, by)),
                     Judgement::Changed(_) | Judgement::OtherKind(_) | Judgement::New => {
-                        self.meet(key, &offered)?
+                        self.handle_new_key(key, &offered)?
                     }
                 }
             }
@@ -256,7 +257,7 @@ impl HostKeyCheck {
         Ok(by)
     }
 
-    /// Looks at what is recorded for the address (CheckHostIP).
+    /// Checks the key recorded for the IP address (CheckHostIP).
     fn verify_address(
         &self,
         key: &PublicKey,
@@ -306,7 +307,7 @@ impl HostKeyCheck {
         }
     }
 
-    fn meet(&self, key: &PublicKey, offered: &str) -> Result<String, ConnectError> {
+    fn handle_new_key(&self, key: &PublicKey, offered: &str) -> Result<String, ConnectError> {
         let name = self.options.name();
         if self.options.strictness == Strictness::Known {
             return Err(ConnectError::HostKeyUnknown {
@@ -330,14 +331,14 @@ impl HostKeyCheck {
             .map_err(std::io::Error::other)
             .and_then(|line| KnownHosts::append(path, name, self.options.hashed, &line));
         if let Err(error) = written {
-            // As in OpenSSH: a home that cannot be written to does not keep anyone out.
+            // As in OpenSSH, a read-only home directory does not prevent the connection.
             tracing::warn!(name, path = %path.display(), %error,
                 "the host key is accepted, but cannot be recorded");
         }
     }
 }
 
-/// Returns where a key is recorded.
+/// Returns the `path:line` of a recorded key.
 fn place(by: &Recorded) -> String {
     format!("{}:{}", by.path.display(), by.line)
 }
@@ -345,9 +346,9 @@ fn place(by: &Recorded) -> String {
 enum Judgement<'a> {
     Known(&'a Recorded),
     Revoked(&'a Recorded),
-    /// Another key of the same kind is recorded.
+    /// A different key of the same type is recorded.
     Changed(&'a Recorded),
-    /// Only keys of other kinds are recorded, although those were asked for first.
+    /// Only keys of other types are recorded, although those types were preferred.
     OtherKind(&'a Recorded),
     New,
 }

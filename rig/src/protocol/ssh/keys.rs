@@ -1,4 +1,4 @@
-//! Private keys: each file is read once, and its passphrase asked for once.
+//! Loads and caches private keys, so that each file is read and unlocked only once.
 
 use std::collections::HashMap;
 use std::io;
@@ -15,56 +15,51 @@ use super::legacy_pem;
 use crate::connection::ConnectError;
 use crate::protocol::beside;
 
-/// A key file is not longer than that.
-const LARGEST_FILE: u64 = 1 << 20;
-/// How often a wrong passphrase may be typed.
-const TRIES: u32 = 3;
+/// Maximum size of a key file.
+const MAX_FILE_SIZE: u64 = 1 << 20;
+/// Maximum number of passphrase attempts.
+const PASSPHRASE_ATTEMPTS: u32 = 3;
 
 /// Asks the user for the passphrase of a key file.
 #[async_trait]
 pub trait AskPassphrase: Send + Sync {
-    /// Asks; `again` says that the last answer was wrong. Returns nothing where nobody can be
-    /// asked, or does not want to answer.
+    /// Prompts for a passphrase. `again` is set if the previous one was wrong. Returns `None` if
+    /// prompting is not possible or the user declines.
     async fn ask(&self, key: &Path, again: bool) -> Option<SecretString>;
 }
 
-/// Nobody can be asked.
+/// An [`AskPassphrase`] that never provides a passphrase.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct NobodyToAsk;
+pub struct NoPassphrase;
 
 #[async_trait]
-impl AskPassphrase for NobodyToAsk {
+impl AskPassphrase for NoPassphrase {
     async fn ask(&self, _key: &Path, _again: bool) -> Option<SecretString> {
         None
     }
 }
 
-/// What a key file holds.
+/// The contents of a key file.
 #[derive(Clone)]
 pub(super) enum KeyFile {
-    /// A key that can be used.
+    /// A usable private key.
     Ready(Arc<PrivateKey>),
-    /// A key that needs its passphrase; its public half, where it is known.
+    /// An encrypted private key, with its public key if known.
     Encrypted {
         text: Arc<Zeroizing<String>>,
         public: Option<PublicKey>,
     },
-    /// The public half only: the agent may hold the other.
+    /// Only a public key. The agent may hold the private key.
     Public(PublicKey),
 }
 
 /// Why a key file cannot be used.
 #[derive(Debug, Clone)]
 pub(super) enum KeyFault {
-    /// It is not there.
+    /// The file does not exist.
     Missing,
-    /// It is of no use.
-    Bad {
-        /// Why.
-        reason: String,
-        /// What would help.
-        hint: String,
-    },
+    /// The file is unreadable or invalid.
+    Bad { reason: String, hint: String },
 }
 
 impl KeyFault {
@@ -88,14 +83,14 @@ impl KeyFault {
     }
 }
 
-/// The key files that were read.
+/// A cache of loaded key files.
 #[derive(Default)]
 pub(super) struct KeyFiles {
     files: Mutex<HashMap<PathBuf, KeyFile>>,
 }
 
 impl KeyFiles {
-    /// Returns what a key file holds.
+    /// Loads a key file, or returns the cached contents.
     pub(super) fn load(&self, path: &Path) -> Result<KeyFile, KeyFault> {
         if let Some(file) = self.known(path) {
             return Ok(file);
@@ -123,19 +118,19 @@ impl KeyFiles {
         files.insert(path.to_owned(), file);
     }
 
-    /// Asks for the passphrase of an encrypted key, and keeps the key.
+    /// Prompts for the passphrase of an encrypted key and caches the decrypted key.
     pub(super) async fn unlock(
         &self,
         path: &Path,
         text: Arc<Zeroizing<String>>,
         ask: &dyn AskPassphrase,
     ) -> Result<(), KeyFault> {
-        for attempt in 0..TRIES {
+        for attempt in 0..PASSPHRASE_ATTEMPTS {
             let Some(passphrase) = ask.ask(path, attempt > 0).await else {
                 return Err(locked(path));
             };
             let text = Arc::clone(&text);
-            // Deriving the key takes a good part of a second, on purpose.
+            // Key derivation is deliberately slow and can take most of a second.
             let decrypted =
                 tokio::task::spawn_blocking(move || decrypt(&text, passphrase.expose_secret()))
                     .await;
@@ -145,13 +140,13 @@ impl KeyFiles {
             }
         }
         Err(KeyFault::Bad {
-            reason: format!("the passphrase was wrong {TRIES} times"),
+            reason: format!("the passphrase was wrong {PASSPHRASE_ATTEMPTS} times"),
             hint: format!("try it with `ssh-keygen -y -f {}`", path.display()),
         })
     }
 }
 
-/// The fault of a key whose passphrase is not known.
+/// Returns the error for a key whose passphrase is unavailable.
 pub(super) fn locked(path: &Path) -> KeyFault {
     KeyFault::Bad {
         reason: "it is encrypted, and launchpad cannot ask for its passphrase without a terminal"
@@ -163,7 +158,7 @@ pub(super) fn locked(path: &Path) -> KeyFault {
     }
 }
 
-/// Decrypts a key; nothing where the passphrase is wrong.
+/// Decrypts a key. Returns `None` if the passphrase is wrong.
 fn decrypt(text: &str, passphrase: &str) -> Option<PrivateKey> {
     if is_legacy(text) {
         return legacy_pem::decrypt(text, passphrase).ok();
@@ -196,9 +191,9 @@ fn read(path: &Path) -> Result<Zeroizing<String>, KeyFault> {
             hint: "check the owner and the mode of the file".to_owned(),
         },
     };
-    // Small files of this machine: a thread for each of a thousand hosts would cost more.
+    // Blocking I/O is fine for small local files; a thread for each of a thousand hosts costs more.
     let metadata = std::fs::metadata(path).map_err(|error| fault(&error))?;
-    if !metadata.is_file() || metadata.len() > LARGEST_FILE {
+    if !metadata.is_file() || metadata.len() > MAX_FILE_SIZE {
         return Err(not_a_key("it is not a key"));
     }
     let bytes = std::fs::read(path).map_err(|error| fault(&error))?;
@@ -228,7 +223,7 @@ fn parse(text: &Zeroizing<String>, path: &Path) -> Result<KeyFile, KeyFault> {
             return Ok(encrypted(Some(key.public_key().clone())));
         }
         return Ok(match key.key_data() {
-            // The file only names a key that a device holds; the agent knows how to ask it.
+            // The file only refers to a key on a hardware token, which the agent can access.
             KeypairData::SkEd25519(_) | KeypairData::SkEcdsaSha2NistP256(_) => {
                 KeyFile::Public(key.public_key().clone())
             }

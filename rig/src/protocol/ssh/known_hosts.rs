@@ -1,4 +1,4 @@
-//! known_hosts files: read as OpenSSH reads them, appended to in one write.
+//! Reads known_hosts files as OpenSSH does, and appends each new entry in a single write.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry as Slot;
@@ -18,18 +18,18 @@ use sha2::{Digest as _, Sha256};
 use super::pattern;
 use crate::connection::ConnectError;
 
-/// What a line says about its key.
+/// The role of the key in an entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Marker {
-    /// It belongs to the host.
+    /// A host key.
     Host,
-    /// It signs the keys of hosts.
+    /// A CA key (`@cert-authority`).
     Authority,
-    /// It must not be accepted.
+    /// A revoked key (`@revoked`).
     Revoked,
 }
 
-/// The names that a line is for.
+/// The host names that an entry applies to.
 #[derive(Debug, Clone)]
 enum Names {
     Patterns(Vec<String>),
@@ -52,13 +52,13 @@ pub(super) struct Recorded {
     pub(super) path: PathBuf,
     pub(super) line: usize,
     pub(super) marker: Marker,
-    /// `ssh-ed25519`.
+    /// The key type, such as `ssh-ed25519`.
     pub(super) kind: String,
-    /// The key as it goes over the wire.
+    /// The key in wire format.
     pub(super) key: Vec<u8>,
 }
 
-/// Tells whether a file is still the one that was read.
+/// File metadata for detecting changes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Stamp {
     modified: Option<SystemTime>,
@@ -66,40 +66,40 @@ struct Stamp {
     inode: u64,
 }
 
-/// A file, as it was read.
+/// A cached file.
 #[derive(Debug)]
 struct Read {
     stamp: Stamp,
-    /// What it held.
+    /// The contents at the last read.
     text: Vec<u8>,
     entries: Vec<Entry>,
-    /// Names that were looked up.
+    /// Cached lookups, keyed by host name.
     answers: HashMap<String, Answer>,
 }
 
-/// What a file holds for a name.
+/// The cached result of looking up a name in one file.
 #[derive(Debug, Default)]
 struct Answer {
-    /// How many entries were compared with the name.
+    /// Number of entries already compared with the name.
     seen: usize,
-    /// Which of them are for it.
+    /// Indices of the matching entries.
     found: Vec<usize>,
 }
 
-/// The known_hosts files that were read.
+/// A cache of known_hosts files.
 ///
-/// A thousand new hosts are a thousand lines that are appended one by one, and a hashed name costs
-/// a hash for each line: so what was read before is not read again, and no line is compared twice
-/// with a name.
+/// A thousand new hosts append a thousand lines one by one, and matching hashed names costs one
+/// hash per line. Files are therefore parsed incrementally, and each line is compared with a given
+/// name only once.
 #[derive(Debug, Default)]
 pub(super) struct KnownHosts {
     files: Mutex<HashMap<PathBuf, Read>>,
-    /// Held from looking a name up until it is written.
+    /// Held from the lookup of a name until its new entry is written.
     pub(super) writing: Mutex<()>,
 }
 
 impl KnownHosts {
-    /// Returns what is recorded for `name`, in the order of the files.
+    /// Returns the entries for `name`, in file order.
     pub(super) fn find(
         &self,
         paths: &[PathBuf],
@@ -145,7 +145,7 @@ impl KnownHosts {
     }
 }
 
-/// Reads a file, as far as it has changed; nothing where there is none.
+/// Returns the cached file, refreshing it if it has changed. Returns `None` if it does not exist.
 fn load<'r>(
     files: &'r mut HashMap<PathBuf, Read>,
     path: &Path,
@@ -165,7 +165,7 @@ fn load<'r>(
         Slot::Vacant(slot) => slot.insert(Read::new(&stamp)),
     };
     if read.stamp != stamp || read.text.is_empty() {
-        read.go_on(stamp, std::fs::read(path)?);
+        read.update(stamp, std::fs::read(path)?);
     }
     Ok(Some(read))
 }
@@ -180,8 +180,9 @@ impl Read {
         }
     }
 
-    /// Takes what a file holds now; of one that was only appended to, only what is new is parsed.
-    fn go_on(&mut self, stamp: Stamp, text: Vec<u8>) {
+    /// Updates the cache with the file's current contents. If the file was only appended to, parses
+    /// only the new lines.
+    fn update(&mut self, stamp: Stamp, text: Vec<u8>) {
         if !text.starts_with(&self.text) || !self.text.ends_with(b"\n") {
             *self = Self::new(&stamp);
         }
@@ -193,7 +194,7 @@ impl Read {
         self.text = text;
     }
 
-    /// Returns what is recorded for a name, in lower case.
+    /// Returns the entries for a lowercase name.
     fn find(&mut self, path: &Path, name: &str) -> Vec<Recorded> {
         let answer = self.answers.entry(name.to_owned()).or_default();
         for (index, entry) in self.entries.iter().enumerate().skip(answer.seen) {
@@ -237,7 +238,7 @@ pub(super) fn name(host: &str, port: u16) -> String {
     }
 }
 
-/// Returns `SHA256:…` of a key as it goes over the wire.
+/// Returns the `SHA256:…` fingerprint of a key in wire format.
 pub(super) fn fingerprint(key: &[u8]) -> String {
     format!("SHA256:{}", STANDARD_NO_PAD.encode(Sha256::digest(key)))
 }
@@ -256,15 +257,14 @@ impl Names {
 
 fn hash(name: &str) -> String {
     let salt: [u8; 20] = rand::random();
-    // A key of any length is a key.
+    // Cannot fail: HMAC accepts keys of any length.
     let hash = Hmac::<Sha1>::new_from_slice(&salt)
         .map(|mac| mac.chain_update(name).finalize().into_bytes().to_vec())
         .unwrap_or_default();
     format!("|1|{}|{}", STANDARD.encode(salt), STANDARD.encode(hash))
 }
 
-/// Parses what stands behind so many lines; lines that cannot be understood are passed over, as
-/// OpenSSH does.
+/// Parses text that starts after `before` lines. Skips malformed lines, as OpenSSH does.
 fn parse(before: usize, text: &str) -> Vec<Entry> {
     let lines = text.lines().zip(before + 1..);
     lines
@@ -318,7 +318,7 @@ mod tests {
     }
 
     #[test]
-    fn names_ports_patterns_and_negations_are_told_apart() {
+    fn matches_names_ports_patterns_and_negations() {
         let text = "# comment\n\
                     web.example.com,10.0.0.1 ssh-ed25519 AAAA comment here\n\
                     \n\
@@ -334,7 +334,7 @@ mod tests {
     }
 
     #[test]
-    fn hashed_names_are_found() {
+    fn matches_hashed_names() {
         let text = format!("{} ssh-ed25519 AAAA\n", hash("[10.0.0.1]:2222"));
 
         assert_eq!(lines_for(&text, "[10.0.0.1]:2222"), [1]);
@@ -342,7 +342,7 @@ mod tests {
     }
 
     #[test]
-    fn markers_are_read() {
+    fn parses_markers() {
         let text = "@revoked h ssh-ed25519 AAAA\n@cert-authority *.lan ssh-rsa AAAA\n@new h a AAAA";
 
         let markers: Vec<_> = parse(0, text).iter().map(|entry| entry.marker).collect();
@@ -351,7 +351,7 @@ mod tests {
     }
 
     #[test]
-    fn an_appended_line_starts_on_a_line_of_its_own() {
+    fn appended_entry_starts_on_a_new_line() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("new/known_hosts");
         KnownHosts::append(&path, "Web", false, "ssh-ed25519 AAAA").unwrap();
@@ -379,7 +379,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_known_of_a_file_follows_all_its_changes() {
+    fn cache_tracks_appends_rewrites_and_deletion() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("known_hosts");
         let hosts = KnownHosts::default();
@@ -392,7 +392,7 @@ mod tests {
         for (change, expected) in [
             ("", vec![]),
             ("a ssh-rsa AAAA\nweb ssh-rsa AAAA\n", vec![2]),
-            // Appended to, also in the middle of a line.
+            // Append to the file, including in the middle of a line.
             ("# b\nweb ssh-ed25519 AAAA\nweb ssh-", vec![2, 4]),
             ("dss AAAA\n", vec![2, 4, 5]),
         ] {
@@ -400,7 +400,7 @@ mod tests {
             std::fs::write(&path, &text).unwrap();
             assert_eq!(lines(), expected, "{text}");
         }
-        // Written anew, and longer.
+        // Rewrite the file with longer contents.
         std::fs::write(&path, text.replace("a ssh-rsa", "# was a\nb ssh-rsa")).unwrap();
         assert_eq!(lines(), [3, 5, 6]);
         std::fs::remove_file(&path).unwrap();

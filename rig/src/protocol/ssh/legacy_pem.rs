@@ -1,7 +1,7 @@
-//! Encrypted keys in the old PEM format (`Proc-Type: 4,ENCRYPTED`), as OpenSSL writes them.
+//! Decrypts keys in OpenSSL's legacy PEM format (`Proc-Type: 4,ENCRYPTED`).
 //!
-//! The cipher's key is derived with MD5 and without a count: this is here to read keys that exist,
-//! never to write one.
+//! The format derives the cipher key with a single round of MD5. It is supported only for reading
+//! existing keys, never for writing.
 
 use aes::cipher::block_padding::Pkcs7;
 use aes::cipher::{BlockModeDecrypt as _, KeyIvInit as _};
@@ -14,15 +14,14 @@ use zeroize::Zeroizing;
 /// Why a key cannot be read.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 pub(super) enum LegacyError {
-    /// The file is damaged, or of a kind that is not known.
+    /// The file is corrupt or uses an unsupported format.
     #[error("{0}")]
     Format(String),
-    /// The passphrase is not the right one.
     #[error("the passphrase is wrong")]
     Passphrase,
 }
 
-/// The ciphers that OpenSSL was asked for.
+/// The supported ciphers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Cipher {
     Des3,
@@ -68,7 +67,7 @@ impl Cipher {
     }
 }
 
-/// A key file, taken apart.
+/// A parsed key file.
 struct Pem {
     /// `RSA` or `EC`.
     kind: String,
@@ -77,12 +76,12 @@ struct Pem {
     data: Vec<u8>,
 }
 
-/// Says what keeps a file from being read with any passphrase.
+/// Returns the format error, if any, that makes a file unreadable with any passphrase.
 pub(super) fn fault(text: &str) -> Option<String> {
     parse(text).err()
 }
 
-/// Reads a key.
+/// Decrypts and parses a key.
 pub(super) fn decrypt(text: &str, passphrase: &str) -> Result<PrivateKey, LegacyError> {
     let pem = parse(text).map_err(LegacyError::Format)?;
     let key = derive(passphrase.as_bytes(), &pem.iv, pem.cipher.key_length());
@@ -96,7 +95,7 @@ pub(super) fn decrypt(text: &str, passphrase: &str) -> Result<PrivateKey, Legacy
         "-----BEGIN {kind} PRIVATE KEY-----\n{}\n-----END {kind} PRIVATE KEY-----\n",
         *body
     ));
-    // One in 256 wrong passphrases leaves a good end, but no key.
+    // One in 256 wrong passphrases yields valid padding but no valid key.
     decode_secret_key(&text, None).or(Err(LegacyError::Passphrase))
 }
 
@@ -182,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn every_cipher_and_kind_is_read() {
+    fn decrypts_every_cipher_and_key_type() {
         let directory = tempfile::tempdir().unwrap();
         let at = directory.path();
         for (kind, bits) in [("rsa", "2048"), ("ecdsa", "256"), ("ecdsa", "384")] {
@@ -216,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_read_says_why() {
+    fn reports_why_a_key_is_unreadable() {
         let text = |kind: &str, cipher: &str| {
             format!(
                 "-----BEGIN {kind} PRIVATE KEY-----\nProc-Type: 4,ENCRYPTED\n\
@@ -232,7 +231,7 @@ mod tests {
         );
         assert!(fault("-----BEGIN RSA PRIVATE KEY-----").is_some());
         assert_eq!(fault(&text("EC", "DES-EDE3-CBC")), None);
-        // An IV that is too short is no panic.
+        // A truncated IV must not cause a panic.
         assert!(decrypt(&text("EC", "DES-EDE3-CBC"), "x").is_err());
     }
 }

@@ -1,17 +1,17 @@
-//! SSH, spoken by russh: the only module that knows it.
+//! The built-in SSH client. This is the only module that uses russh.
 //!
-//! What the user's own `ssh` would do with a host is done here too: ssh_config, known_hosts, keys
-//! and the agent are read as OpenSSH reads them. Nothing is asked while hosts are worked on:
-//! [`SshConnector::prepare`] asks for every passphrase before.
+//! It behaves like the user's `ssh`: ssh_config, known_hosts, keys and the agent are handled as in
+//! OpenSSH. The user is not prompted during a run; [`SshConnector::prepare`] collects all
+//! passphrases beforehand.
 //!
-//! | module | holds |
+//! | module | contents |
 //! |---|---|
 //! | `config`, `pattern`, `algorithms`, `strictness` | ssh_config |
-//! | `known_hosts`, `host_key`, `host_certificate`, `revoked` | whether a host is the one it was |
+//! | `known_hosts`, `host_key`, `host_certificate`, `revoked` | host key verification |
 //! | `keys`, `legacy_pem`, `passwords` | key files, passphrases, passwords |
-//! | `offers`, `signing`, `auth` | which keys are offered, logging in |
+//! | `offers`, `signing`, `auth` | key selection and user authentication |
 //! | `route`, `hop`, `dial`, `bastion`, `proxy_command` | the route to a host |
-//! | `handshake`, `wire`, `prompt` | from a stream to an encrypted session |
+//! | `handshake`, `wire`, `quick_ack` | the handshake and its underlying stream |
 //! | `connection`, `channel` | many processes and streams over one session |
 //! | `one_time_key` | keys for connections between hosts |
 
@@ -33,8 +33,8 @@ mod offers;
 mod one_time_key;
 mod passwords;
 mod pattern;
-mod prompt;
 mod proxy_command;
+mod quick_ack;
 mod revoked;
 mod route;
 mod signing;
@@ -52,14 +52,14 @@ use async_trait::async_trait;
 use russh::keys::PublicKey;
 
 pub use self::config::ConfigWarning;
-pub use self::keys::{AskPassphrase, NobodyToAsk};
-pub use self::one_time_key::{NoKey, OneTimeKey};
+pub use self::keys::{AskPassphrase, NoPassphrase};
+pub use self::one_time_key::{KeyGenerationError, OneTimeKey};
 pub use self::passwords::{AskPassword, OnePassword, PasswordQuestion};
 
 use self::algorithms::Algorithms;
 use self::auth::{Agent, Login, PasswordSource};
 use self::bastion::Bastions;
-use self::config::{AgentChoice, Asker, Document, HostConfig, Reader, ThisMachine};
+use self::config::{AgentChoice, Document, HostConfig, HostQuery, LocalMachine, Reader};
 use self::connection::SshConnection;
 use self::handshake::HandshakeOptions;
 use self::hop::{Hop, NamedIn};
@@ -76,19 +76,19 @@ use crate::connection::{
     Unprepared,
 };
 
-/// How long the steps of connecting may take.
+/// Timeouts for SSH connections.
 #[derive(Debug, Clone, Copy)]
 pub struct SshTimeouts {
     /// Name resolution and TCP.
     pub connect: Duration,
-    /// From the first byte to an accepted host key.
+    /// From the first byte until the host key is verified.
     pub handshake: Duration,
-    /// All keys together; the agent may ask the user to confirm.
+    /// Total for all keys. The agent may prompt the user for confirmation.
     pub authentication: Duration,
-    /// The pause after which the host is asked whether it is still there. After three questions
-    /// without an answer the connection is lost.
+    /// The keep-alive interval. The connection is considered lost after three unanswered
+    /// keep-alives.
     pub keep_alive: Duration,
-    /// How long output that nobody reads may hold up the other processes of its host.
+    /// Maximum time that unread output may block other processes on the same host.
     pub unread_output: Duration,
 }
 
@@ -104,52 +104,51 @@ impl Default for SshTimeouts {
     }
 }
 
-/// What SSH connections are made with.
+/// Options for SSH connections.
 #[derive(Clone)]
 pub struct SshOptions {
-    /// ssh_config files; the first value found counts.
+    /// The ssh_config files. The first value found for a keyword wins.
     pub config_files: Vec<PathBuf>,
-    /// The user's known_hosts; new keys go to the first.
+    /// The user's known_hosts files. New keys are added to the first file.
     pub user_known_hosts: Vec<PathBuf>,
-    /// The machine's known_hosts.
+    /// The system-wide known_hosts files.
     pub global_known_hosts: Vec<PathBuf>,
     /// Socket of the agent.
     pub agent: Option<PathBuf>,
     /// Home directory of the user.
     pub home: PathBuf,
-    /// Name of the user on this machine (`%u`).
+    /// The local user name (`%u`).
     pub local_user: String,
-    /// Number of the user on this machine (`%i`).
+    /// The local user ID (`%i`).
     pub local_uid: u32,
-    /// Name of this machine (`%l`).
+    /// The local hostname (`%l`).
     pub local_host: String,
     /// The environment, for `${…}` in ssh_config.
     pub environment: BTreeMap<String, String>,
-    /// Whether commands of `Match exec` are run.
+    /// Whether to run `Match exec` commands.
     pub match_exec: bool,
-    /// The keys to offer where nobody named one.
+    /// The keys to offer if none is configured.
     pub default_identities: Vec<PathBuf>,
-    /// Asks for passphrases.
+    /// Prompts for passphrases.
     pub passphrases: Arc<dyn AskPassphrase>,
-    /// Gives passwords; without it, only keys are used.
+    /// Provides passwords. If `None`, only keys are used.
     pub passwords: Option<Arc<dyn AskPassword>>,
-    /// How many hosts may be connected to at the same time.
+    /// Maximum number of concurrent handshakes.
     pub handshakes: usize,
-    /// How many connections to one server may be without login at the same time: a stock sshd
-    /// begins to refuse at 10, and counts one that has just logged in a little longer.
+    /// Maximum number of concurrent unauthenticated connections to one server. A stock sshd starts
+    /// refusing connections at 10, and still counts a connection briefly after its login.
     pub handshakes_per_server: usize,
-    /// How long the steps may take.
     pub timeouts: SshTimeouts,
-    /// Tells the time, for certificates that are valid for a while.
+    /// The clock for checking certificate validity.
     pub clock: WallClock,
 }
 
-/// Tells the time.
+/// A source of the current time.
 pub type WallClock = Arc<dyn Fn() -> SystemTime + Send + Sync>;
 
 impl SshOptions {
-    /// Returns the usual places of a user; without an agent or an environment, and with nobody to
-    /// ask. The user is the one whom the home directory belongs to.
+    /// Returns options with the default paths for a home directory, and no agent, environment or
+    /// prompts. The local user ID is that of the directory's owner.
     pub fn for_home(home: &Path, clock: WallClock) -> Self {
         let own = home.join(".ssh");
         let all = Path::new("/etc/ssh");
@@ -167,7 +166,7 @@ impl SshOptions {
             default_identities: ["id_ed25519", "id_ecdsa", "id_rsa"]
                 .map(|name| own.join(name))
                 .to_vec(),
-            passphrases: Arc::new(NobodyToAsk),
+            passphrases: Arc::new(NoPassphrase),
             passwords: None,
             handshakes: 64,
             handshakes_per_server: 5,
@@ -177,7 +176,7 @@ impl SshOptions {
     }
 }
 
-/// Connects to hosts over SSH; cheap to clone.
+/// Connects to hosts over SSH. Cheap to clone.
 #[derive(Clone)]
 pub struct SshConnector {
     inner: Arc<Inner>,
@@ -186,7 +185,7 @@ pub struct SshConnector {
 struct Inner {
     options: SshOptions,
     config: OnceLock<Vec<Arc<Document>>>,
-    world: ThisMachine,
+    world: LocalMachine,
     warnings: Mutex<BTreeSet<ConfigWarning>>,
     known_hosts: Arc<KnownHosts>,
     keys: KeyFiles,
@@ -195,7 +194,7 @@ struct Inner {
     bastions: Bastions,
 }
 
-/// What is known of a host before it is connected to.
+/// The resolved settings for a host.
 struct Resolved {
     config: HostConfig,
     algorithms: Algorithms,
@@ -210,16 +209,16 @@ impl Resolved {
     }
 }
 
-/// The keys that agents hold, by their sockets.
+/// The keys held by each agent, keyed by socket path.
 type Agents = HashMap<PathBuf, Vec<russh::keys::agent::AgentIdentity>>;
 
 impl SshConnector {
-    /// Makes a connector; nothing is read yet.
+    /// Creates a connector without reading any files.
     pub fn new(options: SshOptions) -> Self {
         Self {
             inner: Arc::new(Inner {
                 config: OnceLock::new(),
-                world: ThisMachine::new(options.environment.clone(), options.match_exec),
+                world: LocalMachine::new(options.environment.clone(), options.match_exec),
                 warnings: Mutex::default(),
                 known_hosts: Arc::default(),
                 keys: KeyFiles::default(),
@@ -231,11 +230,11 @@ impl SshConnector {
         }
     }
 
-    /// Reads the configuration and the keys of all hosts, and asks for the passphrases of those
-    /// keys that will be used and that no agent holds: once for each key.
+    /// Reads the configuration and keys for all hosts. Prompts once for the passphrase of each key
+    /// that will be used and that no agent holds.
     ///
-    /// Returns what is wrong, once for each key file; hosts that are not named can be connected
-    /// to as far as this machine knows.
+    /// Returns the problems found, reporting each key file only once. Hosts that are not listed
+    /// have passed all local checks.
     pub async fn prepare(&self, endpoints: &[SshEndpoint]) -> Vec<Unprepared> {
         let mut agents = Agents::new();
         let mut done: HashSet<PathBuf> = HashSet::new();
@@ -252,18 +251,18 @@ impl SshConnector {
         unprepared
     }
 
-    /// Returns what was passed over in ssh_config, as far as it was read for hosts.
+    /// Returns the ssh_config warnings for the hosts resolved so far.
     pub fn warnings(&self) -> Vec<ConfigWarning> {
         let warnings = self.inner.warnings.lock();
         let warnings = warnings.unwrap_or_else(PoisonError::into_inner);
         warnings.iter().cloned().collect()
     }
 
-    /// Opens a stream to an address as a host sees it, which others are reached through.
+    /// Opens a stream from `bastion` to an address.
     ///
     /// # Errors
     ///
-    /// Fails where the host cannot be connected to, or does not reach the address.
+    /// Fails if the bastion is unreachable or cannot reach the address.
     pub async fn dial_through(
         &self,
         bastion: &SshEndpoint,
@@ -275,7 +274,7 @@ impl SshConnector {
         self.inner.through(&route, host, port, limit).await
     }
 
-    /// Prepares the hosts of a route, the first of them first.
+    /// Prepares the hosts of a route, in connection order.
     async fn prepare_route(
         &self,
         route: &Route,
@@ -314,7 +313,7 @@ impl SshConnector {
             &resolved.algorithms,
         )?;
         let is_named = resolved.sources.named_by != NamedBy::Default;
-        // A key that is only usual to have is not worth a question where there are others.
+        // Do not prompt for a default key if other keys are available.
         if !is_named && !offer.credentials.is_empty() {
             return Ok(());
         }
@@ -340,14 +339,14 @@ impl SshConnector {
 }
 
 impl Inner {
-    /// Finds out how a host is reached, from its own settings and ssh_config.
+    /// Resolves a host's connection settings from its endpoint and ssh_config.
     fn resolve(&self, hop: &Hop) -> Result<Resolved, ConnectError> {
         let (options, endpoint) = (&self.options, &hop.endpoint);
-        let asker = Asker {
+        let query = HostQuery {
             alias: &endpoint.address,
             user: endpoint.user.as_deref(),
             port: endpoint.port,
-            usual_user: match hop.named_in {
+            default_user: match hop.named_in {
                 NamedIn::Configuration => "root",
                 NamedIn::SshConfig => &options.local_user,
             },
@@ -357,7 +356,7 @@ impl Inner {
             local_host: &options.local_host,
             world: &self.world,
         };
-        let config = config::resolve(self.config()?, &asker)?;
+        let config = config::resolve(self.config()?, &query)?;
         let mut warnings = self.warnings.lock().unwrap_or_else(PoisonError::into_inner);
         for warning in &config.warnings {
             if warnings.insert(warning.clone()) {
@@ -367,8 +366,8 @@ impl Inner {
         drop(warnings);
         let sources = self.sources(endpoint, &config);
         let agent_socket = match &config.identity_agent {
-            AgentChoice::Usual => options.agent.clone(),
-            AgentChoice::Nobody => None,
+            AgentChoice::FromEnvironment => options.agent.clone(),
+            AgentChoice::Disabled => None,
             AgentChoice::Socket(socket) => Some(socket.clone()),
         };
         let algorithms = Algorithms::choose(&config.algorithms).map_err(|reason| {
@@ -393,7 +392,7 @@ impl Inner {
         })
     }
 
-    /// Returns where the keys for a host may come from.
+    /// Returns the key sources for a host.
     fn sources(&self, endpoint: &SshEndpoint, config: &HostConfig) -> Sources {
         match &endpoint.key_path {
             Some(path) => Sources {
@@ -432,13 +431,13 @@ impl Inner {
         Ok(self.config.get_or_init(|| documents))
     }
 
-    /// Asks the agent of a host; says why where it does not answer.
+    /// Connects to the agent for a host. Returns the reason if the agent does not respond.
     async fn agent(&self, resolved: &Resolved) -> (Option<Agent>, Option<String>) {
         let Some(socket) = &resolved.agent_socket else {
             return (None, None);
         };
         let limit = self.options.timeouts.authentication;
-        match tokio::time::timeout(limit, auth::ask_agent(socket)).await {
+        match tokio::time::timeout(limit, auth::connect_agent(socket)).await {
             Ok(Ok(agent)) => (Some(agent), None),
             Ok(Err(reason)) => (None, Some(reason)),
             Err(_elapsed) => {
@@ -463,7 +462,7 @@ impl Inner {
         }
         if offer.credentials.is_empty() && !self.may_use_password(resolved) {
             let (user, target) = (resolved.config.user.clone(), resolved.target());
-            let reason = self.why_nothing(resolved, &offer, agent.is_some());
+            let reason = self.no_credentials_reason(resolved, &offer, agent.is_some());
             return Err(match offer.agent_fault {
                 Some(agent) => ConnectError::Agent {
                     agent,
@@ -487,7 +486,7 @@ impl Inner {
         self.options.passwords.is_some() && (methods.password || methods.keyboard_interactive)
     }
 
-    /// Asks for the password of a host for which there is no key, before anything begins.
+    /// Prompts, before the run, for the password of a host that has no key.
     async fn ask_password(&self, resolved: &Resolved) {
         let ask = self.options.passwords.as_ref();
         if let Some(ask) = ask.filter(|_| self.may_use_password(resolved)) {
@@ -497,13 +496,13 @@ impl Inner {
                 prompt: None,
                 again: false,
             };
-            // It is kept; without an answer, connecting says what is missing.
+            // The answer is cached. If there is none, connecting reports the error later.
             let _ = self.passwords.find(&**ask, question).await;
         }
     }
 
-    fn why_nothing(&self, resolved: &Resolved, offer: &Offer, has_agent: bool) -> String {
-        let mut reasons = offer.passed_over.clone();
+    fn no_credentials_reason(&self, resolved: &Resolved, offer: &Offer, has_agent: bool) -> String {
+        let mut reasons = offer.skipped.clone();
         if reasons.is_empty() {
             let files: Vec<String> = resolved
                 .sources
@@ -521,7 +520,7 @@ impl Inner {
         reasons.join("; ")
     }
 
-    /// Makes a connection of a stream that leads to the server.
+    /// Performs the handshake and logs in over a stream to the server.
     async fn set_up(
         &self,
         stream: Box<dyn ByteStream>,
@@ -532,7 +531,7 @@ impl Inner {
     ) -> Result<SshConnection, ConnectError> {
         let timeouts = &self.options.timeouts;
         let (config, target) = (&resolved.config, resolved.target());
-        let is_beyond = address.is_none();
+        let is_proxied = address.is_none();
         let check = self.check(resolved, address)?;
         let alive = config.server_alive;
         let interval = alive.interval.unwrap_or(timeouts.keep_alive);
@@ -543,16 +542,16 @@ impl Inner {
             limit: timeouts.handshake,
             keep_alive: Some(interval).filter(|interval| !interval.is_zero()),
             missed,
-            // A peer that takes nothing is lost, also where nobody wants questions.
-            patience: timeouts.keep_alive.max(interval) * (missed.min(100) + 1),
-            is_beyond,
+            // Detect a peer that accepts no data, even if keep-alives are disabled.
+            write_timeout: timeouts.keep_alive.max(interval) * (missed.min(100) + 1),
+            is_proxied,
         };
-        let mut greeted = handshake::greet(stream, check, &handshake_options).await?;
+        let mut session = handshake::greet(stream, check, &handshake_options).await?;
         let passwords = self.options.passwords.as_deref();
         let login = Login {
             user: &config.user,
             target: &target,
-            shared: &greeted.shared,
+            shared: &session.shared,
             methods: &config.methods,
             algorithms: &resolved.algorithms,
             offer,
@@ -562,7 +561,7 @@ impl Inner {
             }),
         };
         let agent = agent.map(|agent| agent.client);
-        let logging_in = auth::log_in(&login, &mut greeted.handle, agent);
+        let logging_in = auth::log_in(&login, &mut session.handle, agent);
         let opened_by = tokio::time::timeout(timeouts.authentication, logging_in)
             .await
             .unwrap_or_else(|_elapsed| {
@@ -572,9 +571,9 @@ impl Inner {
                     limit: timeouts.authentication,
                 })
             })?;
-        let host_key = greeted.host_key.take();
+        let host_key = session.host_key.take();
         let details = ConnectionDetails {
-            server: greeted.server.take(),
+            server: session.server.take(),
             target: Some(target.clone()),
             user: Some(config.user.clone()),
             through: Vec::new(),
@@ -583,9 +582,9 @@ impl Inner {
             host_key: host_key.map(|accepted| accepted.key),
         };
         Ok(SshConnection::new(
-            greeted.handle,
-            greeted.shared,
-            greeted.cut,
+            session.handle,
+            session.shared,
+            session.cut,
             timeouts.unread_output,
             details,
         ))
@@ -610,7 +609,7 @@ impl Inner {
             user_files: files(&config.user_known_hosts, &self.options.user_known_hosts),
             global_files: files(&config.global_known_hosts, &self.options.global_known_hosts),
             pinned: resolved.pinned.clone(),
-            // What stands for several hosts has several addresses.
+            // Skip the check for a HostKeyAlias, which may cover several addresses.
             address: address.filter(|_| config.check_host_ip && config.host_key_alias.is_none()),
             now: (self.options.clock)(),
         };

@@ -1,4 +1,4 @@
-//! Which keys are offered to a host, in the order of OpenSSH.
+//! Selects the keys to offer to a host, in OpenSSH's order.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use super::keys::{KeyFault, KeyFile, KeyFiles, certificate_at, locked, public_be
 use crate::connection::ConnectError;
 use crate::protocol::beside;
 
-/// Who signs.
+/// The source of signatures for a credential.
 #[derive(Clone)]
 pub(super) enum Signer {
     /// A key from a file.
@@ -23,10 +23,10 @@ pub(super) enum Signer {
     Agent(Box<AgentIdentity>),
 }
 
-/// Something that can be offered.
+/// A key or certificate that can be offered to the server.
 #[derive(Clone)]
 pub(super) struct Credential {
-    /// The file it comes from; nothing where only the agent knows it.
+    /// The source file, or `None` if only the agent has the key.
     path: Option<PathBuf>,
     pub(super) certificate: Option<Box<Certificate>>,
     pub(super) signer: Signer,
@@ -68,7 +68,7 @@ impl Credential {
         }
     }
 
-    /// Says which it is, without a secret.
+    /// Describes the credential without revealing secrets.
     pub(super) fn describe(&self) -> String {
         let fingerprint = self.key().fingerprint(HashAlg::Sha256);
         let kind = match &self.certificate {
@@ -86,63 +86,63 @@ impl Credential {
     }
 }
 
-/// Where keys may come from.
+/// The key sources for a host.
 #[derive(Debug, Clone)]
 pub(super) struct Sources {
-    /// The files to use.
+    /// The identity files.
     pub(super) files: Vec<PathBuf>,
-    /// Certificates that go with them; where none is named, those beside the files.
+    /// The certificate files. If empty, certificates are looked up next to the identity files.
     pub(super) certificates: Vec<PathBuf>,
-    /// Who named them.
+    /// Where the identity files were configured.
     pub(super) named_by: NamedBy,
-    /// Whether the agent's other keys are left alone.
+    /// Whether to ignore the agent's other keys.
     pub(super) only_files: bool,
 }
 
-/// Who named a key file: the more somebody meant it, the more its absence is an error.
+/// Where a key file was configured. This determines whether a missing file is an error.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum NamedBy {
     /// The host's `keyPath`.
     Host,
     /// ssh_config.
     SshConfig,
-    /// Nobody: it is a usual place.
+    /// Not configured; the file is a default identity.
     Default,
 }
 
-/// What is offered, and why the rest is not.
+/// The credentials to offer, and the reasons why others were skipped.
 #[derive(Default)]
 pub(super) struct Offer {
     pub(super) credentials: Vec<Credential>,
-    /// `id_rsa (it is encrypted)`.
-    pub(super) passed_over: Vec<String>,
-    /// Why the agent that there should be gives no key.
+    /// The skipped keys with reasons, such as `id_rsa (it is encrypted)`.
+    pub(super) skipped: Vec<String>,
+    /// The error, if the configured agent is unavailable.
     pub(super) agent_fault: Option<String>,
-    /// Encrypted keys that would need their passphrase.
+    /// Encrypted keys that need a passphrase.
     pub(super) locked: Vec<(PathBuf, Arc<Zeroizing<String>>)>,
 }
 
-/// A key that was named, and who can sign with it.
+/// A configured key and its signer, if available.
 struct Named {
     path: PathBuf,
     public: KeyData,
     signer: Option<Signer>,
 }
 
-/// What was named, before it is put into order.
+/// The configured credentials, before ordering.
 #[derive(Default)]
 struct Found {
     keys: Vec<Named>,
-    /// Keys and certificates of files, in their order.
+    /// Keys and certificates from identity files, in file order.
     files: Vec<Credential>,
-    /// Certificates that were named themselves.
+    /// Explicitly configured certificates.
     certificates: Vec<Credential>,
 }
 
-/// Finds out what can be offered.
+/// Collects the credentials to offer.
 ///
-/// The order is that of OpenSSH: certificates that were named; keys of the agent that were named,
-/// as the agent has them; its other keys; keys of files.
+/// The order matches OpenSSH: configured certificates, configured keys that the agent holds (in the
+/// agent's order), the agent's other keys, and finally keys from files.
 pub(super) fn collect(
     sources: &Sources,
     files: &KeyFiles,
@@ -179,16 +179,16 @@ pub(super) fn collect(
         } else {
             let why = "its algorithm is not in PubkeyAcceptedAlgorithms";
             let text = format!("{} ({why})", credential.describe());
-            offer.passed_over.push(text);
+            offer.skipped.push(text);
         }
     }
     Ok(offer)
 }
 
-/// Reads a key file, or the public half beside where there is no other.
+/// Reads a key file, falling back to its `.pub` file if it is missing.
 fn read(files: &KeyFiles, path: &Path) -> Result<KeyFile, KeyFault> {
     match files.load(path) {
-        // `ssh-keygen` puts the public half beside; the agent may hold the other.
+        // `ssh-keygen` writes the public key next to the private key, which the agent may hold.
         Err(KeyFault::Missing) => {
             let public = public_beside(path);
             public.map(KeyFile::Public).ok_or(KeyFault::Missing)
@@ -197,7 +197,7 @@ fn read(files: &KeyFiles, path: &Path) -> Result<KeyFile, KeyFault> {
     }
 }
 
-/// Finds out who can sign with one key that was named.
+/// Loads a configured key and finds its signer.
 fn load(
     sources: &Sources,
     files: &KeyFiles,
@@ -206,9 +206,9 @@ fn load(
     offer: &mut Offer,
 ) -> Result<Option<Named>, ConnectError> {
     let loaded = read(files, path);
-    let mut pass_over = |why: &str| {
+    let mut skip = |why: &str| {
         let text = format!("{} ({why})", path.display());
-        offer.passed_over.push(text);
+        offer.skipped.push(text);
     };
     let (public, signer) = match loaded {
         Ok(KeyFile::Ready(key)) => {
@@ -227,7 +227,7 @@ fn load(
                 });
             }
             if signer.is_none() {
-                pass_over("a public key that the agent does not hold");
+                skip("a public key that the agent does not hold");
             }
             (public, signer)
         }
@@ -235,7 +235,7 @@ fn load(
             let public = public.map(|public| public.key_data().clone());
             let signer = public.as_ref().and_then(|public| of_agent(agent, public));
             if signer.is_none() {
-                pass_over("encrypted, its passphrase is not known");
+                skip("encrypted, its passphrase is not known");
                 offer.locked.push((path.to_owned(), text));
             }
             let Some(public) = public else {
@@ -246,7 +246,7 @@ fn load(
         Err(fault) if sources.named_by == NamedBy::Host => return Err(fault.into_error(path)),
         Err(KeyFault::Missing) if sources.named_by == NamedBy::Default => return Ok(None),
         Err(fault) => {
-            pass_over(fault.reason());
+            skip(fault.reason());
             return Ok(None);
         }
     };
@@ -257,7 +257,7 @@ fn load(
     }))
 }
 
-/// Finds the certificates of the keys, and lists both.
+/// Finds the certificates for the keys, and adds both keys and certificates to `found`.
 fn certificates(sources: &Sources, agent: &[AgentIdentity], found: &mut Found, offer: &mut Offer) {
     for path in &sources.certificates {
         match user_certificate(path) {
@@ -271,7 +271,7 @@ fn certificates(sources: &Sources, agent: &[AgentIdentity], found: &mut Found, o
                         certificate: Some(Box::new(certificate)),
                         signer,
                     }),
-                    None => offer.passed_over.push(format!(
+                    None => offer.skipped.push(format!(
                         "{} (a certificate whose key is not there)",
                         path.display()
                     )),
@@ -279,7 +279,7 @@ fn certificates(sources: &Sources, agent: &[AgentIdentity], found: &mut Found, o
             }
             Err(why) => {
                 let text = format!("{} ({why})", path.display());
-                offer.passed_over.push(text);
+                offer.skipped.push(text);
             }
         }
     }
@@ -316,17 +316,17 @@ fn user_certificate(path: &Path) -> Result<Certificate, String> {
     }
 }
 
-/// Returns whether a locked key has to be opened, as nothing else can take its place.
+/// Returns whether an encrypted key must be unlocked because there is no alternative.
 pub(super) fn is_locked_needed(sources: &Sources, offer: &Offer) -> bool {
     match sources.named_by {
         NamedBy::Host => true,
-        // One of several: the others may do.
+        // Another key may succeed instead.
         NamedBy::SshConfig => offer.credentials.is_empty(),
         NamedBy::Default => false,
     }
 }
 
-/// Returns the error of a key that somebody named and that is still locked.
+/// Returns the error for a required key that is still locked.
 pub(super) fn locked_error(sources: &Sources, offer: &Offer) -> Option<ConnectError> {
     if !is_locked_needed(sources, offer) {
         return None;
@@ -335,7 +335,7 @@ pub(super) fn locked_error(sources: &Sources, offer: &Offer) -> Option<ConnectEr
     Some(locked(path).into_error(path))
 }
 
-/// Finds a key of the agent; a certificate and its key are two different things.
+/// Finds a plain key in the agent. A certificate for that key does not match.
 fn of_agent(agent: &[AgentIdentity], data: &KeyData) -> Option<Signer> {
     let mut keys = agent.iter();
     let identity = keys.find(|identity| match identity {

@@ -1,29 +1,29 @@
-//! Key pairs for one connection between two hosts.
+//! Single-use key pairs for connections between hosts.
 
 use russh::keys::ssh_key::{self, LineEnding};
 use russh::keys::{Algorithm, EcdsaCurve, PrivateKey, key::safe_rng};
 use secrecy::SecretString;
 
-/// A key pair cannot be made.
+/// Key generation failed.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot make a key pair")]
-pub struct NoKey(#[from] ssh_key::Error);
+pub struct KeyGenerationError(#[from] ssh_key::Error);
 
-/// A key pair that is in no file of this machine.
+/// A key pair that is never written to the local disk.
 ///
-/// It is of a kind that hosts in FIPS mode take, too.
+/// It uses a key type that hosts in FIPS mode also accept.
 pub struct OneTimeKey {
     public: String,
     private: SecretString,
 }
 
 impl OneTimeKey {
-    /// Makes a key pair.
+    /// Generates a key pair.
     ///
     /// # Errors
     ///
-    /// Fails if the key cannot be written as text.
-    pub fn new() -> Result<Self, NoKey> {
+    /// Fails if the key cannot be encoded as text.
+    pub fn new() -> Result<Self, KeyGenerationError> {
         let curve = EcdsaCurve::NistP256;
         let key = PrivateKey::random(&mut safe_rng(), Algorithm::Ecdsa { curve })?;
         Ok(Self {
@@ -32,12 +32,12 @@ impl OneTimeKey {
         })
     }
 
-    /// Returns the public half, as a line of `authorized_keys` has it.
+    /// Returns the public key in `authorized_keys` format.
     pub fn public(&self) -> &str {
         &self.public
     }
 
-    /// Returns the private half, as a file of OpenSSH has it.
+    /// Returns the private key in OpenSSH format.
     pub fn private(&self) -> &SecretString {
         &self.private
     }

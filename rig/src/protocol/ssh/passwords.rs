@@ -1,4 +1,4 @@
-//! Passwords: asked for only where the user allows it, kept in memory only.
+//! Password prompts. Passwords are opt-in and are only stored in memory.
 
 use std::collections::HashMap;
 use std::sync::Mutex;
@@ -7,27 +7,28 @@ use std::sync::PoisonError;
 use async_trait::async_trait;
 use secrecy::SecretString;
 
-/// What is asked.
+/// A request for a password or other authentication input.
 #[derive(Debug, Clone, Copy)]
 pub struct PasswordQuestion<'a> {
     /// Login user.
     pub user: &'a str,
     /// `host:port`.
     pub target: &'a str,
-    /// What the host wants to know, in its own words; nothing where it is the password.
+    /// The server's prompt, or `None` for a password request.
     pub prompt: Option<&'a str>,
-    /// Whether the last answer was wrong.
+    /// Whether the previous answer was wrong.
     pub again: bool,
 }
 
-/// Gives passwords, and answers to other questions of hosts.
+/// Provides passwords and answers to other server prompts.
 #[async_trait]
 pub trait AskPassword: Send + Sync {
-    /// Answers a question; nothing where nobody can be asked, or does not want to answer.
+    /// Returns the answer, or `None` if prompting is not possible or the user declines.
     async fn ask(&self, question: &PasswordQuestion<'_>) -> Option<SecretString>;
 }
 
-/// One password for all hosts, as an environment variable gives it; no other question is answered.
+/// A single password for all hosts, typically from an environment variable. Other prompts are not
+/// answered.
 pub struct OnePassword(pub SecretString);
 
 #[async_trait]
@@ -38,16 +39,16 @@ impl AskPassword for OnePassword {
     }
 }
 
-/// The passwords that were given.
+/// A cache of entered passwords.
 #[derive(Default)]
 pub(super) struct Passwords {
     kept: Mutex<HashMap<String, SecretString>>,
-    /// One question at a time: there is one user, with one terminal.
+    /// Serializes prompts, since there is only one terminal.
     asking: tokio::sync::Mutex<()>,
 }
 
 impl Passwords {
-    /// Returns the password of `user` on `target`; asks for it once.
+    /// Returns the password for `user` on `target`, prompting only if it is not cached.
     pub(super) async fn find(
         &self,
         ask: &dyn AskPassword,
@@ -65,7 +66,7 @@ impl Passwords {
         Some(password)
     }
 
-    /// Asks something that is not to be kept.
+    /// Prompts without caching the answer.
     pub(super) async fn ask(
         &self,
         ask: &dyn AskPassword,

@@ -1,11 +1,10 @@
-//! The patterns of ssh_config and known_hosts: `*`, `?`, and lists with `!`.
+//! Pattern matching for ssh_config and known_hosts: `*`, `?`, and lists with `!`.
 
-/// Returns whether `text` matches `pattern`, where `*` stands for any text and `?` for one
-/// character.
+/// Returns whether `text` matches `pattern`. `*` matches any text and `?` matches one character.
 pub(super) fn matches(pattern: &str, text: &str) -> bool {
     let (pattern, text) = (pattern.as_bytes(), text.as_bytes());
     let (mut p, mut t) = (0, 0);
-    // Where the last `*` was, and how much of the text it has taken.
+    // The position of the last `*`, and the end of the text that it has consumed.
     let mut star: Option<(usize, usize)> = None;
     while t < text.len() {
         match pattern.get(p) {
@@ -30,7 +29,7 @@ pub(super) fn matches(pattern: &str, text: &str) -> bool {
     pattern[p..].iter().all(|byte| *byte == b'*')
 }
 
-/// Returns whether a list of patterns takes `text`: one matches, and none with a `!` does.
+/// Returns whether `text` matches at least one pattern and no negated (`!`) pattern.
 pub(super) fn list_matches<'a>(patterns: impl IntoIterator<Item = &'a str>, text: &str) -> bool {
     let mut found = false;
     for pattern in patterns {
@@ -48,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn stars_and_question_marks_match_as_in_a_shell() {
+    fn wildcards_match_as_in_a_shell() {
         for (pattern, text, expected) in [
             ("*", "", true),
             ("*", "anything", true),
@@ -66,7 +65,7 @@ mod tests {
     }
 
     #[test]
-    fn a_negated_pattern_wins_over_every_other() {
+    fn negated_pattern_takes_precedence() {
         assert!(list_matches(["*.lan", "!db.lan"], "web.lan"));
         assert!(!list_matches(["*.lan", "!db.lan"], "db.lan"));
         assert!(!list_matches(["!db.lan"], "web.lan"));

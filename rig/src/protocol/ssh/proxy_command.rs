@@ -1,4 +1,4 @@
-//! ProxyCommand: a program of the user that leads to the host.
+//! Runs the user's ProxyCommand as the transport to a host.
 
 use std::process::Stdio;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -11,29 +11,33 @@ use tokio::sync::watch;
 use crate::connection::{ByteStream, ConnectError};
 use crate::protocol::held::Held;
 
-/// How much of the end of the standard error of the program is kept.
-const KEPT: usize = 4 << 10;
+/// Number of trailing stderr bytes to keep.
+const MAX_STDERR_LEN: usize = 4 << 10;
 
-/// How long the last words of a program are waited for whose streams have ended.
-const LAST_WORDS: Duration = Duration::from_secs(1);
+/// Timeout for reading the remaining stderr output after the transport has closed.
+const STDERR_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The end of what a program writes to standard error.
+/// The tail of a proxy command's stderr.
 #[derive(Clone, Default)]
-pub(super) struct ProxyStderr(Arc<Heard>);
+pub(super) struct ProxyStderr(Arc<StderrBuffer>);
 
 #[derive(Default)]
-struct Heard {
+struct StderrBuffer {
     text: Mutex<Vec<u8>>,
-    is_all: watch::Sender<bool>,
+    is_complete: watch::Sender<bool>,
 }
 
 impl ProxyStderr {
-    /// Returns the last line, where there is one, once the program has nothing more to say: it ends
-    /// before its words are read.
+    /// Returns the last non-empty line, if any. Waits for EOF first, because the command can exit
+    /// before its stderr has been read.
     pub(super) async fn last_line(&self) -> Option<String> {
-        let mut is_all = self.0.is_all.subscribe();
-        // One that stays has said by then why.
-        let _ = tokio::time::timeout(LAST_WORDS, is_all.wait_for(|is_all| *is_all)).await;
+        let mut is_complete = self.0.is_complete.subscribe();
+        // A command that is still running will have printed its error by the timeout.
+        let _ = tokio::time::timeout(
+            STDERR_TIMEOUT,
+            is_complete.wait_for(|is_complete| *is_complete),
+        )
+        .await;
         let bytes = self.0.text.lock().unwrap_or_else(PoisonError::into_inner);
         let text = String::from_utf8_lossy(&bytes);
         let last = text.lines().rfind(|line| !line.trim().is_empty());
@@ -43,16 +47,12 @@ impl ProxyStderr {
     fn add(&self, bytes: &[u8]) {
         let mut kept = self.0.text.lock().unwrap_or_else(PoisonError::into_inner);
         kept.extend_from_slice(bytes);
-        let surplus = kept.len().saturating_sub(KEPT);
+        let surplus = kept.len().saturating_sub(MAX_STDERR_LEN);
         kept.drain(..surplus);
     }
 }
 
-/// Starts a program whose standard streams lead to `target`.
-///
-/// # Errors
-///
-/// Fails where it cannot be started.
+/// Starts a command whose stdin and stdout carry the connection to `target`.
 pub(super) fn start(
     command: &str,
     shell: Option<&str>,
@@ -62,14 +62,14 @@ pub(super) fn start(
         target: target.to_owned(),
         reason,
     };
-    // As ssh does: the user's shell, which gives way to the program.
+    // Like ssh, use the user's shell and `exec` the command.
     let mut child = Command::new(shell.unwrap_or("/bin/sh"))
         .arg("-c")
         .arg(format!("exec {command}"))
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
-        // Ctrl-C on the terminal is ours to handle, not the program's.
+        // Use a separate process group so that only launchpad receives Ctrl-C.
         .process_group(0)
         .kill_on_drop(true)
         .spawn()
@@ -79,17 +79,17 @@ pub(super) fn start(
     let stdout = child.stdout.take().ok_or_else(missing)?;
     let stderr = child.stderr.take().ok_or_else(missing)?;
     let kept = ProxyStderr::default();
-    tokio::spawn(listen(stderr, kept.clone()));
-    // Dropping the stream ends the program.
+    tokio::spawn(capture_stderr(stderr, kept.clone()));
+    // Dropping the stream kills the command.
     let stream = Held::new(tokio::io::join(stdout, stdin), child);
     Ok((Box::new(stream), kept))
 }
 
-/// Keeps what the program writes to standard error, until it ends.
-async fn listen(mut stderr: ChildStderr, kept: ProxyStderr) {
+/// Captures the command's stderr until EOF.
+async fn capture_stderr(mut stderr: ChildStderr, kept: ProxyStderr) {
     let mut buffer = [0; 1024];
     while let Ok(read @ 1..) = stderr.read(&mut buffer).await {
         kept.add(&buffer[..read]);
     }
-    kept.0.is_all.send_replace(true);
+    kept.0.is_complete.send_replace(true);
 }

@@ -1,9 +1,9 @@
-//! TCP that takes note of what arrives at once.
+//! A TCP stream that avoids delayed ACKs.
 //!
-//! sshd lets TCP gather small messages (it sets `TCP_NODELAY` for terminals only, `packet.c` of
-//! OpenSSH 9.2), so the second of two waits until the first is acknowledged; and Linux puts
-//! acknowledgements off for 40 ms where there is nothing to send. Both together cost that much in
-//! each login, and again for each command that prints before it ends.
+//! sshd sets `TCP_NODELAY` only for terminal sessions (`packet.c` in OpenSSH 9.2), so the second of
+//! two small messages waits until the first is acknowledged. Linux delays an ACK by 40 ms if it has
+//! no data to send. Together, these add 40 ms to each login and to each command that prints output
+//! before it exits.
 
 use std::io;
 use std::pin::Pin;
@@ -12,10 +12,10 @@ use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 
-/// A TCP stream that acknowledges what it has read without delay.
-pub(super) struct Prompt(pub(super) TcpStream);
+/// A TCP stream that acknowledges received data immediately.
+pub(super) struct QuickAck(pub(super) TcpStream);
 
-impl AsyncRead for Prompt {
+impl AsyncRead for QuickAck {
     fn poll_read(
         self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -23,7 +23,7 @@ impl AsyncRead for Prompt {
     ) -> Poll<io::Result<()>> {
         let stream = &mut self.get_mut().0;
         ready!(Pin::new(&mut *stream).poll_read(context, buffer))?;
-        // What did not fit is in the kernel: the peer is not waiting for us.
+        // If the buffer is full, more data is queued in the kernel and the peer is not waiting.
         if buffer.remaining() > 0 {
             acknowledge(stream);
         }
@@ -31,7 +31,7 @@ impl AsyncRead for Prompt {
     }
 }
 
-impl AsyncWrite for Prompt {
+impl AsyncWrite for QuickAck {
     fn poll_write(
         self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -49,8 +49,8 @@ impl AsyncWrite for Prompt {
     }
 }
 
-/// Sends the acknowledgement that is due, and the next ones at once. Linux goes back to delays by
-/// itself (tcp(7)); a socket that cannot do it works all the same, only slower.
+/// Sends any pending ACK and enables quick ACKs. Linux reverts to delayed ACKs automatically
+/// (tcp(7)). If this call fails, the socket still works, but more slowly.
 #[cfg(any(target_os = "linux", target_os = "android"))]
 fn acknowledge(stream: &TcpStream) {
     let _ = stream.set_quickack(true);
@@ -67,7 +67,7 @@ mod tests {
 
     use super::*;
 
-    /// Returns whether each of a hundred answers was acknowledged at once.
+    /// Returns whether each of 100 responses was acknowledged immediately.
     async fn acknowledges<S>(wrap: fn(TcpStream) -> S, bare: fn(&S) -> &TcpStream) -> bool
     where
         S: AsyncRead + AsyncWrite + Unpin,
@@ -89,9 +89,9 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn answers_are_acknowledged_at_once() {
-        assert!(acknowledges(Prompt, |prompt| &prompt.0).await);
-        // This is what it is there for.
+    async fn acknowledges_responses_immediately() {
+        assert!(acknowledges(QuickAck, |prompt| &prompt.0).await);
+        // Without the wrapper, ACKs are delayed.
         assert!(!acknowledges(|stream| stream, |stream| stream).await);
     }
 }

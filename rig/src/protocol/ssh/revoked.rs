@@ -1,5 +1,5 @@
-//! Keys of hosts that were taken back (RevokedHostKeys of ssh_config): a list of public keys, or a
-//! key revocation list as `ssh-keygen -k` writes it (PROTOCOL.krl of OpenSSH).
+//! Checks host keys against RevokedHostKeys. The file is either a list of public keys or a key
+//! revocation list (KRL) from `ssh-keygen -k`; see OpenSSH's PROTOCOL.krl.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -8,16 +8,16 @@ use russh::keys::{Certificate, PublicKey, PublicKeyOrCertificate};
 use sha1::Sha1;
 use sha2::{Digest as _, Sha256};
 
-/// What a key revocation list begins with.
+/// The magic bytes at the start of a KRL.
 const MAGIC: &[u8] = b"SSHKRL\n\0";
-/// The version of the format.
+/// The supported KRL format version.
 const FORMAT: u32 = 1;
 
-/// Returns the first file that takes a key back.
+/// Returns the first file that revokes a key.
 ///
 /// # Errors
 ///
-/// Fails where a file cannot be read: then no host can be believed.
+/// Fails if a file cannot be read, in which case no host can be trusted.
 pub(super) fn revoking<'f>(
     files: &'f [PathBuf],
     offered: &PublicKeyOrCertificate,
@@ -37,7 +37,7 @@ pub(super) fn revoking<'f>(
     Ok(None)
 }
 
-/// Looks for a key, or the authority that has signed it, in a list of public keys.
+/// Returns whether a list of public keys contains the key or the CA that signed it.
 fn is_listed(bytes: &[u8], offered: &PublicKeyOrCertificate) -> io::Result<bool> {
     let keys = Keys::of(offered)?;
     let text = String::from_utf8_lossy(bytes);
@@ -58,7 +58,7 @@ fn is_listed(bytes: &[u8], offered: &PublicKeyOrCertificate) -> io::Result<bool>
     Ok(false)
 }
 
-/// What a host offers, as it goes over the wire.
+/// The server's key and, for a certificate, its CA key, in wire format.
 struct Keys<'c> {
     key: Vec<u8>,
     certificate: Option<(&'c Certificate, Vec<u8>)>,
@@ -83,15 +83,15 @@ impl<'c> Keys<'c> {
         certificate.map(|(_, authority)| authority.as_slice())
     }
 
-    /// Looks into a key revocation list.
+    /// Returns whether a KRL revokes these keys.
     fn are_in(&self, list: &[u8]) -> io::Result<bool> {
         let mut list = Reader(list.get(MAGIC.len()..).unwrap_or_default());
         if list.number()? != FORMAT {
             return Err(invalid("its version is not known"));
         }
-        // Its own version, when it was made, flags; reserved, and a comment.
+        // Skip the KRL version, generation date, flags, reserved field and comment.
         for _ in 0..3 {
-            list.large()?;
+            list.read_u64()?;
         }
         list.string()?;
         list.string()?;
@@ -111,7 +111,7 @@ impl<'c> Keys<'c> {
             1 => self.is_certificate_in(section),
             2 => section.any(|listed| both().any(|key| listed == key)),
             3 => section.any(|listed| both().any(|key| listed == Sha1::digest(key).as_slice())),
-            // Signatures: who may write the list is decided by who may write the file.
+            // Ignore signatures; the list is protected by file permissions.
             4 => Ok(false),
             5 => section.any(|listed| both().any(|key| listed == Sha256::digest(key).as_slice())),
             255 => section.extension(),
@@ -119,7 +119,7 @@ impl<'c> Keys<'c> {
         }
     }
 
-    /// Looks into the certificates of one authority; of any, where none is named.
+    /// Checks a certificate section. It applies to one CA, or to all if its CA key is empty.
     fn is_certificate_in(&self, section: &mut Reader<'_>) -> io::Result<bool> {
         let by = section.string()?;
         section.string()?;
@@ -134,7 +134,7 @@ impl<'c> Keys<'c> {
             let mut inner = Reader(section.string()?);
             let is_in = match kind {
                 0x20 => inner.any_serial(serial)?,
-                0x21 => (inner.large()?..=inner.large()?).contains(&serial),
+                0x21 => (inner.read_u64()?..=inner.read_u64()?).contains(&serial),
                 0x22 => inner.has_bit(serial)?,
                 0x23 => inner.any(|id| id == certificate.key_id().as_bytes())?,
                 0x39 => inner.extension()?,
@@ -155,7 +155,7 @@ fn invalid(what: &str) -> io::Error {
     )
 }
 
-/// Numbers and strings of the SSH protocol (RFC 4251, section 5).
+/// Reads SSH wire-format integers and strings (RFC 4251, section 5).
 struct Reader<'b>(&'b [u8]);
 
 impl<'b> Reader<'b> {
@@ -175,7 +175,7 @@ impl<'b> Reader<'b> {
         Ok(bytes.fold(0, |number, byte| number << 8 | u32::from(*byte)))
     }
 
-    fn large(&mut self) -> io::Result<u64> {
+    fn read_u64(&mut self) -> io::Result<u64> {
         let bytes = self.take(8)?.iter();
         Ok(bytes.fold(0, |number, byte| number << 8 | u64::from(*byte)))
     }
@@ -185,10 +185,10 @@ impl<'b> Reader<'b> {
         self.take(usize::try_from(length).map_err(|_too_long| invalid("it ends too early"))?)
     }
 
-    /// Returns whether any of the strings that are left is meant.
-    fn any(&mut self, is_meant: impl Fn(&[u8]) -> bool) -> io::Result<bool> {
+    /// Returns whether any remaining string satisfies the predicate.
+    fn any(&mut self, predicate: impl Fn(&[u8]) -> bool) -> io::Result<bool> {
         while !self.0.is_empty() {
-            if is_meant(self.string()?) {
+            if predicate(self.string()?) {
                 return Ok(true);
             }
         }
@@ -197,16 +197,16 @@ impl<'b> Reader<'b> {
 
     fn any_serial(&mut self, serial: u64) -> io::Result<bool> {
         while !self.0.is_empty() {
-            if self.large()? == serial {
+            if self.read_u64()? == serial {
                 return Ok(true);
             }
         }
         Ok(false)
     }
 
-    /// Returns whether the bit of a number is set: an offset, then the bits, the last byte first.
+    /// Returns whether a serial is set in a bitmap, encoded as an offset and big-endian bits.
     fn has_bit(&mut self, serial: u64) -> io::Result<bool> {
-        let Some(index) = serial.checked_sub(self.large()?) else {
+        let Some(index) = serial.checked_sub(self.read_u64()?) else {
             return Ok(false);
         };
         let bits = self.string()?;
@@ -215,7 +215,7 @@ impl<'b> Reader<'b> {
         Ok(byte.is_some_and(|byte| byte >> (index % 8) & 1 == 1))
     }
 
-    /// Passes over an extension that does not have to be understood.
+    /// Skips a non-critical extension. Fails on a critical one.
     fn extension(&mut self) -> io::Result<bool> {
         self.string()?;
         match self.byte()? {

@@ -1,4 +1,4 @@
-//! Getting to a host: directly, through a bastion, or through a program of the user.
+//! Connects to a host directly, through a bastion, or through a ProxyCommand.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -7,45 +7,44 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 
-use super::bastion::{Connect, Through};
+use super::bastion::{BastionError, Connect};
 use super::config::Proxy;
 use super::connection::{DialFault, SshConnection};
 use super::hop::Hop;
-use super::prompt::Prompt;
 use super::proxy_command::{self, ProxyStderr};
+use super::quick_ack::QuickAck;
 use super::{Inner, Resolved, dial};
 use crate::connection::{ByteStream, ConnectError, SshEndpoint};
 use crate::protocol::target;
 
-/// A stream that leads to the server.
+/// A stream to the server.
 struct Transport {
     stream: Box<dyn ByteStream>,
-    /// The address of the server, where it was connected to from here.
+    /// The server's address, for direct connections only.
     address: Option<IpAddr>,
-    /// What the program that leads there writes to standard error.
+    /// The stderr of the ProxyCommand, if any.
     stderr: Option<ProxyStderr>,
 }
 
-/// How many hosts a route may go through.
-const MOST_HOPS: usize = 8;
+/// Maximum number of jump hosts on a route.
+const MAX_HOPS: usize = 8;
 
-/// The route to a host, with what is known of the hosts on it.
+/// The route to a host, with the resolved settings of each hop.
 pub(super) struct Route {
     pub(super) hop: Hop,
     pub(super) resolved: Resolved,
-    /// The route to the host before it.
+    /// The route to the previous hop.
     pub(super) before: Option<Arc<Route>>,
 }
 
 impl Inner {
-    /// Finds out which route leads to a host.
+    /// Resolves the route to a host.
     ///
     /// # Errors
     ///
-    /// Fails where ssh_config cannot be read, or leads in a circle: hosts that jump through each
-    /// other would wait for each other.
+    /// Fails if ssh_config cannot be read or contains a ProxyJump cycle, which would deadlock.
     pub(super) fn route_to(&self, endpoint: &SshEndpoint) -> Result<Arc<Route>, ConnectError> {
-        self.route(Hop::to(endpoint), endpoint, MOST_HOPS)
+        self.route(Hop::to(endpoint), endpoint, MAX_HOPS)
     }
 
     fn route(&self, hop: Hop, to: &SshEndpoint, left: usize) -> Result<Arc<Route>, ConnectError> {
@@ -55,7 +54,7 @@ impl Inner {
             (Some(_), 0) => {
                 return Err(ConnectError::TooManyJumps {
                     target: to.address.clone(),
-                    most: MOST_HOPS,
+                    most: MAX_HOPS,
                 });
             }
             (Some(before), left) => Some(self.route(before, to, left - 1)?),
@@ -76,27 +75,29 @@ impl Inner {
             let resolved = &route.resolved;
             let (agent, offer) = self.offer(resolved).await?;
             if let Some(before) = &route.before {
-                // Its hosts are worth a place in the queues only once the bastion is there.
+                // Do not take a handshake permit until the bastion is connected.
                 self.wait_for(before).await?;
             }
-            let _leave = self.handshakes.with(&resolved.target()).await;
+            let _permit = self.handshakes.with(&resolved.target()).await;
             let transport = self.transport(&route).await?;
             let stderr = transport.stderr;
             let set_up = self
                 .set_up(transport.stream, resolved, agent, &offer, transport.address)
                 .await;
             match set_up {
-                Ok(connection) => Ok(connection.led_through(route.through())),
-                Err(error) => Err(blame(error, stderr.as_ref(), resolved).await),
+                Ok(connection) => Ok(connection.with_jump_hosts(route.through())),
+                Err(error) => Err(with_proxy_error(error, stderr.as_ref(), resolved).await),
             }
         }
         .boxed()
     }
 
-    /// Waits until there is a connection to a bastion.
+    /// Waits until a connection to a bastion is available.
     async fn wait_for(self: &Arc<Self>, route: &Arc<Route>) -> Result<(), ConnectError> {
         let bastion = self.bastions.bastion(&route.hop);
-        let there = bastion.is_there(&|| self.connecting(route)).await;
+        let there = bastion
+            .wait_until_connected(&|| self.connecting(route))
+            .await;
         there.map_err(|source| route.failed(source))
     }
 
@@ -126,7 +127,7 @@ impl Inner {
         let stream = dial::dial(config, limit).await?;
         Ok(Transport {
             address: stream.peer_addr().ok().map(|address| address.ip()),
-            stream: Box::new(Prompt(stream)),
+            stream: Box::new(QuickAck(stream)),
             stderr: None,
         })
     }
@@ -145,8 +146,8 @@ impl Inner {
         let opening = opener.dial(host, port, connect);
         let fault = match tokio::time::timeout(limit, opening).await {
             Ok(Ok(stream)) => return Ok(stream),
-            Ok(Err(Through::NotThere(source))) => return Err(route.failed(source)),
-            Ok(Err(Through::Fault(fault))) => fault,
+            Ok(Err(BastionError::Unreachable(source))) => return Err(route.failed(source)),
+            Ok(Err(BastionError::Fault(fault))) => fault,
             Err(_elapsed) => DialFault::Failed(format!("no answer for {} s", limit.as_secs())),
         };
         Err(match fault {
@@ -172,7 +173,7 @@ impl Inner {
         })
     }
 
-    /// Returns what connects to a bastion.
+    /// Returns a closure that connects to a bastion.
     fn connecting(self: &Arc<Self>, route: &Arc<Route>) -> Connect {
         let (inner, route) = (Arc::clone(self), Arc::clone(route));
         Box::new(move || inner.connect(route))
@@ -180,7 +181,7 @@ impl Inner {
 }
 
 impl Route {
-    /// Returns the hosts on it but the last, the first of them first.
+    /// Returns the intermediate hops, in connection order.
     fn through(&self) -> Vec<String> {
         let Some(before) = &self.before else {
             return match &self.resolved.config.proxy {
@@ -193,8 +194,7 @@ impl Route {
         through
     }
 
-    /// Returns the error of a host that cannot be reached, as the one at the end of this route
-    /// cannot.
+    /// Wraps an error of this route's last hop as a bastion error for the hosts behind it.
     pub(super) fn failed(&self, source: Arc<ConnectError>) -> ConnectError {
         ConnectError::Bastion {
             bastion: self.hop.endpoint.address.clone(),
@@ -203,9 +203,9 @@ impl Route {
     }
 }
 
-/// Lets a program that led nowhere speak for itself: without its words, only the silence of the
-/// host would be seen.
-async fn blame(
+/// Replaces a generic connection error with the ProxyCommand's last stderr line, if any. Otherwise
+/// the user would only see that the host did not respond.
+async fn with_proxy_error(
     error: ConnectError,
     stderr: Option<&ProxyStderr>,
     resolved: &Resolved,

@@ -1,4 +1,4 @@
-//! Signing with a key of a file or of the agent, whatever is offered with it.
+//! Signs authentication requests with a local key or the agent, for plain keys and certificates.
 
 use russh::keys::agent::AgentIdentity;
 use russh::keys::agent::client::AgentClient;
@@ -11,24 +11,23 @@ use tokio::net::UnixStream;
 
 use super::offers::Signer;
 
-/// Why nothing was signed.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum SignError {
-    /// The connection is gone.
+    /// The connection was lost.
     #[error("the connection ended")]
     Send(#[from] russh::SendError),
-    /// The agent does not sign.
+    /// The agent failed to sign.
     #[error("{0}")]
     Agent(String),
-    /// The key does not sign.
+    /// Signing with the local key failed.
     #[error("it cannot sign: {0}")]
     Key(#[from] ssh_key::Error),
 }
 
-/// What signs.
+/// The key that signs an authentication request.
 ///
-/// A certificate may come from a file and its key from the agent; so what is to be signed with is
-/// not taken from what was offered.
+/// A certificate may come from a file while the agent holds its key, so the signing key is tracked
+/// separately from the offered identity.
 pub(super) enum SigningKey<'a> {
     Key(&'a PrivateKey),
     Agent {
@@ -38,7 +37,7 @@ pub(super) enum SigningKey<'a> {
 }
 
 impl<'a> SigningKey<'a> {
-    /// Returns what signs for a credential; nothing where the agent is gone.
+    /// Returns the signing key for a credential, or `None` if the required agent is unavailable.
     pub(super) fn new(
         signer: &'a Signer,
         agent: Option<&'a mut AgentClient<UnixStream>>,
@@ -88,7 +87,7 @@ fn explain(error: &russh::keys::Error) -> String {
     }
 }
 
-/// Appends the signature to what is signed, as the protocol wants it.
+/// Signs `data` and appends the signature, as the protocol requires.
 fn sign(key: &PrivateKey, hash: Option<HashAlg>, mut data: Vec<u8>) -> ssh_key::Result<Vec<u8>> {
     let signature: Signature = match key.key_data() {
         KeypairData::Rsa(pair) => (pair, hash).try_sign(&data)?,

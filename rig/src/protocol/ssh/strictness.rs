@@ -1,13 +1,13 @@
-//! `StrictHostKeyChecking`: ssh_config sets it, the check of host keys follows it.
+//! The `StrictHostKeyChecking` policy, set in ssh_config and applied during host key verification.
 
-/// What to do with keys that are not known.
+/// How to handle unknown host keys.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) enum Strictness {
-    /// Record new ones.
+    /// Accept and record new keys.
     #[default]
     AcceptNew,
-    /// Accept only recorded ones.
+    /// Accept only recorded keys.
     Known,
-    /// Accept new ones, whatever else is recorded; a changed one is still refused.
+    /// Accept new keys even if other key types are recorded. A changed key is still rejected.
     Off,
 }

@@ -1,4 +1,4 @@
-//! The stream under an SSH connection: it can be cut, and it notices a peer that takes nothing.
+//! The transport under an SSH connection, with forced shutdown and a write timeout.
 
 use std::io;
 use std::pin::Pin;
@@ -9,36 +9,38 @@ use tokio::io::{AsyncRead, AsyncWrite, BufReader, ReadBuf};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, Sleep};
 
-/// How much is read ahead: the protocol library reads the length of a packet and then the packet,
-/// and most packets are small. Larger reads go past this buffer.
+/// Size of the read buffer. russh reads a packet's length and body separately, and most packets are
+/// small. Larger reads bypass the buffer.
 const READ_AHEAD: usize = 4 << 10;
 
-/// Cuts the stream when it is dropped.
-pub(super) struct Cut(#[expect(dead_code, reason = "its drop is what counts")] oneshot::Sender<()>);
+/// Closes the stream when dropped.
+pub(super) struct CloseGuard(
+    #[expect(dead_code, reason = "its drop is what counts")] oneshot::Sender<()>,
+);
 
-/// A stream that ends when its [`Cut`] is dropped.
+/// A stream that closes when its [`CloseGuard`] is dropped.
 ///
-/// The protocol's own keep-alive does not run while it waits for the peer to take bytes; so a
-/// write without any progress for a while is an error here.
+/// SSH keep-alives do not run while a write is blocked, so a write that makes no progress within
+/// the timeout fails.
 pub(super) struct Wire<S> {
     stream: BufReader<S>,
     cut: oneshot::Receiver<()>,
     is_cut: bool,
-    patience: Duration,
+    write_timeout: Duration,
     waiting: Option<Pin<Box<Sleep>>>,
 }
 
 impl<S: AsyncRead> Wire<S> {
-    pub(super) fn new(stream: S, patience: Duration) -> (Self, Cut) {
+    pub(super) fn new(stream: S, write_timeout: Duration) -> (Self, CloseGuard) {
         let (sender, cut) = oneshot::channel();
         let wire = Self {
             stream: BufReader::with_capacity(READ_AHEAD, stream),
             cut,
             is_cut: false,
-            patience,
+            write_timeout,
             waiting: None,
         };
-        (wire, Cut(sender))
+        (wire, CloseGuard(sender))
     }
 }
 
@@ -56,16 +58,19 @@ impl<S> Wire<S> {
         Ok(())
     }
 
-    /// Keeps the time of a write that does not come on.
+    /// Polls the timeout of a blocked write.
     fn wait(&mut self, context: &mut Context<'_>) -> Poll<io::Error> {
-        let patience = self.patience;
-        let waiting = self
-            .waiting
-            .get_or_insert_with(|| Box::pin(tokio::time::sleep_until(Instant::now() + patience)));
+        let write_timeout = self.write_timeout;
+        let waiting = self.waiting.get_or_insert_with(|| {
+            Box::pin(tokio::time::sleep_until(Instant::now() + write_timeout))
+        });
         ready!(waiting.as_mut().poll(context));
         Poll::Ready(io::Error::new(
             io::ErrorKind::TimedOut,
-            format!("the host accepted no data for {} s", patience.as_secs()),
+            format!(
+                "the host accepted no data for {} s",
+                write_timeout.as_secs()
+            ),
         ))
     }
 }
@@ -117,7 +122,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn a_peer_that_takes_nothing_ends_the_write() {
+    async fn stalled_write_times_out() {
         let (near, _far) = tokio::io::duplex(16);
         let (mut wire, _cut) = Wire::new(near, Duration::from_secs(60));
         let started = Instant::now();
@@ -129,7 +134,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_cut_wakes_a_reader() {
+    async fn dropping_the_guard_wakes_a_reader() {
         let (near, _far) = tokio::io::duplex(16);
         let (mut wire, cut) = Wire::new(near, Duration::from_secs(60));
         let reader = tokio::spawn(async move { wire.read_u8().await });

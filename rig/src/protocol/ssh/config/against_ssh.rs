@@ -1,7 +1,7 @@
-//! The same files, read here and by the `ssh` of this machine (`ssh -G`).
+//! Differential tests that compare this parser with the local `ssh -G` on generated files.
 //!
-//! `PROPTEST_CASES=5000` looks at more of them. What `ssh -G` prints without its tokens expanded
-//! is written here without tokens.
+//! Set `PROPTEST_CASES=5000` to test more files. Values that `ssh -G` prints unexpanded are
+//! generated without tokens.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -12,7 +12,7 @@ use proptest::sample::select;
 
 use super::*;
 
-/// What `ssh -G` prints, by keyword.
+/// The output of `ssh -G`, keyed by keyword.
 type Printed = BTreeMap<String, Vec<String>>;
 
 const COMPARED: &[&str] = &[
@@ -149,13 +149,13 @@ const CRITERIA: &[&str] = &[
 
 fn setting() -> impl Strategy<Value = String> {
     (select(SETTINGS), any::<prop::sample::Index>(), 0..6usize).prop_map(
-        |((keyword, values), index, dress)| {
+        |((keyword, values), index, style)| {
             let value = index.get(values);
-            match dress {
+            match style {
                 0 => format!("\t{}\t{value}", keyword.to_uppercase()),
                 1 => format!("{keyword}={value}"),
                 2 => format!("  {keyword} = {value}  "),
-                // Of a comment behind a proxy each version of ssh makes something else.
+                // Versions of ssh differ in how they handle a trailing comment on a proxy option.
                 3 if !keyword.starts_with("Proxy") => {
                     format!("{} {value} # {value}", keyword.to_lowercase())
                 }
@@ -174,7 +174,7 @@ fn block() -> impl Strategy<Value = String> {
     prop_oneof![4 => hosts, 4 => matches, 1 => all.prop_map(str::to_owned)]
 }
 
-/// Lines of a file; `Include` stands for others, by number.
+/// Generates the lines of a file. `Include` lines refer to the other files by number.
 fn lines(includes: &'static [&'static str]) -> impl Strategy<Value = Vec<String>> {
     let line = prop_oneof![
         12 => setting(),
@@ -185,14 +185,14 @@ fn lines(includes: &'static [&'static str]) -> impl Strategy<Value = Vec<String>
 }
 
 #[derive(Debug, Clone)]
-struct Question {
+struct Case {
     files: [Vec<String>; 3],
     alias: &'static str,
     user: Option<&'static str>,
     port: Option<u16>,
 }
 
-fn question() -> impl Strategy<Value = Question> {
+fn case() -> impl Strategy<Value = Case> {
     let files = (
         lines(&["DIR/1", "DIR/2", "DIR/[12]", "DIR/none", "DIR/2 DIR/1"]),
         lines(&["DIR/2"]),
@@ -208,7 +208,7 @@ fn question() -> impl Strategy<Value = Question> {
             let at = index.index(files[0].len() + 1);
             files[0].insert(at, line.to_owned());
         }
-        Question {
+        Case {
             files,
             alias,
             user,
@@ -222,17 +222,17 @@ fn output_of(program: &str, argument: &str) -> String {
     String::from_utf8(output.stdout).unwrap().trim().to_owned()
 }
 
-/// Asks `ssh`; nothing where it refuses the files.
-fn theirs(question: &Question, config: &Path, home: &str) -> Option<Printed> {
+/// Runs `ssh -G`. Returns `None` if it rejects the files.
+fn theirs(case: &Case, config: &Path, home: &str) -> Option<Printed> {
     let mut command = Command::new("ssh");
     command.arg("-G").arg("-F").arg(config).env("HOME", home);
-    if let Some(user) = question.user {
+    if let Some(user) = case.user {
         command.args(["-l", user]);
     }
-    if let Some(port) = question.port {
+    if let Some(port) = case.port {
         command.args(["-p", &port.to_string()]);
     }
-    let output = command.arg(question.alias).output().unwrap();
+    let output = command.arg(case.alias).output().unwrap();
     if !output.status.success() {
         return None;
     }
@@ -262,7 +262,7 @@ fn joined(paths: &[PathBuf]) -> String {
     }
 }
 
-/// Prints our settings as `ssh -G` would.
+/// Formats the resolved settings as `ssh -G` would.
 fn ours(config: &HostConfig, home: &str) -> Printed {
     let mut printed = Printed::new();
     let mut put = |key: &str, value: String| {
@@ -328,8 +328,8 @@ fn ours(config: &HostConfig, home: &str) -> Printed {
 
 fn put_keys(config: &HostConfig, put: &mut impl FnMut(&str, String)) {
     match &config.identity_agent {
-        AgentChoice::Usual => {}
-        AgentChoice::Nobody => put("identityagent", "none".to_owned()),
+        AgentChoice::FromEnvironment => {}
+        AgentChoice::Disabled => put("identityagent", "none".to_owned()),
         AgentChoice::Socket(path) => put("identityagent", path.display().to_string()),
     }
     for path in config.identity_files.iter().flatten() {
@@ -378,15 +378,15 @@ fn put_proxy(proxy: &Proxy, put: &mut impl FnMut(&str, String)) {
     }
 }
 
-/// Brings to one form what both say in different words.
-fn level(printed: &mut Printed, ours: &Printed) {
-    // `ask` and `yes` are one to us: there is nobody to ask.
+/// Normalizes equivalent representations before the comparison.
+fn normalize(printed: &mut Printed, ours: &Printed) {
+    // Launchpad treats `ask` as `yes`, because it does not prompt for host keys.
     if let Some(values) = printed.get_mut("stricthostkeychecking") {
         for value in values.iter_mut().filter(|value| *value == "ask") {
             "true".clone_into(value);
         }
     }
-    // We have no list of usual keys here.
+    // The resolver does not add the default identity files.
     if !ours.contains_key("identityfile") {
         printed.remove("identityfile");
     }
@@ -410,21 +410,21 @@ proptest! {
     })]
 
     #[test]
-    fn generated_files_mean_what_they_mean_to_ssh(question in question()) {
-        compare(&question)?;
+    fn resolves_generated_files_like_ssh(case in case()) {
+        compare(&case)?;
     }
 }
 
-fn compare(question: &Question) -> Result<(), TestCaseError> {
+fn compare(case: &Case) -> Result<(), TestCaseError> {
     let directory = tempfile::tempdir().unwrap();
     let place = directory.path().display().to_string();
-    for (index, lines) in question.files.iter().enumerate() {
+    for (index, lines) in case.files.iter().enumerate() {
         let text = lines.join("\n").replace("DIR", &place);
         std::fs::write(directory.path().join(index.to_string()), text + "\n").unwrap();
     }
     let user = output_of("id", "-un");
     let variables = BTreeMap::from([("HOME".to_owned(), place.clone())]);
-    let world = ThisMachine::new(variables, false);
+    let world = LocalMachine::new(variables, false);
     let home = world.home_of(&user).unwrap();
     let reader = Reader {
         home: directory.path(),
@@ -432,11 +432,11 @@ fn compare(question: &Question) -> Result<(), TestCaseError> {
     };
     let config = directory.path().join("0");
     let local_host = output_of("uname", "-n");
-    let asker = Asker {
-        alias: question.alias,
-        user: question.user,
-        port: question.port,
-        usual_user: &user,
+    let query = HostQuery {
+        alias: case.alias,
+        user: case.user,
+        port: case.port,
+        default_user: &user,
         home: &home,
         local_user: &user,
         local_uid: output_of("id", "-u").parse().unwrap(),
@@ -445,13 +445,13 @@ fn compare(question: &Question) -> Result<(), TestCaseError> {
     };
     let resolved = reader
         .read(&config)
-        .and_then(|document| resolve(&[Arc::new(document)], &asker));
-    let theirs = theirs(question, &config, &place);
+        .and_then(|document| resolve(&[Arc::new(document)], &query));
+    let theirs = theirs(case, &config, &place);
     match (resolved, theirs) {
         (Err(_), None) => Ok(()),
         (Ok(resolved), Some(mut theirs)) => {
             let ours = ours(&resolved, &home.display().to_string());
-            level(&mut theirs, &ours);
+            normalize(&mut theirs, &ours);
             prop_assert_eq!(ours, theirs);
             Ok(())
         }

@@ -1,4 +1,4 @@
-//! The text of ssh_config files: lines, blocks and includes.
+//! Parses ssh_config files into lines, blocks and includes.
 
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
@@ -12,48 +12,47 @@ use super::words::{criteria_words, split_keyword, words};
 use super::world::World;
 use crate::connection::ConnectError;
 
-/// How deep files may include each other.
+/// Maximum `Include` nesting depth.
 const DEPTH: usize = 16;
-/// Where the files of the machine are.
+/// The system-wide configuration directory.
 const SYSTEM: &str = "/etc/ssh";
 
-/// A file that was read.
+/// A parsed file.
 #[derive(Debug, Default)]
 pub(in super::super) struct Document {
     pub(super) items: Vec<Item>,
 }
 
-/// One line that counts.
+/// A line with a supported keyword.
 #[derive(Debug)]
 pub(super) enum Item {
-    /// A block begins.
+    /// The start of a `Host` or `Match` block.
     Block(Condition),
-    /// Other files are included here.
+    /// An `Include` directive.
     Include(Vec<Included>),
-    /// A value.
     Set(Setting),
 }
 
-/// What one word of an `Include` stands for.
+/// One argument of an `Include`.
 #[derive(Debug)]
 pub(super) enum Included {
     /// Files that are the same for every host.
     Files(Vec<Document>),
-    /// A path with tokens: which files it names depends on the host.
+    /// A path with tokens, which is resolved per host.
     Path(IncludePath),
 }
 
-/// A path with tokens.
+/// An `Include` path that contains tokens.
 #[derive(Debug)]
 pub(super) struct IncludePath {
-    /// The path, as it is written.
+    /// The unexpanded path.
     pub(super) text: String,
     pub(super) place: Place,
     base: PathBuf,
     depth: usize,
 }
 
-/// When a block applies.
+/// The condition under which a block applies.
 #[derive(Debug)]
 pub(super) enum Condition {
     Host(Vec<String>),
@@ -63,7 +62,7 @@ pub(super) enum Condition {
 /// One criterion of a `Match`.
 #[derive(Debug)]
 pub(super) struct Criterion {
-    /// In lower case.
+    /// The name, in lowercase.
     pub(super) name: String,
     pub(super) is_negated: bool,
     /// Patterns, or a command.
@@ -89,7 +88,7 @@ impl Setting {
     }
 }
 
-/// Where something stands.
+/// A source location.
 #[derive(Debug, Clone)]
 pub(super) struct Place {
     pub(super) path: Arc<Path>,
@@ -106,24 +105,24 @@ impl Place {
     }
 }
 
-/// Reads files.
+/// Reads and parses ssh_config files.
 pub(in super::super) struct Reader<'a> {
     pub(in super::super) home: &'a Path,
     pub(in super::super) world: &'a dyn World,
 }
 
-/// Where a file stands among those that include it.
+/// The include context of a file.
 struct Position<'a> {
-    /// Where relative paths begin.
+    /// The base directory for relative paths.
     base: &'a Path,
     depth: usize,
 }
 
 impl Reader<'_> {
-    /// Reads a file and what it includes; a file that is not there is empty.
+    /// Reads a file and its includes. A missing file is treated as empty.
     ///
-    /// As `ssh` does, it looks at who may write to the user's own file and to included ones, but not
-    /// at the file of the system, nor at one that was named on the command line.
+    /// Like `ssh`, this checks the permissions of the user's file and of included files, but not of
+    /// the system-wide file or a file given on the command line.
     pub(in super::super) fn read(&self, path: &Path) -> Result<Document, ConnectError> {
         let own = self.home.join(".ssh");
         let base = if path.starts_with(SYSTEM) {
@@ -167,7 +166,7 @@ impl Reader<'_> {
         Ok(Some(document))
     }
 
-    /// Refuses a file that another user may write to: it can name programs to run.
+    /// Rejects a file that other users can write to, because it can specify commands to run.
     fn check_writers(&self, path: &Path) -> Result<(), ConnectError> {
         let place = Place {
             path: path.into(),
@@ -183,7 +182,8 @@ impl Reader<'_> {
         if metadata.uid() != 0 && us != Some(metadata.uid()) {
             return Some("this file belongs to another user".to_owned());
         }
-        // With a group for each user and umask 002, as on Debian, all files of a user have group-write.
+        // With per-user groups and umask 002, as on Debian, all of a user's files are
+        // group-writable.
         let (mode, group) = (metadata.mode(), metadata.gid());
         let is_own_group = || us.is_some_and(|us| self.world.is_group_of_one(group, us));
         let is_safe = mode & 0o002 == 0 && (mode & 0o020 == 0 || is_own_group());
@@ -259,7 +259,7 @@ impl Reader<'_> {
         included.collect::<Result<_, _>>().map(Item::Include)
     }
 
-    /// Reads the files that a path names whose tokens are expanded.
+    /// Reads the files that match an `Include` path after token expansion.
     pub(super) fn included(
         &self,
         path: &IncludePath,
@@ -293,11 +293,11 @@ impl Reader<'_> {
     }
 }
 
-/// Takes the value of a line apart.
+/// Splits a line's value into words.
 fn values(form: Form, rest: &str) -> Result<Vec<String>, String> {
     let words = words(rest)?;
     Ok(match form {
-        // The shell takes the quotes away.
+        // Keep the quotes; the shell removes them.
         Form::Command if words.is_empty() => Vec::new(),
         Form::Command => vec![rest.to_owned()],
         Form::Jumps => {

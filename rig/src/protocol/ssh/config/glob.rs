@@ -1,8 +1,8 @@
-//! The files that an `Include` stands for.
+//! Glob expansion for `Include`.
 
 use std::path::{Component, Path, PathBuf};
 
-/// Returns the files that a path with `*`, `?` and `[…]` stands for, sorted.
+/// Returns the sorted paths that match a pattern with `*`, `?` and `[…]`.
 pub(super) fn glob(path: &Path) -> Vec<PathBuf> {
     let mut found = vec![PathBuf::new()];
     for component in path.components() {
@@ -25,7 +25,7 @@ pub(super) fn glob(path: &Path) -> Vec<PathBuf> {
 
 fn entries(directory: &Path, wanted: &str) -> Vec<PathBuf> {
     let wanted: Vec<char> = wanted.chars().collect();
-    // A directory that is not there, or not ours to read, holds nothing for us.
+    // A missing or unreadable directory has no matches.
     let Ok(entries) = std::fs::read_dir(directory) else {
         return Vec::new();
     };
@@ -54,7 +54,7 @@ fn fits(pattern: &[char], name: &[char]) -> bool {
                 '?' => fits(rest, left),
                 '[' => match set(rest, *character) {
                     Some((holds, after)) => holds && fits(after, left),
-                    // A bracket that is not closed stands for itself.
+                    // An unclosed bracket is a literal.
                     None => *character == '[' && fits(rest, left),
                 },
                 '\\' if !rest.is_empty() => rest[0] == *character && fits(&rest[1..], left),
@@ -64,7 +64,7 @@ fn fits(pattern: &[char], name: &[char]) -> bool {
     }
 }
 
-/// Says whether a set holds a character, and what follows the set.
+/// Matches a character against a `[…]` class. Returns the result and the rest of the pattern.
 fn set(pattern: &[char], character: char) -> Option<(bool, &[char])> {
     let (is_negated, mut rest) = match pattern.first() {
         Some('!' | '^') => (true, &pattern[1..]),
@@ -94,7 +94,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_fit_as_in_a_shell() {
+    fn matches_names_like_a_shell() {
         for (pattern, name, expected) in [
             ("*.conf", "a.conf", true),
             ("*.conf", "a.conf.bak", false),
@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn directories_are_patterns_too_and_dots_are_hidden() {
+    fn expands_directory_patterns_and_skips_dotfiles() {
         let directory = tempfile::tempdir().unwrap();
         for name in ["b/1", "a/2", "a/.3"] {
             let path = directory.path().join(name);

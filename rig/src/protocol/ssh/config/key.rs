@@ -1,9 +1,9 @@
-//! The keywords of ssh_config that are used, and what their values may be.
+//! The supported ssh_config keywords and the syntax of their values.
 
 use super::proxy;
 use super::words::seconds;
 
-/// A keyword that is used.
+/// A supported keyword.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Key {
     AddressFamily,
@@ -46,20 +46,19 @@ pub(super) enum Key {
     UserKnownHostsFile,
 }
 
-/// What the value of a keyword looks like.
+/// The syntax of a keyword's value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Form {
     /// One word.
     Word,
-    /// One word or several; `none` stands alone.
+    /// One or more words. `none` cannot be combined with other words.
     Words,
-    /// One of these, in any case.
+    /// One of these words, case-insensitive.
     OneOf(&'static [&'static str]),
-    /// Seconds or a time with units, or `none`.
+    /// Seconds, a duration with units, or `none`.
     Time,
-    /// A number.
+    /// A non-negative integer.
     Count,
-    /// A port.
     Port,
     /// The rest of the line.
     Command,
@@ -69,7 +68,7 @@ pub(super) enum Form {
 
 const FLAG: Form = Form::OneOf(&["yes", "no", "true", "false"]);
 
-/// Names in lower case. Several names of a key are old ones.
+/// Keyword names in lowercase. Additional names for a key are legacy aliases.
 const KEYS: &[(&str, Key, Form)] = &[
     (
         "addressfamily",
@@ -166,7 +165,7 @@ const KEYS: &[(&str, Key, Form)] = &[
     ("userknownhostsfile", Key::UserKnownHostsFile, Form::Words),
 ];
 
-/// Finds a keyword, given in lower case.
+/// Looks up a lowercase keyword.
 pub(super) fn find(keyword: &str) -> Option<(Key, Form)> {
     KEYS.iter()
         .find(|(name, ..)| *name == keyword)
@@ -174,7 +173,7 @@ pub(super) fn find(keyword: &str) -> Option<(Key, Form)> {
 }
 
 impl Form {
-    /// Says what is wrong with a value, if anything is.
+    /// Returns an error message if the value is invalid.
     pub(super) fn fault(self, keyword: &str, words: &[String]) -> Option<String> {
         let Some(first) = words.first().filter(|first| !first.is_empty()) else {
             return Some("the value is missing".to_owned());
@@ -218,7 +217,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_table_is_in_order_and_in_lower_case() {
+    fn keyword_table_is_sorted_and_lowercase() {
         assert!(KEYS.is_sorted_by_key(|(name, ..)| *name));
         for (name, ..) in KEYS {
             assert_eq!(*name, name.to_ascii_lowercase());

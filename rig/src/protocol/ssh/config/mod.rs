@@ -1,16 +1,16 @@
-//! ssh_config: what it says about one host.
+//! Resolves the ssh_config settings for a host.
 //!
-//! [`resolve`] is pure: documents and the one who asks go in, settings come out; what it has to
-//! ask of the machine goes through [`World`]. The rules are those of ssh_config(5).
+//! [`resolve`] is a pure function from documents and a query to settings. It accesses the local
+//! system through [`World`]. The rules follow ssh_config(5).
 //!
-//! | module | holds |
+//! | module | contents |
 //! |---|---|
-//! | `file`, `words`, `glob` | from text to documents |
-//! | `key` | the keywords, and what their values may be |
-//! | `reading` | which blocks apply, the first value |
+//! | `file`, `words`, `glob` | parsing |
+//! | `key` | keywords and value syntax |
+//! | `reading` | block matching and first-value precedence |
 //! | `tokens` | `%h`, `${HOME}`, `~` |
 //! | `proxy` | ProxyJump and ProxyCommand |
-//! | `world` | variables, users, names and commands of this machine |
+//! | `world` | environment, users, DNS and commands of the local machine |
 
 #[cfg(test)]
 mod against_ssh;
@@ -33,42 +33,41 @@ use std::time::Duration;
 
 pub(super) use self::file::{Document, Reader};
 pub(super) use self::proxy::{JumpSpec, Proxy};
-pub(super) use self::world::{ThisMachine, World};
+pub(super) use self::world::{LocalMachine, World};
 
 use self::file::Setting;
 use self::key::Key;
-use self::reading::{Reading, Shelf};
+use self::reading::{DocumentArena, Reading};
 use super::pattern;
 use super::strictness::Strictness;
 use crate::connection::ConnectError;
 
-/// Who asks.
+/// The target host and the local context for resolving its settings.
 #[derive(Clone)]
-pub(super) struct Asker<'a> {
-    /// The host, as the user named it.
+pub(super) struct HostQuery<'a> {
+    /// The host name as given by the user.
     pub(super) alias: &'a str,
-    /// What the user decided already.
+    /// The explicit user, which overrides ssh_config.
     pub(super) user: Option<&'a str>,
     pub(super) port: Option<u16>,
-    /// Who logs in where nobody says.
-    pub(super) usual_user: &'a str,
-    /// The user on this machine.
+    /// The login user if none is configured.
+    pub(super) default_user: &'a str,
+    /// The home directory of the local user.
     pub(super) home: &'a Path,
     pub(super) local_user: &'a str,
     pub(super) local_uid: u32,
-    /// The name of this machine.
+    /// The local hostname.
     pub(super) local_host: &'a str,
     pub(super) world: &'a dyn World,
 }
 
-/// Something in ssh_config that was passed over.
+/// A warning about a skipped part of ssh_config.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ConfigWarning {
-    /// The file.
     pub path: PathBuf,
-    /// The line, from 1.
+    /// The line number, starting at 1.
     pub line: usize,
-    /// What was passed over, and why.
+    /// The warning message, including the reason.
     pub text: String,
 }
 
@@ -84,7 +83,7 @@ impl fmt::Display for ConfigWarning {
     }
 }
 
-/// The addresses to use.
+/// The IP versions to use.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum AddressFamily {
     #[default]
@@ -93,28 +92,28 @@ pub(super) enum AddressFamily {
     V6,
 }
 
-/// The agent to ask.
+/// The agent to use.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) enum AgentChoice {
-    /// That of the environment.
+    /// The agent from the environment.
     #[default]
-    Usual,
-    /// None.
-    Nobody,
-    /// The one behind this socket.
+    FromEnvironment,
+    /// No agent.
+    Disabled,
+    /// The agent at this socket.
     Socket(PathBuf),
 }
 
-/// When a connection that is silent counts as lost.
+/// Keep-alive settings for detecting a lost connection.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct ServerAlive {
-    /// The pause before a question; nothing where ssh_config does not say, zero for never.
+    /// The keep-alive interval, or `None` if unset. Zero disables keep-alives.
     pub(super) interval: Option<Duration>,
-    /// How many questions may stay without an answer.
+    /// Maximum number of unanswered keep-alives.
     pub(super) count_max: Option<u32>,
 }
 
-/// Lists of algorithms, as they stand in the file (`+a,b`).
+/// Unparsed algorithm lists, such as `+a,b`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct AlgorithmLists {
     pub(super) ciphers: Option<String>,
@@ -124,32 +123,32 @@ pub(super) struct AlgorithmLists {
     pub(super) public_keys: Option<String>,
 }
 
-/// The ways to log in that are allowed.
+/// The allowed authentication methods.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Methods {
-    /// The order, best first; nothing where it is the usual one.
+    /// The order of preference, or `None` for the default order.
     pub(super) preferred: Option<Vec<String>>,
     pub(super) public_key: bool,
     pub(super) password: bool,
     pub(super) keyboard_interactive: bool,
-    /// How often a password is asked for.
+    /// Maximum number of password prompts.
     pub(super) prompts: u32,
 }
 
-/// What ssh_config says about a host; names and paths are expanded.
+/// The ssh_config settings for a host, with names and paths expanded.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct HostConfig {
     pub(super) host_name: String,
     pub(super) user: String,
     pub(super) port: u16,
-    /// Nothing where none is named; empty for `none`.
+    /// `None` if unset; empty for `none`.
     pub(super) identity_files: Option<Vec<PathBuf>>,
     pub(super) certificate_files: Vec<PathBuf>,
     pub(super) identities_only: bool,
     pub(super) identity_agent: AgentChoice,
     pub(super) user_known_hosts: Option<Vec<PathBuf>>,
     pub(super) global_known_hosts: Option<Vec<PathBuf>>,
-    /// Lists of keys that no host may have.
+    /// Files that list revoked host keys.
     pub(super) revoked_host_keys: Vec<PathBuf>,
     pub(super) strictness: Option<Strictness>,
     pub(super) hash_known_hosts: bool,
@@ -157,7 +156,7 @@ pub(super) struct HostConfig {
     pub(super) check_host_ip: bool,
     pub(super) proxy: Proxy,
     pub(super) connect_timeout: Option<Duration>,
-    /// How often the TCP connection is tried.
+    /// Number of TCP connection attempts.
     pub(super) connection_attempts: u32,
     pub(super) server_alive: ServerAlive,
     pub(super) address_family: AddressFamily,
@@ -168,13 +167,13 @@ pub(super) struct HostConfig {
     pub(super) warnings: Vec<ConfigWarning>,
 }
 
-/// Reads what the documents say about a host.
+/// Resolves a host's settings from the documents.
 pub(super) fn resolve(
     documents: &[Arc<Document>],
-    asker: &Asker<'_>,
+    query: &HostQuery<'_>,
 ) -> Result<HostConfig, ConnectError> {
-    let shelf = Shelf::default();
-    let mut reading = Reading::new(asker, &shelf);
+    let arena = DocumentArena::default();
+    let mut reading = Reading::new(query, &arena);
     reading.pass(documents)?;
     let mut host_name = reading.host_name()?;
     if !is_address(&host_name) {
@@ -190,16 +189,16 @@ pub(super) fn resolve(
         reading.pass(documents)?;
     }
     reading.expand_user(&host_name)?;
-    settle(reading, host_name)
+    build_config(reading, host_name)
 }
 
-/// Tells addresses from names; an IPv6 address may have a zone.
+/// Returns whether `host` is an IP address. An IPv6 address may include a zone.
 fn is_address(host: &str) -> bool {
     let plain = host.split_once('%').map_or(host, |(plain, _zone)| plain);
     plain.parse::<IpAddr>().is_ok()
 }
 
-/// Completes a short name with the first of CanonicalDomains where it has an address.
+/// Qualifies a short name with the first CanonicalDomains entry under which it resolves.
 fn canonical(reading: &Reading<'_>, host: String) -> Result<String, ConnectError> {
     let is_direct = reading.proxy().is_none();
     let always = reading
@@ -217,8 +216,8 @@ fn canonical(reading: &Reading<'_>, host: String) -> Result<String, ConnectError
         .words
         .iter()
         .map(|domain| format!("{host}.{}", domain.to_lowercase()))
-        // The dot at the end keeps the resolver from adding domains of its own.
-        .find(|name| reading.asker.world.has_address(&format!("{name}.")));
+        // The trailing dot stops the resolver from appending its search domains.
+        .find(|name| reading.query.world.has_address(&format!("{name}.")));
     match found {
         Some(name) => Ok(name),
         None if reading.flag(Key::CanonicalizeFallbackLocal, true) => Ok(host),
@@ -228,8 +227,8 @@ fn canonical(reading: &Reading<'_>, host: String) -> Result<String, ConnectError
     }
 }
 
-/// Makes settings of what was found.
-fn settle(mut reading: Reading<'_>, host_name: String) -> Result<HostConfig, ConnectError> {
+/// Builds the final settings from the collected values.
+fn build_config(mut reading: Reading<'_>, host_name: String) -> Result<HostConfig, ConnectError> {
     let warnings = std::mem::take(&mut reading.warnings);
     let text = |key| reading.word(key).map(str::to_owned);
     let count = |key| reading.number(key);
@@ -291,7 +290,7 @@ fn flat(
     Ok(all)
 }
 
-/// Expands the paths of a setting; `none` stands for no path at all.
+/// Expands the paths of a setting. `none` yields no paths.
 fn paths(
     reading: &Reading<'_>,
     host_name: &str,
@@ -303,7 +302,7 @@ fn paths(
         .iter()
         .filter(|word| !word.eq_ignore_ascii_case("none"))
         .map(|word| match setting.key {
-            // The manual gives it neither tokens nor variables.
+            // ssh_config(5) allows neither tokens nor variables for this keyword.
             Key::GlobalKnownHostsFile => Ok(PathBuf::from(word)),
             _ => tokens
                 .path(word)
@@ -314,27 +313,28 @@ fn paths(
 
 fn agent(reading: &Reading<'_>, host_name: &str) -> Result<AgentChoice, ConnectError> {
     let Some(setting) = reading.setting(Key::IdentityAgent) else {
-        return Ok(AgentChoice::Usual);
+        return Ok(AgentChoice::FromEnvironment);
     };
     let word = setting.words.first().map_or("", String::as_str);
     if word.eq_ignore_ascii_case("none") {
-        return Ok(AgentChoice::Nobody);
+        return Ok(AgentChoice::Disabled);
     }
     if word == "SSH_AUTH_SOCK" {
-        return Ok(AgentChoice::Usual);
+        return Ok(AgentChoice::FromEnvironment);
     }
-    // `$NAME` is the variable that holds the path, and may be unset; `${NAME}` is a part of it.
+    // `$NAME` names a variable that holds the whole path and may be unset. `${NAME}` is expanded
+    // within a path.
     match word.strip_prefix('$').filter(|name| !name.starts_with('{')) {
-        Some(name) => Ok(match reading.asker.world.variable(name) {
+        Some(name) => Ok(match reading.query.world.variable(name) {
             Some(path) => AgentChoice::Socket(PathBuf::from(path)),
-            None => AgentChoice::Nobody,
+            None => AgentChoice::Disabled,
         }),
         None => {
             let path = paths(reading, host_name, setting)?;
             Ok(path
                 .into_iter()
                 .next()
-                .map_or(AgentChoice::Usual, AgentChoice::Socket))
+                .map_or(AgentChoice::FromEnvironment, AgentChoice::Socket))
         }
     }
 }
@@ -343,7 +343,7 @@ fn strictness(word: &str) -> Strictness {
     match word.to_ascii_lowercase().as_str() {
         "no" | "false" | "off" => Strictness::Off,
         "accept-new" => Strictness::AcceptNew,
-        // `ask` too: there may be nobody to ask, and they asked to be asked.
+        // This includes `ask`: the user requires confirmation, and a prompt may not be possible.
         _ => Strictness::Known,
     }
 }
@@ -367,8 +367,8 @@ fn proxy(reading: &Reading<'_>, host_name: &str) -> Result<Proxy, ConnectError> 
         }
         return Ok(Proxy::Jump(jumps));
     }
-    // They come from elsewhere, and go through a shell.
-    let alias = reading.asker.alias;
+    // These values come from outside ssh_config and are passed to a shell, so validate them.
+    let alias = reading.query.alias;
     let bad = [host_name, alias]
         .into_iter()
         .find(|name| !proxy::is_host_safe(name))

@@ -1,15 +1,15 @@
-//! ProxyJump and ProxyCommand: what a connection goes through.
+//! Parsing and validation for ProxyJump and ProxyCommand.
 
-/// What a connection goes through.
+/// The proxy for a connection.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(in super::super) enum Proxy {
-    /// Nothing.
+    /// A direct connection.
     #[default]
     None,
-    /// Other hosts, the first of them first.
+    /// Jump hosts, in connection order.
     Jump(Vec<JumpSpec>),
-    /// A program that speaks with the host on its standard streams; tokens are expanded. It is
-    /// meant for the user's shell.
+    /// A command for the user's shell, with tokens expanded. Its stdin and stdout carry the
+    /// connection.
     Command(String),
 }
 
@@ -17,7 +17,7 @@ pub(in super::super) enum Proxy {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in super::super) struct JumpSpec {
     pub(in super::super) user: Option<String>,
-    /// A name of ssh_config, or an address.
+    /// An ssh_config alias or an address.
     pub(in super::super) host: String,
     pub(in super::super) port: Option<u16>,
 }
@@ -32,7 +32,7 @@ pub(super) fn jumps(text: &str) -> Result<Vec<JumpSpec>, String> {
         .collect()
 }
 
-/// Parses `[user@]host[:port]`, also with `ssh://` before it.
+/// Parses `[user@]host[:port]`, with an optional `ssh://` prefix.
 fn jump(text: &str) -> Option<JumpSpec> {
     let text = match text.strip_prefix("ssh://") {
         Some(rest) => rest.strip_suffix('/').unwrap_or(rest),
@@ -70,15 +70,16 @@ fn jump(text: &str) -> Option<JumpSpec> {
     })
 }
 
-/// Characters with which a text becomes more than a word to a shell.
+/// Shell metacharacters.
 const SHELL: &str = "'`\";&<>|(){}";
 
-/// Returns whether a host name may go into a command.
+/// Returns whether a host name is safe to insert into a shell command.
 pub(super) fn is_host_safe(name: &str) -> bool {
     is_word(name) && !name.contains(['$', '\\'])
 }
 
-/// Returns whether a user may go into a command: there are names with `\` and `$` in them.
+/// Returns whether a user name is safe to insert into a shell command. Valid user names can contain
+/// `\` and `$`.
 pub(super) fn is_user_safe(name: &str) -> bool {
     is_word(name) && !name.ends_with('\\')
 }
@@ -95,7 +96,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn jumps_have_users_ports_and_addresses() {
+    fn parses_jump_users_hosts_and_ports() {
         for (text, expected) in [
             ("b", vec![(None, "b", None)]),
             (

@@ -1,4 +1,4 @@
-//! One reading of the documents for one host: which blocks apply, and what they set.
+//! Evaluates the documents for one host: finds the matching blocks and collects their settings.
 
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
@@ -8,12 +8,12 @@ use super::file::{Condition, Criterion, Document, IncludePath, Included, Item, R
 use super::key::Key;
 use super::proxy::is_user_safe;
 use super::tokens::{self, Tokens};
-use super::{Asker, ConfigWarning, pattern};
+use super::{ConfigWarning, HostQuery, pattern};
 use crate::connection::ConnectError;
 
 impl Condition {
-    /// Returns whether it asks for another pass: also behind a criterion that is not met, the
-    /// next pass may meet it.
+    /// Returns whether the condition requests a final pass. `final` counts even after a criterion
+    /// that fails, because that criterion may match in the next pass.
     fn names_final(&self) -> bool {
         match self {
             Self::Host(_) => false,
@@ -22,14 +22,14 @@ impl Condition {
     }
 }
 
-/// Keeps files that were read for one host as long as what was found in them.
+/// An arena that keeps per-host includes alive while their settings are borrowed.
 #[derive(Default)]
-pub(super) struct Shelf {
+pub(super) struct DocumentArena {
     documents: OnceCell<Vec<Document>>,
     next: OnceCell<Box<Self>>,
 }
 
-impl Shelf {
+impl DocumentArena {
     fn keep(&self, documents: Vec<Document>) -> &[Document] {
         let mut free = self;
         while free.documents.get().is_some() {
@@ -39,40 +39,40 @@ impl Shelf {
     }
 }
 
-/// What was found, and what is needed to find it.
+/// The evaluation state and the settings collected so far.
 pub(super) struct Reading<'a> {
-    pub(super) asker: &'a Asker<'a>,
-    /// The name that `Host` is matched with: the alias, in the final pass the real name.
+    pub(super) query: &'a HostQuery<'a>,
+    /// The name that `Host` patterns match: the alias, or the real host name in the final pass.
     pub(super) host: String,
     pub(super) is_final: bool,
-    /// Whether a `Match final` asks for another pass.
+    /// Whether a `Match final` has requested another pass.
     pub(super) wants_final: bool,
     pub(super) warnings: Vec<ConfigWarning>,
-    /// The user of the file, once its tokens are expanded.
+    /// The `User` value after token expansion.
     user: Option<String>,
-    shelf: &'a Shelf,
+    arena: &'a DocumentArena,
     first: BTreeMap<Key, &'a Setting>,
     identity_files: Vec<&'a Setting>,
     certificate_files: Vec<&'a Setting>,
 }
 
 impl<'a> Reading<'a> {
-    pub(super) fn new(asker: &'a Asker<'a>, shelf: &'a Shelf) -> Self {
+    pub(super) fn new(query: &'a HostQuery<'a>, arena: &'a DocumentArena) -> Self {
         Self {
-            asker,
-            host: asker.alias.to_owned(),
+            query,
+            host: query.alias.to_owned(),
             is_final: false,
             wants_final: false,
             warnings: Vec::new(),
             user: None,
-            shelf,
+            arena,
             first: BTreeMap::new(),
             identity_files: Vec::new(),
             certificate_files: Vec::new(),
         }
     }
 
-    /// Takes what applies, in the order of the files.
+    /// Collects the matching settings in file order.
     pub(super) fn pass(&mut self, documents: &'a [Arc<Document>]) -> Result<(), ConnectError> {
         for document in documents {
             self.walk(&document.items, true)?;
@@ -107,7 +107,7 @@ impl<'a> Reading<'a> {
         Ok(())
     }
 
-    /// Reads the files that a path with tokens names for this host, by what is known so far.
+    /// Expands an `Include` path with the settings collected so far, and reads the matching files.
     fn include(&self, path: &IncludePath) -> Result<&'a [Document], ConnectError> {
         let host_name = self.host_name()?;
         let expanded = self
@@ -115,10 +115,10 @@ impl<'a> Reading<'a> {
             .expand_all(&path.text, tokens::EVERYWHERE)
             .map_err(|reason| path.place.error(reason))?;
         let reader = Reader {
-            home: self.asker.home,
-            world: self.asker.world,
+            home: self.query.home,
+            world: self.query.world,
         };
-        Ok(self.shelf.keep(reader.included(path, &expanded)?))
+        Ok(self.arena.keep(reader.included(path, &expanded)?))
     }
 
     fn set(&mut self, setting: &'a Setting) {
@@ -137,13 +137,13 @@ impl<'a> Reading<'a> {
         }
     }
 
-    /// Returns whether a value does not count although it is the first of its key.
+    /// Returns whether a value is ignored even if it is the first for its key.
     fn is_ruled_out(&self, setting: &Setting) -> bool {
         match setting.key {
             Key::ProxyJump => self.first.contains_key(&Key::ProxyCommand),
-            // Unlike a real one, a `ProxyJump none` leaves the way free for a command.
+            // `ProxyJump none`, unlike a real jump host, does not disable ProxyCommand.
             Key::ProxyCommand => !self.jumps().is_empty(),
-            // A `none` is the same as no word to ssh: a later value counts.
+            // ssh treats `none` as unset, so a later value applies.
             Key::ConnectTimeout | Key::ServerAliveInterval => setting.is_none(),
             _ => false,
         }
@@ -175,29 +175,29 @@ impl<'a> Reading<'a> {
             "all" => true,
             "canonical" | "final" => self.is_final,
             "host" => in_lower_case(&self.host_name()?),
-            "originalhost" => in_lower_case(self.asker.alias),
+            "originalhost" => in_lower_case(self.query.alias),
             "user" => lists(self.user()),
-            "localuser" => lists(self.asker.local_user),
+            "localuser" => lists(self.query.local_user),
             "tagged" => lists(self.word(Key::Tag).unwrap_or_default()),
             "exec" => {
                 let command = self.command(criterion)?;
-                match self.asker.world.succeeds(&command) {
+                match self.query.world.succeeds(&command) {
                     Some(success) => success,
                     None => {
-                        return Ok(self.pass_over(
+                        return Ok(self.skip(
                             criterion,
                             "runs a command, which takes `--allow-match-exec`",
                         ));
                     }
                 }
             }
-            _ => return Ok(self.pass_over(criterion, "is not known here")),
+            _ => return Ok(self.skip(criterion, "is not known here")),
         };
         Ok(is_met != criterion.is_negated)
     }
 
-    /// Takes a criterion as not met, whether it is negated or not, and says so.
-    fn pass_over(&mut self, criterion: &Criterion, why: &str) -> bool {
+    /// Records a warning and treats the criterion as not matching, even if it is negated.
+    fn skip(&mut self, criterion: &Criterion, why: &str) -> bool {
         let warning = ConfigWarning {
             path: criterion.place.path.to_path_buf(),
             line: criterion.place.line,
@@ -216,25 +216,25 @@ impl<'a> Reading<'a> {
             .map_err(|reason| criterion.place.error(reason))
     }
 
-    /// Returns the name to connect to, as far as it is known.
+    /// Returns the name to connect to, based on the settings collected so far.
     pub(super) fn host_name(&self) -> Result<String, ConnectError> {
         if self.is_final {
             return Ok(self.host.clone());
         }
         let Some(setting) = self.setting(Key::HostName) else {
-            return Ok(self.asker.alias.to_owned());
+            return Ok(self.query.alias.to_owned());
         };
         let word = setting.words.first().map_or("", String::as_str);
-        self.tokens(self.asker.alias)
+        self.tokens(self.query.alias)
             .expand(word, tokens::HOST_NAME)
             .map_err(|reason| setting.place.error(reason))
     }
 
-    /// Expands the user of the file. While files are read, `Match user` sees it as it is written.
+    /// Expands the `User` value. During evaluation, `Match user` sees the unexpanded value.
     pub(super) fn expand_user(&mut self, host_name: &str) -> Result<(), ConnectError> {
         let Some(setting) = self
             .setting(Key::User)
-            .filter(|_| self.asker.user.is_none())
+            .filter(|_| self.query.user.is_none())
         else {
             return Ok(());
         };
@@ -250,28 +250,28 @@ impl<'a> Reading<'a> {
     }
 
     pub(super) fn user(&self) -> &str {
-        self.asker
+        self.query
             .user
             .or(self.user.as_deref())
             .or_else(|| self.word(Key::User))
-            .unwrap_or(self.asker.usual_user)
+            .unwrap_or(self.query.default_user)
     }
 
     pub(super) fn port(&self) -> u16 {
         let of_file = || self.word(Key::Port)?.parse().ok();
-        self.asker.port.or_else(of_file).unwrap_or(22)
+        self.query.port.or_else(of_file).unwrap_or(22)
     }
 
-    /// Returns what the tokens stand for, with a name to connect to.
+    /// Returns the token values for the given host name.
     pub(super) fn tokens<'b>(&'b self, host_name: &'b str) -> Tokens<'b> {
-        let asker = self.asker;
+        let query = self.query;
         Tokens {
-            world: asker.world,
-            home: asker.home,
-            local_user: asker.local_user,
-            local_uid: asker.local_uid,
-            local_host: asker.local_host,
-            alias: asker.alias,
+            world: query.world,
+            home: query.home,
+            local_user: query.local_user,
+            local_uid: query.local_uid,
+            local_host: query.local_host,
+            alias: query.alias,
             host_key_alias: self.word(Key::HostKeyAlias),
             host_name,
             port: self.port(),
@@ -280,7 +280,7 @@ impl<'a> Reading<'a> {
         }
     }
 
-    /// Returns the hosts to jump through, as they stand in the file.
+    /// Returns the unparsed ProxyJump value.
     fn jumps(&self) -> &str {
         let setting = self.setting(Key::ProxyJump);
         let setting = setting.filter(|setting| !setting.is_none());
@@ -289,7 +289,7 @@ impl<'a> Reading<'a> {
             .map_or("", String::as_str)
     }
 
-    /// Returns what the connection goes through, if anything.
+    /// Returns the effective ProxyCommand or ProxyJump setting, if any.
     pub(super) fn proxy(&self) -> Option<&'a Setting> {
         let command = self.setting(Key::ProxyCommand);
         let setting = command.or_else(|| self.setting(Key::ProxyJump));
@@ -304,9 +304,9 @@ impl<'a> Reading<'a> {
         self.setting(key)?.words.first().map(String::as_str)
     }
 
-    /// Returns what a flag says; `usual` where it is not set.
+    /// Returns the value of a boolean keyword, or `usual` if it is unset.
     pub(super) fn flag(&self, key: Key, usual: bool) -> bool {
-        // The parser has seen that it is a word for yes or for no.
+        // The parser has already validated the value.
         self.word(key).map_or(usual, |word| {
             !(word.eq_ignore_ascii_case("no") || word.eq_ignore_ascii_case("false"))
         })

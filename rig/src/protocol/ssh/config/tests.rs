@@ -1,4 +1,4 @@
-//! What ssh_config says, rule by rule.
+//! Tests for the individual rules of ssh_config.
 
 use std::collections::BTreeMap;
 
@@ -28,18 +28,18 @@ fn read_as(
         world,
     };
     let document = reader.read(&path)?;
-    let asker = Asker {
+    let query = HostQuery {
         alias,
         user,
         port,
-        usual_user: "root",
+        default_user: "root",
         home: Path::new("/home/me"),
         local_user: "me",
         local_uid: 1000,
         local_host: "box.lan",
         world,
     };
-    resolve(&[Arc::new(document)], &asker)
+    resolve(&[Arc::new(document)], &query)
 }
 
 fn files(paths: &[&str]) -> Option<Vec<PathBuf>> {
@@ -47,7 +47,7 @@ fn files(paths: &[&str]) -> Option<Vec<PathBuf>> {
 }
 
 #[test]
-fn the_first_value_counts_and_identity_files_add_up() {
+fn first_value_wins_and_identity_files_accumulate() {
     let text = "Host web*\n  HostName %h.example.com\n  User deploy\n  IdentityFile ~/.ssh/a\n\
                 Host *\n  User nobody\n  Port 2222\n  IdentityFile %d/.ssh/%r@%h:%p-%n-%u%%\n\
                 CertificateFile ~/c\nIdentityFile ~/.ssh/a\nCertificateFile ~/d\n";
@@ -68,14 +68,14 @@ fn the_first_value_counts_and_identity_files_add_up() {
 }
 
 #[test]
-fn no_identity_file_at_all_is_not_the_same_as_none_named() {
+fn identity_file_none_differs_from_unset() {
     assert_eq!(read("", "h").unwrap().identity_files, None);
     let config = read("IdentityFile none\n", "h").unwrap();
     assert_eq!(config.identity_files, Some(Vec::new()));
 }
 
 #[test]
-fn what_the_host_says_beats_ssh_config() {
+fn explicit_user_and_port_override_ssh_config() {
     let world = Fake::default();
     let text = "User a\nPort 1\nMatch user b\nHostKeyAlias seen\n";
 
@@ -86,7 +86,7 @@ fn what_the_host_says_beats_ssh_config() {
 }
 
 #[test]
-fn without_a_word_it_is_root_on_port_22() {
+fn defaults_to_root_on_port_22() {
     let config = read("Host other\nUser a\nPort 1\nHostName b\n", "h").unwrap();
 
     assert_eq!((config.user.as_str(), config.port), ("root", 22));
@@ -94,7 +94,7 @@ fn without_a_word_it_is_root_on_port_22() {
 }
 
 #[test]
-fn keywords_quotes_and_equal_signs_are_understood() {
+fn parses_keywords_quotes_and_equal_signs() {
     let text = "HOST=\"a b\" h\n\tuser = \"x y\" # why\nPORT\t=\t7\nUnknownThing what \"ever\n\
                 UserKnownHostsFile \"/a b\" /c\nGlobalKnownHostsFile none\n";
 
@@ -106,7 +106,7 @@ fn keywords_quotes_and_equal_signs_are_understood() {
 }
 
 #[test]
-fn match_blocks_apply_by_their_criteria_and_never_leak() {
+fn match_blocks_apply_only_if_their_criteria_match() {
     let text = "Host alias\nHostName web.lan\nUser deploy\nTag prod\n\
                 Match host *.lan user deploy\nPort 1\n\
                 Match originalhost other\nHostName wrong\n\
@@ -123,7 +123,7 @@ fn match_blocks_apply_by_their_criteria_and_never_leak() {
 }
 
 #[test]
-fn a_final_block_sees_the_real_name() {
+fn match_final_uses_the_resolved_host_name() {
     let text = "Match final host real.lan\nPort 7\nHost alias\nHostName Real.LAN\n\
                 Host real.lan\nUser late\n";
 
@@ -134,7 +134,7 @@ fn a_final_block_sees_the_real_name() {
 }
 
 #[test]
-fn commands_are_passed_over_unless_they_are_allowed() {
+fn match_exec_is_skipped_unless_allowed() {
     let text = "Match exec \"test %h = web\"\nPort 7\nMatch !exec \"test %h = web\"\nPort 8\n";
     let mut world = Fake::default();
 
@@ -151,7 +151,7 @@ fn commands_are_passed_over_unless_they_are_allowed() {
 }
 
 #[test]
-fn unknown_criteria_are_not_met_and_said() {
+fn unknown_criterion_skips_the_block_with_a_warning() {
     let config = read("Match localnetwork 10.0.0.0/8\nPort 7\n", "h").unwrap();
 
     assert_eq!(config.port, 22);
@@ -159,7 +159,7 @@ fn unknown_criteria_are_not_met_and_said() {
 }
 
 #[test]
-fn includes_belong_to_the_block_they_stand_in() {
+fn includes_are_scoped_to_the_enclosing_block() {
     let directory = tempfile::tempdir().unwrap();
     let include = directory.path().join("conf.d");
     std::fs::create_dir(&include).unwrap();
@@ -179,7 +179,7 @@ fn includes_belong_to_the_block_they_stand_in() {
 }
 
 #[test]
-fn an_endless_include_is_an_error() {
+fn recursive_include_is_an_error() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("config");
     std::fs::write(&path, format!("Include {}\n", path.display())).unwrap();
@@ -190,7 +190,7 @@ fn an_endless_include_is_an_error() {
 }
 
 #[test]
-fn a_file_that_others_may_write_is_refused() {
+fn rejects_an_include_writable_by_others() {
     use std::os::unix::fs::PermissionsExt as _;
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("config");
@@ -203,7 +203,7 @@ fn a_file_that_others_may_write_is_refused() {
 }
 
 #[test]
-fn the_first_word_on_a_proxy_rules_out_the_other() {
+fn first_proxy_option_wins() {
     let jump = |text: &str| match read(text, "h").unwrap().proxy {
         Proxy::Jump(jumps) => jumps.into_iter().map(|jump| jump.host).collect(),
         Proxy::None | Proxy::Command(_) => Vec::new(),
@@ -223,7 +223,7 @@ fn the_first_word_on_a_proxy_rules_out_the_other() {
 }
 
 #[test]
-fn a_proxy_command_keeps_its_blanks_and_gets_its_tokens() {
+fn proxy_command_keeps_whitespace_and_expands_tokens() {
     let text = "HostName H.lan\nPort 7\nProxyCommand = sh  -c 'nc \"%h\" %p' # %n %r 100%%\n";
 
     let proxy = read(text, "h").unwrap().proxy;
@@ -233,7 +233,7 @@ fn a_proxy_command_keeps_its_blanks_and_gets_its_tokens() {
 }
 
 #[test]
-fn a_name_that_a_shell_would_take_apart_is_refused() {
+fn proxy_command_rejects_names_with_shell_metacharacters() {
     let text = "ProxyCommand nc %h\n";
 
     let error = read(text, "a;reboot").unwrap_err();
@@ -245,7 +245,7 @@ fn a_name_that_a_shell_would_take_apart_is_refused() {
 }
 
 #[test]
-fn the_agent_may_be_none_a_path_or_a_variable() {
+fn identity_agent_accepts_none_a_path_or_a_variable() {
     let mut world = Fake::default();
     world.variables.insert("SOCKET".into(), "/run/agent".into());
     let agent = |text: &str| {
@@ -253,10 +253,10 @@ fn the_agent_may_be_none_a_path_or_a_variable() {
         read_in(&world, &text, "h").unwrap().identity_agent
     };
 
-    assert_eq!(agent("none"), AgentChoice::Nobody);
-    assert_eq!(agent("SSH_AUTH_SOCK"), AgentChoice::Usual);
+    assert_eq!(agent("none"), AgentChoice::Disabled);
+    assert_eq!(agent("SSH_AUTH_SOCK"), AgentChoice::FromEnvironment);
     assert_eq!(agent("$SOCKET"), AgentChoice::Socket("/run/agent".into()));
-    assert_eq!(agent("$UNSET"), AgentChoice::Nobody);
+    assert_eq!(agent("$UNSET"), AgentChoice::Disabled);
     let path = AgentChoice::Socket("/run/agent/1".into());
     assert_eq!(agent("${SOCKET}/1"), path);
     let path = AgentChoice::Socket("/home/me/a".into());
@@ -264,7 +264,7 @@ fn the_agent_may_be_none_a_path_or_a_variable() {
 }
 
 #[test]
-fn short_names_get_the_first_domain_that_knows_them() {
+fn canonicalizes_with_the_first_domain_that_resolves() {
     let text = "CanonicalizeHostname yes\nCanonicalDomains a.lan B.lan\n\
                 CanonicalizeFallbackLocal no\nMatch canonical host web.b.lan\nPort 7\n";
     let world = Fake {
@@ -283,7 +283,7 @@ fn short_names_get_the_first_domain_that_knows_them() {
 }
 
 #[test]
-fn times_and_families_are_read() {
+fn parses_timeouts_and_address_family() {
     let text = "ConnectTimeout 1m\nServerAliveInterval 10\nServerAliveCountMax 2\n\
                 AddressFamily INET6\nConnectionAttempts 0\n";
 
@@ -300,7 +300,7 @@ fn times_and_families_are_read() {
 }
 
 #[test]
-fn bad_lines_are_named() {
+fn errors_include_the_line_number() {
     for (text, wanted) in [
         ("User a\nPort ssh\n", "line 2"),
         ("Port 0\n", "line 1"),
@@ -326,7 +326,7 @@ fn bad_lines_are_named() {
 }
 
 #[test]
-fn strictness_is_what_the_words_mean() {
+fn parses_strict_host_key_checking() {
     for (word, expected) in [
         ("yes", Strictness::Known),
         ("ask", Strictness::Known),
@@ -340,7 +340,7 @@ fn strictness_is_what_the_words_mean() {
 }
 
 #[test]
-fn the_user_may_have_tokens_and_variables() {
+fn expands_tokens_and_variables_in_user() {
     let mut world = Fake::default();
     world.variables.insert("TEAM".into(), "ops%h".into());
     world.variables.insert("BAD".into(), "x;reboot".into());
@@ -360,7 +360,7 @@ fn the_user_may_have_tokens_and_variables() {
 }
 
 #[test]
-fn an_included_path_may_depend_on_the_host() {
+fn expands_tokens_in_include_paths() {
     let home = tempfile::tempdir().unwrap();
     let place = home.path().display();
     for (name, port) in [("web.conf", 1), ("db.conf", 2), ("deploy", 3)] {
@@ -378,7 +378,7 @@ fn an_included_path_may_depend_on_the_host() {
 }
 
 #[test]
-fn files_count_by_who_may_write_to_them() {
+fn checks_write_permissions_of_the_user_config() {
     use std::os::unix::fs::PermissionsExt;
     let home = tempfile::tempdir().unwrap();
     std::fs::create_dir(home.path().join(".ssh")).unwrap();
@@ -401,6 +401,6 @@ fn files_count_by_who_may_write_to_them() {
     assert!(is_read(".ssh/config", 0o664, true));
     assert!(!is_read(".ssh/config", 0o664, false));
     assert!(!is_read(".ssh/config", 0o666, true));
-    // `ssh` does not look at the mode of a file that was named, nor of that of the system.
+    // `ssh` does not check the mode of an explicitly given file or of the system-wide file.
     assert!(is_read("named", 0o666, false));
 }

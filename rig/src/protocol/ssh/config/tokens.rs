@@ -1,4 +1,4 @@
-//! What may stand for something else in a value: `%h`, `${HOME}`, `~`.
+//! Expands tokens (`%h`), environment variables (`${HOME}`) and `~` in values.
 
 use std::path::{Path, PathBuf};
 
@@ -6,41 +6,41 @@ use sha1::{Digest as _, Sha1};
 
 use super::world::World;
 
-/// The tokens of HostName.
+/// The tokens allowed in HostName.
 pub(super) const HOST_NAME: &str = "h";
-/// The tokens of ProxyJump and ProxyCommand.
+/// The tokens allowed in ProxyJump and ProxyCommand.
 pub(super) const PROXY: &str = "hnpr";
-/// The tokens of paths and of `Match exec`.
+/// The tokens allowed in paths and in `Match exec`.
 pub(super) const EVERYWHERE: &str = "CdhijkLlnpru";
-/// The tokens of User: all but itself, and the hash that it is a part of.
+/// The tokens allowed in User: all except `%r` and `%C`, which depend on the user.
 pub(super) const USER: &str = "dhijkLlnpu";
 
-/// What the tokens stand for.
+/// The values of the tokens.
 pub(super) struct Tokens<'a> {
     pub(super) world: &'a dyn World,
     pub(super) home: &'a Path,
     pub(super) local_user: &'a str,
     pub(super) local_uid: u32,
     pub(super) local_host: &'a str,
-    /// The host, as the user named it.
+    /// The host name as given by the user.
     pub(super) alias: &'a str,
     pub(super) host_key_alias: Option<&'a str>,
     pub(super) host_name: &'a str,
     pub(super) port: u16,
     pub(super) user: &'a str,
-    /// The hosts to jump through, as they stand in the file.
+    /// The unparsed ProxyJump value.
     pub(super) jumps: &'a str,
 }
 
 impl Tokens<'_> {
-    /// Expands the tokens of `text` that are allowed there.
+    /// Expands the tokens in `text`. Fails on a token that is not in `allowed`.
     pub(super) fn expand(&self, text: &str, allowed: &str) -> Result<String, String> {
         percents(text, |name| {
             allowed.contains(name).then(|| self.value(name)).flatten()
         })
     }
 
-    /// Expands everything that may stand in a path.
+    /// Expands `~`, tokens and variables in a path.
     pub(super) fn path(&self, text: &str) -> Result<PathBuf, String> {
         let text = tilde(text, self.home, self.world)?;
         self.expand_all(&text, EVERYWHERE).map(PathBuf::from)
@@ -48,7 +48,7 @@ impl Tokens<'_> {
 
     /// Expands tokens and variables.
     pub(super) fn expand_all(&self, text: &str, allowed: &str) -> Result<String, String> {
-        // Values of variables have no tokens.
+        // Tokens inside the values of variables are not expanded.
         with_variables(text, self.world, |text| self.expand(text, allowed))
     }
 
@@ -110,12 +110,12 @@ pub(super) fn percents(
     Ok(expanded)
 }
 
-/// Expands `${…}` alone.
+/// Expands only `${…}` variables.
 pub(super) fn variables(text: &str, world: &dyn World) -> Result<String, String> {
     with_variables(text, world, |text| Ok(text.to_owned()))
 }
 
-/// Expands `${…}`, and what stands between them by `between`.
+/// Expands `${…}` variables, and applies `between` to the text around them.
 fn with_variables(
     text: &str,
     world: &dyn World,
@@ -141,7 +141,7 @@ fn variable(name: &str, world: &dyn World) -> Result<String, String> {
         .ok_or_else(|| format!("the environment variable `{name}` is not set"))
 }
 
-/// Expands `~` and `~user` at the beginning.
+/// Expands a leading `~` or `~user`.
 pub(super) fn tilde(text: &str, home: &Path, world: &dyn World) -> Result<String, String> {
     let Some(rest) = text.strip_prefix('~') else {
         return Ok(text.to_owned());
@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn every_token_stands_for_what_the_manual_says() {
+    fn expands_each_token_as_documented() {
         let world = Fake::default();
         let tokens = tokens(&world, Path::new("/home/me"));
 
@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_that_is_not_allowed_is_named() {
+    fn reports_a_disallowed_token() {
         let world = Fake::default();
         let tokens = tokens(&world, Path::new("/home/me"));
 
@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn paths_know_tildes_and_variables() {
+    fn expands_tildes_and_variables_in_paths() {
         let mut world = Fake::default();
         world.variables.insert("KEYS".into(), "/keys/%h".into());
         world.homes.insert("eve".into(), "/home/eve".into());

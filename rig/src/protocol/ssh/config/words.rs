@@ -1,6 +1,6 @@
-//! The words of a line of ssh_config: keyword, values, quotes.
+//! Splits an ssh_config line into its keyword and values.
 
-/// Splits a line into its keyword and the rest; nothing where it is empty or a comment.
+/// Splits a line into its keyword and the rest. Returns `None` for a blank line or a comment.
 pub(super) fn split_keyword(line: &str) -> Option<(&str, &str)> {
     let line = line.trim_matches([' ', '\t', '\r', '\x0c']);
     if line.is_empty() || line.starts_with('#') {
@@ -11,7 +11,7 @@ pub(super) fn split_keyword(line: &str) -> Option<(&str, &str)> {
     Some((keyword.trim_matches('"'), after_keyword(rest)))
 }
 
-/// Leaves out what stands between a keyword and its value: blanks, and one `=`.
+/// Skips the separator between a keyword and its value: whitespace and at most one `=`.
 fn after_keyword(rest: &str) -> &str {
     let rest = skip_blanks(rest);
     skip_blanks(rest.strip_prefix('=').unwrap_or(rest))
@@ -21,7 +21,7 @@ fn skip_blanks(text: &str) -> &str {
     text.trim_start_matches([' ', '\t'])
 }
 
-/// Splits values into words: quotes hold them together, a `#` that begins one ends the line.
+/// Splits values into words, respecting quotes. A `#` at the start of a word begins a comment.
 pub(super) fn words(text: &str) -> Result<Vec<String>, String> {
     let mut words = Vec::new();
     let mut characters = text.chars().peekable();
@@ -57,8 +57,8 @@ pub(super) fn words(text: &str) -> Result<Vec<String>, String> {
     }
 }
 
-/// Splits the criteria of a `Match`: here `=` separates as a blank does, and a quote counts only
-/// where a word begins with it.
+/// Splits the criteria of a `Match`. Here `=` is also a separator, and quotes are only recognized
+/// at the start of a word.
 pub(super) fn criteria_words(text: &str) -> Result<Vec<String>, String> {
     let mut words = Vec::new();
     let mut rest = skip_blanks(text);
@@ -78,7 +78,7 @@ pub(super) fn criteria_words(text: &str) -> Result<Vec<String>, String> {
     Ok(words)
 }
 
-/// Reads a time: seconds, or numbers with units (`1h30m`).
+/// Parses a duration: seconds, or numbers with units (`1h30m`).
 pub(super) fn seconds(text: &str) -> Option<u64> {
     let mut total: u64 = 0;
     let mut rest = text;
@@ -110,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keywords_end_at_a_blank_or_an_equal_sign() {
+    fn keywords_end_at_whitespace_or_an_equal_sign() {
         for (line, expected) in [
             ("Port 22", Some(("Port", "22"))),
             ("\tPort\t=\t22  ", Some(("Port", "22"))),
@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn times_may_have_units() {
+    fn parses_durations_with_units() {
         for (text, expected) in [
             ("90", Some(90)),
             ("1m30", Some(90)),

@@ -1,4 +1,4 @@
-//! What ssh_config may ask of the machine: variables, users, names, commands.
+//! Access to the local system for ssh_config: environment, users, DNS and commands.
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::ToSocketAddrs as _;
@@ -7,32 +7,32 @@ use std::process::Stdio;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-/// How long a command of `Match exec` may take.
-const LIMIT: Duration = Duration::from_secs(10);
+/// Timeout for a `Match exec` command.
+const EXEC_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// What ssh_config may ask of the machine.
+/// The system queries that ssh_config evaluation needs.
 pub(in super::super) trait World: Send + Sync {
-    /// Returns a variable of the environment.
+    /// Returns an environment variable.
     fn variable(&self, name: &str) -> Option<String>;
     /// Returns the home directory of a user.
     fn home_of(&self, user: &str) -> Option<PathBuf>;
     /// Returns whether a user is the only member of a group.
     fn is_group_of_one(&self, group: u32, user: u32) -> bool;
-    /// Returns whether a name has an address.
+    /// Returns whether a name resolves.
     fn has_address(&self, name: &str) -> bool;
-    /// Returns whether a command ends well; nothing where commands must not be run.
+    /// Returns whether a command succeeds, or `None` if running commands is not allowed.
     fn succeeds(&self, command: &str) -> Option<bool>;
 }
 
-/// The machine that this runs on. Each question is asked once.
-pub(in super::super) struct ThisMachine {
+/// The local machine. Results of commands and DNS lookups are cached.
+pub(in super::super) struct LocalMachine {
     variables: BTreeMap<String, String>,
     may_run: bool,
     commands: Mutex<HashMap<String, bool>>,
     names: Mutex<HashMap<String, bool>>,
 }
 
-impl ThisMachine {
+impl LocalMachine {
     pub(in super::super) fn new(variables: BTreeMap<String, String>, may_run: bool) -> Self {
         Self {
             variables,
@@ -52,14 +52,14 @@ impl ThisMachine {
             .stdout(Stdio::null())
             .stderr(Stdio::null())
             .kill_on_drop(true);
-        // A thread of its own: whoever asks may stand in a runtime, where one more cannot begin.
+        // Use a separate thread: the caller may be inside a runtime, and runtimes cannot be nested.
         let waiting = std::thread::spawn(move || {
             let runtime = tokio::runtime::Builder::new_current_thread()
                 .enable_all()
                 .build()
                 .ok()?;
             runtime.block_on(async {
-                let status = tokio::time::timeout(LIMIT, process.status()).await;
+                let status = tokio::time::timeout(EXEC_TIMEOUT, process.status()).await;
                 status.ok()?.ok()
             })
         });
@@ -78,13 +78,13 @@ fn once(kept: &Mutex<HashMap<String, bool>>, key: &str, answer: impl FnOnce() ->
     answer
 }
 
-impl World for ThisMachine {
+impl World for LocalMachine {
     fn variable(&self, name: &str) -> Option<String> {
         self.variables.get(name).cloned()
     }
 
     fn home_of(&self, user: &str) -> Option<PathBuf> {
-        // Users of a directory service are not there; nobody was seen to need them here.
+        // This misses users from a directory service; there is no known need to support them.
         let passwd = std::fs::read_to_string("/etc/passwd").ok()?;
         home_in(&passwd, user)
     }
@@ -108,7 +108,7 @@ impl World for ThisMachine {
     }
 }
 
-/// Finds the home directory of a user in the text of `/etc/passwd`.
+/// Finds a user's home directory in the contents of `/etc/passwd`.
 fn home_in(passwd: &str, user: &str) -> Option<PathBuf> {
     passwd.lines().find_map(|line| {
         let mut fields = line.split(':');
@@ -116,8 +116,8 @@ fn home_in(passwd: &str, user: &str) -> Option<PathBuf> {
     })
 }
 
-/// Looks for the members of a group in the texts of `/etc/passwd` and `/etc/group`. A group that is in
-/// neither may have any.
+/// Returns whether `user` is the only member of `group`, given the contents of `/etc/passwd` and
+/// `/etc/group`. An unknown group may have any members, so it yields `false`.
 fn is_group_of_one(passwd: &str, groups: &str, group: u32, user: u32) -> bool {
     let number = |text: Option<&str>| text.and_then(|text| text.parse::<u32>().ok());
     let users = passwd.lines().filter_map(|line| {
@@ -142,7 +142,7 @@ fn is_group_of_one(passwd: &str, groups: &str, group: u32, user: u32) -> bool {
         && listed.iter().all(known)
 }
 
-/// A machine for tests.
+/// A fake system for tests.
 #[cfg(test)]
 #[derive(Default)]
 pub(super) struct Fake {
@@ -151,7 +151,7 @@ pub(super) struct Fake {
     pub(super) names: Vec<String>,
     /// Whether every group has one member.
     pub(super) has_own_groups: bool,
-    /// Commands that end well; nothing where none may run.
+    /// The commands that succeed, or `None` if running commands is not allowed.
     pub(super) commands: Option<Vec<String>>,
 }
 
@@ -184,7 +184,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn homes_are_found_by_name() {
+    fn finds_home_directories_by_user_name() {
         let passwd = "root:x:0:0:root:/root:/bin/bash\neve:x:1:1::/home/eve:/bin/sh\n";
 
         assert_eq!(home_in(passwd, "eve"), Some(PathBuf::from("/home/eve")));
@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn a_group_may_have_one_member_or_more() {
+    fn detects_single_member_groups() {
         let passwd = "root:x:0:0::/root:/bin/sh\neve:x:7:7::/home/eve:/bin/sh\n\
                       bob:x:8:8::/home/bob:/bin/sh\nann:x:9:50::/home/ann:/bin/sh\n";
         let groups = "root:x:0:\neve:x:7:\nbob:x:8:eve\nstaff:x:50:eve\nnone:x:60:\n\
@@ -214,16 +214,16 @@ mod tests {
     }
 
     #[test]
-    fn commands_run_once_and_only_where_they_may() {
+    fn commands_run_once_and_only_if_allowed() {
         let directory = tempfile::tempdir().unwrap();
         let count = directory.path().join("count");
         let command = format!("echo x >> {}", count.display());
 
-        let refused = ThisMachine::new(BTreeMap::new(), false);
+        let refused = LocalMachine::new(BTreeMap::new(), false);
         assert_eq!(refused.succeeds(&command), None);
         assert!(!count.exists());
 
-        let machine = ThisMachine::new(BTreeMap::new(), true);
+        let machine = LocalMachine::new(BTreeMap::new(), true);
         assert_eq!(machine.succeeds(&command), Some(true));
         assert_eq!(machine.succeeds(&command), Some(true));
         assert_eq!(machine.succeeds("exit 3"), Some(false));
