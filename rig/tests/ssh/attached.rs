@@ -1,4 +1,4 @@
-//! Commands whose streams the user holds, and terminals.
+//! Tests for attached commands, whose streams the caller controls, and for terminals.
 
 use std::time::Duration;
 
@@ -11,14 +11,14 @@ use tokio::time::timeout;
 
 use crate::server::{DryRun, Server};
 
-/// Longer than anything here takes, shorter than a hang is noticed by a person.
-const SOON: Duration = Duration::from_secs(30);
+/// Long enough for any operation here, but short enough to detect a hang quickly.
+const TEST_TIMEOUT: Duration = Duration::from_secs(30);
 
 fn raw(text: &str) -> Command {
     Command::raw(text, Effect::Change)
 }
 
-/// Runs a command to its end: both outputs, and how it ended.
+/// Runs a command to completion and returns its stdout, stderr and exit status.
 async fn run(
     host: &Host,
     command: Command,
@@ -41,7 +41,7 @@ async fn run(
             stderr.read_to_end(&mut err)
         )
     };
-    let (_, read, read_errors) = timeout(SOON, both).await.unwrap();
+    let (_, read, read_errors) = timeout(TEST_TIMEOUT, both).await.unwrap();
     read.unwrap();
     read_errors.unwrap();
     let status = ending.wait().await.unwrap();
@@ -49,7 +49,7 @@ async fn run(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn bytes_go_in_and_come_out_as_they_are() {
+async fn passes_binary_data_unchanged() {
     let server = Server::start();
     let input: Vec<u8> = (0..=255).cycle().take(300_000).collect();
 
@@ -66,7 +66,7 @@ async fn bytes_go_in_and_come_out_as_they_are() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_a_login_shell_prints_is_on_neither_output() {
+async fn strips_login_shell_output_from_both_streams() {
     let server = Server::with(
         "ForceCommand echo 'Welcome!'; printf 'no line end'; echo noise >&2; \
          eval \"$SSH_ORIGINAL_COMMAND\"",
@@ -82,7 +82,7 @@ async fn what_a_login_shell_prints_is_on_neither_output() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn without_an_input_a_command_sees_its_end() {
+async fn command_without_input_reads_eof() {
     let server = Server::start();
 
     let (out, _, status) = run(&server.host(), raw("cat; echo over"), None).await;
@@ -92,7 +92,7 @@ async fn without_an_input_a_command_sees_its_end() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_login_shell_that_only_greets_is_named() {
+async fn reports_a_login_shell_that_runs_no_commands() {
     let server = Server::with("ForceCommand echo 'This account is currently not available.'");
 
     let Err(error) = server.host().attach(raw("true"), false).await else {
@@ -104,7 +104,7 @@ async fn a_login_shell_that_only_greets_is_named() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_leaves_early_ends_what_was_started() {
+async fn ending_or_dropping_the_handle_kills_the_command() {
     let server = Server::start();
     let host = server.host();
     let marker = server.path("alive");
@@ -126,7 +126,7 @@ async fn who_leaves_early_ends_what_was_started() {
                 tokio::time::sleep(Duration::from_millis(20)).await;
             }
         };
-        timeout(SOON, gone).await.unwrap();
+        timeout(TEST_TIMEOUT, gone).await.unwrap();
     }
 }
 
@@ -150,13 +150,13 @@ fn in_shell(text: &str) -> [String; 3] {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_terminal_has_the_size_that_the_users_has() {
+async fn remote_terminal_follows_the_local_size() {
     let server = Server::start();
-    expect_a_terminal_to_change_its_size(&server.host()).await;
+    expect_terminal_resize(&server.host()).await;
 }
 
-/// A terminal has the size of the user's, at first and after every change.
-pub(crate) async fn expect_a_terminal_to_change_its_size(host: &Host) {
+/// Asserts that the remote terminal has the local size, initially and after a resize.
+pub(crate) async fn expect_terminal_resize(host: &Host) {
     let (sizes, terminal) = terminal(81, 23);
     let text = "tty >/dev/null && echo \"$TERM\"; stty size; \
                 until [ \"$(stty size)\" = '50 132' ]; do sleep 0.05; done; echo resized; exit 4";
@@ -174,19 +174,19 @@ pub(crate) async fn expect_a_terminal_to_change_its_size(host: &Host) {
         columns: 132,
         rows: 50,
     });
-    let resized = timeout(SOON, next()).await.unwrap();
+    let resized = timeout(TEST_TIMEOUT, next()).await.unwrap();
     assert_eq!(resized.trim_end(), "resized");
     assert_eq!(process.exit.await.unwrap(), ExitStatus::Code(4));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn keys_of_a_terminal_are_signals_on_the_host() {
+async fn ctrl_c_signals_the_remote_process() {
     let server = Server::start();
-    expect_keys_to_be_signals(&server.host()).await;
+    expect_ctrl_c_to_interrupt(&server.host()).await;
 }
 
-/// Ctrl-C is a key: what it means is decided on the host.
-pub(crate) async fn expect_keys_to_be_signals(host: &Host) {
+/// Asserts that Ctrl-C is sent as input and becomes a signal on the host.
+pub(crate) async fn expect_ctrl_c_to_interrupt(host: &Host) {
     let (_sizes, terminal) = terminal(80, 24);
     let text = "trap 'echo caught; exit 9' INT; echo ready; read line";
 

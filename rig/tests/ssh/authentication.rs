@@ -1,4 +1,4 @@
-//! Logging in with certificates, agents, old keys and passwords.
+//! Tests authentication with certificates, agents, legacy keys and passwords.
 
 use std::borrow::Cow;
 use std::fs;
@@ -20,10 +20,10 @@ use secrecy::SecretString;
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, UnixListener, UnixStream};
 
-use crate::connecting::AgentOfOpenSsh;
+use crate::connecting::SshAgent;
 use crate::server::{Server, connect, failed, keygen};
 
-/// Signs a public key of a user; the certificate stands beside, as `<key>-cert.pub`.
+/// Signs a user's public key and writes the certificate to `<key>-cert.pub`.
 fn sign(authority: &Path, key: &Path) {
     let mut public = key.as_os_str().to_owned();
     public.push(".pub");
@@ -42,7 +42,7 @@ fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
     PathBuf::from(name)
 }
 
-/// A server that accepts nobody but those whom an authority signed.
+/// Starts a server that only accepts certificates from one CA. Also returns the CA key's path.
 fn server_with_authority() -> (Server, PathBuf) {
     let keys = tempfile::tempdir().unwrap();
     let authority = keys.path().join("authority");
@@ -55,7 +55,7 @@ fn server_with_authority() -> (Server, PathBuf) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_certificate_beside_its_key_is_accepted() {
+async fn logs_in_with_a_certificate_next_to_its_key() {
     let (server, authority) = server_with_authority();
     for (index, (kind, arguments)) in [
         ("ed25519", &[][..]),
@@ -79,13 +79,13 @@ async fn a_certificate_beside_its_key_is_accepted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_certificate_file_goes_with_a_key_of_the_agent() {
+async fn logs_in_with_a_certificate_file_and_an_agent_key() {
     let (server, authority) = server_with_authority();
     let socket = server.path("agent");
-    let _agent = AgentOfOpenSsh::start(&socket);
+    let _agent = SshAgent::start(&socket);
     let key = server.path("signed");
     keygen(&key, "rsa", &["-b", "2048"]);
-    AgentOfOpenSsh::add(&socket, &key);
+    SshAgent::add(&socket, &key);
     sign(&authority, &key);
     fs::remove_file(&key).unwrap();
     fs::rename(with_suffix(&key, "-cert.pub"), server.path("c.pub")).unwrap();
@@ -100,15 +100,15 @@ async fn a_certificate_file_goes_with_a_key_of_the_agent() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_certificate_of_the_agent_is_accepted() {
+async fn logs_in_with_a_certificate_from_the_agent() {
     let (server, authority) = server_with_authority();
     let socket = server.path("agent");
-    let _agent = AgentOfOpenSsh::start(&socket);
+    let _agent = SshAgent::start(&socket);
     let key = server.path("signed");
     keygen(&key, "ed25519", &[]);
     sign(&authority, &key);
-    // `ssh-add` takes the certificate beside the key, too.
-    AgentOfOpenSsh::add(&socket, &key);
+    // `ssh-add` also loads the certificate next to the key.
+    SshAgent::add(&socket, &key);
     for suffix in ["", ".pub", "-cert.pub"] {
         fs::remove_file(with_suffix(&key, suffix)).unwrap();
     }
@@ -122,11 +122,11 @@ async fn a_certificate_of_the_agent_is_accepted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_connection_to_the_agent_ends_with_the_login() {
+async fn closes_the_agent_connection_after_login() {
     let server = Server::start();
     let (socket, counted) = (server.path("agent"), server.path("counted"));
-    let _agent = AgentOfOpenSsh::start(&socket);
-    AgentOfOpenSsh::add(&socket, &server.path(".ssh/id_ed25519"));
+    let _agent = SshAgent::start(&socket);
+    SshAgent::add(&socket, &server.path(".ssh/id_ed25519"));
     let (all, open) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(0)));
     let listener = UnixListener::bind(&counted).unwrap();
     let counts = (Arc::clone(&all), Arc::clone(&open));
@@ -159,19 +159,19 @@ async fn the_connection_to_the_agent_ends_with_the_login() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn of_many_keys_in_the_agent_the_named_one_is_offered_first() {
+async fn offers_the_configured_key_before_other_agent_keys() {
     let server = Server::with("MaxAuthTries 3");
     let socket = server.path("agent");
-    let _agent = AgentOfOpenSsh::start(&socket);
+    let _agent = SshAgent::start(&socket);
     for index in 0..12 {
         let key = server.path(&format!("other-{index}"));
         keygen(&key, "ed25519", &[]);
-        AgentOfOpenSsh::add(&socket, &key);
+        SshAgent::add(&socket, &key);
     }
     let right = server.path("right");
     keygen(&right, "ed25519", &[]);
     server.authorize(&right);
-    AgentOfOpenSsh::add(&socket, &right);
+    SshAgent::add(&socket, &right);
     fs::remove_file(&right).unwrap();
     let mut options = server.options();
     options.agent = Some(socket);
@@ -197,10 +197,10 @@ async fn of_many_keys_in_the_agent_the_named_one_is_offered_first() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_that_is_not_there_is_named() {
+async fn reports_a_missing_agent() {
     let server = Server::start();
     let gone = server.path("agent");
-    drop(AgentOfOpenSsh::start(&gone));
+    drop(SshAgent::start(&gone));
     for (socket, wanted) in [
         (gone.clone(), "only its socket is left"),
         (server.path("never"), "there is no agent at"),
@@ -216,28 +216,28 @@ async fn an_agent_that_is_not_there_is_named() {
         assert!(text.contains(wanted), "{text}");
         assert!(error.hint().unwrap().contains("SSH_AUTH_SOCK"));
     }
-    // Other keys are offered, and none is taken.
+    // Other keys are offered, but none is accepted.
     let mut options = server.options();
     options.agent = Some(gone.clone());
-    let stranger = SshEndpoint {
+    let unknown_user = SshEndpoint {
         user: Some("nobody-of-this-machine".to_owned()),
         ..server.endpoint()
     };
-    let error = failed(connect(options, stranger).await);
+    let error = failed(connect(options, unknown_user).await);
     assert!(matches!(error, ConnectError::Agent { .. }), "{error}");
-    // With a key that works, nobody misses it.
+    // If another key works, the missing agent is not an error.
     let mut options = server.options();
     options.agent = Some(gone);
     assert!(connect(options, server.endpoint()).await.is_ok());
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_locked_agent_says_so() {
+async fn reports_an_agent_that_refuses_to_sign() {
     let server = Server::start();
     let socket = server.path("agent");
-    let _agent = AgentOfOpenSsh::start(&socket);
+    let _agent = SshAgent::start(&socket);
     let key = server.path(".ssh/id_ed25519");
-    AgentOfOpenSsh::confirm(&socket, &key);
+    SshAgent::confirm(&socket, &key);
     fs::remove_file(&key).unwrap();
     let mut options = server.options();
     options.agent = Some(socket);
@@ -247,18 +247,18 @@ async fn a_locked_agent_says_so() {
     assert!(error.to_string().contains("refuses to sign"), "{error}");
 }
 
-/// Knows one passphrase.
-struct Knows(&'static str);
+/// Always returns the same passphrase.
+struct FixedPassphrase(&'static str);
 
 #[async_trait]
-impl AskPassphrase for Knows {
+impl AskPassphrase for FixedPassphrase {
     async fn ask(&self, _key: &Path, _again: bool) -> Option<SecretString> {
         Some(SecretString::from(self.0))
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_old_encrypted_key_is_accepted() {
+async fn logs_in_with_an_encrypted_legacy_key() {
     let server = Server::start();
     let key = server.path("old");
     keygen(&key, "rsa", &["-b", "2048", "-m", "PEM"]);
@@ -280,7 +280,7 @@ async fn an_old_encrypted_key_is_accepted() {
     let mut endpoint = server.endpoint();
     endpoint.key_path = Some(key);
     let mut options = server.options();
-    options.passphrases = Arc::new(Knows("open sesame"));
+    options.passphrases = Arc::new(FixedPassphrase("open sesame"));
     let connector = SshConnector::new(options);
 
     let unprepared = connector.prepare(std::slice::from_ref(&endpoint)).await;
@@ -290,15 +290,15 @@ async fn an_old_encrypted_key_is_accepted() {
     assert!(connected.is_ok(), "{:?}", connected.err());
 }
 
-/// A server that wants what a test says: sshd asks PAM, which belongs to the machine.
+/// A server that requires the methods a test chooses. The real sshd would use the system's PAM.
 #[derive(Clone)]
-struct Doorman {
-    /// What it still wants, in this order.
+struct AuthServer {
+    /// The remaining required methods, in order.
     wants: Arc<Mutex<Vec<MethodKind>>>,
     seen: Arc<AtomicUsize>,
 }
 
-impl Doorman {
+impl AuthServer {
     fn step(&self, method: MethodKind, is_right: bool) -> Auth {
         let mut wants = self.wants.lock().unwrap();
         let is_wanted = wants.first() == Some(&method);
@@ -315,7 +315,7 @@ impl Doorman {
     }
 }
 
-impl server::Handler for Doorman {
+impl server::Handler for AuthServer {
     type Error = russh::Error;
 
     async fn auth_publickey(
@@ -357,8 +357,8 @@ fn bytes_of(text: &'static str) -> bytes::Bytes {
     bytes::Bytes::from_static(text.as_bytes())
 }
 
-/// Starts a server that wants these methods; returns its port and how many passwords it saw.
-async fn doorman(wants: &[MethodKind]) -> (u16, Arc<AtomicUsize>) {
+/// Starts a server that requires these methods. Returns its port and a count of password attempts.
+async fn auth_server(wants: &[MethodKind]) -> (u16, Arc<AtomicUsize>) {
     let listener = TcpListener::bind(("127.0.0.1", 0)).await.unwrap();
     let port = listener.local_addr().unwrap().port();
     let directory = tempfile::tempdir().unwrap();
@@ -375,13 +375,13 @@ async fn doorman(wants: &[MethodKind]) -> (u16, Arc<AtomicUsize>) {
     let (wants, counted) = (wants.to_vec(), Arc::clone(&seen));
     tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
-            let doorman = Doorman {
+            let auth_server = AuthServer {
                 wants: Arc::new(Mutex::new(wants.clone())),
                 seen: Arc::clone(&counted),
             };
             let config = Arc::clone(&config);
             tokio::spawn(async move {
-                if let Ok(session) = server::run_stream(config, stream, doorman).await {
+                if let Ok(session) = server::run_stream(config, stream, auth_server).await {
                     let _ = session.await;
                 }
             });
@@ -390,7 +390,7 @@ async fn doorman(wants: &[MethodKind]) -> (u16, Arc<AtomicUsize>) {
     (port, seen)
 }
 
-/// Answers what it is asked, and keeps the questions.
+/// Answers prompts and records them.
 struct Answers {
     passwords: Mutex<Vec<&'static str>>,
     questions: Mutex<Vec<String>>,
@@ -419,8 +419,8 @@ impl AskPassword for Answers {
     }
 }
 
-/// A client without a key, and where it is to go.
-fn stranger(port: u16) -> (tempfile::TempDir, SshOptions, SshEndpoint) {
+/// Returns the home directory, options and endpoint for a client without keys.
+fn keyless_client(port: u16) -> (tempfile::TempDir, SshOptions, SshEndpoint) {
     let home = tempfile::tempdir().unwrap();
     let mut options = SshOptions::for_home(home.path(), Arc::new(std::time::SystemTime::now));
     options.config_files = vec![home.path().join("config")];
@@ -437,9 +437,9 @@ fn stranger(port: u16) -> (tempfile::TempDir, SshOptions, SshEndpoint) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_password_is_used_only_where_the_user_says_so() {
-    let (port, seen) = doorman(&[MethodKind::Password]).await;
-    let (home, mut options, endpoint) = stranger(port);
+async fn uses_a_password_only_if_enabled() {
+    let (port, seen) = auth_server(&[MethodKind::Password]).await;
+    let (home, mut options, endpoint) = keyless_client(port);
 
     let without = failed(connect(options.clone(), endpoint.clone()).await);
     options.passwords = Some(Arc::new(OnePassword(SecretString::from("right"))));
@@ -462,8 +462,8 @@ async fn a_password_is_used_only_where_the_user_says_so() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_wrong_password_is_not_sent_again_and_never_shown() {
-    let (port, seen) = doorman(&[MethodKind::Password]).await;
-    let (_home, mut options, endpoint) = stranger(port);
+    let (port, seen) = auth_server(&[MethodKind::Password]).await;
+    let (_home, mut options, endpoint) = keyless_client(port);
     options.passwords = Some(Arc::new(OnePassword(SecretString::from("wrong-one"))));
 
     let error = failed(connect(options, endpoint).await);
@@ -478,9 +478,9 @@ async fn a_wrong_password_is_not_sent_again_and_never_shown() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_password_is_asked_for_before_anything_begins_and_kept() {
-    let (port, _) = doorman(&[MethodKind::Password]).await;
-    let (_home, mut options, endpoint) = stranger(port);
+async fn prompts_for_a_password_before_the_run_and_caches_it() {
+    let (port, _) = auth_server(&[MethodKind::Password]).await;
+    let (_home, mut options, endpoint) = keyless_client(port);
     let answers = Answers::new(&["right"]);
     options.passwords = Some(Arc::clone(&answers) as Arc<dyn AskPassword>);
     let connector = SshConnector::new(options);
@@ -498,9 +498,9 @@ async fn a_password_is_asked_for_before_anything_begins_and_kept() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_wrong_password_is_asked_for_again() {
-    let (port, seen) = doorman(&[MethodKind::Password]).await;
-    let (_home, mut options, endpoint) = stranger(port);
+async fn prompts_again_after_a_wrong_password() {
+    let (port, seen) = auth_server(&[MethodKind::Password]).await;
+    let (_home, mut options, endpoint) = keyless_client(port);
     options.passwords = Some(Answers::new(&["wrong", "right"]));
 
     let connected = connect(options, endpoint).await;
@@ -510,10 +510,10 @@ async fn a_wrong_password_is_asked_for_again() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn questions_of_the_host_are_passed_on_after_a_key_that_is_not_enough() {
+async fn forwards_server_prompts_after_partial_key_authentication() {
     let wants = [MethodKind::PublicKey, MethodKind::KeyboardInteractive];
-    let (port, _) = doorman(&wants).await;
-    let (home, mut options, endpoint) = stranger(port);
+    let (port, _) = auth_server(&wants).await;
+    let (home, mut options, endpoint) = keyless_client(port);
     let key = home.path().join("key");
     keygen(&key, "ed25519", &[]);
     options.default_identities = vec![key];
@@ -531,9 +531,9 @@ async fn questions_of_the_host_are_passed_on_after_a_key_that_is_not_enough() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_question_that_nobody_answers_is_named() {
-    let (port, _) = doorman(&[MethodKind::KeyboardInteractive]).await;
-    let (_home, mut options, endpoint) = stranger(port);
+async fn reports_an_unanswered_prompt() {
+    let (port, _) = auth_server(&[MethodKind::KeyboardInteractive]).await;
+    let (_home, mut options, endpoint) = keyless_client(port);
     options.passwords = Some(Arc::new(OnePassword(SecretString::from("right"))));
 
     let error = failed(connect(options, endpoint).await);

@@ -1,4 +1,4 @@
-//! Hosts behind other hosts: bastions of the configuration, ProxyJump and ProxyCommand.
+//! Tests connections through configured bastions, ProxyJump and ProxyCommand.
 
 use std::fs;
 use std::sync::Arc;
@@ -14,10 +14,10 @@ use tokio::net::{TcpListener, TcpStream};
 use crate::port::ReservedPort;
 use crate::server::{Server, failed, user};
 
-/// More than one connection to a bastion carries.
+/// More streams than fit on one connection to a bastion.
 const MANY: usize = 70;
 
-/// A host that is reached through a bastion; the client's home is that of the bastion.
+/// A host and its bastion. The client uses the home directory of the bastion.
 struct Pair {
     bastion: Server,
     host: Server,
@@ -28,7 +28,7 @@ impl Pair {
         Self::with("")
     }
 
-    /// Starts both, the bastion with further settings.
+    /// Starts both servers, with extra sshd settings for the bastion.
     fn with(settings: &str) -> Self {
         let bastion = Server::with(settings);
         let host = Server::start();
@@ -36,7 +36,7 @@ impl Pair {
         Self { bastion, host }
     }
 
-    /// Returns the way to the host, as the configuration would have it.
+    /// Returns the host's endpoint, with the bastion configured.
     fn endpoint(&self) -> SshEndpoint {
         self.endpoint_over(self.bastion.endpoint())
     }
@@ -48,7 +48,7 @@ impl Pair {
         }
     }
 
-    /// Writes ssh_config, and returns what the client connects with.
+    /// Writes ssh_config and returns the client options.
     fn options(&self, ssh_config: &str) -> SshOptions {
         fs::write(self.bastion.path(".ssh/config"), ssh_config).unwrap();
         self.bastion.options()
@@ -66,7 +66,7 @@ async fn failure(options: SshOptions, endpoint: SshEndpoint) -> ConnectError {
     failed(connect(&SshConnector::new(options), endpoint).await)
 }
 
-/// Returns what a command prints.
+/// Runs a command and returns its stdout.
 async fn run(connection: &Arc<dyn Connection>, line: &str) -> String {
     let mut process = connection.exec(line).await.unwrap();
     let mut text = String::new();
@@ -75,13 +75,13 @@ async fn run(connection: &Arc<dyn Connection>, line: &str) -> String {
     text
 }
 
-/// Returns the port that the host sees its client come to: where the session ended up.
+/// Returns the server port of the session, which identifies the server that was reached.
 async fn port_of(connection: &Arc<dyn Connection>) -> u16 {
     let seen = run(connection, "echo ${SSH_CONNECTION##* }").await;
     seen.trim().parse().unwrap()
 }
 
-/// Passes connections on to a server, and counts them: all, and those that are open.
+/// Starts a TCP proxy to a server. Returns its port and the counts of total and open connections.
 async fn count_connections(port: u16) -> (u16, Arc<AtomicUsize>, Arc<AtomicUsize>) {
     let listener = TcpListener::bind(("127.0.0.1", 0)).await.unwrap();
     let own = listener.local_addr().unwrap().port();
@@ -94,7 +94,7 @@ async fn count_connections(port: u16) -> (u16, Arc<AtomicUsize>, Arc<AtomicUsize
             let open = Arc::clone(&open);
             tokio::spawn(async move {
                 if let Ok(mut far) = TcpStream::connect(("127.0.0.1", port)).await {
-                    // Either side ends it.
+                    // Either side may close the connection.
                     let _ = copy_bidirectional(&mut near, &mut far).await;
                 }
                 open.fetch_sub(1, Ordering::SeqCst);
@@ -106,7 +106,7 @@ async fn count_connections(port: u16) -> (u16, Arc<AtomicUsize>, Arc<AtomicUsize
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_host_behind_a_bastion_is_reached_and_its_own_key_is_kept() {
+async fn connects_through_a_bastion_and_records_both_host_keys() {
     let pair = Pair::start();
     let connector = SshConnector::new(pair.options(""));
 
@@ -124,7 +124,7 @@ async fn a_host_behind_a_bastion_is_reached_and_its_own_key_is_kept() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_changed_key_behind_a_bastion_is_seen() {
+async fn detects_a_changed_host_key_behind_a_bastion() {
     let mut pair = Pair::start();
     let options = pair.options("");
     let connector = SshConnector::new(options.clone());
@@ -156,7 +156,7 @@ async fn hosts_share_the_connections_to_their_bastion() {
     let connected = futures_util::future::join_all(connecting).await;
 
     for connection in &connected {
-        // A stock sshd on both sides: none of them may have been turned away.
+        // Both servers use the stock sshd limits, and neither may have refused a connection.
         let connection = connection.as_ref().unwrap().as_ref().unwrap();
         assert!(connection.is_open());
     }
@@ -172,7 +172,7 @@ async fn hosts_share_the_connections_to_their_bastion() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn connections_to_hosts_and_bastions_end_with_their_owner() {
+async fn host_and_bastion_connections_close_on_drop() {
     let pair = Pair::start();
     let (port, count, open) = count_connections(pair.bastion.port).await;
     let bastion = SshEndpoint {
@@ -198,7 +198,7 @@ async fn connections_to_hosts_and_bastions_end_with_their_owner() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_bastion_that_is_not_there_is_named() {
+async fn reports_an_unreachable_bastion() {
     let mut pair = Pair::start();
     let options = pair.options("");
     pair.bastion.stop();
@@ -217,7 +217,7 @@ async fn a_bastion_that_is_not_there_is_named() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn two_jumps_of_ssh_config_lead_to_a_host() {
+async fn connects_through_multiple_proxy_jumps() {
     let pair = Pair::start();
     let second = Server::start();
     second.authorize(&pair.bastion.path(".ssh/id_ed25519"));
@@ -240,14 +240,14 @@ async fn two_jumps_of_ssh_config_lead_to_a_host() {
     let far = connect(&connector, named("far")).await.unwrap();
     let farther = connect(&connector, named("farther")).await.unwrap();
 
-    // Who jumps logs in as the user of this machine.
+    // Jump hosts use the local user name by default.
     assert_eq!(run(&far, "id -un").await.trim(), user());
     assert_eq!(port_of(&far).await, pair.host.port);
     assert_eq!(port_of(&farther).await, pair.bastion.port);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn hosts_that_jump_through_each_other_are_an_error() {
+async fn proxy_jump_cycle_is_an_error() {
     let pair = Pair::start();
     let options = pair.options("Host a\n ProxyJump b\nHost b\n ProxyJump a\n");
     let endpoint = SshEndpoint {
@@ -264,7 +264,7 @@ async fn hosts_that_jump_through_each_other_are_an_error() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_bastion_that_does_not_forward_says_so() {
+async fn reports_a_bastion_that_forbids_forwarding() {
     let pair = Pair::with("AllowTcpForwarding no");
 
     let error = failure(pair.options(""), pair.endpoint()).await;
@@ -278,7 +278,7 @@ async fn a_bastion_that_does_not_forward_says_so() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_host_that_the_bastion_does_not_reach_is_named_with_both() {
+async fn unreachable_target_error_names_bastion_and_target() {
     let pair = Pair::start();
     let closed = ReservedPort::new();
     let port = closed.number;
@@ -308,7 +308,7 @@ async fn a_host_that_the_bastion_does_not_reach_is_named_with_both() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_bastion_that_was_restarted_is_connected_to_anew() {
+async fn reconnects_to_a_restarted_bastion() {
     let pair = Pair::start();
     let connector = SshConnector::new(pair.options(""));
     let first = connect(&connector, pair.endpoint()).await.unwrap();
@@ -322,7 +322,7 @@ async fn a_bastion_that_was_restarted_is_connected_to_anew() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_program_of_ssh_config_leads_to_a_host() {
+async fn connects_through_a_proxy_command() {
     let pair = Pair::start();
     let home = pair.bastion.dir.path().display();
     let config = format!(
@@ -346,7 +346,7 @@ async fn a_program_of_ssh_config_leads_to_a_host() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_program_that_leads_nowhere_speaks_for_itself() {
+async fn reports_the_stderr_of_a_failed_proxy_command() {
     let pair = Pair::start();
     let config = "Host far\n  ProxyCommand sh -c 'echo no way to %h >&2; exit 1'\n";
     let endpoint = SshEndpoint {

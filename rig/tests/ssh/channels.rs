@@ -1,4 +1,4 @@
-//! Processes and streams over one connection.
+//! Tests processes and streams that share one connection.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,26 +10,26 @@ use tokio::time::timeout;
 use crate::port::ReservedPort;
 use crate::server::Server;
 
-/// Longer than anything here takes, shorter than a hang is noticed by a person.
-const SOON: Duration = Duration::from_secs(30);
+/// Long enough for any operation here, but short enough to detect a hang quickly.
+const TEST_TIMEOUT: Duration = Duration::from_secs(30);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_writer_that_waits_for_room_ends_with_the_process() {
+async fn blocked_write_fails_when_the_process_exits() {
     let server = Server::start();
-    expect_a_writer_to_end(&server.connect().await).await;
+    expect_blocked_write_to_fail(&server.connect().await).await;
 }
 
-/// A writer ends with the process that it writes to.
-pub(crate) async fn expect_a_writer_to_end(connection: &Arc<dyn Connection>) {
+/// Asserts that a blocked write fails when the remote process exits.
+pub(crate) async fn expect_blocked_write_to_fail(connection: &Arc<dyn Connection>) {
     let mut process = connection
         .exec("head -c 100 >/dev/null; exit 7")
         .await
         .unwrap();
 
-    let ended = timeout(SOON, async {
+    let ended = timeout(TEST_TIMEOUT, async {
         let write = async {
             let block = vec![b'x'; 1 << 20];
-            // Far more than any window or buffer takes.
+            // Write far more than any window or buffer can hold.
             while process.stdin.write_all(&block).await.is_ok() {}
         };
         tokio::join!(write, process.exit).1
@@ -39,27 +39,27 @@ pub(crate) async fn expect_a_writer_to_end(connection: &Arc<dyn Connection>) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn output_that_nobody_reads_does_not_stop_others() {
+async fn unread_output_does_not_block_other_processes() {
     let server = Server::start();
     let mut options = server.options();
     options.timeouts.unread_output = Duration::from_millis(500);
-    expect_unread_output_to_stop_nobody(&server.connect_with(options).await).await;
+    expect_unread_output_not_to_block(&server.connect_with(options).await).await;
 }
 
-/// Output that nobody reads does not hold up other processes.
-pub(crate) async fn expect_unread_output_to_stop_nobody(connection: &Arc<dyn Connection>) {
+/// Asserts that unread output does not block other processes.
+pub(crate) async fn expect_unread_output_not_to_block(connection: &Arc<dyn Connection>) {
     let _unread = connection.exec("yes | head -c 200000000").await.unwrap();
 
     let mut other = connection.exec("echo well").await.unwrap();
     let mut text = String::new();
-    let read = timeout(SOON, other.stdout.read_to_string(&mut text)).await;
+    let read = timeout(TEST_TIMEOUT, other.stdout.read_to_string(&mut text)).await;
 
     read.unwrap().unwrap();
     assert_eq!(text, "well\n");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_lost_connection_is_no_exit_status() {
+async fn lost_connection_is_an_error_not_an_exit_status() {
     let server = Server::start();
     let connection = server.connect().await;
     let mut process = connection.exec("echo started; sleep 1000").await.unwrap();
@@ -68,14 +68,14 @@ async fn a_lost_connection_is_no_exit_status() {
 
     server.kill_sessions("-KILL");
 
-    let ended = timeout(SOON, process.exit).await.unwrap();
+    let ended = timeout(TEST_TIMEOUT, process.exit).await.unwrap();
     let error = ended.unwrap_err();
     assert!(error.is_lost(), "{error}");
     assert!(!connection.is_open());
 }
 
 #[tokio::test]
-async fn a_host_that_falls_silent_is_given_up() {
+async fn disconnects_from_an_unresponsive_host() {
     let server = Server::start();
     let connection = server.connect().await;
     let mut process = connection.exec("echo started; sleep 1000").await.unwrap();
@@ -91,18 +91,18 @@ async fn a_host_that_falls_silent_is_given_up() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_signal_is_told_apart_from_a_status() {
+async fn distinguishes_a_signal_from_an_exit_code() {
     let server = Server::start();
     let connection = server.connect().await;
 
     let process = connection.exec("kill -TERM $$").await.unwrap();
 
-    let ended = timeout(SOON, process.exit).await.unwrap().unwrap();
+    let ended = timeout(TEST_TIMEOUT, process.exit).await.unwrap().unwrap();
     assert_eq!(ended, ExitStatus::Signal("TERM".to_owned()));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn streams_lead_where_the_host_can_go() {
+async fn forwards_streams_through_the_host() {
     let server = Server::start();
     let connection = server.connect().await;
     let listener = tokio::net::TcpListener::bind(("127.0.0.1", 0))
@@ -120,7 +120,7 @@ async fn streams_lead_where_the_host_can_go() {
     stream.write_all(&block).await.unwrap();
     stream.shutdown().await.unwrap();
     let mut back = Vec::new();
-    timeout(SOON, stream.read_to_end(&mut back))
+    timeout(TEST_TIMEOUT, stream.read_to_end(&mut back))
         .await
         .unwrap()
         .unwrap();
@@ -130,7 +130,7 @@ async fn streams_lead_where_the_host_can_go() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_address_that_the_host_cannot_reach_is_refused() {
+async fn forwarding_to_a_closed_port_is_refused() {
     let server = Server::start();
     let connection = server.connect().await;
     let closed = ReservedPort::new();
@@ -150,7 +150,7 @@ async fn many_processes_share_one_connection() {
     expect_many_processes(&server.connect().await).await;
 }
 
-/// Many processes at once have input, output and a status each.
+/// Asserts that concurrent processes each have their own input, output and exit status.
 pub(crate) async fn expect_many_processes(connection: &Arc<dyn Connection>) {
     let running: Vec<_> = (0..50)
         .map(|number| {
@@ -167,20 +167,20 @@ pub(crate) async fn expect_many_processes(connection: &Arc<dyn Connection>) {
         .collect();
 
     for (number, task) in running.into_iter().enumerate() {
-        let (text, status) = timeout(SOON, task).await.unwrap().unwrap();
+        let (text, status) = timeout(TEST_TIMEOUT, task).await.unwrap().unwrap();
         assert_eq!(text, format!("{number}\n"));
         assert_eq!(status.code(), u32::try_from(number).ok());
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn new_keys_in_the_middle_of_a_stream_do_no_harm() {
+async fn stream_survives_rekeying() {
     let server = Server::with("RekeyLimit 1M");
     let connection = server.connect().await;
     let mut process = connection.exec("head -c 20000000 /dev/zero").await.unwrap();
 
     let mut bytes = Vec::new();
-    timeout(SOON, process.stdout.read_to_end(&mut bytes))
+    timeout(TEST_TIMEOUT, process.stdout.read_to_end(&mut bytes))
         .await
         .unwrap()
         .unwrap();

@@ -1,4 +1,4 @@
-//! Logging in, and whether the host is the one it was.
+//! Tests login and host key verification.
 
 use std::fs;
 use std::path::Path;
@@ -17,7 +17,7 @@ use crate::port::ReservedPort;
 use crate::server::{Server, connect, failed, keygen};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn keys_of_all_kinds_are_accepted() {
+async fn logs_in_with_every_key_type() {
     let server = Server::start();
     let kinds: [(&str, &[&str]); 6] = [
         ("ed25519", &[]),
@@ -45,7 +45,7 @@ async fn keys_of_all_kinds_are_accepted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_key_that_is_not_accepted_says_what_was_tried() {
+async fn auth_error_lists_the_rejected_key() {
     let server = Server::start();
     let key = server.path("stranger");
     keygen(&key, "ed25519", &[]);
@@ -63,14 +63,14 @@ async fn a_key_that_is_not_accepted_says_what_was_tried() {
     assert!(error.hint().is_some());
 }
 
-/// Knows one passphrase, and counts how often it is asked.
-struct Knows {
+/// Always returns the same passphrase, and counts the prompts.
+struct FixedPassphrase {
     passphrase: &'static str,
     asked: AtomicUsize,
 }
 
 #[async_trait]
-impl AskPassphrase for Knows {
+impl AskPassphrase for FixedPassphrase {
     async fn ask(&self, _key: &Path, again: bool) -> Option<SecretString> {
         let before = self.asked.fetch_add(1, Ordering::SeqCst);
         assert_eq!(
@@ -83,14 +83,14 @@ impl AskPassphrase for Knows {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_passphrase_is_asked_for_once_before_anything_runs() {
+async fn prompts_for_a_passphrase_once_before_the_run() {
     let server = Server::start();
     let key = server.path("locked");
     keygen(&key, "ed25519", &["-N", "open sesame"]);
     server.authorize(&key);
     let mut endpoint = server.endpoint();
     endpoint.key_path = Some(key);
-    let knows = Arc::new(Knows {
+    let knows = Arc::new(FixedPassphrase {
         passphrase: "open sesame",
         asked: AtomicUsize::new(0),
     });
@@ -111,7 +111,7 @@ async fn a_passphrase_is_asked_for_once_before_anything_runs() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_encrypted_key_and_nobody_to_ask_is_named() {
+async fn reports_an_encrypted_key_if_prompts_are_unavailable() {
     let server = Server::start();
     let key = server.path("locked");
     keygen(&key, "ed25519", &["-N", "open sesame"]);
@@ -132,7 +132,7 @@ async fn an_encrypted_key_and_nobody_to_ask_is_named() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_key_file_that_is_not_there_is_an_error_of_its_host() {
+async fn missing_key_file_is_an_error() {
     let server = Server::start();
     let mut endpoint = server.endpoint();
     endpoint.key_path = Some(server.path("missing"));
@@ -143,15 +143,15 @@ async fn a_key_file_that_is_not_there_is_an_error_of_its_host() {
     assert!(error.to_string().contains("missing"), "{error}");
 }
 
-/// An agent of OpenSSH that ends with the test.
-pub(crate) struct AgentOfOpenSsh(std::process::Child);
+/// An `ssh-agent` process that is killed on drop.
+pub(crate) struct SshAgent(std::process::Child);
 
-impl AgentOfOpenSsh {
+impl SshAgent {
     pub(crate) fn start(socket: &Path) -> Self {
         let child = Command::new("ssh-agent")
             .args(["-D", "-a"])
             .arg(socket)
-            // Nobody is asked to confirm anything.
+            // Make all confirmation prompts fail.
             .env_remove("DISPLAY")
             .env("SSH_ASKPASS", "/bin/false")
             .stdout(Stdio::null())
@@ -173,7 +173,7 @@ impl AgentOfOpenSsh {
         Self::add_with(socket, key, &[]);
     }
 
-    /// Adds a key that the agent uses only after a question, which nobody answers here.
+    /// Adds a key that requires confirmation, which always fails in these tests.
     pub(crate) fn confirm(socket: &Path, key: &Path) {
         Self::add_with(socket, key, &["-c"]);
     }
@@ -190,7 +190,7 @@ impl AgentOfOpenSsh {
     }
 }
 
-impl Drop for AgentOfOpenSsh {
+impl Drop for SshAgent {
     fn drop(&mut self) {
         let _ = self.0.kill();
         let _ = self.0.wait();
@@ -198,16 +198,16 @@ impl Drop for AgentOfOpenSsh {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_agent_opens_what_no_file_does() {
+async fn logs_in_with_a_key_held_only_by_the_agent() {
     let server = Server::start();
     let socket = server.path("agent");
-    let _agent = AgentOfOpenSsh::start(&socket);
+    let _agent = SshAgent::start(&socket);
     for (name, kind) in [("of-agent", "ed25519"), ("of-agent-rsa", "rsa")] {
         let key = server.path(name);
         keygen(&key, kind, &[]);
         server.authorize(&key);
-        AgentOfOpenSsh::add(&socket, &key);
-        // Only the agent has it from here on.
+        SshAgent::add(&socket, &key);
+        // From here on, only the agent has the private key.
         fs::remove_file(&key).unwrap();
         let mut options = server.options();
         options.default_identities = Vec::new();
@@ -220,16 +220,16 @@ async fn the_agent_opens_what_no_file_does() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn identities_only_leaves_the_agents_other_keys_alone() {
+async fn identities_only_ignores_other_agent_keys() {
     let server = Server::start();
     let socket = server.path("agent");
-    let _agent = AgentOfOpenSsh::start(&socket);
+    let _agent = SshAgent::start(&socket);
     let (good, named) = (server.path("good"), server.path("named"));
     for key in [&good, &named] {
         keygen(key, "ed25519", &[]);
     }
     server.authorize(&good);
-    AgentOfOpenSsh::add(&socket, &good);
+    SshAgent::add(&socket, &good);
     let text = format!("IdentityFile {}\nIdentitiesOnly yes\n", named.display());
     fs::write(server.path(".ssh/config"), text).unwrap();
     let mut options = server.options();
@@ -242,7 +242,7 @@ async fn identities_only_leaves_the_agents_other_keys_alone() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn ssh_config_names_host_port_user_and_key() {
+async fn uses_host_port_user_and_key_from_ssh_config() {
     let server = Server::start();
     let text = format!(
         "Host alias\n  HostName 127.0.0.1\n  Port {}\n  User {}\n  IdentityFile ~/.ssh/id_ed25519\n",
@@ -263,7 +263,7 @@ async fn ssh_config_names_host_port_user_and_key() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_host_is_recorded_once_under_the_name_that_is_looked_up() {
+async fn records_a_new_host_once_under_its_lookup_name() {
     let server = Server::start();
 
     for _ in 0..2 {
@@ -279,7 +279,7 @@ async fn a_new_host_is_recorded_once_under_the_name_that_is_looked_up() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_changed_host_key_is_fatal_and_says_what_to_do() {
+async fn changed_host_key_is_fatal_and_has_a_hint() {
     let mut server = Server::start();
     connect(server.options(), server.endpoint()).await.unwrap();
     server.renew_host_keys();
@@ -295,7 +295,7 @@ async fn a_changed_host_key_is_fatal_and_says_what_to_do() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn keys_of_hosts_with_a_name_are_kept_under_the_name_and_hashed_on_request() {
+async fn records_keys_by_host_name_and_hashes_if_configured() {
     for (setting, begins) in [("no", "[localhost]:"), ("yes", "|1|")] {
         let mut server = Server::start();
         let setting = format!("HashKnownHosts {setting}\n");
@@ -321,7 +321,7 @@ async fn keys_of_hosts_with_a_name_are_kept_under_the_name_and_hashed_on_request
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_kind_of_host_key_that_is_recorded_is_asked_for() {
+async fn negotiates_the_recorded_host_key_type() {
     let server = Server::start();
     let public = fs::read_to_string(server.path("host_rsa.pub")).unwrap();
     let line = format!("[127.0.0.1]:{} {public}", server.port);
@@ -335,7 +335,7 @@ async fn the_kind_of_host_key_that_is_recorded_is_asked_for() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn hashed_names_are_found() {
+async fn matches_hashed_names() {
     let server = Server::start();
     connect(server.options(), server.endpoint()).await.unwrap();
     let known = server.path(".ssh/known_hosts");
@@ -354,7 +354,7 @@ async fn hashed_names_are_found() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn strict_checking_accepts_nobody_new() {
+async fn strict_checking_rejects_unknown_hosts() {
     let server = Server::start();
     fs::write(server.path(".ssh/config"), "StrictHostKeyChecking yes\n").unwrap();
 
@@ -368,7 +368,7 @@ async fn strict_checking_accepts_nobody_new() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_pinned_host_key_is_the_only_one_that_counts() {
+async fn accepts_only_the_pinned_host_key() {
     let server = Server::start();
     let right = fs::read_to_string(server.path("host_ed25519.pub")).unwrap();
     let wrong = fs::read_to_string(server.path(".ssh/id_ed25519.pub")).unwrap();
@@ -387,8 +387,8 @@ async fn a_pinned_host_key_is_the_only_one_that_counts() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_crowd_of_connections_meets_no_reset_of_a_stock_server() {
-    // What OpenSSH ships with.
+async fn concurrent_connections_stay_within_default_max_startups() {
+    // The OpenSSH default.
     let server = Server::with("MaxStartups 10:30:100");
     let connector = SshConnector::new(server.options());
 
@@ -400,14 +400,14 @@ async fn a_crowd_of_connections_meets_no_reset_of_a_stock_server() {
         .collect();
 
     for task in tasks {
-        // Each is tried once: a retry would hide a reset.
+        // Each connection is attempted only once, because a retry would hide a reset.
         let connected = task.await.unwrap();
         assert!(connected.is_ok(), "{:?}", connected.err());
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_server_that_never_greets_is_given_up_in_time() {
+async fn times_out_if_the_server_sends_no_banner() {
     let silent = tokio::net::TcpListener::bind(("127.0.0.1", 0))
         .await
         .unwrap();
@@ -427,7 +427,7 @@ async fn a_server_that_never_greets_is_given_up_in_time() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_server_that_hangs_up_is_tried_again() {
+async fn disconnect_before_login_is_transient() {
     let rude = tokio::net::TcpListener::bind(("127.0.0.1", 0))
         .await
         .unwrap();
@@ -464,7 +464,7 @@ async fn a_closed_port_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_server_that_comes_up_is_met_by_a_later_attempt() {
+async fn retries_until_the_server_starts() {
     let mut server = Server::start();
     server.stop();
     fs::write(server.path(".ssh/config"), "ConnectionAttempts 14\n").unwrap();
@@ -479,7 +479,7 @@ async fn a_server_that_comes_up_is_met_by_a_later_attempt() {
 
 #[cfg(target_os = "linux")]
 #[tokio::test(flavor = "multi_thread")]
-async fn the_interface_of_ssh_config_is_used() {
+async fn uses_bind_interface_from_ssh_config() {
     let server = Server::start();
     for (name, is_there) in [("lo", true), ("nosuch0", false)] {
         fs::write(

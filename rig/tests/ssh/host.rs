@@ -1,4 +1,4 @@
-//! The handle of a host, through a real login shell.
+//! Tests `Host` against a real login shell.
 
 use std::io::Write as _;
 use std::os::unix::fs::PermissionsExt as _;
@@ -29,7 +29,7 @@ pub(crate) async fn printed(host: &Host, command: Command) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn arguments_arrive_as_they_are() {
+async fn passes_arguments_unchanged() {
     let server = Server::start();
     let words = ["a b", "it's", "$HOME", "`id`", "*", "", "x\ny", "€"];
     let command = Command::read("printf").arg("%s|").args(words);
@@ -40,7 +40,7 @@ async fn arguments_arrive_as_they_are() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_failed_command_keeps_its_status_and_its_words() {
+async fn failed_command_reports_its_status_and_stderr() {
     let server = Server::start();
     let command = script("echo out; echo 'no such luck' >&2; exit 3");
 
@@ -52,7 +52,7 @@ async fn a_failed_command_keeps_its_status_and_its_words() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_a_login_shell_prints_is_no_part_of_an_answer() {
+async fn strips_login_shell_output_from_the_result() {
     let server = Server::with(
         "ForceCommand echo 'Welcome!'; printf 'no line end'; echo noise >&2; \
          eval \"$SSH_ORIGINAL_COMMAND\"",
@@ -69,7 +69,7 @@ async fn what_a_login_shell_prints_is_no_part_of_an_answer() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_login_shell_that_only_greets_is_named() {
+async fn reports_a_login_shell_that_runs_no_commands() {
     let server = Server::with("ForceCommand echo 'This account is currently not available.'");
 
     let error = server.host().run(script("true")).await.unwrap_err();
@@ -79,7 +79,7 @@ async fn a_login_shell_that_only_greets_is_named() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn lines_may_be_long() {
+async fn handles_very_long_lines() {
     let server = Server::start();
 
     let text = printed(
@@ -92,7 +92,7 @@ async fn lines_may_be_long() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_million_lines_are_whole_and_in_order() {
+async fn streams_a_million_lines_intact_and_in_order() {
     let server = Server::start();
     let mut seen = 0_u32;
     let mut check = |line: &str| {
@@ -107,7 +107,7 @@ async fn a_million_lines_are_whole_and_in_order() {
     assert_eq!(seen, 1_000_000);
 }
 
-/// Held by whoever measures the memory of this process, or uses much of it.
+/// Held by tests that measure this process's memory or use a lot of it.
 static MEMORY: Mutex<()> = Mutex::const_new(());
 
 #[tokio::test(flavor = "multi_thread")]
@@ -131,7 +131,7 @@ async fn a_gigabyte_of_output_does_not_grow_memory() {
 
     assert!(ended.status.success());
     assert_eq!(seen, 1 << 30);
-    // Windows and buffers are a few MiB; the rest is room for an allocator that keeps pages.
+    // Windows and buffers take a few MiB. The rest allows for pages that the allocator retains.
     let grown = peak.saturating_sub(before);
     assert!(grown < 48 << 20, "{} MiB", grown >> 20);
 }
@@ -143,7 +143,7 @@ fn resident_bytes() -> u64 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn more_than_is_kept_is_an_error_and_not_memory() {
+async fn output_over_the_limit_is_an_error() {
     let _memory = MEMORY.lock().await;
     let server = Server::start();
     let flood = script("head -c 100000000 /dev/zero").sensitive_output();
@@ -179,7 +179,8 @@ async fn a_command_is_killed_if_its_process_id_arrives_late() {
     }
 }
 
-/// Starts a server that runs commands at once, but holds back their output while the returned file exists.
+/// Starts a server that runs commands immediately but withholds their output while the returned
+/// file exists.
 pub(crate) fn server_with_delayed_output() -> (Server, NamedTempFile) {
     let gate = NamedTempFile::new().unwrap();
     let server = Server::with(&format!(
@@ -198,11 +199,12 @@ pub(crate) enum Stop {
     CancelAttach,
 }
 
-/// Stops a running command, then opens the gate, and asserts that the process is killed. `id` makes its command line
-/// unique. Requires a single-threaded runtime, whose clock can be advanced.
+/// Stops a running command, opens the gate, and asserts that the process is killed. `id` makes the
+/// command line unique. Requires a single-threaded runtime so that the clock can be advanced.
 pub(crate) async fn expect_kill(host: Host, id: u16, stop: Stop, gate: Option<NamedTempFile>) {
     let line = format!("sleep 98{id}");
-    // Behind the gate, the shell does not lead its process group, so only the shell itself gets the signal.
+    // With a gate, the shell is not the process group leader, so only the shell receives the
+    // signal.
     let prefix = if gate.is_some() { "exec " } else { "" };
     let command = script(&format!("{prefix}{line}"));
     let caller = host.clone();
@@ -232,7 +234,7 @@ pub(crate) async fn expect_kill(host: Host, id: u16, stop: Stop, gate: Option<Na
     assert_eq!(is_timeout, stop == Stop::Timeout, "{result:?}");
 }
 
-/// Says whether a process has this command line.
+/// Returns whether a process has this command line.
 pub(crate) fn runs(line: &str) -> bool {
     let found = std::process::Command::new("pgrep")
         .args(["-f", "-x", line])
@@ -240,7 +242,7 @@ pub(crate) fn runs(line: &str) -> bool {
     !found.unwrap().stdout.is_empty()
 }
 
-/// Ends the processes with this command line: a host goes on with what a lost connection has begun.
+/// Kills the processes with this command line. They keep running after a connection is lost.
 pub(crate) fn end(line: &str) {
     std::process::Command::new("pkill")
         .args(["-f", "-x", line])
@@ -270,7 +272,7 @@ async fn gone(line: &str) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_lost_connection_is_no_success_and_the_next_command_connects_anew() {
+async fn lost_connection_fails_the_command_and_the_next_reconnects() {
     let server = Server::start();
     let host = server.host();
     let mark = format!("sleep 96{}", server.port);
@@ -292,13 +294,13 @@ async fn a_lost_connection_is_no_success_and_the_next_command_connects_anew() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_command_that_only_looks_is_sent_again_where_its_answer_was_lost() {
+async fn retries_a_read_only_command_after_a_lost_connection() {
     let server = Server::start();
     let host = server.host();
     let directory = tempfile::tempdir().unwrap();
     let seen = directory.path().join("seen");
     let mark = format!("sleep 95{}", server.port);
-    // The first time it waits, for longer than anybody does.
+    // The first execution blocks for longer than any timeout.
     let text = format!(
         "if [ -e {path} ]; then echo again; else touch {path}; {mark}; fi",
         path = seen.display()
@@ -316,7 +318,7 @@ async fn a_command_that_only_looks_is_sent_again_where_its_answer_was_lost() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_server_with_one_session_serves_all_commands() {
+async fn runs_all_commands_with_max_sessions_of_one() {
     let server = Server::with("MaxSessions 1");
     let host = server.host();
 
@@ -332,9 +334,9 @@ async fn a_server_with_one_session_serves_all_commands() {
     }
 }
 
-/// The lock of a run was lost while thirty commands waited for the same manager.
+/// Regression test: a run lost its lock while thirty commands were queued for the same manager.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_sign_of_life_waits_for_no_other_command() {
+async fn heartbeat_bypasses_the_session_queue() {
     let server = Server::start();
     let host = server.host();
     let directory = tempfile::tempdir().unwrap();
@@ -360,7 +362,7 @@ async fn a_sign_of_life_waits_for_no_other_command() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn secrets_are_in_no_argument_list() {
+async fn secrets_never_appear_in_process_arguments() {
     let server = Server::start();
     let secret = "tr0ub4dor-and-3";
     let looks = "for p in /proc/[0-9]*; do tr '\\0' ' ' <$p/cmdline; echo; done 2>/dev/null; cat";
@@ -375,7 +377,7 @@ async fn secrets_are_in_no_argument_list() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn uploads_are_whole_or_not_there() {
+async fn uploads_round_trip_and_are_idempotent() {
     let server = Server::start();
     let host = server.host();
     let target = server.path("up/load.bin");
@@ -402,7 +404,8 @@ async fn uploads_are_whole_or_not_there() {
     assert_eq!((downloaded.fingerprint, downloaded.mode), (expected, 0o640));
 }
 
-/// A server on which a program is a script; it finds `used` beside it.
+/// Starts a server on which a script replaces the program `name`. `$beside` is the script's
+/// directory, which holds the `used` file.
 fn with_program(name: &str, text: &str) -> (Server, tempfile::TempDir) {
     let programs = tempfile::tempdir().unwrap();
     let path = programs.path().join(name);
@@ -416,17 +419,17 @@ fn with_program(name: &str, text: &str) -> (Server, tempfile::TempDir) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn large_files_are_summed_by_the_fastest_program_that_can() {
+async fn checksums_large_files_with_openssl_if_it_works() {
     let works = "echo >> \"$beside/used\"; sum=$(sha256sum | cut -c1-64); echo \"$sum *stdin\"";
     let fails = "echo >> \"$beside/used\"; echo 'unknown option -r' >&2; exit 1";
-    // An upload looks whether it works, and asks it once; so does a download.
+    // The upload and the download each run `openssl` once as a probe and once for the checksum.
     for (openssl, size, uses) in [(works, 17 << 20, 4), (fails, 17 << 20, 2), (works, 1000, 0)] {
         let (server, programs) = with_program("openssl", openssl);
         let host = server.host();
         let target = server.path("large.bin");
         let path = target.to_str().unwrap();
 
-        // It takes no memory, which another test measures.
+        // Use a sparse file, because another test measures memory usage.
         let zeros = tempfile::NamedTempFile::new().unwrap();
         zeros.as_file().set_len(size).unwrap();
         let uploaded = upload_file(&host, zeros.path(), path, "0600").await;
@@ -443,7 +446,7 @@ async fn large_files_are_summed_by_the_fastest_program_that_can() {
     }
 }
 
-/// Uploads as the user who logs in.
+/// Uploads as the login user.
 pub(crate) async fn upload(
     host: &Host,
     content: &[u8],
@@ -472,7 +475,7 @@ async fn upload_file(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_directory_gets_a_file_of_the_name() {
+async fn upload_to_a_directory_uses_the_file_name() {
     let server = Server::start();
     let host = server.host();
     let directory = server.path("some where");
@@ -490,7 +493,7 @@ async fn a_directory_gets_a_file_of_the_name() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_cannot_be_written_is_told_in_the_words_of_the_host() {
+async fn failed_upload_reports_the_remote_stderr() {
     let server = Server::start();
     let host = server.host();
 
@@ -506,7 +509,7 @@ async fn what_cannot_be_written_is_told_in_the_words_of_the_host() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_no_file_is_not_downloaded() {
+async fn downloading_a_missing_file_or_a_directory_fails() {
     let server = Server::start();
     let host = server.host();
 
@@ -522,8 +525,8 @@ async fn what_is_no_file_is_not_downloaded() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_upload_that_arrives_otherwise_leaves_nothing() {
-    // Small ones are summed by `sha256sum`, large ones by `openssl`.
+async fn corrupted_upload_leaves_the_target_unchanged() {
+    // Small files are checksummed with `sha256sum`, large files with `openssl`.
     for size in [100_000, 17 << 20] {
         let (server, _programs) = with_program("cat", "exec tr z y");
         let directory = server.path("up");
@@ -544,8 +547,8 @@ async fn an_upload_that_arrives_otherwise_leaves_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_upload_of_a_file_that_shrinks_leaves_nothing() {
-    // The removal is hit by the signal that ends what has been started.
+async fn upload_of_a_shrinking_file_is_cleaned_up() {
+    // Make the cleanup `rm` receive the signal that terminates the upload command.
     let (server, _programs) = with_program("rm", "kill -TERM 0; exec /bin/rm \"$@\"");
     let directory = server.path("up");
     let mut file = tempfile::NamedTempFile::new().unwrap();
@@ -575,7 +578,7 @@ async fn an_upload_of_a_file_that_shrinks_leaves_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_refused_change_of_a_dry_run_is_never_sent() {
+async fn dry_run_never_sends_a_change() {
     let server = Server::start();
     let host = server.host_in(DryRun::Yes);
     let file = server.path("made");

@@ -1,18 +1,18 @@
-//! SSH against a real sshd on the loopback: what the protocol library gets wrong, what servers do
-//! to clients, and what users have in their `~/.ssh`.
+//! SSH tests against a real sshd on the loopback interface. They cover bugs in the protocol
+//! library, server behaviour, and typical `~/.ssh` setups.
 //!
-//! | module | holds |
+//! | module | contents |
 //! |---|---|
-//! | `server` | a private sshd with a home directory of its own for the client |
+//! | `server` | a private sshd and a temporary home directory for the client |
 //! | `port` | ports that no other process can take |
-//! | `channels` | processes and streams: windows, floods, lost connections, ends |
-//! | `authentication` | certificates, agents, old keys, passwords |
-//! | `trust` | host certificates, addresses, peers that are no sshd |
-//! | `connecting` | keys, agents, passphrases, host keys, limits, silence |
-//! | `bastion` | hosts behind other hosts |
-//! | `host` | the handle of a host: commands, banners, time-outs, files |
-//! | `attached` | commands whose streams the user holds, and terminals |
-//! | `openssh` | the same over the `ssh` of the system, and nothing left behind |
+//! | `channels` | processes and streams: flow control, lost connections, exit statuses |
+//! | `authentication` | certificates, agents, legacy keys, passwords |
+//! | `trust` | host certificates, addresses, non-SSH peers |
+//! | `connecting` | keys, agents, passphrases, host keys, limits, unresponsive servers |
+//! | `bastion` | jump hosts and proxy commands |
+//! | `host` | `Host`: commands, banners, timeouts, files |
+//! | `attached` | attached commands and terminals |
+//! | `openssh` | the same behaviour with the system's `ssh`, and cleanup |
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "tests")]
 

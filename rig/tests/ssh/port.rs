@@ -1,4 +1,5 @@
-//! Ports for tests that no other process can take. The tests of `launchpad` and its benchmarks include this file, too.
+//! Reserves test ports so that no other process can take them. The `launchpad` tests and benchmarks
+//! also include this file.
 
 use std::path::Path;
 use std::process::Child;
@@ -6,10 +7,11 @@ use std::time::{Duration, Instant};
 
 use tokio::net::TcpSocket;
 
-/// A loopback port that is bound, but does not listen.
+/// A loopback port that is bound but not listening.
 ///
-/// Connections to it are refused, and Linux assigns it to no other socket. A server that asks for its number and sets
-/// `SO_REUSEADDR`, as sshd and `TcpListener` do, can listen on it, stop, and listen again.
+/// Connections to it are refused, and Linux does not assign it to another socket. A server that
+/// binds it explicitly with `SO_REUSEADDR`, as sshd and `TcpListener` do, can listen on it, stop,
+/// and listen again.
 pub(crate) struct ReservedPort {
     pub(crate) number: u16,
     _socket: TcpSocket,
@@ -27,9 +29,11 @@ impl ReservedPort {
     }
 }
 
-/// Waits until sshd listens, which is when it writes its `PidFile`. Removes the file for the next start.
+/// Waits until sshd is listening, which it signals by writing its `PidFile`. Removes the file for
+/// the next start.
 ///
-/// A test connection would make sshd fork, and the child can keep the listener open after sshd was killed.
+/// A test connection would make sshd fork, and the child can keep the listener open after sshd is
+/// killed.
 pub(crate) fn wait_for_sshd(sshd: &mut Child, pid_file: &Path) {
     let deadline = Instant::now() + Duration::from_secs(60);
     while std::fs::remove_file(pid_file).is_err() {

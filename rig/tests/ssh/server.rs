@@ -16,16 +16,16 @@ use rig::{ConnectError, Connection, Connector as _, Endpoint, Host, HostOptions}
 
 use crate::port::{ReservedPort, wait_for_sshd};
 
-/// The program; servers want to be started by their full path.
+/// sshd must be started by its absolute path.
 const SSHD: &str = "/usr/sbin/sshd";
-/// What keeps bash from reading `~/.bashrc` for each command, as it does under a server: that of
-/// whoever runs this may take a second.
+/// Stops bash from reading `~/.bashrc` for each command, as it does under sshd. The user's file may
+/// take a second to run.
 const NO_RC: &str = "SetEnv SHLVL=2";
 
-/// The RSA key of all servers: finding one takes a second.
+/// The RSA host key shared by all servers, because generating one takes a second.
 static RSA: OnceLock<(String, String)> = OnceLock::new();
 
-/// Makes a key pair: the private half, and the public one.
+/// Generates a key pair and returns the private and public keys.
 fn rsa() -> (String, String) {
     let dir = tempfile::tempdir().unwrap();
     keygen(&dir.path().join("key"), "rsa", &[]);
@@ -49,12 +49,12 @@ pub(crate) struct Server {
 }
 
 impl Server {
-    /// Starts a server with the settings of a stock one.
+    /// Starts a server with stock settings.
     pub(crate) fn start() -> Self {
         Self::with("")
     }
 
-    /// Starts a server with further settings.
+    /// Starts a server with extra sshd settings.
     pub(crate) fn with(settings: &str) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path();
@@ -77,7 +77,7 @@ impl Server {
         }
     }
 
-    /// Accepts one more key.
+    /// Adds a key to the authorized keys.
     pub(crate) fn authorize(&self, key: &Path) {
         let mut public = key.as_os_str().to_owned();
         public.push(".pub");
@@ -86,7 +86,7 @@ impl Server {
         fs::write(self.path("authorized"), all).unwrap();
     }
 
-    /// Stops the server and starts it anew on the same port, with a new host key.
+    /// Restarts the server on the same port with new host keys.
     pub(crate) fn renew_host_keys(&mut self) {
         self.stop();
         for kind in ["ed25519", "rsa"] {
@@ -96,13 +96,12 @@ impl Server {
         self.process = spawn(self.dir.path(), self.port, "");
     }
 
-    /// Stops the server and starts it anew on the same port, with further settings.
+    /// Restarts the server on the same port with extra sshd settings.
     pub(crate) fn restart_with(&mut self, settings: &str) {
         self.stop();
         self.process = spawn(self.dir.path(), self.port, settings);
     }
 
-    /// Stops the server.
     pub(crate) fn stop(&mut self) {
         let _ = self.process.kill();
         let _ = self.process.wait();
@@ -113,7 +112,7 @@ impl Server {
         self.dir.path().join(name)
     }
 
-    /// Returns what the client connects with; nothing of the real user's is read.
+    /// Returns the client options. The real user's files are never read.
     pub(crate) fn options(&self) -> SshOptions {
         let mut options =
             SshOptions::for_home(self.dir.path(), Arc::new(std::time::SystemTime::now));
@@ -123,7 +122,6 @@ impl Server {
         options
     }
 
-    /// Returns where the server is.
     pub(crate) fn endpoint(&self) -> SshEndpoint {
         SshEndpoint {
             address: "127.0.0.1".to_owned(),
@@ -135,12 +133,12 @@ impl Server {
         }
     }
 
-    /// Connects as the client does by default.
+    /// Connects with the default options.
     pub(crate) async fn connect(&self) -> Arc<dyn Connection> {
         self.connect_with(self.options()).await
     }
 
-    /// Connects with settings of its own.
+    /// Connects with the given options.
     pub(crate) async fn connect_with(&self, options: SshOptions) -> Arc<dyn Connection> {
         match connect(options, self.endpoint()).await {
             Ok(connection) => connection,
@@ -148,12 +146,12 @@ impl Server {
         }
     }
 
-    /// Returns the handle of a host.
+    /// Returns a `Host` for this server.
     pub(crate) fn host(&self) -> Host {
         self.host_in(DryRun::No)
     }
 
-    /// Returns the handle of a host of a run that may, or may not, change it.
+    /// Returns a `Host` for this server, with the given dry-run mode.
     pub(crate) fn host_in(&self, dry_run: DryRun) -> Host {
         let connector = Arc::new(SshConnector::new(self.options()));
         Host::new(
@@ -163,7 +161,7 @@ impl Server {
         )
     }
 
-    /// Kills what serves the sessions, as a broken network or a restart of the machine would.
+    /// Signals the session processes to simulate a network failure or a reboot.
     pub(crate) fn kill_sessions(&self, signal: &str) {
         let children = Command::new("pgrep")
             .args(["-P", &self.process.id().to_string()])
@@ -176,7 +174,7 @@ impl Server {
             let inner = Command::new("pgrep").args(["-P", child]).output().unwrap();
             let inner = String::from_utf8(inner.stdout).unwrap();
             all.push(child.to_owned());
-            // The process of the user, one below with privilege separation.
+            // With privilege separation, the user's sshd process is one level further down.
             all.extend(inner.split_whitespace().map(str::to_owned).filter(|id| {
                 fs::read_to_string(format!("/proc/{id}/cmdline"))
                     .is_ok_and(|line| line.starts_with("sshd"))
@@ -193,7 +191,7 @@ impl Drop for Server {
     }
 }
 
-/// Connects with a connector of its own.
+/// Connects using a new connector.
 pub(crate) async fn connect(
     options: SshOptions,
     endpoint: SshEndpoint,
@@ -202,7 +200,7 @@ pub(crate) async fn connect(
     connector.connect(&Endpoint::Ssh(endpoint)).await
 }
 
-/// Returns why nobody connected.
+/// Returns the error of a connection attempt. Panics if the attempt succeeded.
 pub(crate) fn failed(result: Result<Arc<dyn Connection>, ConnectError>) -> ConnectError {
     match result {
         Ok(_) => panic!("it connected"),
@@ -210,7 +208,7 @@ pub(crate) fn failed(result: Result<Arc<dyn Connection>, ConnectError>) -> Conne
     }
 }
 
-/// Returns what the handle of a host is made with.
+/// Returns the `HostOptions` for tests.
 pub(crate) fn host_options(dry_run: DryRun) -> HostOptions {
     HostOptions {
         name: "host".to_owned(),
@@ -229,13 +227,13 @@ pub(crate) fn host_options(dry_run: DryRun) -> HostOptions {
     }
 }
 
-/// Returns the user that runs the tests: the only one that a private sshd can always log in.
+/// Returns the user running the tests, the only account that a private sshd can always log in to.
 pub(crate) fn user() -> String {
     let output = Command::new("id").arg("-un").output().unwrap();
     String::from_utf8(output.stdout).unwrap().trim().to_owned()
 }
 
-/// Makes a key pair without a passphrase, unless the arguments say otherwise.
+/// Generates a key pair. It has no passphrase unless the arguments set one.
 pub(crate) fn keygen(path: &Path, kind: &str, arguments: &[&str]) {
     let mut command = Command::new("ssh-keygen");
     command
@@ -250,7 +248,7 @@ pub(crate) fn keygen(path: &Path, kind: &str, arguments: &[&str]) {
 
 fn spawn(dir: &Path, port: u16, settings: &str) -> Child {
     let home = dir.display();
-    // The first value of a setting counts.
+    // sshd uses the first value of each setting.
     let text = format!(
         "{settings}\nPort {port}\nListenAddress 127.0.0.1\nHostKey {home}/host_ed25519\n\
          HostKey {home}/host_rsa\nAuthorizedKeysFile {home}/authorized\nStrictModes no\n\
@@ -261,7 +259,7 @@ fn spawn(dir: &Path, port: u16, settings: &str) -> Child {
     fs::write(&config, text).unwrap();
     fs::set_permissions(&config, fs::Permissions::from_mode(0o600)).unwrap();
     if user() == "root" {
-        // Where the server's child without rights lives; a packaged service makes it itself.
+        // The privilege separation directory, which the packaged service normally creates.
         fs::create_dir_all("/run/sshd").unwrap();
     }
     let mut process = Command::new(SSHD)

@@ -1,4 +1,4 @@
-//! Whom to believe: host certificates, addresses, and peers that are no sshd.
+//! Tests host verification: certificates, revocation, addresses and non-SSH peers.
 
 use std::fs;
 use std::path::Path;
@@ -14,7 +14,7 @@ use tokio::net::TcpListener;
 use crate::port::ReservedPort;
 use crate::server::{Server, connect, failed, keygen};
 
-/// Has the host keys of a server signed; returns the line of the authority's key.
+/// Starts a server with signed host keys. Also returns the CA's public key line.
 fn signed_server(arguments: &[&str]) -> (Server, String) {
     let mut server = Server::start();
     let authority = server.path("authority");
@@ -37,17 +37,17 @@ fn signed_server(arguments: &[&str]) -> (Server, String) {
     (server, public)
 }
 
-fn know(server: &Server, line: &str) {
+fn write_known_hosts(server: &Server, line: &str) {
     fs::write(server.path(".ssh/known_hosts"), line).unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_authority_speaks_for_hosts_that_nobody_recorded() {
+async fn accepts_unknown_hosts_signed_by_a_trusted_ca() {
     let (server, authority) = signed_server(&["-n", "127.0.0.*"]);
     fs::write(server.path(".ssh/config"), "StrictHostKeyChecking yes\n").unwrap();
     for names in [format!("[127.0.0.1]:{}", server.port), "127.*".to_owned()] {
         let line = format!("@cert-authority {names} {authority}");
-        know(&server, &line);
+        write_known_hosts(&server, &line);
 
         let connected = connect(server.options(), server.endpoint()).await;
 
@@ -58,9 +58,9 @@ async fn an_authority_speaks_for_hosts_that_nobody_recorded() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn certificates_of_rsa_keys_are_accepted_too() {
+async fn accepts_rsa_host_certificates() {
     let (server, authority) = signed_server(&["-n", "127.0.0.1"]);
-    know(&server, &format!("@cert-authority * {authority}"));
+    write_known_hosts(&server, &format!("@cert-authority * {authority}"));
     let text = "StrictHostKeyChecking yes\n\
                 HostKeyAlgorithms rsa-sha2-512-cert-v01@openssh.com,rsa-sha2-512\n";
     fs::write(server.path(".ssh/config"), text).unwrap();
@@ -71,7 +71,7 @@ async fn certificates_of_rsa_keys_are_accepted_too() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_certificate_for_another_name_or_time_is_refused() {
+async fn rejects_a_mismatched_or_expired_certificate() {
     for (arguments, wanted) in [
         (&["-n", "other.lan"][..], "other.lan"),
         (
@@ -80,7 +80,7 @@ async fn a_certificate_for_another_name_or_time_is_refused() {
         ),
     ] {
         let (server, authority) = signed_server(arguments);
-        know(&server, &format!("@cert-authority * {authority}"));
+        write_known_hosts(&server, &format!("@cert-authority * {authority}"));
 
         let error = failed(connect(server.options(), server.endpoint()).await);
 
@@ -98,9 +98,9 @@ async fn a_certificate_for_another_name_or_time_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_revoked_authority_speaks_for_nobody() {
+async fn rejects_certificates_from_a_revoked_ca() {
     let (server, authority) = signed_server(&["-n", "127.0.0.1"]);
-    know(
+    write_known_hosts(
         &server,
         &format!("@cert-authority * {authority}@revoked * {authority}"),
     );
@@ -114,11 +114,11 @@ async fn a_revoked_authority_speaks_for_nobody() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn another_authority_counts_for_nothing() {
+async fn ignores_certificates_from_an_untrusted_ca() {
     let (server, _) = signed_server(&["-n", "127.0.0.1"]);
     keygen(&server.path("stranger"), "ed25519", &[]);
     let stranger = fs::read_to_string(server.path("stranger.pub")).unwrap();
-    know(&server, &format!("@cert-authority * {stranger}"));
+    write_known_hosts(&server, &format!("@cert-authority * {stranger}"));
     fs::write(server.path(".ssh/config"), "StrictHostKeyChecking yes\n").unwrap();
 
     let error = failed(connect(server.options(), server.endpoint()).await);
@@ -129,7 +129,7 @@ async fn another_authority_counts_for_nothing() {
     );
 }
 
-/// Makes a key revocation list of what `ssh-keygen` takes.
+/// Builds a key revocation list from a `ssh-keygen` specification, and returns its path.
 fn revocation_list(server: &Server, name: &str, options: &[&str], input: &str) -> String {
     let (list, spec) = (server.path(name), server.path("spec"));
     fs::write(&spec, input).unwrap();
@@ -144,7 +144,7 @@ fn revocation_list(server: &Server, name: &str, options: &[&str], input: &str) -
     list.display().to_string()
 }
 
-/// Connects with a list of revoked keys; returns whether one was found there.
+/// Connects with a revocation list and returns whether the host was rejected as revoked.
 async fn is_revoked(server: &Server, list: &str) -> bool {
     let text =
         format!("HostKeyAlgorithms ^ssh-ed25519-cert-v01@openssh.com\nRevokedHostKeys {list}\n");
@@ -160,7 +160,7 @@ async fn is_revoked(server: &Server, list: &str) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_key_on_a_list_of_revoked_keys_is_refused() {
+async fn rejects_a_key_in_a_revocation_list() {
     let server = Server::start();
     let other = server.path("other");
     keygen(&other, "ed25519", &[]);
@@ -182,9 +182,9 @@ async fn a_key_on_a_list_of_revoked_keys_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_certificate_on_a_list_of_revoked_keys_is_refused() {
+async fn rejects_a_certificate_in_a_revocation_list() {
     let (server, authority) = signed_server(&["-n", "127.0.0.1", "-z", "70"]);
-    know(&server, &format!("@cert-authority * {authority}"));
+    write_known_hosts(&server, &format!("@cert-authority * {authority}"));
     let by = server.path("authority.pub").display().to_string();
     let by = ["-s", by.as_str()];
     for (number, (input, expected)) in [
@@ -192,7 +192,7 @@ async fn a_certificate_on_a_list_of_revoked_keys_is_refused() {
         ("serial: 7", false),
         ("serial: 60-80", true),
         ("serial: 71-80", false),
-        // Near each other, they are written as bits.
+        // Serials that are close together are encoded as a bitmap.
         ("serial: 66\nserial: 68\nserial: 70\nserial: 73", true),
         ("serial: 66\nserial: 68\nserial: 71\nserial: 73", false),
         ("id: the host", true),
@@ -209,7 +209,7 @@ async fn a_certificate_on_a_list_of_revoked_keys_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn without_its_list_of_revoked_keys_no_host_is_believed() {
+async fn unreadable_revocation_list_rejects_all_hosts() {
     let server = Server::start();
     let cut = revocation_list(&server, "whole", &[], "");
     let bytes = fs::read(&cut).unwrap();
@@ -231,7 +231,7 @@ async fn without_its_list_of_revoked_keys_no_host_is_believed() {
 async fn a_revoked_host_key_is_refused() {
     let server = Server::start();
     let public = fs::read_to_string(server.path("host_ed25519.pub")).unwrap();
-    know(&server, &format!("* {public}@revoked * {public}"));
+    write_known_hosts(&server, &format!("* {public}@revoked * {public}"));
 
     let error = failed(connect(server.options(), server.endpoint()).await);
 
@@ -242,11 +242,11 @@ async fn a_revoked_host_key_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_key_that_is_known_without_the_port_is_known() {
+async fn accepts_a_key_recorded_without_the_port() {
     let server = Server::start();
     let public = fs::read_to_string(server.path("host_ed25519.pub")).unwrap();
     let line = format!("127.0.0.1 {public}");
-    know(&server, &line);
+    write_known_hosts(&server, &line);
     fs::write(server.path(".ssh/config"), "StrictHostKeyChecking yes\n").unwrap();
 
     let connected = connect(server.options(), server.endpoint()).await;
@@ -255,7 +255,7 @@ async fn a_key_that_is_known_without_the_port_is_known() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_address_is_checked_where_ssh_config_says_so() {
+async fn check_host_ip_verifies_the_address() {
     let server = Server::start();
     let right = fs::read_to_string(server.path("host_ed25519.pub")).unwrap();
     let wrong = fs::read_to_string(server.path(".ssh/id_ed25519.pub")).unwrap();
@@ -264,7 +264,7 @@ async fn the_address_is_checked_where_ssh_config_says_so() {
         ..server.endpoint()
     };
     let port = server.port;
-    know(
+    write_known_hosts(
         &server,
         &format!("[localhost]:{port} {right}[127.0.0.1]:{port} {wrong}"),
     );
@@ -272,7 +272,7 @@ async fn the_address_is_checked_where_ssh_config_says_so() {
     let unchecked = connect(server.options(), endpoint.clone()).await;
     fs::write(server.path(".ssh/config"), "CheckHostIP yes\n").unwrap();
     let error = failed(connect(server.options(), endpoint.clone()).await);
-    know(&server, &format!("[localhost]:{port} {right}"));
+    write_known_hosts(&server, &format!("[localhost]:{port} {right}"));
     let connected = connect(server.options(), endpoint).await;
 
     assert!(unchecked.is_ok(), "{:?}", unchecked.err());
@@ -287,7 +287,7 @@ async fn the_address_is_checked_where_ssh_config_says_so() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn without_a_common_algorithm_both_lists_are_shown() {
+async fn algorithm_mismatch_shows_both_lists() {
     let server = Server::with("KexAlgorithms diffie-hellman-group16-sha512");
     let config = server.path(".ssh/config");
     fs::write(&config, "KexAlgorithms curve25519-sha256\n").unwrap();
@@ -309,14 +309,14 @@ async fn without_a_common_algorithm_both_lists_are_shown() {
     assert!(connected.is_ok(), "{:?}", connected.err());
 }
 
-/// Says something to everyone who connects, then hangs up.
-async fn speaker(words: &'static str) -> u16 {
+/// Starts a server that sends fixed text to each client and then disconnects.
+async fn banner_server(words: &'static str) -> u16 {
     let listener = TcpListener::bind(("127.0.0.1", 0)).await.unwrap();
     let port = listener.local_addr().unwrap().port();
     tokio::spawn(async move {
         while let Ok((mut stream, _)) = listener.accept().await {
             tokio::spawn(async move {
-                // What the other side says first; else its end would be a reset.
+                // Read the client's banner first; closing with unread data would cause a reset.
                 let mut greeting = [0; 256];
                 let _ = stream.read(&mut greeting).await;
                 let _ = stream.write_all(words.as_bytes()).await;
@@ -328,14 +328,14 @@ async fn speaker(words: &'static str) -> u16 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_peer_that_is_no_sshd_is_told_from_one_that_is_busy() {
+async fn distinguishes_a_non_ssh_peer_from_a_busy_sshd() {
     let server = Server::start();
     let at = |port| SshEndpoint {
         port: Some(port),
         ..server.endpoint()
     };
-    let web = speaker("HTTP/1.1 400 Bad Request\r\nServer: x\r\n\r\n").await;
-    let busy = speaker("Exceeded MaxStartups\r\n").await;
+    let web = banner_server("HTTP/1.1 400 Bad Request\r\nServer: x\r\n\r\n").await;
+    let busy = banner_server("Exceeded MaxStartups\r\n").await;
 
     let is_web = failed(connect(server.options(), at(web)).await);
     let is_busy = failed(connect(server.options(), at(busy)).await);
@@ -355,7 +355,7 @@ async fn a_peer_that_is_no_sshd_is_told_from_one_that_is_busy() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_time_to_connect_is_that_of_ssh_config() {
+async fn uses_connect_timeout_from_ssh_config() {
     let server = Server::start();
     let text = "ConnectTimeout 60\nServerAliveInterval 0\n";
     fs::write(server.path(".ssh/config"), text).unwrap();
@@ -368,7 +368,7 @@ async fn the_time_to_connect_is_that_of_ssh_config() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_passed_over_in_ssh_config_is_known() {
+async fn warns_about_skipped_match_exec_blocks() {
     let server = Server::start();
     let config = server.path(".ssh/config");
     let closed = ReservedPort::new();

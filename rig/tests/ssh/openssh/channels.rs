@@ -1,4 +1,4 @@
-//! Processes, streams and commands over the master.
+//! Tests processes, streams and commands over a control master.
 
 use rig::command::{Command, Effect};
 use rig::files::Written;
@@ -7,10 +7,10 @@ use secrecy::SecretString;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::timeout;
 
-use super::{Client, SOON, status};
-use crate::attached::{expect_a_terminal_to_change_its_size, expect_keys_to_be_signals};
+use super::{Client, TEST_TIMEOUT, status};
+use crate::attached::{expect_ctrl_c_to_interrupt, expect_terminal_resize};
 use crate::channels::{
-    expect_a_writer_to_end, expect_many_processes, expect_unread_output_to_stop_nobody,
+    expect_blocked_write_to_fail, expect_many_processes, expect_unread_output_not_to_block,
 };
 use crate::host::{
     Stop, end, expect_kill, printed, script, server_with_delayed_output, started, upload,
@@ -19,7 +19,7 @@ use crate::port::ReservedPort;
 use crate::server::Server;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn processes_have_streams_and_a_status_of_their_own() {
+async fn processes_have_their_own_streams_and_exit_status() {
     let server = Server::start();
     let client = Client::of(&server);
     let connection = client.connect().await;
@@ -33,10 +33,10 @@ async fn processes_have_streams_and_a_status_of_their_own() {
     let (mut stdout, mut stderr) = (String::new(), String::new());
     process.stdout.read_to_string(&mut stdout).await.unwrap();
     process.stderr.read_to_string(&mut stderr).await.unwrap();
-    let ended = timeout(SOON, process.exit).await.unwrap().unwrap();
+    let ended = timeout(TEST_TIMEOUT, process.exit).await.unwrap().unwrap();
 
     assert_eq!(stdout, "in and out\n");
-    // The login shell of whoever runs the tests may have something to say, too.
+    // The login shell of the user running the tests may also write to stderr.
     assert!(stderr.ends_with("words\n"), "{stderr}");
     assert_eq!(ended, ExitStatus::Code(255));
     assert_eq!(status(&connection, "exit 7").await, ExitStatus::Code(7));
@@ -54,7 +54,7 @@ async fn processes_have_streams_and_a_status_of_their_own() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_dropped_leaves_nothing_behind() {
+async fn cleans_up_after_the_last_handle_is_dropped() {
     let server = Server::start();
     let client = Client::of(&server);
     let connection = client.connect().await;
@@ -69,17 +69,17 @@ async fn what_is_dropped_leaves_nothing_behind() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_writer_that_waits_for_room_ends_with_the_process() {
+async fn blocked_write_fails_when_the_process_exits() {
     let server = Server::start();
     let client = Client::of(&server);
-    expect_a_writer_to_end(&client.connect().await).await;
+    expect_blocked_write_to_fail(&client.connect().await).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn output_that_nobody_reads_does_not_stop_others() {
+async fn unread_output_does_not_block_other_processes() {
     let server = Server::start();
     let client = Client::of(&server);
-    expect_unread_output_to_stop_nobody(&client.connect().await).await;
+    expect_unread_output_not_to_block(&client.connect().await).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -94,7 +94,7 @@ async fn many_processes_share_one_connection() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_host_with_few_sessions_serves_all_commands() {
+async fn runs_all_commands_with_low_max_sessions() {
     for settings in ["MaxSessions 10", "MaxSessions 1"] {
         let server = Server::with(settings);
         let client = Client::of(&server);
@@ -129,7 +129,7 @@ async fn a_host_without_multiplexing_has_a_connection_for_each_command() {
         let text = format!("mkfifo {0}; cat {0}", fifo.display());
         tokio::spawn(async move { printed(&host, script(&text)).await })
     };
-    // The second ends while the first is still open: one session would not do for both.
+    // The second command finishes while the first is still running, which requires two sessions.
     let fifo = server.path("fifo");
     let text = format!(
         "until [ -p {0} ]; do sleep 0.05; done; echo hello >{0}; echo said",
@@ -146,7 +146,7 @@ async fn a_host_without_multiplexing_has_a_connection_for_each_command() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn commands_files_and_secrets_go_the_same_way_as_over_our_own_ssh() {
+async fn handles_commands_files_and_secrets_like_the_built_in_client() {
     let server = Server::start();
     let client = Client::of(&server);
     let host = client.host();
@@ -198,7 +198,7 @@ async fn a_command_is_killed_if_its_process_id_arrives_late() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_lost_connection_is_no_status_and_the_next_command_connects_anew() {
+async fn lost_connection_fails_the_command_and_the_next_reconnects() {
     let server = Server::start();
     let client = Client::of(&server);
     let host = client.host();
@@ -212,13 +212,17 @@ async fn a_lost_connection_is_no_status_and_the_next_command_connects_anew() {
     server.kill_sessions("-KILL");
     end(&mark);
 
-    let error = timeout(SOON, running).await.unwrap().unwrap().unwrap_err();
+    let error = timeout(TEST_TIMEOUT, running)
+        .await
+        .unwrap()
+        .unwrap()
+        .unwrap_err();
     assert!(error.is_connection_lost(), "{error}");
     assert_eq!(printed(&host, script("echo again")).await, "again\n");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_host_that_falls_silent_is_given_up() {
+async fn disconnects_from_an_unresponsive_host() {
     let server = Server::start();
     let client = Client::of(&server);
     // The clock of `ssh` cannot be paused, and the limit also applies before the server is stopped.
@@ -230,7 +234,7 @@ async fn a_host_that_falls_silent_is_given_up() {
     process.stdout.read_exact(&mut first).await.unwrap();
 
     server.kill_sessions("-STOP");
-    let ended = timeout(SOON, process.exit).await;
+    let ended = timeout(TEST_TIMEOUT, process.exit).await;
     server.kill_sessions("-KILL");
 
     let error = ended.unwrap().unwrap_err();
@@ -240,7 +244,7 @@ async fn a_host_that_falls_silent_is_given_up() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn streams_lead_where_the_host_can_go_and_a_broken_one_is_no_end() {
+async fn forwards_streams_and_reports_a_lost_connection_as_an_error() {
     let server = Server::start();
     let client = Client::of(&server);
     let connection = client.connect().await;
@@ -253,7 +257,7 @@ async fn streams_lead_where_the_host_can_go_and_a_broken_one_is_no_end() {
         let (mut read, mut write) = first.split();
         tokio::io::copy(&mut read, &mut write).await.unwrap();
         drop(first);
-        // The second one is kept open, and says one word.
+        // The second connection sends one byte and stays open.
         let (mut stream, _) = listener.accept().await.unwrap();
         stream.write_all(b"x").await.unwrap();
         let _ = stream.read(&mut [0]).await;
@@ -268,19 +272,19 @@ async fn streams_lead_where_the_host_can_go_and_a_broken_one_is_no_end() {
         write.shutdown().await.unwrap();
     };
     let both = async { tokio::join!(send, read.read_to_end(&mut back)).1 };
-    timeout(SOON, both).await.unwrap().unwrap();
+    timeout(TEST_TIMEOUT, both).await.unwrap().unwrap();
     assert_eq!(back, block);
 
     let mut cut = connection.dial("127.0.0.1", port).await.unwrap();
     assert_eq!(cut.read_u8().await.unwrap(), b'x');
     server.kill_sessions("-KILL");
-    let ended = timeout(SOON, cut.read(&mut [0; 8])).await.unwrap();
+    let ended = timeout(TEST_TIMEOUT, cut.read(&mut [0; 8])).await.unwrap();
     assert!(ended.is_err(), "{ended:?}");
     echo.await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_address_that_the_host_cannot_or_may_not_reach_is_refused() {
+async fn forwarding_fails_if_unreachable_or_forbidden() {
     let closed = ReservedPort::new();
     let port = closed.number;
     for (settings, words) in [("", "refused"), ("AllowTcpForwarding no", "prohibited")] {
@@ -298,11 +302,11 @@ async fn an_address_that_the_host_cannot_or_may_not_reach_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn terminals_are_those_of_the_user() {
+async fn terminals_forward_resizes_and_ctrl_c() {
     let server = Server::start();
     let client = Client::of(&server);
     let host = client.host();
 
-    expect_a_terminal_to_change_its_size(&host).await;
-    expect_keys_to_be_signals(&host).await;
+    expect_terminal_resize(&host).await;
+    expect_ctrl_c_to_interrupt(&host).await;
 }

@@ -1,4 +1,4 @@
-//! From ssh_config to a login, and what goes wrong on the way.
+//! Tests ssh_config handling, login and connection errors with the system's `ssh`.
 
 use std::fs;
 use std::os::unix::fs::{FileTypeExt as _, PermissionsExt as _};
@@ -15,18 +15,18 @@ use super::{Client, status};
 use crate::port::ReservedPort;
 use crate::server::{Server, keygen, user};
 
-/// Nobody is asked here: the program answers by itself.
-struct Unasked;
+/// Panics if prompted. The test's askpass program provides the answer itself.
+struct PanicOnPrompt;
 
 #[async_trait]
-impl AskPrompt for Unasked {
+impl AskPrompt for PanicOnPrompt {
     async fn ask(&self, question: &str) -> Option<SecretString> {
         panic!("{question}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn connecting_that_is_given_up_leaves_nothing_behind() {
+async fn cleans_up_after_a_cancelled_connect() {
     let silent = tokio::net::TcpListener::bind(("127.0.0.1", 0))
         .await
         .unwrap();
@@ -47,7 +47,7 @@ async fn connecting_that_is_given_up_leaves_nothing_behind() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn ssh_config_is_the_users_own_with_aliases_and_matches() {
+async fn honours_aliases_and_match_blocks_in_ssh_config() {
     let server = Server::start();
     let client = Client::of(&server);
     client.configure(&format!(
@@ -74,7 +74,7 @@ async fn ssh_config_is_the_users_own_with_aliases_and_matches() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_socket_of_the_users_own_is_used_where_the_options_speak_of_it() {
+async fn reuses_an_existing_master_if_control_path_is_set() {
     let server = Server::start();
     let client = Client::of(&server);
     let own = client.connect().await;
@@ -98,7 +98,7 @@ async fn a_socket_of_the_users_own_is_used_where_the_options_speak_of_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_address_of_ipv6_is_one() {
+async fn connects_to_an_ipv6_address() {
     let server = Server::with("ListenAddress ::1");
     if !Path::new("/proc/net/if_inet6").exists() {
         return;
@@ -115,7 +115,7 @@ async fn an_address_of_ipv6_is_one() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_jump_host_of_ssh_config_is_gone_through() {
+async fn connects_through_a_proxy_jump() {
     let server = Server::start();
     let gate = Server::start();
     let client = Client::of(&server);
@@ -128,7 +128,7 @@ async fn a_jump_host_of_ssh_config_is_gone_through() {
         user(),
         key.display()
     ));
-    // The jump host is asked for by its alias, and would else be gone to through itself.
+    // Match on the original name, or the jump host would be routed through itself.
     client.configure(
         &fs::read_to_string(client.config())
             .unwrap()
@@ -148,7 +148,7 @@ async fn a_jump_host_of_ssh_config_is_gone_through() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_wrong_with_a_login_has_its_own_error() {
+async fn classifies_login_failures() {
     let server = Server::start();
     let client = Client::of(&server);
     let stranger = server.path("stranger");
@@ -176,7 +176,7 @@ async fn what_is_wrong_with_a_login_has_its_own_error() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn new_host_keys_are_accepted_once_and_changed_ones_never() {
+async fn accepts_new_host_keys_by_default_and_rejects_changed_keys() {
     let mut server = Server::start();
     for (option, line) in [("yes", ""), ("ask", ""), ("", "yes"), ("", "ask")] {
         let client = Client::of(&server);
@@ -220,7 +220,7 @@ async fn new_host_keys_are_accepted_once_and_changed_ones_never() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_wrong_with_the_way_there_has_its_own_error() {
+async fn classifies_network_and_configuration_failures() {
     let server = Server::start();
     let client = Client::of(&server);
     let closed = ReservedPort::new();
@@ -275,7 +275,7 @@ async fn what_is_wrong_with_the_way_there_has_its_own_error() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn servers_that_hang_up_or_never_greet_are_given_up_and_may_be_tried_again() {
+async fn early_disconnect_and_missing_banner_are_transient() {
     let server = Server::start();
     let client = Client::of(&server);
     let listen = || std::net::TcpListener::bind(("127.0.0.1", 0)).unwrap();
@@ -301,7 +301,7 @@ async fn servers_that_hang_up_or_never_greet_are_given_up_and_may_be_tried_again
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_machine_without_ssh_says_what_to_install() {
+async fn missing_ssh_binary_has_an_install_hint() {
     let server = Server::start();
     let client = Client::of(&server);
     let mut options = client.options();
@@ -316,7 +316,7 @@ async fn a_machine_without_ssh_says_what_to_install() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_crowd_of_connections_meets_no_reset_of_a_stock_server() {
+async fn concurrent_connections_stay_within_default_max_startups() {
     let server = Server::with("MaxStartups 10:30:100");
     let client = Client::of(&server);
     let connector = OpenSshConnector::new(client.options());
@@ -338,7 +338,7 @@ async fn a_crowd_of_connections_meets_no_reset_of_a_stock_server() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_passphrase_is_asked_for_before_the_run_and_never_in_it() {
+async fn prompts_for_a_passphrase_only_before_the_run() {
     let server = Server::start();
     let client = Client::of(&server);
     client.configure_without_key();
@@ -357,14 +357,16 @@ async fn a_passphrase_is_asked_for_before_the_run_and_never_in_it() {
     fs::write(&program, text).unwrap();
     fs::set_permissions(&program, fs::Permissions::from_mode(0o700)).unwrap();
     let mut options = client.options();
-    let nobody = OpenSshConnector::new(options.clone());
+    let without_prompts = OpenSshConnector::new(options.clone());
     options.asking = Some(Answering {
         program,
-        ask: Arc::new(Unasked),
+        ask: Arc::new(PanicOnPrompt),
     });
     let connector = OpenSshConnector::new(options);
 
-    let unasked = nobody.connect(&Endpoint::OpenSsh(endpoint.clone())).await;
+    let unasked = without_prompts
+        .connect(&Endpoint::OpenSsh(endpoint.clone()))
+        .await;
     assert!(!server.path("asked").exists(), "a run asks nobody");
     let unprepared = connector.prepare(std::slice::from_ref(&endpoint)).await;
 
@@ -379,6 +381,6 @@ async fn a_passphrase_is_asked_for_before_the_run_and_never_in_it() {
     let asked = fs::read_to_string(server.path("asked")).unwrap();
     assert_eq!(asked.lines().count(), 1, "{asked}");
     assert!(asked.contains("passphrase"), "{asked}");
-    drop((connection, connector, nobody));
+    drop((connection, connector, without_prompts));
     client.assert_nothing_is_left().await;
 }

@@ -1,9 +1,9 @@
-//! The system's own `ssh` in place of ours: the same expectations, and nothing left behind.
+//! Tests that the system's `ssh` behaves like the built-in client and leaks no resources.
 //!
-//! | module | holds |
+//! | module | contents |
 //! |---|---|
 //! | `channels` | processes, streams, commands, lost connections |
-//! | `connecting` | ssh_config, logging in, host keys, what goes wrong on the way |
+//! | `connecting` | ssh_config, login, host keys, connection errors |
 
 mod channels;
 mod connecting;
@@ -20,10 +20,10 @@ use tokio::time::timeout;
 
 use crate::server::{DryRun, Server, failed, host_options, user};
 
-/// Longer than anything here takes, shorter than a hang is noticed by a person.
-const SOON: Duration = Duration::from_secs(40);
+/// Long enough for any operation here, but short enough to detect a hang quickly.
+const TEST_TIMEOUT: Duration = Duration::from_secs(40);
 
-/// Somebody who uses `ssh`, with a home of their own; nothing of the real user's is read.
+/// An `ssh` client with a temporary home directory. The real user's files are never read.
 struct Client<'a> {
     server: &'a Server,
     places: tempfile::TempDir,
@@ -39,7 +39,7 @@ impl<'a> Client<'a> {
         client
     }
 
-    /// Writes an ssh_config: `first`, and what every client needs.
+    /// Writes an ssh_config that consists of `first` and the common client settings.
     fn configure(&self, first: &str) {
         let home = self.server.dir.path().display();
         self.configure_all(&format!(
@@ -47,7 +47,7 @@ impl<'a> Client<'a> {
         ));
     }
 
-    /// Writes an ssh_config that names no key.
+    /// Writes an ssh_config without an identity file.
     fn configure_without_key(&self) {
         self.configure_all("IdentityAgent none\n");
     }
@@ -100,7 +100,7 @@ impl<'a> Client<'a> {
     ) -> Result<Arc<dyn Connection>, ConnectError> {
         let connector = OpenSshConnector::new(self.options());
         let connecting = async { connector.connect(&Endpoint::OpenSsh(endpoint)).await };
-        timeout(SOON, connecting).await.unwrap()
+        timeout(TEST_TIMEOUT, connecting).await.unwrap()
     }
 
     async fn connect(&self) -> Arc<dyn Connection> {
@@ -121,7 +121,7 @@ impl<'a> Client<'a> {
         self.host_of(self.endpoint())
     }
 
-    /// Returns the processes that know of our sockets.
+    /// Returns the processes whose command line refers to the socket directory.
     fn processes(&self) -> Vec<String> {
         let place = self.places.path().to_str().unwrap();
         let mut found = Vec::new();
@@ -140,7 +140,7 @@ impl<'a> Client<'a> {
         all.iter().filter(|line| line.contains(" -M -N ")).count()
     }
 
-    /// Waits until nothing is left: no process, no socket, no directory.
+    /// Waits until all processes, sockets and directories are gone.
     async fn assert_nothing_is_left(&self) {
         let started = Instant::now();
         loop {
@@ -150,7 +150,7 @@ impl<'a> Client<'a> {
                 return;
             }
             assert!(
-                started.elapsed() < SOON,
+                started.elapsed() < TEST_TIMEOUT,
                 "{files} files are left, and {processes:?}"
             );
             tokio::time::sleep(Duration::from_millis(20)).await;
@@ -160,5 +160,5 @@ impl<'a> Client<'a> {
 
 async fn status(connection: &Arc<dyn Connection>, line: &str) -> ExitStatus {
     let process = connection.exec(line).await.unwrap();
-    timeout(SOON, process.exit).await.unwrap().unwrap()
+    timeout(TEST_TIMEOUT, process.exit).await.unwrap().unwrap()
 }
