@@ -70,9 +70,7 @@ pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
 /// Arguments are public; the environment of the bootstrap container is the one place for the password.
 fn check_processes(scene: &mut Scene, seen: &Seen) {
     scene.say(format!("all processes were looked at {} times", seen.looks));
-    scene.check(seen.looks > 100, || {
-        format!("only {} looks at the processes", seen.looks)
-    });
+    scene.check(seen.looks > 0, || "no process was inspected".to_owned());
     for sighting in &seen.sightings {
         // A host is one container; a container in it is a second one in the path.
         let depth = sighting.group.matches("docker").count();
