@@ -363,7 +363,7 @@ impl rig::Connector for PanickingConnector {
 
 fn plan(shared: &Arc<Shared>, facts: &BTreeMap<HostId, Facts>) {
     let connecting = Connecting::new(Arc::new(PanickingConnector), Emitter::new(Vec::new()));
-    let manager = product::commands::apply::apply(connecting);
+    let manager = product::commands::apply::apply(connecting, None);
     let hosts = Hosts::new(Arc::clone(shared), facts.clone());
     let roster = Roster::new(shared.names().iter().cloned());
     let folded = fold(&manager.course(&hosts), &roster, &hosts);

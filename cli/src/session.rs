@@ -10,8 +10,9 @@ use phase::{
     Emitter, Ending, Event, Limits, Manager, Mode, Options, Roster, RunReport, Stage, Stop,
     StopReason,
 };
-use product::backup::store::Kept;
+use product::backup::store::{Backups, Kept};
 use product::commands::supported::Purpose;
+use product::installer::generated_password;
 use product::run::connect::Connecting;
 use product::run::lock::HostLocks;
 use product::run::{Clock, Conduct, MkeDomain, RunInputs, Shared};
@@ -48,6 +49,8 @@ pub(crate) struct Request<'a> {
     pub(crate) reviewed: Option<Reviewed>,
     /// Command-specific inputs. [`run`] adds the inputs that all commands share.
     pub(crate) inputs: RunInputs,
+    /// The store for the backups of this run. Its passphrase is redacted, and new backups are reported.
+    pub(crate) backups: Option<&'a Backups>,
     /// The `--notify` command, which receives the result of the run.
     pub(crate) notify: Option<&'a str>,
 }
@@ -70,6 +73,7 @@ impl<'a> Request<'a> {
             confirm_policy: None,
             reviewed: None,
             inputs: RunInputs::default(),
+            backups: None,
             notify: None,
         }
     }
@@ -115,7 +119,7 @@ pub(crate) async fn run(
         .collect();
     let prepared = connecting::prepare(world, request.cluster, &config, &logins, &connections);
     let (ready, _) = prepared.await?;
-    if let Some(backups) = &request.inputs.backups {
+    if let Some(backups) = request.backups {
         ready.hide(&backups.shelf.passphrase());
     }
 
@@ -129,6 +133,7 @@ pub(crate) async fn run(
         forces_drain: request.run.is_some_and(|run| run.force_drain),
         names_newer_engines: request.mode == Mode::Plan,
         debug,
+        stores_backups: request.backups.is_some(),
         logins,
         compatibility: config::World::compatibility(world).clone(),
         ..request.inputs.clone()
@@ -181,7 +186,9 @@ pub(crate) async fn run(
     let finished = sinks.finish().await;
     print_log_error(world, &finished);
     save_generated_password(world, &shared);
-    print_backups(world, &shared);
+    if let Some(backups) = request.backups {
+        print_backups(world, backups);
+    }
     if let Some(command) = request.notify {
         notify(world, command, &finished, status(&report)).await;
     }
@@ -200,7 +207,7 @@ pub(crate) async fn run(
 
 /// Saves the administrator password that the installer generated to an owner-only file.
 fn save_generated_password(world: &mut World, shared: &Shared) {
-    let Some(password) = shared.generated_password() else {
+    let Some(password) = &generated_password(shared) else {
         return;
     };
     let user = shared.config.mke.admin_username.as_deref();
@@ -229,19 +236,13 @@ fn save_generated_password(world: &mut World, shared: &Shared) {
     }
 }
 
-/// Returns the backups that the run saved.
-pub(crate) fn kept_backups(shared: &Shared) -> Vec<Kept> {
-    let backups = shared.inputs.backups.as_ref();
-    backups.map_or_else(Vec::new, |backups| backups.shelf.kept())
-}
-
 /// Prints the paths of the saved backups and their key files.
-fn print_backups(world: &mut World, shared: &Shared) {
+fn print_backups(world: &mut World, backups: &Backups) {
     for Kept {
         version,
         file,
         key_file,
-    } in kept_backups(shared)
+    } in backups.shelf.kept()
     {
         world.say(&format!("The backup of MKE {version} is in `{file}`"));
         if let Some(key_file) = key_file {

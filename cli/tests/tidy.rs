@@ -127,11 +127,15 @@ fn crates_use_only_what_they_may() {
     }
 }
 
-/// The front page of a crate lists its modules from the bottom up.
 #[test]
-fn modules_of_the_fleet_use_only_those_listed_above_them() {
-    let sources = root().join("sim/fleet/src");
-    let page = std::fs::read_to_string(sources.join("lib.rs")).unwrap();
+fn modules_use_only_lower_layers() {
+    assert_layered("sim/fleet/src");
+    assert_layered("product/src");
+}
+
+/// Checks the imports of a crate against the table in its `lib.rs`, which starts with the lowest layer.
+fn assert_layered(sources: &str) {
+    let page = std::fs::read_to_string(root().join(sources).join("lib.rs")).unwrap();
     let rows = page.lines().filter_map(|line| line.strip_prefix("//! | "));
     let names = rows.filter_map(|row| row.split(" | ").next());
     let order: Vec<&str> = names
@@ -141,7 +145,7 @@ fn modules_of_the_fleet_use_only_those_listed_above_them() {
     let is_name = |one: char| one.is_alphanumeric() || one == '_';
 
     for (path, text) in files(&["rs"]) {
-        let Ok(inner) = path.strip_prefix("sim/fleet/src") else {
+        let Ok(inner) = path.strip_prefix(sources) else {
             continue;
         };
         let own = inner.iter().next().unwrap().to_str().unwrap();
@@ -152,12 +156,18 @@ fn modules_of_the_fleet_use_only_those_listed_above_them() {
         let own_place = place(own).unwrap_or_else(|| panic!("lib.rs does not list `{own}`"));
         for (number, line) in code(&text).filter(|(_, line)| !line.trim().starts_with("//")) {
             for used in line.split("crate::").skip(1) {
-                let used = used.split(|one| !is_name(one)).next().unwrap();
-                assert!(
-                    place(used).is_none_or(|used| used <= own_place),
-                    "{}:{number}: `{own}` uses `{used}`, which is listed below it",
-                    path.display()
-                );
+                let (names, count) = match used.strip_prefix('{') {
+                    Some(group) => (group, usize::MAX),
+                    None => (used, 1),
+                };
+                for name in names.split(", ").take(count) {
+                    let used = name.split(|one| !is_name(one)).next().unwrap();
+                    assert!(
+                        place(used).is_none_or(|used| used <= own_place),
+                        "{}:{number}: `{own}` uses `{used}`, which is listed below it",
+                        path.display()
+                    );
+                }
             }
         }
     }

@@ -34,6 +34,8 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Timeout for releasing the lock after an immediate stop or a panic.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(2);
 
+type RepairFn<D> = dyn Fn(&Hosts<D>) -> Option<Repair<D>> + Send + Sync;
+
 /// The phases of one command of a product.
 pub struct Manager<D: Domain> {
     /// The phases that gather facts, in execution order.
@@ -43,7 +45,7 @@ pub struct Manager<D: Domain> {
     /// The phases that make changes, in execution order.
     pub list: Vec<Box<dyn AnyPhase<D>>>,
     /// Returns the phases that replace `list` if the cluster is damaged. Pure.
-    pub repair: fn(&Hosts<D>) -> Option<Repair<D>>,
+    pub repair: Box<RepairFn<D>>,
     /// The cleanup phases, which run after both success and failure.
     pub closing: Vec<Box<dyn Closing<D>>>,
 }

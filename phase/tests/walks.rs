@@ -407,7 +407,7 @@ async fn run_with(world: World, store: Option<&dyn LockStore>) -> Ran {
         observe: vec![Box::new(Gather)],
         checks: world.checks,
         list: world.list,
-        repair: |_| None,
+        repair: Box::new(|_| None),
         closing: vec![],
     };
     let recorder = Arc::new(Recorder::default());

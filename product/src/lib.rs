@@ -1,7 +1,34 @@
-//! Products composed of phases.
+//! The phases that install, upgrade and remove MCR, MKE and MSR.
 //!
-//! A product says what its phases are; the manager in `phase` carries them out, `rig` reaches the
-//! hosts. Nothing here prints, reads files of this machine, or asks whether a host is simulated.
+//! The `phase` crate runs the phases, and `rig` connects to the hosts. Nothing here prints, or
+//! knows whether a host is simulated.
+//!
+//! Each folder is one subject, with its checks, caches and phases. A phase is a file named after
+//! its id. A module imports only modules that are listed above it; a test enforces this.
+//!
+//! | module | contents |
+//! |---|---|
+//! | [`tool`] | the table of the vendor's installers |
+//! | [`archive`] | file formats: image archives and offline bundles |
+//! | [`facts`] | the observed state of one host, and the parser of the discovery script |
+//! | [`run`] | the immutable context of a run, connections, and the run lock |
+//! | [`discovery`] | reads the facts of hosts |
+//! | [`ports`] | tests the ports between hosts |
+//! | [`host`] | the operating system: checks, preparation, hooks, reboots, cleanup |
+//! | [`installer`] | runs the vendor's installers |
+//! | [`images`] | lists, pulls, uploads and shares images |
+//! | [`engine`] | MCR on one host: install, settings, removal |
+//! | [`swarm`] | membership, labels and health of the swarm |
+//! | [`mke`] | MKE: API, certificates, install, upgrade, removal |
+//! | [`backup`] | backups of MKE |
+//! | [`client_bundle`] | client bundles and kubeconfig files |
+//! | [`msr`] | MSR: replicas, install, upgrade, repair, removal |
+//! | [`drain`] | drains nodes, and returns them to service |
+//! | [`maintenance`] | rolling restarts and upgrades, and the removal of nodes |
+//! | [`offline_bundle`] | collects and validates offline bundles |
+//! | [`support_bundle`] | collects logs |
+//! | `safety` | the rules that every step is checked against |
+//! | [`commands`] | the phases of each command, in order |
 
 pub mod archive;
 pub mod backup;

@@ -64,3 +64,15 @@ impl Tool {
         options
     }
 }
+
+/// Label: the operation.
+pub const LABEL_OPERATION: &str = "com.mirantis.launchpad.operation";
+
+/// Label: the version of the installer.
+pub const LABEL_VERSION: &str = "com.mirantis.launchpad.version";
+
+/// Label: a hash of what was asked, without its secrets.
+pub const LABEL_REQUEST: &str = "com.mirantis.launchpad.request";
+
+/// The name of the operation that upgrades a product.
+pub const UPGRADE_OPERATION: &str = "upgrade";

@@ -17,10 +17,10 @@ use phase::{Disruption, Domain, Emitter, Finding, HostId, Manager, Observe, Plan
 use product::engine::probe_sources::ProbeSources;
 use product::facts::parse::{ParseError, parse};
 use product::facts::{Facts, InstallerContainer, Question};
-use product::installer::operation::{LABEL_OPERATION, LABEL_REQUEST, Operation};
+use product::installer::operation::Operation;
 use product::run::connect::Connecting;
 use product::run::{Clock, Hosts, MkeDomain, RunInputs, Shared};
-use product::tool::MKE;
+use product::tool::{LABEL_OPERATION, LABEL_REQUEST, MKE};
 use proptest::prelude::*;
 
 const BARE: &str = include_str!("recorded/bare.txt");
@@ -175,7 +175,7 @@ impl Case {
     }
 
     fn plan(&self) -> PlanReport {
-        self.plan_of(&product::commands::apply::apply(connecting()))
+        self.plan_of(&product::commands::apply::apply(connecting(), None))
     }
 
     fn plan_reset(&self) -> PlanReport {
@@ -190,7 +190,7 @@ impl Case {
 
     /// What the checks of `apply` call an error.
     fn errors(&self) -> Vec<String> {
-        let findings = self.findings(&product::commands::apply::apply(connecting()));
+        let findings = self.findings(&product::commands::apply::apply(connecting(), None));
         assert!(
             findings.iter().all(|one| one.hint.is_some()),
             "{findings:?}"
@@ -264,7 +264,7 @@ fn bare_hosts_get_everything_in_order() {
 
 #[test]
 fn a_host_for_msr_gets_what_a_worker_gets() {
-    let manager = product::commands::apply::apply(connecting());
+    let manager = product::commands::apply::apply(connecting(), None);
     let found = |role| {
         let case = Case::bare();
         let mut shared = Arc::into_inner(case.shared()).unwrap();
@@ -437,7 +437,7 @@ fn managers_that_are_all_silent_stop_the_run() {
         "{errors:?}"
     );
     // They did not refuse, they ran into the limit: as in an election, which passes.
-    let findings = case.findings(&product::commands::apply::apply(connecting()));
+    let findings = case.findings(&product::commands::apply::apply(connecting(), None));
     let mut hints = findings.iter().filter_map(|one| one.hint.as_deref());
     assert!(
         hints.any(|hint| hint.contains("electing a leader")),
@@ -486,7 +486,7 @@ fn a_worker_that_manages_a_swarm_of_its_own_is_first_suspected_of_a_wrong_addres
     swarm.node_id = Some(phase::Known::Is("stranger".to_owned()));
     (swarm.is_manager, swarm.is_leader) = (true, true);
 
-    let findings = case.findings(&product::commands::apply::apply(connecting()));
+    let findings = case.findings(&product::commands::apply::apply(connecting(), None));
 
     let told: Vec<_> = findings
         .iter()
@@ -677,7 +677,7 @@ fn a_refusal_says_what_sudo_and_doas_said_and_how_to_mend_it() {
         );
         case.facts[0].listening.push(7946);
 
-        let findings = case.findings(&product::commands::apply::apply(connecting()));
+        let findings = case.findings(&product::commands::apply::apply(connecting(), None));
 
         // One problem, not all that is not seen without root.
         let errors = findings.iter();
@@ -746,7 +746,7 @@ fn a_changed_install_flag_is_a_warning_that_says_so() {
     let mut case = Case::installed();
     case.facts[0].owned.mke_install_flags = Some("another".to_owned());
 
-    let findings = case.findings(&product::commands::apply::apply(connecting()));
+    let findings = case.findings(&product::commands::apply::apply(connecting(), None));
 
     let found = findings
         .iter()

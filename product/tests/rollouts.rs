@@ -96,7 +96,11 @@ impl Cluster {
         &self,
         change: impl FnOnce(&mut Manager<MkeDomain>),
     ) -> (RunReport<MkeDomain>, Vec<Event>) {
-        self.run(product::commands::apply::apply, change).await
+        self.run(
+            |connecting| product::commands::apply::apply(connecting, None),
+            change,
+        )
+        .await
     }
 
     /// Does the same with the phases of any command.

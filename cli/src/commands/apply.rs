@@ -41,18 +41,19 @@ pub(crate) async fn run(world: &mut World, arguments: &ApplyArguments) -> Result
         confirm_policy: (!arguments.yes).then_some(ConfirmPolicy::Apply),
         reviewed,
         notify: arguments.notify.notify.as_deref(),
+        backups: backups.as_ref(),
         inputs: RunInputs {
             only: selection::chosen(&config, &arguments.only)?,
             forces_upgrade: on(arguments.force_upgrade),
             repairs_msr: arguments.repair_msr,
             renames: arguments.rename,
-            backups,
             bundle,
             ..RunInputs::default()
         },
         ..Request::observing("apply", &arguments.common, &arguments.cluster)
     };
-    let finished = session::run(world, &request, config, apply).await?;
+    let phases = |connecting| apply(connecting, backups.clone());
+    let finished = session::run(world, &request, config, phases).await?;
     match finished.report.ending {
         Ending::Planned => output::print_plan(world, &finished, &arguments.print)?,
         Ending::Done | Ending::Partial => {

@@ -3,7 +3,6 @@
 use config::Reads;
 use phase::Mode;
 use product::commands::backup::backup;
-use product::run::RunInputs;
 
 use crate::arguments::BackupArguments;
 use crate::backups::{Prompt, prepare};
@@ -19,14 +18,12 @@ pub(crate) async fn run(world: &mut World, arguments: &BackupArguments) -> Resul
         mode: Mode::Run,
         clean_up: true,
         notify: arguments.notify.notify.as_deref(),
-        inputs: RunInputs {
-            backups: Some(backups),
-            ..RunInputs::default()
-        },
+        backups: Some(&backups),
         ..Request::observing("backup", &arguments.common, &arguments.cluster)
     };
-    let finished = session::run(world, &request, config, backup).await?;
-    for kept in session::kept_backups(&finished.shared) {
+    let phases = |connecting| backup(connecting, backups.clone());
+    let finished = session::run(world, &request, config, phases).await?;
+    for kept in backups.shelf.kept() {
         world.print(&format!("{}\n", kept.file))?;
     }
     Ok(session::status(&finished.report))

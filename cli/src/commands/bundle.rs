@@ -43,12 +43,13 @@ pub(crate) async fn run(world: &mut World, arguments: &BundleArguments) -> Resul
         mode: Mode::Run,
         purpose: Some(Purpose::Install),
         inputs: RunInputs {
-            draft: Some(Arc::clone(&draft)),
+            collects_bundle: true,
             ..RunInputs::default()
         },
         ..Request::observing("bundle", &arguments.common, &arguments.cluster)
     };
-    let finished = session::run(world, &request, config, collect).await?;
+    let phases = |connecting| collect(connecting, &draft);
+    let finished = session::run(world, &request, config, phases).await?;
     if finished.report.ending == Ending::Done {
         let contents = draft.lock().await.finish().await.map_err(cannot_write)?;
         let kept = temporary.persist(&place);

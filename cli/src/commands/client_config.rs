@@ -1,14 +1,15 @@
 //! `launchpad client-config`: downloads an MKE client bundle and can merge it into a kubeconfig.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::SystemTime;
 
 use config::{Code, Config, Reads, Role};
 use jiff::Timestamp;
-use product::client_bundle::kubeconfig::{Access, CurrentContext};
-use product::client_bundle::{ClientBundle, KUBE_YML, kubeconfig};
+use product::client_bundle::kubeconfig::{self, Access, CurrentContext};
+use product::client_bundle::{ClientBundle, Download, KUBE_YML};
 use product::commands::client_config::client_config;
-use product::mke::login::Credentials;
+use product::mke::api::login::Credentials;
 use report::directory::bundle_directory;
 use secrecy::ExposeSecret as _;
 use serde_json::{Value, json};
@@ -56,9 +57,11 @@ pub(crate) async fn run(
     config.hosts.retain(|host| host.role == Role::Manager);
 
     let request = Request::observing("client-config", &arguments.common, &arguments.cluster);
-    let finished = session::run(world, &request, config, client_config).await?;
+    let download = Arc::new(Download::default());
+    let phases = |connecting| client_config(connecting, Arc::clone(&download));
+    let finished = session::run(world, &request, config, phases).await?;
     let status = session::status(&finished.report);
-    let bundle = match finished.shared.client_bundle() {
+    let bundle = match download.bundle() {
         Some(bundle) if status == error::DONE => bundle,
         Some(_) | None => return Ok(status),
     };

@@ -37,18 +37,19 @@ pub(crate) async fn run(world: &mut World, arguments: &PlanArguments) -> Result<
         mode: Mode::Plan,
         clean_up: true,
         purpose: Some(Purpose::Install),
+        backups: backups.as_ref(),
         inputs: RunInputs {
             only: selection::chosen(&config, &arguments.only)?,
             forces_upgrade: on(arguments.force_upgrade),
             repairs_msr: arguments.repair_msr,
             renames: arguments.rename,
-            backups,
             bundle,
             ..RunInputs::default()
         },
         ..Request::observing("plan", &arguments.common, &arguments.cluster)
     };
-    let finished = session::run(world, &request, config, apply).await?;
+    let phases = |connecting| apply(connecting, backups.clone());
+    let finished = session::run(world, &request, config, phases).await?;
     if let Some(path) = &arguments.facts {
         reviewed::write(world, path, &Snapshot::of(&finished.report.hosts))?;
     }

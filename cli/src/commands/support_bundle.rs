@@ -8,7 +8,6 @@ use config::{Config, Reads, Secrets};
 use phase::Ending;
 use product::commands::support_bundle::support;
 use product::discovery::snapshot::Snapshot;
-use product::run::RunInputs;
 use product::support_bundle::{SupportBundle, directory_of};
 use report::errors::one_line;
 use report::runs::KeptRun;
@@ -56,14 +55,9 @@ pub(crate) async fn run(
     let redactor = redactor(&arguments.cluster, &config, &[]);
     add_configuration(&bundle, &config);
     add_runs(&bundle, world, &config.name, &redactor);
-    let request = Request {
-        inputs: RunInputs {
-            support: Some(Arc::clone(&bundle)),
-            ..RunInputs::default()
-        },
-        ..Request::observing("support-bundle", &arguments.common, &arguments.cluster)
-    };
-    let finished = session::run(world, &request, config, support).await?;
+    let request = Request::observing("support-bundle", &arguments.common, &arguments.cluster);
+    let phases = |connecting| support(connecting, Arc::clone(&bundle));
+    let finished = session::run(world, &request, config, phases).await?;
     if finished.report.ending == Ending::Interrupted {
         return Ok(session::status(&finished.report));
     }

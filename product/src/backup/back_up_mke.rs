@@ -11,7 +11,12 @@ use crate::backup::stream::take;
 use crate::run::{Cluster, Hosts, MkeDomain, Shared};
 
 /// Backs MKE up.
-pub struct BackUpMke(pub Occasion);
+#[derive(Clone)]
+pub struct BackUpMke {
+    pub occasion: Occasion,
+    /// `None` with `--no-backup`.
+    pub backups: Option<Backups>,
+}
 
 /// Why a backup is made.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -44,43 +49,51 @@ fn id_of(cluster: &Cluster) -> &str {
 }
 
 /// Returns the files that are named like fresh backups of an MKE that is to be upgraded.
-fn candidates<'a>(shared: &'a Shared, cluster: &'a Cluster) -> impl Iterator<Item = &'a Found> {
+fn candidates<'a>(
+    backups: &'a Backups,
+    shared: &'a Shared,
+    cluster: &'a Cluster,
+) -> impl Iterator<Item = &'a Found> {
     let version = cluster.outdated_mke(shared);
-    let all = shared.inputs.backups.iter().flat_map(|one| &one.fresh);
-    all.filter(move |found| {
+    backups.fresh.iter().filter(move |found| {
         found.cluster == id_of(cluster) && Some(found.version.as_str()) == version
     })
 }
 
 /// Returns the existing backup that an upgrade relies on.
-fn usable<'a>(shared: &'a Shared, cluster: &'a Cluster) -> Option<&'a Found> {
-    candidates(shared, cluster).find(|found| found.problem.is_none())
+fn usable<'a>(backups: &'a Backups, shared: &'a Shared, cluster: &'a Cluster) -> Option<&'a Found> {
+    candidates(backups, shared, cluster).find(|found| found.problem.is_none())
 }
 
 /// Names the existing backup that an upgrade relies on, or else the files that are ignored.
-fn existing(shared: &Shared, cluster: &Cluster) -> Vec<Finding> {
-    if let Some(Found { file, .. }) = usable(shared, cluster) {
+fn existing(backups: &Backups, shared: &Shared, cluster: &Cluster) -> Vec<Finding> {
+    if let Some(Found { file, .. }) = usable(backups, shared, cluster) {
         let message = format!("the upgrade relies on the backup `{file}`, and makes no new one");
         let backup = shared.config.command_line("backup");
         let hint = format!("make sure that you have its passphrase, or run `{backup}` first");
         return vec![Finding::warning(None, message, hint)];
     }
-    let ignored = candidates(shared, cluster).filter_map(|Found { file, problem, .. }| {
-        let message = format!("the backup `{file}` is ignored: {}", problem.as_ref()?);
-        let hint = "do not restore from it; `apply` makes a new backup before the upgrade";
-        Some(Finding::warning(None, message, hint))
-    });
+    let ignored =
+        candidates(backups, shared, cluster).filter_map(|Found { file, problem, .. }| {
+            let message = format!("the backup `{file}` is ignored: {}", problem.as_ref()?);
+            let hint = "do not restore from it; `apply` makes a new backup before the upgrade";
+            Some(Finding::warning(None, message, hint))
+        });
     ignored.collect()
 }
 
-impl Occasion {
+impl BackUpMke {
     /// Returns the release to back up and where the backup goes, if one is due.
-    fn due<'a>(self, shared: &'a Shared, cluster: &'a Cluster) -> Option<(&'a str, &'a Backups)> {
-        let backups = shared.inputs.backups.as_ref()?;
-        let version = match self {
-            Self::Request => cluster.mke_version()?,
-            Self::Upgrade if usable(shared, cluster).is_some() => return None,
-            Self::Upgrade => cluster.outdated_mke(shared)?,
+    fn due<'a>(
+        &'a self,
+        shared: &'a Shared,
+        cluster: &'a Cluster,
+    ) -> Option<(&'a str, &'a Backups)> {
+        let backups = self.backups.as_ref()?;
+        let version = match self.occasion {
+            Occasion::Request => cluster.mke_version()?,
+            Occasion::Upgrade if usable(backups, shared, cluster).is_some() => return None,
+            Occasion::Upgrade => cluster.outdated_mke(shared)?,
         };
         Some((version, backups))
     }
@@ -99,7 +112,7 @@ impl Phase<MkeDomain> for BackUpMke {
     }
 
     fn scope(&self, shared: &Shared, cluster: &Cluster) -> Scope {
-        Scope::Together(match self.0.due(shared, cluster) {
+        Scope::Together(match self.due(shared, cluster) {
             Some(_) => shared.managers(),
             None => Vec::new(),
         })
@@ -107,7 +120,7 @@ impl Phase<MkeDomain> for BackUpMke {
 
     fn plan(&self, hosts: &Hosts) -> Plan<BackUp> {
         let (shared, cluster) = (&hosts.shared, &hosts.cluster);
-        let due = self.0.due(shared, cluster);
+        let due = self.due(shared, cluster);
         let (Some((version, _)), Some(leader)) = (due, cluster.leader) else {
             return Plan::skip("no backup is needed");
         };
@@ -115,7 +128,7 @@ impl Phase<MkeDomain> for BackUpMke {
             version: version.to_owned(),
             image: format!("{}/ucp:{version}", shared.config.mke.image_repo),
         };
-        let why = match self.0 {
+        let why = match self.occasion {
             Occasion::Request => "you asked for it",
             Occasion::Upgrade => "MKE will be upgraded, and there is no fresh backup",
         };
@@ -131,7 +144,7 @@ impl Phase<MkeDomain> for BackUpMke {
         step: &Step<&BackUp>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
-        let backups = cx.shared.inputs.backups.as_ref();
+        let backups = self.backups.as_ref();
         let backups = backups.ok_or_else(|| Failure::new("backups are switched off"))?;
         let BackUp { version, image } = step.change;
         let selinux = hosts[step.host].facts.selinux_enforcing;
@@ -154,16 +167,19 @@ impl Check<MkeDomain> for BackUpMke {
     }
 
     fn check(&self, hosts: &Hosts) -> Vec<Finding> {
-        let due = self.0.due(&hosts.shared, &hosts.cluster);
+        let due = self.due(&hosts.shared, &hosts.cluster);
         match due.map(|(_, backups)| &backups.obstacle) {
             Some(Some((message, hint))) => vec![Finding::error(None, message, hint)],
-            None if self.0 == Occasion::Request => vec![Finding::error(
+            None if self.occasion == Occasion::Request => vec![Finding::error(
                 None,
                 "there is nothing to back up: MKE is not installed, or no manager answers",
                 "see `launchpad describe mke`",
             )],
-            Some(None) if self.0 == Occasion::Request => Vec::new(),
-            Some(None) | None => existing(&hosts.shared, &hosts.cluster),
+            Some(None) if self.occasion == Occasion::Request => Vec::new(),
+            Some(None) | None => match &self.backups {
+                Some(backups) => existing(backups, &hosts.shared, &hosts.cluster),
+                None => Vec::new(),
+            },
         }
     }
 }

@@ -5,13 +5,17 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use phase::{Context, Failure, HostId, Observe};
 
+use crate::client_bundle::Download;
 use crate::client_bundle::download::fetch;
 use crate::facts::Facts;
 use crate::run::MkeDomain;
 use crate::run::connect::Connecting;
 
 /// Fetches a client bundle.
-pub struct ClientConfig(pub Arc<Connecting>);
+pub struct ClientConfig {
+    pub connecting: Connecting,
+    pub download: Arc<Download>,
+}
 
 #[async_trait]
 impl Observe<MkeDomain> for ClientConfig {
@@ -31,8 +35,11 @@ impl Observe<MkeDomain> for ClientConfig {
         id: HostId,
         _: &mut Facts,
     ) -> Result<(), Failure> {
-        let fetched = &cx.shared.client_bundle;
-        match fetched.get_or_init(|| fetch(&cx.shared, &self.0)).await {
+        let fetched = &self.download.0;
+        match fetched
+            .get_or_init(|| fetch(&cx.shared, &self.connecting))
+            .await
+        {
             Ok(_) => Ok(()),
             Err(failures) => failures.get(&id).cloned().map_or(Ok(()), Err),
         }

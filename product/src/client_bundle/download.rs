@@ -16,14 +16,14 @@ use secrecy::{ExposeSecret as _, SecretString};
 use tokio::sync::Mutex;
 
 use crate::client_bundle::kubeconfig::Access;
-use crate::client_bundle::unpack::File;
-use crate::client_bundle::{ClientBundle, Fetched, KUBE_YML, unpack};
+use crate::client_bundle::unpack::{self, File};
+use crate::client_bundle::{ClientBundle, Fetched, KUBE_YML};
 use crate::discovery::gather;
 use crate::facts::{EngineState, Facts};
 use crate::images::pull::pull;
 use crate::installer;
+use crate::mke::api::login::{Credentials, Finding, LoginError, log_in};
 use crate::mke::api::{Api, ApiError};
-use crate::mke::login::{Credentials, Finding, LoginError, log_in};
 use crate::run::Shared;
 use crate::run::connect::Connecting;
 use crate::tool::MKE;

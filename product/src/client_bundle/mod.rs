@@ -43,3 +43,14 @@ impl ClientBundle {
 /// What came of the request for a client bundle: if there is none, what each manager said, or only one
 /// of them where that speaks for all.
 pub(crate) type Fetched = Result<ClientBundle, BTreeMap<HostId, Failure>>;
+
+/// The result of `client-config`, set once by its phase.
+#[derive(Default)]
+pub struct Download(tokio::sync::OnceCell<Fetched>);
+
+impl Download {
+    /// Returns the bundle if the download has succeeded.
+    pub fn bundle(&self) -> Option<&ClientBundle> {
+        self.0.get()?.as_ref().ok()
+    }
+}

@@ -7,6 +7,7 @@ use config::Role;
 use phase::{AnyPhase, Check, Closing, FirstPlan, HostId, Manager, Observe, Repair};
 
 use crate::backup::back_up_mke::{BackUpMke, Occasion};
+use crate::backup::store::Backups;
 use crate::commands::validate_facts::ValidateFacts;
 use crate::commands::validate_hosts::ValidateHosts;
 use crate::discovery::gather_facts::{GatherFacts, Use};
@@ -25,7 +26,6 @@ use crate::images::pull_mke_images::PullMkeImages;
 use crate::images::read_images::ReadImages;
 use crate::images::upload_images::UploadImages;
 use crate::maintenance::prove_settings::ProveSettings;
-use crate::maintenance::remove_nodes;
 use crate::maintenance::remove_nodes::RemoveNodes;
 use crate::maintenance::restart_mcr::RestartMcr;
 use crate::maintenance::upgrade_mcr::UpgradeMcr;
@@ -41,8 +41,7 @@ use crate::msr::install_msr::InstallMsr;
 use crate::msr::join_msr_replicas::JoinMsrReplicas;
 use crate::msr::pull_msr_images::PullMsrImages;
 use crate::msr::reconfigure_msr::ReconfigureMsr;
-use crate::msr::remove_msr_replicas;
-use crate::msr::remove_msr_replicas::RemoveMsrReplicas;
+use crate::msr::remove_msr_replicas::{self, RemoveMsrReplicas};
 use crate::msr::repair_msr::RepairMsr;
 use crate::msr::upgrade_msr::UpgradeMsr;
 use crate::offline_bundle::validate_bundle::ValidateBundle;
@@ -54,6 +53,7 @@ use crate::run::{Hosts, MkeDomain};
 use crate::swarm::init_swarm::InitSwarm;
 use crate::swarm::join_swarm::JoinSwarm;
 use crate::swarm::label_nodes::LabelNodes;
+use crate::swarm::prune;
 use crate::swarm::record_cluster_name::RecordClusterName;
 use crate::swarm::unlisted_nodes::presumed_node;
 
@@ -73,7 +73,11 @@ pub(crate) fn closing() -> Vec<Box<dyn Closing<MkeDomain>>> {
 }
 
 /// Returns the phases of `apply`.
-pub fn apply(connecting: Connecting) -> Manager<MkeDomain> {
+pub fn apply(connecting: Connecting, backups: Option<Backups>) -> Manager<MkeDomain> {
+    let back_up = BackUpMke {
+        occasion: Occasion::Upgrade,
+        backups,
+    };
     let mut observe = observe(connecting, Use::Run);
     observe.push(Box::new(InspectMsr));
     observe.push(Box::new(ReadImages));
@@ -83,13 +87,13 @@ pub fn apply(connecting: Connecting) -> Manager<MkeDomain> {
         Box::new(ValidateFacts),
         Box::new(ValidateHosts),
         Box::new(ValidateBundle),
-        Box::new(BackUpMke(Occasion::Upgrade)),
+        Box::new(back_up.clone()),
     ];
     Manager {
         observe,
         checks,
-        list: list(Damage::default()),
-        repair,
+        list: list(&back_up, Damage::default()),
+        repair: Box::new(move |hosts| repair(&back_up, hosts)),
         closing: closing(),
     }
 }
@@ -105,7 +109,7 @@ struct Damage {
     restarts_last: bool,
 }
 
-fn repair(hosts: &Hosts) -> Option<Repair<MkeDomain>> {
+fn repair(back_up: &BackUpMke, hosts: &Hosts) -> Option<Repair<MkeDomain>> {
     if let Some(first) = first_plan(hosts) {
         let list: List = vec![
             Box::new(RunHooks(Moment::BeforeApply)),
@@ -119,15 +123,18 @@ fn repair(hosts: &Hosts) -> Option<Repair<MkeDomain>> {
         let first = Some(first);
         return Some(Repair { list, first });
     }
-    let has_lost_node = remove_nodes::removes_lost_node(hosts);
+    let has_lost_node = prune::removes_lost_node(hosts);
     let replicas = remove_msr_replicas::strangers(hosts);
     let has_lost_replica = replicas.iter().any(|(_, answers)| !answers);
     (has_lost_node || has_lost_replica).then(|| Repair {
-        list: list(Damage {
-            has_lost_node,
-            has_lost_replica,
-            restarts_last: hosts.cluster.outdated_mke(&hosts.shared).is_none(),
-        }),
+        list: list(
+            back_up,
+            Damage {
+                has_lost_node,
+                has_lost_replica,
+                restarts_last: hosts.cluster.outdated_mke(&hosts.shared).is_none(),
+            },
+        ),
         first: None,
     })
 }
@@ -155,11 +162,11 @@ fn first_plan(hosts: &Hosts) -> Option<FirstPlan> {
     })
 }
 
-fn list(damage: Damage) -> List {
+fn list(back_up: &BackUpMke, damage: Damage) -> List {
     let mut list: List = vec![
         Box::new(FinishMkeUpgrade),
         Box::new(RunHooks(Moment::BeforeApply)),
-        Box::new(BackUpMke(Occasion::Upgrade)),
+        Box::new(back_up.clone()),
         Box::new(PrepareHosts),
         Box::new(CheckPorts),
         Box::new(ProveSettings),

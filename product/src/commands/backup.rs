@@ -3,18 +3,23 @@
 use phase::Manager;
 
 use crate::backup::back_up_mke::{BackUpMke, Occasion};
+use crate::backup::store::Backups;
 use crate::commands::apply::{closing, observe};
 use crate::discovery::gather_facts::Use;
 use crate::run::MkeDomain;
 use crate::run::connect::Connecting;
 
 /// Returns the phases of `backup`.
-pub fn backup(connecting: Connecting) -> Manager<MkeDomain> {
+pub fn backup(connecting: Connecting, backups: Backups) -> Manager<MkeDomain> {
+    let back_up = BackUpMke {
+        occasion: Occasion::Request,
+        backups: Some(backups),
+    };
     Manager {
         observe: observe(connecting, Use::Run),
-        checks: vec![Box::new(BackUpMke(Occasion::Request))],
-        list: vec![Box::new(BackUpMke(Occasion::Request))],
-        repair: |_| None,
+        checks: vec![Box::new(back_up.clone())],
+        list: vec![Box::new(back_up)],
+        repair: Box::new(|_| None),
         closing: closing(),
     }
 }

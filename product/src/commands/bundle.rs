@@ -1,7 +1,11 @@
 //! The phases of `bundle`.
 
-use phase::Manager;
+use std::sync::Arc;
 
+use phase::Manager;
+use tokio::sync::Mutex;
+
+use crate::archive::offline_bundle::Draft;
 use crate::commands::apply::{closing, observe};
 use crate::discovery::gather_facts::Use;
 use crate::offline_bundle::collect_images::CollectImages;
@@ -10,12 +14,14 @@ use crate::run::MkeDomain;
 use crate::run::connect::Connecting;
 
 /// Returns the phases of `bundle`.
-pub fn collect(connecting: Connecting) -> Manager<MkeDomain> {
+pub fn collect(connecting: Connecting, draft: &Arc<Mutex<Draft>>) -> Manager<MkeDomain> {
+    let packages = || Box::new(CollectPackages(Arc::clone(draft)));
+    let images = || Box::new(CollectImages(Arc::clone(draft)));
     Manager {
         observe: observe(connecting, Use::Report),
-        checks: vec![Box::new(CollectPackages), Box::new(CollectImages)],
-        list: vec![Box::new(CollectPackages), Box::new(CollectImages)],
-        repair: |_| None,
+        checks: vec![packages(), images()],
+        list: vec![packages(), images()],
+        repair: Box::new(|_| None),
         closing: closing(),
     }
 }

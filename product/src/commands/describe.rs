@@ -20,7 +20,7 @@ pub fn describe(connecting: Connecting) -> Manager<MkeDomain> {
         observe: observe(connecting, Use::Report),
         checks: Vec::new(),
         list: Vec::new(),
-        repair: |_| None,
+        repair: Box::new(|_| None),
         closing: closing(),
     }
 }
@@ -184,7 +184,7 @@ pub fn gaps(hosts: &Hosts) -> Vec<Failure> {
         .facts()
         .filter(|(_, facts)| facts.is_silent() && !facts.has_root());
     let findings = unasked.flat_map(|(id, facts)| privilege(id, facts));
-    let findings = findings.chain(swarm::without_leader(hosts));
+    let findings = findings.chain(swarm::checks::without_leader(hosts));
     let failure = |finding: Finding| {
         let mut failure = Failure::new(finding.message);
         failure.host = finding.host.map(|id| shared.name(id).to_owned());

@@ -7,13 +7,10 @@ use config::Role;
 use phase::{Check, Finding, Manager};
 
 use crate::commands::apply::{closing, observe};
-use crate::commands::report_leftovers;
-use crate::commands::report_leftovers::ReportLeftovers;
-use crate::commands::validate_facts::{Purpose, one_swarm};
-use crate::commands::validate_hosts::{file_systems, package_database, system};
+use crate::commands::report_leftovers::{self, ReportLeftovers};
 use crate::discovery::gather_facts::Use;
 use crate::engine::uninstall_mcr::UninstallMcr;
-use crate::host::checks::privilege;
+use crate::host::checks::{file_systems, package_database, privilege, system};
 use crate::host::clean_up_hosts::CleanUpHosts;
 use crate::host::run_hooks::{Moment, RunHooks};
 use crate::mke::uninstall_mke::UninstallMke;
@@ -21,6 +18,7 @@ use crate::msr::uninstall_msr::UninstallMsr;
 use crate::run::connect::Connecting;
 use crate::run::{Hosts, MkeDomain};
 use crate::swarm;
+use crate::swarm::checks::{Purpose, one_swarm};
 use crate::swarm::leave_swarm::LeaveSwarm;
 
 /// Returns the phases of `reset`.
@@ -39,7 +37,7 @@ pub fn reset(connecting: Connecting) -> Manager<MkeDomain> {
             Box::new(RunHooks(Moment::AfterReset)),
             Box::new(ReportLeftovers),
         ],
-        repair: |_| None,
+        repair: Box::new(|_| None),
         closing: closing(),
     }
 }

@@ -1,22 +1,25 @@
 //! The phases of `launchpad support-bundle`.
 
+use std::sync::Arc;
+
 use phase::Manager;
 
 use crate::commands::apply::{closing, observe};
 use crate::discovery::gather_facts::Use;
 use crate::run::MkeDomain;
 use crate::run::connect::Connecting;
+use crate::support_bundle::SupportBundle;
 use crate::support_bundle::collect_logs::CollectLogs;
 
 /// Returns the phases of `support-bundle`: they only look.
-pub fn support(connecting: Connecting) -> Manager<MkeDomain> {
+pub fn support(connecting: Connecting, bundle: Arc<SupportBundle>) -> Manager<MkeDomain> {
     let mut phases = observe(connecting, Use::Report);
-    phases.push(Box::new(CollectLogs));
+    phases.push(Box::new(CollectLogs(bundle)));
     Manager {
         observe: phases,
         checks: Vec::new(),
         list: Vec::new(),
-        repair: |_| None,
+        repair: Box::new(|_| None),
         closing: closing(),
     }
 }

@@ -3,10 +3,11 @@
 use config::Role;
 use phase::{Finding, HostId};
 
-use crate::engine::probe_sources::needs_engine;
+use crate::engine;
+use crate::engine::versions::needs_engine;
 use crate::facts::Facts;
+use crate::run::Hosts;
 use crate::run::cluster::Mke;
-use crate::run::{Hosts, Shared};
 
 /// Returns every problem.
 pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
@@ -16,7 +17,7 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     let mut found: Vec<Finding> = roles.collect();
     let is_needed = |(id, facts): &(HostId, &Facts)| needs_engine(&hosts.shared, *id, facts);
     if hosts.shared.inputs.bundle.is_none() && windows.iter().any(is_needed) {
-        found.extend(installer(&hosts.shared));
+        found.extend(engine::checks::installer(&hosts.shared));
     }
     found.extend(data_plane(hosts, &windows));
     found
@@ -31,21 +32,6 @@ fn role(hosts: &Hosts, id: HostId) -> Option<Finding> {
     let message = format!("the host has Windows, and the role `{role}` is for hosts with Linux");
     let hint = "use a host with Linux, or set `role: worker`";
     Some(Finding::error(id, message, hint))
-}
-
-/// Returns the problem of an installer that comes neither by HTTPS nor from this machine: hosts run it as administrator.
-pub(crate) fn installer(shared: &Shared) -> Option<Finding> {
-    let source = shared.engine_source();
-    let url = source.installer.url.as_deref()?;
-    let is_safe = url.to_lowercase().starts_with("https://");
-    (!is_safe).then(|| {
-        let url = config::without_password(url);
-        Finding::error(
-            None,
-            format!("Windows hosts would fetch their installer without encryption, from `{url}`"),
-            "set `spec.mcr.installURLWindows` to an address with `https://`, or to a file of this machine",
-        )
-    })
 }
 
 /// Pods on Windows need VXLAN, which only the install of MKE can choose.

@@ -3,6 +3,8 @@
 pub mod gather_facts;
 pub mod snapshot;
 
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use configurer::Platform;
 use phase::{Context, Domain, Event, Failure, HostId};
 use rig::Host;
@@ -11,8 +13,9 @@ use serde_json::json;
 
 use crate::facts::parse::parse;
 use crate::facts::{Discovery, Facts, Question};
-use crate::run::Shared;
 use crate::run::failure::explain;
+use crate::run::{Shared, lock};
+use crate::tool::{LABEL_OPERATION, MSR};
 
 /// Sends the discovery script to a host and reads its answer.
 ///
@@ -58,8 +61,15 @@ pub async fn gather(shared: &Shared, id: HostId) -> Result<Facts, Failure> {
         let outdated = platform.outdated_proxies(environment, &wanted, &facts.owned);
         host.unset(outdated);
     }
-    shared.note_lock(id, &facts);
-    shared.note_installer(&facts);
+    lock::record(shared, id, &facts);
+    let installer = facts.installers.get(MSR.container);
+    let restarts = |operation| ["upgrade", "reconfigure"].contains(&operation);
+    if installer.is_some_and(|one| one.running && restarts(one.label(LABEL_OPERATION))) {
+        shared
+            .cache::<MsrChanging>()
+            .0
+            .store(true, Ordering::Relaxed);
+    }
     Ok(facts)
 }
 
@@ -126,4 +136,12 @@ pub(crate) fn tell(cx: &Context<impl Domain>, id: HostId, fact: &str, value: ser
         fact: fact.to_owned(),
         value,
     });
+}
+
+#[derive(Default)]
+struct MsrChanging(AtomicBool);
+
+/// Returns whether any host had an installer that was restarting the replicas of MSR.
+pub(crate) fn is_msr_changing(shared: &Shared) -> bool {
+    shared.cache::<MsrChanging>().0.load(Ordering::Relaxed)
 }

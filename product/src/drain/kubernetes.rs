@@ -8,9 +8,8 @@ use phase::{Context, Failure, HostId, Look, Polling};
 use secrecy::{ExposeSecret, SecretString};
 use serde_json::{Value, json};
 
-use crate::mke::api::{Answer, Api, ApiError};
-use crate::mke::ca;
-use crate::mke::login::{Credentials, log_in};
+use crate::mke::api::login::{Credentials, log_in};
+use crate::mke::api::{Answer, Api, ApiError, ca};
 use crate::run::cluster::Mke;
 use crate::run::linux_host::LinuxHost;
 use crate::run::{Hosts, MkeDomain};

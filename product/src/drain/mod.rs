@@ -1,5 +1,6 @@
 //! Takes nodes out of service, in the swarm and in Kubernetes, and lets them come back.
 
+pub(crate) mod checks;
 pub(crate) mod kubernetes;
 pub mod return_nodes;
 
@@ -7,14 +8,15 @@ use std::fmt;
 use std::time::Duration;
 
 use config::DrainPolicy;
-use phase::{Cleanup, Context, Disruption, Failure, Finding, HostId, Look, Polling, Step};
+use phase::{Cleanup, Context, Disruption, Failure, HostId, Look, Polling, Step};
 use rig::{Command, Effect};
 use serde::Serialize;
 
 use crate::drain::kubernetes::{Kubernetes, KubernetesError};
+use crate::run::retry::run_with_retry;
 use crate::run::{Hosts, MkeDomain};
-use crate::swarm::node_changes::{Change, LABEL_DRAINED};
-use crate::swarm::{nodes, run_with_retry};
+use crate::swarm::node_changes::Change;
+use crate::swarm::nodes;
 
 /// Prints the tasks that still run on a node.
 const TASKS: &str = include_str!("scripts/read_running_tasks.sh");
@@ -34,22 +36,6 @@ const REPORT: Cleanup = Cleanup::Restore("report that the node stays drained");
 
 const RETURN_HINT: &str =
     "correct the cause, then run `apply` again: it returns the node to service once it is ready";
-
-/// Names the nodes that an earlier run has drained and that cannot return to service yet.
-pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
-    let nodes = hosts.cluster.nodes.values();
-    let drained = nodes.filter(|node| node.labels.contains_key(LABEL_DRAINED));
-    drained
-        .filter(|node| node.state != "ready")
-        .map(|node| {
-            let message = format!(
-                "the node `{}` stays drained from an earlier run while it is {}",
-                node.hostname, node.state
-            );
-            Finding::warning(None, message, RETURN_HINT)
-        })
-        .collect()
-}
 
 /// From what a node is taken out of service.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -7,11 +7,8 @@ use phase::{Finding, HostId};
 use serde_json::{Map, Value};
 
 use crate::engine::storage;
+use crate::engine::versions::{has_newer, is_upgraded, outdated};
 use crate::facts::{EngineState, Facts};
-use crate::maintenance::upgrade_mcr::{has_newer, is_upgraded, outdated};
-use crate::mke::login::Credentials;
-use crate::mke::upgrade_mke;
-use crate::run::cluster::Mke;
 use crate::run::{Hosts, Shared};
 
 /// Storage drivers with the first major version of the engine that does not start on them. Images are lost
@@ -27,8 +24,7 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     let present = hosts
         .facts()
         .filter(|(_, facts)| facts.engine.state != EngineState::Absent);
-    let mut found: Vec<Finding> = pods(hosts).into_iter().collect();
-    found.extend(too_new(hosts));
+    let mut found: Vec<Finding> = too_new(hosts).into_iter().collect();
     found.extend(newer(hosts));
     for (id, facts) in present {
         found.extend(other_flavour(shared, id, facts));
@@ -110,27 +106,6 @@ fn newer(hosts: &Hosts) -> Option<Finding> {
     })
 }
 
-/// Only the administrator can let pods go to other nodes.
-fn pods(hosts: &Hosts) -> Option<Finding> {
-    let shared = &hosts.shared;
-    let is_drained = |(id, facts): (HostId, &Facts)| {
-        !shared.is_manager(id) && outdated(shared, id, facts).is_some()
-    };
-    let is_new = hosts.cluster.outdated_mke(shared).is_some()
-        && upgrade_mke::releases_workers(shared)
-        && !shared.workers().is_empty();
-    let is_needed =
-        matches!(hosts.cluster.mke, Mke::Installed(_)) && (is_new || hosts.facts().any(is_drained));
-    (is_needed && Credentials::of(&shared.config.mke).is_err()).then(|| {
-        Finding::warning(
-            None,
-            "workers are upgraded without moving their pods, which are restarted there: moving \
-             them needs a login to MKE",
-            "set `spec.mke.adminUsername` and `spec.mke.adminPassword`",
-        )
-    })
-}
-
 /// Packages for FIPS have the same versions as others: no package manager replaces one by the other.
 fn other_flavour(shared: &Shared, id: HostId, facts: &Facts) -> Option<Finding> {
     let wanted = &shared.config.mcr;
@@ -203,4 +178,175 @@ fn settings(shared: &Shared, id: HostId, facts: &Facts) -> Vec<Finding> {
         Finding::error(id, format!("{path}: {message}"), hint)
     };
     unknown.map(finding).collect()
+}
+
+/// Returns the problem of an installer that comes neither by HTTPS nor from this machine: hosts run it as administrator.
+pub(crate) fn installer(shared: &Shared) -> Option<Finding> {
+    let source = shared.engine_source();
+    let url = source.installer.url.as_deref()?;
+    let is_safe = url.to_lowercase().starts_with("https://");
+    (!is_safe).then(|| {
+        let url = config::without_password(url);
+        Finding::error(
+            None,
+            format!("Windows hosts would fetch their installer without encryption, from `{url}`"),
+            "set `spec.mcr.installURLWindows` to an address with `https://`, or to a file of this machine",
+        )
+    })
+}
+
+/// Packages of engines that are not MCR.
+const FOREIGN_ENGINES: &[&str] = &[
+    "docker.io",
+    "docker-ce",
+    "moby-engine",
+    "docker",
+    "podman-docker",
+];
+
+/// An engine of somebody else is not taken for MCR, nor replaced unasked.
+pub(crate) fn foreign_engine(hosts: &Hosts) -> Vec<Finding> {
+    hosts
+        .facts()
+        .filter(|(_, facts)| {
+            facts.engine.state != EngineState::Absent && !facts.packages.contains_key("docker-ee")
+        })
+        .filter_map(|(id, facts)| {
+            let package = FOREIGN_ENGINES
+                .iter()
+                .find(|name| facts.packages.contains_key(**name))?;
+            Some(Finding::error(
+                id,
+                format!("the container engine is that of the package `{package}`, not MCR"),
+                format!(
+                    "check the address of this host in the configuration. If it is correct, move its \
+                     workloads away and remove the package `{package}`: this stops all its containers"
+                ),
+            ))
+        })
+        .collect()
+}
+
+/// A channel without packages for a host: the package manager would find out after the host was changed.
+pub(crate) fn missing_channel(hosts: &Hosts) -> Vec<Finding> {
+    let channel = &hosts.shared.config.mcr.channel;
+    let compatibility = &hosts.shared.inputs.compatibility;
+    hosts
+        .facts()
+        .filter_map(|(id, facts)| {
+            let address = config::without_password(facts.missing_channel.as_ref()?);
+            let platform = facts.platform().ok()?;
+            let support = platform.support();
+            let message = format!(
+                "the channel `{channel}` has no packages for {} on {}: `{address}` does not exist",
+                facts.os.name, support.architecture
+            );
+            let hint = support.channel_hint.map_or_else(
+                || match compatibility.known_channel_like(channel) {
+                    Some(known) => {
+                        format!("set `spec.mcr.channel` to one that exists, such as `{known}`")
+                    }
+                    None => "set `spec.mcr.channel` to one that exists".to_owned(),
+                },
+                str::to_owned,
+            );
+            Some(Finding::error(id, message, hint))
+        })
+        .collect()
+}
+
+/// The engine needs packages of the system, which come from nowhere on a host of RHEL without a subscription.
+pub(crate) fn without_repositories(hosts: &Hosts) -> Vec<Finding> {
+    hosts
+        .facts()
+        .filter(|(_, facts)| facts.lacks_repositories && facts.engine.state == EngineState::Absent)
+        .filter_map(|(id, facts)| {
+            let platform = facts.platform().ok()?;
+            let hint = platform.support().registration;
+            let hint = hint.unwrap_or("enable the repositories of the system, then run again");
+            let message =
+                "no package repository of the system is enabled, and the engine needs its packages";
+            Some(Finding::error(id, message, hint))
+        })
+        .collect()
+}
+
+/// Packages for which the package manager refuses to install the engine.
+pub(crate) fn packages_in_the_way(hosts: &Hosts) -> Vec<Finding> {
+    hosts
+        .facts()
+        .filter(|(_, facts)| facts.engine.state == EngineState::Absent)
+        .filter_map(|(id, facts)| {
+            let platform = facts.platform().ok()?;
+            let obstacle = platform.obstacle(&facts.packages)?;
+            let message = format!(
+                "MCR cannot be installed beside the packages `{}`, which need the `{}` of the \
+                 distribution: MCR replaces it",
+                obstacle.packages, obstacle.replaced
+            );
+            let command = obstacle.removal;
+            let hint = format!(
+                "if nothing on the host uses them any more, run `{command}`: it also removes the \
+                 packages that need them"
+            );
+            Some(Finding::error(id, message, hint))
+        })
+        .collect()
+}
+
+pub(crate) fn sources(id: HostId, facts: &Facts) -> Vec<Finding> {
+    facts
+        .unreachable_sources
+        .iter()
+        .map(|(source, said)| {
+            Finding::error(
+                id,
+                format!("the host does not reach `{source}`: {said}"),
+                way_to(source, said),
+            )
+        })
+        .collect()
+}
+
+/// Returns what helps where a source is not reached: a repository by its URL, or a registry by its
+/// name.
+fn way_to(source: &str, said: &str) -> String {
+    // 60 is the status of curl for a certificate that nobody it knows has signed.
+    let is_distrusted = said.starts_with("curl: (60)");
+    match (is_distrusted, source.contains("://")) {
+        (true, true) => "add its CA to the trusted ones of the host (`update-ca-certificates`, \
+                         `update-ca-trust`), then run again"
+            .to_owned(),
+        (true, false) => format!(
+            "put the CA certificate of the registry into `/etc/docker/certs.d/{source}/ca.crt` on \
+             the host, then run again"
+        ),
+        (false, _) => {
+            "check the host's route, DNS, proxy (`environment`) and CA certificates, and \
+             `spec.mcr.repoURL` or `spec.mke.imageRepo`"
+                .to_owned()
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_ca_that_is_not_trusted_is_put_where_it_belongs() {
+        // Printed by curl 7.88.
+        let said = "curl: (60) SSL certificate problem: unable to get local issuer certificate";
+
+        let registry = way_to("private.lab:5000", said);
+        let repository = way_to("https://repos.mirantis.com/ubuntu/gpg", said);
+        let other = way_to(
+            "private.lab",
+            "curl: (6) Could not resolve host: private.lab",
+        );
+
+        assert!(registry.contains("/etc/docker/certs.d/private.lab:5000/ca.crt"));
+        assert!(repository.contains("update-ca-certificates"));
+        assert!(other.contains("DNS"));
+    }
 }

@@ -4,11 +4,10 @@ use async_trait::async_trait;
 use configurer::storage::{Layout, Settings};
 use phase::{Context, Failure, Finding, HostId, Observe};
 
-use crate::engine::storage::Change;
-use crate::engine::{configure_mcr, storage};
+use crate::engine::storage::{self, Change};
+use crate::engine::{configure_mcr, versions};
 use crate::facts::{EngineState, Facts};
 use crate::host::prepare_hosts;
-use crate::maintenance::upgrade_mcr;
 use crate::run::failure::explain;
 use crate::run::{Hosts, MkeDomain, Shared};
 
@@ -26,7 +25,7 @@ fn next_settings(shared: &Shared, id: HostId, facts: &Facts) -> Option<Settings>
     let restarts = facts.is_silent()
         || facts.engine.needs_restart
         || !facts.broken_packages.is_empty()
-        || upgrade_mcr::outdated(shared, id, facts).is_some()
+        || versions::outdated(shared, id, facts).is_some()
         || prepare_hosts::changes_proxies(shared, id, facts);
     restarts.then(|| Settings::of_file(facts.texts.daemon_json.as_deref()))?
 }

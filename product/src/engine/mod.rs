@@ -11,3 +11,4 @@ pub(crate) mod refused_setting;
 pub(crate) mod restart;
 pub(crate) mod storage;
 pub mod uninstall_mcr;
+pub(crate) mod versions;

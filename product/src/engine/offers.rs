@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use configurer::Platform;
 use configurer::channel::Offer;
-use configurer::repository::EngineSource;
-use phase::Failure;
-use rig::Host;
+use phase::{Failure, HostId};
 
+use crate::facts::Facts;
+use crate::run::Shared;
 use crate::run::failure::explain;
 
 /// How many hosts may fail to reach a server before no other one asks it.
@@ -17,7 +17,7 @@ const TRIES: usize = 3;
 
 /// What channels have, by the address of the list of packages.
 #[derive(Default)]
-pub(crate) struct Offers(Mutex<BTreeMap<String, Arc<tokio::sync::Mutex<Asked>>>>);
+struct Offers(Mutex<BTreeMap<String, Arc<tokio::sync::Mutex<Asked>>>>);
 
 /// What came of asking for a list.
 #[derive(Default)]
@@ -35,39 +35,33 @@ pub(crate) enum Interest {
     News,
 }
 
-impl Offers {
-    /// Returns what the channel has for a host; nothing is known where no host reaches its server.
-    ///
-    /// # Errors
-    ///
-    /// Fails where a host does not carry out the command.
-    pub(crate) async fn of(
-        &self,
-        host: &Host,
-        platform: &dyn Platform,
-        source: &EngineSource<'_>,
-        environment: &BTreeMap<String, String>,
-        interest: Interest,
-    ) -> Result<Offer, Failure> {
-        let repository = platform.repository(source);
-        let list = repository.list_urls.first().cloned().unwrap_or_default();
-        let asked = {
-            let mut lists = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-            Arc::clone(lists.entry(list).or_default())
-        };
-        let mut asked = asked.lock().await;
-        let (tries, patience) = match interest {
-            Interest::Needed => (TRIES, Duration::from_secs(8)),
-            Interest::News => (1, Duration::from_secs(3)),
-        };
-        if asked.offer.is_none() && asked.tries < tries {
-            asked.tries += 1;
-            let command = platform.read_channel(&repository, patience, environment);
-            let output = host.run(command).await;
-            let output = output
-                .map_err(|error| explain("cannot read the versions in the channel", &error))?;
-            asked.offer = repository.offer(&output.stdout_text());
-        }
-        Ok(asked.offer.clone().unwrap_or_default())
+/// Returns what the channel offers a host. The offer is empty if no host reaches its server.
+pub(crate) async fn read(
+    shared: &Shared,
+    id: HostId,
+    facts: &Facts,
+    interest: Interest,
+) -> Result<Offer, Failure> {
+    let (platform, host) = (facts.platform()?, shared.host(id)?);
+    let repository = platform.repository(&shared.engine_source());
+    let list = repository.list_urls.first().cloned().unwrap_or_default();
+    let asked = {
+        let offers = shared.cache::<Offers>();
+        let mut lists = offers.0.lock().unwrap_or_else(PoisonError::into_inner);
+        Arc::clone(lists.entry(list).or_default())
+    };
+    let mut asked = asked.lock().await;
+    let (tries, patience) = match interest {
+        Interest::Needed => (TRIES, Duration::from_secs(8)),
+        Interest::News => (1, Duration::from_secs(3)),
+    };
+    if asked.offer.is_none() && asked.tries < tries {
+        asked.tries += 1;
+        let command = platform.read_channel(&repository, patience, &shared.environment(id));
+        let output = host.run(command).await;
+        let output =
+            output.map_err(|error| explain("cannot read the versions in the channel", &error))?;
+        asked.offer = repository.offer(&output.stdout_text());
     }
+    Ok(asked.offer.clone().unwrap_or_default())
 }

@@ -9,10 +9,10 @@ use configurer::sources::{Seen, Sources};
 use futures_util::future::try_join;
 use phase::{Context, Failure, HostId, Observe};
 
-use crate::engine::offers::Interest;
-use crate::facts::{EngineState, Facts};
+use crate::engine::offers::{self, Interest};
+use crate::engine::versions::{is_upgraded, needs_engine};
+use crate::facts::Facts;
 use crate::images::has_release;
-use crate::maintenance::upgrade_mcr::{is_upgraded, outdated};
 use crate::run::failure::explain;
 use crate::run::{MkeDomain, Shared};
 
@@ -52,11 +52,6 @@ fn sources(shared: &Shared, id: HostId, facts: &Facts) -> (Sources, BTreeMap<Str
     }
     let places = names.keys().cloned().collect();
     (Sources { places }, names)
-}
-
-/// Returns whether an engine will be installed on a host, or replaced.
-pub(crate) fn needs_engine(shared: &Shared, id: HostId, facts: &Facts) -> bool {
-    facts.engine.state == EngineState::Absent || outdated(shared, id, facts).is_some()
 }
 
 /// Returns why it matters what the channel has for a host, if it does.
@@ -134,7 +129,7 @@ impl Observe<MkeDomain> for ProbeSources {
                 return Ok(bundled().unwrap_or_default());
             }
             match interest(&cx.shared, id, known) {
-                Some(interest) => cx.shared.offer(id, known, interest).await,
+                Some(interest) => offers::read(&cx.shared, id, known, interest).await,
                 None => Ok(Offer::default()),
             }
         };

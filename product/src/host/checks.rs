@@ -1,6 +1,10 @@
 //! Checks of a single host that several commands share. Pure.
 
+use config::{KubernetesNetwork, Role};
+use configurer::environment::CutLine;
+use configurer::proxy;
 use phase::{Finding, HostId};
+use rig::access::{self, Place, Trouble};
 
 use crate::facts::Facts;
 use crate::ports::taken;
@@ -77,4 +81,226 @@ pub(crate) fn pod_interfaces(shared: &Shared, id: HostId, facts: &Facts) -> Vec<
          interface-name:vxlan.calico\\n' >/etc/NetworkManager/conf.d/calico.conf && systemctl reload \
          NetworkManager",
     )]
+}
+
+/// The least main memory of a manager and of a worker, in bytes: 8 GB and 4 GB after the system
+/// requirements of UCP 3.2, less what a machine of that size keeps for itself.
+const LEAST_MEMORY: (u64, u64) = (7_500_000_000, 3_700_000_000);
+
+/// The least free disk of a manager and of a worker, in bytes: 10 GB and 500 MB in `/var`.
+const LEAST_DISK: (u64, u64) = (10_000_000_000, 500_000_000);
+
+pub(crate) fn system(id: HostId, facts: &Facts) -> Option<Finding> {
+    match facts.platform() {
+        Ok(platform) => platform.support().warning.map(|warning| {
+            let hint = "tell us whether it works, so that we can list it";
+            Finding::warning(id, warning, hint)
+        }),
+        Err(failure) => Some(Finding::error(
+            id,
+            failure.message,
+            failure.hint.unwrap_or_default(),
+        )),
+    }
+}
+
+/// File systems that nothing can be written to, each once.
+pub(crate) fn file_systems<'p>(
+    id: HostId,
+    places: impl IntoIterator<Item = &'p Place>,
+) -> Vec<Finding> {
+    let troubles = access::troubles(places).into_iter();
+    let finding = |trouble: Trouble| Finding::error(id, trouble.message, trouble.hint);
+    troubles.map(finding).collect()
+}
+
+/// Packages can neither be installed nor removed.
+pub(crate) fn package_database(id: HostId, facts: &Facts) -> Option<Finding> {
+    let said = facts.package_trouble.as_ref()?;
+    let message = format!("the package manager cannot read its database: {said}");
+    let hint = facts.platform().ok()?.package_database_hint();
+    Some(Finding::error(id, message, hint))
+}
+
+/// The engine gets its proxies from a drop-in of systemd; what other inits read is a file of the
+/// engine's package, which is not ours.
+pub(crate) fn proxies(shared: &Shared, id: HostId, facts: &Facts) -> Option<Finding> {
+    let is_wanted = proxy::drop_in(&shared.environment(id)).is_some();
+    (is_wanted && facts.init == "openrc").then(|| {
+        Finding::error(
+            id,
+            "the host has OpenRC, and launchpad sets the proxies of an engine only with systemd",
+            "take the `*_PROXY` variables out of `environment` of this host, and export them in \
+             /etc/default/docker and /etc/environment yourself",
+        )
+    })
+}
+
+pub(crate) fn names(id: HostId, facts: &Facts) -> Vec<Finding> {
+    let mut found = Vec::new();
+    if !facts.localhost_resolves {
+        found.push(Finding::error(
+            id,
+            "the name `localhost` does not resolve",
+            "add `127.0.0.1 localhost` to /etc/hosts",
+        ));
+    }
+    let own = facts
+        .addresses
+        .iter()
+        .any(|one| one.address.to_string() == facts.internal_address);
+    if !own {
+        found.push(Finding::error(
+            id,
+            format!(
+                "the internal address `{}` is not an address of the host",
+                facts.internal_address
+            ),
+            "set `privateInterface` of this host to the interface of its private network",
+        ));
+    }
+    found
+}
+
+/// A node of Kubernetes has the name of its host, in small letters: a DNS name.
+pub(crate) fn kubernetes_name(id: HostId, facts: &Facts) -> Option<Finding> {
+    let name = facts.hostname.to_lowercase();
+    let why = if name == "localhost" || name.starts_with("localhost.") {
+        "all hosts have this name"
+    } else if name.len() > 253 || !name.split('.').all(config::is_label) {
+        "Kubernetes takes letters, digits, `-` and `.`"
+    } else {
+        return None;
+    };
+    Some(Finding::error(
+        id,
+        format!(
+            "the host name `{}` is not valid for a node: {why}",
+            facts.hostname
+        ),
+        format!(
+            "give the host another name (`{}`)",
+            facts.capabilities().rename_command
+        ),
+    ))
+}
+
+/// Pods and services with addresses of hosts take their traffic.
+pub(crate) fn kubernetes_network(shared: &Shared, id: HostId, facts: &Facts) -> Option<Finding> {
+    let found = shared
+        .config
+        .kubernetes_network_of(&facts.internal_address)?;
+    let KubernetesNetwork {
+        whose,
+        flag,
+        network,
+    } = found;
+    let address = &facts.internal_address;
+    Some(Finding::warning(
+        id,
+        format!("the address `{address}` lies in `{network}`, the network of {whose}"),
+        format!(
+            "set `{flag}` in `spec.mke.installFlags` to a network that no host is in: it cannot be \
+             changed after the install"
+        ),
+    ))
+}
+
+/// Without its record, launchpad would take what it has made itself for an administrator's.
+pub(crate) fn record(id: HostId, facts: &Facts) -> Option<Finding> {
+    let why = facts.unreadable_record.as_ref()?;
+    Some(Finding::error(
+        id,
+        format!(
+            "cannot read {}, where launchpad records what it created on this host: {why}",
+            facts.paths().record
+        ),
+        "restore the file from a backup, or use a newer version of launchpad; without the file, \
+         `launchpad reset` does not remove what launchpad created on this host",
+    ))
+}
+
+pub(crate) fn resources(shared: &Shared, id: HostId, facts: &Facts) -> Vec<Finding> {
+    let (role, least_memory, least_disk) = match shared.role(id) {
+        Role::Manager => ("manager", LEAST_MEMORY.0, LEAST_DISK.0),
+        Role::Worker | Role::Msr => ("worker", LEAST_MEMORY.1, LEAST_DISK.1),
+    };
+    let gigabytes =
+        |bytes: u64| format!("{}.{} GB", bytes / 1_000_000_000, bytes / 100_000_000 % 10);
+    let mut found = Vec::new();
+    let memory = facts.machine.memory_bytes;
+    if memory > 0 && memory < least_memory {
+        found.push(Finding::warning(
+            id,
+            format!(
+                "a {role} needs {} of memory, and the host has {}",
+                gigabytes(least_memory),
+                gigabytes(memory)
+            ),
+            "give the host more memory; the MKE installer refuses hosts with far too little",
+        ));
+    }
+    let disk = facts.machine.free_disk_bytes;
+    // One that takes nothing at all has its own finding.
+    let is_told = facts
+        .places
+        .first()
+        .is_some_and(|data| data.trouble().is_some());
+    if disk > 0 && disk < least_disk && !is_told {
+        found.push(Finding::error(
+            id,
+            format!(
+                "a {role} needs {} of free disk under {}, and the host has {}",
+                gigabytes(least_disk),
+                shared.data_root(id),
+                gigabytes(disk)
+            ),
+            "free space there, or use a larger disk",
+        ));
+    }
+    found
+}
+
+/// Only a test shows which ports are open.
+pub(crate) fn firewall(id: HostId, facts: &Facts) -> Option<Finding> {
+    let firewall = facts.firewall?;
+    Some(Finding::warning(
+        id,
+        format!("{firewall} runs on the host, and may close ports that MKE needs"),
+        "`launchpad check ports` shows which ones are closed, and the commands that open them",
+    ))
+}
+
+/// Files of the host that cannot be changed as they are, and variables that no file can hold.
+pub(crate) fn files(shared: &Shared, id: HostId, facts: &Facts) -> Vec<Finding> {
+    let mut found = Vec::new();
+    for path in &facts.unreadable_files {
+        let hint = "check that root can read the file on the host, then run again";
+        found.push(Finding::error(id, format!("cannot read {path}"), hint));
+    }
+    let environment = shared.environment(id);
+    let pairs = environment
+        .iter()
+        .map(|(name, value)| (name.as_str(), value.as_str()));
+    if let Err(error) = configurer::environment::check(pairs) {
+        found.push(Finding::error(
+            id,
+            error.to_string(),
+            "change `environment` of this host",
+        ));
+    }
+    let platform = facts.platform();
+    let cut_lines =
+        platform.map_or_else(|_| Vec::new(), |platform| platform.cut_lines(&environment));
+    for CutLine { name, length, read } in cut_lines {
+        found.push(Finding::warning(
+            id,
+            format!(
+                "the line of `{name}` in /etc/environment has {length} bytes, and logins on this host \
+                 read only {read} of them"
+            ),
+            "shorten the value, for example with a network in place of its addresses",
+        ));
+    }
+    found
 }

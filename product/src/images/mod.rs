@@ -14,7 +14,6 @@ use config::Role;
 use phase::HostId;
 
 use crate::facts::Facts;
-use crate::msr;
 use crate::run::cluster::Mke;
 use crate::run::{Hosts, Shared};
 
@@ -60,8 +59,8 @@ pub fn needs_new_images(shared: &Shared, id: HostId, facts: &Facts) -> bool {
 
 /// Returns whether a host will run a version of MSR that it does not run now.
 pub fn needs_msr_images(shared: &Shared, id: HostId, facts: &Facts) -> bool {
-    let is_one = shared.role(id) == Role::Msr && msr::wanted(shared).is_some();
-    is_one && (!facts.has_replica() || msr::is_outdated(shared, facts.msr.as_ref()))
+    let is_one = shared.role(id) == Role::Msr && shared.msr().is_some();
+    is_one && (!facts.has_replica() || shared.is_msr_outdated(facts.msr.as_ref()))
 }
 
 /// Returns whether a host has the images of the release that is wanted, or gets them from this machine: then it needs

@@ -1,14 +1,15 @@
 //! Looks which images a host that needs some has, and which it may get from this machine.
 
-use std::path::Path;
-use std::sync::{Arc, PoisonError};
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use async_trait::async_trait;
 use configurer::docker;
 use phase::{Context, Failure, HostId, Observe};
 
 use crate::archive;
-use crate::archive::images::{ImageFile, SavedImage, names_and_ids};
+use crate::archive::images::{ImageFile, ImageFiles, SavedImage, names_and_ids};
 use crate::facts::{EngineState, Facts};
 use crate::images::needs_new_images;
 use crate::run::failure::explain;
@@ -75,13 +76,14 @@ fn has_files(shared: &Shared, id: HostId) -> bool {
     shared.host_config(id).image_dir.is_some() || shared.inputs.bundle.is_some()
 }
 
+#[derive(Default)]
+struct Directories(Mutex<BTreeMap<PathBuf, ImageFiles>>);
+
 /// Opens the archives of a directory, once for all hosts.
 async fn files(shared: &Shared, directory: &Path) -> Result<Arc<Vec<ImageFile>>, Failure> {
     let cell = {
-        let mut known = shared
-            .image_files
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let opened = shared.cache::<Directories>();
+        let mut known = opened.0.lock().unwrap_or_else(PoisonError::into_inner);
         Arc::clone(known.entry(directory.to_owned()).or_default())
     };
     let read = || async {

@@ -15,7 +15,7 @@ use tokio::time::Instant;
 use crate::archive::images::{ImageFile, LOAD_LIMIT, SavedImage};
 use crate::facts::Facts;
 use crate::images::needs_new_images;
-use crate::images::sharing::{Route, Source, is_shareable};
+use crate::images::sharing::{Route, Sharing, Source, is_shareable};
 use crate::ports::free_between_hosts;
 use crate::run::upload::{Sent, megabytes, upload};
 use crate::run::{Cluster, Hosts, MkeDomain, Shared};
@@ -153,7 +153,7 @@ async fn get(
     file: &ImageFile,
     sent: &Sent,
 ) -> Result<(), Failure> {
-    let sharing = &cx.shared.image_sharing;
+    let sharing = cx.shared.cache::<Sharing>();
     let source = Source {
         address: cx.shared.advertise_address(id, facts),
         ports: free_between_hosts(&cx.shared, id, facts),
@@ -203,7 +203,7 @@ async fn copy(
     let shared = &cx.shared;
     let (server, client) = (shared.host(from)?, shared.host(to)?);
     let images = shared
-        .image_sharing
+        .cache::<Sharing>()
         .copy(from, server, client, file)
         .await?;
     let facts = Facts {

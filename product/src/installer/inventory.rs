@@ -8,7 +8,7 @@ use rig::{Command, Effect};
 
 use crate::facts::{Inventory, Object};
 use crate::run::MkeDomain;
-use crate::swarm::run_with_retry;
+use crate::run::retry::run_with_retry;
 
 const LIST: &str = include_str!("scripts/list_objects.sh");
 

@@ -14,6 +14,7 @@ pub mod log;
 pub mod operation;
 
 use std::collections::VecDeque;
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use phase::{Context, Failure, HostId, Look, Polling, wait_until};
@@ -25,11 +26,11 @@ use secrecy::SecretString;
 use crate::discovery::gather;
 use crate::facts::{Facts, InstallerContainer};
 use crate::installer::log::{Level, parse_line};
-use crate::installer::operation::{Found, LABEL_OPERATION, LABEL_VERSION, Operation};
-use crate::run::MkeDomain;
+use crate::installer::operation::{Found, Operation};
 use crate::run::failure::explain;
-use crate::swarm::run_with_retry;
-use crate::tool::Tool;
+use crate::run::retry::run_with_retry;
+use crate::run::{MkeDomain, Shared};
+use crate::tool::{LABEL_OPERATION, LABEL_VERSION, Tool};
 
 /// How many lines of the log a failure shows.
 const TAIL: usize = 20;
@@ -144,6 +145,14 @@ pub async fn ask(
     }
 }
 
+#[derive(Default)]
+struct GeneratedPassword(OnceLock<SecretString>);
+
+/// Returns the administrator's password if an installer has generated it in this run.
+pub fn generated_password(shared: &Shared) -> Option<SecretString> {
+    shared.cache::<GeneratedPassword>().0.get().cloned()
+}
+
 /// What the log of an operation said.
 #[derive(Debug, Default)]
 struct Transcript {
@@ -160,8 +169,8 @@ impl Transcript {
         let split = words.and_then(|words| Some((words, parsed.message.split_once(words)?)));
         if let Some((words, (before, password))) = split {
             let hidden = format!("{before}{words}{REDACTED}");
-            cx.shared
-                .keep_generated_password(SecretString::from(password.trim()));
+            let generated = cx.shared.cache::<GeneratedPassword>();
+            generated.0.get_or_init(|| password.trim().into());
             parsed.message = hidden.into();
         }
         if parsed.level == Level::Fatal {

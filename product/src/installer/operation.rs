@@ -9,17 +9,7 @@ use rig::hash::sha256;
 use secrecy::{ExposeSecret, SecretString};
 
 use crate::facts::InstallerContainer;
-use crate::tool::Tool;
-
-/// Label: the operation.
-pub const LABEL_OPERATION: &str = "com.mirantis.launchpad.operation";
-/// Label: the version of the installer.
-pub const LABEL_VERSION: &str = "com.mirantis.launchpad.version";
-/// Label: a hash of what was asked, without its secrets.
-pub const LABEL_REQUEST: &str = "com.mirantis.launchpad.request";
-
-/// The name of the operation that upgrades a product.
-pub const UPGRADE_OPERATION: &str = "upgrade";
+use crate::tool::{LABEL_OPERATION, LABEL_REQUEST, LABEL_VERSION, Tool};
 
 /// The flag by which an upgrade begins without a recent backup.
 pub const FORCE_BACKUP: &str = "--force-recent-backup";

@@ -1,17 +1,17 @@
 //! Replaces engines that are older than those of the channel: on managers one at a time, the leader last,
 //! each followed by a health gate; on workers a few at a time, each drained before; on hosts of MSR one at a time.
 
-use std::cmp::Ordering;
 use std::fmt;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use config::{Role, Version};
+use config::Role;
 use phase::{Context, Disruption, Failure, HostId, Known, Phase, Plan, Scope, Step};
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::drain::{Reach, Visit};
+use crate::engine::versions::outdated;
 use crate::engine::{self, install_mcr};
 use crate::facts::Facts;
 use crate::msr;
@@ -41,31 +41,6 @@ impl fmt::Display for ReplaceEngine {
             None => write!(f, "upgrade MCR {from} to that of channel {channel}"),
         }
     }
-}
-
-/// Returns whether a host takes part in upgrades of engines.
-pub(crate) fn is_upgraded(shared: &Shared, id: HostId) -> bool {
-    !shared.config.mcr.keeps_engine && !shared.host_config(id).mcrupgradeskip
-}
-
-/// Returns the version of an engine that is to be replaced: it is older than all of the channel, or than the
-/// newest of it where that is wanted.
-pub(crate) fn outdated(shared: &Shared, id: HostId, facts: &Facts) -> Option<String> {
-    let version = facts.engine_version().filter(|_| is_upgraded(shared, id))?;
-    let is_outdated = match shared.config.mcr.compare(version) {
-        Some(Ordering::Less) => true,
-        Some(Ordering::Greater) => false,
-        Some(Ordering::Equal) | None => shared.wants_newest_engines() && has_newer(facts),
-    };
-    is_outdated.then(|| version.to_owned())
-}
-
-/// Returns whether the channel has a newer engine than the host.
-pub(crate) fn has_newer(facts: &Facts) -> bool {
-    let version = |text: Option<&str>| Version::parse(text?).ok();
-    let newest = version(facts.newest_engine.as_deref());
-    let installed = version(facts.engine_version()).map(|installed| installed.release());
-    newest.is_some_and(|newest| installed.is_some_and(|installed| installed < newest))
 }
 
 fn steps(hosts: &Hosts, id: HostId, facts: &Facts) -> Vec<Step<Visit<ReplaceEngine>>> {

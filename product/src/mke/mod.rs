@@ -1,15 +1,14 @@
 //! Mirantis Kubernetes Engine: its API, its certificates, and its install, upgrade and removal.
 
 pub mod api;
-pub(crate) mod ca;
 pub(crate) mod certificates;
+pub(crate) mod checks;
 pub mod configure_cloud_provider;
 pub mod finish_mke_upgrade;
 pub mod hops;
 pub mod install_mke;
 pub mod install_mke_certificates;
 pub(crate) mod installer_config;
-pub mod login;
 pub(crate) mod remains;
 pub mod server_certificates;
 pub mod uninstall_mke;

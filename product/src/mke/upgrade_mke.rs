@@ -19,15 +19,13 @@ use serde_json::Value;
 use crate::discovery::{gather, tell_versions};
 use crate::facts::Facts;
 use crate::installer;
-use crate::installer::operation::{
-    FORCE_BACKUP, Operation, Secret, UPGRADE_OPERATION, take_secrets,
-};
+use crate::installer::operation::{FORCE_BACKUP, Operation, Secret, take_secrets};
 use crate::run::cluster::Mke;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
 use crate::swarm::node_changes::{Change, LABEL_HELD};
 use crate::swarm::unlisted_nodes::{about, unlisted};
 use crate::swarm::{health, nodes};
-use crate::tool::MKE;
+use crate::tool::{MKE, UPGRADE_OPERATION};
 
 /// How long the upgrade of all nodes may take.
 const UPGRADE: Duration = Duration::from_secs(6 * 60 * 60);
@@ -81,7 +79,7 @@ pub(crate) fn operation(shared: &Shared, cluster: &Cluster) -> Operation {
     if let Some(id) = id.filter(|_| !given.has("--id")) {
         flags.push(format!("--id={id}"));
     }
-    if shared.inputs.backups.is_none() && !given.has(FORCE_BACKUP) {
+    if !shared.inputs.stores_backups && !given.has(FORCE_BACKUP) {
         flags.push(FORCE_BACKUP.to_owned());
     }
     if mke.has_custom_repo() && !given.has("--pull") {

@@ -9,13 +9,12 @@ use phase::{Context, Disruption, Failure, HostId, Look, Phase, Plan, Polling, Sc
 use secrecy::ExposeSecret;
 use serde::{Deserialize, Serialize};
 
-use crate::maintenance::remove_nodes;
-use crate::mke::api::Api;
-use crate::mke::ca;
-use crate::mke::login::{Credentials, LoginError, log_in};
+use crate::mke::api::login::{Credentials, LoginError, log_in};
+use crate::mke::api::{Api, ca};
 use crate::run::cluster::Mke;
 use crate::run::{Cluster, Hosts, MkeDomain, Shared};
 use crate::swarm::health::tell;
+use crate::swarm::prune;
 
 /// How long every manager may take to answer after something has changed or was restarted.
 const ANSWER: Duration = Duration::from_secs(600);
@@ -89,7 +88,7 @@ impl Phase<MkeDomain> for ValidateMkeHealth {
                 true => ANSWER,
                 false => SETTLED,
             },
-            removed: remove_nodes::removed(hosts),
+            removed: prune::removed(hosts),
         };
         let why = if cluster.is_disturbed {
             "the run has changed something"

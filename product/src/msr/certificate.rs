@@ -21,7 +21,7 @@ const CHANGED: Duration = Duration::from_secs(120);
 
 /// Returns the certificate that the configuration has for MSR, if it comes with its key.
 pub(crate) fn configured(shared: &Shared) -> Option<Certificate> {
-    let parts = &msr::wanted(shared)?.certificates;
+    let parts = &shared.msr()?.certificates;
     let text = parts
         .cert
         .data

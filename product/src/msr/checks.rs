@@ -11,7 +11,7 @@ use crate::run::Hosts;
 
 /// Returns every problem.
 pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
-    if msr::wanted(&hosts.shared).is_none() {
+    if hosts.shared.msr().is_none() {
         return unmanaged(hosts);
     }
     let mut found = fit(hosts);
@@ -34,7 +34,7 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
 fn fit(hosts: &Hosts) -> Vec<Finding> {
     let shared = &hosts.shared;
     let compatibility = &shared.inputs.compatibility;
-    let Some(msr) = msr::wanted(shared) else {
+    let Some(msr) = shared.msr() else {
         return Vec::new();
     };
     let misfit = shared.config.msr_misfit(compatibility);
@@ -80,7 +80,7 @@ fn fit(hosts: &Hosts) -> Vec<Finding> {
 
 /// Whether one upgrade leads from the version that is installed to the one that is wanted.
 fn version(hosts: &Hosts) -> Vec<Finding> {
-    let Some(msr) = msr::wanted(&hosts.shared) else {
+    let Some(msr) = hosts.shared.msr() else {
         return Vec::new();
     };
     let wanted = &msr.version;
@@ -122,7 +122,7 @@ fn version(hosts: &Hosts) -> Vec<Finding> {
 fn password(hosts: &Hosts) -> Option<Finding> {
     let shared = &hosts.shared;
     let lacks_one = |(_, msr): (_, Option<&crate::facts::MsrOnHost>)| {
-        msr.is_none_or(|found| found.replica.is_none()) || msr::is_outdated(shared, msr)
+        msr.is_none_or(|found| found.replica.is_none()) || shared.is_msr_outdated(msr)
     };
     // An install of MKE can make one up.
     let will_be_known = hosts.cluster.mke_version().is_none();
@@ -219,7 +219,7 @@ fn parity(hosts: &Hosts) -> Option<Finding> {
 fn without_images(hosts: &Hosts) -> Option<Finding> {
     let shared = &hosts.shared;
     shared.inputs.bundle.as_ref()?;
-    msr::hosts_of_msr(hosts).find(|(_, msr)| msr::is_outdated(shared, *msr))?;
+    msr::hosts_of_msr(hosts).find(|(_, msr)| shared.is_msr_outdated(*msr))?;
     let mut unlisted = remove_msr_replicas::strangers(hosts).into_iter();
     let (id, _) = unlisted.find(|(_, answers)| *answers)?;
     Some(Finding::error(
@@ -233,7 +233,7 @@ fn without_images(hosts: &Hosts) -> Option<Finding> {
 
 /// The vendor's tool upgrades and reconfigures all replicas or none.
 fn change_of_all(hosts: &Hosts) -> Option<Finding> {
-    let is_outdated = |(_, msr)| msr::is_outdated(&hosts.shared, msr);
+    let is_outdated = |(_, msr)| hosts.shared.is_msr_outdated(msr);
     let change = match msr::hosts_of_msr(hosts).any(is_outdated) {
         true => "upgraded",
         false if reconfigure_msr::is_needed(hosts) => "reconfigured",

@@ -3,24 +3,19 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use config::{Msr, Role};
+use config::Role;
 use phase::{Context, Domain, Failure, HostId};
 use rig::Command;
 use secrecy::{ExposeSecret as _, SecretString};
 use serde::Deserialize;
 
 use crate::facts::{Facts, MsrOnHost, MsrTrouble};
+use crate::installer::generated_password;
 use crate::run::Shared;
 use crate::run::linux_host::LinuxHost;
 
 /// The administrator whom MKE has if none is named.
 const ADMIN: &str = "admin";
-
-/// Returns the configuration of MSR, if there are hosts for it.
-pub(crate) fn wanted(shared: &Shared) -> Option<&Msr> {
-    let msr = shared.config.msr.as_ref();
-    msr.filter(|_| !shared.registries().is_empty())
-}
 
 /// Returns the port of a replica: that which it has, else that of the configuration.
 pub(crate) fn port(shared: &Shared, msr: Option<&MsrOnHost>) -> u16 {
@@ -30,12 +25,12 @@ pub(crate) fn port(shared: &Shared, msr: Option<&MsrOnHost>) -> u16 {
 
 /// Returns the name and the password of the administrator, by which MSR reaches MKE.
 pub(crate) fn login(shared: &Shared) -> Option<(String, SecretString)> {
-    let (mke, flags) = (&shared.config.mke, &wanted(shared)?.install_flags);
+    let (mke, flags) = (&shared.config.mke, &shared.msr()?.install_flags);
     let username = flags.value("--ucp-username").map(str::to_owned);
     let username = username.or_else(|| mke.admin_username.clone());
     let password = flags.value("--ucp-password").map(SecretString::from);
     let password = password.or_else(|| mke.admin_password.clone());
-    let password = password.or_else(|| shared.generated_password().cloned());
+    let password = password.or_else(|| generated_password(shared));
     Some((username.unwrap_or_else(|| ADMIN.to_owned()), password?))
 }
 

@@ -9,9 +9,9 @@ use async_trait::async_trait;
 use config::Role;
 use phase::{Context, Failure, HostId, Look, Observe, Polling};
 
+use crate::discovery::is_msr_changing;
 use crate::facts::{Certificate, Facts, MsrTrouble};
-use crate::installer::inventory;
-use crate::installer::inventory::Product;
+use crate::installer::inventory::{self, Product};
 use crate::msr::{self, Health, certificate};
 use crate::run::{MkeDomain, Shared};
 
@@ -57,13 +57,13 @@ impl Observe<MkeDomain> for InspectMsr {
         let mut known = members(cx, id, port, START, &last).await;
         // An interrupted run leaves the vendor's tool running, which restarts one replica after the other.
         let has_failed = matches!(&known, Err(failure) if !failure.unreachable);
-        if has_failed && cx.shared.is_msr_changing() {
+        if has_failed && is_msr_changing(&cx.shared) {
             known = members(cx, id, port, msr::GATE, &last).await;
         }
         match known {
             Ok(members) => {
                 facts.msr_members = members;
-                facts.msr_certificate = certificate(cx, id, port).await?;
+                facts.msr_certificate = served_certificate(cx, id, port).await?;
             }
             Err(failure) if failure.unreachable => return Err(failure),
             Err(_) => {
@@ -86,7 +86,7 @@ async fn members(
     let known = cx.wait_until(id, what, Polling::until(limit), || async {
         let trouble = match msr::ask(cx, id, port).await? {
             Health::Known(members) => match msr::trouble(&members) {
-                Some(lost) if cx.shared.is_msr_changing() => MsrTrouble::Silent(lost),
+                Some(lost) if is_msr_changing(&cx.shared) => MsrTrouble::Silent(lost),
                 Some(_) | None => return Ok(Look::Done(members)),
             },
             Health::Trouble(trouble) => trouble,
@@ -99,7 +99,7 @@ async fn members(
 }
 
 /// Returns the certificate that a replica serves, if there is one to compare it with.
-async fn certificate(
+async fn served_certificate(
     cx: &Context<MkeDomain>,
     id: HostId,
     port: u16,

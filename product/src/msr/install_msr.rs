@@ -42,7 +42,7 @@ impl fmt::Display for Install {
 
 /// Returns the operation, without what only the run knows; pure.
 fn operation(hosts: &Hosts, node: &str, replica: Option<&str>) -> Option<Operation> {
-    let msr = msr::wanted(&hosts.shared)?;
+    let msr = hosts.shared.msr()?;
     let given = msr::install_flags(msr);
     let mut flags = given.shell_words();
     if !given.has("--ucp-node") {
@@ -72,7 +72,7 @@ impl Phase<MkeDomain> for InstallMsr {
 
     fn plan(&self, hosts: &Hosts) -> Plan<Install> {
         let shared = &hosts.shared;
-        let Some(msr) = msr::wanted(shared) else {
+        let Some(msr) = shared.msr() else {
             return Plan::skip("no host has the role `msr`");
         };
         if msr::existing(hosts).is_some() {

@@ -57,7 +57,7 @@ impl Phase<MkeDomain> for JoinMsrReplicas {
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<Join> {
-        let Some(msr) = msr::wanted(&hosts.shared) else {
+        let Some(msr) = hosts.shared.msr() else {
             return Plan::skip("no host has the role `msr`");
         };
         if msr::existing(hosts).is_none() {
@@ -124,8 +124,10 @@ impl Phase<MkeDomain> for JoinMsrReplicas {
             remove_former(cx, step.host, former, hosts).await?;
         }
         let node = &hosts[step.host].facts.hostname;
-        let msr =
-            msr::wanted(&cx.shared).ok_or_else(|| Failure::new("no host has the role `msr`"))?;
+        let msr = cx
+            .shared
+            .msr()
+            .ok_or_else(|| Failure::new("no host has the role `msr`"))?;
         let mut flags = msr::join_flags(msr);
         flags.push(msr::flag("--ucp-node", node));
         flags.push(msr::flag("--existing-replica-id", &existing));

@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use config::{Flags, Msr, ReplicaIds, Role, Version};
+use config::{Flags, Msr, ReplicaIds, Role};
 use phase::{Cleanup, Context, Failure, HostId, Known, Look, Polling};
 use rig::Command;
 use rig::shell::quote;
@@ -27,14 +27,14 @@ use secrecy::SecretString;
 use crate::facts::{Facts, MsrOnHost, MsrTrouble};
 use crate::installer;
 use crate::installer::operation::{Operation, Secret};
-use crate::mke::ca;
-use crate::mke::ca::cluster_ca;
-use crate::mke::login::{Credentials, LoginError, log_in};
-pub(crate) use crate::msr::health::{Health, ask, can_ask, login, port, wanted};
+use crate::mke::api::ca::{self, cluster_ca};
+use crate::mke::api::login::{Credentials, LoginError, log_in};
 use crate::msr::health::{last_words, no_password};
 use crate::run::{Cluster, Hosts, MkeDomain, Shared};
 use crate::swarm::LABEL_MSR;
 use crate::tool::MSR;
+
+pub(crate) use crate::msr::health::{Health, ask, can_ask, login, port};
 
 /// How long an operation may take: the vendor's tool goes through the replicas one after the other.
 const OPERATION: Duration = Duration::from_secs(4 * 60 * 60);
@@ -185,7 +185,7 @@ pub(crate) struct Numbers(Option<u64>);
 impl Numbers {
     /// Continues after the replicas that there are.
     pub(crate) fn after(hosts: &Hosts) -> Self {
-        let msr = wanted(&hosts.shared);
+        let msr = hosts.shared.msr();
         if msr.is_none_or(|msr| msr.replica_ids == ReplicaIds::Random) {
             return Self(None);
         }
@@ -228,7 +228,7 @@ pub(crate) fn operation(
     mut flags: Vec<String>,
 ) -> Option<Operation> {
     let shared = &hosts.shared;
-    let msr = wanted(shared)?;
+    let msr = shared.msr()?;
     flags.push(flag("--ucp-url", &mke_address(hosts)));
     // The host's shell reads the CA, as it does other flags: it may be `$(curl …)`.
     let trust = match msr.install_flags.has("--ucp-insecure-tls") {
@@ -252,7 +252,7 @@ pub(crate) fn operation(
 
 /// Returns the certificates of MSR, as the installer takes them.
 pub(crate) fn certificates(shared: &Shared) -> impl Iterator<Item = Secret> {
-    let parts = wanted(shared).map(|msr| &msr.certificates);
+    let parts = shared.msr().map(|msr| &msr.certificates);
     let text = |data: Option<&SecretString>| data.cloned();
     let parts = parts.map(|parts| {
         [
@@ -270,7 +270,7 @@ pub(crate) fn values(shared: &Shared) -> serde_json::Value {
     let certificates: Vec<_> = certificates(shared)
         .map(|secret| secret.exposed())
         .collect();
-    let values = wanted(shared).map(|msr| {
+    let values = shared.msr().map(|msr| {
         let flags = [&msr.install_flags, &msr.upgrade_flags].map(Flags::shell_words);
         (msr.version.as_str(), &msr.image_repo, flags, certificates)
     });
@@ -316,7 +316,7 @@ pub(crate) async fn operate(
         Secret::Variable("UCP_USERNAME", username),
         Secret::Variable("UCP_PASSWORD", password),
     ]);
-    let flags = wanted(&cx.shared).map(|msr| &msr.install_flags);
+    let flags = cx.shared.msr().map(|msr| &msr.install_flags);
     let knows_ca = |flags: &Flags| flags.has("--ucp-insecure-tls") || flags.has("--ucp-ca");
     if !flags.is_some_and(knows_ca) {
         let leader = hosts.cluster.leader;
@@ -459,11 +459,4 @@ pub(crate) async fn gate_after_restart(
         })
     })
     .await
-}
-
-/// Returns whether a host has a replica that is older than the version that is wanted.
-pub(crate) fn is_outdated(shared: &Shared, found: Option<&MsrOnHost>) -> bool {
-    let installed = found.and_then(|found| Version::parse(found.version.as_deref()?).ok());
-    let wanted = wanted(shared).map(|msr| &msr.version);
-    installed.is_some_and(|installed| wanted.is_some_and(|wanted| installed < *wanted))
 }

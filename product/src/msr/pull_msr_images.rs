@@ -11,7 +11,6 @@ use crate::archive::images::plain_name;
 use crate::images::{in_repository, needs_msr_images, parse_listing, pull};
 use crate::installer;
 use crate::installer::operation::Operation;
-use crate::msr;
 use crate::run::failure::explain;
 use crate::run::{Cluster, Hosts, MkeDomain, Shared};
 use crate::tool::MSR;
@@ -61,7 +60,7 @@ impl Phase<MkeDomain> for PullMsrImages {
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<PullImages> {
-        let Some(msr) = msr::wanted(&hosts.shared) else {
+        let Some(msr) = hosts.shared.msr() else {
             return Plan::skip("no host has the role `msr`");
         };
         Plan::for_each(hosts, "no host needs images of MSR", |id, host| {

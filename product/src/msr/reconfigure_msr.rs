@@ -55,7 +55,7 @@ fn gets_new_mke_ca(hosts: &Hosts) -> bool {
 
 /// Returns whether MSR verifies MKE with the CA that launchpad gives it.
 fn trusts_cluster_ca(shared: &Shared) -> bool {
-    let flags = msr::wanted(shared).map(|msr| &msr.install_flags);
+    let flags = shared.msr().map(|msr| &msr.install_flags);
     flags.is_some_and(|flags| !flags.has("--ucp-ca") && !flags.has("--ucp-insecure-tls"))
 }
 
@@ -67,7 +67,7 @@ pub(crate) fn is_needed(hosts: &Hosts) -> bool {
 
 /// Warns if MSR will not be able to verify MKE.
 pub(crate) fn finding(hosts: &Hosts) -> Option<Finding> {
-    let flags = &msr::wanted(&hosts.shared)?.install_flags;
+    let flags = &hosts.shared.msr()?.install_flags;
     let is_left_behind = flags.has("--ucp-ca") && gets_new_mke_ca(hosts);
     (is_left_behind && msr::existing(hosts).is_some()).then(|| {
         Finding::warning(
@@ -95,7 +95,7 @@ impl Phase<MkeDomain> for ReconfigureMsr {
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<Reconfigure> {
-        if msr::wanted(&hosts.shared).is_none() {
+        if hosts.shared.msr().is_none() {
             return Plan::skip("no host has the role `msr`");
         }
         let Some((leader, _)) = msr::existing(hosts) else {

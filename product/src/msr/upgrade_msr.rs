@@ -47,13 +47,13 @@ impl Phase<MkeDomain> for UpgradeMsr {
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<Upgrade> {
-        let Some(msr) = msr::wanted(&hosts.shared) else {
+        let Some(msr) = hosts.shared.msr() else {
             return Plan::skip("no host has the role `msr`");
         };
         let Some((leader, _)) = msr::existing(hosts) else {
             return Plan::skip("MSR is not installed");
         };
-        let old = msr::hosts_of_msr(hosts).filter(|(_, msr)| msr::is_outdated(&hosts.shared, *msr));
+        let old = msr::hosts_of_msr(hosts).filter(|(_, msr)| hosts.shared.is_msr_outdated(*msr));
         let old = old.filter_map(|(_, msr)| msr?.version.as_deref());
         let Some(from) = old.min_by_key(|version| Version::parse(version).ok()) else {
             return Plan::skip(format!("MSR {} is already installed", msr.version));
@@ -95,8 +95,10 @@ impl Phase<MkeDomain> for UpgradeMsr {
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
         let (_, existing) = msr::known(hosts)?;
-        let msr =
-            msr::wanted(&cx.shared).ok_or_else(|| Failure::new("no host has the role `msr`"))?;
+        let msr = cx
+            .shared
+            .msr()
+            .ok_or_else(|| Failure::new("no host has the role `msr`"))?;
         let mut flags = msr.upgrade_flags.shell_words();
         flags.push(msr::flag("--existing-replica-id", &existing));
         let operation = msr::operation(hosts, "upgrade", &step.change.to, flags);

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -9,12 +10,13 @@ use configurer::docker;
 use phase::{Check, Context, Disruption, Failure, Finding, HostId, Phase, Plan, Scope, Step};
 use rig::Host;
 use serde::Serialize;
+use tokio::sync::Mutex;
 
-use crate::archive::offline_bundle::Supply;
+use crate::archive::offline_bundle::{Draft, Supply};
 use crate::facts::{EngineState, Facts};
 use crate::images::authenticate_docker::log_in;
-use crate::images::pull::pull;
-use crate::images::{in_repository, parse_listing, pull, vendor_name};
+use crate::images::pull::{self, pull};
+use crate::images::{in_repository, parse_listing, vendor_name};
 use crate::installer;
 use crate::offline_bundle::member::add;
 use crate::run::failure::explain;
@@ -25,7 +27,7 @@ use crate::tool::{MKE, MSR, Tool};
 const LIMIT: Duration = Duration::from_secs(2 * 60 * 60);
 
 /// Collects images.
-pub struct CollectImages;
+pub struct CollectImages(pub Arc<Mutex<Draft>>);
 
 /// Pull images, and take them to this machine.
 #[derive(Debug, Serialize)]
@@ -113,8 +115,8 @@ impl Phase<MkeDomain> for CollectImages {
         let before = names(host).await?;
         // The installers, which list the images, run on Linux only.
         let collected = match hosts[step.host].facts.is_windows() {
-            true => collect_for_windows(cx, step.host, hosts).await,
-            false => collect(cx, step.host, hosts).await,
+            true => collect_for_windows(cx, &self.0, step.host, hosts).await,
+            false => collect(cx, &self.0, step.host, hosts).await,
         };
         // What was there before stays.
         let pulled = names(host).await?;
@@ -139,7 +141,12 @@ async fn names(host: &Host) -> Result<BTreeSet<String>, Failure> {
 }
 
 /// Collects the images for Linux, and lists those for Windows if there are hosts that can pull them.
-async fn collect(cx: &Context<MkeDomain>, id: HostId, hosts: &mut Hosts) -> Result<(), Failure> {
+async fn collect(
+    cx: &Context<MkeDomain>,
+    draft: &Mutex<Draft>,
+    id: HostId,
+    hosts: &mut Hosts,
+) -> Result<(), Failure> {
     let has_windows = collectors(hosts).len() > 1;
     let facts = &hosts[id].facts;
     let config = &cx.shared.config;
@@ -158,7 +165,7 @@ async fn collect(cx: &Context<MkeDomain>, id: HostId, hosts: &mut Hosts) -> Resu
     let mut pairs = mke_pairs(&cx.shared, &listed);
     pairs.push((image.clone(), image));
     let version = config.mke.version.to_string();
-    take(cx, id, facts, pairs, (&MKE, version)).await?;
+    take(cx, draft, id, facts, pairs, (&MKE, version)).await?;
     if let Some(msr) = &config.msr {
         let version = msr.version.to_string();
         let image = MSR.image(&msr.image_repo, &version);
@@ -166,7 +173,7 @@ async fn collect(cx: &Context<MkeDomain>, id: HostId, hosts: &mut Hosts) -> Resu
         let pairs = listed.into_iter();
         let pairs = pairs.map(|name| (in_repository(&msr.image_repo, &name), name));
         let pairs = pairs.chain([(image.clone(), image)]).collect();
-        take(cx, id, facts, pairs, (&MSR, version)).await?;
+        take(cx, draft, id, facts, pairs, (&MSR, version)).await?;
     }
     hosts[id].notes.windows_images = windows_images;
     Ok(())
@@ -175,6 +182,7 @@ async fn collect(cx: &Context<MkeDomain>, id: HostId, hosts: &mut Hosts) -> Resu
 /// Collects the images for Windows that the host with Linux has listed.
 async fn collect_for_windows(
     cx: &Context<MkeDomain>,
+    draft: &Mutex<Draft>,
     id: HostId,
     hosts: &Hosts,
 ) -> Result<(), Failure> {
@@ -184,7 +192,7 @@ async fn collect_for_windows(
         listed.ok_or_else(|| Failure::new("the MKE installer lists no image for Windows"))?;
     let pairs = mke_pairs(&cx.shared, listed);
     let version = cx.shared.config.mke.version.to_string();
-    take(cx, id, &hosts[id].facts, pairs, (&MKE, version)).await
+    take(cx, draft, id, &hosts[id].facts, pairs, (&MKE, version)).await
 }
 
 /// Returns images of MKE by the names of the repository, which hosts ask for, and by those of the vendor, which MKE knows.
@@ -224,6 +232,7 @@ async fn list(
 /// Pulls images, names them as the product knows them, and adds them to the bundle.
 async fn take(
     cx: &Context<MkeDomain>,
+    draft: &Mutex<Draft>,
     id: HostId,
     facts: &Facts,
     pairs: Vec<(String, String)>,
@@ -250,7 +259,7 @@ async fn take(
         version,
         machine: platform.support().machine,
     };
-    add(cx, id, docker::save_images(&all), supply).await
+    add(cx, draft, id, docker::save_images(&all), supply).await
 }
 
 /// Makes sure that a host can pull images.

@@ -1,23 +1,25 @@
 //! Lets a connected host collect the packages of the engine for hosts with the same system.
 
 use std::fmt;
+use std::sync::Arc;
 
 use async_trait::async_trait;
 use phase::{
     Check, Cleanup, Context, Disruption, Failure, Finding, Phase, Plan, Rollout, Scope, Step,
 };
 use serde::Serialize;
+use tokio::sync::Mutex;
 
-use crate::archive::offline_bundle::Supply;
-use crate::commands;
+use crate::archive::offline_bundle::{Draft, Supply};
+use crate::engine::checks;
 use crate::engine::install_mcr::repository;
-use crate::engine::offers::Interest;
+use crate::engine::offers::{self, Interest};
 use crate::offline_bundle::member::add;
 use crate::run::failure::explain;
 use crate::run::{Cluster, Hosts, MkeDomain, Shared};
 
 /// Collects packages.
-pub struct CollectPackages;
+pub struct CollectPackages(pub Arc<Mutex<Draft>>);
 
 /// Collect the packages of the engine.
 #[derive(Debug, Serialize)]
@@ -77,7 +79,7 @@ impl Phase<MkeDomain> for CollectPackages {
     ) -> Result<(), Failure> {
         let facts = &hosts[step.host].facts;
         let platform = facts.platform()?;
-        let offer = cx.shared.offer(step.host, facts, Interest::Needed).await?;
+        let offer = offers::read(&cx.shared, step.host, facts, Interest::Needed).await?;
         let Collect { channel, system } = step.change;
         if let Some(address) = offer.missing {
             let address = config::without_password(&address);
@@ -96,7 +98,7 @@ impl Phase<MkeDomain> for CollectPackages {
             channel: channel.clone(),
             engine: offer.newest,
         };
-        add(cx, step.host, command, supply).await
+        add(cx, &self.0, step.host, command, supply).await
     }
 
     /// Scripts remove what they have downloaded, unless they are killed.
@@ -133,7 +135,7 @@ impl Check<MkeDomain> for CollectPackages {
         let needs_installer = hosts
             .facts()
             .any(|(_, facts)| facts.capabilities().uses_installer);
-        let installer = needs_installer.then(|| commands::windows_checks::installer(&hosts.shared));
+        let installer = needs_installer.then(|| checks::installer(&hosts.shared));
         let found = hosts.facts().filter_map(|(id, facts)| {
             let platform = match facts.platform() {
                 Ok(platform) => platform,

@@ -21,12 +21,11 @@ const SILENCE: Duration = Duration::from_secs(45 * 60);
 /// Fails if the command does, or if the bundle cannot be written; then the archive is not part of it.
 pub(crate) async fn add(
     cx: &Context<MkeDomain>,
+    draft: &Mutex<Draft>,
     id: HostId,
     command: Command,
     supply: Supply,
 ) -> Result<(), Failure> {
-    let draft = cx.shared.inputs.draft.as_ref();
-    let draft = draft.ok_or_else(|| Failure::new("there is no bundle to write"))?;
     let failed = format!("cannot collect {supply}");
     let subject = Subject {
         name: "collection",

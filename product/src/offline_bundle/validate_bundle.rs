@@ -3,10 +3,9 @@
 use phase::{Check, Finding, HostId};
 
 use crate::archive::offline_bundle::OfflineBundle;
-use crate::engine::probe_sources::needs_engine;
+use crate::engine::versions::needs_engine;
 use crate::facts::Facts;
 use crate::images::{has_release, needs_msr_images, needs_new_images};
-use crate::msr;
 use crate::run::{Hosts, MkeDomain, Shared};
 
 /// Checks the bundle.
@@ -71,7 +70,7 @@ fn images(shared: &Shared, bundle: &OfflineBundle, id: HostId, facts: &Facts) ->
     if comes_from_outside && shared.gets_images(id, facts) && needs_new_images(shared, id, facts) {
         wanted.push(("mke", mke.version.to_string()));
     }
-    let msr = msr::wanted(shared).filter(|_| needs_msr_images(shared, id, facts));
+    let msr = shared.msr().filter(|_| needs_msr_images(shared, id, facts));
     wanted.extend(msr.map(|msr| ("msr", msr.version.to_string())));
     let missing = wanted.into_iter().filter(|(product, version)| {
         let loaded = *product == "mke" && has_release(shared, facts);

@@ -7,9 +7,8 @@ use phase::{Domain, HostId, HostState, Known, States};
 use serde::Serialize;
 
 use crate::facts::{EngineState, Facts, Node, Notes};
-use crate::installer::operation::{LABEL_OPERATION, LABEL_VERSION, UPGRADE_OPERATION};
 use crate::run::Shared;
-use crate::tool::MKE;
+use crate::tool::{LABEL_OPERATION, LABEL_VERSION, MKE, UPGRADE_OPERATION};
 
 /// What is known about the cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
@@ -156,9 +155,9 @@ where
             .filter(|(id, host)| shared.role(**id) == Role::Worker && host.facts.has_replica())
             .map(|(id, _)| *id)
             .collect(),
-        collectors: match shared.inputs.draft {
-            Some(_) => collectors(hosts.iter().map(|(id, host)| (*id, &host.facts))),
-            None => BTreeSet::new(),
+        collectors: match shared.inputs.collects_bundle {
+            true => collectors(hosts.iter().map(|(id, host)| (*id, &host.facts))),
+            false => BTreeSet::new(),
         },
         is_disturbed: managers.iter().any(|(_, host)| host.notes.mke_disturbed),
     }

@@ -4,16 +4,18 @@
 //! manager does, taken in configuration order. A manager on which a dead run has left its lock
 //! joins them, so that the lock is taken over and given back.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use phase::Failure;
 use phase::lock::{Acquired, LockRecord, LockStore, Renewed, STALE_AFTER};
+use phase::{Failure, HostId};
 use rig::command::{Command, Effect};
 use rig::retry::Backoff;
 use rig::{CommandError, Output};
 
+use crate::facts::Facts;
 use crate::run::Shared;
 use crate::run::failure::explain;
 use crate::run::linux_host::LinuxHost;
@@ -64,12 +66,8 @@ impl HostLocks {
     /// The first manager is always among them, so that a run that begins before there is a swarm
     /// and one that begins after it meet there.
     fn holders(&self) -> Vec<(LinuxHost, Option<String>)> {
-        let seen = self
-            .shared
-            .lock_seen
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone();
+        let observed = self.shared.cache::<Observed>();
+        let seen = observed.0.lock().unwrap_or_else(PoisonError::into_inner);
         let any_swarm = seen.values().any(|facts| facts.is_in_swarm);
         let managers = self.shared.managers();
         let mut holders = Vec::new();
@@ -233,6 +231,31 @@ async fn release(host: &LinuxHost, record: &LockRecord) -> Result<(), Failure> {
         .await
         .map(drop)
         .map_err(|error| explain("cannot release the run lock", &error).on_host(host.name()))
+}
+
+/// What the lock has to know of a manager.
+struct LockFacts {
+    /// The run that gave the lock back last.
+    last_run: Option<String>,
+    /// Whether the host is a manager of a swarm.
+    is_in_swarm: bool,
+    /// Whether a run held the lock on it, a dead one included.
+    is_locked: bool,
+}
+
+#[derive(Default)]
+struct Observed(Mutex<BTreeMap<HostId, LockFacts>>);
+
+/// Records the state of the lock that discovery has found on a host.
+pub(crate) fn record(shared: &Shared, id: HostId, facts: &Facts) {
+    let seen = LockFacts {
+        last_run: facts.last_run.clone(),
+        is_in_swarm: facts.swarm.is_manager,
+        is_locked: facts.lock.is_some(),
+    };
+    let observed = shared.cache::<Observed>();
+    let mut observed = observed.0.lock().unwrap_or_else(PoisonError::into_inner);
+    observed.insert(id, seen);
 }
 
 #[cfg(test)]

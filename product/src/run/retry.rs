@@ -4,6 +4,10 @@ use std::time::Duration;
 
 use phase::{Context, Domain, Event, Failure, HostId};
 use rig::retry::Backoff;
+use rig::{Command, Output};
+
+use crate::run::MkeDomain;
+use crate::run::failure::explain;
 
 /// Errors of busy managers, and of the docker command while an engine restarts.
 ///
@@ -61,4 +65,24 @@ where
 fn said(failure: &Failure) -> impl DoubleEndedIterator<Item = &String> {
     let stderr = failure.command.iter().flat_map(|one| &one.stderr_tail);
     failure.causes.iter().chain(stderr)
+}
+
+/// Runs an idempotent command of an engine, and retries temporary failures. `failed` says what could not be done.
+///
+/// # Errors
+///
+/// The last error.
+pub async fn run_with_retry(
+    cx: &Context<MkeDomain>,
+    host: HostId,
+    failed: &str,
+    command: Command,
+) -> Result<Output, Failure> {
+    let handle = cx.shared.host(host)?;
+    let what = command.to_string();
+    let attempt = || async {
+        let output = handle.run(command.clone()).await;
+        output.map_err(|error| explain(failed, &error))
+    };
+    retry(cx, host, &what, attempt).await
 }

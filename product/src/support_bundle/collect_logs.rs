@@ -1,5 +1,7 @@
 //! Collects what hosts show of themselves, for a support bundle.
 
+use std::sync::Arc;
+
 use async_trait::async_trait;
 use configurer::diagnostics::{Part, Parts};
 use phase::failure::chain;
@@ -7,10 +9,10 @@ use phase::{ConcurrencyClass, Context, Failure, HostId, Observe};
 
 use crate::facts::Facts;
 use crate::run::MkeDomain;
-use crate::support_bundle::directory_of;
+use crate::support_bundle::{SupportBundle, directory_of};
 
 /// Collects logs.
-pub struct CollectLogs;
+pub struct CollectLogs(pub Arc<SupportBundle>);
 
 #[async_trait]
 impl Observe<MkeDomain> for CollectLogs {
@@ -32,9 +34,7 @@ impl Observe<MkeDomain> for CollectLogs {
         id: HostId,
         facts: &mut Facts,
     ) -> Result<(), Failure> {
-        let Some(bundle) = &cx.shared.inputs.support else {
-            return Ok(());
-        };
+        let bundle = &self.0;
         let directory = directory_of(cx.roster.name(id));
         let mark = format!("launchpad-{}", cx.shared.run_id);
         let command = match facts.platform() {

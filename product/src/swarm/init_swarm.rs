@@ -6,6 +6,7 @@ use async_trait::async_trait;
 use phase::{Cleanup, Context, Disruption, Domain as _, Failure, Known, Phase, Plan, Scope, Step};
 use serde::Serialize;
 
+use crate::images::sharing::Sharing;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
 use crate::swarm;
 
@@ -104,7 +105,7 @@ impl Phase<MkeDomain> for InitSwarm {
             let pool = change.pool.iter();
             let pool = pool.map(|pool| format!("--default-addr-pool={pool}"));
             let flags: Vec<String> = change.flags.iter().cloned().chain(pool).collect();
-            cx.shared.image_sharing.leave(step.host).await;
+            cx.shared.cache::<Sharing>().leave(step.host).await;
             swarm::init(&manager, &change.advertise, &flags).await?;
         }
         for text in &change.then {

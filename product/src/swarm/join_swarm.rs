@@ -11,6 +11,7 @@ use phase::{
 use serde::Serialize;
 
 use crate::facts::Facts;
+use crate::images::sharing::Sharing;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
 use crate::swarm::{Invitation, health, join, join_tokens, leave};
 
@@ -145,7 +146,7 @@ impl Phase<MkeDomain> for JoinSwarm {
             advertise,
             leader,
         };
-        cx.shared.image_sharing.leave(step.host).await;
+        cx.shared.cache::<Sharing>().leave(step.host).await;
         join(cx, step.host, &*platform, invitation).await?;
         match as_manager {
             true => health::gate_after_join(cx, step.host, hosts).await,

@@ -152,8 +152,9 @@ impl Phase<MkeDomain> for LabelNodes {
             .ok_or_else(|| Failure::new("the host has no node id"))?
             .to_owned();
         // MKE reloads the controller of such a manager some seconds later: one after the other.
+        let renewal = cx.shared.cache::<CertificateRenewal>();
         let _turn = match step.change.renews_certificate {
-            true => Some(cx.shared.certificate_turn.lock().await),
+            true => Some(renewal.0.lock().await),
             false => None,
         };
         let change = Change::Label(step.change.labels.clone());
@@ -164,6 +165,10 @@ impl Phase<MkeDomain> for LabelNodes {
         }
     }
 }
+
+/// Locked while MKE renews the certificate of a manager.
+#[derive(Default)]
+struct CertificateRenewal(tokio::sync::Mutex<()>);
 
 #[cfg(test)]
 mod tests {

@@ -1,5 +1,6 @@
 //! Commands of the swarm, and what their answers mean.
 
+pub(crate) mod checks;
 pub(crate) mod cluster_name;
 pub mod health;
 pub mod init_swarm;
@@ -8,6 +9,7 @@ pub mod label_nodes;
 pub mod leave_swarm;
 pub(crate) mod node_changes;
 pub(crate) mod nodes;
+pub(crate) mod prune;
 pub mod record_cluster_name;
 pub mod unlisted_nodes;
 
@@ -15,16 +17,17 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use configurer::Platform;
-use phase::{Context, Failure, Finding, HostId, Look, Polling};
-use rig::{Command, CommandError, Effect, Output};
+use phase::{Context, Failure, HostId, Look, Polling};
+use rig::{Command, CommandError, Effect};
 use secrecy::{ExposeSecret, SecretString};
+use tokio::sync::OnceCell;
 
 use crate::discovery::read_membership;
 use crate::facts::{Facts, Swarm};
 use crate::run::failure::{explain, explain_or};
 use crate::run::linux_host::LinuxHost;
-use crate::run::retry::retry;
-use crate::run::{Hosts, JoinTokens, MkeDomain};
+use crate::run::retry::run_with_retry;
+use crate::run::{Hosts, MkeDomain};
 
 /// How long a node may take to join. Where 30 hosts join at the same time, some need a minute.
 const JOIN: Duration = Duration::from_secs(300);
@@ -44,26 +47,6 @@ const INIT_LIMIT: Duration = Duration::from_secs(120);
 
 /// Prints both join tokens, managers' first.
 const TOKENS: &str = include_str!("scripts/read_join_tokens.sh");
-
-/// Runs an idempotent command of an engine, and retries temporary failures. `failed` says what could not be done.
-///
-/// # Errors
-///
-/// The last error.
-pub async fn run_with_retry(
-    cx: &Context<MkeDomain>,
-    host: HostId,
-    failed: &str,
-    command: Command,
-) -> Result<Output, Failure> {
-    let handle = cx.shared.host(host)?;
-    let what = command.to_string();
-    let attempt = || async {
-        let output = handle.run(command.clone()).await;
-        output.map_err(|error| explain(failed, &error))
-    };
-    retry(cx, host, &what, attempt).await
-}
 
 /// Returns the address pool to give to a new swarm, where the default one overlaps with the network of pods.
 pub fn pool_beside_pods(hosts: &Hosts) -> Option<String> {
@@ -110,10 +93,10 @@ pub async fn run_users(manager: &LinuxHost, text: &str) -> Result<(), Failure> {
 /// # Errors
 ///
 /// Fails where the leader does not hand them out.
-pub async fn join_tokens(cx: &Context<MkeDomain>, leader: HostId) -> Result<&JoinTokens, Failure> {
+pub async fn join_tokens(cx: &Context<MkeDomain>, leader: HostId) -> Result<JoinTokens, Failure> {
     let host = cx.shared.manager(leader)?;
     cx.shared
-        .tokens
+        .cache::<OnceCell<JoinTokens>>()
         .get_or_try_init(|| async {
             let command = Command::script(TOKENS, Effect::Read)
                 .title("read the join tokens")
@@ -141,6 +124,7 @@ pub async fn join_tokens(cx: &Context<MkeDomain>, leader: HostId) -> Result<&Joi
             }
         })
         .await
+        .cloned()
 }
 
 /// How a host joins a swarm.
@@ -232,28 +216,11 @@ pub async fn leave(
     left.map(drop)
 }
 
-/// Reports a swarm without a leader, or whose managers do not answer at all.
-pub(crate) fn without_leader(hosts: &Hosts) -> Option<Finding> {
-    let managers = hosts.shared.managers();
-    let known = || managers.iter().filter_map(|id| hosts.facts_of(*id));
-    let answering = known().filter(|facts| facts.engine_runs()).count();
-    let is_electing = known().any(Facts::is_without_leader);
-    // Without root nobody was asked, and an engine that is not there has no swarm.
-    let are_silent = answering == 0 && known().any(|facts| facts.is_silent() && facts.has_root());
-    if !is_electing && !are_silent {
-        return None;
-    }
-    let all = managers.len();
-    let hint = match answering > all / 2 {
-        true => {
-            "run again in a minute: an election may take 20 s; if there is none then, check that the \
-             managers reach each other on port 2377"
-        }
-        false => {
-            "start the engines of the other managers: more than half of all managers have to answer"
-        }
-    };
-    let verb = if answering == 1 { "answers" } else { "answer" };
-    let message = format!("the swarm has no leader: {answering} of {all} managers {verb}");
-    Some(Finding::error(None, message, hint))
+/// The secrets by which nodes join.
+#[derive(Debug, Clone)]
+pub struct JoinTokens {
+    /// For managers.
+    pub manager: SecretString,
+    /// For workers.
+    pub worker: SecretString,
 }

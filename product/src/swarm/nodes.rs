@@ -8,9 +8,8 @@ use serde_json::Value;
 
 use crate::run::MkeDomain;
 use crate::run::linux_host::LinuxHost;
-use crate::run::retry::retry;
-use crate::swarm::node_changes::{Change, read_nodes};
-use crate::swarm::run_with_retry;
+use crate::run::retry::{retry, run_with_retry};
+use crate::swarm::node_changes::{Change, NodeQueue, read_nodes};
 
 const REMOVE: &str = include_str!("scripts/remove_node.sh");
 
@@ -29,7 +28,8 @@ pub(crate) async fn change(
     leader: &LinuxHost,
     change: &Change,
 ) -> Result<(), Failure> {
-    let attempt = || cx.shared.nodes.change(leader, node, change);
+    let queue = cx.shared.cache::<NodeQueue>();
+    let attempt = || queue.change(leader, node, change);
     retry(cx, id, "change the node", attempt).await
 }
 

@@ -102,7 +102,7 @@ async fn stopped(cluster: &Cluster, phase: Careless, reason: &str) -> usize {
     let applied = cluster.apply(|manager| {
         manager.list = vec![Box::new(phase)];
         manager.checks.clear();
-        manager.repair = |_| None;
+        manager.repair = Box::new(|_| None);
     });
     let (report, events) = applied.await;
     assert_eq!(report.ending, Ending::Failed);

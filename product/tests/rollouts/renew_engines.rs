@@ -8,8 +8,8 @@ use async_trait::async_trait;
 use phase::{
     Bound, Context, Disruption, Failure, HostId, Known, Phase, Plan, Rollout, Scope, Step,
 };
+use product::run::retry::run_with_retry;
 use product::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
-use product::swarm::run_with_retry;
 use rig::Command;
 use serde::Serialize;
 

@@ -153,12 +153,9 @@ impl Apply {
             },
             ..Request::observing("apply", &arguments.common, &arguments.cluster)
         };
-        let finished = session::run(
-            world,
-            &request,
-            self.config,
-            product::commands::apply::apply,
-        );
+        let finished = session::run(world, &request, self.config, |connecting| {
+            product::commands::apply::apply(connecting, None)
+        });
         let report = finished.await.map_err(|error| error.text())?.report;
         match report.ending {
             Ending::Planned | Ending::Done => Ok(report.plan.steps),

@@ -3,6 +3,9 @@
 //! Every answer is verified with the cluster CA, or with the CA of the external server
 //! certificate; there is no way to skip that.
 
+pub(crate) mod ca;
+pub mod login;
+
 use std::sync::Arc;
 use std::time::Duration;
 

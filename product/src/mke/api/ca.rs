@@ -14,6 +14,9 @@ use crate::tool::MKE;
 /// How long the installer's own image may take to come.
 const PULL: Duration = Duration::from_secs(30 * 60);
 
+#[derive(Default)]
+struct ClusterCa(tokio::sync::OnceCell<String>);
+
 /// Returns the CA that MKE's certificates are to be verified with: that of the cluster, and the
 /// user's own where there is one.
 ///
@@ -25,9 +28,9 @@ pub(crate) async fn cluster_ca(
     leader: HostId,
     hosts: &Hosts,
 ) -> Result<String, Failure> {
-    let ca = cx
-        .shared
-        .cluster_ca
+    let cached = cx.shared.cache::<ClusterCa>();
+    let ca = cached
+        .0
         .get_or_try_init(|| dump_ca(cx, leader, hosts))
         .await?;
     let own = cx.shared.config.mke.certificates.as_ref();

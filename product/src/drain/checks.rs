@@ -1,0 +1,52 @@
+//! Warns about drains that are incomplete or cannot evict pods.
+
+use phase::{Finding, HostId};
+
+use crate::drain::RETURN_HINT;
+use crate::engine::versions::outdated;
+use crate::facts::Facts;
+use crate::mke::api::login::Credentials;
+use crate::mke::upgrade_mke;
+use crate::run::Hosts;
+use crate::run::cluster::Mke;
+use crate::swarm::node_changes::LABEL_DRAINED;
+
+/// Only the administrator can let pods go to other nodes.
+pub(crate) fn pods(hosts: &Hosts) -> Option<Finding> {
+    let shared = &hosts.shared;
+    if shared.config.mcr.keeps_engine {
+        return None;
+    }
+    let is_drained = |(id, facts): (HostId, &Facts)| {
+        !shared.is_manager(id) && outdated(shared, id, facts).is_some()
+    };
+    let is_new = hosts.cluster.outdated_mke(shared).is_some()
+        && upgrade_mke::releases_workers(shared)
+        && !shared.workers().is_empty();
+    let is_needed =
+        matches!(hosts.cluster.mke, Mke::Installed(_)) && (is_new || hosts.facts().any(is_drained));
+    (is_needed && Credentials::of(&shared.config.mke).is_err()).then(|| {
+        Finding::warning(
+            None,
+            "workers are upgraded without moving their pods, which are restarted there: moving \
+             them needs a login to MKE",
+            "set `spec.mke.adminUsername` and `spec.mke.adminPassword`",
+        )
+    })
+}
+
+/// Names the nodes that an earlier run has drained and that cannot return to service yet.
+pub(crate) fn left_drained(hosts: &Hosts) -> Vec<Finding> {
+    let nodes = hosts.cluster.nodes.values();
+    let drained = nodes.filter(|node| node.labels.contains_key(LABEL_DRAINED));
+    drained
+        .filter(|node| node.state != "ready")
+        .map(|node| {
+            let message = format!(
+                "the node `{}` stays drained from an earlier run while it is {}",
+                node.hostname, node.state
+            );
+            Finding::warning(None, message, RETURN_HINT)
+        })
+        .collect()
+}

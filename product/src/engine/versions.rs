@@ -1,0 +1,39 @@
+//! Decides which hosts need a new engine.
+
+use std::cmp::Ordering;
+
+use config::Version;
+use phase::HostId;
+
+use crate::facts::{EngineState, Facts};
+use crate::run::Shared;
+
+/// Returns whether a host takes part in upgrades of engines.
+pub(crate) fn is_upgraded(shared: &Shared, id: HostId) -> bool {
+    !shared.config.mcr.keeps_engine && !shared.host_config(id).mcrupgradeskip
+}
+
+/// Returns the version of an engine that is to be replaced: it is older than all of the channel, or than the
+/// newest of it where that is wanted.
+pub(crate) fn outdated(shared: &Shared, id: HostId, facts: &Facts) -> Option<String> {
+    let version = facts.engine_version().filter(|_| is_upgraded(shared, id))?;
+    let is_outdated = match shared.config.mcr.compare(version) {
+        Some(Ordering::Less) => true,
+        Some(Ordering::Greater) => false,
+        Some(Ordering::Equal) | None => shared.wants_newest_engines() && has_newer(facts),
+    };
+    is_outdated.then(|| version.to_owned())
+}
+
+/// Returns whether the channel has a newer engine than the host.
+pub(crate) fn has_newer(facts: &Facts) -> bool {
+    let version = |text: Option<&str>| Version::parse(text?).ok();
+    let newest = version(facts.newest_engine.as_deref());
+    let installed = version(facts.engine_version()).map(|installed| installed.release());
+    newest.is_some_and(|newest| installed.is_some_and(|installed| installed < newest))
+}
+
+/// Returns whether an engine will be installed on a host, or replaced.
+pub(crate) fn needs_engine(shared: &Shared, id: HostId, facts: &Facts) -> bool {
+    facts.engine.state == EngineState::Absent || outdated(shared, id, facts).is_some()
+}

@@ -1,0 +1,111 @@
+//! Compares the hosts with each other: names, addresses and clocks.
+
+use std::collections::BTreeMap;
+
+use phase::{Finding, HostId};
+
+use crate::facts::Facts;
+use crate::run::Hosts;
+
+/// How far the clocks of two hosts may be apart, in seconds: certificates and raft suffer beyond.
+const LARGEST_SKEW: f64 = 5.0;
+
+/// Host names and internal addresses that two hosts share.
+pub(crate) fn clashes(hosts: &Hosts) -> Vec<Finding> {
+    let mut found = Vec::new();
+    for (what, hint, value) in [
+        (
+            "host name",
+            "give every host a name of its own (`hostnamectl set-hostname`, on Windows `Rename-Computer`)",
+            // Kubernetes takes `Node1` and `node1` for one.
+            (|facts: &Facts| facts.hostname.to_lowercase()) as fn(&Facts) -> String,
+        ),
+        (
+            "internal address",
+            "set `privateInterface` so that every host has an address of its own",
+            |facts: &Facts| facts.internal_address.clone(),
+        ),
+    ] {
+        let mut seen: BTreeMap<String, Vec<HostId>> = BTreeMap::new();
+        for (id, facts) in hosts.facts() {
+            seen.entry(value(facts)).or_default().push(id);
+        }
+        for (value, ids) in seen.into_iter().filter(|(_, ids)| ids.len() > 1) {
+            for &id in &ids {
+                let others: Vec<&str> = ids
+                    .iter()
+                    .filter(|other| **other != id)
+                    .map(|other| hosts.shared.name(*other))
+                    .collect();
+                let message = format!("the {what} `{value}` is also used by {}", others.join(", "));
+                found.push(Finding::error(id, message, hint));
+            }
+        }
+    }
+    found
+}
+
+/// Clocks that are apart; measured against ours, compared among the hosts.
+pub(crate) fn clocks(hosts: &Hosts) -> Vec<Finding> {
+    let facts: Vec<(HostId, &Facts)> = hosts.facts().collect();
+    let skews: Vec<f64> = facts.iter().map(|(_, it)| it.clock_skew_seconds).collect();
+    let Some(right) = right_clock(&skews) else {
+        return Vec::new();
+    };
+    let (right, of_right) = facts[right];
+    let whose = match facts.len() {
+        2 => format!("that of {}", hosts.shared.name(right)),
+        _ => "those of the other hosts".to_owned(),
+    };
+    let wrong = facts.iter().filter_map(|(id, facts)| {
+        let apart = facts.clock_skew_seconds - of_right.clock_skew_seconds;
+        let doubt = facts.clock_doubt_seconds + of_right.clock_doubt_seconds;
+        let is_wrong = apart.abs() - doubt > LARGEST_SKEW;
+        is_wrong.then(|| {
+            let way = if apart > 0.0 { "ahead of" } else { "behind" };
+            let message = format!("the clock is {:.0} s {way} {whose}", apart.abs());
+            let hint = "synchronise the clocks (chrony, ntpd or systemd-timesyncd)";
+            Finding::error(*id, message, hint)
+        })
+    });
+    wrong.collect()
+}
+
+/// Returns which clock the others are compared with: one that most of them agree with, and of several
+/// such the one nearest to ours.
+fn right_clock(skews: &[f64]) -> Option<usize> {
+    let mut sorted = skews.to_vec();
+    sorted.sort_by(f64::total_cmp);
+    let agreeing = |skew: f64| {
+        let below = sorted.partition_point(|other| *other < skew - LARGEST_SKEW);
+        sorted.partition_point(|other| *other <= skew + LARGEST_SKEW) - below
+    };
+    let clocks = skews.iter().copied().enumerate();
+    let best = clocks.max_by(|(_, one), (_, other)| {
+        let by_number = agreeing(*one).cmp(&agreeing(*other));
+        by_number.then(other.abs().total_cmp(&one.abs()))
+    });
+    best.map(|(index, _)| index)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_right_clock_is_that_of_most_hosts_or_the_nearest_to_ours() {
+        for (skews, right) in [
+            (&[0.0, 90.0][..], 0.0),
+            (&[90.0, 0.1], 0.1),
+            (&[-90.0, 0.0], 0.0),
+            (&[0.0, 0.2, 90.0, 90.1], 0.0),
+            (&[200.0, 90.0, 1.0], 1.0),
+            // Ours is the one that is wrong.
+            (&[60.0, 61.0, 0.0], 60.0),
+            (&[7.0], 7.0),
+        ] {
+            assert_eq!(skews[right_clock(skews).unwrap()], right, "{skews:?}");
+        }
+        assert_eq!(right_clock(&[]), None);
+    }
+}

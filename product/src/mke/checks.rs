@@ -1,0 +1,300 @@
+//! Checks that MKE can be installed or upgraded as configured.
+
+use config::{Hop, Version};
+use phase::{Finding, HostId};
+
+use crate::engine::{configure_mcr, versions};
+use crate::facts::{EngineState, Facts};
+use crate::installer::operation::{Found, Operation};
+use crate::mke::{hops, install_mke, upgrade_mke};
+use crate::run::cluster::Mke;
+use crate::run::{Hosts, Shared};
+use crate::swarm::checks::is_silent;
+use crate::tool::{LABEL_OPERATION, LABEL_VERSION, MKE};
+
+pub(crate) fn mke_state(hosts: &Hosts) -> Vec<Finding> {
+    let (shared, cluster) = (&hosts.shared, &hosts.cluster);
+    let under_way = cluster.install_under_way.is_some();
+    match &cluster.mke {
+        Mke::Partial if !under_way => vec![Finding::error(
+            cluster.leader,
+            "MKE is partly installed on the managers, but does not run: an interrupted install, or \
+             an unhealthy cluster",
+            format!(
+                "see `docker ps -a` on the managers: MKE may still be starting, or its containers may be \
+                 stopped. Only if this is a failed first install, run `{}`: it destroys the cluster, with \
+                 the swarm, MKE's data and MSR's images",
+                shared.config.command_line("reset")
+            ),
+        )],
+        // An engine that was stopped is started by the restart phase where systemd knows it; what
+        // is on it can be judged only then. Until then nothing about MKE is decided.
+        Mke::Unknown
+            if shared
+                .managers()
+                .iter()
+                .all(|id| is_silent(hosts.facts_of(*id)))
+                && !is_mended(hosts) =>
+        {
+            vec![Finding::error(
+                None,
+                format!(
+                    "no manager's engine answers, so it is unknown whether MKE is installed: {}",
+                    silences(hosts)
+                ),
+                if hosts.facts().any(|(_, facts)| facts.is_hanging()) {
+                    format!(
+                        "the swarm may be electing a leader: run again in a minute; if that does \
+                         not help, restart the engines (`{}`) one by one",
+                        engine_command(hosts, "restart")
+                    )
+                } else {
+                    format!(
+                        "start the engines (`{}` on each of them) and run again",
+                        engine_command(hosts, "start")
+                    )
+                },
+            )]
+        }
+        Mke::Absent | Mke::Installed(_) | Mke::Partial | Mke::Unknown => Vec::new(),
+    }
+}
+
+/// Returns whether this run changes what may keep the engine of a manager from starting: its settings, or
+/// an installation that was cut off.
+fn is_mended(hosts: &Hosts) -> bool {
+    let shared = &hosts.shared;
+    hosts.facts().any(|(id, facts)| {
+        let changes = || configure_mcr::change(shared, id, facts).is_some();
+        shared.is_manager(id) && (!facts.broken_packages.is_empty() || changes())
+    })
+}
+
+/// What is typed on a manager; all are taken to be like the first.
+fn engine_command(hosts: &Hosts, verb: &str) -> String {
+    let managers = hosts.shared.managers();
+    let first = managers.first().and_then(|id| hosts.facts_of(*id));
+    first.map_or_else(
+        || Facts::default().engine_command(verb),
+        |facts| facts.engine_command(verb),
+    )
+}
+
+/// What the engine of each manager says in place of an answer.
+fn silences(hosts: &Hosts) -> String {
+    let shared = &hosts.shared;
+    let managers = shared.managers().into_iter();
+    let said: Vec<String> = managers
+        .map(
+            |id| match hosts.facts_of(id).map(|facts| &facts.engine.state) {
+                Some(EngineState::Silent(said)) => format!("{}: {said}", shared.name(id)),
+                _ => format!("{}: nothing is known of it", shared.name(id)),
+            },
+        )
+        .collect();
+    said.join("; ")
+}
+
+/// The release that is installed against the one that is wanted: one upgrade has to lead there.
+pub(crate) fn mke_version(hosts: &Hosts) -> Vec<Finding> {
+    let (shared, cluster) = (&hosts.shared, &hosts.cluster);
+    let wanted = &shared.config.mke.version;
+    let Some(text) = cluster.mke_version() else {
+        return Vec::new();
+    };
+    let Ok(installed) = Version::parse(text) else {
+        return vec![Finding::error(
+            cluster.leader,
+            format!("the installed version of MKE, `{text}`, is not a version"),
+            "see the image of the container `ucp-proxy` on the managers",
+        )];
+    };
+    let hops = match shared.inputs.compatibility.path(&installed, wanted) {
+        Ok(hops) => hops,
+        Err(error) => return vec![Finding::error(None, error.to_string(), error.hint())],
+    };
+    match hops.as_slice() {
+        // What is under way has been judged by the run that started it.
+        [_] if cluster.has_upgrade_under_way => Vec::new(),
+        [] => Vec::new(),
+        [_] => upgrade(hosts),
+        [first, ..] => {
+            let way: Vec<String> = hops.iter().map(Hop::to_string).collect();
+            vec![Finding::error(
+                None,
+                format!(
+                    "MKE {installed} cannot be upgraded to {wanted} in one step; the way is {}",
+                    way.join(", then ")
+                ),
+                format!(
+                    "set `spec.mke.version: {}`, and apply that first",
+                    first.version
+                ),
+            )]
+        }
+    }
+}
+
+/// What keeps the vendor's tool from upgrading MKE: it would find out after hosts were changed.
+fn upgrade(hosts: &Hosts) -> Vec<Finding> {
+    let shared = &hosts.shared;
+    let mke = &shared.config.mke;
+    let mut found = Vec::new();
+    if !mke.upgrade_flags.has("--force-minimums") {
+        // Engines are upgraded first.
+        let is_upgraded = |id| {
+            let facts = hosts.facts_of(id);
+            facts.is_some_and(|facts| versions::outdated(shared, id, facts).is_some())
+        };
+        let old: Vec<_> = hops::outdated(hosts, &mke.version).collect();
+        let (upgraded, stay): (Vec<_>, Vec<_>) =
+            old.into_iter().partition(|one| is_upgraded(one.0));
+        let misfit = shared.config.misfit(&shared.inputs.compatibility);
+        let misfit = misfit.filter(|misfit| misfit.is_refused && !upgraded.is_empty());
+        found.extend(misfit.map(|misfit| Finding::error(None, misfit.message, misfit.hint)));
+        found.extend(stay.into_iter().map(|(id, engine, least)| {
+            Finding::error(
+                id,
+                format!("the engine {engine} is too old for MKE {}", mke.version),
+                newer_engine(hosts, id, &least),
+            )
+        }));
+    }
+    if let Some((message, hint)) = upgrade_mke::held_back(hosts) {
+        let message = format!("an earlier upgrade of MKE is not finished: {message}");
+        found.push(Finding::error(None, message, hint));
+    } else if let held @ [_, ..] = &*upgrade_mke::held(hosts) {
+        let installed = hosts.cluster.mke_version().unwrap_or_default();
+        found.push(Finding::error(
+            None,
+            format!(
+                "the upgrade to MKE {installed} is not finished: {} still to be upgraded",
+                held.join(", ")
+            ),
+            format!("set `spec.mke.version: {installed}`, and apply that first"),
+        ));
+    }
+    found
+}
+
+/// Says how a host gets an engine that is new enough.
+fn newer_engine(hosts: &Hosts, id: HostId, least: &Version) -> String {
+    if hosts.shared.host_config(id).mcrupgradeskip {
+        return "remove `mcrupgradeskip` from this host to upgrade its engine, too".to_owned();
+    }
+    let newest = hosts
+        .facts_of(id)
+        .and_then(|facts| facts.newest_engine.as_deref());
+    let newest = newest.and_then(|text| Version::parse(text).ok());
+    match newest.filter(|newest| newest >= least) {
+        Some(newest) => {
+            format!("`--force-upgrade` brings the engine to {newest}, which the channel has")
+        }
+        None => format!("set `spec.mcr.channel` to one with {least} or newer"),
+    }
+}
+
+/// Workers that wait for the user.
+pub(crate) fn held_back(hosts: &Hosts) -> Option<Finding> {
+    let is_upgraded = hosts.cluster.outdated_mke(&hosts.shared).is_none();
+    let (message, hint) = upgrade_mke::held_back(hosts).filter(|_| is_upgraded)?;
+    Some(Finding::warning(None, message, hint))
+}
+
+/// Flags that only an install reads: a change of theirs cannot have an effect any more.
+pub(crate) fn install_only_flags(hosts: &Hosts) -> Vec<Finding> {
+    let Some(version) = hosts.cluster.mke_version() else {
+        return Vec::new();
+    };
+    // The manager that MKE was installed on keeps the hash; it need not lead any more.
+    let recorded = hosts
+        .facts()
+        .find_map(|(_, facts)| facts.owned.mke_install_flags.as_ref());
+    let Some(installed_with) = recorded else {
+        return Vec::new();
+    };
+    let wanted = hosts.shared.install_flags_digest();
+    if *installed_with == wanted {
+        return Vec::new();
+    }
+    vec![Finding::warning(
+        None,
+        format!(
+            "`spec.mke.installFlags` or `spec.mke.cloud.provider` has changed since MKE {version} was \
+             installed; both are read only by the install, so that the change has no effect (names in \
+             `--san` do: they are set as a label)"
+        ),
+        "change the setting in MKE itself, or undo the change in the configuration. Only a new install \
+         reads it, and the `reset` before that destroys the cluster with its workloads",
+    )]
+}
+
+/// A vendor step that is still going on and is not the one that this run would start: another
+/// operation, or one that was asked for otherwise.
+pub(crate) fn vendor_step(hosts: &Hosts) -> Vec<Finding> {
+    let ours = [
+        install_mke::operation(&hosts.shared),
+        upgrade_mke::operation(&hosts.shared, &hosts.cluster),
+    ];
+    hosts
+        .facts()
+        .filter_map(|(id, facts)| {
+            let found = facts.installers.get(MKE.container)?;
+            let is_other = |ours: &Operation| ours.compare(Some(found)) == Found::RunningOther;
+            ours.iter().all(is_other).then(|| {
+                Finding::error(
+                    id,
+                    format!(
+                        "the MKE installer is running on this host (operation `{}`, version \
+                         `{}`)",
+                        found.label(LABEL_OPERATION),
+                        found.label(LABEL_VERSION)
+                    ),
+                    "wait until it has ended (`docker logs -f ucp` on this host), or run with the \
+                     configuration that it was started with",
+                )
+            })
+        })
+        .collect()
+}
+
+/// What needs the administrator's password, and does not have it.
+pub(crate) fn credentials(shared: &Shared) -> Vec<Finding> {
+    let mke = &shared.config.mke;
+    if mke.nodes_health_retry == 0 || (mke.admin_username.is_some() && mke.admin_password.is_some())
+    {
+        return Vec::new();
+    }
+    vec![Finding::error(
+        None,
+        "`nodesHealthRetry` needs the administrator's name and password",
+        "set `spec.mke.adminUsername` and `spec.mke.adminPassword`",
+    )]
+}
+
+/// An engine that the installer of MKE refuses: it would find out after all hosts were changed.
+pub(crate) fn old_engine(hosts: &Hosts) -> Option<Finding> {
+    let shared = &hosts.shared;
+    let misfit = shared.config.misfit(&shared.inputs.compatibility)?;
+    let is_installed = hosts.cluster.mke != Mke::Absent;
+    (misfit.is_refused && !is_installed).then(|| Finding::error(None, misfit.message, misfit.hint))
+}
+
+/// Without any `--san` the managers' addresses are used, as the seed does.
+pub(crate) fn default_sans(shared: &Shared) -> Vec<Finding> {
+    if shared.config.mke.install_flags.has("--san") {
+        return Vec::new();
+    }
+    shared
+        .managers()
+        .into_iter()
+        .map(|id| {
+            let address = shared.host_config(id).address();
+            Finding::warning(
+                id,
+                format!("no `--san` is given: `--san={address}` is used for this manager"),
+                "add the names by which the cluster is reached to `spec.mke.installFlags`",
+            )
+        })
+        .collect()
+}

@@ -1,0 +1,203 @@
+//! Checks that the hosts belong to one working swarm.
+
+use std::collections::BTreeSet;
+
+use config::Role;
+use phase::{Finding, HostId};
+
+use crate::facts::Facts;
+use crate::run::Hosts;
+use crate::run::cluster::Mke;
+use crate::swarm;
+
+/// What the swarm is looked at for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    /// It is to become what the configuration says.
+    Apply,
+    /// It is to be dissolved: what an earlier reset has left of it is no stranger.
+    Reset,
+}
+
+/// Two swarms are an error before any change; so is a node that belongs to another one.
+pub(crate) fn one_swarm(hosts: &Hosts, purpose: Purpose) -> Vec<Finding> {
+    let (shared, cluster) = (&hosts.shared, &hosts.cluster);
+    let mut found = Vec::new();
+    let managers = shared.managers();
+    let swarm_of = |id: &HostId| hosts.facts_of(*id).and_then(Facts::cluster_id);
+    let swarms: BTreeSet<&str> = managers.iter().filter_map(swarm_of).collect();
+    if swarms.len() > 1 {
+        let parts: Vec<String> = managers
+            .iter()
+            .filter_map(|id| Some(format!("{} in {}", shared.name(*id), swarm_of(id)?)))
+            .collect();
+        found.push(Finding::error(
+            None,
+            format!(
+                "the managers belong to {} different swarms: {}",
+                swarms.len(),
+                parts.join(", ")
+            ),
+            "check the addresses of the managers in the configuration: some of them belong to another \
+             cluster. Only if that cluster is no longer needed, run `docker swarm leave --force` on its \
+             managers: this destroys its swarm, with all services, configs and secrets",
+        ));
+        return found;
+    }
+    if purpose == Purpose::Reset && !cluster.has_swarm() {
+        return found;
+    }
+    // Managers without a quorum do not know their nodes, and a manager that is silent may well be of
+    // the swarm that the others are nodes of: no node is told to leave it then.
+    let may_be_of_it = |id: &HostId| {
+        let facts = hosts.facts_of(*id);
+        is_silent(facts) || facts.is_some_and(Facts::is_returning)
+    };
+    let is_known = match cluster.has_swarm() {
+        true => !cluster.nodes.is_empty(),
+        false => !managers.iter().any(may_be_of_it),
+    };
+    let mut strangers = BTreeSet::new();
+    for (id, facts) in hosts.facts().filter(|_| is_known) {
+        let Some(node) = facts.node_id().filter(|_| facts.swarm.is_member()) else {
+            continue;
+        };
+        if cluster.nodes.contains_key(node) {
+            continue;
+        }
+        strangers.insert(id);
+        let hint = if facts.swarm.is_manager {
+            "check the address of this host in the configuration: it is a manager of another cluster. Only \
+             if it has to move, run `docker swarm leave --force` on it: that cluster may lose its quorum, and \
+             with its last manager it loses all services, configs and secrets"
+        } else {
+            "check the addresses of this host and of the managers in the configuration: it is a worker of \
+             another cluster. Only if it has to move, run `docker swarm leave` on it: this stops the tasks \
+             that it runs for that cluster"
+        };
+        if cluster.has_swarm() {
+            let message = format!("the host is node {node} of another swarm than the managers");
+            found.push(Finding::error(id, message, hint));
+        } else {
+            let message = format!("the host is node {node} of a swarm that no manager belongs to");
+            found.push(Finding::error(id, message, hint));
+        }
+    }
+    // What a stranger is in its own swarm says nothing about this one.
+    for (id, facts) in hosts.facts().filter(|(id, _)| !strangers.contains(id)) {
+        let is = if facts.swarm.is_manager {
+            "manager"
+        } else {
+            "worker"
+        };
+        let should = match shared.role(id) {
+            Role::Manager => "manager",
+            Role::Worker | Role::Msr => "worker",
+        };
+        if facts.swarm.is_member() && !facts.is_returning() && is != should {
+            found.push(Finding::error(
+                id,
+                format!("the node is a {is} of the swarm, and a {should} in the configuration"),
+                "change `role`, or promote or demote the node with `docker node`",
+            ));
+        }
+    }
+    found
+}
+
+/// A node that is in a swarm and cannot take part in it.
+pub(crate) fn swarm_state(hosts: &Hosts) -> Vec<Finding> {
+    hosts
+        .facts()
+        .filter_map(|(id, facts)| {
+            let said = facts.swarm.error.as_deref().unwrap_or("no reason given");
+            let (message, hint) = match facts.swarm.state.as_str() {
+                "locked" => (
+                    "the swarm of this node is locked".to_owned(),
+                    "unlock it with `docker swarm unlock`, then run again",
+                ),
+                "error" => (
+                    format!("the swarm of this node has an error: {said}"),
+                    "see `docker info` on the host, check its clock and disk, and restart its engine. Only if \
+                     the error stays, run `docker swarm leave --force` on it: this deletes the node's \
+                     state, and on the last manager the whole swarm",
+                ),
+                _ if facts.cannot_list_swarm() => (
+                    said.to_owned(),
+                    "check that `docker node ls` and `docker service ls` work on the host, then run again",
+                ),
+                _ => return None,
+            };
+            Some(Finding::error(id, message, hint))
+        })
+        .collect()
+}
+
+/// Managers that all answer and elect nobody do not reach each other: nothing that this run does helps.
+pub(crate) fn leader(hosts: &Hosts) -> Option<Finding> {
+    let managers = hosts.shared.managers();
+    let is_any_silent = managers.iter().any(|id| is_silent(hosts.facts_of(*id)));
+    let is_named = hosts.facts().any(|(_, facts)| facts.cannot_list_swarm());
+    without_leader(hosts).filter(|_| !is_any_silent && !is_named)
+}
+
+pub(crate) fn is_silent(facts: Option<&Facts>) -> bool {
+    facts.is_none_or(Facts::is_silent)
+}
+
+/// Reports a swarm without a leader, or whose managers do not answer at all.
+pub(crate) fn without_leader(hosts: &Hosts) -> Option<Finding> {
+    let managers = hosts.shared.managers();
+    let known = || managers.iter().filter_map(|id| hosts.facts_of(*id));
+    let answering = known().filter(|facts| facts.engine_runs()).count();
+    let is_electing = known().any(Facts::is_without_leader);
+    // Without root nobody was asked, and an engine that is not there has no swarm.
+    let are_silent = answering == 0 && known().any(|facts| facts.is_silent() && facts.has_root());
+    if !is_electing && !are_silent {
+        return None;
+    }
+    let all = managers.len();
+    let hint = match answering > all / 2 {
+        true => {
+            "run again in a minute: an election may take 20 s; if there is none then, check that the \
+             managers reach each other on port 2377"
+        }
+        false => {
+            "start the engines of the other managers: more than half of all managers have to answer"
+        }
+    };
+    let verb = if answering == 1 { "answers" } else { "answer" };
+    let message = format!("the swarm has no leader: {answering} of {all} managers {verb}");
+    Some(Finding::error(None, message, hint))
+}
+
+/// The network of pods against the address pools of the swarm, which are fixed when it is created.
+pub(crate) fn pod_network(hosts: &Hosts) -> Option<Finding> {
+    let (config, cluster) = (&hosts.shared.config, &hosts.cluster);
+    if !cluster.has_swarm() {
+        if swarm::pool_beside_pods(hosts).is_some() {
+            return None;
+        }
+        let (pods, pool) = config.overlapping_networks(None)?;
+        return Some(Finding::error(
+            None,
+            format!(
+                "`--pod-cidr={pods}` overlaps with the address pool `{pool}` that the swarm would get"
+            ),
+            "set another `--default-addr-pool` in `spec.mcr.swarmInstallFlags`",
+        ));
+    }
+    let mut pools = hosts.facts().map(|(_, facts)| &facts.swarm.address_pools);
+    let live = pools.find(|pools| !pools.is_empty())?;
+    let (pods, pool) = config.overlapping_networks(Some(live))?;
+    Some(Finding::warning(
+        None,
+        format!("`--pod-cidr={pods}` overlaps with the address pool `{pool}` of the swarm"),
+        if cluster.mke == Mke::Absent {
+            "set another `--pod-cidr` in `spec.mke.installFlags`: the pool of a swarm cannot be changed"
+        } else {
+            "create overlay networks with a `--subnet` outside of the network of pods: neither can be \
+             changed on this cluster"
+        },
+    ))
+}

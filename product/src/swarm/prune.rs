@@ -1,0 +1,136 @@
+//! Decides which nodes `spec.cluster.prune` removes, and reports those that stay.
+
+use config::Role;
+use phase::{Finding, HostId};
+
+use crate::facts::Node;
+use crate::run::Hosts;
+use crate::swarm::unlisted_nodes::{about, orphans};
+use crate::swarm::{LABEL_MANAGED, LABEL_MSR};
+
+/// Returns whether launchpad has added a node, and may remove it.
+pub(crate) fn is_ours(node: &Node) -> bool {
+    node.labels
+        .get(LABEL_MANAGED)
+        .is_some_and(|value| value == "true")
+}
+
+/// Returns the nodes to remove, in their order: workers, managers that are down, other managers, the leader.
+pub(crate) fn wanted(hosts: &Hosts) -> Vec<(&str, &Node)> {
+    if !hosts.shared.prunes() {
+        return Vec::new();
+    }
+    let mut found = orphans(hosts);
+    found.retain(|(_, node)| is_ours(node));
+    found.sort_by_key(|(_, node)| (node.role == "manager", !is_gone(hosts, node), node.leader));
+    found
+}
+
+/// Returns the ids of the nodes that the run removes. `hosts` must be all hosts.
+pub(crate) fn removed(hosts: &Hosts) -> Vec<String> {
+    let nodes = wanted(hosts).into_iter();
+    nodes.map(|(id, _)| id.to_owned()).collect()
+}
+
+/// Returns the host that has the address of a node which it no longer is: the host was wiped, or has left the swarm.
+pub(crate) fn wiped_host(hosts: &Hosts, node: &Node) -> Option<HostId> {
+    let mut all = hosts.facts();
+    let found = all.find(|(id, facts)| hosts.shared.advertise_address(*id, facts) == node.address);
+    found.map(|(id, _)| id)
+}
+
+fn is_in_another_swarm(hosts: &Hosts, host: HostId) -> bool {
+    let facts = &hosts[host].facts;
+    let node = facts.node_id().filter(|_| facts.swarm.is_member());
+    node.is_some_and(|node| !hosts.cluster.nodes.contains_key(node))
+}
+
+/// Returns whether a node is down, even if the managers have not noticed it yet.
+pub(crate) fn is_gone(hosts: &Hosts, node: &Node) -> bool {
+    node.is_down() || wiped_host(hosts, node).is_some()
+}
+
+pub(crate) fn is_lost(hosts: &Hosts, node: &Node) -> bool {
+    (node.role == "manager" && node.is_down()) || wiped_host(hosts, node).is_some()
+}
+
+/// Returns whether the run removes a lost manager, or the old node of a wiped host.
+pub(crate) fn removes_lost_node(hosts: &Hosts) -> bool {
+    wanted(hosts).iter().any(|(_, node)| is_lost(hosts, node))
+}
+
+/// Reports what happens to nodes that are not in the configuration.
+pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
+    let prunes = hosts.shared.config.cluster.prune;
+    // With a replica that is left, those of other hosts are removed before their nodes.
+    let has_no_replica = hosts.shared.registries().is_empty();
+    let finding = |(_, node): (&str, &Node)| {
+        let is_removed = prunes && is_ours(node);
+        match wiped_host(hosts, node) {
+            // A node of another swarm is reported as such.
+            Some(host) if is_in_another_swarm(hosts, host) => None,
+            // `--only` suspends the removal, but not the join.
+            Some(host) if !is_removed || !hosts.shared.prunes() => Some(old_node(hosts, host, node)),
+            None if !is_removed => Some(stays(hosts, node)),
+            _ => (has_no_replica && node.labels.contains_key(LABEL_MSR)).then(|| {
+                Finding::error(
+                    None,
+                    format!("{}, and has a replica of MSR", about(node)),
+                    "add the host to the configuration with the role `msr`, or remove MSR first, as docs/msr.md says",
+                )
+            }),
+        }
+    };
+    orphans(hosts).into_iter().filter_map(finding).collect()
+}
+
+/// Reports the old node of a wiped host. A manager must not join beside it: both would count against the majority.
+/// Nor must a replica: the vendor's tool chooses its node by name.
+fn old_node(hosts: &Hosts, host: HostId, node: &Node) -> Finding {
+    let facts = &hosts[host].facts;
+    let is_member = facts.swarm.is_member();
+    let state = match is_member {
+        true => "has joined as a new node",
+        false => "has lost its swarm state",
+    };
+    let (role, name) = (&node.role, &node.hostname);
+    let message =
+        format!("the host {state}, and its old {role} node `{name}` is still in the swarm");
+    let hint = match (is_ours(node), hosts.shared.config.cluster.prune) {
+        (false, _) => {
+            "check the address of the host. If it was reinstalled, find the id of the old node with `docker node ls`, \
+             and remove it with `docker node demote` and `docker node rm`: launchpad did not add it"
+        }
+        (true, true) => "run without `--only`: that removes the old node first",
+        (true, false) => {
+            "check the address of the host. If it was reinstalled, set `spec.cluster.prune: true`, which removes \
+             the old node, and other nodes that launchpad added and the configuration omits"
+        }
+    };
+    let joins_as_manager = node.role == "manager" && !is_member;
+    let gets_replica = hosts.shared.role(host) == Role::Msr && !facts.has_replica();
+    let is_in_the_way = joins_as_manager || (gets_replica && facts.hostname == node.hostname);
+    match is_in_the_way && hosts.shared.may_change(host) {
+        true => Finding::error(host, message, hint),
+        false => Finding::warning(host, message, hint),
+    }
+}
+
+fn stays(hosts: &Hosts, node: &Node) -> Finding {
+    let is_ours = is_ours(node);
+    let fate = match hosts.shared.config.cluster.prune && !is_ours {
+        true => "launchpad did not add it, and leaves it unchanged",
+        false => "launchpad leaves it as it is",
+    };
+    let hint = match is_ours {
+        true => {
+            "add the host to the configuration. To remove the node from the cluster and stop its workloads, set \
+             `spec.cluster.prune: true`"
+        }
+        false => {
+            "add the host to the configuration, or take the node out of the cluster by hand: drain it, let \
+             it leave the swarm, and remove it with `docker node rm`"
+        }
+    };
+    Finding::warning(None, format!("{}: {fate}", about(node)), hint)
+}
