@@ -16,7 +16,7 @@ pub trait Domain: Send + Sync + Sized + 'static {
     /// Configuration and host handles. Immutable during a run.
     type Shared: Send + Sync;
     /// The observed state of one host. Must not contain secrets, because plans and events print it.
-    type Facts: Clone + Default + Serialize + Send + Sync;
+    type Facts: Clone + Default + PartialEq + Serialize + Send + Sync;
     /// Records of this run's changes to one host that later steps need but cannot observe.
     type Notes: Clone + Default + Serialize + Send + Sync;
     /// Cluster-wide facts.

@@ -129,7 +129,7 @@ impl<D: Domain> Folding<'_, D> {
         if let Some(state) = hosts.states.get(&step.host) {
             self.values.insert(step.host, (Arc::clone(state), after));
         }
-        let predicted = safety::judge_prediction(step, self.start, &earlier, hosts);
+        let predicted = safety::judge_prediction(phase, step, self.start, &earlier, hosts);
         match verdict.and_then(|outage| predicted.map(|()| outage)) {
             Ok(outage) => planned.outage = outage,
             Err(hazard) => {

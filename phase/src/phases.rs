@@ -148,7 +148,7 @@ pub trait Phase<D: Domain>: Send + Sync + 'static {
     /// Returns the aspect of the facts that a step changes. The manager refreshes that aspect on
     /// every host that `predict` modified.
     ///
-    /// The default, `None`, is for steps that change no facts, or whose `run` updates them itself.
+    /// With the default, `None`, the manager refuses a step that predicts a change of facts.
     fn changes(&self) -> Option<D::Aspect> {
         None
     }

@@ -12,7 +12,7 @@ use futures_util::stream;
 
 use crate::context::Context;
 use crate::domain::Domain;
-use crate::erased::AnyStep;
+use crate::erased::{AnyPhase, AnyStep};
 use crate::failure::Failure;
 use crate::hosts::{HostState, Hosts, States};
 use crate::limits::Limits;
@@ -78,6 +78,7 @@ pub(crate) fn judge<D: Domain>(step: &AnyStep, start: &Hosts<D>, witnesses: &Hos
 
 /// Checks the predicted effect of a step on every host that it changes. Pure.
 pub(crate) fn judge_prediction<D: Domain>(
+    phase: &dyn AnyPhase<D>,
     step: &AnyStep,
     start: &Hosts<D>,
     before: &Hosts<D>,
@@ -85,6 +86,12 @@ pub(crate) fn judge_prediction<D: Domain>(
 ) -> Result<(), Hazard> {
     before.changed_in(predicted).into_iter().try_for_each(|id| {
         let (before, after) = (&before[id].facts, &predicted[id].facts);
+        if phase.changes().is_none() && before != after {
+            return Err(Hazard::new(
+                "the step changes facts, and its phase does not declare which",
+                "this is a bug in launchpad; please report it",
+            ));
+        }
         D::check_transition(Some(step), start, before, after)
     })
 }

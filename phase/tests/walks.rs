@@ -27,7 +27,7 @@ use tokio::time::Instant;
 
 struct Toy;
 
-#[derive(Clone, Default, Serialize)]
+#[derive(Clone, Default, PartialEq, Serialize)]
 struct Facts {
     installed: bool,
     joined: bool,
@@ -180,6 +180,9 @@ impl Phase<Toy> for Install {
             (!state.facts.installed).then(|| step.on_failure(Cleanup::Remove("remove it")))
         })
     }
+    fn changes(&self) -> Option<()> {
+        Some(())
+    }
     fn predict(&self, step: &Step<&InstallChange>, hosts: &mut Hosts<Toy>) {
         hosts[step.host].facts.installed = true;
     }
@@ -264,6 +267,9 @@ impl Phase<Toy> for Form {
         };
         Plan::step(HostId(0), FormChange, "there is no cluster", disruption)
     }
+    fn changes(&self) -> Option<()> {
+        Some(())
+    }
     fn predict(&self, _: &Step<&FormChange>, hosts: &mut Hosts<Toy>) {
         hosts[HostId(0)].facts.joined = true;
     }
@@ -305,6 +311,9 @@ impl Phase<Toy> for Join {
             let why = "the host is not in the cluster";
             (!state.facts.joined).then(|| Step::new(host, JoinChange, why, Disruption::Live))
         })
+    }
+    fn changes(&self) -> Option<()> {
+        Some(())
     }
     fn predict(&self, step: &Step<&JoinChange>, hosts: &mut Hosts<Toy>) {
         hosts[step.host].facts.joined = true;

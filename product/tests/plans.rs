@@ -217,7 +217,7 @@ fn question(address: &str) -> Question<'_> {
 fn read(text: &str, address: &str) -> Facts {
     let mut facts = parse(text, &question(address)).unwrap();
     // The hosts were recorded one after the other.
-    facts.clock_skew_seconds = 0.0;
+    facts.system.clock_skew_seconds = 0.0;
     facts
 }
 
@@ -332,8 +332,9 @@ fn the_leader_is_the_last_manager_to_be_disturbed() {
 fn a_variable_that_is_ours_is_removed_when_it_is_no_longer_wanted() {
     let mut case = Case::installed();
     let facts = &mut case.facts[2];
-    facts.texts.environment = Some("LANG=C\nNOTE=x\n".to_owned());
+    facts.files.texts.environment = Some("LANG=C\nNOTE=x\n".to_owned());
     facts
+        .files
         .owned
         .environment
         .insert("NOTE".to_owned(), configurer::owned::hash("x"));
@@ -409,7 +410,10 @@ fn an_engine_that_does_not_answer_is_restarted_and_mke_is_not_installed_again() 
 fn an_engine_that_hangs_is_restarted_and_nobody_is_told_to_stop_it() {
     let mut case = Case::installed();
     case.facts[2] = read(&without_engine(WORKER), HOSTS[2].1);
-    assert!(case.facts[2].listening.contains(&7946), "dockerd listens");
+    assert!(
+        case.facts[2].network.listening.contains(&7946),
+        "dockerd listens"
+    );
 
     let errors = case.errors();
 
@@ -519,7 +523,7 @@ fn two_swarms_are_an_error_before_any_change() {
 #[test]
 fn an_engine_of_somebody_else_is_not_taken_for_mcr() {
     let mut case = Case::installed();
-    let packages = &mut case.facts[2].packages;
+    let packages = &mut case.facts[2].packages.installed;
     packages.remove("docker-ee");
     packages.insert("docker-ce".to_owned(), "5:26".to_owned());
 
@@ -675,7 +679,7 @@ fn a_refusal_says_what_sudo_and_doas_said_and_how_to_mend_it() {
             &without_privilege(&without_engine(MANAGER), said),
             HOSTS[0].1,
         );
-        case.facts[0].listening.push(7946);
+        case.facts[0].network.listening.push(7946);
 
         let findings = case.findings(&product::commands::apply::apply(connecting(), None));
 
@@ -700,10 +704,13 @@ fn a_host_that_was_long_in_answering_has_no_wrong_clock() {
     // Two managers waited 14 s for an election; their clocks were read as it began.
     let mut case = Case::installed();
     for facts in &mut case.facts[..2] {
-        (facts.clock_skew_seconds, facts.clock_doubt_seconds) = (-7.0, 7.0);
+        (
+            facts.system.clock_skew_seconds,
+            facts.system.clock_doubt_seconds,
+        ) = (-7.0, 7.0);
     }
     let slow = case.errors();
-    case.facts[2].clock_skew_seconds = 30.0;
+    case.facts[2].system.clock_skew_seconds = 30.0;
     let wrong = case.errors();
 
     assert!(slow.is_empty(), "{slow:?}");
@@ -717,12 +724,12 @@ fn a_host_that_was_long_in_answering_has_no_wrong_clock() {
 #[test]
 fn all_problems_of_all_hosts_are_told_at_once() {
     let mut case = Case::bare();
-    case.facts[0].privilege = "none".to_owned();
-    case.facts[1].hostname = "h2".to_owned();
-    case.facts[1].listening.push(2377);
-    case.facts[2].localhost_resolves = false;
-    case.facts[2].machine.free_disk_bytes = 1;
-    case.facts[2].clock_skew_seconds = 900.0;
+    case.facts[0].system.privilege = "none".to_owned();
+    case.facts[1].system.hostname = "h2".to_owned();
+    case.facts[1].network.listening.push(2377);
+    case.facts[2].network.localhost_resolves = false;
+    case.facts[2].system.machine.free_disk_bytes = 1;
+    case.facts[2].system.clock_skew_seconds = 900.0;
 
     let errors = case.errors();
 
@@ -744,7 +751,7 @@ fn all_problems_of_all_hosts_are_told_at_once() {
 #[test]
 fn a_changed_install_flag_is_a_warning_that_says_so() {
     let mut case = Case::installed();
-    case.facts[0].owned.mke_install_flags = Some("another".to_owned());
+    case.facts[0].files.owned.mke_install_flags = Some("another".to_owned());
 
     let findings = case.findings(&product::commands::apply::apply(connecting(), None));
 
@@ -779,7 +786,7 @@ fn a_reset_takes_the_leader_out_last_and_removes_everything() {
 #[test]
 fn a_host_with_an_unsupported_system_is_refused_without_a_probe() {
     let mut case = Case::bare();
-    case.facts[2].texts.os_release = "ID=alpine\nPRETTY_NAME=\"Alpine 3.20\"\n".to_owned();
+    case.facts[2].files.texts.os_release = "ID=alpine\nPRETTY_NAME=\"Alpine 3.20\"\n".to_owned();
     let is_probed = |index: usize| {
         let (shared, facts) = (case.shared(), &case.facts[index]);
         ProbeSources.is_needed(&shared, HostId(index), facts)
@@ -835,23 +842,26 @@ fn facts_are_read_as_they_were_printed() {
     let facts = read(MANAGER, "10.77.1.1");
 
     assert_eq!(
-        (facts.privilege.as_str(), facts.login.as_str()),
+        (facts.system.privilege.as_str(), facts.system.login.as_str()),
         ("sudo", "lab")
     );
     assert_eq!(
-        (facts.os.id.as_str(), facts.os.version.as_str()),
+        (
+            facts.system.os.id.as_str(),
+            facts.system.os.version.as_str()
+        ),
         ("ubuntu", "22.04")
     );
-    assert_eq!(facts.hostname, "m1");
-    assert_eq!(facts.internal_address, "10.77.1.1");
-    assert_eq!(facts.private_interface.as_deref(), Some("eth0"));
+    assert_eq!(facts.system.hostname, "m1");
+    assert_eq!(facts.network.internal_address, "10.77.1.1");
+    assert_eq!(facts.network.private_interface.as_deref(), Some("eth0"));
     assert!(facts.engine_runs() && facts.swarm.is_manager && facts.swarm.is_leader);
     assert!(facts.engine_version().unwrap().starts_with("20.10.24"));
     assert_eq!(facts.mke.proxy_version.as_deref(), Some("3.8.8"));
     assert_eq!((facts.mke.agents, facts.mke.ping), (1, Some(200)));
-    assert!(facts.packages.contains_key("docker-ee"));
-    assert!(facts.owned.packages.contains("docker-ee"));
-    assert!(facts.listening.contains(&443));
+    assert!(facts.packages.installed.contains_key("docker-ee"));
+    assert!(facts.files.owned.packages.contains("docker-ee"));
+    assert!(facts.network.listening.contains(&443));
     let worker = read(WORKER, "10.77.1.11");
     assert!(worker.swarm.is_member() && !worker.swarm.is_manager);
     assert!(!read(BARE, "10.77.1.13").engine_runs());

@@ -37,7 +37,7 @@ impl<D: Domain> Walker<'_, D> {
         phase.predict(step, &mut predicted);
         let witnesses = safety::witnesses(step, hosts, &lock(&self.state).known);
         let check = async {
-            let predicts = safety::judge_prediction(step, &self.start, hosts, &predicted);
+            let predicts = safety::judge_prediction(phase, step, &self.start, hosts, &predicted);
             predicts.map_err(|hazard| hazard.refusal(step, &cx.roster))?;
             let turn = match witnesses.is_empty() {
                 true => None,

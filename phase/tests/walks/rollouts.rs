@@ -55,6 +55,9 @@ impl Phase<Toy> for Upgrade {
         });
         Plan::steps_or_skip(steps.collect(), "all hosts are new")
     }
+    fn changes(&self) -> Option<()> {
+        Some(())
+    }
     fn predict(&self, step: &Step<&Change>, hosts: &mut Hosts<Toy>) {
         if *step.change == Change::Install {
             hosts[step.host].facts.installed = true;

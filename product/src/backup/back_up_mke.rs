@@ -147,7 +147,7 @@ impl Phase<MkeDomain> for BackUpMke {
         let backups = self.backups.as_ref();
         let backups = backups.ok_or_else(|| Failure::new("backups are switched off"))?;
         let BackUp { version, image } = step.change;
-        let selinux = hosts[step.host].facts.selinux_enforcing;
+        let selinux = hosts[step.host].facts.system.selinux_enforcing;
         let shelf = &*backups.shelf;
         let cluster = id_of(&hosts.cluster).to_owned();
         let kept = take(cx, step.host, image, (&cluster, version), selinux, shelf).await?;

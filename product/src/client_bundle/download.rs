@@ -178,7 +178,7 @@ impl Asking<'_> {
         let own = own.map(secrecy::ExposeSecret::expose_secret);
         for image in &images {
             let flags = ["dump-certs", "--ca"];
-            let answer = installer::ask(host, &MKE, image, facts.selinux_enforcing, &flags)
+            let answer = installer::ask(host, &MKE, image, facts.system.selinux_enforcing, &flags)
                 .await
                 .map_err(Trouble::Manager)?;
             let Some(text) = answer else {
@@ -206,8 +206,8 @@ impl Asking<'_> {
         let config = &self.shared.config;
         let mut names = self.shared.sans();
         names.push(self.shared.host_config(id).address().to_owned());
-        names.push(facts.internal_address.clone());
-        names.push(facts.hostname.clone());
+        names.push(facts.network.internal_address.clone());
+        names.push(facts.system.hostname.clone());
         let url = config.mke_url();
         let authority = url.trim_start_matches("https://").trim_end_matches('/');
         Api::try_new(ca, &names, config.mke.controller_port())

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use crate::commands::apply::{closing, observe};
 use crate::discovery::gather_facts::Use;
-use crate::facts::EngineState;
+use crate::facts::{EngineState, NodeState};
 use crate::host::checks::privilege;
 use crate::msr;
 use crate::run::cluster::Mke;
@@ -132,16 +132,16 @@ pub fn host_rows(hosts: &Hosts) -> Vec<HostRow> {
             HostRow {
                 name: config.name.clone(),
                 address,
-                internal_address: known.map(|facts| facts.internal_address.clone()),
-                hostname: known.map(|facts| facts.hostname.clone()),
+                internal_address: known.map(|facts| facts.network.internal_address.clone()),
+                hostname: known.map(|facts| facts.system.hostname.clone()),
                 role: config.role.to_string(),
-                os: known.map(|facts| facts.os.name.clone()),
+                os: known.map(|facts| facts.system.os.name.clone()),
                 engine,
                 node: known.and_then(|facts| {
                     let mut nodes = cluster.nodes.iter();
                     let own =
                         nodes.find(|(id, node)| swarm::unlisted_nodes::is_of(facts, id, node));
-                    own.map(|(_, node)| node.state.clone())
+                    own.map(|(_, node)| node.state.to_string())
                 }),
             }
         })
@@ -171,7 +171,7 @@ pub fn mke_status(hosts: &Hosts) -> MkeStatus {
         nodes_ready: cluster
             .nodes
             .values()
-            .filter(|node| node.state == "ready")
+            .filter(|node| node.state == NodeState::Ready)
             .count(),
         nodes: cluster.nodes.len(),
     }

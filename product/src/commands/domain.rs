@@ -1,13 +1,11 @@
 //! Gives the phase manager the facts and the safety rules of the product.
 
-use std::sync::Arc;
-
 use async_trait::async_trait;
 use config::Role;
 use phase::{AnyStep, Context, Domain, Failure, Hazard, HostId, States, Verdict};
 
 use crate::discovery::{gather, read_membership, tell_versions};
-use crate::facts::{Facts, Notes};
+use crate::facts::{Facts, NodeState, Notes};
 use crate::msr;
 use crate::msr::health::Health;
 use crate::run::retry::retry;
@@ -42,7 +40,7 @@ impl Domain for MkeDomain {
     /// A node that its managers do not reach, or whose engine does not answer.
     fn is_down(cluster: &Cluster, facts: &Facts) -> bool {
         let node = facts.node_id().and_then(|id| cluster.nodes.get(id));
-        facts.is_silent() || node.is_some_and(|node| node.state == "down")
+        facts.is_silent() || node.is_some_and(|node| node.state == NodeState::Down)
     }
 
     fn witnesses(step: &AnyStep, hosts: &Hosts) -> Vec<HostId> {
@@ -85,40 +83,24 @@ impl Domain for MkeDomain {
                 *facts = retry(cx, host, "read the swarm membership", read).await?;
                 Ok(())
             }
+            Aspect::Reported => Ok(()),
             Aspect::Health => {
                 Self::observe(cx, host, Aspect::Everything, facts).await?;
-                facts.msr_members.clear();
+                facts.probed.msr_members.clear();
                 if msr::health::can_ask(&cx.shared, host, facts) {
                     let port = msr::health::port(&cx.shared, facts.msr.as_ref());
                     match msr::health::ask(cx, host, port).await? {
-                        Health::Known(members) => facts.msr_members = members,
+                        Health::Known(members) => facts.probed.msr_members = members,
                         Health::Trouble(trouble) => facts.msr_trouble = Some(trouble),
                     }
                 }
                 Ok(())
             }
             Aspect::Everything => {
-                // What was probed before the first change is not asked again.
-                let unreachable_sources = std::mem::take(&mut facts.unreachable_sources);
-                let missing_channel = facts.missing_channel.take();
-                let newest_engine = facts.newest_engine.take();
-                let images = std::mem::take(&mut facts.images);
-                let image_files = Arc::clone(&facts.image_files);
-                let msr_members = std::mem::take(&mut facts.msr_members);
-                let msr_certificate = facts.msr_certificate.take();
                 let seen = gather(&cx.shared, host).await?;
                 tell_versions(cx, host, facts, &seen);
-                *facts = Facts {
-                    unreachable_sources,
-                    missing_channel,
-                    newest_engine,
-                    images,
-                    image_files,
-                    msr_members,
-                    msr_certificate,
-                    refreshed_at: Some(cx.shared.clock.now()),
-                    ..seen
-                };
+                facts.update(seen);
+                facts.refreshed_at = Some(cx.shared.clock.now());
                 Ok(())
             }
         }

@@ -38,21 +38,24 @@ impl fmt::Display for Leftovers {
 fn left(prune: bool, host: &HostState) -> Vec<String> {
     let facts = &host.facts;
     let mut left = Vec::new();
-    if prune && facts.packages.contains_key(CONTAINERD) && !facts.containerd_users.is_empty() {
-        let users: Vec<String> = facts.containerd_users.iter().map(quoted).collect();
+    if prune
+        && facts.packages.installed.contains_key(CONTAINERD)
+        && !facts.system.containerd_users.is_empty()
+    {
+        let users: Vec<String> = facts.system.containerd_users.iter().map(quoted).collect();
         left.push(format!(
             "{CONTAINERD} and its data (containers in the namespace {} use them)",
             users.join(", ")
         ));
     }
-    if let Some(why) = &facts.unreadable_record {
+    if let Some(why) = &facts.files.unreadable_record {
         left.push(format!(
             "files, variables and packages that are recorded in {} ({why})",
             facts.paths().record
         ));
     }
-    if !facts.owned.other.is_empty() {
-        let keys: Vec<String> = facts.owned.other.keys().map(quoted).collect();
+    if !facts.files.owned.other.is_empty() {
+        let keys: Vec<String> = facts.files.owned.other.keys().map(quoted).collect();
         left.push(format!(
             "what a newer version of launchpad has recorded as {} in {}",
             keys.join(", "),
@@ -82,7 +85,7 @@ pub(crate) fn kept(hosts: &Hosts) -> Option<String> {
         return None;
     }
     let has_data = |facts: &Facts| {
-        facts.has_engine_data == Known::Is(true) || facts.files.daemon_json.is_some()
+        facts.has_engine_data == Known::Is(true) || facts.files.hashes.daemon_json.is_some()
     };
     let names = hosts.facts().filter(|(_, facts)| has_data(facts));
     let names: Vec<&str> = names.map(|(id, _)| hosts.shared.name(id)).collect();

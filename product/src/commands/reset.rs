@@ -66,7 +66,11 @@ impl Check<MkeDomain> for ValidateReset {
             found.extend(privilege(id, facts));
             found.extend(package_database(id, facts));
             // A full one gets room by the reset itself.
-            let closed = facts.places.iter().filter(|place| place.is_read_only());
+            let closed = facts
+                .system
+                .places
+                .iter()
+                .filter(|place| place.is_read_only());
             found.extend(file_systems(id, closed));
         }
         found.extend(unlisted_managers(hosts));
@@ -83,7 +87,7 @@ impl Check<MkeDomain> for ValidateReset {
 /// Reports live managers that the configuration lacks: it is probably incomplete, or meant for another cluster.
 fn unlisted_managers(hosts: &Hosts) -> Vec<Finding> {
     let nodes = hosts.cluster.nodes.iter();
-    let managers = nodes.filter(|(_, node)| node.role == "manager" && !node.is_down());
+    let managers = nodes.filter(|(_, node)| node.is_manager() && !node.is_down());
     let unlisted = managers.filter(|(id, node)| {
         !hosts
             .facts()

@@ -34,7 +34,7 @@ impl Check<MkeDomain> for ValidateHosts {
             if !is_seen {
                 continue;
             }
-            found.extend(checks::file_systems(id, &facts.places));
+            found.extend(checks::file_systems(id, &facts.system.places));
             found.extend(checks::record(id, facts));
             if facts.engine.state == EngineState::Absent {
                 found.extend(checks::package_database(id, facts));

@@ -51,7 +51,7 @@ fn data_plane(hosts: &Hosts, windows: &[(HostId, &Facts)]) -> Option<Finding> {
         let before = shared.install_flags_digest_without(&["--calico-vxlan"]);
         let mut recorded = hosts
             .facts()
-            .map(|(_, facts)| &facts.owned.mke_install_flags);
+            .map(|(_, facts)| &facts.files.owned.mke_install_flags);
         let is_late = recorded.any(|recorded| recorded.as_ref() == Some(&before));
         return is_late.then(|| {
             let message = "MKE was installed without `--calico-vxlan`, so pods on Windows workers would have no network";

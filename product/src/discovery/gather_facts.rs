@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use phase::{ConcurrencyClass, Context, Failure, HostId, Look, Observe, Polling};
 
 use crate::discovery::{gather, tell, tell_versions};
-use crate::facts::Facts;
+use crate::facts::{Facts, NodeState};
 use crate::run::MkeDomain;
 
 /// Gathers facts.
@@ -36,7 +36,10 @@ impl Lack {
     fn is_in(self, facts: &Facts) -> bool {
         match self {
             Self::Leader => facts.is_without_leader(),
-            Self::Nodes => facts.nodes.values().any(|node| node.state == "unknown"),
+            Self::Nodes => facts
+                .nodes
+                .values()
+                .any(|node| node.state == NodeState::Unknown),
         }
     }
 
@@ -88,8 +91,8 @@ impl Observe<MkeDomain> for GatherFacts {
                 wait_for(cx, id, *lack, *limit, facts).await;
             }
         }
-        tell(cx, id, "os", facts.os.name.clone().into());
-        let address = facts.internal_address.clone();
+        tell(cx, id, "os", facts.system.os.name.clone().into());
+        let address = facts.network.internal_address.clone();
         tell(cx, id, "internal_address", address.into());
         tell_versions(cx, id, &Facts::default(), facts);
         Ok(())

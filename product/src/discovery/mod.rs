@@ -54,11 +54,13 @@ pub async fn gather(shared: &Shared, id: HostId) -> Result<Facts, Failure> {
             .caused_by(&error)
             .hint("run `launchpad check hosts` for this host: it shows what the login finds")
     })?;
-    let found = Privilege::parse(&facts.privilege);
-    host.adopt_privilege(found.ok_or_else(|| facts.no_privilege.clone().unwrap_or_default()));
+    let found = Privilege::parse(&facts.system.privilege);
+    host.adopt_privilege(
+        found.ok_or_else(|| facts.system.no_privilege.clone().unwrap_or_default()),
+    );
     if let Ok(platform) = facts.platform() {
-        let environment = facts.texts.environment.as_deref();
-        let outdated = platform.outdated_proxies(environment, &wanted, &facts.owned);
+        let environment = facts.files.texts.environment.as_deref();
+        let outdated = platform.outdated_proxies(environment, &wanted, &facts.files.owned);
         host.unset(outdated);
     }
     lock::record(shared, id, &facts);
@@ -99,7 +101,7 @@ pub async fn read_membership(
         facts.forget_swarm();
         return Ok(());
     }
-    facts.swarm.state = words.first().copied().unwrap_or_default().to_owned();
+    facts.swarm.state = words.first().copied().unwrap_or_default().into();
     facts.swarm.node_id = known(1);
     facts.swarm.cluster_id = known(2);
     facts.swarm.is_manager = words.get(3) == Some(&"true");
@@ -110,7 +112,7 @@ pub async fn read_membership(
 /// Tells which software a host has, as far as that is not known yet.
 pub(crate) fn tell_versions(cx: &Context<impl Domain>, id: HostId, known: &Facts, facts: &Facts) {
     // That of a host without an engine is told, too.
-    if known.hostname.is_empty() || known.engine.version != facts.engine.version {
+    if known.system.hostname.is_empty() || known.engine.version != facts.engine.version {
         let engine = serde_json::to_value(&facts.engine).unwrap_or_default();
         tell(cx, id, "engine", engine);
     }

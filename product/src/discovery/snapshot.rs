@@ -88,22 +88,22 @@ impl Snapshot {
 }
 
 fn host(hosts: &Hosts, id: HostId, facts: &Facts) -> HostSnapshot {
-    let text = facts.texts.daemon_json.as_deref().unwrap_or_default();
+    let text = facts.files.texts.daemon_json.as_deref().unwrap_or_default();
     let settings: Map<String, Value> = serde_json::from_str(text).unwrap_or_default();
     let (withheld, settings): (Vec<_>, Vec<_>) = settings
         .into_iter()
         .partition(|(key, value)| config::holds_secret(key, value));
-    let channel = facts.texts.repository.as_deref();
+    let channel = facts.files.texts.repository.as_deref();
     let channel = channel.and_then(configurer::repository::channel_of);
     HostSnapshot {
         address: hosts.shared.host_config(id).address().to_owned(),
-        os: format!("{}-{}", facts.os.id, facts.os.version),
-        architecture: facts.architecture.clone(),
-        processors: facts.machine.processors,
-        memory_bytes: facts.machine.memory_bytes,
-        free_disk_bytes: facts.machine.free_disk_bytes,
-        init: facts.init.clone(),
-        selinux_enforcing: facts.selinux_enforcing,
+        os: format!("{}-{}", facts.system.os.id, facts.system.os.version),
+        architecture: facts.system.architecture.clone(),
+        processors: facts.system.machine.processors,
+        memory_bytes: facts.system.machine.memory_bytes,
+        free_disk_bytes: facts.system.machine.free_disk_bytes,
+        init: facts.system.init.to_string(),
+        selinux_enforcing: facts.system.selinux_enforcing,
         engine: facts.engine_version().map(str::to_owned),
         is_fips: channel.is_some_and(config::is_fips),
         settings: settings.into_iter().collect(),
@@ -119,7 +119,7 @@ fn node(hosts: &Hosts, facts: &Facts) -> Option<NodeSnapshot> {
     Some(NodeSnapshot {
         is_manager: facts.swarm.is_manager,
         is_leader: facts.swarm.is_leader,
-        availability: node.availability.clone(),
+        availability: node.availability.to_string(),
         labels: labels
             .map(|(label, value)| (label.clone(), value.clone()))
             .collect(),

@@ -4,7 +4,7 @@ use phase::{Finding, HostId};
 
 use crate::drain::RETURN_HINT;
 use crate::engine::versions::outdated;
-use crate::facts::Facts;
+use crate::facts::{Facts, NodeState};
 use crate::mke::api::login::Credentials;
 use crate::mke::upgrade_mke;
 use crate::run::Hosts;
@@ -40,7 +40,7 @@ pub(crate) fn left_drained(hosts: &Hosts) -> Vec<Finding> {
     let nodes = hosts.cluster.nodes.values();
     let drained = nodes.filter(|node| node.labels.contains_key(LABEL_DRAINED));
     drained
-        .filter(|node| node.state != "ready")
+        .filter(|node| node.state != NodeState::Ready)
         .map(|node| {
             let message = format!(
                 "the node `{}` stays drained from an earlier run while it is {}",

@@ -116,7 +116,7 @@ impl<C> Visit<C> {
                 node.bring_back(cx, step.host, hosts).await.map(|()| true)
             }
             Self::Change(_) => {
-                let message = format!("the node `{}` stays drained", facts.hostname);
+                let message = format!("the node `{}` stays drained", facts.system.hostname);
                 cx.warn(Some(step.host), message, Some(RETURN_HINT));
                 Ok(false)
             }
@@ -155,7 +155,7 @@ impl Node {
         Ok(Self {
             leader,
             id: id.to_owned(),
-            hostname: facts.hostname.clone(),
+            hostname: facts.system.hostname.clone(),
         })
     }
 

@@ -9,6 +9,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use crate::drain;
+use crate::facts::{Availability, NodeState};
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
 use crate::swarm::node_changes::LABEL_DRAINED;
 
@@ -47,10 +48,9 @@ impl Phase<MkeDomain> for ReturnNodes {
 
     fn plan(&self, hosts: &Hosts) -> Plan<LetWork> {
         // One that is down comes back when its engine is upgraded or restarted.
-        let marked =
-            hosts.cluster.nodes.iter().filter(|(_, node)| {
-                node.labels.contains_key(LABEL_DRAINED) && node.state == "ready"
-            });
+        let marked = hosts.cluster.nodes.iter().filter(|(_, node)| {
+            node.labels.contains_key(LABEL_DRAINED) && node.state == NodeState::Ready
+        });
         let mut nodes: Vec<(String, String)> = marked
             .map(|(id, node)| (id.clone(), node.hostname.clone()))
             .collect();
@@ -73,7 +73,7 @@ impl Phase<MkeDomain> for ReturnNodes {
         for (id, _) in &step.change.nodes {
             if let Some(node) = nodes.get_mut(id) {
                 node.labels.remove(LABEL_DRAINED);
-                "active".clone_into(&mut node.availability);
+                node.availability = Availability::Active;
             }
         }
     }

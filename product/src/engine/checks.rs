@@ -46,7 +46,7 @@ fn too_new(hosts: &Hosts) -> Option<Finding> {
     let wanted = &shared.config.mke.version;
     hosts.facts().find_map(|(id, facts)| {
         outdated(shared, id, facts)?;
-        let newest = facts.newest_engine.as_deref();
+        let newest = facts.probed.newest_engine.as_deref();
         let engine = newest.and_then(|text| Version::parse(text).ok());
         let engine = engine.or_else(|| shared.config.mcr.newest_engine())?;
         let Fit::Untested { since } = compatibility.fits(&installed, &engine) else {
@@ -74,7 +74,7 @@ fn newer(hosts: &Hosts) -> Option<Finding> {
         .filter(|(id, facts)| is_upgraded(shared, *id) && facts.engine_version().is_some());
     let channel = &shared.config.mcr.channel;
     if shared.wants_newest_engines() {
-        let is_unknown = |(_, facts): (HostId, &Facts)| facts.newest_engine.is_none();
+        let is_unknown = |(_, facts): (HostId, &Facts)| facts.probed.newest_engine.is_none();
         return all.clone().any(is_unknown).then(|| {
             Finding::warning(
                 None,
@@ -91,7 +91,7 @@ fn newer(hosts: &Hosts) -> Option<Finding> {
     let old: Vec<&Facts> = all.filter(stays).map(|(_, facts)| facts).collect();
     let newest = old
         .iter()
-        .filter_map(|facts| facts.newest_engine.as_deref())
+        .filter_map(|facts| facts.probed.newest_engine.as_deref())
         .max_by_key(|text| Version::parse(text).ok())?;
     let hosts = match old.len() {
         1 => "1 host has an older one".to_owned(),
@@ -109,7 +109,7 @@ fn newer(hosts: &Hosts) -> Option<Finding> {
 /// Packages for FIPS have the same versions as others: no package manager replaces one by the other.
 fn other_flavour(shared: &Shared, id: HostId, facts: &Facts) -> Option<Finding> {
     let wanted = &shared.config.mcr;
-    let on_host = configurer::repository::channel_of(facts.texts.repository.as_deref()?)?;
+    let on_host = configurer::repository::channel_of(facts.files.texts.repository.as_deref()?)?;
     (config::is_fips(on_host) != wanted.is_fips()).then(|| {
         Finding::error(
             id,
@@ -166,12 +166,12 @@ fn storage_driver(shared: &Shared, id: HostId, facts: &Facts) -> Option<Finding>
 
 /// Settings of the administrator; those of the configuration were judged when it was read.
 fn settings(shared: &Shared, id: HostId, facts: &Facts) -> Vec<Finding> {
-    let text = facts.texts.daemon_json.as_deref().unwrap_or_default();
+    let text = facts.files.texts.daemon_json.as_deref().unwrap_or_default();
     let Ok(mut settings) = serde_json::from_str::<Map<String, Value>>(text) else {
         return Vec::new();
     };
     // These are about to be replaced.
-    settings.retain(|key, _| !facts.owned.daemon_json.contains_key(key));
+    settings.retain(|key, _| !facts.files.owned.daemon_json.contains_key(key));
     let unknown = shared.config.mcr.unknown_settings(&settings).into_iter();
     let finding = |(message, hint): (String, String)| {
         let path = facts.paths().daemon_json;
@@ -209,12 +209,12 @@ pub(crate) fn foreign_engine(hosts: &Hosts) -> Vec<Finding> {
     hosts
         .facts()
         .filter(|(_, facts)| {
-            facts.engine.state != EngineState::Absent && !facts.packages.contains_key("docker-ee")
+            facts.engine.state != EngineState::Absent && !facts.packages.installed.contains_key("docker-ee")
         })
         .filter_map(|(id, facts)| {
             let package = FOREIGN_ENGINES
                 .iter()
-                .find(|name| facts.packages.contains_key(**name))?;
+                .find(|name| facts.packages.installed.contains_key(**name))?;
             Some(Finding::error(
                 id,
                 format!("the container engine is that of the package `{package}`, not MCR"),
@@ -234,12 +234,12 @@ pub(crate) fn missing_channel(hosts: &Hosts) -> Vec<Finding> {
     hosts
         .facts()
         .filter_map(|(id, facts)| {
-            let address = config::without_password(facts.missing_channel.as_ref()?);
+            let address = config::without_password(facts.probed.missing_channel.as_ref()?);
             let platform = facts.platform().ok()?;
             let support = platform.support();
             let message = format!(
                 "the channel `{channel}` has no packages for {} on {}: `{address}` does not exist",
-                facts.os.name, support.architecture
+                facts.system.os.name, support.architecture
             );
             let hint = support.channel_hint.map_or_else(
                 || match compatibility.known_channel_like(channel) {
@@ -259,7 +259,9 @@ pub(crate) fn missing_channel(hosts: &Hosts) -> Vec<Finding> {
 pub(crate) fn without_repositories(hosts: &Hosts) -> Vec<Finding> {
     hosts
         .facts()
-        .filter(|(_, facts)| facts.lacks_repositories && facts.engine.state == EngineState::Absent)
+        .filter(|(_, facts)| {
+            facts.probed.lacks_repositories && facts.engine.state == EngineState::Absent
+        })
         .filter_map(|(id, facts)| {
             let platform = facts.platform().ok()?;
             let hint = platform.support().registration;
@@ -278,7 +280,7 @@ pub(crate) fn packages_in_the_way(hosts: &Hosts) -> Vec<Finding> {
         .filter(|(_, facts)| facts.engine.state == EngineState::Absent)
         .filter_map(|(id, facts)| {
             let platform = facts.platform().ok()?;
-            let obstacle = platform.obstacle(&facts.packages)?;
+            let obstacle = platform.obstacle(&facts.packages.installed)?;
             let message = format!(
                 "MCR cannot be installed beside the packages `{}`, which need the `{}` of the \
                  distribution: MCR replaces it",
@@ -296,6 +298,7 @@ pub(crate) fn packages_in_the_way(hosts: &Hosts) -> Vec<Finding> {
 
 pub(crate) fn sources(id: HostId, facts: &Facts) -> Vec<Finding> {
     facts
+        .probed
         .unreachable_sources
         .iter()
         .map(|(source, said)| {

@@ -12,7 +12,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::engine::refused_setting;
-use crate::facts::{EngineState, Facts, FormerSettings, text_hash};
+use crate::facts::{EngineState, Facts, FormerSettings, Init, text_hash};
 use crate::host::actions::carry_out;
 use crate::run::failure::explain_or;
 use crate::run::{Aspect, Hosts, MkeDomain, Shared};
@@ -64,8 +64,8 @@ fn decide(
     facts: &Facts,
 ) -> Result<Option<WriteDaemonJson>, daemon_json::DaemonJsonError> {
     let wanted = shared.daemon_json(id, facts);
-    let mut owned = facts.owned.clone();
-    let text = facts.texts.daemon_json.as_deref();
+    let mut owned = facts.files.owned.clone();
+    let text = facts.files.texts.daemon_json.as_deref();
     let path = facts.paths().daemon_json;
     let edit = daemon_json::plan(path, text, &wanted, &mut owned)?;
     Ok(edit.map(|edit| WriteDaemonJson {
@@ -89,7 +89,7 @@ pub fn problem(shared: &Shared, id: HostId, facts: &Facts) -> Option<(String, &'
         Ok(change) => {
             let text = change.map(|change| change.text);
             let text = text.as_ref().map(ExposeSecret::expose_secret);
-            let text = text.or(facts.texts.daemon_json.as_deref())?;
+            let text = text.or(facts.files.texts.daemon_json.as_deref())?;
             return match unfit_for_swarm(facts, text) {
                 Some(message) => Some((message, MEND)),
                 None => unfit_for_service(facts, text),
@@ -101,7 +101,8 @@ pub fn problem(shared: &Shared, id: HostId, facts: &Facts) -> Option<(String, &'
     if let Some(cause) = std::error::Error::source(&error) {
         text = format!("{text}: {cause}");
     }
-    let needed = !shared.daemon_json(id, facts).is_empty() || !facts.owned.daemon_json.is_empty();
+    let needed =
+        !shared.daemon_json(id, facts).is_empty() || !facts.files.owned.daemon_json.is_empty();
     needed.then_some((text, MEND))
 }
 
@@ -121,8 +122,8 @@ fn unfit_for_swarm(facts: &Facts, text: &str) -> Option<String> {
 
 /// A setting that the service of a new engine has as a flag, too: the engine starts with one of both.
 fn unfit_for_service(facts: &Facts, text: &str) -> Option<(String, &'static str)> {
-    let is_new = facts.engine.state == EngineState::Absent && !facts.has_drop_ins;
-    if !is_new || facts.init != "systemd" {
+    let is_new = facts.engine.state == EngineState::Absent && !facts.files.has_drop_ins;
+    if !is_new || facts.system.init != Init::Systemd {
         return None;
     }
     let settings: BTreeMap<String, Value> = serde_json::from_str(text).ok()?;
@@ -206,14 +207,19 @@ impl Phase<MkeDomain> for ConfigureMcr {
         let facts = &mut host.facts;
         if facts.engine.state == EngineState::Running && host.notes.former_settings.is_none() {
             host.notes.former_settings = Some(FormerSettings {
-                text: facts.texts.daemon_json.clone().map(SecretString::from),
-                owned: facts.owned.clone(),
+                text: facts
+                    .files
+                    .texts
+                    .daemon_json
+                    .clone()
+                    .map(SecretString::from),
+                owned: facts.files.owned.clone(),
             });
         }
-        facts.files.daemon_json = Some(text_hash(text));
-        facts.texts.daemon_json = Some(text.to_owned());
+        facts.files.hashes.daemon_json = Some(text_hash(text));
+        facts.files.texts.daemon_json = Some(text.to_owned());
         facts.engine.needs_restart |= facts.engine.state == EngineState::Running;
-        facts.owned = step.change.owned.clone();
+        facts.files.owned = step.change.owned.clone();
     }
 
     fn changes(&self) -> Option<Aspect> {

@@ -24,10 +24,10 @@ fn next_settings(shared: &Shared, id: HostId, facts: &Facts) -> Option<Settings>
     }
     let restarts = facts.is_silent()
         || facts.engine.needs_restart
-        || !facts.broken_packages.is_empty()
+        || !facts.packages.broken.is_empty()
         || versions::outdated(shared, id, facts).is_some()
         || prepare_hosts::changes_proxies(shared, id, facts);
-    restarts.then(|| Settings::of_file(facts.texts.daemon_json.as_deref()))?
+    restarts.then(|| Settings::of_file(facts.files.texts.daemon_json.as_deref()))?
 }
 
 /// Refuses settings with which a node would lose its data.
@@ -38,7 +38,7 @@ pub(crate) fn findings(hosts: &Hosts, id: HostId, facts: &Facts) -> Vec<Finding>
     // If neither the engine nor its disk tells whether it is a node, the managers do.
     if facts.is_silent() && facts.engine.layout.is_none() {
         let mut nodes = hosts.cluster.nodes.values();
-        if !nodes.any(|node| node.hostname.eq_ignore_ascii_case(&facts.hostname)) {
+        if !nodes.any(|node| node.hostname.eq_ignore_ascii_case(&facts.system.hostname)) {
             return Vec::new();
         }
     }
@@ -59,7 +59,9 @@ impl Observe<MkeDomain> for InspectEngineStorage {
 
     fn is_needed(&self, shared: &Shared, id: HostId, facts: &Facts) -> bool {
         next_settings(shared, id, facts).is_some_and(|next| {
-            facts.is_silent() || facts.has_drop_ins || !storage::changes(facts, &next).is_empty()
+            facts.is_silent()
+                || facts.files.has_drop_ins
+                || !storage::changes(facts, &next).is_empty()
         })
     }
 

@@ -12,7 +12,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::engine::refused_setting;
-use crate::facts::{EngineState, Facts, text_hash};
+use crate::facts::{EngineState, Facts, SwarmState, text_hash};
 use crate::host::actions::carry_out_with_progress;
 use crate::run::upload::{Sent, upload};
 use crate::run::{Aspect, Hosts, MkeDomain, Shared};
@@ -55,10 +55,10 @@ impl fmt::Display for InstallEngine {
 
 /// Returns why the engine has to be installed, if it has to.
 fn why_install(facts: &Facts) -> Option<String> {
-    if !facts.broken_packages.is_empty() {
+    if !facts.packages.broken.is_empty() {
         return Some(format!(
             "the installation of {} was cut off",
-            facts.broken_packages.join(", ")
+            facts.packages.broken.join(", ")
         ));
     }
     (facts.engine.state == EngineState::Absent).then(|| "there is no engine".to_owned())
@@ -70,9 +70,9 @@ fn needed(shared: &Shared, facts: &Facts) -> Vec<String> {
     let Ok(platform) = facts.platform() else {
         return Vec::new();
     };
-    let mut missing = platform.missing_packages(Needed::ForEngine, &facts.packages);
+    let mut missing = platform.missing_packages(Needed::ForEngine, &facts.packages.installed);
     if shared.inputs.bundle.is_some() {
-        missing.extend(platform.missing_packages(Needed::ForRepository, &facts.packages));
+        missing.extend(platform.missing_packages(Needed::ForRepository, &facts.packages.installed));
     }
     missing.into_iter().map(str::to_owned).collect()
 }
@@ -81,7 +81,7 @@ fn needed(shared: &Shared, facts: &Facts) -> Vec<String> {
 fn replaced(facts: &Facts) -> Vec<String> {
     let names = mcr::REPLACED.iter().map(|name| (*name).to_owned());
     names
-        .filter(|name| facts.packages.contains_key(name))
+        .filter(|name| facts.packages.installed.contains_key(name))
         .collect()
 }
 
@@ -119,8 +119,8 @@ pub(crate) fn predict_repository(shared: &Shared, facts: &mut Facts) {
     // Hosts without a platform are refused before anything is changed.
     if let Ok(platform) = facts.platform() {
         let repository = platform.repository(&shared.engine_source());
-        facts.files.repository = Some(text_hash(&repository.text));
-        facts.texts.repository = Some(repository.text);
+        facts.files.hashes.repository = Some(text_hash(&repository.text));
+        facts.files.texts.repository = Some(repository.text);
     }
 }
 
@@ -136,7 +136,7 @@ pub(crate) async fn install(
 ) -> Result<(), Failure> {
     let platform = facts.platform()?;
     let config = &cx.shared.config.mcr;
-    let mut owned = facts.owned.clone();
+    let mut owned = facts.files.owned.clone();
     let actions = if let Some(bundle) = &cx.shared.inputs.bundle {
         let system = platform.support().system;
         let found = bundle.packages(&system, &config.channel);
@@ -147,12 +147,17 @@ pub(crate) async fn install(
         let sent = Sent::new(packages.size);
         upload(cx, id, receive, "receive packages", packages, &sent, failed).await?;
         let installer = cx.shared.engine_source().installer;
-        platform.install_received_engine(&cx.shared.run_id, installer, &facts.packages, &mut owned)
+        platform.install_received_engine(
+            &cx.shared.run_id,
+            installer,
+            &facts.packages.installed,
+            &mut owned,
+        )
     } else {
         let repository = repository(&cx.shared, facts).await?;
-        platform.install_engine(&repository, &facts.packages, &mut owned)
+        platform.install_engine(&repository, &facts.packages.installed, &mut owned)
     };
-    let text = facts.texts.daemon_json.as_deref().unwrap_or_default();
+    let text = facts.files.texts.daemon_json.as_deref().unwrap_or_default();
     let configured = &cx.shared.host_config(id).mcr_config;
     let installed = carry_out_with_progress(cx, id, &actions).await;
     let place = facts.paths().daemon_json;
@@ -210,16 +215,16 @@ impl Phase<MkeDomain> for InstallMcr {
         facts.engine.version = Some(Known::AfterApply);
         facts.engine.started = Some(Known::AfterApply);
         facts.engine.needs_restart = false;
-        facts.broken_packages.clear();
+        facts.packages.broken.clear();
         for name in &step.change.packages {
             let version = phase::plan::KNOWN_AFTER_APPLY.to_owned();
-            facts.packages.insert(name.clone(), version);
+            facts.packages.installed.insert(name.clone(), version);
         }
         for name in &step.change.replaces {
-            facts.packages.remove(name);
+            facts.packages.installed.remove(name);
         }
-        if facts.swarm.state.is_empty() {
-            facts.swarm.state = "inactive".to_owned();
+        if facts.swarm.state == SwarmState::Unknown {
+            facts.swarm.state = SwarmState::Inactive;
         }
         predict_repository(&shared, facts);
     }

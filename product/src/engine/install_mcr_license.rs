@@ -54,7 +54,7 @@ impl Phase<MkeDomain> for InstallMcrLicense {
         }
         Plan::for_each(hosts, "every engine has its license", |id, host| {
             let file = wanted(&hosts.shared, &host.facts)?;
-            let why = match host.facts.secret_files.get(&file.path) {
+            let why = match host.facts.files.secret_hashes.get(&file.path) {
                 Some(hash) if *hash == file.sha256() => return None,
                 Some(_) => "the engine has another license",
                 None => "the engine has no license",
@@ -71,7 +71,10 @@ impl Phase<MkeDomain> for InstallMcrLicense {
     fn predict(&self, step: &Step<&WriteLicense>, hosts: &mut Hosts) {
         let file = wanted(&hosts.shared, &hosts[step.host].facts);
         let facts = &mut hosts[step.host].facts;
-        facts.secret_files.extend(file.map(SecretFile::into_fact));
+        facts
+            .files
+            .secret_hashes
+            .extend(file.map(SecretFile::into_fact));
     }
 
     fn changes(&self) -> Option<Aspect> {
@@ -88,7 +91,7 @@ impl Phase<MkeDomain> for InstallMcrLicense {
         let Some(file) = wanted(&cx.shared, facts) else {
             return Ok(());
         };
-        let mut owned = facts.owned.clone();
+        let mut owned = facts.files.owned.clone();
         let actions = file.write(&*facts.platform()?, &mut owned);
         carry_out(cx, step.host, &actions).await
     }

@@ -136,11 +136,11 @@ impl Observe<MkeDomain> for ProbeSources {
         let (offer, seen) = try_join(offer, probe(cx, id, known, &sources)).await?;
         for (url, trouble) in seen.unreachable {
             let name = names.get(&url).cloned().unwrap_or(url);
-            facts.unreachable_sources.insert(name, trouble);
+            facts.probed.unreachable_sources.insert(name, trouble);
         }
-        facts.missing_channel = offer.missing;
-        facts.newest_engine = offer.newest;
-        facts.lacks_repositories = seen.lacks_repositories;
+        facts.probed.missing_channel = offer.missing;
+        facts.probed.newest_engine = offer.newest;
+        facts.probed.lacks_repositories = seen.lacks_repositories;
         Ok(())
     }
 }

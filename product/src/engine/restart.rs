@@ -10,7 +10,7 @@ use phase::{Context, Failure, HostId, Look, Polling, Rollout, Scope};
 use rig::Host;
 
 use crate::discovery::read_membership;
-use crate::facts::{Facts, Swarm};
+use crate::facts::{Facts, Swarm, SwarmState};
 use crate::host::actions::follow;
 use crate::run::failure::explain;
 use crate::run::{Cluster, MkeDomain, Shared};
@@ -91,7 +91,7 @@ pub(crate) async fn come_back(
     cx.wait_until(id, what, Polling::until(START), || async {
         let mut facts = Facts::default();
         Ok(match read_membership(host, platform, &mut facts).await {
-            Ok(()) if facts.swarm.state == "pending" && has_quorum => {
+            Ok(()) if facts.swarm.state == SwarmState::Pending && has_quorum => {
                 Look::NotYet("the node is coming back to its swarm".to_owned())
             }
             Ok(()) => Look::Done(facts.swarm),

@@ -3,7 +3,7 @@
 use config::Version;
 use configurer::storage::{Layout, Settings};
 
-use crate::facts::Facts;
+use crate::facts::{Facts, Init, SwarmState};
 
 /// The storage drivers that engines choose by default.
 const DEFAULT_DRIVERS: [&str; 3] = ["overlay2", "overlayfs", "windowsfilter"];
@@ -66,7 +66,7 @@ pub(crate) fn changes(facts: &Facts, next: &Settings) -> Vec<Change> {
 
 fn current(facts: &Facts) -> Settings {
     // An engine with a broken file has stopped, and its data shows how it ran.
-    let file = Settings::of_file(facts.texts.daemon_json.as_deref());
+    let file = Settings::of_file(facts.files.texts.daemon_json.as_deref());
     with_flags(facts, file.unwrap_or_default())
 }
 
@@ -83,7 +83,11 @@ fn reported(facts: &Facts) -> Option<Storage> {
     let root = engine.root_dir.as_deref()?;
     // With remapped users, the engine reports the subdirectory `UID.GID`.
     let parent = root.rsplit_once('/').filter(|_| engine.remaps_users);
-    (!matches!(facts.swarm.state.as_str(), "" | "inactive")).then(|| Storage {
+    (!matches!(
+        facts.swarm.state,
+        SwarmState::Unknown | SwarmState::Inactive
+    ))
+    .then(|| Storage {
         root: parent.map_or(root, |(parent, _)| parent).to_owned(),
         is_remapped: engine.remaps_users,
         driver: engine.storage_driver.clone(),
@@ -215,9 +219,9 @@ impl Change {
             DATA_ROOT => format!(
                 "first move the data, on one host at a time: run `{}`, move `{from}` to `{to}`, set the new \
                  value in {}, and run `{}`; then run again. Or {REPLACE}",
-                match facts.init.as_str() {
+                match facts.system.init {
                     // The socket would start the engine again.
-                    "systemd" => "systemctl stop docker.socket docker".to_owned(),
+                    Init::Systemd => "systemctl stop docker.socket docker".to_owned(),
                     _ => facts.engine_command("stop"),
                 },
                 facts.paths().daemon_json,
@@ -263,8 +267,8 @@ mod tests {
 
     fn node(version: &str, driver: &str, file: &str) -> Facts {
         let mut facts = Facts::default();
-        facts.swarm.state = "active".to_owned();
-        facts.texts.daemon_json = Some(file.to_owned());
+        facts.swarm.state = SwarmState::Active;
+        facts.files.texts.daemon_json = Some(file.to_owned());
         facts.engine.state = EngineState::Running;
         facts.engine.version = Some(Known::Is(version.to_owned()));
         facts.engine.root_dir = Some("/var/lib/docker".to_owned());

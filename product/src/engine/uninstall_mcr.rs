@@ -30,8 +30,8 @@ pub struct RemoveEngine {
 /// containerd goes where we have installed it, and with `mcr.prune`, but never from below the
 /// containers of others.
 fn removes_containerd(facts: &Facts, prune: bool) -> bool {
-    let is_ours = facts.owned.packages.contains(CONTAINERD);
-    facts.containerd_users.is_empty() && (prune || is_ours)
+    let is_ours = facts.files.owned.packages.contains(CONTAINERD);
+    facts.system.containerd_users.is_empty() && (prune || is_ours)
 }
 
 impl fmt::Display for RemoveEngine {
@@ -61,14 +61,15 @@ impl Phase<MkeDomain> for UninstallMcr {
         Plan::for_each(hosts, "no host has an engine", |id, host| {
             let facts = &host.facts;
             let has_data = prune
-                && (facts.has_engine_data == Known::Is(true) || facts.files.daemon_json.is_some());
+                && (facts.has_engine_data == Known::Is(true)
+                    || facts.files.hashes.daemon_json.is_some());
             // A record of our packages without the packages: an earlier reset has stopped half way.
-            let is_half_way = !facts.owned.packages.is_empty();
-            let packages = removal::packages(false, &facts.owned);
+            let is_half_way = !facts.files.owned.packages.is_empty();
+            let packages = removal::packages(false, &facts.files.owned);
             let has_packages = packages
                 .iter()
-                .any(|name| facts.packages.contains_key(*name))
-                || !facts.broken_packages.is_empty();
+                .any(|name| facts.packages.installed.contains_key(*name))
+                || !facts.packages.broken.is_empty();
             let is_there = facts.engine.state != EngineState::Absent || has_packages;
             let why = "the cluster is reset";
             let change = RemoveEngine {
@@ -97,18 +98,18 @@ impl Phase<MkeDomain> for UninstallMcr {
         let facts = &mut host.facts;
         facts.engine = Engine::default();
         facts.swarm = Swarm::default();
-        facts.broken_packages.clear();
-        for name in removal::packages(step.change.containerd, &facts.owned) {
-            facts.packages.remove(name);
+        facts.packages.broken.clear();
+        for name in removal::packages(step.change.containerd, &facts.files.owned) {
+            facts.packages.installed.remove(name);
         }
-        facts.owned.forget_engine();
+        facts.files.owned.forget_engine();
         if step.change.prune {
             // A file system of its own stays, and so does what others have there.
             facts.has_engine_data = Known::AfterApply;
-            facts.files.daemon_json = None;
-            facts.texts.daemon_json = None;
+            facts.files.hashes.daemon_json = None;
+            facts.files.texts.daemon_json = None;
             let path = facts.paths().daemon_json;
-            facts.owned.forget_settings(path);
+            facts.files.owned.forget_settings(path);
         }
     }
 
@@ -134,14 +135,14 @@ impl Phase<MkeDomain> for UninstallMcr {
                 false => Installer::default(),
             },
         };
-        let mut owned = facts.owned.clone();
+        let mut owned = facts.files.owned.clone();
         let actions = platform.remove_engine(&removal, &owned);
         owned.forget_engine();
         if change.prune {
             owned.forget_settings(facts.paths().daemon_json);
         }
         let mut last = platform.forget_engine();
-        if owned != facts.owned {
+        if owned != facts.files.owned {
             last.push(platform.record(&owned));
         }
         carry_out_with_progress(cx, step.host, &actions).await?;

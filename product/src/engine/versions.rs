@@ -28,7 +28,7 @@ pub(crate) fn outdated(shared: &Shared, id: HostId, facts: &Facts) -> Option<Str
 /// Returns whether the channel has a newer engine than the host.
 pub(crate) fn has_newer(facts: &Facts) -> bool {
     let version = |text: Option<&str>| Version::parse(text?).ok();
-    let newest = version(facts.newest_engine.as_deref());
+    let newest = version(facts.probed.newest_engine.as_deref());
     let installed = version(facts.engine_version()).map(|installed| installed.release());
     newest.is_some_and(|newest| installed.is_some_and(|installed| installed < newest))
 }

@@ -6,7 +6,7 @@ use configurer::proxy;
 use phase::{Finding, HostId};
 use rig::access::{self, Place, Trouble};
 
-use crate::facts::Facts;
+use crate::facts::{Facts, Init};
 use crate::ports::taken;
 use crate::run::Shared;
 
@@ -28,12 +28,16 @@ pub(crate) fn privilege(id: HostId, facts: &Facts) -> Vec<Finding> {
     if facts.has_root() {
         return Vec::new();
     }
-    let refusal = facts.no_privilege.clone().unwrap_or_default();
+    let refusal = facts.system.no_privilege.clone().unwrap_or_default();
     let message = match refusal.is_windows {
-        true => format!("`{}` {}", facts.login, refusal.said()),
-        false => format!("`{}` is not root, and {}", facts.login, refusal.said()),
+        true => format!("`{}` {}", facts.system.login, refusal.said()),
+        false => format!(
+            "`{}` is not root, and {}",
+            facts.system.login,
+            refusal.said()
+        ),
     };
-    let hint = refusal.hint().replace("USER", &facts.login);
+    let hint = refusal.hint().replace("USER", &facts.system.login);
     vec![Finding::error(id, message, hint)]
 }
 
@@ -48,7 +52,7 @@ pub(crate) fn ports_in_use(shared: &Shared, id: HostId, facts: &Facts) -> Vec<Fi
     let wanted = taken(&shared.config, shared.role(id));
     let in_use: Vec<String> = wanted
         .into_iter()
-        .filter(|port| facts.listening.contains(port))
+        .filter(|port| facts.network.listening.contains(port))
         .map(|port| port.to_string())
         .collect();
     if in_use.is_empty() {
@@ -71,7 +75,7 @@ pub(crate) fn ports_in_use(shared: &Shared, id: HostId, facts: &Facts) -> Vec<Fi
 pub(crate) fn pod_interfaces(shared: &Shared, id: HostId, facts: &Facts) -> Vec<Finding> {
     let flags = &shared.config.mke.install_flags;
     let has_calico = !flags.has("--swarm-only") && !flags.has("--unmanaged-cni");
-    if !facts.manages_pod_interfaces || !has_calico {
+    if !facts.network.manages_pod_interfaces || !has_calico {
         return Vec::new();
     }
     vec![Finding::warning(
@@ -116,7 +120,7 @@ pub(crate) fn file_systems<'p>(
 
 /// Packages can neither be installed nor removed.
 pub(crate) fn package_database(id: HostId, facts: &Facts) -> Option<Finding> {
-    let said = facts.package_trouble.as_ref()?;
+    let said = facts.packages.database_error.as_ref()?;
     let message = format!("the package manager cannot read its database: {said}");
     let hint = facts.platform().ok()?.package_database_hint();
     Some(Finding::error(id, message, hint))
@@ -126,7 +130,7 @@ pub(crate) fn package_database(id: HostId, facts: &Facts) -> Option<Finding> {
 /// engine's package, which is not ours.
 pub(crate) fn proxies(shared: &Shared, id: HostId, facts: &Facts) -> Option<Finding> {
     let is_wanted = proxy::drop_in(&shared.environment(id)).is_some();
-    (is_wanted && facts.init == "openrc").then(|| {
+    (is_wanted && facts.system.init == Init::OpenRc).then(|| {
         Finding::error(
             id,
             "the host has OpenRC, and launchpad sets the proxies of an engine only with systemd",
@@ -138,7 +142,7 @@ pub(crate) fn proxies(shared: &Shared, id: HostId, facts: &Facts) -> Option<Find
 
 pub(crate) fn names(id: HostId, facts: &Facts) -> Vec<Finding> {
     let mut found = Vec::new();
-    if !facts.localhost_resolves {
+    if !facts.network.localhost_resolves {
         found.push(Finding::error(
             id,
             "the name `localhost` does not resolve",
@@ -146,15 +150,16 @@ pub(crate) fn names(id: HostId, facts: &Facts) -> Vec<Finding> {
         ));
     }
     let own = facts
+        .network
         .addresses
         .iter()
-        .any(|one| one.address.to_string() == facts.internal_address);
+        .any(|one| one.address.to_string() == facts.network.internal_address);
     if !own {
         found.push(Finding::error(
             id,
             format!(
                 "the internal address `{}` is not an address of the host",
-                facts.internal_address
+                facts.network.internal_address
             ),
             "set `privateInterface` of this host to the interface of its private network",
         ));
@@ -164,7 +169,7 @@ pub(crate) fn names(id: HostId, facts: &Facts) -> Vec<Finding> {
 
 /// A node of Kubernetes has the name of its host, in small letters: a DNS name.
 pub(crate) fn kubernetes_name(id: HostId, facts: &Facts) -> Option<Finding> {
-    let name = facts.hostname.to_lowercase();
+    let name = facts.system.hostname.to_lowercase();
     let why = if name == "localhost" || name.starts_with("localhost.") {
         "all hosts have this name"
     } else if name.len() > 253 || !name.split('.').all(config::is_label) {
@@ -176,7 +181,7 @@ pub(crate) fn kubernetes_name(id: HostId, facts: &Facts) -> Option<Finding> {
         id,
         format!(
             "the host name `{}` is not valid for a node: {why}",
-            facts.hostname
+            facts.system.hostname
         ),
         format!(
             "give the host another name (`{}`)",
@@ -189,13 +194,13 @@ pub(crate) fn kubernetes_name(id: HostId, facts: &Facts) -> Option<Finding> {
 pub(crate) fn kubernetes_network(shared: &Shared, id: HostId, facts: &Facts) -> Option<Finding> {
     let found = shared
         .config
-        .kubernetes_network_of(&facts.internal_address)?;
+        .kubernetes_network_of(&facts.network.internal_address)?;
     let KubernetesNetwork {
         whose,
         flag,
         network,
     } = found;
-    let address = &facts.internal_address;
+    let address = &facts.network.internal_address;
     Some(Finding::warning(
         id,
         format!("the address `{address}` lies in `{network}`, the network of {whose}"),
@@ -208,7 +213,7 @@ pub(crate) fn kubernetes_network(shared: &Shared, id: HostId, facts: &Facts) -> 
 
 /// Without its record, launchpad would take what it has made itself for an administrator's.
 pub(crate) fn record(id: HostId, facts: &Facts) -> Option<Finding> {
-    let why = facts.unreadable_record.as_ref()?;
+    let why = facts.files.unreadable_record.as_ref()?;
     Some(Finding::error(
         id,
         format!(
@@ -228,7 +233,7 @@ pub(crate) fn resources(shared: &Shared, id: HostId, facts: &Facts) -> Vec<Findi
     let gigabytes =
         |bytes: u64| format!("{}.{} GB", bytes / 1_000_000_000, bytes / 100_000_000 % 10);
     let mut found = Vec::new();
-    let memory = facts.machine.memory_bytes;
+    let memory = facts.system.machine.memory_bytes;
     if memory > 0 && memory < least_memory {
         found.push(Finding::warning(
             id,
@@ -240,9 +245,10 @@ pub(crate) fn resources(shared: &Shared, id: HostId, facts: &Facts) -> Vec<Findi
             "give the host more memory; the MKE installer refuses hosts with far too little",
         ));
     }
-    let disk = facts.machine.free_disk_bytes;
+    let disk = facts.system.machine.free_disk_bytes;
     // One that takes nothing at all has its own finding.
     let is_told = facts
+        .system
         .places
         .first()
         .is_some_and(|data| data.trouble().is_some());
@@ -263,7 +269,7 @@ pub(crate) fn resources(shared: &Shared, id: HostId, facts: &Facts) -> Vec<Findi
 
 /// Only a test shows which ports are open.
 pub(crate) fn firewall(id: HostId, facts: &Facts) -> Option<Finding> {
-    let firewall = facts.firewall?;
+    let firewall = facts.network.firewall?;
     Some(Finding::warning(
         id,
         format!("{firewall} runs on the host, and may close ports that MKE needs"),
@@ -274,7 +280,7 @@ pub(crate) fn firewall(id: HostId, facts: &Facts) -> Option<Finding> {
 /// Files of the host that cannot be changed as they are, and variables that no file can hold.
 pub(crate) fn files(shared: &Shared, id: HostId, facts: &Facts) -> Vec<Finding> {
     let mut found = Vec::new();
-    for path in &facts.unreadable_files {
+    for path in &facts.files.unreadable {
         let hint = "check that root can read the file on the host, then run again";
         found.push(Finding::error(id, format!("cannot read {path}"), hint));
     }

@@ -65,8 +65,8 @@ impl fmt::Display for CleanUp {
 }
 
 fn decide(facts: &Facts) -> CleanUp {
-    let mut owned = facts.owned.clone();
-    let texts = &facts.texts;
+    let mut owned = facts.files.owned.clone();
+    let texts = &facts.files.texts;
     let (edit, own_files) = match facts.platform() {
         Ok(platform) => {
             let (text, wanted) = (texts.environment.as_deref(), BTreeMap::new());
@@ -80,8 +80,8 @@ fn decide(facts: &Facts) -> CleanUp {
     };
     let mut files = own_files.repository.clone();
     files.extend(own_files.proxies.clone());
-    files.extend(owned.own_secret_files(&facts.secret_files));
-    files.extend(facts.leftovers.iter().cloned());
+    files.extend(owned.own_secret_files(&facts.files.secret_hashes));
+    files.extend(facts.files.leftovers.iter().cloned());
     // What the engine's data directory still holds of ours is that of a later apply.
     owned.files.clear();
     owned.mke_install_flags = None;
@@ -92,7 +92,7 @@ fn decide(facts: &Facts) -> CleanUp {
         place: facts.paths().environment,
         owned,
         own_files,
-        keeps_record: facts.unreadable_record.is_some(),
+        keeps_record: facts.files.unreadable_record.is_some(),
     }
 }
 
@@ -113,7 +113,7 @@ impl Phase<MkeDomain> for CleanUpHosts {
             let change = decide(&host.facts);
             let is_clean = change.unset.is_empty()
                 && change.files.is_empty()
-                && change.owned == host.facts.owned;
+                && change.owned == host.facts.files.owned;
             let why = "the cluster is reset";
             (!is_clean).then(|| Step::new(id, change, why, Disruption::Live))
         })
@@ -128,21 +128,21 @@ impl Phase<MkeDomain> for CleanUpHosts {
         let facts = &mut hosts[step.host].facts;
         let own_files = &step.change.own_files;
         if let Some(edit) = &step.change.environment {
-            facts.files.environment = Some(text_hash(&edit.text));
-            facts.texts.environment = Some(edit.text.clone());
+            facts.files.hashes.environment = Some(text_hash(&edit.text));
+            facts.files.texts.environment = Some(edit.text.clone());
         }
         if own_files.proxies.is_some() {
-            facts.files.proxy_drop_in = None;
-            facts.texts.proxy_drop_in = None;
+            facts.files.hashes.proxy_drop_in = None;
+            facts.files.texts.proxy_drop_in = None;
         }
         if !own_files.repository.is_empty() {
-            facts.files.repository = None;
-            facts.texts.repository = None;
+            facts.files.hashes.repository = None;
+            facts.files.texts.repository = None;
         }
         let is_kept = |path: &String, _: &mut String| !step.change.files.contains(path);
-        facts.secret_files.retain(is_kept);
-        facts.leftovers.clear();
-        facts.owned = step.change.owned.clone();
+        facts.files.secret_hashes.retain(is_kept);
+        facts.files.leftovers.clear();
+        facts.files.owned = step.change.owned.clone();
     }
 
     fn changes(&self) -> Option<Aspect> {

@@ -18,12 +18,12 @@ pub(crate) fn clashes(hosts: &Hosts) -> Vec<Finding> {
             "host name",
             "give every host a name of its own (`hostnamectl set-hostname`, on Windows `Rename-Computer`)",
             // Kubernetes takes `Node1` and `node1` for one.
-            (|facts: &Facts| facts.hostname.to_lowercase()) as fn(&Facts) -> String,
+            (|facts: &Facts| facts.system.hostname.to_lowercase()) as fn(&Facts) -> String,
         ),
         (
             "internal address",
             "set `privateInterface` so that every host has an address of its own",
-            |facts: &Facts| facts.internal_address.clone(),
+            |facts: &Facts| facts.network.internal_address.clone(),
         ),
     ] {
         let mut seen: BTreeMap<String, Vec<HostId>> = BTreeMap::new();
@@ -48,7 +48,10 @@ pub(crate) fn clashes(hosts: &Hosts) -> Vec<Finding> {
 /// Clocks that are apart; measured against ours, compared among the hosts.
 pub(crate) fn clocks(hosts: &Hosts) -> Vec<Finding> {
     let facts: Vec<(HostId, &Facts)> = hosts.facts().collect();
-    let skews: Vec<f64> = facts.iter().map(|(_, it)| it.clock_skew_seconds).collect();
+    let skews: Vec<f64> = facts
+        .iter()
+        .map(|(_, it)| it.system.clock_skew_seconds)
+        .collect();
     let Some(right) = right_clock(&skews) else {
         return Vec::new();
     };
@@ -58,8 +61,8 @@ pub(crate) fn clocks(hosts: &Hosts) -> Vec<Finding> {
         _ => "those of the other hosts".to_owned(),
     };
     let wrong = facts.iter().filter_map(|(id, facts)| {
-        let apart = facts.clock_skew_seconds - of_right.clock_skew_seconds;
-        let doubt = facts.clock_doubt_seconds + of_right.clock_doubt_seconds;
+        let apart = facts.system.clock_skew_seconds - of_right.system.clock_skew_seconds;
+        let doubt = facts.system.clock_doubt_seconds + of_right.system.clock_doubt_seconds;
         let is_wrong = apart.abs() - doubt > LARGEST_SKEW;
         is_wrong.then(|| {
             let way = if apart > 0.0 { "ahead of" } else { "behind" };

@@ -81,14 +81,14 @@ pub(crate) fn changes_proxies(shared: &Shared, id: HostId, facts: &Facts) -> boo
 /// Decides; pure.
 fn decide(shared: &Shared, id: HostId, facts: &Facts) -> Prepare {
     let wanted = shared.environment(id);
-    let mut owned = facts.owned.clone();
+    let mut owned = facts.files.owned.clone();
     // Hosts without a platform are refused before anything is changed.
     let platform = facts.platform().ok();
     let edit = platform.as_ref().and_then(|platform| {
-        let text = facts.texts.environment.as_deref();
+        let text = facts.files.texts.environment.as_deref();
         platform.plan_environment(text, &wanted, &mut owned.environment)
     });
-    let proxies = facts.texts.proxy_drop_in.as_deref();
+    let proxies = facts.files.texts.proxy_drop_in.as_deref();
     let proxy_settings = platform
         .as_ref()
         .and_then(|platform| platform.plan_proxies(proxies, &wanted, &mut owned));
@@ -99,7 +99,8 @@ fn decide(shared: &Shared, id: HostId, facts: &Facts) -> Prepare {
     let packages = match (&facts.engine.state, &platform) {
         // From a bundle, all packages come with the engine.
         (EngineState::Absent, Some(platform)) if shared.inputs.bundle.is_none() => {
-            let missing = platform.missing_packages(Needed::ForRepository, &facts.packages);
+            let missing =
+                platform.missing_packages(Needed::ForRepository, &facts.packages.installed);
             missing.into_iter().map(str::to_owned).collect()
         }
         // What it takes to install the engine is there where the engine is.
@@ -111,7 +112,7 @@ fn decide(shared: &Shared, id: HostId, facts: &Facts) -> Prepare {
         unset,
         proxies: proxy_settings.is_some() || changes_proxies,
         packages,
-        leftovers: facts.leftovers.clone(),
+        leftovers: facts.files.leftovers.clone(),
         environment: edit,
         place: facts.paths().environment,
         proxy_settings: proxy_settings.map(|edit| edit.text.map(SecretString::from)),
@@ -154,23 +155,23 @@ impl Phase<MkeDomain> for PrepareHosts {
     fn predict(&self, step: &Step<&Prepare>, hosts: &mut Hosts) {
         let facts = &mut hosts[step.host].facts;
         if let Some(edit) = &step.change.environment {
-            facts.files.environment = Some(text_hash(&edit.text));
-            facts.texts.environment = Some(edit.text.clone());
+            facts.files.hashes.environment = Some(text_hash(&edit.text));
+            facts.files.texts.environment = Some(edit.text.clone());
         }
         if let Some(text) = &step.change.proxy_settings {
             let text = text.as_ref().map(ExposeSecret::expose_secret);
-            facts.files.proxy_drop_in = text.map(text_hash);
-            facts.texts.proxy_drop_in = text.map(str::to_owned);
+            facts.files.hashes.proxy_drop_in = text.map(text_hash);
+            facts.files.texts.proxy_drop_in = text.map(str::to_owned);
         }
         if step.change.proxies {
             facts.engine.needs_restart |= facts.engine.state == EngineState::Running;
         }
         for name in &step.change.packages {
             let version = phase::plan::KNOWN_AFTER_APPLY.to_owned();
-            facts.packages.insert(name.clone(), version);
+            facts.packages.installed.insert(name.clone(), version);
         }
-        facts.leftovers.clear();
-        facts.owned = step.change.owned.clone();
+        facts.files.leftovers.clear();
+        facts.files.owned = step.change.owned.clone();
     }
 
     fn changes(&self) -> Option<Aspect> {
@@ -192,7 +193,7 @@ impl Phase<MkeDomain> for PrepareHosts {
 fn actions(facts: &Facts, change: &Prepare) -> Result<Vec<Action>, Failure> {
     let platform = facts.platform()?;
     let mut actions = Vec::new();
-    if change.owned != facts.owned {
+    if change.owned != facts.files.owned {
         actions.push(platform.record(&change.owned));
     }
     actions.extend(platform.remove_files(&change.leftovers));

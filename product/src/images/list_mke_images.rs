@@ -96,7 +96,7 @@ impl Phase<MkeDomain> for ListMkeImages {
         if cx.shared.config.mke.install_flags.has("--swarm-only") {
             arguments.push("--swarm-only");
         }
-        let selinux = leader.facts.selinux_enforcing;
+        let selinux = leader.facts.system.selinux_enforcing;
         let image = &step.change.image;
         let listed = installer::ask(host, &MKE, image, selinux, &arguments).await?;
         leader.notes.images = parse_listing(&listed.unwrap_or_default());

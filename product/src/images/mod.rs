@@ -26,7 +26,12 @@ pub fn needed<'i>(
     images: &'i [String],
 ) -> Vec<&'i str> {
     let repository = |image: &str| image.rsplit_once(':').map(|(name, _)| name.to_owned());
-    let known: BTreeSet<_> = facts.images.keys().map(|name| repository(name)).collect();
+    let known: BTreeSet<_> = facts
+        .probed
+        .images
+        .keys()
+        .map(|name| repository(name))
+        .collect();
     let gets_all =
         shared.is_manager(id) || shared.config.mke.has_custom_repo() || facts.is_windows();
     let images = images.iter().map(String::as_str);
@@ -68,10 +73,14 @@ pub fn needs_msr_images(shared: &Shared, id: HostId, facts: &Facts) -> bool {
 pub fn has_release(shared: &Shared, facts: &Facts) -> bool {
     let system = if facts.is_windows() { "-win" } else { "" };
     let agent = format!("/ucp-agent{system}:{}", shared.config.mke.version);
-    let saved = facts.image_files.iter().flat_map(|file| &file.images);
+    let saved = facts
+        .probed
+        .image_files
+        .iter()
+        .flat_map(|file| &file.images);
     let mut names = saved
         .flat_map(|image| &image.names)
-        .chain(facts.images.keys());
+        .chain(facts.probed.images.keys());
     names.any(|name| name.ends_with(&agent))
 }
 

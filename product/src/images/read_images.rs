@@ -45,14 +45,14 @@ impl Observe<MkeDomain> for ReadImages {
         facts: &mut Facts,
     ) -> Result<(), Failure> {
         if let Some(directory) = &cx.shared.host_config(id).image_dir {
-            facts.image_files = files(&cx.shared, directory).await?;
+            facts.probed.image_files = files(&cx.shared, directory).await?;
         }
         if facts.is_windows() {
             let is_for_windows = |image: &SavedImage| {
                 let mut names = image.names.iter();
                 names.any(|name| name.contains("-win:"))
             };
-            let files = Arc::make_mut(&mut facts.image_files);
+            let files = Arc::make_mut(&mut facts.probed.image_files);
             files.retain(|file| file.images.iter().any(is_for_windows));
         }
         if let Some(bundle) = &cx.shared.inputs.bundle
@@ -60,12 +60,12 @@ impl Observe<MkeDomain> for ReadImages {
         {
             let machine = platform.support().machine;
             let images = bundle.images(cx.shared.role(id), &machine);
-            Arc::make_mut(&mut facts.image_files).extend(images.cloned());
+            Arc::make_mut(&mut facts.probed.image_files).extend(images.cloned());
         }
         if facts.engine.state == EngineState::Running && needs_new_images(&cx.shared, id, facts) {
             let listed = cx.shared.host(id)?.run(docker::list_images()).await;
             let listed = listed.map_err(|error| explain("cannot list the images", &error))?;
-            facts.images = names_and_ids(&listed.stdout_text());
+            facts.probed.images = names_and_ids(&listed.stdout_text());
         }
         Ok(())
     }

@@ -62,7 +62,7 @@ fn has(facts: &Facts, image: &SavedImage) -> bool {
     // Engines that leave images to containerd know them by another id.
     let knows_ids = facts.engine.storage_driver.as_deref() != Some("overlayfs");
     let is_there = |name: &String| {
-        let id = facts.images.get(name);
+        let id = facts.probed.images.get(name);
         id.is_some_and(|id| !knows_ids || *id == image.id)
     };
     !image.names.is_empty() && image.names.iter().all(is_there)
@@ -77,7 +77,7 @@ fn change(hosts: &Hosts, id: HostId, facts: &Facts) -> Option<LoadImages> {
         return None;
     }
     let lacks_some = |file: &&ImageFile| file.images.iter().any(|image| !has(facts, image));
-    let files: Vec<&ImageFile> = facts.image_files.iter().filter(lacks_some).collect();
+    let files: Vec<&ImageFile> = facts.probed.image_files.iter().filter(lacks_some).collect();
     (!files.is_empty()).then(|| LoadImages {
         images: files.iter().map(|file| file.images.len()).sum(),
         bytes: files.iter().map(|file| file.part.size).sum(),
@@ -117,7 +117,7 @@ impl Phase<MkeDomain> for UploadImages {
     }
 
     fn values(&self, step: &Step<&LoadImages>, hosts: &Hosts) -> Value {
-        let files = hosts[step.host].facts.image_files.iter();
+        let files = hosts[step.host].facts.probed.image_files.iter();
         let images = files.flat_map(|file| &file.images);
         images.map(|image| json!([image.id, image.names])).collect()
     }
@@ -135,7 +135,7 @@ impl Phase<MkeDomain> for UploadImages {
         let sent = Sent::new(step.change.bytes);
         let facts = &hosts[step.host].facts;
         let is_wanted = |file: &&ImageFile| step.change.parts.contains(&file.part);
-        for file in facts.image_files.iter().filter(is_wanted) {
+        for file in facts.probed.image_files.iter().filter(is_wanted) {
             match is_shareable(file) && facts.capabilities().shares_images {
                 true => get(cx, step.host, facts, file, &sent).await?,
                 false => load(cx, step.host, &file.part, &sent).await?,
@@ -206,10 +206,8 @@ async fn copy(
         .cache::<Sharing>()
         .copy(from, server, client, file)
         .await?;
-    let facts = Facts {
-        images,
-        ..facts.clone()
-    };
+    let mut facts = facts.clone();
+    facts.probed.images = images;
     if let Some(image) = file.images.iter().find(|image| !has(&facts, image)) {
         let names = image.names.join("`, `");
         return Err(Failure::new(format!("`{names}` has not arrived")));
@@ -251,7 +249,7 @@ mod tests {
         let name = "mirantis/ucp:3.8.8".to_owned();
 
         assert!(!has(&facts, &image));
-        facts.images.insert(name, "other".to_owned());
+        facts.probed.images.insert(name, "other".to_owned());
         assert!(!has(&facts, &image));
         facts.engine.storage_driver = Some("overlayfs".to_owned());
         assert!(has(&facts, &image));

@@ -69,7 +69,7 @@ pub async fn run(
             Ok(()) => {}
             // It was started, and the connection was lost before the answer came.
             Err(failure) if says(&failure, "is already in use by container") => {
-                *facts = gather(&cx.shared, host_id).await?;
+                facts.update(gather(&cx.shared, host_id).await?);
                 found = operation.compare(facts.installers.get(name));
             }
             Err(failure) => return Err(failure),
@@ -236,7 +236,7 @@ fn running_other(tool: &Tool, found: Option<&InstallerContainer>) -> Failure {
 
 async fn start(host: &Host, operation: &Operation, facts: &mut Facts) -> Result<(), Failure> {
     let tool = operation.tool;
-    host.run(operation.start_command(facts.selinux_enforcing))
+    host.run(operation.start_command(facts.system.selinux_enforcing))
         .await
         .map_err(|error| explain(&format!("cannot start {tool}"), &error))?;
     facts.installers.insert(tool.container, operation.started());

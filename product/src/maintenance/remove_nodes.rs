@@ -91,7 +91,7 @@ impl Phase<MkeDomain> for RemoveNodes {
                 node: id.to_owned(),
                 hostname: node.hostname.clone(),
                 address: node.address.clone(),
-                is_manager: node.role == "manager",
+                is_manager: node.is_manager(),
                 is_down: is_gone(hosts, node),
             };
             let kind = match change.is_manager {

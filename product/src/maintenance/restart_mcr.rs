@@ -152,7 +152,13 @@ async fn does_not_start(
     if let Some(hint) = said.and_then(|said| platform.restart_hint(said)) {
         return explain_or("the engine does not start", error, hint);
     }
-    let text = state.facts.texts.daemon_json.as_deref().unwrap_or_default();
+    let text = state
+        .facts
+        .files
+        .texts
+        .daemon_json
+        .as_deref()
+        .unwrap_or_default();
     let configured = &cx.shared.host_config(id).mcr_config;
     let hint = refused_setting::next_move(
         text,

@@ -55,7 +55,7 @@ fn steps(hosts: &Hosts, id: HostId, facts: &Facts) -> Vec<Step<Visit<ReplaceEngi
     let why = "the channel has newer engines";
     let change = ReplaceEngine {
         from,
-        to: facts.newest_engine.clone(),
+        to: facts.probed.newest_engine.clone(),
         channel: shared.config.mcr.channel.clone(),
     };
     // A manager that is drained would lose the containers of MKE.

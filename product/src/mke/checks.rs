@@ -66,7 +66,7 @@ fn is_mended(hosts: &Hosts) -> bool {
     let shared = &hosts.shared;
     hosts.facts().any(|(id, facts)| {
         let changes = || configure_mcr::change(shared, id, facts).is_some();
-        shared.is_manager(id) && (!facts.broken_packages.is_empty() || changes())
+        shared.is_manager(id) && (!facts.packages.broken.is_empty() || changes())
     })
 }
 
@@ -184,7 +184,7 @@ fn newer_engine(hosts: &Hosts, id: HostId, least: &Version) -> String {
     }
     let newest = hosts
         .facts_of(id)
-        .and_then(|facts| facts.newest_engine.as_deref());
+        .and_then(|facts| facts.probed.newest_engine.as_deref());
     let newest = newest.and_then(|text| Version::parse(text).ok());
     match newest.filter(|newest| newest >= least) {
         Some(newest) => {
@@ -209,7 +209,7 @@ pub(crate) fn install_only_flags(hosts: &Hosts) -> Vec<Finding> {
     // The manager that MKE was installed on keeps the hash; it need not lead any more.
     let recorded = hosts
         .facts()
-        .find_map(|(_, facts)| facts.owned.mke_install_flags.as_ref());
+        .find_map(|(_, facts)| facts.files.owned.mke_install_flags.as_ref());
     let Some(installed_with) = recorded else {
         return Vec::new();
     };

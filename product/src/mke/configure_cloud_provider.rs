@@ -58,7 +58,7 @@ impl Phase<MkeDomain> for ConfigureCloudProvider {
         };
         Plan::for_each(hosts, "every host has the configuration", |id, host| {
             let file = wanted(&hosts.shared, &host.facts)?;
-            let why = match host.facts.secret_files.get(&file.path) {
+            let why = match host.facts.files.secret_hashes.get(&file.path) {
                 Some(hash) if *hash == file.sha256() => return None,
                 Some(_) => "the configuration differs",
                 None => "the host does not have it",
@@ -78,7 +78,10 @@ impl Phase<MkeDomain> for ConfigureCloudProvider {
     fn predict(&self, step: &Step<&WriteCloudConfig>, hosts: &mut Hosts) {
         let file = wanted(&hosts.shared, &hosts[step.host].facts);
         let facts = &mut hosts[step.host].facts;
-        facts.secret_files.extend(file.map(SecretFile::into_fact));
+        facts
+            .files
+            .secret_hashes
+            .extend(file.map(SecretFile::into_fact));
     }
 
     fn changes(&self) -> Option<Aspect> {
@@ -95,7 +98,7 @@ impl Phase<MkeDomain> for ConfigureCloudProvider {
         let Some(file) = wanted(&cx.shared, facts) else {
             return Ok(());
         };
-        let mut owned = facts.owned.clone();
+        let mut owned = facts.files.owned.clone();
         let actions = file.write(&*facts.platform()?, &mut owned);
         carry_out(cx, step.host, &actions).await
     }

@@ -5,9 +5,8 @@ use phase::{Context, Disruption, Failure, Phase, Plan, Scope, Step};
 use serde_json::Value;
 
 use crate::installer::operation::Found;
-use crate::mke::upgrade_mke;
-use crate::mke::upgrade_mke::Upgrade;
-use crate::run::{Cluster, Hosts, MkeDomain, Shared};
+use crate::mke::upgrade_mke::{self, Upgrade};
+use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
 use crate::tool::MKE;
 
 /// Finishes an upgrade of MKE.
@@ -56,6 +55,10 @@ impl Phase<MkeDomain> for FinishMkeUpgrade {
 
     fn predict(&self, step: &Step<&Upgrade>, hosts: &mut Hosts) {
         upgrade_mke::predict(step, hosts);
+    }
+
+    fn changes(&self) -> Option<Aspect> {
+        Some(Aspect::Reported)
     }
 
     async fn run(

@@ -18,7 +18,7 @@ use crate::installer::operation::{Found, Operation, Secret, take_secrets};
 use crate::mke::api::ca::cluster_ca;
 use crate::mke::installer_config;
 use crate::run::cluster::Mke;
-use crate::run::{Cluster, Hosts, MkeDomain, Shared};
+use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
 use crate::tool::MKE;
 
 /// How long the installer may take.
@@ -171,6 +171,10 @@ impl Phase<MkeDomain> for InstallMke {
         leader.facts.installers.remove(MKE.container);
     }
 
+    fn changes(&self) -> Option<Aspect> {
+        Some(Aspect::Reported)
+    }
+
     async fn run(
         &self,
         cx: &Context<MkeDomain>,
@@ -194,8 +198,8 @@ impl Phase<MkeDomain> for InstallMke {
         }
         let facts = &mut hosts[step.host].facts;
         // Before the installer, as every record: afterwards nobody would write it any more.
-        facts.owned.mke_install_flags = Some(cx.shared.install_flags_digest());
-        carry_out(cx, step.host, &[facts.owned.record()]).await?;
+        facts.files.owned.mke_install_flags = Some(cx.shared.install_flags_digest());
+        carry_out(cx, step.host, &[facts.files.owned.record()]).await?;
         let facts = &mut hosts[step.host].facts;
         let result = installer::run(cx, step.host, &operation, facts).await;
         let is_over = !facts.installers.contains_key(MKE.container);
@@ -212,7 +216,7 @@ impl Phase<MkeDomain> for InstallMke {
         // The health check will want the CA, when the hosts are busy with joining; it says what is wrong
         // where there is none.
         let (settled, _ca) = tokio::join!(settle(cx, step), cluster_ca(cx, step.host, hosts));
-        hosts[step.host].facts = settled?;
+        hosts[step.host].facts.update(settled?);
         Ok(())
     }
 

@@ -14,7 +14,7 @@ use serde_json::Value;
 use crate::facts::Facts;
 use crate::mke::certificates;
 use crate::run::cluster::Mke;
-use crate::run::{Cluster, Hosts, MkeDomain, Shared};
+use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
 use crate::swarm::health;
 
 /// Writes the server certificate.
@@ -110,6 +110,10 @@ impl Phase<MkeDomain> for InstallMkeCertificates {
         let host = &mut hosts[step.host];
         host.notes.mke_disturbed = true;
         host.facts.certificates.extend(step.change.files.clone());
+    }
+
+    fn changes(&self) -> Option<Aspect> {
+        Some(Aspect::Reported)
     }
 
     async fn run(

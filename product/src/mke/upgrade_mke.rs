@@ -158,6 +158,10 @@ impl Phase<MkeDomain> for UpgradeMke {
         predict(step, hosts);
     }
 
+    fn changes(&self) -> Option<Aspect> {
+        Some(Aspect::Reported)
+    }
+
     async fn run(
         &self,
         cx: &Context<MkeDomain>,

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::mke::api::login::{Credentials, LoginError, log_in};
 use crate::mke::api::{Api, ca};
 use crate::run::cluster::Mke;
-use crate::run::{Cluster, Hosts, MkeDomain, Shared};
+use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
 use crate::swarm::health::tell;
 use crate::swarm::prune;
 
@@ -104,6 +104,10 @@ impl Phase<MkeDomain> for ValidateMkeHealth {
 
     fn serves_others(&self) -> bool {
         true
+    }
+
+    fn changes(&self) -> Option<Aspect> {
+        Some(Aspect::Reported)
     }
 
     async fn run(

@@ -43,7 +43,7 @@ pub(crate) fn renewal(hosts: &Hosts) -> Option<(Certificate, &Certificate)> {
 fn served_by_hosts(hosts: &Hosts) -> impl Iterator<Item = &Certificate> {
     hosts
         .facts()
-        .filter_map(|(_, facts)| facts.msr_certificate.as_ref())
+        .filter_map(|(_, facts)| facts.probed.msr_certificate.as_ref())
 }
 
 /// Judges the configured certificate, if MSR does not serve it yet.
@@ -90,7 +90,7 @@ pub(crate) async fn wait(
     })
     .await?;
     for (id, _) in all {
-        hosts[id].facts.msr_certificate = Some(wanted.clone());
+        hosts[id].facts.probed.msr_certificate = Some(wanted.clone());
     }
     Ok(())
 }

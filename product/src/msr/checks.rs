@@ -186,7 +186,7 @@ fn earlier_data(hosts: &Hosts) -> Vec<Finding> {
         return Vec::new();
     }
     let finding = |(id, facts): (phase::HostId, &Facts)| {
-        let volume = facts.msr_databases.first()?;
+        let volume = facts.probed.msr_databases.first()?;
         Some(Finding::error(
             id,
             format!(

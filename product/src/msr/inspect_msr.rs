@@ -49,7 +49,7 @@ impl Observe<MkeDomain> for InspectMsr {
         if !facts.has_replica() {
             let objects = inventory::list(cx, id, Product::Msr).await?.into_iter();
             let names = objects.map(|object| object.name);
-            facts.msr_databases = names.filter(|name| name.starts_with(DATABASE)).collect();
+            facts.probed.msr_databases = names.filter(|name| name.starts_with(DATABASE)).collect();
             return Ok(());
         }
         let last = Mutex::new(None);
@@ -62,8 +62,8 @@ impl Observe<MkeDomain> for InspectMsr {
         }
         match known {
             Ok(members) => {
-                facts.msr_members = members;
-                facts.msr_certificate = served_certificate(cx, id, port).await?;
+                facts.probed.msr_members = members;
+                facts.probed.msr_certificate = served_certificate(cx, id, port).await?;
             }
             Err(failure) if failure.unreachable => return Err(failure),
             Err(_) => {

@@ -86,7 +86,7 @@ impl Phase<MkeDomain> for InstallMsr {
         }
         let facts = &hosts[first].facts;
         let replica = Numbers::after(hosts).next();
-        let Some(operation) = operation(hosts, &facts.hostname, replica.as_deref()) else {
+        let Some(operation) = operation(hosts, &facts.system.hostname, replica.as_deref()) else {
             return Plan::skip("no host has the role `msr`");
         };
         let found = operation.compare(facts.installers.get(MSR.container));
@@ -127,7 +127,7 @@ impl Phase<MkeDomain> for InstallMsr {
         step: &Step<&Install>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
-        let node = &hosts[step.host].facts.hostname;
+        let node = &hosts[step.host].facts.system.hostname;
         let mut operation = operation(hosts, node, step.change.replica.as_deref());
         if let Some(operation) = &mut operation {
             operation.secrets.extend(msr::certificates(&cx.shared));

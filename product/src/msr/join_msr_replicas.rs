@@ -123,7 +123,7 @@ impl Phase<MkeDomain> for JoinMsrReplicas {
         if let Some(former) = step.change.former.as_deref().filter(|_| is_first_attempt) {
             remove_former(cx, step.host, former, hosts).await?;
         }
-        let node = &hosts[step.host].facts.hostname;
+        let node = &hosts[step.host].facts.system.hostname;
         let msr = cx
             .shared
             .msr()

@@ -24,7 +24,7 @@ use rig::Command;
 use rig::shell::quote;
 use secrecy::SecretString;
 
-use crate::facts::{Facts, MsrOnHost, MsrTrouble};
+use crate::facts::{Facts, MsrOnHost, MsrTrouble, NodeState};
 use crate::installer;
 use crate::installer::operation::{Operation, Secret};
 use crate::mke::api::ca::{self, cluster_ca};
@@ -132,11 +132,11 @@ pub(crate) fn has_lost_most(hosts: &Hosts) -> bool {
     for (id, node) in nodes.filter(|(_, node)| node.labels.contains_key(LABEL_MSR)) {
         let is_it = |(_, facts): &(HostId, &Facts)| match facts.node_id() {
             Some(own) => own == id,
-            None => facts.hostname == node.hostname,
+            None => facts.system.hostname == node.hostname,
         };
         match hosts.facts().find(is_it) {
             Some(host) => gone += usize::from(!may_have_one(&host)),
-            None if node.state == "down" => gone += 1,
+            None if node.state == NodeState::Down => gone += 1,
             None => remaining += 1,
         }
     }
@@ -160,7 +160,9 @@ pub(crate) fn on_hosts(hosts: &Hosts) -> impl Iterator<Item = &str> {
 
 /// Returns the replicas that know each other, and whether all hosts report each as healthy.
 pub(crate) fn members(hosts: &Hosts) -> BTreeMap<&str, bool> {
-    let all = hosts.facts().flat_map(|(_, facts)| &facts.msr_members);
+    let all = hosts
+        .facts()
+        .flat_map(|(_, facts)| &facts.probed.msr_members);
     let mut members = BTreeMap::new();
     for (id, is_healthy) in all {
         *members.entry(id.as_str()).or_insert(true) &= *is_healthy;
@@ -171,7 +173,10 @@ pub(crate) fn members(hosts: &Hosts) -> BTreeMap<&str, bool> {
 /// Writes down that a host has a new replica. Its id is not known before the vendor's tool has chosen one.
 pub(crate) fn predict_replica(facts: &mut Facts, id: Option<&String>, version: &str) {
     facts.installers.remove(MSR.container);
-    facts.msr_members.extend(id.map(|id| (id.clone(), true)));
+    facts
+        .probed
+        .msr_members
+        .extend(id.map(|id| (id.clone(), true)));
     facts.msr = Some(MsrOnHost {
         replica: Some(id.map_or(Known::AfterApply, |id| Known::Is(id.clone()))),
         version: Some(version.to_owned()),
@@ -291,8 +296,8 @@ fn mke_address(hosts: &Hosts) -> String {
     match (address, leader) {
         // A manager that is reached over this machine, as simulated ones are, is somewhere else for other hosts.
         (Ok(address), Some(leader)) if address.is_loopback() => match port {
-            Some(port) => format!("{}:{port}", leader.internal_address),
-            None => leader.internal_address.clone(),
+            Some(port) => format!("{}:{port}", leader.network.internal_address),
+            None => leader.network.internal_address.clone(),
         },
         _ => place.to_owned(),
     }
@@ -375,7 +380,7 @@ pub(crate) async fn gate(
 pub(crate) fn keep(hosts: &mut Hosts, members: &BTreeMap<String, bool>) {
     let all: Vec<HostId> = hosts_of_msr(hosts).map(|(id, _)| id).collect();
     for id in all {
-        hosts[id].facts.msr_members.clone_from(members);
+        hosts[id].facts.probed.msr_members.clone_from(members);
     }
 }
 

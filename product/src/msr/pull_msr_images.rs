@@ -94,7 +94,13 @@ impl Phase<MkeDomain> for PullMsrImages {
         let host = cx.shared.host(step.host)?;
         let facts = &hosts[step.host].facts;
         let arguments = ["images"];
-        let listed = installer::ask(host, &MSR, &image, facts.selinux_enforcing, &arguments);
+        let listed = installer::ask(
+            host,
+            &MSR,
+            &image,
+            facts.system.selinux_enforcing,
+            &arguments,
+        );
         let names = parse_listing(&listed.await?.unwrap_or_default());
         if names.is_empty() {
             return Err(Failure::new("the MSR installer names no images"));

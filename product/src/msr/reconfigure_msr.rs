@@ -15,7 +15,7 @@ use crate::installer::operation::Found;
 use crate::mke::install_mke_certificates;
 use crate::msr::{self, certificate, pull_msr_images};
 use crate::run::cluster::Mke;
-use crate::run::{Cluster, Hosts, MkeDomain, Shared};
+use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
 use crate::tool::MSR;
 
 /// Reconfigures MSR.
@@ -134,8 +134,12 @@ impl Phase<MkeDomain> for ReconfigureMsr {
             return;
         };
         for (id, _) in certificate::with_replica(hosts) {
-            hosts[id].facts.msr_certificate = Some(certificate.clone());
+            hosts[id].facts.probed.msr_certificate = Some(certificate.clone());
         }
+    }
+
+    fn changes(&self) -> Option<Aspect> {
+        Some(Aspect::Reported)
     }
 
     async fn run(

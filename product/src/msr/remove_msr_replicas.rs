@@ -4,13 +4,15 @@
 use std::fmt;
 
 use async_trait::async_trait;
-use phase::{Context, Disruption, Failure, Finding, LossKind, Phase, Plan, Scope, Step};
+use phase::{
+    Context, Disruption, Failure, Finding, Look, LossKind, Phase, Plan, Polling, Scope, Step,
+};
 use serde::Serialize;
 use serde_json::Value;
 
 use crate::facts::Facts;
-use crate::msr::{self, pull_msr_images};
-use crate::run::{Cluster, Hosts, MkeDomain, Shared};
+use crate::msr::{self, Health, pull_msr_images};
+use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
 
 /// Removes replicas.
 pub struct RemoveMsrReplicas;
@@ -115,12 +117,21 @@ impl Phase<MkeDomain> for RemoveMsrReplicas {
         for id in all {
             if hosts[id]
                 .facts
+                .probed
                 .msr_members
                 .contains_key(&step.change.replica)
             {
-                hosts[id].facts.msr_members.remove(&step.change.replica);
+                hosts[id]
+                    .facts
+                    .probed
+                    .msr_members
+                    .remove(&step.change.replica);
             }
         }
+    }
+
+    fn changes(&self) -> Option<Aspect> {
+        Some(Aspect::Reported)
     }
 
     async fn run(
@@ -129,7 +140,7 @@ impl Phase<MkeDomain> for RemoveMsrReplicas {
         step: &Step<&RemoveReplica>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
-        let (_, existing) = msr::known(hosts)?;
+        let (asked, existing) = msr::known(hosts)?;
         let flags = vec![
             msr::flag("--existing-replica-id", &existing),
             msr::flag("--replica-ids", &step.change.replica),
@@ -137,8 +148,21 @@ impl Phase<MkeDomain> for RemoveMsrReplicas {
         let operation = msr::operation(hosts, "remove", &step.change.version, flags);
         pull_msr_images::pull_tool(cx, step.host, hosts, operation.as_ref()).await?;
         msr::operate(cx, step.host, hosts, operation).await?;
-        let mut left = hosts[step.host].facts.msr_members.clone();
-        left.remove(&step.change.replica);
+        let (replica, port) = (
+            &step.change.replica,
+            msr::port(&cx.shared, hosts[asked].facts.msr.as_ref()),
+        );
+        let what = format!("MSR to forget the replica {replica}");
+        cx.wait_until(asked, &what, Polling::until(msr::GATE), || async {
+            Ok(match msr::ask(cx, asked, port).await? {
+                Health::Known(members) if !members.contains_key(replica) => Look::Done(()),
+                Health::Known(_) => Look::NotYet("it is still listed".to_owned()),
+                Health::Trouble(trouble) => Look::NotYet(trouble.to_string()),
+            })
+        })
+        .await?;
+        let mut left = hosts[step.host].facts.probed.msr_members.clone();
+        left.remove(replica);
         msr::keep(hosts, &left);
         Ok(())
     }

@@ -7,7 +7,7 @@ use phase::{Context, Disruption, Failure, LossKind, Phase, Plan, Scope, Step};
 use serde::Serialize;
 
 use crate::msr::{self, pull_msr_images};
-use crate::run::{Cluster, Hosts, MkeDomain, Shared};
+use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
 
 /// Repairs MSR.
 pub struct RepairMsr;
@@ -72,7 +72,11 @@ impl Phase<MkeDomain> for RepairMsr {
     fn predict(&self, step: &Step<&Repair>, hosts: &mut Hosts) {
         let facts = &mut hosts[step.host].facts;
         facts.msr_trouble = None;
-        facts.msr_members = [(step.change.replica.clone(), true)].into();
+        facts.probed.msr_members = [(step.change.replica.clone(), true)].into();
+    }
+
+    fn changes(&self) -> Option<Aspect> {
+        Some(Aspect::Reported)
     }
 
     async fn run(

@@ -221,7 +221,8 @@ async fn list(
     let login = has_login(&cx.shared);
     let images = std::slice::from_ref(image);
     pull(&cx.shared, host, tool, login, images, LIMIT).await?;
-    let listed = installer::ask(host, tool, image, facts.selinux_enforcing, question).await?;
+    let listed =
+        installer::ask(host, tool, image, facts.system.selinux_enforcing, question).await?;
     let names = parse_listing(&listed.unwrap_or_default());
     match names.is_empty() {
         true => Err(Failure::new(format!("`{image}` lists no image"))),

@@ -60,7 +60,7 @@ impl Phase<MkeDomain> for CollectPackages {
         Plan::for_each(hosts, "no host can collect packages", |id, host| {
             let change = Collect {
                 channel: hosts.shared.config.mcr.channel.clone(),
-                system: host.facts.os.name.clone(),
+                system: host.facts.system.os.name.clone(),
             };
             let why = "hosts without internet install them";
             let step = Step::new(id, change, why, Disruption::None);
@@ -147,7 +147,7 @@ impl Check<MkeDomain> for CollectPackages {
             let can = platform.collect_packages(&platform.repository(&source), "").is_some();
             let hint = "copy the package repository to a server that the hosts reach, and name it in \
                         `spec.mcr.repoURL`; omit `--from` for this host";
-            (!can).then(|| Finding::error(id, not_yet(&facts.os.name), hint))
+            (!can).then(|| Finding::error(id, not_yet(&facts.system.os.name), hint))
         });
         found.chain(installer.flatten()).collect()
     }

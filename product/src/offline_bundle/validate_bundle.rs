@@ -52,7 +52,7 @@ fn packages(shared: &Shared, bundle: &OfflineBundle, id: HostId, facts: &Facts) 
     if !needs_engine(shared, id, facts) || bundle.packages(&support.system, channel).is_some() {
         return None;
     }
-    let (name, architecture) = (&facts.os.name, &support.architecture);
+    let (name, architecture) = (&facts.system.os.name, &support.architecture);
     let what = format!("packages of channel `{channel}` for {name} on {architecture}");
     Some(lacks(id, bundle, &what, name))
 }

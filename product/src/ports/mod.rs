@@ -148,7 +148,7 @@ pub(crate) fn free_between_hosts(shared: &Shared, id: HostId, facts: &Facts) -> 
         true => taken(&shared.config, shared.role(id)),
         false => Vec::new(),
     };
-    let is_free = |port: &u16| !taken.contains(port) && !facts.listening.contains(port);
+    let is_free = |port: &u16| !taken.contains(port) && !facts.network.listening.contains(port);
     BETWEEN_HOSTS.into_iter().filter(is_free).collect()
 }
 
@@ -173,8 +173,8 @@ impl Peer {
             address: shared.advertise_address(id, facts),
             is_manager: shared.is_manager(id),
             is_tested: true,
-            in_use: facts.listening.iter().copied().collect(),
-            firewall: facts.firewall,
+            in_use: facts.network.listening.iter().copied().collect(),
+            firewall: facts.network.firewall,
         }
     }
 }

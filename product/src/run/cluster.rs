@@ -6,7 +6,7 @@ use config::{Role, Version};
 use phase::{Domain, HostId, HostState, Known, States};
 use serde::Serialize;
 
-use crate::facts::{EngineState, Facts, Node, Notes};
+use crate::facts::{EngineState, Facts, Node, Notes, SwarmState};
 use crate::run::Shared;
 use crate::tool::{LABEL_OPERATION, LABEL_VERSION, MKE, UPGRADE_OPERATION};
 
@@ -193,7 +193,9 @@ fn judge_mke<'a>(mut managers: impl Iterator<Item = &'a Facts> + Clone) -> Mke {
     let silent = managers.any(|facts| match &facts.engine.state {
         EngineState::Silent(_) => true,
         // Nor does it know services while the swarm has no leader.
-        EngineState::Running => facts.swarm.state.is_empty() || facts.is_without_leader(),
+        EngineState::Running => {
+            facts.swarm.state == SwarmState::Unknown || facts.is_without_leader()
+        }
         EngineState::Absent => false,
     });
     match version {
@@ -223,7 +225,7 @@ mod tests {
     fn manager(proxy: Option<&str>, services: &[&str], state: EngineState) -> Facts {
         let mut facts = Facts::default();
         facts.engine.state = state;
-        facts.swarm.state = "active".to_owned();
+        facts.swarm.state = SwarmState::Active;
         facts.mke = MkeOnHost {
             proxy_version: proxy.map(str::to_owned),
             services: services.iter().map(ToString::to_string).collect(),

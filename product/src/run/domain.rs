@@ -15,4 +15,6 @@ pub enum Aspect {
     Membership,
     /// Everything, and the health of the replicas as the one on this host reports it.
     Health,
+    /// Facts that the step reads from the host itself, because it waits for them.
+    Reported,
 }

@@ -117,7 +117,7 @@ impl Shared {
             .iter()
             .map(|(key, value)| (key.clone(), value.clone()))
             .collect();
-        if facts.selinux_enforcing {
+        if facts.system.selinux_enforcing {
             wanted.entry("selinux-enabled").or_insert(Value::Bool(true));
         }
         wanted
@@ -226,7 +226,7 @@ impl Shared {
         self.host_config(id)
             .swarm_address
             .clone()
-            .unwrap_or_else(|| facts.internal_address.clone())
+            .unwrap_or_else(|| facts.network.internal_address.clone())
     }
 
     /// Returns the configuration of MSR, if any host has the role `msr`.

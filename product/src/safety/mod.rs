@@ -13,7 +13,7 @@ mod quorum;
 use config::Role;
 use phase::{AnyStep, Disruption, Hazard, HostId, Known, LossKind, Target, Verdict};
 
-use crate::facts::{EngineState, Facts};
+use crate::facts::{EngineState, Facts, SwarmState};
 use crate::run::Hosts;
 use crate::safety::quorum::Quorum;
 use crate::swarm::cluster_name;
@@ -30,7 +30,7 @@ pub(crate) fn witnesses(step: &AnyStep, hosts: &Hosts) -> Vec<HostId> {
     let (shared, cluster) = (&hosts.shared, &hosts.cluster);
     let (has_manager, has_replica) = match &step.target {
         Target::Node(id) => match cluster.nodes.get(id) {
-            Some(node) => (node.role == "manager", false),
+            Some(node) => (node.is_manager(), false),
             None => (false, true),
         },
         Target::Host | Target::Cluster => {
@@ -59,7 +59,7 @@ pub(crate) fn witnesses(step: &AnyStep, hosts: &Hosts) -> Vec<HostId> {
 /// hangs can still vote.
 fn may_run_manager(hosts: &Hosts, facts: &Facts) -> bool {
     match facts.is_hanging() {
-        true => presumed_node(hosts, facts).is_some_and(|node| node.role == "manager"),
+        true => presumed_node(hosts, facts).is_some_and(|node| node.is_manager()),
         false => facts.engine_runs() && (facts.swarm.is_manager || facts.is_returning()),
     }
 }
@@ -224,7 +224,7 @@ fn check_identity(start: &Hosts, before: &Facts, after: &Facts) -> Result<(), Ha
                         same data directory and storage settings as before, and restore them";
     if let Some(node) = before.node_id().filter(|_| before.swarm.is_member()) {
         let is_another = after.node_id().is_some_and(|id| id != node);
-        if is_another || after.swarm.state == "inactive" {
+        if is_another || after.swarm.state == SwarmState::Inactive {
             let reason = format!("the host is no longer node {node} of the swarm");
             return Err(Hazard::new(reason, HINT));
         }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use phase::{Hazard, HostId, Known, Verdict};
 
-use crate::facts::Facts;
+use crate::facts::{Facts, Reachability, SwarmState};
 use crate::run::Hosts;
 use crate::swarm::unlisted_nodes::is_of;
 
@@ -54,7 +54,7 @@ impl Quorum {
         let views = now.facts().filter(|(_, facts)| !facts.nodes.is_empty());
         let view = views.max_by_key(|(_, facts)| facts.swarm.is_leader);
         let nodes = view.into_iter().flat_map(|(_, facts)| &facts.nodes);
-        let managers = nodes.filter(|(_, node)| node.role == "manager");
+        let managers = nodes.filter(|(_, node)| node.is_manager());
         let hanging = start.facts().filter(|(_, facts)| facts.is_hanging());
         let hanging: Vec<_> = hanging.collect();
         let mut members: BTreeMap<String, Member> = managers
@@ -82,9 +82,10 @@ impl Quorum {
             let node = known.node_id().and_then(|id| view?.1.nodes.get(id));
             // The raft may not have noticed yet that an engine has stopped. The state of a node lags even more.
             let is_reachable =
-                node.is_some_and(|node| node.reachability.as_deref() == Some("reachable"));
-            let is_active =
-                answer.is_some_and(|facts| facts.engine_runs() && facts.swarm.state == "active");
+                node.is_some_and(|node| node.reachability == Some(Reachability::Reachable));
+            let is_active = answer.is_some_and(|facts| {
+                facts.engine_runs() && facts.swarm.state == SwarmState::Active
+            });
             let will_join = known.swarm.node_id == Some(Known::AfterApply);
             let id = known.node_id().map_or_else(|| name.clone(), str::to_owned);
             let member = Member {
@@ -102,7 +103,7 @@ impl Quorum {
     pub(super) fn of_msr(start: &Hosts, now: &Hosts) -> Self {
         let shared = &start.shared;
         let mut members: BTreeMap<String, Member> = BTreeMap::new();
-        for (id, is_up) in now.facts().flat_map(|(_, facts)| &facts.msr_members) {
+        for (id, is_up) in now.facts().flat_map(|(_, facts)| &facts.probed.msr_members) {
             let member = members.entry(id.clone()).or_insert_with(|| Member {
                 name: id.clone(),
                 host: None,

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use config::Role;
 use phase::{Finding, HostId};
 
-use crate::facts::Facts;
+use crate::facts::{Facts, SwarmState};
 use crate::run::Hosts;
 use crate::run::cluster::Mke;
 use crate::swarm;
@@ -111,12 +111,12 @@ pub(crate) fn swarm_state(hosts: &Hosts) -> Vec<Finding> {
         .facts()
         .filter_map(|(id, facts)| {
             let said = facts.swarm.error.as_deref().unwrap_or("no reason given");
-            let (message, hint) = match facts.swarm.state.as_str() {
-                "locked" => (
+            let (message, hint) = match facts.swarm.state {
+                SwarmState::Locked => (
                     "the swarm of this node is locked".to_owned(),
                     "unlock it with `docker swarm unlock`, then run again",
                 ),
-                "error" => (
+                SwarmState::Error => (
                     format!("the swarm of this node has an error: {said}"),
                     "see `docker info` on the host, check its clock and disk, and restart its engine. Only if \
                      the error stays, run `docker swarm leave --force` on it: this deletes the node's \

@@ -6,6 +6,7 @@ use async_trait::async_trait;
 use phase::{Cleanup, Context, Disruption, Domain as _, Failure, Known, Phase, Plan, Scope, Step};
 use serde::Serialize;
 
+use crate::facts::SwarmState;
 use crate::images::sharing::Sharing;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
 use crate::swarm;
@@ -63,7 +64,7 @@ impl Phase<MkeDomain> for InitSwarm {
         let reason = "there is no manager that can say whether there is a swarm";
         Plan::for_each(hosts, reason, |leader, host| {
             // Its engine was down, and is asked when it has been started.
-            if host.facts.swarm.state.is_empty() {
+            if host.facts.swarm.state == SwarmState::Unknown {
                 return None;
             }
             let mcr = &hosts.shared.config.mcr;
@@ -82,7 +83,7 @@ impl Phase<MkeDomain> for InitSwarm {
     fn predict(&self, step: &Step<&InitSwarmOnLeader>, hosts: &mut Hosts) {
         let host = &mut hosts[step.host];
         host.notes.mke_disturbed = true;
-        host.facts.swarm.state = "active".to_owned();
+        host.facts.swarm.state = SwarmState::Active;
         host.facts.swarm.is_manager = true;
         host.facts.swarm.node_id = Some(Known::AfterApply);
         host.facts.swarm.cluster_id = Some(Known::AfterApply);

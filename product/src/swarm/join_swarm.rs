@@ -10,7 +10,7 @@ use phase::{
 };
 use serde::Serialize;
 
-use crate::facts::Facts;
+use crate::facts::{Facts, SwarmState};
 use crate::images::sharing::Sharing;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
 use crate::swarm::{Invitation, health, join, join_tokens, leave};
@@ -46,7 +46,7 @@ impl fmt::Display for Join {
 /// Returns whether the engine of a host tries to join a swarm since an earlier run, and has not come
 /// to be a node. A node that comes back to its swarm has an id.
 fn is_stuck(facts: &Facts) -> bool {
-    facts.swarm.state == "pending" && facts.swarm.node_id.is_none()
+    facts.swarm.state == SwarmState::Pending && facts.swarm.node_id.is_none()
 }
 
 #[async_trait]
@@ -95,7 +95,7 @@ impl Phase<MkeDomain> for JoinSwarm {
                 false => "the host is not in the swarm",
             };
             // An engine that was down is asked when it has been started.
-            let is_known = !host.facts.swarm.state.is_empty();
+            let is_known = host.facts.swarm.state != SwarmState::Unknown;
             let joins = is_stuck || (is_known && !host.facts.swarm.is_member());
             joins.then(|| Step::new(id, change, why, Disruption::Live))
         })
@@ -104,7 +104,7 @@ impl Phase<MkeDomain> for JoinSwarm {
     fn predict(&self, step: &Step<&Join>, hosts: &mut Hosts) {
         let swarm_id = hosts.cluster.swarm_id.clone();
         let host = &mut hosts[step.host];
-        host.facts.swarm.state = "active".to_owned();
+        host.facts.swarm.state = SwarmState::Active;
         host.facts.swarm.node_id = Some(Known::AfterApply);
         if step.change.as_manager {
             host.notes.mke_disturbed = true;

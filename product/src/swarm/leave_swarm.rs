@@ -9,7 +9,7 @@ use phase::{
 };
 use serde::Serialize;
 
-use crate::facts::{EngineState, Facts};
+use crate::facts::{EngineState, Facts, NodeState, SwarmState};
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
 use crate::swarm::unlisted_nodes::strangers;
 use crate::swarm::{LABEL_MSR, leave};
@@ -30,7 +30,10 @@ impl fmt::Display for Leave {
 /// Whether a node has to leave: also where its swarm is locked or has an error.
 fn is_in(facts: &Facts) -> bool {
     facts.engine.state == EngineState::Running
-        && !matches!(facts.swarm.state.as_str(), "" | "inactive")
+        && !matches!(
+            facts.swarm.state,
+            SwarmState::Unknown | SwarmState::Inactive
+        )
 }
 
 /// Describes the loss of the nodes that are not in the configuration, if there are any.
@@ -117,7 +120,7 @@ impl Phase<MkeDomain> for LeaveSwarm {
     fn predict(&self, step: &Step<&Leave>, hosts: &mut Hosts) {
         // Without its swarm nothing tells of them any more.
         let lost = strangers(hosts).into_iter();
-        let lost = lost.filter(|node| node.state != "down");
+        let lost = lost.filter(|node| node.state != NodeState::Down);
         let lost = lost.map(|node| format!("`{}` ({})", node.hostname, node.address));
         hosts[step.host].notes.lost_nodes = lost.collect();
         hosts[step.host].facts.forget_swarm();

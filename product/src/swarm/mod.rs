@@ -23,7 +23,7 @@ use secrecy::{ExposeSecret, SecretString};
 use tokio::sync::OnceCell;
 
 use crate::discovery::read_membership;
-use crate::facts::{Facts, Swarm};
+use crate::facts::{Facts, Swarm, SwarmState};
 use crate::run::failure::{explain, explain_or};
 use crate::run::linux_host::LinuxHost;
 use crate::run::retry::run_with_retry;
@@ -50,7 +50,9 @@ const TOKENS: &str = include_str!("scripts/read_join_tokens.sh");
 
 /// Returns the address pool to give to a new swarm, where the default one overlaps with the network of pods.
 pub fn pool_beside_pods(hosts: &Hosts) -> Option<String> {
-    let addresses = hosts.facts().map(|(_, facts)| &facts.internal_address);
+    let addresses = hosts
+        .facts()
+        .map(|(_, facts)| &facts.network.internal_address);
     let addresses: Vec<IpAddr> = addresses.filter_map(|one| one.parse().ok()).collect();
     hosts.shared.config.pool_beside_pods(&addresses)
 }
@@ -169,26 +171,27 @@ pub async fn join(
         Err(error) if is_under_way(&error) => {}
         Err(error) => return Err(explain_or("cannot join the swarm", &error, hint)),
     }
-    let joined = cx.wait_until(
-        id,
-        "the node to join the swarm",
-        Polling::until(JOIN),
-        || async {
-            let mut facts = Facts::default();
-            read_membership(host, platform, &mut facts).await?;
-            let Swarm { state, error, .. } = facts.swarm;
-            match state.as_str() {
-                "active" => Ok(Look::Done(())),
-                "pending" => Ok(Look::NotYet(error.unwrap_or_else(|| {
-                    format!("the engine goes on trying to reach `{leader}`")
-                }))),
-                _ => Err(Failure::new(format!(
-                    "the engine could not join the swarm: {}",
-                    error.unwrap_or_else(|| format!("its state is `{state}`"))
-                ))),
-            }
-        },
-    );
+    let joined =
+        cx.wait_until(
+            id,
+            "the node to join the swarm",
+            Polling::until(JOIN),
+            || async {
+                let mut facts = Facts::default();
+                read_membership(host, platform, &mut facts).await?;
+                let Swarm { state, error, .. } = facts.swarm;
+                match state {
+                    SwarmState::Active => Ok(Look::Done(())),
+                    SwarmState::Pending => Ok(Look::NotYet(error.unwrap_or_else(|| {
+                        format!("the engine goes on trying to reach `{leader}`")
+                    }))),
+                    _ => Err(Failure::new(format!(
+                        "the engine could not join the swarm: {}",
+                        error.unwrap_or_else(|| format!("its state is `{state}`"))
+                    ))),
+                }
+            },
+        );
     joined.await.map_err(|failure| match failure.hint {
         Some(_) => failure,
         None => failure.hint(hint),

@@ -22,7 +22,7 @@ pub(crate) fn wanted(hosts: &Hosts) -> Vec<(&str, &Node)> {
     }
     let mut found = orphans(hosts);
     found.retain(|(_, node)| is_ours(node));
-    found.sort_by_key(|(_, node)| (node.role == "manager", !is_gone(hosts, node), node.leader));
+    found.sort_by_key(|(_, node)| (node.is_manager(), !is_gone(hosts, node), node.leader));
     found
 }
 
@@ -51,7 +51,7 @@ pub(crate) fn is_gone(hosts: &Hosts, node: &Node) -> bool {
 }
 
 pub(crate) fn is_lost(hosts: &Hosts, node: &Node) -> bool {
-    (node.role == "manager" && node.is_down()) || wiped_host(hosts, node).is_some()
+    (node.is_manager() && node.is_down()) || wiped_host(hosts, node).is_some()
 }
 
 /// Returns whether the run removes a lost manager, or the old node of a wiped host.
@@ -107,9 +107,10 @@ fn old_node(hosts: &Hosts, host: HostId, node: &Node) -> Finding {
              the old node, and other nodes that launchpad added and the configuration omits"
         }
     };
-    let joins_as_manager = node.role == "manager" && !is_member;
+    let joins_as_manager = node.is_manager() && !is_member;
     let gets_replica = hosts.shared.role(host) == Role::Msr && !facts.has_replica();
-    let is_in_the_way = joins_as_manager || (gets_replica && facts.hostname == node.hostname);
+    let is_in_the_way =
+        joins_as_manager || (gets_replica && facts.system.hostname == node.hostname);
     match is_in_the_way && hosts.shared.may_change(host) {
         true => Finding::error(host, message, hint),
         false => Finding::warning(host, message, hint),

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use phase::{Finding, Known};
 
-use crate::facts::{Facts, Node};
+use crate::facts::{Facts, Node, SwarmState};
 use crate::run::Hosts;
 
 /// Returns the nodes that no host of the configuration is; none where a host was not reached, as
@@ -30,16 +30,18 @@ pub(crate) fn unlisted(hosts: &Hosts) -> Vec<(&str, &Node)> {
 pub(crate) fn is_of(facts: &Facts, id: &str, node: &Node) -> bool {
     match facts.node_id() {
         Some(own) => own == id,
-        None => facts.hostname == node.hostname || facts.internal_address == node.address,
+        None => {
+            facts.system.hostname == node.hostname || facts.network.internal_address == node.address
+        }
     }
 }
 
 /// Returns the node that a host may turn out to be once its engine runs and reads its swarm state.
 pub(crate) fn presumed_node<'h>(hosts: &'h Hosts, facts: &Facts) -> Option<&'h Node> {
     let has_data = facts.has_engine_data == Known::Is(true);
-    let may_return = match facts.swarm.state.as_str() {
-        "" => facts.is_silent() || has_data,
-        "locked" | "error" => true,
+    let may_return = match facts.swarm.state {
+        SwarmState::Unknown => facts.is_silent() || has_data,
+        SwarmState::Locked | SwarmState::Error => true,
         _ => false,
     };
     if !may_return {

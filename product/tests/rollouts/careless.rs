@@ -21,6 +21,7 @@ struct Careless {
     script: &'static str,
     disruption: Disruption,
     target: Target,
+    changes: Option<Aspect>,
     predict: fn(&mut Facts),
     /// If set, the values of the step differ each time it is planned.
     plans: Option<AtomicUsize>,
@@ -32,6 +33,7 @@ fn careless(hosts: &'static [usize], script: &'static str) -> Careless {
         script,
         disruption: Disruption::Restart,
         target: Target::Host,
+        changes: Some(Aspect::Everything),
         predict: |_| {},
         plans: None,
     }
@@ -71,7 +73,7 @@ impl Phase<MkeDomain> for Careless {
     }
 
     fn changes(&self) -> Option<Aspect> {
-        Some(Aspect::Everything)
+        self.changes
     }
 
     async fn run(
@@ -202,4 +204,16 @@ async fn a_step_with_other_values_than_in_the_plan_does_not_run() {
 
         assert_eq!(stopped(&cluster, phase, "did not announce").await, 0);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_phase_that_predicts_facts_must_declare_them() {
+    let cluster = installed(&["manager"]).await;
+    let phase = Careless {
+        changes: None,
+        predict: |facts| facts.engine.needs_restart = true,
+        ..careless(&[0], "true")
+    };
+
+    assert_eq!(stopped(&cluster, phase, "does not declare which").await, 0);
 }

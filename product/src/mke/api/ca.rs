@@ -53,8 +53,8 @@ pub(crate) async fn client(
     let ca = cluster_ca(cx, leader, hosts).await?;
     let mut names = cx.shared.sans();
     for (_, facts) in hosts.facts() {
-        names.push(facts.internal_address.clone());
-        names.push(facts.hostname.clone());
+        names.push(facts.network.internal_address.clone());
+        names.push(facts.system.hostname.clone());
     }
     for id in cx.shared.managers() {
         names.push(cx.shared.host_config(id).address().to_owned());
@@ -103,7 +103,7 @@ async fn ask(
     image: &str,
 ) -> Result<Option<String>, Failure> {
     let known = hosts.get(id);
-    let selinux = known.is_some_and(|known| known.facts.selinux_enforcing);
+    let selinux = known.is_some_and(|known| known.facts.system.selinux_enforcing);
     let host = cx.shared.host(id)?;
     let answer = installer::ask(host, &MKE, image, selinux, &["dump-certs", "--ca"]).await?;
     let Some(text) = answer else {

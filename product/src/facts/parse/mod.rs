@@ -1,6 +1,11 @@
 //! Reads what the discovery script printed. Never fails on a part: what cannot be read is a fact
 //! that is missing; only an answer without its frame is an error.
 
+mod engine;
+mod network;
+pub(super) mod part;
+mod windows;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use configurer::Owned;
@@ -11,9 +16,8 @@ use phase::lock::LockRecord;
 use rig::access::Place;
 use rig::privilege::Privilege;
 
-use crate::facts::engine::engine;
-use crate::facts::part::{Part, Question, hashes, os, text_hash, with_newline};
-use crate::facts::{Facts, Files, LockSeen, Machine, Texts, network, windows};
+use crate::facts::parse::part::{Part, Question, hashes, os, text_hash, with_newline};
+use crate::facts::{Facts, FileHashes, Files, LockSeen, Machine, Network, Packages, System, Texts};
 
 /// Why an answer could not be read at all.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
@@ -41,37 +45,49 @@ pub fn parse(output: &str, question: &Question<'_>) -> Result<Facts, ParseError>
     }
     let part = |name: &str| parts.get(name).cloned().unwrap_or_default();
     let containerd_users = containerd_users(&part("containerd"));
+    let has_data = has_engine_data(&part("engine-data"), &containerd_users);
     let places = places(&part("places"), &part("disks"));
     let mut facts = Facts {
-        privilege: part("privilege").first().to_owned(),
-        no_privilege: Privilege::detected(&with_newline(&part("privilege").lines)).err(),
-        login: part("login").first().to_owned(),
-        hostname: part("hostname").first().to_owned(),
-        fqdn: part("fqdn").good().first().cloned(),
-        boot_id: part("boot-id").first().to_owned(),
-        init: part("init").first().to_owned(),
-        selinux_enforcing: part("selinux").first().eq_ignore_ascii_case("enforcing"),
-        is_container: part("container")
-            .good()
-            .iter()
-            .any(|line| line == "container=docker"),
-        localhost_resolves: part("localhost").status == 0,
-        has_drop_ins: part("drop-ins").status == 0,
-        machine: machine(&part("machine"), places.first()),
-        places,
-        addresses: network::addresses(part("network").good()),
-        listening: ports(&part("ports")),
-        firewall: firewall(&part("network-services")),
-        manages_pod_interfaces: part("network-services")
-            .good()
-            .iter()
-            .any(|line| line == "NetworkManager"),
-        packages: packages(&part("packages")),
-        package_trouble: package_trouble(&part("packages")),
-        broken_packages: broken_packages(&part("packages")),
-        has_engine_data: Known::Is(has_engine_data(&part("engine-data"), &containerd_users)),
-        containerd_users,
-        leftovers: part("leftovers").good().to_vec(),
+        system: System {
+            privilege: part("privilege").first().to_owned(),
+            no_privilege: Privilege::detected(&with_newline(&part("privilege").lines)).err(),
+            login: part("login").first().to_owned(),
+            hostname: part("hostname").first().to_owned(),
+            fqdn: part("fqdn").good().first().cloned(),
+            boot_id: part("boot-id").first().to_owned(),
+            init: part("init").first().into(),
+            selinux_enforcing: part("selinux").first().eq_ignore_ascii_case("enforcing"),
+            is_container: part("container")
+                .good()
+                .iter()
+                .any(|line| line == "container=docker"),
+            machine: machine(&part("machine"), places.first()),
+            places,
+            containerd_users,
+            ..System::default()
+        },
+        network: Network {
+            localhost_resolves: part("localhost").status == 0,
+            addresses: network::addresses(part("network").good()),
+            listening: ports(&part("ports")),
+            firewall: firewall(&part("network-services")),
+            manages_pod_interfaces: part("network-services")
+                .good()
+                .iter()
+                .any(|line| line == "NetworkManager"),
+            ..Network::default()
+        },
+        files: Files {
+            has_drop_ins: part("drop-ins").status == 0,
+            leftovers: part("leftovers").good().to_vec(),
+            ..Files::default()
+        },
+        packages: Packages {
+            installed: packages(&part("packages")),
+            database_error: package_trouble(&part("packages")),
+            broken: broken_packages(&part("packages")),
+        },
+        has_engine_data: Known::Is(has_data),
         last_run: part("last-run").good().first().cloned(),
         lock: lock(&part("lock")),
         ..Facts::default()
@@ -82,16 +98,16 @@ pub fn parse(output: &str, question: &Question<'_>) -> Result<Facts, ParseError>
         .collect::<Vec<_>>()
         .as_slice()
     {
-        (*kernel).clone_into(&mut facts.kernel);
-        (*architecture).clone_into(&mut facts.architecture);
+        (*kernel).clone_into(&mut facts.system.kernel);
+        (*architecture).clone_into(&mut facts.system.architecture);
     }
-    facts.texts.os_release = with_newline(part("os-release").good());
-    facts.os = os(&facts.texts.os_release);
+    facts.files.texts.os_release = with_newline(part("os-release").good());
+    facts.system.os = os(&facts.files.texts.os_release);
     read_files(&mut facts, &part);
     network::internal(&mut facts, part("network").good(), question);
-    facts.clock_doubt_seconds = question.doubt;
-    facts.clock_skew_seconds = skew(&part("clock"), question.now);
-    engine(&mut facts, &part);
+    facts.system.clock_doubt_seconds = question.doubt;
+    facts.system.clock_skew_seconds = skew(&part("clock"), question.now);
+    engine::engine(&mut facts, &part);
     Ok(facts)
 }
 
@@ -257,16 +273,16 @@ fn read_files(facts: &mut Facts, part: &impl Fn(&str) -> Part) {
         environment: part("environment").text(),
         proxy_drop_in: without_first(part("proxy-drop-in")),
         repository: without_first(part("repository")),
-        os_release: std::mem::take(&mut facts.texts.os_release),
+        os_release: std::mem::take(&mut facts.files.texts.os_release),
     };
     let hash = |text: &Option<String>| text.as_deref().map(text_hash);
-    facts.files = Files {
+    facts.files.hashes = FileHashes {
         daemon_json: hash(&texts.daemon_json),
         environment: hash(&texts.environment),
         proxy_drop_in: hash(&texts.proxy_drop_in),
         repository: hash(&texts.repository),
     };
-    facts.texts = texts;
+    facts.files.texts = texts;
     // Status 3 is a file that does not exist.
     let is_unreadable = |name: &str| !matches!(part(name).status, 0 | 3);
     let files = [
@@ -276,14 +292,14 @@ fn read_files(facts: &mut Facts, part: &impl Fn(&str) -> Part) {
         ("owned", LINUX.record),
     ];
     let unreadable = files.into_iter().filter(|(name, _)| is_unreadable(name));
-    facts.unreadable_files = unreadable.map(|(_, path)| path).collect();
-    facts.secret_files = ["secret-files", "license"]
+    facts.files.unreadable = unreadable.map(|(_, path)| path).collect();
+    facts.files.secret_hashes = ["secret-files", "license"]
         .iter()
         .flat_map(|name| hashes(&part(name)))
         .collect();
     match part("owned").text().map(|text| Owned::parse(&text)) {
-        Some(Ok(owned)) => facts.owned = owned,
-        Some(Err(error)) => facts.unreadable_record = Some(error.to_string()),
+        Some(Ok(owned)) => facts.files.owned = owned,
+        Some(Err(error)) => facts.files.unreadable_record = Some(error.to_string()),
         None => {}
     }
 }

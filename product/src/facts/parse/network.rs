@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use crate::facts::part::Question;
+use crate::facts::parse::part::Question;
 use crate::facts::{Facts, InterfaceAddress};
 
 /// Reads `ip -o addr show`: `2: eth0    inet 10.0.0.1/24 brd ...`.
@@ -34,6 +34,7 @@ pub(super) fn internal(facts: &mut Facts, lines: &[String], question: &Question<
         .or_else(|| private_route(lines))
         .or_else(|| default_route(lines));
     let mut candidates: Vec<IpAddr> = facts
+        .network
         .addresses
         .iter()
         .filter(|one| Some(&one.interface) == interface.as_ref() && one.address.is_ipv4())
@@ -44,12 +45,12 @@ pub(super) fn internal(facts: &mut Facts, lines: &[String], question: &Question<
         candidates.retain(|address| !floating.contains(address));
     }
     let connection: Option<IpAddr> = question.address.parse().ok();
-    facts.internal_address = candidates
+    facts.network.internal_address = candidates
         .iter()
         .find(|address| Some(**address) != connection)
         .or_else(|| candidates.first())
         .map_or_else(|| question.address.to_owned(), ToString::to_string);
-    facts.private_interface = interface;
+    facts.network.private_interface = interface;
 }
 
 /// Returns the addresses that keepalived and its like add to an interface, and take away again: they are the second of
@@ -166,10 +167,8 @@ mod tests {
                 .map(|line| format!("2: eth0    {line} scope global eth0"))
                 .collect();
             lines.push(route.to_owned());
-            let mut facts = Facts {
-                addresses: addresses(&lines),
-                ..Facts::default()
-            };
+            let mut facts = Facts::default();
+            facts.network.addresses = addresses(&lines);
             let question = Question {
                 mark: "",
                 private_interface: None,
@@ -179,9 +178,9 @@ mod tests {
                 doubt: 0.0,
             };
 
-            crate::facts::network::internal(&mut facts, &lines, &question);
+            crate::facts::parse::network::internal(&mut facts, &lines, &question);
 
-            assert_eq!(facts.internal_address, internal, "{lines:?}");
+            assert_eq!(facts.network.internal_address, internal, "{lines:?}");
         }
     }
 }

@@ -9,9 +9,11 @@ use rig::access::Place;
 use rig::privilege::{NoPrivilege, Privilege};
 use serde::Deserialize;
 
-use crate::facts::engine::engine;
-use crate::facts::part::{Part, Question, os, text_hash};
-use crate::facts::{Facts, Files, InterfaceAddress, Machine, Texts};
+use crate::facts::parse::engine::engine;
+use crate::facts::parse::part::{Part, Question, os, text_hash};
+use crate::facts::{
+    Facts, FileHashes, Files, Init, InterfaceAddress, Machine, Network, System, Texts,
+};
 
 /// What `discover.ps1` prints.
 #[derive(Deserialize, Default)]
@@ -77,55 +79,64 @@ pub(super) fn parse(text: &str, question: &Question<'_>) -> Option<Facts> {
     };
     let places: Vec<Place> = seen.places.iter().map(place).collect();
     let mut facts = Facts {
-        privilege: privilege.to_owned(),
-        no_privilege: Privilege::parse(privilege).is_none().then(|| NoPrivilege {
-            is_windows: true,
-            ..NoPrivilege::default()
-        }),
-        login: seen.login.clone(),
-        os: os(&os_release),
-        architecture: match seen.architecture.as_str() {
-            "AMD64" => "x86_64".to_owned(),
-            other => other.to_lowercase(),
+        system: System {
+            privilege: privilege.to_owned(),
+            no_privilege: Privilege::parse(privilege).is_none().then(|| NoPrivilege {
+                is_windows: true,
+                ..NoPrivilege::default()
+            }),
+            login: seen.login.clone(),
+            os: os(&os_release),
+            architecture: match seen.architecture.as_str() {
+                "AMD64" => "x86_64".to_owned(),
+                other => other.to_lowercase(),
+            },
+            kernel: seen.version.clone(),
+            hostname: seen.hostname.clone(),
+            fqdn: seen.fqdn.clone().filter(|name| !name.is_empty()),
+            boot_id: seen.booted.to_string(),
+            machine: Machine {
+                processors: seen.processors,
+                memory_bytes: seen.memory,
+                free_disk_bytes: seen.places.first().map_or(0, |data| data.free),
+            },
+            places,
+            clock_skew_seconds: seen.now - question.now,
+            clock_doubt_seconds: question.doubt,
+            init: Init::Windows,
+            ..System::default()
         },
-        kernel: seen.version.clone(),
-        hostname: seen.hostname.clone(),
-        fqdn: seen.fqdn.clone().filter(|name| !name.is_empty()),
-        boot_id: seen.booted.to_string(),
-        machine: Machine {
-            processors: seen.processors,
-            memory_bytes: seen.memory,
-            free_disk_bytes: seen.places.first().map_or(0, |data| data.free),
+        network: Network {
+            localhost_resolves: seen.finds_itself,
+            listening: seen.listening.clone(),
+            ..Network::default()
         },
-        places,
-        clock_skew_seconds: seen.now - question.now,
-        clock_doubt_seconds: question.doubt,
-        init: "windows".to_owned(),
-        localhost_resolves: seen.finds_itself,
-        listening: seen.listening.clone(),
+        files: Files {
+            secret_hashes: seen.licenses.clone(),
+            leftovers: seen.leftovers.clone(),
+            ..Files::default()
+        },
         has_engine_data: Known::Is(seen.has_data),
-        secret_files: seen.licenses.clone(),
-        leftovers: seen.leftovers.clone(),
         ..Facts::default()
     };
     match seen.owned.as_deref().map(Owned::parse) {
-        Some(Ok(owned)) => facts.owned = owned,
-        Some(Err(error)) => facts.unreadable_record = Some(error.to_string()),
+        Some(Ok(owned)) => facts.files.owned = owned,
+        Some(Err(error)) => facts.files.unreadable_record = Some(error.to_string()),
         None => {}
     }
-    facts.texts = Texts {
+    facts.files.texts = Texts {
         daemon_json: seen.settings.clone(),
-        environment: Some(variables(&seen.environment, question, &facts.owned)),
+        environment: Some(variables(&seen.environment, question, &facts.files.owned)),
         proxy_drop_in: None,
         repository: seen.repository.clone(),
         os_release,
     };
     let hash = |text: &Option<String>| text.as_deref().map(text_hash);
-    facts.files = Files {
-        daemon_json: hash(&facts.texts.daemon_json),
-        environment: hash(&facts.texts.environment),
+    facts.files.hashes = FileHashes {
+        daemon_json: hash(&facts.files.texts.daemon_json),
+        environment: hash(&facts.files.texts.environment),
         proxy_drop_in: None,
-        repository: hash(&facts.texts.repository),
+        repository: hash(&facts.files.texts.repository),
     };
     network(&mut facts, &seen.addresses, question);
     engine(&mut facts, &|name| part(&seen, name));
@@ -168,7 +179,7 @@ fn network(facts: &mut Facts, seen: &[SeenAddress], question: &Question<'_>) {
         let inner = inner.and_then(|rest| rest.strip_suffix(')'));
         inner.unwrap_or(name).to_owned()
     };
-    facts.addresses = seen
+    facts.network.addresses = seen
         .iter()
         .map(|one| InterfaceAddress {
             interface: plain(&one.interface),
@@ -191,6 +202,7 @@ fn network(facts: &mut Facts, seen: &[SeenAddress], question: &Question<'_>) {
         .or_else(|| found.map(|one| plain(&one.interface)));
     let connection: Option<IpAddr> = question.address.parse().ok();
     let mut candidates: Vec<IpAddr> = facts
+        .network
         .addresses
         .iter()
         .filter(|one| Some(&one.interface) == interface.as_ref() && one.address.is_ipv4())
@@ -198,8 +210,8 @@ fn network(facts: &mut Facts, seen: &[SeenAddress], question: &Question<'_>) {
         .collect();
     candidates.sort_by_key(|address| Some(*address) == connection);
     let internal = candidates.first().map(ToString::to_string);
-    facts.internal_address = internal.unwrap_or_else(|| question.address.to_owned());
-    facts.private_interface = interface;
+    facts.network.internal_address = internal.unwrap_or_else(|| question.address.to_owned());
+    facts.network.private_interface = interface;
 }
 
 /// Returns a part as a host with Linux would tell it.
@@ -297,7 +309,7 @@ mod tests {
         assert_eq!(facts.node_id(), Some("abc"));
         assert_eq!(facts.engine_data(), r"C:\ProgramData\docker");
         assert_eq!(
-            facts.texts.environment.as_deref(),
+            facts.files.texts.environment.as_deref(),
             Some("https_proxy=http://proxy:3128\n")
         );
     }
@@ -312,8 +324,8 @@ mod tests {
         ] {
             let facts = read(&seen(), configured);
 
-            assert_eq!(facts.private_interface.as_deref(), Some(interface));
-            assert_eq!(facts.internal_address, address);
+            assert_eq!(facts.network.private_interface.as_deref(), Some(interface));
+            assert_eq!(facts.network.internal_address, address);
         }
     }
 
