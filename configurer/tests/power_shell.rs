@@ -1,5 +1,5 @@
-//! Every script that Windows hosts get is PowerShell, and words of users stay words in it. There is no PowerShell on the
-//! machines that test launchpad, but its grammar is.
+//! Every script that Windows hosts get is PowerShell, and words of users stay words in it. These tests need only
+//! a grammar; `./dev powershell` executes the scripts.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "tests")]
 

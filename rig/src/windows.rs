@@ -1,7 +1,7 @@
 //! Scripts for Windows hosts, and how words reach programs there.
 //!
-//! PowerShell cannot be run on the machines that test launchpad. So every script stands in a table, with what it rests
-//! on: tests parse each one, and simulated hosts know them by their text.
+//! Every script is listed in a table, with its origin. `./dev powershell` executes each one, and simulated hosts
+//! recognise them by their text.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -31,7 +31,13 @@ pub struct Script {
 impl Script {
     /// Returns its text.
     pub fn text(&self) -> String {
-        self.parts.concat()
+        match self.parts {
+            // `param` is a keyword only at the start of a block.
+            [shared @ .., own] if !shared.is_empty() => {
+                format!("{}& {{\n{own}}} @args\n", shared.concat())
+            }
+            parts => parts.concat(),
+        }
     }
 }
 

@@ -1,9 +1,10 @@
 # Prints the facts of a host as JSON, below a header like those of discover.sh; changes nothing.
 # $mark begins each header, $data is where the engine keeps its data. The others matter on Linux only.
 param($mark, $mode, $port, $data, $installers, $replica_port)
-function Read-File($path) { if ([IO.File]::Exists($path)) { [IO.File]::ReadAllText($path) } }
+# Missing facts must be `$null`: version 5.1 writes "no output" as `{}`.
+function Read-File($path) { if ([IO.File]::Exists($path)) { [IO.File]::ReadAllText($path) } else { $null } }
 function Get-Seconds($time) { ($time.ToUniversalTime() - [datetime]'1970-01-01').TotalSeconds }
-function Get-Changed($path) { if ([IO.File]::Exists($path)) { Get-Seconds ([IO.File]::GetLastWriteTime($path)) } }
+function Get-Changed($path) { if ([IO.File]::Exists($path)) { Get-Seconds ([IO.File]::GetLastWriteTime($path)) } else { $null } }
 if ($data -notmatch '^[A-Za-z]:') { $data = "$env:ProgramData\docker" }
 $settings = "$env:ProgramData\docker\config\daemon.json"
 $own = "$env:ProgramFiles\launchpad"
@@ -48,7 +49,7 @@ $facts = @{
   now = Get-Seconds (Get-Date); booted = Get-Boot
   processors = [int]$env:NUMBER_OF_PROCESSORS; memory = 1024 * $system.TotalVisibleMemorySize
   places = $places; addresses = $addresses; listening = @($network.GetActiveTcpListeners() | ForEach-Object { $_.Port })
-  has_engine = [bool]$service; started = if ($process) { Get-Seconds $process.StartTime }
+  has_engine = [bool]$service; started = if ($process) { Get-Seconds $process.StartTime } else { $null }
   settings = Read-File $settings; settings_changed = Get-Changed $settings
   proxies_changed = Get-Changed "$own\proxies-changed"; repository = Read-File "$own\repository.txt"
   environment = [Environment]::GetEnvironmentVariables('Machine')

@@ -14,12 +14,16 @@ function Assert-Installer($file, $sum) {
     exit 46
   }
 }
-# Runs the installer, and returns its status. $tell is the function that prints what it says.
+# Runs the installer, and returns its status. $tell is the function that prints what it says. Sets
+# $asks_for_reboot if its output asks for one.
 function Start-Installer($file, $switches, $repository, $channel, $tell) {
   $env:DOWNLOAD_URL = $repository
   $env:CHANNEL = $channel
   $global:LASTEXITCODE = 0
   # Standard error stays as it is: redirected, each line of a program there would end the installer.
-  & $file @switches 3>&1 4>&1 6>&1 | ForEach-Object { & $tell "$_" }
+  & $file @switches 3>&1 4>&1 6>&1 | ForEach-Object {
+    if ("$_" -match 'Your machine needs to be rebooted') { $global:asks_for_reboot = $true }
+    & $tell "$_"
+  }
   if ($?) { 0 } elseif ($LASTEXITCODE) { $LASTEXITCODE } else { 1 }
 }

@@ -5,7 +5,8 @@ $rules.SetSecurityDescriptorSddlForm('D:P(A;OICI;FA;;;BA)(A;OICI;FA;;;SY)')
 $null = [IO.Directory]::CreateDirectory("$env:ProgramFiles\launchpad")
 $null = [IO.Directory]::CreateDirectory($directory, $rules)
 $env:DOCKER_CONFIG = $directory
-$OutputEncoding = New-Object Text.UTF8Encoding $false
+# Version 5.1 ignores a local value from `New-Object`, and pipes ASCII (PowerShell/PowerShell#5763).
+$global:OutputEncoding = [Text.UTF8Encoding]::new($false)
 $words = @('login', '--username', $user, '--password-stdin') + @($server | Where-Object { $_ })
 $ErrorActionPreference = 'Continue'
 $said = Read-Text | & "$env:ProgramFiles\Docker\docker.exe" @words 2>&1 | ForEach-Object { "$_" }

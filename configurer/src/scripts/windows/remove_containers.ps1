@@ -2,8 +2,9 @@
 # names of the volumes begin, the other arguments are how those of the containers do.
 param($volumes)
 $filters = @($args | ForEach-Object { '--filter'; "name=^/$_" })
+# `$found` must be an array: `@found` would pass a single id letter by letter, and each letter matches other containers.
 for ($left = 30; $left; $left--) {
-  $found = Run-Docker ps -aq @filters
+  $found = @(Run-Docker ps -aq @filters)
   if ($LASTEXITCODE -ne 0) { Complain ($found -join "`n"); exit 1 }
   if (-not $found) { break }
   $null = Run-Docker rm -f @found
@@ -11,5 +12,5 @@ for ($left = 30; $left; $left--) {
 }
 $listed = @(Run-Docker volume ls -q --filter "name=$volumes")
 if ($LASTEXITCODE -ne 0) { Complain ($listed -join "`n"); exit 1 }
-$found = $listed | Where-Object { $_.StartsWith($volumes) }
+$found = @($listed | Where-Object { $_.StartsWith($volumes) })
 if ($found) { $null = Run-Docker volume rm --force @found }

@@ -26,7 +26,7 @@ try {
 }
 # Older installers tell it in words only.
 if ($status -eq 0 -and $action -eq 'install') {
-  if ("$((Get-WindowsOptionalFeature -Online -FeatureName Containers).State)" -match 'Pending') { $status = 3010 }
+  if ($asks_for_reboot -or "$((Get-WindowsOptionalFeature -Online -FeatureName Containers).State)" -match 'Pending') { $status = 3010 }
 }
 if ($status -eq 0 -and $action -eq 'remove') { Remove-OwnPath $file }
 Say "booted $(Get-Boot)"

@@ -3,11 +3,15 @@
 param($program, $line, $text)
 $found = Get-Command -Name $program -CommandType Application -ErrorAction SilentlyContinue | Select-Object -First 1
 if (-not $found) {
-  if (-not $text) { Complain "there is no program `"$program`""; exit 9009 }
+  if (-not $text) { Complain "there is no program `"$program`""; [Environment]::Exit(9009) }
   $ErrorActionPreference = 'Continue'
-  & ([ScriptBlock]::Create("$text`n`$global:worked = `$?")) | Out-Default
-  if (-not $worked) { exit 1 }
-  return
+  # `exit` would wait for more input, and `[Environment]::Exit` drops the messages that PowerShell still holds.
+  & ([ScriptBlock]::Create("$text`n`$global:worked = `$?")) 2>&1 3>&1 4>&1 5>&1 | ForEach-Object {
+    if ($_ -is [Management.Automation.ErrorRecord]) { Complain $_ }
+    elseif ($_ -is [Management.Automation.InformationalRecord]) { Complain "$($_.GetType().Name.Replace('Record', '').ToUpperInvariant()): $_" }
+    else { , $_ }
+  } | Out-Default
+  [Environment]::Exit([int](-not $worked))
 }
 $start = New-Object Diagnostics.ProcessStartInfo $found.Path, $line
 $start.UseShellExecute = $false
@@ -25,4 +29,4 @@ try {
   # The program has ended, and its status says why.
 }
 $process.WaitForExit()
-exit $process.ExitCode
+[Environment]::Exit($process.ExitCode)

@@ -5,6 +5,8 @@
 $ErrorActionPreference = 'Stop'
 $ProgressPreference = 'SilentlyContinue'
 try { [Console]::OutputEncoding = New-Object Text.UTF8Encoding $false } catch { }
+# With code page 65001, the input of each child would begin with a byte order mark.
+try { if ([Console]::InputEncoding.GetPreamble()) { [Console]::InputEncoding = New-Object Text.UTF8Encoding $false } } catch { }
 $stdin = $input
 function Read-Bytes { if ($stdin.MoveNext()) { , [Convert]::FromBase64String($stdin.Current) } }
 function Read-All {
@@ -25,4 +27,5 @@ Say "$mark $PID"
 Complain $mark
 $arguments = @($with.arguments)
 try { & ([ScriptBlock]::Create($script)) @arguments | Out-Default } catch { Complain $_; [Environment]::Exit(1) }
+if ($afterwards) { & $afterwards }
 [Environment]::Exit(0)
