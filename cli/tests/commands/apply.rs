@@ -271,6 +271,27 @@ async fn new_swarm_address_pool_avoids_the_pod_cidr() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_new_swarm_leaves_the_addresses_of_workers_free() {
+    let fleet = bare();
+    let mut worker = HostSpec::new("w2", [10, 200, 0, 1].into());
+    worker.login = "lab".to_owned();
+    fleet.add_host(&worker).unwrap();
+    let config = CONFIG
+        .replace("10.77.1.11", "10.200.0.1")
+        .replace("[--san", "[--pod-cidr=10.1.0.0/16, --san");
+
+    let plan = run(&fleet, &config, "plan").await;
+
+    let expected = "with the address pool 10.128.0.0/10,";
+    assert!(
+        plan.stdout.contains(expected),
+        "{}{}",
+        plan.stdout,
+        plan.stderr
+    );
+}
+
+#[tokio::test(start_paused = true)]
 async fn overlapping_networks_fail_a_new_cluster_but_only_warn_on_an_existing_one() {
     let fleet = hosts();
     let overlapping = config(&[]).replace("[--san", "[--pod-cidr=10.0.0.0/8, --san");

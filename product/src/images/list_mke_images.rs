@@ -81,7 +81,7 @@ impl Phase<MkeDomain> for ListMkeImages {
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
         let host = cx.shared.host(step.host)?;
-        let has_windows = hosts.facts().any(|(_, facts)| facts.is_windows());
+        let has_windows = hosts.cluster.has_windows;
         let leader = &mut hosts[step.host];
         pull(
             &cx.shared,

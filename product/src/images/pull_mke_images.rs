@@ -87,6 +87,12 @@ impl Phase<MkeDomain> for PullMkeImages {
             true => &hosts.cluster.windows_images,
             false => &hosts.cluster.images,
         };
+        if listed.is_empty() && facts.is_windows() {
+            return Err(
+                Failure::new("the MKE installer listed no image for Windows")
+                    .hint("set `spec.mke.version` to a release that supports Windows workers"),
+            );
+        }
         let images: Vec<String> = needed(&cx.shared, step.host, facts, listed)
             .into_iter()
             .map(|image| match custom {

@@ -1,6 +1,7 @@
 //! The facts of the cluster as a whole, derived from those of its hosts.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 
 use config::{Role, Version};
 use phase::{Domain, HostId, HostState, Known, States};
@@ -11,6 +12,8 @@ use crate::run::Shared;
 use crate::tool::{LABEL_OPERATION, LABEL_VERSION, MKE, UPGRADE_OPERATION};
 
 /// What is known about the cluster.
+///
+/// A phase sees only the hosts in its scope. Questions about all hosts are answered here.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Cluster {
     /// The manager that cluster-wide commands go to: the raft leader where there is a swarm, else
@@ -34,6 +37,12 @@ pub struct Cluster {
     pub images: Vec<String>,
     /// Those for workers with Windows.
     pub windows_images: Vec<String>,
+    /// Whether any host runs Windows.
+    #[serde(skip)]
+    pub has_windows: bool,
+    /// The internal addresses of all hosts.
+    #[serde(skip)]
+    pub addresses: Vec<IpAddr>,
     /// Whether workers will wait for their upgrade of MKE, once the managers are upgraded.
     pub holds_workers: bool,
     /// Hosts with a replica of MSR that the configuration has as workers.
@@ -149,6 +158,11 @@ where
         hosts_to_join: hosts.iter().map(|(id, host)| (id, &**host)).any(joins),
         images: listed(&managers, |notes| &notes.images),
         windows_images: listed(&managers, |notes| &notes.windows_images),
+        has_windows: hosts.values().any(|host| host.facts.is_windows()),
+        addresses: hosts
+            .values()
+            .filter_map(|host| host.facts.network.internal_address.parse().ok())
+            .collect(),
         holds_workers: managers.iter().any(|(_, host)| host.notes.holds_workers),
         workers_with_replica: hosts
             .iter()

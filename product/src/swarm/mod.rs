@@ -13,7 +13,6 @@ pub(crate) mod prune;
 pub mod record_cluster_name;
 pub mod unlisted_nodes;
 
-use std::net::IpAddr;
 use std::time::Duration;
 
 use configurer::Platform;
@@ -50,11 +49,8 @@ const TOKENS: &str = include_str!("scripts/read_join_tokens.sh");
 
 /// Returns the address pool to give to a new swarm, where the default one overlaps with the network of pods.
 pub fn pool_beside_pods(hosts: &Hosts) -> Option<String> {
-    let addresses = hosts
-        .facts()
-        .map(|(_, facts)| &facts.network.internal_address);
-    let addresses: Vec<IpAddr> = addresses.filter_map(|one| one.parse().ok()).collect();
-    hosts.shared.config.pool_beside_pods(&addresses)
+    let addresses = &hosts.cluster.addresses;
+    hosts.shared.config.pool_beside_pods(addresses)
 }
 
 /// Makes a swarm on a manager. `advertise` is the address by which the others will reach it, `flags` are the
