@@ -876,7 +876,7 @@ proptest! {
         let result = parse(&MANAGER[..at], &question("10.77.1.1"));
 
         let is_refused =
-            matches!(result, Err(ParseError::Truncated { .. } | ParseError::NoAnswer));
+            matches!(result, Err(ParseError::Truncated { .. } | ParseError::NoAnswer { .. }));
         prop_assert!(is_refused || at >= whole - 1);
     }
 

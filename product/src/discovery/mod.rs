@@ -11,8 +11,8 @@ use rig::Host;
 use rig::privilege::Privilege;
 use serde_json::json;
 
-use crate::facts::parse::parse;
-use crate::facts::{Discovery, Facts, Question};
+use crate::facts::parse::{beginning, parse};
+use crate::facts::{Discovery, Facts, Question, SwarmState};
 use crate::run::failure::explain;
 use crate::run::{Shared, lock};
 use crate::tool::{LABEL_OPERATION, MSR};
@@ -97,11 +97,18 @@ pub async fn read_membership(
             .filter(|word| !word.is_empty())
             .map(|word| phase::Known::Is((*word).to_owned()))
     };
-    if words.first() == Some(&"inactive") {
+    let state = SwarmState::from(words[0]);
+    if matches!(state, SwarmState::Other(_)) {
+        let printed = beginning(&text);
+        return Err(Failure::new(format!(
+            "cannot read the swarm membership: the host printed `{printed}`"
+        )));
+    }
+    if state == SwarmState::Inactive {
         facts.forget_swarm();
         return Ok(());
     }
-    facts.swarm.state = words.first().copied().unwrap_or_default().into();
+    facts.swarm.state = state;
     facts.swarm.node_id = known(1);
     facts.swarm.cluster_id = known(2);
     facts.swarm.is_manager = words.get(3) == Some(&"true");

@@ -29,8 +29,27 @@ pub enum ParseError {
         last: String,
     },
     /// No line of the script was found in the output.
-    #[error("the host printed nothing that the discovery script prints")]
-    NoAnswer,
+    #[error("the host did not print the output of the discovery script; it printed `{printed}`")]
+    NoAnswer {
+        /// The beginning of the output.
+        printed: String,
+    },
+    /// The facts of a Windows host are not a JSON object.
+    #[error("the facts are not a JSON object ({reason}); they begin with `{printed}`")]
+    NotJson {
+        /// What the parser reported.
+        reason: String,
+        /// The beginning of the text.
+        printed: String,
+    },
+    /// A fact of a Windows host is missing or has the wrong type.
+    #[error("invalid field `{name}`: {reason}")]
+    Field {
+        /// Its name in the JSON object.
+        name: &'static str,
+        /// What is wrong with it.
+        reason: String,
+    },
 }
 
 /// Reads the answer of one host.
@@ -41,7 +60,7 @@ pub enum ParseError {
 pub fn parse(output: &str, question: &Question<'_>) -> Result<Facts, ParseError> {
     let parts = parts(output, question.mark)?;
     if let Some(part) = parts.get("windows") {
-        return windows::parse(part.first(), question).ok_or(ParseError::NoAnswer);
+        return windows::parse(part.first(), question);
     }
     let part = |name: &str| parts.get(name).cloned().unwrap_or_default();
     let containerd_users = containerd_users(&part("containerd"));
@@ -130,8 +149,16 @@ fn parts(output: &str, mark: &str) -> Result<BTreeMap<String, Part>, ParseError>
     match current {
         _ if ended => Ok(parts),
         Some(last) => Err(ParseError::Truncated { last }),
-        None => Err(ParseError::NoAnswer),
+        None => Err(ParseError::NoAnswer {
+            printed: beginning(output),
+        }),
     }
+}
+
+/// Returns the beginning of a text, for an error message.
+pub(crate) fn beginning(text: &str) -> String {
+    let words: Vec<&str> = text.split_whitespace().take(200).collect();
+    words.join(" ").chars().take(400).collect()
 }
 
 /// Reads `<mark> <part> <exit status>`.

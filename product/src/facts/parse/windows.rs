@@ -8,17 +8,32 @@ use phase::Known;
 use rig::access::Place;
 use rig::privilege::{NoPrivilege, Privilege};
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_json::{Map, Value};
 
 use crate::facts::parse::engine::engine;
 use crate::facts::parse::part::{Part, Question, os, text_hash};
+use crate::facts::parse::{ParseError, beginning};
 use crate::facts::{
     Facts, FileHashes, Files, Init, InterfaceAddress, Machine, Network, System, Texts,
 };
 
-/// What `discover.ps1` prints.
-#[derive(Deserialize, Default)]
-#[serde(default)]
-struct Seen {
+/// Declares what `discover.ps1` prints. Fields are read one by one, because serde does not name a field of the wrong type.
+macro_rules! seen {
+    ($($name:ident: $type:ty,)*) => {
+        struct Seen {
+            $($name: $type,)*
+        }
+
+        impl Seen {
+            fn read(object: &Map<String, Value>) -> Result<Self, ParseError> {
+                Ok(Self { $($name: field(object, stringify!($name))?,)* })
+            }
+        }
+    };
+}
+
+seen! {
     login: String,
     is_administrator: bool,
     hostname: String,
@@ -48,8 +63,7 @@ struct Seen {
     answers: Vec<String>,
 }
 
-#[derive(Deserialize, Default)]
-#[serde(default)]
+#[derive(Deserialize)]
 struct SeenPlace {
     path: String,
     drive: String,
@@ -64,9 +78,18 @@ struct SeenAddress {
     has_gateway: bool,
 }
 
-/// Reads the facts; nothing where they are no JSON.
-pub(super) fn parse(text: &str, question: &Question<'_>) -> Option<Facts> {
-    let seen: Seen = serde_json::from_str(text).ok()?;
+/// Reads the facts.
+///
+/// # Errors
+///
+/// Fails if the text is not a JSON object, or if a field is missing or has the wrong type.
+pub(super) fn parse(text: &str, question: &Question<'_>) -> Result<Facts, ParseError> {
+    let object = serde_json::from_str(text).map_err(|error| ParseError::NotJson {
+        reason: error.to_string(),
+        // The values in a damaged object may be secret.
+        printed: beginning(text.split_inclusive("\":").next().unwrap_or_default()),
+    })?;
+    let seen = Seen::read(&object)?;
     let os_release = format!(
         "ID={}\nVERSION_ID=\"{}\"\nPRETTY_NAME=\"{}\"\n",
         configurer::windows::ID,
@@ -141,7 +164,17 @@ pub(super) fn parse(text: &str, question: &Question<'_>) -> Option<Facts> {
     network(&mut facts, &seen.addresses, question);
     engine(&mut facts, &|name| part(&seen, name));
     facts.engine.needs_restart |= is_younger(seen.proxies_changed, &seen);
-    Some(facts)
+    Ok(facts)
+}
+
+fn field<T: DeserializeOwned>(
+    object: &Map<String, Value>,
+    name: &'static str,
+) -> Result<T, ParseError> {
+    let invalid = |reason| ParseError::Field { name, reason };
+    let value = object.get(name);
+    let value = value.ok_or_else(|| invalid("it is missing".to_owned()))?;
+    T::deserialize(value).map_err(|error| invalid(error.to_string()))
 }
 
 fn place(seen: &SeenPlace) -> Place {
@@ -257,7 +290,7 @@ fn is_younger(changed: Option<f64>, seen: &Seen) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
+    use serde_json::json;
 
     use super::*;
     use crate::facts::EngineState;
@@ -274,6 +307,9 @@ mod tests {
                 { "interface": "Ethernet", "address": "203.0.113.30" },
             ],
             "environment": { "https_proxy": "http://proxy:3128", "Path": "C:\\Windows" },
+            "fqdn": "W1", "finds_itself": true, "processors": 4, "memory": 17_179_332_608_u64, "listening": [135],
+            "settings": null, "settings_changed": null, "proxies_changed": null, "repository": null, "owned": null,
+            "licenses": {}, "has_data": false, "leftovers": [],
             "has_engine": true, "started": 1_795_000_050.25,
             "answers": [
                 "{\"ServerVersion\":\"25.0.14\",\"DockerRootDir\":\"C:\\\\ProgramData\\\\docker\",\
@@ -284,6 +320,10 @@ mod tests {
     }
 
     fn read(seen: &Value, private_interface: Option<&str>) -> Facts {
+        parse_text(&seen.to_string(), private_interface).unwrap()
+    }
+
+    fn parse_text(text: &str, private_interface: Option<&str>) -> Result<Facts, ParseError> {
         let question = Question {
             mark: "M",
             private_interface,
@@ -292,7 +332,27 @@ mod tests {
             now: 1_795_000_100.0,
             doubt: 0.1,
         };
-        parse(&seen.to_string(), &question).unwrap()
+        parse(text, &question)
+    }
+
+    #[test]
+    fn a_bad_answer_names_the_field_or_shows_the_text() {
+        let (mut wrong, mut missing) = (seen(), seen());
+        wrong["started"] = json!({});
+        missing.as_object_mut().unwrap().remove("has_engine");
+        for (text, told) in [
+            (wrong.to_string(), "`started`: invalid type: map"),
+            (missing.to_string(), "`has_engine`: it is missing"),
+            ("#< CLIXML".to_owned(), "begin with `#< CLIXML`"),
+            (r#"{"settings":"hunter2"#.to_owned(), r#"`{"settings":`"#),
+        ] {
+            let error = parse_text(&text, None).unwrap_err().to_string();
+
+            assert!(
+                error.contains(told) && !error.contains("hunter2"),
+                "{error}"
+            );
+        }
     }
 
     #[test]
