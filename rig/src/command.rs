@@ -1,10 +1,12 @@
 //! Commands as data: built from arguments, declared as reading or changing. `posix` and `power_shell` make the
 //! text that a host gets for them; `dialect` chooses between both.
 
+mod clixml;
 mod dialect;
 pub(crate) mod lines;
 pub(crate) mod posix;
 pub(crate) mod power_shell;
+mod window;
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};

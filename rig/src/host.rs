@@ -11,11 +11,11 @@ use std::time::Duration;
 use async_trait::async_trait;
 use futures_util::future::BoxFuture;
 use secrecy::SecretString;
-use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{Mutex, OnceCell, OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
 use crate::attached::{Attached, Start};
-use crate::command::{Command, Dialect, Effect, Sent};
+use crate::command::{Command, Dialect, Effect, Sent, power_shell};
 use crate::connection::{
     ConnectError, Connection, ConnectionDetails, ConnectionError, Connector, Endpoint, ExitStatus,
     Interactive, Process, Terminal,
@@ -112,6 +112,8 @@ struct Inner {
     unset: StdMutex<BTreeSet<String>>,
     /// What its login shell understands, once it has shown that.
     dialect: StdMutex<Option<Dialect>>,
+    /// Whether the default shell of a Windows host turns every failure into status 1.
+    loses_statuses: OnceCell<bool>,
     next_command: AtomicU64,
 }
 
@@ -137,6 +139,7 @@ impl Host {
                 privilege: StdMutex::new(privilege),
                 unset: StdMutex::default(),
                 dialect: StdMutex::default(),
+                loses_statuses: OnceCell::new(),
                 next_command: AtomicU64::new(1),
             }),
         }
@@ -256,21 +259,46 @@ impl Host {
         if dialect == Dialect::PowerShell || heard != Heard::NoShell {
             return false;
         }
-        let command = detect_privilege().at_once();
-        let question = Ready {
-            shown: self.shown(&command),
-            command,
-            privilege: None,
-        };
-        let mut take = |_: &[u8]| {};
-        let asked = self.carry_out_in(Dialect::PowerShell, &question, &mut take);
-        let is_windows = asked.await.is_ok_and(|talked| talked.status.success());
+        let is_windows = self.loses_statuses().await.is_ok();
         let found = match is_windows {
             true => Dialect::PowerShell,
             false => Dialect::Posix,
         };
         self.known_dialect().get_or_insert(found);
         is_windows
+    }
+
+    /// Returns whether the default shell of a Windows host turns every failure into status 1. Asks only once.
+    fn loses_statuses(&self) -> BoxFuture<'_, Result<bool, CommandError>> {
+        let ask = move || async move {
+            let command = Command::windows(&windows::REPORT_STATUS, Effect::Read)
+                .title("detect the default shell")
+                .timeout(Duration::from_secs(60))
+                .at_once();
+            let question = Ready {
+                shown: self.shown(&command),
+                command,
+                privilege: None,
+            };
+            let mut take = |_: &[u8]| {};
+            let asked = self.carry_out_with(Dialect::PowerShell, "", &question, &mut take);
+            Ok(asked.await?.status.code() == Some(1))
+        };
+        let known = self.inner.loses_statuses.get_or_try_init(ask);
+        Box::pin(async move { known.await.copied() })
+    }
+
+    /// Returns what a command line must end with for its exit status to arrive.
+    async fn line_end(&self, dialect: Dialect) -> Result<&'static str, CommandError> {
+        // WinRM always starts `cmd.exe`.
+        let is_needed = dialect == Dialect::PowerShell
+            && !matches!(self.inner.endpoint, Endpoint::WinRm(_))
+            && self.loses_statuses().await?;
+        Ok(if is_needed {
+            power_shell::KEEP_STATUS
+        } else {
+            ""
+        })
     }
 
     /// Finds out how commands become root, by really trying; asked once.
@@ -446,10 +474,11 @@ impl Host {
     ) -> Result<Attached, CommandError> {
         let mark = mark(&ready.command);
         let Sent { line, program } = ready.written(dialect, &mark, with_input)?;
+        let line = line + self.line_end(dialect).await?;
         let session = self.session(&ready.command).await;
         let (process, connection) = self.open_process(&ready.shown, &line).await?;
         let start = Start {
-            process,
+            process: dialect.adapt(process, &mark),
             connection,
             program,
             mark,
@@ -486,7 +515,11 @@ impl Host {
         let Ready {
             shown, privilege, ..
         } = self.ready(asked).await?;
-        let line = self.dialect().await?.in_terminal(command, privilege);
+        let dialect = self.dialect().await?;
+        let line = match dialect.in_terminal(command, privilege) {
+            Some(line) => Some(line + self.line_end(dialect).await?),
+            None => None,
+        };
         let connection = self.connection().await.map_err(CommandError::Connect)?;
         let started = connection.interact(line.as_deref(), terminal).await;
         started.map_err(|source| CommandError::Connection {
@@ -619,6 +652,17 @@ impl Host {
         ready: &Ready,
         take: &mut (dyn FnMut(&[u8]) + Send),
     ) -> Result<Talked, CommandError> {
+        let line_end = self.line_end(dialect).await?;
+        self.carry_out_with(dialect, line_end, ready, take).await
+    }
+
+    async fn carry_out_with(
+        &self,
+        dialect: Dialect,
+        line_end: &str,
+        ready: &Ready,
+        take: &mut (dyn FnMut(&[u8]) + Send),
+    ) -> Result<Talked, CommandError> {
         let Ready {
             command,
             shown,
@@ -635,7 +679,7 @@ impl Host {
             reads_only: command.effect() == Effect::Read,
         });
         let started = Instant::now();
-        let (process, connection) = self.open_process(shown, &line).await?;
+        let (process, connection) = self.open_process(shown, &(line + line_end)).await?;
         let mut exchange = Exchange {
             observer,
             redactor: &self.inner.options.redactor,
@@ -645,7 +689,7 @@ impl Host {
             remote: Remote::new(connection, dialect, *privilege),
             show_output: command.shows_output(),
         };
-        let talk = exchange.talk(process, program, take);
+        let talk = exchange.talk(dialect.adapt(process, &mark), program, take);
         let result = match command.limit() {
             None => talk.await,
             Some(limit) => match tokio::time::timeout(limit, talk).await {

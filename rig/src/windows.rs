@@ -63,6 +63,8 @@ pub const PLACE_FILE: &str = include_str!("scripts/windows/place_file.ps1");
 pub const START: Script = script!("start", Ansible);
 /// Prints whether the session has the rights of an administrator.
 pub const DETECT_PRIVILEGE: Script = script!("detect_privilege", Launchpad);
+/// Ends with status 44.
+pub const REPORT_STATUS: Script = script!("report_status", New);
 /// Prints what a login finds.
 pub const LOOK_AT_ACCESS: Script = script!("look_at_access", New);
 /// Prints a file. $1 path. Status 44: there is none.
@@ -86,6 +88,7 @@ pub const END_PROCESS: Script = script!("end_process", Launchpad);
 pub const SCRIPTS: &[&Script] = &[
     &START,
     &DETECT_PRIVILEGE,
+    &REPORT_STATUS,
     &LOOK_AT_ACCESS,
     &READ_FILE,
     &WRITE_FILE,

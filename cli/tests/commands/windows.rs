@@ -149,6 +149,35 @@ async fn a_cluster_gets_a_windows_worker_and_loses_it_again() {
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_worker_gets_the_windows_images_before_it_joins() {
+    let fleet = mixed("windows-2022");
+    fleet.keep_command_lines();
+
+    let ran = run(&fleet, &with_windows(), "apply").await;
+
+    assert_eq!(ran.status, 0, "{}", ran.log());
+    let lines = fleet.command_lines();
+    let is_pull = |line: &Vec<String>| line.join(" ").contains("pull mirantis/ucp-agent-win:3.8.8");
+    assert!(lines.iter().any(is_pull), "{}", ran.log());
+    let log = ran.log();
+    let pulled = log.find("docker pull of 3 images").unwrap();
+    assert!(pulled < log.rfind("join the swarm").unwrap(), "{log}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reboot_is_noticed_if_the_default_shell_is_power_shell() {
+    let fleet = mixed("windows-2022");
+    fleet.host(WORKER, |host| {
+        host.windows.as_mut().unwrap().shell = Shell::PowerShell;
+    });
+
+    let ran = run(&fleet, &with_windows(), "apply").await;
+
+    assert_eq!(ran.status, 0, "{}", ran.log());
+    assert_eq!(fleet.not_simulated(), []);
+}
+
 /// Runs a script on the manager as root.
 async fn on_manager(fleet: &Fleet, script: &str) -> String {
     let words = ["exec", "-r", "manager", "--sudo", "sh", "-c", script];

@@ -3,6 +3,7 @@
 use zeroize::Zeroizing;
 
 use super::{BuildError, Command, posix, power_shell};
+use crate::connection::Process;
 use crate::privilege::Privilege;
 use crate::shell;
 use crate::windows;
@@ -62,6 +63,14 @@ impl Dialect {
         };
         let line = self.line().to_owned();
         Ok(Sent { line, program })
+    }
+
+    /// Returns the streams of a process that gets a program with this mark, as callers use them.
+    pub(crate) fn adapt(self, process: Process, mark: &str) -> Process {
+        match self {
+            Self::Posix => process,
+            Self::PowerShell => power_shell::adapt(process, mark),
+        }
     }
 
     /// Returns the program that ends a process and all that it has started.

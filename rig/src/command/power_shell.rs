@@ -8,17 +8,21 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use secrecy::ExposeSecret;
 use serde_json::Map;
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 use zeroize::Zeroizing;
 
+use super::clixml::Decoder;
+use super::window::{self, Receipts};
 use super::{Body, BuildError, Command, Input};
+use crate::connection::Process;
 use crate::shell;
 use crate::windows::{self, Script};
 
 /// How many bytes stand on a line of input. A host takes less than 512,000 bytes at once by WinRM.
 pub(crate) const PIECE: usize = 48 << 10;
 
-/// What sits at the far end of `exec`: good for `cmd.exe` and for PowerShell. Without the formats, PowerShell writes
-/// errors as XML.
+/// What sits at the far end of `exec`: good for `cmd.exe` and for PowerShell. Version 5.1 writes errors as XML despite
+/// the formats (PowerShell/PowerShell#5912); [`adapt`] decodes them.
 pub(crate) static LINE: LazyLock<String> = LazyLock::new(|| {
     format!(
         "powershell.exe -NoLogo -NoProfile -NonInteractive -ExecutionPolicy Bypass -InputFormat Text \
@@ -26,6 +30,10 @@ pub(crate) static LINE: LazyLock<String> = LazyLock::new(|| {
         windows::encoded(&windows::START.text())
     )
 });
+
+/// Appended to a command line if the default shell is PowerShell, which otherwise turns every failure into status 1.
+/// `cmd.exe` would pass it on as arguments.
+pub(crate) const KEEP_STATUS: &str = "; exit $LASTEXITCODE";
 
 impl Command {
     /// Returns what is sent to [`LINE`]. The input of the command may follow it, a piece a line.
@@ -99,6 +107,47 @@ impl Command {
             }
         })
     }
+}
+
+/// Adds flow control to the input of a process that runs [`LINE`], and turns its standard error into text.
+pub(crate) fn adapt(process: Process, mark: &str) -> Process {
+    let (stdin, receipts) = window::open(process.stdin, mark);
+    Process {
+        stdin: Box::new(stdin),
+        stderr: decoded(process.stderr, Some(receipts)),
+        ..process
+    }
+}
+
+/// Turns the standard error of a process from [`in_terminal`] into text.
+pub(crate) fn plain_errors(
+    stderr: Box<dyn AsyncRead + Send + Unpin>,
+) -> Box<dyn AsyncRead + Send + Unpin> {
+    decoded(stderr, None)
+}
+
+/// Decodes standard error in a task, so that receipts arrive even while the caller only writes.
+fn decoded(
+    mut stderr: Box<dyn AsyncRead + Send + Unpin>,
+    mut receipts: Option<Receipts>,
+) -> Box<dyn AsyncRead + Send + Unpin> {
+    let (mut to, text) = tokio::io::duplex(64 << 10);
+    tokio::spawn(async move {
+        let (mut decoder, mut buffer) = (Decoder::default(), vec![0; 4 << 10]);
+        // The exit status reports a lost connection.
+        while let Ok(length @ 1..) = stderr.read(&mut buffer).await {
+            let piece = match &mut receipts {
+                Some(receipts) => decoder.take(&receipts.take(&buffer[..length])),
+                None => decoder.take(&buffer[..length]),
+            };
+            // The caller may have dropped a stream that it does not need.
+            let _ = to.write_all(&piece).await;
+        }
+        let held = receipts.map(|mut receipts| receipts.finish());
+        let rest = [decoder.take(&held.unwrap_or_default()), decoder.finish()];
+        let _ = to.write_all(&rest.concat()).await;
+    });
+    Box::new(text)
 }
 
 /// Adds bytes as a line that no code page changes.

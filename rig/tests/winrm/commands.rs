@@ -71,7 +71,11 @@ async fn a_failure_has_its_number_and_its_words() {
         let failed = run(&connection, &format!("fail {status}"), b"").await;
 
         assert_eq!(failed.status, ExitStatus::Code(status));
-        assert_eq!(failed.stderr, "it <failed>\r\n");
+        assert!(
+            failed.stderr.contains("it &lt;failed&gt;"),
+            "{}",
+            failed.stderr
+        );
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use base64::Engine as _;
@@ -33,6 +34,11 @@ pub(crate) struct Call {
     pub(crate) stdin: Reader,
     pub(crate) stdout: Writer,
     pub(crate) stderr: Writer,
+    /// Whether PowerShell writes its errors and warnings as XML, as it does for an encoded command.
+    pub(crate) writes_xml: bool,
+    /// What `start.ps1` writes to standard error after every 16 lines of input.
+    pub(crate) receipt: Option<String>,
+    lines_read: AtomicU32,
     launch: Launch,
 }
 
@@ -47,6 +53,9 @@ impl Call {
             stdin: launch.stdin.clone(),
             stdout: launch.stdout.clone(),
             stderr: launch.stderr.clone(),
+            writes_xml: false,
+            receipt: None,
+            lines_read: AtomicU32::new(0),
             launch,
         }
     }
@@ -73,9 +82,30 @@ impl Call {
         let _ = self.stderr.write(format!("{text}\n").as_bytes()).await;
     }
 
+    /// Writes to a stream of PowerShell: `Error` or `warning`.
+    pub(crate) async fn report(&self, stream: &str, text: &str) {
+        let is_error = stream == "Error";
+        if !self.writes_xml {
+            let label = if is_error { "" } else { "WARNING: " };
+            return self.complain(format!("{label}{text}")).await;
+        }
+        let text = text.replace('&', "&amp;").replace('<', "&lt;");
+        let end = if is_error { "_x000D__x000A_" } else { "" };
+        let document = format!(
+            "#< CLIXML\r\n<Objs Version=\"1.1.0.1\"><S S=\"{stream}\">{text}{end}</S></Objs>"
+        );
+        // The client may be gone.
+        let _ = self.stderr.write(document.as_bytes()).await;
+    }
+
     /// Takes the next line of the input, decoded; nothing at its end.
     pub(crate) async fn next_piece(&self) -> Option<Vec<u8>> {
         let line = self.stdin.read_line().await.ok()?;
+        let is_due = self.lines_read.fetch_add(1, Ordering::Relaxed) % 16 == 15;
+        if let Some(receipt) = self.receipt.as_ref().filter(|_| is_due) {
+            // The client may be gone.
+            let _ = self.stderr.write(receipt.as_bytes()).await;
+        }
         match line.is_empty() {
             true => None,
             false => STANDARD.decode(line.trim_ascii_end()).ok(),
@@ -207,6 +237,9 @@ impl Call {
     /// Runs the docker command, and returns its status and the lines that it prints.
     pub(crate) async fn docker(&self, words: &[&str], input: &str) -> (u32, Vec<String>) {
         let place = self.place(&format!("{ENGINE_PROGRAMS}\\docker.exe"));
+        if !self.on_host(|host| host.files.exists(&place)) {
+            return (9009, vec!["docker.exe is not installed".to_owned()]);
+        }
         let words = std::iter::once("docker").chain(words.iter().copied());
         let mut launch = self.launch(place, words.map(str::to_owned).collect());
         let (writer, reader) = pipe();

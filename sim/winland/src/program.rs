@@ -68,7 +68,7 @@ pub(crate) async fn text(call: &mut Call, text: &str) -> u32 {
 
 /// Says that there is no such command.
 pub(crate) async fn not_recognized(call: &Call, name: &str) -> u32 {
-    call.complain(format!(
+    call.report("Error", &format!(
         "{name} : The term '{name}' is not recognized as the name of a cmdlet, function, script file, or \
          operable program."
     ))
@@ -91,14 +91,16 @@ pub(crate) async fn run(call: &mut Call, name: &str, words: &[String]) -> Option
                 .await;
         }
         "echo" | "write-output" => call.say(words.join(" ")).await,
+        "write-warning" => call.report("warning", first).await,
         "type" | "cat" | "get-content" => match call.read(first) {
             // Nobody may be listening any more.
             Some(content) => drop(call.stdout.write_content(&content).await),
             None => {
                 let path = path_of(&call.place(first));
-                call.complain(format!(
-                    "Cannot find path '{path}' because it does not exist."
-                ))
+                call.report(
+                    "Error",
+                    &format!("Cannot find path '{path}' because it does not exist."),
+                )
                 .await;
                 return Some(1);
             }
@@ -131,9 +133,10 @@ async fn show_service(call: &Call, name: &str) -> u32 {
         found.map(|(known, service)| (known.clone(), service.clone()))
     });
     let Some((name, service)) = found else {
-        call.complain(format!(
-            "Get-Service : Cannot find any service with service name '{name}'."
-        ))
+        call.report(
+            "Error",
+            &format!("Get-Service : Cannot find any service with service name '{name}'."),
+        )
         .await;
         return 1;
     };

@@ -63,19 +63,22 @@ fn cmd<'a>(call: &'a mut Call, line: &'a str) -> BoxFuture<'a, u32> {
 async fn power_shell(call: &mut Call) -> u32 {
     tokio::time::sleep(START).await;
     let mut words = std::mem::take(&mut call.arguments).into_iter();
-    let mut is_plain = false;
     while let Some(word) = words.next() {
         match word.to_lowercase().as_str() {
             "-nologo" | "-noprofile" | "-noninteractive" => {}
-            "-executionpolicy" | "-inputformat" => {
+            "-executionpolicy" | "-inputformat" | "-outputformat" => {
                 words.next();
             }
-            "-outputformat" => is_plain = words.next().as_deref() == Some("Text"),
             "-encodedcommand" => {
                 let text = decoded(&words.next().unwrap_or_default());
-                if text == decoded(&rig::windows::encoded(&rig::windows::START.text())) {
-                    return take_script(call, is_plain).await;
+                if let Some(word) = words.next() {
+                    let what = format!("`{word}` after an encoded command");
+                    return call.not_simulated("powershell.exe", &what).await;
                 }
+                if text == decoded(&rig::windows::encoded(&rig::windows::START.text())) {
+                    return take_script(call).await;
+                }
+                call.writes_xml = true;
                 return program::text(call, &text).await;
             }
             "-c" | "-command" => {
@@ -83,8 +86,11 @@ async fn power_shell(call: &mut Call) -> u32 {
                 // A login that has PowerShell as its shell is told to start another one.
                 return match line.strip_prefix("powershell.exe ") {
                     Some(rest) => {
-                        call.arguments = program::words(rest);
-                        Box::pin(power_shell(call)).await
+                        let before_exit = rest.strip_suffix("; exit $LASTEXITCODE");
+                        call.arguments = program::words(before_exit.unwrap_or(rest));
+                        let status = Box::pin(power_shell(call)).await;
+                        // Without `exit`, PowerShell reports only whether its last command succeeded.
+                        before_exit.map_or(status.min(1), |_| status)
                     }
                     None => program::text(call, &line).await,
                 };
@@ -108,9 +114,10 @@ fn decoded(text: &str) -> String {
 }
 
 /// Does what `start.ps1` does: takes a script from standard input, and runs it.
-async fn take_script(call: &mut Call, is_plain: bool) -> u32 {
+async fn take_script(call: &mut Call) -> u32 {
     let mark = call.stdin.read_line().await.unwrap_or_default();
     let mark = String::from_utf8_lossy(&mark).trim().to_owned();
+    call.receipt = Some(format!("\u{6}{mark}+"));
     let text = call.next_piece().await.unwrap_or_default();
     let with = call.next_piece().await.unwrap_or_default();
     let with = match json::parse(&String::from_utf8_lossy(&with)) {
@@ -133,12 +140,7 @@ async fn take_script(call: &mut Call, is_plain: bool) -> u32 {
     match script::run(call, &text).await {
         Ok(status) => status,
         Err(said) => {
-            if is_plain {
-                call.complain(said).await;
-            } else {
-                call.complain(format!("#< CLIXML\n<Objs><S S=\"Error\">{said}</S></Objs>"))
-                    .await;
-            }
+            call.complain(said).await;
             1
         }
     }

@@ -9,7 +9,6 @@
 //! | `ntlm` | logins without sending the password, and their keys |
 //! | `frame` | encrypted messages in HTTP |
 //! | `soap` | the messages: what is asked, and what comes back |
-//! | `clixml` | standard error of PowerShell |
 //! | `tls` | which certificates are trusted |
 //! | `dial` | streams to hosts, proxies, bastion hosts |
 //! | `accounts` | how a wrong password does not lock an account |
@@ -18,7 +17,6 @@
 //! | `typing` | interactive commands |
 
 mod accounts;
-mod clixml;
 mod connection;
 mod dial;
 mod error;

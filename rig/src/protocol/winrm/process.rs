@@ -9,7 +9,6 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream, duplex};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::timeout;
 
-use super::clixml::Decoder;
 use super::lane::Refusal;
 use super::shell::Shell;
 use super::soap::{self, Request, Signal};
@@ -155,7 +154,6 @@ impl Running {
         mut stdout: DuplexStream,
         mut stderr: DuplexStream,
     ) -> Result<ExitStatus, Refusal> {
-        let mut decoder = Decoder::default();
         loop {
             let request = Request::Receive {
                 shell: &self.shell.id,
@@ -167,12 +165,11 @@ impl Running {
                 answer => answer?,
             };
             let output = soap::output_of(&answer)?;
-            let mut errors = decoder.take(&output.stderr);
-            if output.status.is_some() {
-                errors.extend(decoder.finish());
-            }
             // The caller may have dropped a stream that it does not need.
-            let _ = tokio::join!(stdout.write_all(&output.stdout), stderr.write_all(&errors));
+            let _ = tokio::join!(
+                stdout.write_all(&output.stdout),
+                stderr.write_all(&output.stderr)
+            );
             if let Some(status) = output.status {
                 return Ok(ExitStatus::Code(status));
             }

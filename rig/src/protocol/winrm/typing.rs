@@ -3,6 +3,7 @@
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream, duplex, empty};
 use tokio::sync::mpsc;
 
+use crate::command::power_shell::plain_errors;
 use crate::connection::Process;
 
 /// How much is read at a time, and waits at most.
@@ -85,6 +86,7 @@ pub(super) fn attend(process: Process, interrupt: mpsc::Sender<()>) -> Process {
         stderr: errors,
         exit,
     } = process;
+    let errors = plain_errors(errors);
     tokio::spawn(async move {
         // The terminal may have been closed.
         let _ = converse(typed, shown, (input, output, errors), interrupt).await;

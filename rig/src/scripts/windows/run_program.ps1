@@ -20,7 +20,8 @@ $start.WorkingDirectory = (Get-Location).ProviderPath
 $process = [Diagnostics.Process]::Start($start)
 # A program may end before its input does.
 $end = 'param($process) $process.WaitForExit(); [Environment]::Exit($process.ExitCode)'
-$null = [PowerShell]::Create().AddScript($end).AddArgument($process).BeginInvoke()
+$watcher = [PowerShell]::Create().AddScript($end).AddArgument($process)
+$watching = $watcher.BeginInvoke()
 $to = $process.StandardInput.BaseStream
 try {
   while ($null -ne ($piece = Read-Bytes)) { $to.Write($piece, 0, $piece.Length); $to.Flush() }
@@ -28,5 +29,6 @@ try {
 } catch [IO.IOException] {
   # The program has ended, and its status says why.
 }
-$process.WaitForExit()
-[Environment]::Exit($process.ExitCode)
+# Only the watcher reads the status: `Process` is not thread-safe, and a second reader can get 0.
+$watcher.EndInvoke($watching)
+throw 'cannot read the exit status of the program'

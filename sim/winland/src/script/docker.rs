@@ -82,7 +82,9 @@ fn pull(call: &mut Call) -> BoxFuture<'_, Outcome> {
                     "manifest unknown",
                     "no matching manifest",
                     "unauthorized",
+                    "no basic auth",
                     ": not found",
+                    "not enough space",
                 ];
                 if tries >= 5 || refusals.iter().any(|refusal| said.contains(refusal)) {
                     call.complain(format!("{image}: {said}")).await;
@@ -173,7 +175,7 @@ fn remove_containers(call: &mut Call) -> BoxFuture<'_, Outcome> {
         for _ in 0..30 {
             let (status, found) = call.docker(&list, "").await;
             if status != 0 {
-                return Ok(1);
+                return Err(found.join("\n"));
             }
             if found.is_empty() {
                 break;
@@ -189,7 +191,7 @@ fn remove_containers(call: &mut Call) -> BoxFuture<'_, Outcome> {
             .docker(&["volume", "ls", "-q", "--filter", &filter], "")
             .await;
         if status != 0 {
-            return Ok(1);
+            return Err(volumes.join("\n"));
         }
         let volumes = volumes.iter().filter(|name| name.starts_with(prefix));
         let mut words = vec!["volume", "rm", "--force"];

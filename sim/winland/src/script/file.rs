@@ -152,8 +152,13 @@ fn send(call: &mut Call) -> BoxFuture<'_, Outcome> {
     Box::pin(async move {
         let path = from_home(call.argument(0));
         let Some(content) = call.read(path) else {
-            let path = fleet::windows::path_of(&call.place(path));
-            call.complain(format!("there is no {path}")).await;
+            let place = call.place(path);
+            let path = fleet::windows::path_of(&place);
+            let said = match call.on_host(|host| host.files.exists(&place)) {
+                true => format!("{path} is no file"),
+                false => format!("there is no {path}"),
+            };
+            call.complain(said).await;
             return Ok(44);
         };
         call.say(format!("{} 644", sum(&content.whole()))).await;

@@ -63,6 +63,9 @@ fn read_boot(call: &mut Call) -> BoxFuture<'_, Outcome> {
 
 fn request_reboot(call: &mut Call) -> BoxFuture<'_, Outcome> {
     Box::pin(async move {
+        if !call.windows(|windows| windows.is_administrator) {
+            return Err("Access is denied.".to_owned());
+        }
         let (fleet, host) = (call.fleet.clone(), call.host);
         tokio::spawn(async move {
             tokio::time::sleep(NOTICE).await;
@@ -88,6 +91,9 @@ fn set_variable(environment: &mut BTreeMap<String, String>, name: &str, value: &
 
 fn set_environment(call: &mut Call) -> BoxFuture<'_, Outcome> {
     Box::pin(async move {
+        if !call.windows(|windows| windows.is_administrator) {
+            return Err("Requested registry access is not allowed.".to_owned());
+        }
         let change = parse(&call.text().await)?;
         let set = change["set"].as_object().into_iter().flatten();
         let set = set.filter_map(|(name, value)| Some((name.as_str(), value.as_str()?)));
@@ -202,7 +208,7 @@ fn discover(call: &mut Call) -> BoxFuture<'_, Outcome> {
                 "caption": windows.caption, "version": windows.version, "architecture": "AMD64",
                 "now": now,
                 "processors": host.hardware.processors, "memory": host.hardware.memory_kib * 1024,
-                "places": [{ "path": data, "drive": "C:\\", "free": free }],
+                "places": ([data.as_str(), "C:\\"].map(|path| json!({ "path": path, "drive": "C:\\", "free": free }))),
                 "addresses": addresses,
                 "has_engine": windows.services.contains_key(ENGINE_SERVICE),
                 "environment": windows.environment,
@@ -243,10 +249,14 @@ fn show_state(call: &mut Call) -> BoxFuture<'_, Outcome> {
             call.say(format!("\n{mark} {name}\n{}", printed.join("\n")))
                 .await;
         }
+        call.say(format!("\n{mark} docker.log")).await;
         let (_, names) = call
             .docker(&["ps", "-a", "--format", "{{.Names}}"], "")
             .await;
-        let is_ours = |name: &&String| name.trim_start_matches("k8s_").starts_with("ucp");
+        let is_ours = |name: &&String| {
+            let name = name.strip_prefix("k8s_").unwrap_or(name);
+            name == "ucp" || name.starts_with("ucp-")
+        };
         for name in names.iter().filter(is_ours) {
             let words = ["logs", "--timestamps", "--tail", &lines, name];
             let (_, printed) = call.docker(&words, "").await;

@@ -13,6 +13,10 @@ pub(super) const SCRIPTS: &[Script] = &[
         run: detect_privilege,
     },
     Script {
+        name: "report_status",
+        run: |_| Box::pin(async { Ok(44) }),
+    },
+    Script {
         name: "look_at_access",
         run: look_at_access,
     },
@@ -89,6 +93,7 @@ fn run_program(call: &mut Call) -> BoxFuture<'_, Outcome> {
 fn run_text(call: &mut Call) -> BoxFuture<'_, Outcome> {
     Box::pin(async move {
         let text = call.argument(0).to_owned();
+        call.writes_xml = true;
         Ok(program::text(call, &text).await)
     })
 }

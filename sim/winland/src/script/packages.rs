@@ -88,7 +88,7 @@ fn receive(call: &mut Call) -> BoxFuture<'_, Outcome> {
 /// `tar.exe -xf`.
 fn unpack(call: &Call, directory: &str, content: &Content) -> Result<(), String> {
     let archive = Archive::read(content);
-    let archive = archive.map_err(|_damage| "tar: Truncated input file (needed 512 bytes)")?;
+    let archive = archive.map_err(|_damage| "the packages cannot be unpacked")?;
     for member in archive.members() {
         let path = format!(r"{directory}\{}", member.name);
         call.write(&path, member.content.clone())?;

@@ -1,0 +1,183 @@
+//! Flow control for the input of PowerShell, which reads lines as fast as they arrive and keeps them in memory.
+//!
+//! `start.ps1` writes a receipt to standard error after every [`BATCH`] lines that a script has consumed. The sender stays
+//! at most [`WINDOW`] lines ahead.
+
+use std::io;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::task::{Context, Poll, ready};
+
+use futures_util::task::AtomicWaker;
+use tokio::io::AsyncWrite;
+
+/// Lines per receipt. `start.ps1` has the same number.
+const BATCH: usize = 16;
+/// Lines that may be sent without a receipt: 6 MiB of input.
+const WINDOW: usize = 128;
+
+/// Returns both ends of the window of one command.
+pub(super) fn open<W>(to: W, mark: &str) -> (Sender<W>, Receipts) {
+    let limit = Arc::new(Limit {
+        lines: AtomicUsize::new(WINDOW),
+        sender: AtomicWaker::new(),
+    });
+    let receipts = Receipts {
+        prefix: format!("\u{6}{mark}").into_bytes(),
+        held: Vec::new(),
+        limit: Arc::clone(&limit),
+    };
+    (Sender { to, sent: 0, limit }, receipts)
+}
+
+/// The number of lines that may have been sent in total.
+struct Limit {
+    lines: AtomicUsize,
+    sender: AtomicWaker,
+}
+
+impl Limit {
+    fn raise(&self, by: usize) {
+        // There is only one writer.
+        let lines = self.lines.load(Ordering::Acquire).saturating_add(by);
+        self.lines.store(lines, Ordering::Release);
+        self.sender.wake();
+    }
+}
+
+/// Standard input that blocks while the window is full.
+pub(super) struct Sender<W> {
+    to: W,
+    sent: usize,
+    limit: Arc<Limit>,
+}
+
+impl<W: AsyncWrite + Unpin> AsyncWrite for Sender<W> {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        self.limit.sender.register(context.waker());
+        let room = self.limit.lines.load(Ordering::Acquire) - self.sent;
+        if room == 0 {
+            return Poll::Pending;
+        }
+        let end = memchr::memchr_iter(b'\n', bytes).nth(room - 1);
+        let bytes = end.map_or(bytes, |end| &bytes[..=end]);
+        let written = ready!(Pin::new(&mut self.to).poll_write(context, bytes))?;
+        self.sent += memchr::memchr_iter(b'\n', &bytes[..written]).count();
+        Poll::Ready(Ok(written))
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.to).poll_flush(context)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.to).poll_shutdown(context)
+    }
+}
+
+/// Takes receipts out of standard error. Dropping it lifts the limit.
+///
+/// A receipt is the character ACK, the mark, and `+`. With `.` instead, the script has ended.
+pub(super) struct Receipts {
+    prefix: Vec<u8>,
+    /// The end of the last piece, if it may begin a receipt.
+    held: Vec<u8>,
+    limit: Arc<Limit>,
+}
+
+impl Receipts {
+    /// Returns a piece of standard error without its receipts.
+    pub(super) fn take(&mut self, piece: &[u8]) -> Vec<u8> {
+        let mut all = self.finish();
+        all.extend_from_slice(piece);
+        let (mut text, mut rest) = (Vec::new(), all.as_slice());
+        while let Some(at) = memchr::memchr(self.prefix[0], rest) {
+            text.extend_from_slice(&rest[..at]);
+            rest = &rest[at..];
+            if self.prefix.starts_with(rest) {
+                self.held = rest.to_vec();
+                return text;
+            }
+            if let Some([kind, after @ ..]) = rest.strip_prefix(self.prefix.as_slice()) {
+                let lines = if *kind == b'+' { BATCH } else { usize::MAX };
+                self.limit.raise(lines);
+                rest = after;
+            } else {
+                text.push(rest[0]);
+                rest = &rest[1..];
+            }
+        }
+        text.extend_from_slice(rest);
+        text
+    }
+
+    /// Returns what was held back.
+    pub(super) fn finish(&mut self) -> Vec<u8> {
+        std::mem::take(&mut self.held)
+    }
+}
+
+impl Drop for Receipts {
+    fn drop(&mut self) {
+        self.limit.raise(usize::MAX);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt as _;
+    use tokio::io::AsyncWriteExt as _;
+
+    use super::*;
+
+    /// Offers 1000 lines, and returns how many were sent in total.
+    fn offer(sender: &mut Sender<Vec<u8>>) -> usize {
+        let _blocked = sender.write_all(&b"x\n".repeat(1000)).now_or_never();
+        sender.to.len() / 2
+    }
+
+    #[test]
+    fn the_sender_stays_one_window_ahead() {
+        let (mut sender, mut receipts) = open(Vec::new(), "M");
+        assert_eq!(offer(&mut sender), WINDOW);
+        assert_eq!(offer(&mut sender), WINDOW);
+
+        receipts.take(b"\x06M+\x06M+");
+
+        assert_eq!(offer(&mut sender), WINDOW + 2 * BATCH);
+    }
+
+    #[test]
+    fn the_end_of_the_script_or_of_its_output_lifts_the_limit() {
+        let (mut sender, mut receipts) = open(Vec::new(), "M");
+        receipts.take(b"\x06M.");
+        assert_eq!(offer(&mut sender), 1000);
+
+        let (mut sender, receipts) = open(Vec::new(), "M");
+        drop(receipts);
+        assert_eq!(offer(&mut sender), 1000);
+    }
+
+    #[test]
+    fn receipts_are_removed_wherever_they_are_cut() {
+        let said = b"one\x06MARK+ \x06MA\x06MARK+two\x06";
+        for at in 0..=said.len() {
+            let (mut sender, mut receipts) = open(Vec::new(), "MARK");
+            let (first, second) = said.split_at(at);
+
+            let text = [
+                receipts.take(first),
+                receipts.take(second),
+                receipts.finish(),
+            ];
+
+            assert_eq!(text.concat(), b"one \x06MAtwo\x06", "cut at {at}");
+            assert_eq!(offer(&mut sender), WINDOW + 2 * BATCH);
+        }
+    }
+}
