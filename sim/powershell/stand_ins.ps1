@@ -4,7 +4,6 @@ $ExecutionContext.SessionState.Path.SetLocation('C:\Users\Administrator') > $nul
 Set-Variable HOME 'C:\Users\Administrator' -Force -Scope Global
 $PSStyle.OutputRendering = 'PlainText'
 $PSStyle.Formatting.Error = ''
-$ErrorView = 'NormalView'
 [StandIn]::LogIn()
 
 # 5.1 does not escape quotes in the arguments of programs, and drops empty ones (about_Parsing).
@@ -27,6 +26,12 @@ function Send-Event {
   if ($env:WINDOWS_HOOK) { [StandIn]::RunHook($args) }
 }
 
+function Get-ChildItem {
+  foreach ($one in Microsoft.PowerShell.Management\Get-ChildItem @args) {
+    $one.PSObject.Properties.Add([psnoteproperty]::new('FullName', [StandIn]::Unmap($one.FullName)))
+    $one
+  }
+}
 function Get-CimInstance($ClassName) {
   [pscustomobject]@{
     Caption = 'Microsoft Windows Server 2022 Datacenter'; Version = '10.0.20348'; TotalVisibleMemorySize = [uint64]16776692
@@ -44,6 +49,7 @@ function Start-Service($Name) {
   $refusal = if ((Get-State feature) -eq 'Enabled') { Send-Event start } else { 'failed to load vmcompute.dll' }
   Set-State log $refusal
   if ($refusal) { Write-Error "Failed to start service 'Docker Engine (docker)'."; return }
+  $null = [IO.Directory]::CreateDirectory("$env:ProgramData\docker\windowsfilter")
   Set-State running ([DateTime]::UtcNow.ToString('o'))
   $null = [System.IO.File]::CreateSymbolicLink("$env:WINDOWS_ROOT/CoreFxPipe_docker_engine", $env:WINDOWS_ENGINE)
 }
@@ -59,7 +65,10 @@ function Get-Process {
   if (-not (Get-State running)) { Write-Error "Cannot find a process with the name `"$Name`"."; return }
   [pscustomobject]@{ StartTime = [datetime](Get-State running) }
 }
-function Get-WindowsOptionalFeature([switch]$Online, $FeatureName) { [pscustomobject]@{ State = Get-State feature } }
+# No source confirms the state after an old installer, so the stand-in reports the least helpful one.
+function Get-WindowsOptionalFeature([switch]$Online, $FeatureName) {
+  [pscustomobject]@{ State = if ((Get-State installer) -eq 'old') { 'Enabled' } else { Get-State feature } }
+}
 function Get-EventLog {
   [CmdletBinding()] param($LogName, $Source, [int]$Newest)
   if (-not (Get-State version)) { Write-Error 'No matches found'; return }
@@ -78,7 +87,7 @@ function Start-ScheduledTask($TaskName) {
   if ((Get-State feature) -eq 'EnablePending') { Set-State feature Enabled }
   Send-Event reboot
   if (Get-State version) { Start-Service docker }
-  Set-State booted ([Math]::Max([DateTimeOffset]::Now.ToUnixTimeSeconds(), [long](Get-State booted) + 1))
+  Set-State booted ([Math]::Max([DateTimeOffset]::Now.ToUnixTimeSeconds(), [long](Get-State booted) + 60))
 }
 function Get-Date { [DateTime]::Now.AddSeconds([double]$env:WINDOWS_CLOCK) }
 # Pauses between retries take a fiftieth of their time.
