@@ -12,6 +12,8 @@ $stdin = $input
 function Read-Bytes {
 if (-not $stdin.MoveNext()) { return }
 if (++$global:lines_read % 16 -eq 0) { [Console]::Error.Write("$receipt+") }
+# Lines are large objects, which .NET collects late.
+if ($lines_read % 256 -eq 0) { [GC]::Collect() }
 , [Convert]::FromBase64String($stdin.Current)
 }
 function Read-All {
