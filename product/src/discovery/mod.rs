@@ -89,7 +89,10 @@ pub async fn read_membership(
         .run(platform.membership())
         .await
         .map_err(|error| explain("cannot read the swarm membership", &error))?;
-    let text = output.stdout_text();
+    parse_membership(&output.stdout_text(), facts)
+}
+
+fn parse_membership(text: &str, facts: &mut Facts) -> Result<(), Failure> {
     let words: Vec<&str> = text.trim().splitn(5, ' ').collect();
     let known = |index: usize| {
         words
@@ -99,7 +102,7 @@ pub async fn read_membership(
     };
     let state = SwarmState::from(words[0]);
     if matches!(state, SwarmState::Other(_)) {
-        let printed = beginning(&text);
+        let printed = beginning(text);
         return Err(Failure::new(format!(
             "cannot read the swarm membership: the host printed `{printed}`"
         )));
@@ -153,4 +156,32 @@ struct MsrChanging(AtomicBool);
 /// Returns whether any host had an installer that was restarting the replicas of MSR.
 pub(crate) fn is_msr_changing(shared: &Shared) -> bool {
     shared.cache::<MsrChanging>().0.load(Ordering::Relaxed)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn text_that_is_not_a_membership_is_shown() {
+        let failure = parse_membership("#< CLIXML\r\n<Objs>", &mut Facts::default()).unwrap_err();
+
+        assert!(failure.message.ends_with("`#< CLIXML <Objs>`"), "{failure}");
+    }
+
+    #[test]
+    fn text_that_is_not_from_the_discovery_script_is_shown() {
+        let question = Question {
+            mark: "M",
+            private_interface: None,
+            address: "10.0.0.1",
+            variables: &[],
+            now: 0.0,
+            doubt: 0.0,
+        };
+
+        let error = parse("#< CLIXML\r\n<Objs>", &question).unwrap_err();
+
+        assert!(error.to_string().ends_with("`#< CLIXML <Objs>`"), "{error}");
+    }
 }
