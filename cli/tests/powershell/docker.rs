@@ -2,8 +2,8 @@
 
 use configurer::diagnostics::Parts;
 use configurer::docker::RegistryLogin;
-use product::mke::discovery::read_membership;
-use product::mke::facts::Facts;
+use product::discovery::read_membership;
+use product::facts::Facts;
 use serde_json::json;
 
 use crate::simulated::{MANAGER, PASSWORD, REGISTRY, WORKER};

@@ -6,7 +6,7 @@ use configurer::removal::Removal;
 use configurer::repository::{EngineSource, Installer, Repository};
 use configurer::{Action, Boot, Next, Owned, windows};
 use fleet::windows::{DAEMON_JSON, DATA_ROOT};
-use product::mke::facts::EngineState;
+use product::facts::EngineState;
 use rig::Command;
 
 use crate::simulated::{REPOSITORY, engine_of};
@@ -160,7 +160,10 @@ pub(crate) async fn packages_are_collected_and_installed_offline(worker: &Worker
 
     worker.ok(platform.remove_packages("2")).await;
     let facts = worker.facts().await;
-    assert!(facts.is_silent() && facts.leftovers.is_empty(), "{facts:?}");
+    assert!(
+        facts.is_silent() && facts.files.leftovers.is_empty(),
+        "{facts:?}"
+    );
 }
 
 pub(crate) async fn a_host_without_an_engine_answers(worker: &Worker) {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use configurer::environment::Edit;
 use configurer::sources::Sources;
 use fleet::windows::DAEMON_JSON;
-use product::mke::facts::EngineState;
+use product::facts::EngineState;
 use rig::privilege::Privilege;
 use rig::{Command, Effect};
 
@@ -54,13 +54,19 @@ pub(crate) async fn facts_of_a_bare_host_are_read(worker: &Worker) {
         facts.platform().unwrap().support().machine,
         "Windows Server 2022"
     );
-    assert_eq!((&*facts.hostname, &*facts.internal_address), ("w1", WORKER));
+    assert_eq!(
+        (&*facts.system.hostname, &*facts.network.internal_address),
+        ("w1", WORKER)
+    );
     assert_eq!(facts.engine.state, EngineState::Absent);
     assert_eq!(
-        (facts.texts.daemon_json, facts.texts.repository),
+        (facts.files.texts.daemon_json, facts.files.texts.repository),
         (None, None)
     );
-    assert_eq!((facts.leftovers.len(), facts.secret_files.len()), (0, 0));
+    assert_eq!(
+        (facts.files.leftovers.len(), facts.files.secret_hashes.len()),
+        (0, 0)
+    );
 }
 
 pub(crate) async fn facts_follow_the_state_of_the_engine(worker: &Worker) {
@@ -74,9 +80,9 @@ pub(crate) async fn facts_follow_the_state_of_the_engine(worker: &Worker) {
 
     let facts = worker.facts().await;
     assert_eq!(facts.engine_version(), Some(&*engine_of("stable-25.0")));
-    assert_eq!(facts.texts.daemon_json.unwrap(), "{\"debug\": true}");
-    assert_eq!(facts.leftovers, [format!(r"{own}\packages-1")]);
-    assert_eq!(facts.secret_files.len(), 1);
+    assert_eq!(facts.files.texts.daemon_json.unwrap(), "{\"debug\": true}");
+    assert_eq!(facts.files.leftovers, [format!(r"{own}\packages-1")]);
+    assert_eq!(facts.files.secret_hashes.len(), 1);
     assert!(!facts.engine.needs_restart);
 
     let mut owned = configurer::Owned::default();
@@ -92,8 +98,11 @@ pub(crate) async fn facts_follow_the_state_of_the_engine(worker: &Worker) {
     worker.ok(set_variables(worker, &proxy, &[])).await;
 
     let facts = worker.facts().await;
-    assert_eq!((facts.leftovers.len(), facts.secret_files.len()), (2, 2));
-    assert_eq!(facts.owned, owned);
+    assert_eq!(
+        (facts.files.leftovers.len(), facts.files.secret_hashes.len()),
+        (2, 2)
+    );
+    assert_eq!(facts.files.owned, owned);
     assert!(facts.engine.needs_restart);
 }
 
@@ -107,7 +116,10 @@ pub(crate) async fn variables_of_the_machine_are_set_and_removed(worker: &Worker
         worker.ok(set_variables(worker, set, unset)).await;
 
         let found = worker.facts().await.texts.environment.unwrap();
-        assert_eq!(found.replace('"', ""), expected);
+        // A real host may have other variables of launchpad.
+        let lines = found.split_inclusive('\n');
+        let found: String = lines.filter(|line| line.starts_with("CASE_")).collect();
+        assert_eq!(found, expected);
     }
 }
 
