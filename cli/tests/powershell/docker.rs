@@ -88,9 +88,9 @@ pub(crate) async fn a_registry_login_lasts_for_one_run(worker: &Worker) {
         .fails(worker.platform.pull(None, &images), 1, &images[0])
         .await;
     worker.ok(worker.platform.pull(Some("1"), &images)).await;
-    assert_eq!(worker.facts().await.leftovers.len(), 1);
+    assert_eq!(worker.facts().await.files.leftovers.len(), 1);
     worker.ok(worker.platform.log_out("1")).await;
-    assert_eq!(worker.facts().await.leftovers.len(), 0);
+    assert_eq!(worker.facts().await.files.leftovers.len(), 0);
 }
 
 pub(crate) async fn a_worker_joins_and_leaves_the_swarm(worker: &Worker) {

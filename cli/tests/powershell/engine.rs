@@ -142,7 +142,7 @@ pub(crate) async fn failures_of_the_installer_are_reported(worker: &Worker) {
         .fails(receive, 1, "the packages cannot be unpacked")
         .await;
 
-    assert_eq!(worker.facts().await.leftovers, [""; 0]);
+    assert_eq!(worker.facts().await.files.leftovers, [""; 0]);
 }
 
 pub(crate) async fn packages_are_collected_and_installed_offline(worker: &Worker) {

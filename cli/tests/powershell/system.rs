@@ -115,7 +115,7 @@ pub(crate) async fn variables_of_the_machine_are_set_and_removed(worker: &Worker
     ] {
         worker.ok(set_variables(worker, set, unset)).await;
 
-        let found = worker.facts().await.texts.environment.unwrap();
+        let found = worker.facts().await.files.texts.environment.unwrap();
         // A real host may have other variables of launchpad.
         let lines = found.split_inclusive('\n');
         let found: String = lines.filter(|line| line.starts_with("CASE_")).collect();
