@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use phase::{Consent, Disruption, Failure, PlanReport};
+use product::commands::apply::upgrades_without_backup;
 use report::fold::Titles;
 use report::plan::Detail;
 use report::{Holder, Style};
@@ -31,8 +32,7 @@ pub(crate) struct Question {
 
 /// Returns a warning if the plan upgrades MKE without making a backup.
 fn without_backup(plan: &PlanReport) -> &'static str {
-    let has = |phase: &str| plan.steps.iter().any(|step| step.phase == phase);
-    match has("upgrade-mke") && !has("back-up-mke") {
+    match upgrades_without_backup(plan) {
         true => "MKE is upgraded without a new backup. Only a backup can undo an upgrade.\n",
         false => "",
     }

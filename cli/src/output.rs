@@ -1,6 +1,6 @@
 //! Formats plans and JSON for standard output.
 
-use phase::PlannedStep;
+use phase::{PlannedStep, StepKind};
 use product::run::Conduct;
 use report::plan::Detail;
 
@@ -25,10 +25,7 @@ pub(crate) fn print_plan(
         OutputFormat::Json => pretty(&report::plan::to_json(plan, &finished.titles)),
     };
     world.print(&text)?;
-    // Upgrade phases drain workers; a restart with new settings does not.
-    let drains = |step: &PlannedStep| {
-        step.phase.starts_with("upgrade-") && step.phase.ends_with("-on-workers")
-    };
+    let drains = |step: &PlannedStep| step.kind == StepKind::Drain;
     if print.output == OutputFormat::Table && plan.steps.iter().any(drains) {
         world.say(&format!("Workers: {}", Conduct::of(&finished.shared)));
     }

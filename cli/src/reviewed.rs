@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use config::Config;
 use hmac::{Hmac, KeyInit, Mac};
 use phase::permission::Permissions;
-use phase::{Consent, Failure, PlanReport, PlannedStep};
+use phase::{Consent, Failure, PlanReport, PlannedStep, StepKind};
 use product::run::{Conduct, Shared};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -25,9 +25,6 @@ const MAX_FILE_SIZE: usize = 256 << 20;
 
 /// Maximum number of differences to list.
 const MAX_LISTED_STEPS: usize = 5;
-
-/// Phases that recover from an interrupted run and wait for the recovery. They need no review.
-const RECOVERY_PHASES: [&str; 3] = ["return-nodes", "finish-mke-upgrade", "validate-mke-health"];
 
 /// A plan saved for review.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -172,7 +169,7 @@ impl Reviewed {
     /// Returns the steps of `plan` that were not reviewed.
     fn unreviewed<'p>(&self, plan: &'p PlanReport) -> Vec<&'p PlannedStep> {
         let steps = plan.steps.iter();
-        let steps = steps.filter(|step| !RECOVERY_PHASES.contains(&step.phase.as_str()));
+        let steps = steps.filter(|step| step.kind != StepKind::Recovery);
         if let Some(pins) = &self.pins {
             let mut permissions = Permissions::of(&self.plan);
             let is_new = |step: &&PlannedStep| {

@@ -256,5 +256,6 @@ pub(crate) fn describe(phase: &str, roster: &Roster, step: &AnyStep) -> PlannedS
         outage: None,
         cleanup: step.cleanup.map(|cleanup| cleanup.what().to_owned()),
         digest: step.change.digest,
+        kind: step.kind,
     }
 }

@@ -67,6 +67,6 @@ pub use plan::{Known, Plan, PlanReport, PlannedStep};
 pub use rollout::{Bound, Rollout, Scope};
 pub use roster::{HostId, Roster};
 pub use safety::{Hazard, Verdict};
-pub use step::{Cleanup, Disruption, Loss, LossKind, Step, Target};
+pub use step::{Cleanup, Disruption, Loss, LossKind, Step, StepKind, Target};
 pub use stop::{Stop, StopReason};
 pub use wait::{Look, Polling, wait_until};

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use crate::roster::HostId;
-use crate::step::{Disruption, HOST, Loss, NODE, Step};
+use crate::step::{Disruption, HOST, Loss, NODE, Step, StepKind};
 
 /// The plan of one phase.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -126,6 +126,9 @@ pub struct PlannedStep {
     /// allow offline guessing of secrets.
     #[serde(skip)]
     pub digest: [u8; 32],
+    /// Not serialised: only set in the plan of the current run.
+    #[serde(skip)]
+    pub kind: StepKind,
 }
 
 impl PlannedStep {

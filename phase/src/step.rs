@@ -30,6 +30,20 @@ pub struct Step<C> {
     /// The name of an operation that can outlive a run. If an earlier run left the operation
     /// running, the step only waits for it to finish.
     pub joins: Option<&'static str>,
+    pub kind: StepKind,
+}
+
+/// The purpose of a step, for code that presents or reviews a plan.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum StepKind {
+    #[default]
+    Change,
+    /// Moves the workloads off a node.
+    Drain,
+    Backup,
+    /// Completes the work of an interrupted run, or waits for the cluster to recover. A saved plan
+    /// does not have to contain such a step.
+    Recovery,
 }
 
 impl<C> Step<C> {
@@ -46,6 +60,7 @@ impl<C> Step<C> {
             cleanup: None,
             is_incidental: false,
             joins: None,
+            kind: StepKind::Change,
         }
     }
 
@@ -54,6 +69,12 @@ impl<C> Step<C> {
     pub fn also_on(mut self, hosts: impl IntoIterator<Item = HostId>) -> Self {
         let host = self.host;
         self.also = hosts.into_iter().filter(|other| *other != host).collect();
+        self
+    }
+
+    #[must_use]
+    pub fn of_kind(mut self, kind: StepKind) -> Self {
+        self.kind = kind;
         self
     }
 
@@ -111,6 +132,7 @@ impl<C> Step<C> {
             cleanup: self.cleanup,
             is_incidental: self.is_incidental,
             joins: self.joins,
+            kind: self.kind,
         }
     }
 

@@ -297,8 +297,16 @@ fn by_phase(plan: &PlanReport, titles: &Titles, style: Style, detail: Detail) ->
     lines
 }
 
+/// The released ids of the phases that run hooks. Stored events identify hooks only by these.
+const HOOK_PHASES: [&str; 4] = [
+    "run-before-apply-hooks",
+    "run-after-apply-hooks",
+    "run-before-reset-hooks",
+    "run-after-reset-hooks",
+];
+
 fn is_hook(step: &PlannedStep) -> bool {
-    step.phase.ends_with("-hooks")
+    HOOK_PHASES.contains(&step.phase.as_str())
 }
 
 fn what(step: &PlannedStep, style: Style) -> String {

@@ -2,7 +2,7 @@
 
 use config::Reads;
 use phase::{Ending, Mode};
-use product::commands::apply::apply;
+use product::commands::apply::{apply, installs_mke};
 use product::commands::supported::Purpose;
 use product::run::RunInputs;
 
@@ -63,8 +63,7 @@ pub(crate) async fn run(world: &mut World, arguments: &ApplyArguments) -> Result
                 world.say(&format!("  MSR: {url}"));
             }
             // Only a new installation needs the hint about client access.
-            let mut steps = finished.report.plan.steps.iter();
-            if steps.any(|step| step.phase == "install-mke") && !world.is_rehearsal {
+            if installs_mke(&finished.report.plan) && !world.is_rehearsal {
                 let next = config.command_line("client-config --merge");
                 world.say(&format!("  next: {next}"));
             }

@@ -3,7 +3,9 @@
 use std::fmt;
 
 use async_trait::async_trait;
-use phase::{Check, Context, Disruption, Failure, Finding, Known, Phase, Plan, Scope, Step};
+use phase::{
+    Check, Context, Disruption, Failure, Finding, Known, Phase, Plan, Scope, Step, StepKind,
+};
 use serde::Serialize;
 
 use crate::backup::store::{Backups, Found};
@@ -132,7 +134,8 @@ impl Phase<MkeDomain> for BackUpMke {
             Occasion::Request => "you asked for it",
             Occasion::Upgrade => "MKE will be upgraded, and there is no fresh backup",
         };
-        Plan::cluster_step(leader, change, why, Disruption::Live)
+        let step = Step::new(leader, change, why, Disruption::Live);
+        step.for_cluster().of_kind(StepKind::Backup).into()
     }
 
     /// A backup changes nothing on the hosts.

@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use config::Role;
-use phase::{AnyPhase, Check, Closing, FirstPlan, HostId, Manager, Observe, Repair};
+use phase::{
+    AnyPhase, Check, Closing, FirstPlan, HostId, Manager, Observe, PlanReport, Repair, StepKind,
+};
 
 use crate::backup::back_up_mke::{BackUpMke, Occasion};
 use crate::backup::store::Backups;
@@ -28,6 +30,7 @@ use crate::images::upload_images::UploadImages;
 use crate::maintenance::prove_settings::ProveSettings;
 use crate::maintenance::remove_nodes::RemoveNodes;
 use crate::maintenance::restart_mcr::RestartMcr;
+use crate::maintenance::rolling_upgrade::Rolling;
 use crate::maintenance::upgrade_mcr::UpgradeMcr;
 use crate::maintenance::upgrade_mke_on_workers::UpgradeMkeOnWorkers;
 use crate::mke::configure_cloud_provider::ConfigureCloudProvider;
@@ -199,8 +202,8 @@ fn list(back_up: &BackUpMke, damage: Damage) -> List {
         Box::new(JoinSwarm(Role::Manager)),
         Box::new(JoinSwarm(Role::Worker)),
         Box::new(ValidateMkeHealth),
-        Box::new(UpgradeMkeOnWorkers(Role::Worker)),
-        Box::new(UpgradeMkeOnWorkers(Role::Msr)),
+        Box::new(Rolling(UpgradeMkeOnWorkers, Role::Worker)),
+        Box::new(Rolling(UpgradeMkeOnWorkers, Role::Msr)),
         Box::new(UpgradeMsr),
     ]);
     if !damage.has_lost_replica {
@@ -224,12 +227,27 @@ fn list(back_up: &BackUpMke, damage: Damage) -> List {
 /// Returns the phases that restart running engines.
 fn engines() -> List {
     vec![
-        Box::new(UpgradeMcr(Role::Manager)),
-        Box::new(UpgradeMcr(Role::Worker)),
-        Box::new(UpgradeMcr(Role::Msr)),
+        Box::new(Rolling(UpgradeMcr, Role::Manager)),
+        Box::new(Rolling(UpgradeMcr, Role::Worker)),
+        Box::new(Rolling(UpgradeMcr, Role::Msr)),
         Box::new(InstallMcrLicense),
         Box::new(RestartMcr(Role::Manager)),
         Box::new(RestartMcr(Role::Worker)),
         Box::new(RestartMcr(Role::Msr)),
     ]
+}
+
+/// Returns whether a plan installs MKE.
+pub fn installs_mke(plan: &PlanReport) -> bool {
+    has_steps(plan, &InstallMke)
+}
+
+/// Returns whether a plan upgrades MKE without making a backup first.
+pub fn upgrades_without_backup(plan: &PlanReport) -> bool {
+    let backs_up = plan.steps.iter().any(|step| step.kind == StepKind::Backup);
+    has_steps(plan, &UpgradeMke) && !backs_up
+}
+
+fn has_steps(plan: &PlanReport, phase: &dyn AnyPhase<MkeDomain>) -> bool {
+    plan.steps.iter().any(|step| step.phase == phase.id())
 }

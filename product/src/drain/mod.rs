@@ -4,13 +4,11 @@ pub(crate) mod checks;
 pub(crate) mod kubernetes;
 pub mod return_nodes;
 
-use std::fmt;
 use std::time::Duration;
 
 use config::DrainPolicy;
-use phase::{Cleanup, Context, Disruption, Failure, HostId, Look, Polling, Step};
+use phase::{Cleanup, Context, Failure, HostId, Look, Polling};
 use rig::{Command, Effect};
-use serde::Serialize;
 
 use crate::drain::kubernetes::{Kubernetes, KubernetesError};
 use crate::run::retry::run_with_retry;
@@ -31,98 +29,16 @@ const READY: Duration = Duration::from_secs(300);
 /// The cleanup of a step that drains a node.
 pub(crate) const RETURN: Cleanup = Cleanup::Restore("return the node to service");
 
-/// The cleanup of a change of a drained node, which may be broken after a failure.
-const REPORT: Cleanup = Cleanup::Restore("report that the node stays drained");
-
-const RETURN_HINT: &str =
+pub(crate) const RETURN_HINT: &str =
     "correct the cause, then run `apply` again: it returns the node to service once it is ready";
 
 /// From what a node is taken out of service.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Reach {
+pub enum Reach {
     /// From the swarm and Kubernetes: its engine stops.
     Everything,
     /// From Kubernetes only. Services of the swarm run on, those of MKE among them.
     Pods,
-}
-
-/// One step of a phase that changes nodes while they are out of service.
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Visit<C> {
-    /// Move what runs on the node to others.
-    Drain,
-    /// Change it.
-    Change(C),
-    /// Let it take work again.
-    Return,
-}
-
-impl<C: fmt::Display> fmt::Display for Visit<C> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Drain => f.write_str("drain the node"),
-            Self::Change(change) => change.fmt(f),
-            Self::Return => f.write_str("return the node to service"),
-        }
-    }
-}
-
-impl<C> Visit<C> {
-    /// Returns the steps that change a node while it is out of service.
-    pub(crate) fn around(host: HostId, change: C, why: &str) -> Vec<Step<Self>> {
-        vec![
-            Step::new(host, Self::Drain, why, Disruption::Restart).on_failure(RETURN),
-            Step::new(host, Self::Change(change), why, Disruption::Restart).on_failure(REPORT),
-            Step::new(host, Self::Return, why, Disruption::Live),
-        ]
-    }
-
-    /// Carries out a step that is not the change itself; returns that one.
-    ///
-    /// # Errors
-    ///
-    /// Fails as [`Node::drain`] and [`Node::bring_back`] do.
-    pub(crate) async fn leave_or_return<'s>(
-        step: &Step<&'s Self>,
-        cx: &Context<MkeDomain>,
-        reach: Reach,
-        hosts: &Hosts,
-    ) -> Result<Option<&'s C>, Failure> {
-        let node = || Node::of(cx, step.host, hosts);
-        match step.change {
-            Self::Drain => node()?.drain(cx, step.host, reach, hosts).await?,
-            Self::Return => node()?.bring_back(cx, step.host, hosts).await?,
-            Self::Change(change) => return Ok(Some(change)),
-        }
-        Ok(None)
-    }
-
-    /// Returns a node to service that could not be drained, and returns whether it did. A node whose change has
-    /// failed may be broken: it stays drained, and is named.
-    ///
-    /// # Errors
-    ///
-    /// Fails as [`Node::bring_back`] does.
-    pub(crate) async fn clean_up(
-        step: &Step<&Self>,
-        cx: &Context<MkeDomain>,
-        hosts: &Hosts,
-    ) -> Result<bool, Failure> {
-        let facts = &hosts[step.host].facts;
-        match step.change {
-            Self::Drain => {
-                let node = Node::of(cx, step.host, hosts)?;
-                node.bring_back(cx, step.host, hosts).await.map(|()| true)
-            }
-            Self::Change(_) => {
-                let message = format!("the node `{}` stays drained", facts.system.hostname);
-                cx.warn(Some(step.host), message, Some(RETURN_HINT));
-                Ok(false)
-            }
-            Self::Return => Ok(false),
-        }
-    }
 }
 
 /// A node, as its managers know it.
@@ -159,6 +75,21 @@ impl Node {
         })
     }
 
+    /// Stops scheduling on the node, and marks it so that a later run can return it to service.
+    pub(crate) async fn cordon(
+        &self,
+        cx: &Context<MkeDomain>,
+        host: HostId,
+        reach: Reach,
+    ) -> Result<(), Failure> {
+        let manager = cx.shared.manager(self.leader)?;
+        let change = match reach {
+            Reach::Everything => Change::Drain,
+            Reach::Pods => Change::Mark,
+        };
+        nodes::change(cx, host, &self.id, &manager, &change).await
+    }
+
     /// Moves what runs on the node to others. The events name `host`.
     ///
     /// # Errors
@@ -170,15 +101,8 @@ impl Node {
         cx: &Context<MkeDomain>,
         host: HostId,
         reach: Reach,
-        hosts: &Hosts,
+        kubernetes: Option<&Kubernetes>,
     ) -> Result<(), Failure> {
-        let kubernetes = Kubernetes::connect(cx, self.leader, hosts).await?;
-        let manager = cx.shared.manager(self.leader)?;
-        let change = match reach {
-            Reach::Everything => Change::Drain,
-            Reach::Pods => Change::Mark,
-        };
-        nodes::change(cx, host, &self.id, &manager, &change).await?;
         let polling = Polling::until(cx.shared.drain_timeout());
         let emptied = cx.wait_until(host, "the node to be empty", polling, || async {
             let tasks = match reach {
@@ -194,7 +118,7 @@ impl Node {
             let Some(tasks) = tasks else {
                 return Ok(Look::Done(()));
             };
-            let mut left = match &kubernetes {
+            let mut left = match kubernetes {
                 Some(kubernetes) => match kubernetes.drain(&self.name()).await {
                     Ok(left) => left,
                     Err(error) => return Ok(Look::NotYet(said(&error))),

@@ -4,7 +4,7 @@
 use std::fmt;
 
 use async_trait::async_trait;
-use phase::{Context, Disruption, Failure, Phase, Plan, Scope, Step};
+use phase::{Context, Disruption, Failure, Phase, Plan, Scope, Step, StepKind};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -60,7 +60,8 @@ impl Phase<MkeDomain> for ReturnNodes {
             return Plan::skip("no run has left a node out of service");
         };
         let why = "an earlier run was cut off";
-        Plan::cluster_step(leader, LetWork { nodes }, why, Disruption::Live)
+        let step = Step::new(leader, LetWork { nodes }, why, Disruption::Live);
+        step.for_cluster().of_kind(StepKind::Recovery).into()
     }
 
     /// More nodes may have become ready since the plan.

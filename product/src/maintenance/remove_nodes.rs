@@ -8,6 +8,7 @@ use phase::{Context, Disruption, Failure, HostId, LossKind, Phase, Plan, Scope, 
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use crate::drain::kubernetes::Kubernetes;
 use crate::drain::{self, Reach};
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
 use crate::swarm::node_changes::Change;
@@ -150,7 +151,10 @@ impl Phase<MkeDomain> for RemoveNodes {
         }
         if !step.change.is_down {
             let node = step.change.seen_by(leader);
-            node.drain(cx, leader, Reach::Everything, hosts).await?;
+            let kubernetes = Kubernetes::connect(cx, leader, hosts).await?;
+            node.cordon(cx, leader, Reach::Everything).await?;
+            node.drain(cx, leader, Reach::Everything, kubernetes.as_ref())
+                .await?;
         }
         nodes::remove(cx, leader, node).await?;
         if !step.change.is_down {

@@ -6,21 +6,21 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use config::Role;
-use phase::{Context, Disruption, Failure, HostId, Known, Phase, Plan, Scope, Step};
+use phase::{Context, Disruption, Failure, HostId, Known, Plan, Step};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::drain::{Reach, Visit};
+use crate::drain::Reach;
 use crate::engine::versions::outdated;
 use crate::engine::{self, install_mcr};
 use crate::facts::Facts;
+use crate::maintenance::rolling_upgrade::{NodeStep, Upgrade};
 use crate::msr;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
+use crate::run::{Hosts, MkeDomain};
 use crate::swarm::health;
 use crate::swarm::node_changes::LABEL_DRAINED;
 
-/// Upgrades the engines of the hosts with one role.
-pub struct UpgradeMcr(pub Role);
+pub struct UpgradeMcr;
 
 /// Replace an engine by a newer one.
 #[derive(Debug, Serialize)]
@@ -43,11 +43,11 @@ impl fmt::Display for ReplaceEngine {
     }
 }
 
-fn steps(hosts: &Hosts, id: HostId, facts: &Facts) -> Vec<Step<Visit<ReplaceEngine>>> {
+fn steps(hosts: &Hosts, id: HostId, facts: &Facts) -> Vec<Step<NodeStep<ReplaceEngine>>> {
     let shared = &hosts.shared;
     let node = facts.node_id().and_then(|id| hosts.cluster.nodes.get(id));
     let is_marked = node.is_some_and(|node| node.labels.contains_key(LABEL_DRAINED));
-    let back = |why| Step::new(id, Visit::Return, why, Disruption::Live);
+    let back = |why| Step::new(id, NodeStep::Return, why, Disruption::Live);
     let Some(from) = outdated(shared, id, facts) else {
         let back = is_marked.then(|| back("an upgrade was cut off"));
         return back.into_iter().collect();
@@ -60,40 +60,30 @@ fn steps(hosts: &Hosts, id: HostId, facts: &Facts) -> Vec<Step<Visit<ReplaceEngi
     };
     // A manager that is drained would lose the containers of MKE.
     if !shared.is_manager(id) && facts.swarm.is_member() {
-        return Visit::around(id, change, why);
+        return NodeStep::around(id, change, why);
     }
-    let replace = Step::new(id, Visit::Change(change), why, Disruption::Restart);
+    let replace = Step::new(id, NodeStep::Change(change), why, Disruption::Restart);
     let back = is_marked.then(|| back(why));
     [replace].into_iter().chain(back).collect()
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for UpgradeMcr {
-    type Change = Visit<ReplaceEngine>;
+impl Upgrade for UpgradeMcr {
+    type Change = ReplaceEngine;
 
-    fn id(&self) -> &'static str {
-        match self.0 {
-            Role::Manager => "upgrade-mcr",
-            Role::Worker => "upgrade-mcr-on-workers",
-            Role::Msr => "upgrade-mcr-on-msr",
+    const REACH: Reach = Reach::Everything;
+
+    fn names(role: Role) -> (&'static str, &'static str) {
+        match role {
+            Role::Manager => ("upgrade-mcr", "Upgrade MCR on managers"),
+            Role::Worker => ("upgrade-mcr-on-workers", "Upgrade MCR on workers"),
+            Role::Msr => ("upgrade-mcr-on-msr", "Upgrade MCR on MSR hosts"),
         }
     }
 
-    fn title(&self) -> &'static str {
-        match self.0 {
-            Role::Manager => "Upgrade MCR on managers",
-            Role::Worker => "Upgrade MCR on workers",
-            Role::Msr => "Upgrade MCR on MSR hosts",
-        }
-    }
-
-    fn scope(&self, shared: &Shared, cluster: &Cluster) -> Scope {
-        engine::restart::disturbed(shared, cluster, self.0)
-    }
-
-    fn plan(&self, hosts: &Hosts) -> Plan<Visit<ReplaceEngine>> {
+    fn plan(hosts: &Hosts) -> Plan<NodeStep<ReplaceEngine>> {
         let all = hosts.facts();
-        let mut steps: Vec<Step<Visit<ReplaceEngine>>> = all
+        let mut steps: Vec<Step<NodeStep<ReplaceEngine>>> = all
             .flat_map(|(id, facts)| steps(hosts, id, facts))
             .collect();
         // The raft leader is the last manager to be disturbed: one election is enough.
@@ -101,20 +91,13 @@ impl Phase<MkeDomain> for UpgradeMcr {
         Plan::steps_or_skip(steps, "no engine is to be upgraded")
     }
 
-    fn values(&self, step: &Step<&Visit<ReplaceEngine>>, hosts: &Hosts) -> Value {
-        match step.change {
-            Visit::Change(change) => json!([change.to, install_mcr::source(&hosts.shared)]),
-            Visit::Drain | Visit::Return => json!(step.change),
-        }
+    fn values(change: &ReplaceEngine, hosts: &Hosts) -> Value {
+        json!([change.to, install_mcr::source(&hosts.shared)])
     }
 
-    fn predict(&self, step: &Step<&Visit<ReplaceEngine>>, hosts: &mut Hosts) {
-        let Visit::Change(_) = step.change else {
-            // Only the managers know the record of a node.
-            return;
-        };
+    fn predict(id: HostId, _: &ReplaceEngine, hosts: &mut Hosts) {
         let shared = Arc::clone(&hosts.shared);
-        let host = &mut hosts[step.host];
+        let host = &mut hosts[id];
         host.notes.mke_disturbed = true;
         host.facts.engine.version = Some(Known::AfterApply);
         host.facts.engine.started = Some(Known::AfterApply);
@@ -122,36 +105,21 @@ impl Phase<MkeDomain> for UpgradeMcr {
         install_mcr::predict_repository(&shared, &mut host.facts);
     }
 
-    fn changes(&self) -> Option<Aspect> {
-        Some(Aspect::Everything)
+    async fn upgrade(cx: &Context<MkeDomain>, id: HostId, hosts: &Hosts) -> Result<(), Failure> {
+        install_mcr::install(cx, id, &hosts[id].facts).await
     }
 
-    async fn run(
-        &self,
+    async fn wait(
         cx: &Context<MkeDomain>,
-        step: &Step<&Visit<ReplaceEngine>>,
+        id: HostId,
+        change: &ReplaceEngine,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
-        let visit = Visit::leave_or_return(step, cx, Reach::Everything, hosts);
-        let Some(change) = visit.await? else {
-            return Ok(());
-        };
-        install_mcr::install(cx, step.host, &hosts[step.host].facts).await?;
-        let platform = hosts[step.host].facts.platform()?;
-        let swarm = engine::restart::renew(cx, step.host, &*platform, change.to.as_deref()).await?;
+        let platform = hosts[id].facts.platform()?;
+        let swarm = engine::restart::renew(cx, id, &*platform, change.to.as_deref()).await?;
         match swarm.is_manager {
-            true => health::gate(cx, step.host, hosts).await,
-            false => msr::gate_after_restart(cx, step.host, hosts).await,
+            true => health::gate(cx, id, hosts).await,
+            false => msr::gate_after_restart(cx, id, hosts).await,
         }
-    }
-
-    /// A worker that could not be drained serves on.
-    async fn clean_up(
-        &self,
-        cx: &Context<MkeDomain>,
-        step: &Step<&Visit<ReplaceEngine>>,
-        hosts: &mut Hosts,
-    ) -> Result<bool, Failure> {
-        Visit::clean_up(step, cx, hosts).await
     }
 }

@@ -6,24 +6,23 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use config::Role;
-use phase::{Context, Domain as _, Failure, HostId, Look, Phase, Plan, Polling, Scope, Step};
+use phase::{Context, Domain as _, Failure, HostId, Look, Phase, Plan, Polling};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::drain::{Reach, Visit};
-use crate::engine;
+use crate::drain::{Node, Reach};
 use crate::facts::{Facts, MkeOnHost};
+use crate::maintenance::rolling_upgrade::{NodeStep, Upgrade};
 use crate::mke::upgrade_mke;
 use crate::msr;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
+use crate::run::{Aspect, Hosts, MkeDomain};
 use crate::swarm::node_changes::{Change, LABEL_HELD};
 use crate::swarm::nodes;
 
 /// How long MKE may take to upgrade a worker: it pulls images there.
 const UPGRADE: Duration = Duration::from_secs(20 * 60);
 
-/// Upgrades MKE on the workers with one role.
-pub struct UpgradeMkeOnWorkers(pub Role);
+pub struct UpgradeMkeOnWorkers;
 
 /// Let MKE upgrade a worker.
 #[derive(Debug, Serialize)]
@@ -55,28 +54,19 @@ fn is_held(hosts: &Hosts, facts: &Facts) -> bool {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for UpgradeMkeOnWorkers {
-    type Change = Visit<ReleaseWorker>;
+impl Upgrade for UpgradeMkeOnWorkers {
+    type Change = ReleaseWorker;
 
-    fn id(&self) -> &'static str {
-        match self.0 {
-            Role::Manager | Role::Worker => "upgrade-mke-on-workers",
-            Role::Msr => "upgrade-mke-on-msr",
+    const REACH: Reach = Reach::Pods;
+
+    fn names(role: Role) -> (&'static str, &'static str) {
+        match role {
+            Role::Manager | Role::Worker => ("upgrade-mke-on-workers", "Upgrade MKE on workers"),
+            Role::Msr => ("upgrade-mke-on-msr", "Upgrade MKE on MSR hosts"),
         }
     }
 
-    fn title(&self) -> &'static str {
-        match self.0 {
-            Role::Manager | Role::Worker => "Upgrade MKE on workers",
-            Role::Msr => "Upgrade MKE on MSR hosts",
-        }
-    }
-
-    fn scope(&self, shared: &Shared, cluster: &Cluster) -> Scope {
-        engine::restart::disturbed(shared, cluster, self.0)
-    }
-
-    fn plan(&self, hosts: &Hosts) -> Plan<Visit<ReleaseWorker>> {
+    fn plan(hosts: &Hosts) -> Plan<NodeStep<ReleaseWorker>> {
         let mke = &hosts.shared.config.mke;
         if !upgrade_mke::releases_workers(&hosts.shared) {
             return Plan::skip("`upgradeFlags` leave the workers to you");
@@ -86,82 +76,49 @@ impl Phase<MkeDomain> for UpgradeMkeOnWorkers {
                 from: facts.mke.proxy_version.clone(),
                 to: mke.version.to_string(),
             };
-            Visit::around(id, change, "the managers have a newer release")
+            NodeStep::around(id, change, "the managers have a newer release")
         };
         let held = hosts.facts().filter(|(_, facts)| is_held(hosts, facts));
         let steps = held.flat_map(steps).collect();
         Plan::steps_or_skip(steps, "no worker waits for an upgrade of MKE")
     }
 
-    fn values(&self, step: &Step<&Visit<ReleaseWorker>>, _: &Hosts) -> Value {
-        match step.change {
-            Visit::Change(change) => json!([change.to]),
-            Visit::Drain | Visit::Return => json!(step.change),
-        }
+    fn values(change: &ReleaseWorker, _: &Hosts) -> Value {
+        json!([change.to])
     }
 
-    fn predict(&self, step: &Step<&Visit<ReleaseWorker>>, hosts: &mut Hosts) {
-        if let Visit::Change(change) = step.change {
-            hosts[step.host].facts.mke.proxy_version = Some(change.to.clone());
-        }
+    fn predict(id: HostId, change: &ReleaseWorker, hosts: &mut Hosts) {
+        hosts[id].facts.mke.proxy_version = Some(change.to.clone());
     }
 
-    fn changes(&self) -> Option<Aspect> {
-        Some(Aspect::Everything)
+    /// MKE upgrades a worker as soon as the label that holds it back is removed.
+    async fn upgrade(cx: &Context<MkeDomain>, id: HostId, hosts: &Hosts) -> Result<(), Failure> {
+        let node = Node::of(cx, id, hosts)?;
+        let manager = cx.shared.manager(node.leader)?;
+        nodes::change(cx, id, &node.id, &manager, &Change::Release).await
     }
 
-    async fn run(
-        &self,
+    async fn wait(
         cx: &Context<MkeDomain>,
-        step: &Step<&Visit<ReleaseWorker>>,
+        id: HostId,
+        change: &ReleaseWorker,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
-        let visit = Visit::leave_or_return(step, cx, Reach::Pods, hosts);
-        match visit.await? {
-            Some(change) => {
-                release(cx, step.host, change, hosts).await?;
-                msr::gate_after_restart(cx, step.host, hosts).await
-            }
-            None => Ok(()),
-        }
+        let facts = &hosts[id].facts;
+        let what = format!("MKE {} to run on the worker", change.to);
+        let upgraded = cx.wait_until(id, &what, Polling::until(UPGRADE), || async {
+            let mut seen = facts.clone();
+            let looked = MkeDomain::observe(cx, id, Aspect::Everything, &mut seen).await;
+            Ok(match looked {
+                Ok(()) => is_upgraded(&seen.mke, &change.to),
+                Err(failure) => Look::NotYet(failure.to_string()),
+            })
+        });
+        upgraded.await.map_err(|failure| {
+            failure.hint("see `docker ps -a` on the worker, then run the same command again")
+        })?;
+        msr::gate_after_restart(cx, id, hosts).await
     }
-
-    /// A worker that could not be drained serves on.
-    async fn clean_up(
-        &self,
-        cx: &Context<MkeDomain>,
-        step: &Step<&Visit<ReleaseWorker>>,
-        hosts: &mut Hosts,
-    ) -> Result<bool, Failure> {
-        Visit::clean_up(step, cx, hosts).await
-    }
-}
-
-/// Lets MKE upgrade a worker, and waits until it has.
-async fn release(
-    cx: &Context<MkeDomain>,
-    id: HostId,
-    change: &ReleaseWorker,
-    hosts: &Hosts,
-) -> Result<(), Failure> {
-    let facts = &hosts[id].facts;
-    let leader = hosts.cluster.leader;
-    let leader = leader.ok_or_else(|| Failure::new("there is no swarm"))?;
-    let manager = cx.shared.manager(leader)?;
-    let node = facts.node_id().unwrap_or_default();
-    nodes::change(cx, id, node, &manager, &Change::Release).await?;
-    let what = format!("MKE {} to run on the worker", change.to);
-    let upgraded = cx.wait_until(id, &what, Polling::until(UPGRADE), || async {
-        let mut seen = facts.clone();
-        let looked = MkeDomain::observe(cx, id, Aspect::Everything, &mut seen).await;
-        Ok(match looked {
-            Ok(()) => is_upgraded(&seen.mke, &change.to),
-            Err(failure) => Look::NotYet(failure.to_string()),
-        })
-    });
-    upgraded.await.map_err(|failure| {
-        failure.hint("see `docker ps -a` on the worker, then run the same command again")
-    })
 }
 
 /// Judges whether a worker runs a release for good: its old agent ends a moment after the new one has begun, and may put

@@ -1,7 +1,7 @@
 //! Joins an upgrade of MKE that an earlier run has left, before anything else is changed.
 
 use async_trait::async_trait;
-use phase::{Context, Disruption, Failure, Phase, Plan, Scope, Step};
+use phase::{Context, Disruption, Failure, Phase, Plan, Scope, Step, StepKind};
 use serde_json::Value;
 
 use crate::installer::operation::Found;
@@ -44,6 +44,7 @@ impl Phase<MkeDomain> for FinishMkeUpgrade {
         let why = "the upgrade that an earlier run has started is not finished";
         let step = Step::new(host, change, why, Disruption::Restart);
         step.for_cluster()
+            .of_kind(StepKind::Recovery)
             .joining(MKE.container)
             .also_on(upgrade_mke::managers(hosts))
             .into()

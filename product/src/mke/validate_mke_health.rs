@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use phase::failure::chain;
-use phase::{Context, Disruption, Failure, HostId, Look, Phase, Plan, Polling, Scope, Step};
+use phase::{
+    Context, Disruption, Failure, HostId, Look, Phase, Plan, Polling, Scope, Step, StepKind,
+};
 use secrecy::ExposeSecret;
 use serde::{Deserialize, Serialize};
 
@@ -95,7 +97,8 @@ impl Phase<MkeDomain> for ValidateMkeHealth {
         } else {
             "not every manager answered when the facts were gathered"
         };
-        Plan::cluster_step(leader, change, why, Disruption::None)
+        let step = Step::new(leader, change, why, Disruption::None);
+        step.for_cluster().of_kind(StepKind::Recovery).into()
     }
 
     fn predict(&self, _: &Step<&WaitForMke>, hosts: &mut Hosts) {

@@ -1,0 +1,165 @@
+//! The rolling upgrade of nodes: cordon, drain, upgrade, wait, return.
+//!
+//! [`Rolling`] is the phase. An [`Upgrade`] supplies only the parts that differ between the engine
+//! and MKE.
+
+use std::fmt;
+
+use async_trait::async_trait;
+use config::Role;
+use phase::{Cleanup, Context, Disruption, Failure, HostId, Phase, Plan, Scope, Step, StepKind};
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use crate::drain::kubernetes::Kubernetes;
+use crate::drain::{Node, RETURN, RETURN_HINT, Reach};
+use crate::engine::restart;
+use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
+
+/// A node whose upgrade has failed may be broken, so it is not returned to service.
+const REPORT: Cleanup = Cleanup::Restore("report that the node stays drained");
+
+/// Upgrades the hosts with one role, within the limit on unavailable hosts.
+pub struct Rolling<U>(pub U, pub Role);
+
+/// One step of the upgrade of a node.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum NodeStep<C> {
+    Drain,
+    Change(C),
+    Return,
+}
+
+/// The software that a rolling upgrade replaces. The methods correspond to those of [`Phase`].
+#[async_trait]
+pub trait Upgrade: Send + Sync + 'static {
+    type Change: fmt::Display + Serialize + Send + Sync + 'static;
+
+    /// The workloads that must leave the node first.
+    const REACH: Reach;
+
+    /// Returns the id and the title of the phase for a role.
+    fn names(role: Role) -> (&'static str, &'static str);
+
+    fn plan(hosts: &Hosts) -> Plan<NodeStep<Self::Change>>;
+
+    fn values(change: &Self::Change, hosts: &Hosts) -> Value;
+
+    fn predict(host: HostId, change: &Self::Change, hosts: &mut Hosts);
+
+    /// Starts the upgrade of a host.
+    async fn upgrade(cx: &Context<MkeDomain>, host: HostId, hosts: &Hosts) -> Result<(), Failure>;
+
+    /// Waits until the host runs the new version, and is healthy.
+    async fn wait(
+        cx: &Context<MkeDomain>,
+        host: HostId,
+        change: &Self::Change,
+        hosts: &mut Hosts,
+    ) -> Result<(), Failure>;
+}
+
+#[async_trait]
+impl<U: Upgrade> Phase<MkeDomain> for Rolling<U> {
+    type Change = NodeStep<U::Change>;
+
+    async fn run(
+        &self,
+        cx: &Context<MkeDomain>,
+        step: &Step<&Self::Change>,
+        hosts: &mut Hosts,
+    ) -> Result<(), Failure> {
+        let host = step.host;
+        match step.change {
+            NodeStep::Drain => {
+                let node = Node::of(cx, host, hosts)?;
+                let kubernetes = Kubernetes::connect(cx, node.leader, hosts).await?;
+                node.cordon(cx, host, U::REACH).await?;
+                node.drain(cx, host, U::REACH, kubernetes.as_ref()).await
+            }
+            NodeStep::Change(change) => {
+                U::upgrade(cx, host, hosts).await?;
+                U::wait(cx, host, change, hosts).await
+            }
+            NodeStep::Return => Node::of(cx, host, hosts)?.bring_back(cx, host, hosts).await,
+        }
+    }
+
+    async fn clean_up(
+        &self,
+        cx: &Context<MkeDomain>,
+        step: &Step<&Self::Change>,
+        hosts: &mut Hosts,
+    ) -> Result<bool, Failure> {
+        match step.change {
+            NodeStep::Drain => {
+                let node = Node::of(cx, step.host, hosts)?;
+                node.bring_back(cx, step.host, hosts).await.map(|()| true)
+            }
+            NodeStep::Change(_) => {
+                let name = &hosts[step.host].facts.system.hostname;
+                let message = format!("the node `{name}` stays drained");
+                cx.warn(Some(step.host), message, Some(RETURN_HINT));
+                Ok(false)
+            }
+            NodeStep::Return => Ok(false),
+        }
+    }
+
+    fn id(&self) -> &'static str {
+        U::names(self.1).0
+    }
+
+    fn title(&self) -> &'static str {
+        U::names(self.1).1
+    }
+
+    fn scope(&self, shared: &Shared, cluster: &Cluster) -> Scope {
+        restart::disturbed(shared, cluster, self.1)
+    }
+
+    fn plan(&self, hosts: &Hosts) -> Plan<Self::Change> {
+        U::plan(hosts)
+    }
+
+    fn values(&self, step: &Step<&Self::Change>, hosts: &Hosts) -> Value {
+        match step.change {
+            NodeStep::Change(change) => U::values(change, hosts),
+            NodeStep::Drain | NodeStep::Return => json!(step.change),
+        }
+    }
+
+    /// Draining changes no facts of the host: only the managers store the availability of a node.
+    fn predict(&self, step: &Step<&Self::Change>, hosts: &mut Hosts) {
+        if let NodeStep::Change(change) = step.change {
+            U::predict(step.host, change, hosts);
+        }
+    }
+
+    fn changes(&self) -> Option<Aspect> {
+        Some(Aspect::Everything)
+    }
+}
+
+impl<C> NodeStep<C> {
+    /// Returns the steps that change a node while it is drained.
+    pub(super) fn around(host: HostId, change: C, why: &str) -> Vec<Step<Self>> {
+        let drain = Step::new(host, Self::Drain, why, Disruption::Restart);
+        vec![
+            drain.of_kind(StepKind::Drain).on_failure(RETURN),
+            Step::new(host, Self::Change(change), why, Disruption::Restart).on_failure(REPORT),
+            Step::new(host, Self::Return, why, Disruption::Live),
+        ]
+    }
+}
+
+impl<C: fmt::Display> fmt::Display for NodeStep<C> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Drain => f.write_str("drain the node"),
+            Self::Change(change) => change.fmt(f),
+            Self::Return => f.write_str("return the node to service"),
+        }
+    }
+}
