@@ -130,32 +130,42 @@ impl Check<'_> {
         }
     }
 
-    /// Windows requests client certificates after the TLS handshake, which only OpenSSL supports.
     fn client_certificates(&self, config: &PartialConfig) {
         for host in &config.hosts {
             let Endpoint::WinRm(win_rm) = &host.connection else {
                 continue;
             };
-            let key = match (&win_rm.tls.client_certificate, &win_rm.tls.client_key) {
-                (Some(_), _) => "certPath",
-                (None, Some(_)) => "keyPath",
+            // A file that cannot be read has its own error, and does not count as missing.
+            let path_of = |key: &str| format!("{}.winRM.{key}", host.path());
+            let is_set = |key: &str| {
+                let value = node::value(self.root, &path_of(key)).filter(|value| !value.is_null());
+                value.is_some_and(|value| value.scalar().is_none_or(|one| !one.text.is_empty()))
+            };
+            let (key, other) = match (&win_rm.tls.client_certificate, &win_rm.tls.client_key) {
+                (Some(_), _) => ("certPath", "keyPath"),
+                (None, Some(_)) => ("keyPath", "certPath"),
                 (None, None) => continue,
             };
-            let path = format!("{}.winRM.{key}", host.path());
-            let problem = match &win_rm.password {
-                Some(_) => {
-                    let message =
-                        "the client certificate is not used: launchpad logs in with `password`";
-                    Problem::warning(Code::WithoutEffect, self.span(&path), message).path(&path)
-                }
-                None => {
-                    let message = "launchpad cannot log in with a client certificate: Windows requests it after \
-                                   the TLS handshake, which the TLS library does not support";
-                    self.error(Code::NotYet, &path, message)
-                }
+            let path = path_of(key);
+            let ignored = |message: &str, hint: &str| {
+                let problem = Problem::warning(Code::WithoutEffect, self.span(&path), message);
+                problem.path(&path).hint(hint)
             };
-            let hint = "set `password`, and remove `certPath` and `keyPath`";
-            self.problems.add(problem.hint(hint));
+            let problem = if !win_rm.use_https {
+                let hint = "set `useHTTPS: true`, or remove `certPath` and `keyPath`";
+                ignored("the client certificate is ignored without HTTPS", hint)
+            } else if !is_set(other) {
+                let message = format!("`{key}` is set without `{other}`");
+                let problem = self.error(Code::ClientCertificate, &path, message);
+                problem.hint("set both `certPath` and `keyPath`, or neither")
+            } else if win_rm.password.is_some() || win_rm.use_ntlm {
+                let message =
+                    "`password` and `useNTLM` are ignored: the login uses the client certificate";
+                ignored(message, "remove them, or remove `certPath` and `keyPath`")
+            } else {
+                continue;
+            };
+            self.problems.add(problem);
         }
     }
 

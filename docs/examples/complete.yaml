@@ -63,7 +63,7 @@ spec:
         disableMultiplexing: false
 
     - role: worker
-      winRM:                                # not yet
+      winRM:
         address: 10.1.0.30
         user: Administrator
         port: 5986

@@ -63,6 +63,21 @@ async fn commands_run_and_files_go_up_and_down() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn simulated_hosts_accept_configurations_with_a_client_certificate() {
+    // Simulated hosts have no TLS, so the content of the files does not matter.
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let path = file.path().display();
+    let login = format!("useHTTPS: true, certPath: {path}, keyPath: {path}");
+    let config = config(1).replace("password: it's & <mine>, useNTLM: true", &login);
+    assert!(config.contains("certPath"));
+
+    let words = ["exec", "-r", "worker", "hostname"];
+    let ran = run_words(&workers(1), &config, &words, Given::default()).await;
+
+    assert_eq!(ran.stdout, "w1\n", "{}", ran.stderr);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_command_takes_few_round_trips() {
     let fleet = workers(1);
     let far = Duration::from_millis(20);

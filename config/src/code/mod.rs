@@ -119,6 +119,8 @@ codes! {
     0055 Error HostName "invalid name of a host"
     0056 Error NameTaken "the name of a host means another one, too"
     0057 Error WindowsRole "only workers can have Windows"
+    // Logins.
+    0058 Error ClientCertificate "a client certificate or its key is missing"
     // Products.
     0060 Error Channel "invalid channel"
     0061 Error Version "this is not a version"

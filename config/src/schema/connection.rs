@@ -154,11 +154,13 @@ pub(crate) static WIN_RM: Block = Block {
             Kind::File,
             "client certificate for HTTPS, in place of a password",
         )
-        .example("./winrm-cert.pem")
-        .support(Support::NotYet),
-        key("keyPath", Kind::File, "key of the client certificate")
-            .example("./winrm-key.pem")
-            .support(Support::NotYet),
+        .example("./winrm-cert.pem"),
+        key(
+            "keyPath",
+            Kind::File,
+            "unencrypted private key of the client certificate",
+        )
+        .example("./winrm-key.pem"),
         key(
             "tlsServerName",
             Kind::Address,

@@ -127,7 +127,6 @@ fn description(key: &Key) -> String {
     }
     match key.support {
         Support::Used => text,
-        Support::NotYet => format!("{text}. Not yet supported"),
         Support::Deprecated => format!("{text}. Deprecated"),
         Support::NoEffect => format!("Without effect: {text}"),
     }

@@ -86,7 +86,6 @@ fn row(key: &Key, name: &str) -> String {
     };
     let about = match key.support {
         Support::Used => key.about.to_owned(),
-        Support::NotYet => format!("{}. **Not yet**", key.about),
         Support::Deprecated => format!("{}. Deprecated", key.about),
         Support::NoEffect => format!("**without effect**: {}", key.about),
     };

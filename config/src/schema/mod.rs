@@ -148,8 +148,6 @@ pub(crate) enum Absent {
 pub(crate) enum Support {
     /// Fully supported.
     Used,
-    /// Parsed and validated, but rejected before a run.
-    NotYet,
     /// Supported, but a better alternative exists.
     Deprecated,
     /// Accepted and ignored.

@@ -211,9 +211,7 @@ fn invalid_values(kind: &Kind) -> Vec<String> {
 #[test]
 fn decoders_and_schema_accept_valid_values() {
     let validator = validator();
-    // Keys that are not supported yet are parsed but then rejected.
-    let keys = every_key().iter();
-    for placed in keys.filter(|placed| placed.key.support != Support::NotYet) {
+    for placed in every_key() {
         let mut values = valid_values(&placed.key.kind);
         values.extend(Some(placed.key.example.to_owned()).filter(|yaml| !yaml.is_empty()));
         if let Absent::Value(yaml) = placed.key.absent {

@@ -75,6 +75,7 @@ pub(crate) fn generated_example(code: Code) -> Option<Vec<u8>> {
 /// Codes that commands report after or outside loading. The CLI tests cover them.
 pub(crate) const BY_COMMANDS: &[Code] = &[
     Code::Unreadable,
+    Code::NotYet,
     Code::NotSimulated,
     Code::NoCredentials,
     Code::WrongKey,

@@ -345,22 +345,45 @@ fn rejects_invalid_addresses_and_ports() {
 }
 
 #[test]
-fn rejects_winrm_client_certificates_with_a_reason() {
-    let load = |password: &str| {
-        let host = format!(
-            "  - role: worker\n    winRM: {{address: b, useHTTPS: true, certPath: ~/x, keyPath: ~/x{password}}}\n  mcr:"
-        );
+fn client_certificate_requires_key_and_https_and_overrides_password() {
+    let both = "certPath: ~/x, keyPath: ~/x";
+    let https = |keys: &str| format!("useHTTPS: true, {keys}");
+    for (keys, expected) in [
+        (https(both), None),
+        (
+            https("certPath: ~/x"),
+            Some("`certPath` is set without `keyPath`"),
+        ),
+        (
+            https("keyPath: ~/x"),
+            Some("`keyPath` is set without `certPath`"),
+        ),
+        (
+            https("certPath: ~/x, keyPath: ~/none"),
+            Some("cannot read `/home/me/none`: there is no such file"),
+        ),
+        (
+            both.to_owned(),
+            Some("the client certificate is ignored without HTTPS"),
+        ),
+        (
+            https(&format!("{both}, password: \"${{WORD}}\"")),
+            Some("`password` and `useNTLM` are ignored: the login uses the client certificate"),
+        ),
+    ] {
+        let host = format!("  - role: worker\n    winRM: {{address: b, {keys}}}\n  mcr:");
         let text = document("", "", "", "").replace("  mcr:", &host);
-        Machine::default().file("/home/me/x", "x").load(&text)
-    };
+        let machine = Machine::default().file("/home/me/x", "x").var("WORD", "w");
 
-    let refused = load("").err().unwrap();
-    let refused = summaries(&refused).join("\n");
-    assert!(
-        refused.contains("Windows requests it after the TLS handshake"),
-        "{refused}"
-    );
-    assert!(load(", password: secret").is_ok());
+        let found = machine.findings(&text).items;
+
+        let of_host = |path: &str| path.starts_with("spec.hosts[1]");
+        let found = found
+            .iter()
+            .filter(|one| one.path.as_deref().is_some_and(of_host));
+        let found: Vec<&str> = found.map(|one| one.message.as_str()).collect();
+        assert_eq!(found, expected.as_slice(), "{keys}");
+    }
 }
 
 #[test]

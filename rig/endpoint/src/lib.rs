@@ -134,6 +134,14 @@ pub struct WinRmEndpoint {
     pub bastion: Option<Box<SshEndpoint>>,
 }
 
+impl WinRmEndpoint {
+    /// Returns whether the login uses a client certificate. The password and `use_ntlm` are then ignored, as in the Go
+    /// Launchpad.
+    pub fn uses_certificate(&self) -> bool {
+        self.use_https && self.tls.client_certificate.is_some()
+    }
+}
+
 /// How TLS is used.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct WinRmTls {

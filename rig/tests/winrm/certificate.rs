@@ -1,10 +1,14 @@
-//! Certificates of hosts.
+//! Certificates of hosts and clients.
 
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
-use rustls::pki_types::PrivateKeyDer;
+use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::server::WebPkiClientVerifier;
+use rustls::server::danger::ClientCertVerifier;
+use rustls::{RootCertStore, SupportedProtocolVersion};
 use sha2::{Digest as _, Sha256};
 use tokio_rustls::TlsAcceptor;
 
@@ -57,12 +61,34 @@ impl Certificate {
 
     /// Returns what TLS is served with.
     pub(crate) fn acceptor(&self) -> TlsAcceptor {
+        self.acceptor_with(
+            rustls::DEFAULT_VERSIONS,
+            WebPkiClientVerifier::no_client_auth(),
+        )
+    }
+
+    /// Returns a verifier that requires a client certificate of the same authority.
+    pub(crate) fn verifier(&self) -> Arc<dyn ClientCertVerifier> {
+        let mut roots = RootCertStore::empty();
+        let authority = CertificateDer::from_pem_slice(self.authority.as_bytes());
+        roots.add(authority.unwrap()).unwrap();
+        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
+        WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider)
+            .build()
+            .unwrap()
+    }
+
+    pub(crate) fn acceptor_with(
+        &self,
+        versions: &[&'static SupportedProtocolVersion],
+        clients: Arc<dyn ClientCertVerifier>,
+    ) -> TlsAcceptor {
         let key = PrivateKeyDer::Pkcs8(self.key.serialize_der().into());
         let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
         let config = rustls::ServerConfig::builder_with_provider(provider)
-            .with_safe_default_protocol_versions()
+            .with_protocol_versions(versions)
             .unwrap()
-            .with_no_client_auth()
+            .with_client_cert_verifier(clients)
             .with_single_cert(vec![self.own.der().clone()], key)
             .unwrap();
         TlsAcceptor::from(Arc::new(config))
@@ -74,6 +100,11 @@ impl Certificate {
         let path = directory.path().join("ca.pem");
         std::fs::write(&path, &self.authority).unwrap();
         (directory, path)
+    }
+
+    /// Returns the certificate and its key in PEM format.
+    pub(crate) fn pem(&self) -> (String, String) {
+        (self.own.pem(), self.key.serialize_pem())
     }
 
     /// Writes certificate and key; the directory stays, because a host may read them later.

@@ -8,9 +8,10 @@
 //! |---|---|
 //! | `peer` | a host, and a connector for it |
 //! | `program` | what runs on the host |
-//! | `certificate` | certificates of hosts |
+//! | `certificate` | certificates of hosts and clients |
 //! | `logins` | basic, NTLM, accounts that must not be locked |
 //! | `https` | certificates that are trusted, and others |
+//! | `client_certificates` | logins with a client certificate |
 //! | `commands` | streams, exit codes, signals, limits |
 //! | `ways` | bastion hosts, proxies, and hosts that restart |
 //! | `others` | clients of others on `sim/winrm-host` |
@@ -18,6 +19,7 @@
 #![allow(clippy::unwrap_used, clippy::panic, reason = "tests")]
 
 mod certificate;
+mod client_certificates;
 mod commands;
 mod https;
 mod logins;

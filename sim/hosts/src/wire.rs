@@ -36,6 +36,10 @@ pub(crate) fn connector(fleet: &Fleet) -> WinRmConnector {
 /// Returns an endpoint without TLS: no simulated host has the certificate that a configuration trusts.
 pub(crate) fn without_tls(to: &WinRmEndpoint) -> WinRmEndpoint {
     let mut endpoint = to.clone();
+    if to.uses_certificate() {
+        // The host accepts the first password that it is given.
+        endpoint.password.get_or_insert_with(|| "simulated".into());
+    }
     if endpoint.password.is_some() {
         endpoint.use_https = false;
     }

@@ -168,11 +168,31 @@ pub enum WinRmError {
         /// Why not.
         reason: String,
     },
-    /// Client certificates cannot be used.
-    #[error("client certificates are not supported, and `{target}` has no `password`")]
-    ClientCertificate {
+    /// The client certificate or its key cannot be read.
+    #[error("cannot use `{}` for the login with a client certificate: {reason}", path.display())]
+    ClientCertificateFile {
+        /// The file.
+        path: PathBuf,
+        /// Why not.
+        reason: String,
+    },
+    /// The listener requests client certificates after the handshake, or never.
+    #[error(
+        "`{target}` did not request the client certificate during the TLS handshake, and launchpad cannot send it later"
+    )]
+    ClientCertificateNotRequested {
         /// `address:port`.
         target: String,
+        /// The port of the listener.
+        port: u16,
+    },
+    /// The host does not trust the client certificate, or maps it to no account.
+    #[error("`{target}` rejected the client certificate: {reason}")]
+    ClientCertificateRejected {
+        /// `address:port`.
+        target: String,
+        /// The TLS alert, or the HTTP status.
+        reason: String,
     },
     /// The proxy of the environment does not lead to the host.
     #[error("the proxy `{proxy}` cannot connect to `{target}`: {reason}")]
@@ -216,8 +236,9 @@ impl WinRmError {
             Self::Login { .. }
             | Self::LoginNotTried { .. }
             | Self::LoginNoLonger { .. }
-            | Self::NoPassword { .. } => "login",
-            Self::LoginKind { .. } | Self::ClientCertificate { .. } => "login-kind",
+            | Self::NoPassword { .. }
+            | Self::ClientCertificateRejected { .. } => "login",
+            Self::LoginKind { .. } | Self::ClientCertificateNotRequested { .. } => "login-kind",
             Self::AccessDenied { .. } => "access-denied",
             Self::Unencrypted { .. } | Self::Challenge { .. } => "encryption",
             Self::Quota { .. } => "quota",
@@ -225,7 +246,7 @@ impl WinRmError {
             | Self::CertificateName { .. }
             | Self::CertificateTime { .. }
             | Self::Tls { .. } => "certificate",
-            Self::CaFile { .. } => "configuration",
+            Self::CaFile { .. } | Self::ClientCertificateFile { .. } => "configuration",
             Self::Proxy { .. } => "proxy",
             Self::Refused { .. } => "protocol",
         }
@@ -308,9 +329,19 @@ impl WinRmError {
             Self::CaFile { .. } => {
                 "set `caCertPath` of this host to a file with certificates in PEM format".into()
             }
-            Self::ClientCertificate { .. } => {
-                "set `password` in place of `certPath` and `keyPath`: Windows requests client certificates \
-                 after the TLS handshake, which launchpad cannot do"
+            Self::ClientCertificateFile { .. } => {
+                "set `certPath` of this host to a certificate, and `keyPath` to its unencrypted key, both in PEM \
+                 format"
+                    .into()
+            }
+            Self::ClientCertificateNotRequested { port, .. } => format!(
+                "run `netsh http update sslcert ipport=0.0.0.0:{port} certhash=HASH appid='{{ID}}' \
+                 clientcertnegotiation=enable` on the host, with the hash and the application ID that `netsh http \
+                 show sslcert` prints; or set `password` in place of `certPath` and `keyPath`"
+            ),
+            Self::ClientCertificateRejected { .. } => {
+                "run `Set-Item WSMan:\\localhost\\Service\\Auth\\Certificate $true` on the host; check that it trusts \
+                 the issuer, and that `dir WSMan:\\localhost\\ClientCertificate` maps the certificate to an account"
                     .into()
             }
             Self::Proxy { .. } => "add the host to `NO_PROXY`, or set `bastion` for it".into(),

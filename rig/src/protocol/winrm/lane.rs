@@ -9,15 +9,19 @@ use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HOST, HeaderValue, USER_AGENT, 
 use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use secrecy::{ExposeSecret as _, SecretString};
+use tokio::task::JoinHandle;
 use zeroize::Zeroizing;
 
-use super::frame;
 use super::ntlm::{self, Account, Binding, Challenge, ChallengeError, Nonces, Seal};
 use super::soap::Fault;
+use super::{frame, tls};
 use crate::connection::ByteStream;
 
 /// How large an answer may be: far more than was asked for.
 const LARGEST_ANSWER: usize = 8 << 20;
+
+/// The `Authorization` that selects the login with the client certificate of the TLS connection.
+const MUTUAL: &str = "http://schemas.dmtf.org/wbem/wsman/1/wsman/secprofile/https/mutual";
 
 /// Why a host did not do what it was asked to.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -28,6 +32,8 @@ pub(super) enum Refusal {
     Lost(String),
     /// The host knows no such user with this password.
     Password,
+    /// The host rejects the client certificate, with this TLS alert or HTTP status.
+    Certificate(String),
     /// The host wants another login; it offers these kinds.
     Login(Vec<String>),
     /// The login succeeded, but the user may not do that.
@@ -47,6 +53,9 @@ impl std::fmt::Display for Refusal {
         match self {
             Self::NotSent(reason) | Self::Lost(reason) => f.write_str(reason),
             Self::Password | Self::Login(_) => f.write_str("the host refuses the login now"),
+            Self::Certificate(reason) => {
+                write!(f, "the host rejects the client certificate: {reason}")
+            }
             Self::Forbidden => f.write_str("the host answers 403 Forbidden"),
             Self::Unencrypted => f.write_str("the host does not allow unencrypted messages"),
             Self::Challenge(error) => write!(f, "{error}"),
@@ -59,9 +68,13 @@ impl std::fmt::Display for Refusal {
 /// One HTTP connection to a host.
 pub(super) struct Lane {
     sender: SendRequest<Full<Bytes>>,
+    /// The task that reads and writes the stream.
+    driver: Option<JoinHandle<hyper::Result<()>>>,
     host: HeaderValue,
     /// The `Authorization` of each request, with basic authentication.
     basic: Option<HeaderValue>,
+    /// Whether the client certificate is the login.
+    has_certificate: bool,
     /// Whether the connection has no TLS.
     is_plain: bool,
     seal: Option<Seal>,
@@ -78,12 +91,13 @@ impl Lane {
         let host = HeaderValue::from_str(target).map_err(|error| lost(&error))?;
         let shaken = handshake(TokioIo::new(stream)).await;
         let (sender, connection) = shaken.map_err(|error| lost(&error))?;
-        // The task ends with the sender, and errors appear in the responses.
-        tokio::spawn(connection);
         Ok(Self {
             sender,
+            // The task ends with the sender.
+            driver: Some(tokio::spawn(connection)),
             host,
             basic: None,
+            has_certificate: false,
             is_plain,
             seal: None,
         })
@@ -98,6 +112,11 @@ impl Lane {
             value.set_sensitive(true);
             value
         });
+    }
+
+    /// Refers to the client certificate with each request.
+    pub(super) fn use_certificate(&mut self) {
+        self.has_certificate = true;
     }
 
     /// Logs the connection in. Without TLS, all that follows is encrypted.
@@ -143,9 +162,15 @@ impl Lane {
             Some(seal) => (frame::SEALED, frame::seal(seal, message)),
             None => (frame::PLAIN, message.as_bytes().to_vec()),
         };
-        let basic = self.basic.clone();
-        let answer = self.post(kind, basic, body).await?;
+        let authorization = match self.has_certificate {
+            true => Some(HeaderValue::from_static(MUTUAL)),
+            false => self.basic.clone(),
+        };
+        let answer = self.post(kind, authorization, body).await?;
         match answer.status() {
+            status @ (StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN) if self.has_certificate => {
+                return Err(Refusal::Certificate(format!("HTTP status {status}")));
+            }
             StatusCode::UNAUTHORIZED => {
                 let offers = offers(&answer);
                 let is_basic = offers.iter().any(|kind| kind.eq_ignore_ascii_case("Basic"));
@@ -185,8 +210,9 @@ impl Lane {
         authorization: Option<HeaderValue>,
         body: Vec<u8>,
     ) -> Result<Response<Bytes>, Refusal> {
-        let ready = self.sender.ready().await;
-        ready.map_err(|error| Refusal::NotSent(describe(&error)))?;
+        if let Err(error) = self.sender.ready().await {
+            return Err(self.not_sent(error).await);
+        }
         let mut request = Request::post("/wsman")
             .header(HOST, self.host.clone())
             .header(USER_AGENT, "launchpad")
@@ -196,20 +222,38 @@ impl Lane {
         }
         let request = request.body(Full::new(Bytes::from(body)));
         let request = request.map_err(|error| Refusal::NotSent(error.to_string()))?;
-        let sent = self.sender.try_send_request(request).await;
-        let answer = sent.map_err(|mut error| {
-            let is_here = error.take_message().is_some();
-            let reason = describe(error.error());
-            if is_here {
-                Refusal::NotSent(reason)
-            } else {
-                Refusal::Lost(reason)
+        let answer = match self.sender.try_send_request(request).await {
+            Ok(answer) => answer,
+            Err(mut error) => {
+                return Err(match error.take_message() {
+                    Some(_) => self.not_sent(error.into_error()).await,
+                    None => self.broken(error.error(), Refusal::Lost),
+                });
             }
-        })?;
+        };
         let (head, body) = answer.into_parts();
         let body = Limited::new(body, LARGEST_ANSWER).collect().await;
         let body = body.map_err(|error| Refusal::Lost(describe(&*error)))?;
         Ok(Response::from_parts(head, body.to_bytes()))
+    }
+
+    /// Explains why the connection ended before a request. If it failed while it was idle, only the driver has the cause.
+    async fn not_sent(&mut self, error: hyper::Error) -> Refusal {
+        if self.has_certificate
+            && let Some(driver) = self.driver.take()
+            && let Ok(Err(cause)) = driver.await
+        {
+            return self.broken(&cause, Refusal::NotSent);
+        }
+        self.broken(&error, Refusal::NotSent)
+    }
+
+    /// Explains a failed connection. In TLS 1.3, a listener rejects a certificate after the client has finished the handshake.
+    fn broken(&self, error: &hyper::Error, otherwise: fn(String) -> Refusal) -> Refusal {
+        match tls::rejection(error) {
+            Some(reason) if self.has_certificate => Refusal::Certificate(reason),
+            _ => otherwise(describe(error)),
+        }
     }
 }
 

@@ -22,11 +22,19 @@ use crate::protocol::target;
 /// How long an idle connection is kept. Hosts close idle connections after two minutes.
 const KEPT: Duration = Duration::from_secs(60);
 
+/// How the connections to a host log in.
+#[derive(Clone)]
+pub(super) enum Login {
+    Basic(SecretString),
+    Ntlm(SecretString),
+    Certificate,
+}
+
 /// The HTTP connections to one host.
 pub(super) struct Lanes {
     shared: Arc<Shared>,
     pub(super) endpoint: WinRmEndpoint,
-    password: SecretString,
+    login: Login,
     pub(super) target: String,
     envelopes: Envelopes,
     idle: Mutex<Vec<(Lane, Instant)>>,
@@ -35,17 +43,13 @@ pub(super) struct Lanes {
 }
 
 impl Lanes {
-    pub(super) fn new(
-        shared: Arc<Shared>,
-        endpoint: &WinRmEndpoint,
-        password: &SecretString,
-    ) -> Self {
+    pub(super) fn new(shared: Arc<Shared>, endpoint: &WinRmEndpoint, login: Login) -> Self {
         let target = target(&endpoint.address, endpoint.port);
         let scheme = if endpoint.use_https { "https" } else { "http" };
         Self {
             shared,
             endpoint: endpoint.clone(),
-            password: password.clone(),
+            login,
             envelopes: Envelopes::new(format!("{scheme}://{target}/wsman")),
             target,
             idle: Mutex::default(),
@@ -141,11 +145,18 @@ impl Lanes {
         };
         let securing = tokio::time::timeout(limit, self.secure(stream)).await;
         let (mut lane, channel) = securing.map_err(|_elapsed| late("the TLS handshake"))??;
-        if !self.endpoint.use_ntlm {
-            lane.use_basic(&self.endpoint.user, &self.password);
-            return Ok(lane);
-        }
-        let (user, password) = (&self.endpoint.user, &self.password);
+        let user = &self.endpoint.user;
+        let password = match &self.login {
+            Login::Ntlm(password) => password,
+            Login::Basic(password) => {
+                lane.use_basic(user, password);
+                return Ok(lane);
+            }
+            Login::Certificate => {
+                lane.use_certificate();
+                return Ok(lane);
+            }
+        };
         let turn = self
             .shared
             .accounts
@@ -182,10 +193,11 @@ impl Lanes {
         let expected = Expected {
             target: &self.target,
             address: &self.endpoint.address,
+            port: self.endpoint.port,
             tls,
         };
         let settings = self.shared.trust.settings(tls)?;
-        let stream = tls::encrypt(stream, settings, &expected).await?;
+        let stream = tls::encrypt(stream, &settings, &expected).await?;
         let certificates = stream.get_ref().1.peer_certificates();
         let channel = certificates.and_then(<[_]>::first).map(tls::binding);
         let lane = Lane::open(Box::new(stream), &self.target, false).await;
@@ -236,6 +248,9 @@ impl Lanes {
                 offers: self.usable(offers),
             },
             Refusal::Password => WinRmError::Login { target, user },
+            Refusal::Certificate(reason) => {
+                WinRmError::ClientCertificateRejected { target, reason }
+            }
             Refusal::Forbidden => WinRmError::AccessDenied {
                 target,
                 user,

@@ -10,6 +10,7 @@
 //! | `frame` | encrypted messages in HTTP |
 //! | `soap` | the messages: what is asked, and what comes back |
 //! | `tls` | which certificates are trusted |
+//! | `identity` | the client certificate |
 //! | `dial` | streams to hosts, proxies, bastion hosts |
 //! | `accounts` | how a wrong password does not lock an account |
 //! | `lane`, `lanes` | HTTP connections |
@@ -21,6 +22,7 @@ mod connection;
 mod dial;
 mod error;
 mod frame;
+mod identity;
 mod lane;
 mod lanes;
 mod ntlm;
@@ -34,7 +36,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use secrecy::SecretString;
 
 pub use dial::{Dialer, Network};
 pub use endpoint::{WinRmEndpoint, WinRmTls};
@@ -44,7 +45,7 @@ pub use ntlm::ChallengeError;
 use self::accounts::Accounts;
 use self::connection::WinRmConnection;
 use self::lane::Refusal;
-use self::lanes::Lanes;
+use self::lanes::{Lanes, Login};
 use self::shell::Shell;
 use self::tls::Trust;
 use super::handshakes::Handshakes;
@@ -154,38 +155,41 @@ impl WinRmConnector {
         wrong.collect()
     }
 
-    /// Returns the password of a host, where it can be connected to as it is described.
-    fn check(&self, endpoint: &WinRmEndpoint) -> Result<SecretString, WinRmError> {
-        let target = || target(&endpoint.address, endpoint.port);
+    /// Returns the login of a host, if it can be connected to as it is described.
+    fn check(&self, endpoint: &WinRmEndpoint) -> Result<Login, WinRmError> {
         if endpoint.use_https {
-            if endpoint.tls.client_certificate.is_some() && endpoint.password.is_none() {
-                return Err(WinRmError::ClientCertificate { target: target() });
-            }
             self.shared.trust.settings(&endpoint.tls)?;
         }
-        endpoint
-            .password
-            .clone()
-            .ok_or_else(|| WinRmError::NoPassword {
-                target: target(),
+        match endpoint.password.clone() {
+            _ if endpoint.uses_certificate() => Ok(Login::Certificate),
+            Some(password) if endpoint.use_ntlm => Ok(Login::Ntlm(password)),
+            Some(password) => Ok(Login::Basic(password)),
+            None => Err(WinRmError::NoPassword {
+                target: target(&endpoint.address, endpoint.port),
                 user: endpoint.user.clone(),
-            })
+            }),
+        }
     }
 
     async fn open(&self, endpoint: &WinRmEndpoint) -> Result<WinRmConnection, ConnectError> {
-        let password = self.check(endpoint)?;
-        let lanes = Arc::new(Lanes::new(Arc::clone(&self.shared), endpoint, &password));
+        let login = self.check(endpoint)?;
+        let lanes = Arc::new(Lanes::new(
+            Arc::clone(&self.shared),
+            endpoint,
+            login.clone(),
+        ));
         lanes.keep(lanes.open().await?);
         // A basic login is proven by the first request; NTLM has its own messages.
-        let turn = if endpoint.use_ntlm {
-            None
-        } else {
-            let accounts = &self.shared.accounts;
-            Some(
-                accounts
-                    .turn(&endpoint.user, &password, &lanes.target)
-                    .await?,
-            )
+        let turn = match &login {
+            Login::Basic(password) => {
+                let accounts = &self.shared.accounts;
+                Some(
+                    accounts
+                        .turn(&endpoint.user, password, &lanes.target)
+                        .await?,
+                )
+            }
+            Login::Ntlm(_) | Login::Certificate => None,
         };
         let shell = match (Shell::create(&lanes).await, turn) {
             (Ok(shell), turn) => {
@@ -197,10 +201,10 @@ impl WinRmConnector {
             (Err(Refusal::Password), Some(turn)) => return Err(turn.refused().await.into()),
             (Err(refusal), _) => return Err(lanes.explain(refusal).into()),
         };
-        let kind = if endpoint.use_ntlm {
-            "password (NTLM)"
-        } else {
-            "password"
+        let kind = match login {
+            Login::Basic(_) => "password",
+            Login::Ntlm(_) => "password (NTLM)",
+            Login::Certificate => "client certificate",
         };
         let details = ConnectionDetails {
             server: Some(SERVER.to_owned()),

@@ -13,8 +13,10 @@ use rustls::crypto::aws_lc_rs;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
+use rustls::sign::CertifiedKey;
 use rustls::{
-    CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
+    AlertDescription, CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore,
+    SignatureScheme,
 };
 use sha2::{Sha256, Sha384, Sha512};
 use spki::der::{AnyRef, Decode as _, Reader as _, SliceReader};
@@ -23,18 +25,26 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
 use super::WinRmError;
+use super::identity::{self, Offer};
 use crate::connection::ByteStream;
 
 /// The settings of TLS, read once for all hosts that have the same.
 #[derive(Default)]
 pub(super) struct Trust {
-    known: Mutex<HashMap<WinRmTls, Arc<ClientConfig>>>,
+    known: Mutex<HashMap<WinRmTls, Arc<Settings>>>,
+}
+
+/// The settings of TLS for a host.
+pub(super) struct Settings {
+    client: ClientConfig,
+    identity: Option<Arc<CertifiedKey>>,
 }
 
 /// What a certificate is checked for.
 pub(super) struct Expected<'a> {
     pub(super) target: &'a str,
     pub(super) address: &'a str,
+    pub(super) port: u16,
     pub(super) tls: &'a WinRmTls,
 }
 
@@ -43,8 +53,8 @@ impl Trust {
     ///
     /// # Errors
     ///
-    /// Fails where the certificates to trust cannot be read.
-    pub(super) fn settings(&self, tls: &WinRmTls) -> Result<Arc<ClientConfig>, WinRmError> {
+    /// Fails if the certificates to trust, or the client certificate, cannot be read.
+    pub(super) fn settings(&self, tls: &WinRmTls) -> Result<Arc<Settings>, WinRmError> {
         // The name is checked for each connection: hosts share the rest.
         let key = WinRmTls {
             server_name: None,
@@ -54,13 +64,16 @@ impl Trust {
         if let Some(settings) = known.get(&key) {
             return Ok(Arc::clone(settings));
         }
-        let settings = Arc::new(settings(&key)?);
+        let settings = Arc::new(Settings {
+            client: verifying(&key)?,
+            identity: identity::load(&key)?,
+        });
         known.insert(key, Arc::clone(&settings));
         Ok(settings)
     }
 }
 
-fn settings(tls: &WinRmTls) -> Result<ClientConfig, WinRmError> {
+fn verifying(tls: &WinRmTls) -> Result<ClientConfig, WinRmError> {
     let file = tls.ca_path.as_deref();
     let unusable = |reason: String| WinRmError::CaFile {
         path: file
@@ -165,10 +178,11 @@ impl ServerCertVerifier for Trusted {
 ///
 /// # Errors
 ///
-/// Fails with what is wrong with the certificate, or with the handshake.
+/// Fails with what is wrong with the certificate, or with the handshake. Also fails if the listener does not request
+/// the client certificate of the settings.
 pub(super) async fn encrypt(
     stream: Box<dyn ByteStream>,
-    settings: Arc<ClientConfig>,
+    settings: &Settings,
     expected: &Expected<'_>,
 ) -> Result<TlsStream<Box<dyn ByteStream>>, WinRmError> {
     let wanted = expected.tls.server_name.as_deref();
@@ -177,8 +191,46 @@ pub(super) async fn encrypt(
         target: expected.target.to_owned(),
         reason: format!("`{wanted}` cannot be the name of a certificate: {error}"),
     })?;
-    let connecting = TlsConnector::from(settings).connect(name, stream).await;
-    connecting.map_err(|error| classify(&error, expected, wanted))
+    let mut client = settings.client.clone();
+    let identity = settings.identity.as_ref();
+    let offer = identity.map(|identity| Offer::add(identity, &mut client));
+    let connecting = TlsConnector::from(Arc::new(client)).connect(name, stream);
+    let connected = connecting.await;
+    let target = expected.target.to_owned();
+    match (connected, offer.map(|offer| offer.is_requested())) {
+        (Ok(_), Some(false)) => Err(WinRmError::ClientCertificateNotRequested {
+            target,
+            port: expected.port,
+        }),
+        (Ok(stream), _) => Ok(stream),
+        (Err(error), is_requested) => Err(match rejection(&error) {
+            Some(reason) if is_requested == Some(true) => {
+                WinRmError::ClientCertificateRejected { target, reason }
+            }
+            _ => classify(&error, expected, wanted),
+        }),
+    }
+}
+
+/// Returns the TLS alert among the causes of an error, if a listener rejects client certificates with it.
+pub(super) fn rejection(error: &(dyn std::error::Error + 'static)) -> Option<String> {
+    use AlertDescription as Alert;
+    let mut causes = std::iter::successors(Some(error), |error| error.source());
+    let inner = causes.find_map(|cause| cause.downcast_ref::<io::Error>()?.get_ref())?;
+    match inner.downcast_ref::<Error>()? {
+        Error::AlertReceived(
+            alert @ (Alert::AccessDenied
+            | Alert::BadCertificate
+            | Alert::CertificateExpired
+            | Alert::CertificateRequired
+            | Alert::CertificateRevoked
+            | Alert::CertificateUnknown
+            | Alert::DecryptError
+            | Alert::UnknownCA
+            | Alert::UnsupportedCertificate),
+        ) => Some(format!("TLS alert {alert:?}")),
+        _ => None,
+    }
 }
 
 fn classify(error: &io::Error, expected: &Expected<'_>, name: &str) -> WinRmError {
