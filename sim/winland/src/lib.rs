@@ -13,10 +13,12 @@
 //! | `installer` | the vendor's installer of the engine |
 //! | `program` | programs and cmdlets that people type |
 //! | `service` | services: what runs, and what a boot starts |
+//! | `engine_control` | lends the engine to a host outside the fleet |
 //! | `web` | requests of .NET |
 //! | `json` | JSON, as PowerShell reads it |
 
 mod call;
+mod engine_control;
 mod installer;
 mod json;
 mod program;

@@ -120,6 +120,7 @@ pub(crate) async fn run(call: &mut Call, name: &str, words: &[String]) -> Option
             return Some(u32::from(made.is_err()));
         }
         "get-service" => return Some(show_service(call, first).await),
+        "engine-control" => return Some(crate::engine_control::run(call, words).await),
         "docker" => return docker(call, words).await,
         _ => return None,
     }
