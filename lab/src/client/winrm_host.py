@@ -7,11 +7,14 @@ seen.
 usage: winrm_host.py [--https CERTIFICATE KEY] [--allow-unencrypted] [--basic] [--shells N] [--operations N]
                      [--envelope BYTES]
 
-It prints its port, and then what happens, a line each.
+It prints its port, and then what happens, a line each. sim/powershell/worker imports it, and passes its own password
+and commands to `listening`.
 """
 
 import argparse
 import base64
+import contextlib
+import dataclasses
 import hashlib
 import http.server
 import os
@@ -36,6 +39,7 @@ FAULT = "http://schemas.dmtf.org/wbem/wsman/1/wsman/fault"
 
 DOMAIN, USER, PASSWORD = "WIN-1", "Administrator", "pass w\u00f6rd&1"
 BOUNDARY = b"--Encrypted Boundary"
+MUTUAL = "http://schemas.dmtf.org/wbem/wsman/1/wsman/secprofile/https/mutual"
 
 lock = threading.Lock()
 shells = {}
@@ -64,7 +68,7 @@ def schema(text):
 class Command:
     """A command that runs: a function with a pipe on each side."""
 
-    def __init__(self, line, has_console):
+    def __init__(self, line, has_console, commands):
         self.changed = threading.Condition()
         self.input, self.is_input_over = bytearray(), False
         self.output = []
@@ -72,11 +76,12 @@ class Command:
         self.signals = []
         self.has_console = has_console
         self.line = line
+        self.commands = commands
         threading.Thread(target=self.run, daemon=True).start()
 
     def run(self):
         word, _, rest = self.line.partition(" ")
-        work = COMMANDS.get(word)
+        work = self.commands.get(word)
         if work is None:
             self.say("stderr", f"'{word}' is not recognized as an internal or external command,\r\n")
             status = 9009
@@ -177,6 +182,25 @@ COMMANDS = {
 }
 
 
+@dataclasses.dataclass
+class Options:
+    """The settings of a listener."""
+
+    # The files of its certificate and its key.
+    https: list | None = None
+    # The file of the CA whose client certificates log in.
+    client_ca: str | None = None
+    # Whether the TLS handshake omits the request for a client certificate, as it does by default on Windows.
+    asks_later: bool = False
+    allow_unencrypted: bool = False
+    basic: bool = False
+    shells: int = 30
+    operations: int = 1500
+    envelope: int = 512_000
+    password: str = PASSWORD
+    commands: dict = dataclasses.field(default_factory=COMMANDS.copy)
+
+
 def text_in(element, path, what):
     found = element.find(path)
     if found is None or not (found.text or "").strip():
@@ -249,7 +273,7 @@ def start(message, options):
     operations += 1
     line = " ".join(word.text for word in message.body.find(f"{{{RSP}}}CommandLine"))
     name = str(uuid.uuid4()).upper()
-    commands[name] = Command(line, message.option("WINRS_CONSOLEMODE_STDIN") != "FALSE")
+    commands[name] = Command(line, message.option("WINRS_CONSOLEMODE_STDIN") != "FALSE", options.commands)
     return f"<rsp:CommandResponse><rsp:CommandId>{name}</rsp:CommandId></rsp:CommandResponse>"
 
 
@@ -422,8 +446,13 @@ class Handler(http.server.BaseHTTPRequestHandler):
         kind, token = (self.headers.get("Authorization", "").split(" ", 1) + [""])[:2]
         if kind == "Negotiate":
             return self.negotiate(base64.b64decode(token))
-        if kind == "Basic":
-            wanted = base64.b64encode(f"{USER}:{PASSWORD}".encode()).decode()
+        if kind == MUTUAL:
+            is_right = self.server.options.client_ca and self.connection.getpeercert()
+            tell(f"login {'accepted' if is_right else 'refused'}")
+            if not is_right:
+                return self.refuse()
+        elif kind == "Basic":
+            wanted = base64.b64encode(f"{USER}:{self.server.options.password}".encode()).decode()
             is_right = self.server.options.basic and token == wanted
             tell(f"login {'accepted' if is_right else 'refused'}")
             if not is_right:
@@ -475,33 +504,45 @@ class Server(http.server.ThreadingHTTPServer):
             super().handle_error(request, address)
 
 
-def main():
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--https", nargs=2)
-    parser.add_argument("--allow-unencrypted", action="store_true")
-    parser.add_argument("--basic", action="store_true")
-    parser.add_argument("--shells", type=int, default=30)
-    parser.add_argument("--operations", type=int, default=1500)
-    parser.add_argument("--envelope", type=int, default=512_000)
-    options = parser.parse_args()
-    with tempfile.NamedTemporaryFile("w", suffix=".users") as users:
-        users.write(f"{DOMAIN}:{USER}:{PASSWORD}\n:{USER}:{PASSWORD}\n")
+@contextlib.contextmanager
+def listening(options, handler=Handler):
+    """Serves on a free port of the loopback interface, and yields the port. NTLM has one password for each process."""
+    with tempfile.NamedTemporaryFile("w", suffix=".users") as users, Server(("127.0.0.1", 0), handler) as server:
+        users.write(f"{DOMAIN}:{USER}:{options.password}\n:{USER}:{options.password}\n")
         users.flush()
         os.environ["NTLM_USER_FILE"] = users.name
-        server = Server(("127.0.0.1", 0), Handler)
         server.options = options
         server.binding = None
         if options.https:
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
             context.load_cert_chain(*options.https)
+            if options.client_ca:
+                context.load_verify_locations(options.client_ca)
+                context.verify_mode = ssl.CERT_REQUIRED
+                context.post_handshake_auth = options.asks_later
             server.socket = context.wrap_socket(server.socket, server_side=True)
             with open(options.https[0], encoding="ascii") as certificate:
                 der = ssl.PEM_cert_to_DER_cert(certificate.read())
             # Certificates of the tests are signed with SHA-256.
             server.binding = b"tls-server-end-point:" + hashlib.sha256(der).digest()
-        tell(f"port {server.server_address[1]}")
+        threading.Thread(target=server.serve_forever, args=[0.05], daemon=True).start()
+        try:
+            yield server.server_address[1]
+        finally:
+            server.shutdown()
+
+
+def main():
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--https", nargs=2)
+    parser.add_argument("--allow-unencrypted", action="store_true")
+    parser.add_argument("--basic", action="store_true")
+    parser.add_argument("--shells", type=int)
+    parser.add_argument("--operations", type=int)
+    parser.add_argument("--envelope", type=int)
+    with listening(parser.parse_args(namespace=Options())) as port:
+        tell(f"port {port}")
         # Exit with the parent process.
-        threading.Thread(target=server.serve_forever, daemon=True).start()
         sys.stdin.read()
 
 
