@@ -1,10 +1,11 @@
 //! A command whose streams belong to whoever started it: bytes in, bytes out, as they are.
 
+use std::io::{self, Cursor};
 use std::sync::Arc;
 
 use futures_util::FutureExt as _;
-use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _, BufReader};
-use tokio::sync::OwnedSemaphorePermit;
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, BufReader};
+use tokio::sync::{OwnedSemaphorePermit, oneshot};
 use zeroize::Zeroizing;
 
 use crate::command::Dialect;
@@ -15,6 +16,9 @@ use crate::exchange::{Before, READ_AT_ONCE, Remote, skip_to_mark};
 use crate::observer::printable;
 use crate::privilege::Privilege;
 use crate::redact::Redactor;
+
+/// How much standard output is kept while the mark on standard error has not arrived: several windows of SSH.
+const READ_AHEAD: usize = 16 << 20;
 
 /// A running command.
 ///
@@ -106,12 +110,20 @@ impl Start {
                 }
             };
             let read = async {
-                // It is told on standard output.
-                let mut nowhere = None;
-                tokio::try_join!(
-                    remote.read_process_id(stdout, exit.clone(), mark),
-                    skip_to_mark(&mut stderr, mark, &mut nowhere),
-                )
+                let (searching, searched) = oneshot::channel();
+                let on_stdout = async {
+                    let found = remote.read_process_id(stdout, exit.clone(), mark);
+                    let (before, mut stdout) = found.await?;
+                    let early = read_ahead(&mut stdout, searched).await?;
+                    Ok((before, Cursor::new(early).chain(stdout)))
+                };
+                let on_stderr = async {
+                    // The process id is on standard output.
+                    let before = skip_to_mark(&mut stderr, mark, &mut None).await;
+                    drop(searching);
+                    before
+                };
+                tokio::try_join!(on_stdout, on_stderr)
             };
             tokio::join!(write, read).1
         };
@@ -146,5 +158,72 @@ impl Start {
                 _session: self.session,
             },
         })
+    }
+}
+
+/// Reads standard output until the sender of `done` is dropped.
+///
+/// A connection delivers both outputs in one sequence, and a server can send much output before the mark on standard
+/// error. That mark would never arrive behind output that is not read.
+async fn read_ahead(
+    stdout: &mut (impl AsyncRead + Unpin),
+    mut done: oneshot::Receiver<()>,
+) -> io::Result<Vec<u8>> {
+    let mut early = Vec::new();
+    while early.len() < READ_AHEAD {
+        tokio::select! {
+            biased;
+            _ = &mut done => break,
+            length = stdout.read_buf(&mut early) => if length? == 0 {
+                break;
+            },
+        }
+    }
+    Ok(early)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+    use crate::protocol::local::Local;
+
+    #[tokio::test(start_paused = true)]
+    async fn output_that_overtakes_the_mark_on_standard_error_does_not_block() {
+        let output = vec![b'x'; 1 << 20];
+        let (stdout, mut to_stdout) = tokio::io::duplex(1024);
+        let (stderr, mut to_stderr) = tokio::io::duplex(1024);
+        // Like a connection, it delivers both outputs in one sequence.
+        let sent = [b"MARK\n", output.as_slice()].concat();
+        tokio::spawn(async move {
+            to_stdout.write_all(&sent).await.unwrap();
+            to_stderr.write_all(b"MARK\n").await.unwrap();
+            to_stdout.write_all(b"end").await.unwrap();
+        });
+        let start = Start {
+            process: Process {
+                stdin: Box::new(tokio::io::sink()),
+                stdout: Box::new(stdout),
+                stderr: Box::new(stderr),
+                exit: async { Ok(ExitStatus::Code(0)) }.boxed(),
+            },
+            connection: Arc::new(Local),
+            program: Zeroizing::default(),
+            mark: "MARK".to_owned(),
+            dialect: Dialect::Posix,
+            privilege: None,
+            shown: String::new(),
+            redactor: Redactor::default(),
+            session: None,
+            has_input: false,
+        };
+
+        let begun = tokio::time::timeout(Duration::from_secs(60), start.begin()).await;
+
+        let mut attached = begun.unwrap().unwrap();
+        let mut received = Vec::new();
+        attached.stdout.read_to_end(&mut received).await.unwrap();
+        assert!(received == [output.as_slice(), b"end"].concat());
     }
 }
