@@ -19,13 +19,13 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use async_trait::async_trait;
-use config::{Config, LARGEST_DOCUMENT, Source};
+use config::{Config, MAX_DOCUMENT_SIZE, Source};
 use phase::fold::fold;
 use phase::{Emitter, HostId, Roster};
 use product::facts::parse::parse;
 use product::facts::{Facts, Question};
 use product::run::connect::Connecting;
-use product::run::{Clock, Hosts, RunInputs, Shared};
+use product::run::{Clock, Hosts, Run, RunInputs};
 
 mod figures;
 #[path = "figures/peak.rs"]
@@ -59,7 +59,7 @@ fn measurements() -> Vec<Measurement> {
     let document = document();
     let (old, again, hostile) = (old_document(), old_document(), hostile());
     let (large, hostile_documents) = (document.clone(), hostile.clone());
-    let shared = shared(load(&document));
+    let run = new_run(load(&document));
     let facts = bare_facts();
     let lines: Vec<String> = (0..100_000)
         .map(|number| format!("line {number} of what a vendor's installer has to say"))
@@ -75,7 +75,7 @@ fn measurements() -> Vec<Measurement> {
             unit: "ms",
             budget: 10.0,
             rounds: 40,
-            once: Box::new(|| timed(|| run(&["version"]))),
+            once: Box::new(|| timed(|| launch(&["version"]))),
         },
         Measurement {
             name: "load",
@@ -155,7 +155,7 @@ fn measurements() -> Vec<Measurement> {
             unit: "ms",
             budget: 500.0,
             rounds: 5,
-            once: Box::new(move || timed(|| plan(&shared, &facts))),
+            once: Box::new(move || timed(|| plan(&run, &facts))),
         },
         Measurement {
             name: "redact",
@@ -182,7 +182,7 @@ fn measurements() -> Vec<Measurement> {
     ]
 }
 
-fn run(arguments: &[&str]) {
+fn launch(arguments: &[&str]) {
     let status = Command::new(BINARY)
         .args(arguments)
         .stdout(Stdio::null())
@@ -275,7 +275,7 @@ fn hostile() -> Vec<String> {
         aliases += &format!("a{level}: &a{level} [{list}]\n");
     }
     let deep = format!("a: {}", "[".repeat(100_000));
-    let room = LARGEST_DOCUMENT - 10;
+    let room = MAX_DOCUMENT_SIZE - 10;
     let long = format!("a: {}", "x".repeat(room));
     let keys = |count: usize| -> String { (0..count).map(|key| format!("k{key}: 1\n")).collect() };
     let twice = format!(
@@ -321,9 +321,9 @@ fn load(document: &str) -> Config {
     }
 }
 
-fn shared(config: Config) -> Arc<Shared> {
+fn new_run(config: Config) -> Arc<Run> {
     let clock = Clock(Arc::new(|| 0.0));
-    Arc::new(Shared::new(
+    Arc::new(Run::new(
         config,
         "run".to_owned(),
         RunInputs::default(),
@@ -361,11 +361,11 @@ impl rig::Connector for PanickingConnector {
     }
 }
 
-fn plan(shared: &Arc<Shared>, facts: &BTreeMap<HostId, Facts>) {
+fn plan(run: &Arc<Run>, facts: &BTreeMap<HostId, Facts>) {
     let connecting = Connecting::new(Arc::new(PanickingConnector), Emitter::new(Vec::new()));
     let manager = product::commands::apply::apply(connecting, None);
-    let hosts = Hosts::new(Arc::clone(shared), facts.clone());
-    let roster = Roster::new(shared.names().iter().cloned());
+    let hosts = Hosts::new(Arc::clone(run), facts.clone());
+    let roster = Roster::new(run.names().iter().cloned());
     let folded = fold(&manager.course(&hosts), &roster, &hosts);
     assert!(folded.plan.steps.len() > 3 * HOSTS);
 }

@@ -11,7 +11,7 @@ use async_trait::async_trait;
 use config::Config;
 use jiff::Timestamp;
 use product::backup::check::BackupCheck;
-use product::backup::store::{Backups, Draft, Found, Kept, Shelf};
+use product::backup::store::{BackupStore, BackupWriter, Backups, ExistingBackup, SavedBackup};
 use rustix::fs::{Access, access, statvfs};
 use secrecy::{ExposeSecret as _, SecretString};
 use tempfile::NamedTempFile;
@@ -55,7 +55,7 @@ pub(crate) async fn prepare(
 ) -> Result<Backups, CliError> {
     if world.is_rehearsal {
         return Ok(Backups {
-            shelf: Arc::new(NullStore),
+            store: Arc::new(NullStore),
             fresh: Vec::new(),
             obstacle: None,
         });
@@ -71,7 +71,7 @@ pub(crate) async fn prepare(
             )),
             false => obstacle(&directory),
         },
-        shelf: Arc::new(DirectoryStore {
+        store: Arc::new(DirectoryStore {
             has_own_key: given.is_none(),
             passphrase: given.unwrap_or_else(generate_key),
             directory,
@@ -148,7 +148,7 @@ fn time(at: Timestamp) -> String {
 
 /// Finds and verifies the fresh backups of a cluster, newest first. File names have the form
 /// `<cluster name>-mke-<release>-<time>-<swarm id>.tar.gpg`.
-fn fresh(directory: &Path, name: &str, now: Timestamp) -> Vec<Found> {
+fn fresh(directory: &Path, name: &str, now: Timestamp) -> Vec<ExistingBackup> {
     // Timestamps in this format sort lexicographically.
     let oldest = time(now.saturating_sub(MAX_FRESH_AGE).unwrap_or(Timestamp::MIN));
     let newest = time(now);
@@ -166,7 +166,7 @@ fn fresh(directory: &Path, name: &str, now: Timestamp) -> Vec<Found> {
             true => Some("the time in its name is in the future".to_owned()),
             false => verify(&entry.path()).err().map(|error| error.to_string()),
         };
-        let found = Found {
+        let found = ExistingBackup {
             cluster: cluster.to_owned(),
             version: version.to_owned(),
             file: entry.path().display().to_string(),
@@ -174,7 +174,7 @@ fn fresh(directory: &Path, name: &str, now: Timestamp) -> Vec<Found> {
         };
         Some((made.to_owned(), found))
     });
-    let mut found: Vec<(String, Found)> = found.collect();
+    let mut found: Vec<(String, ExistingBackup)> = found.collect();
     found.sort_by(|(one, _), (other, _)| other.cmp(one));
     found.into_iter().map(|(_, found)| found).collect()
 }
@@ -229,16 +229,16 @@ struct DirectoryStore {
     /// Whether the passphrase was generated. If so, it is saved next to each backup.
     has_own_key: bool,
     now: Arc<dyn Fn() -> Timestamp + Send + Sync>,
-    kept: Arc<Mutex<Vec<Kept>>>,
+    kept: Arc<Mutex<Vec<SavedBackup>>>,
 }
 
 #[async_trait]
-impl Shelf for DirectoryStore {
+impl BackupStore for DirectoryStore {
     fn passphrase(&self) -> SecretString {
         self.passphrase.clone()
     }
 
-    async fn open(&self, cluster: &str, version: &str) -> io::Result<Box<dyn Draft>> {
+    async fn open(&self, cluster: &str, version: &str) -> io::Result<Box<dyn BackupWriter>> {
         create_private_dirs(&self.directory).map_err(io::Error::other)?;
         let made = time((self.now)());
         let name = format!("{}-mke-{version}-{made}-{cluster}{EXTENSION}", self.cluster);
@@ -256,7 +256,7 @@ impl Shelf for DirectoryStore {
         }))
     }
 
-    fn kept(&self) -> Vec<Kept> {
+    fn kept(&self) -> Vec<SavedBackup> {
         self.kept
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
@@ -271,16 +271,16 @@ struct PendingBackup {
     place: PathBuf,
     version: String,
     key: Option<SecretString>,
-    kept: Arc<Mutex<Vec<Kept>>>,
+    kept: Arc<Mutex<Vec<SavedBackup>>>,
 }
 
 #[async_trait]
-impl Draft for PendingBackup {
+impl BackupWriter for PendingBackup {
     async fn write(&mut self, piece: &[u8]) -> io::Result<()> {
         tokio::io::AsyncWriteExt::write_all(&mut self.file, piece).await
     }
 
-    async fn keep(mut self: Box<Self>) -> io::Result<Kept> {
+    async fn keep(mut self: Box<Self>) -> io::Result<SavedBackup> {
         tokio::io::AsyncWriteExt::flush(&mut self.file).await?;
         self.file.sync_all().await?;
         let key_file = match &self.key {
@@ -290,7 +290,7 @@ impl Draft for PendingBackup {
         };
         let placed = self.temporary.persist_noclobber(&self.place);
         placed.map_err(|error| error.error)?;
-        let kept = Kept {
+        let kept = SavedBackup {
             version: self.version,
             file: self.place.display().to_string(),
             key_file: key_file.map(|path| path.display().to_string()),
@@ -321,16 +321,16 @@ fn write_key(backup: &Path, key: &SecretString) -> io::Result<PathBuf> {
 struct NullStore;
 
 #[async_trait]
-impl Shelf for NullStore {
+impl BackupStore for NullStore {
     fn passphrase(&self) -> SecretString {
         SecretString::from("rehearsed")
     }
 
-    async fn open(&self, _: &str, version: &str) -> io::Result<Box<dyn Draft>> {
+    async fn open(&self, _: &str, version: &str) -> io::Result<Box<dyn BackupWriter>> {
         Ok(Box::new(DiscardedBackup(version.to_owned())))
     }
 
-    fn kept(&self) -> Vec<Kept> {
+    fn kept(&self) -> Vec<SavedBackup> {
         Vec::new()
     }
 }
@@ -339,13 +339,13 @@ impl Shelf for NullStore {
 struct DiscardedBackup(String);
 
 #[async_trait]
-impl Draft for DiscardedBackup {
+impl BackupWriter for DiscardedBackup {
     async fn write(&mut self, _: &[u8]) -> io::Result<()> {
         Ok(())
     }
 
-    async fn keep(self: Box<Self>) -> io::Result<Kept> {
-        Ok(Kept {
+    async fn keep(self: Box<Self>) -> io::Result<SavedBackup> {
+        Ok(SavedBackup {
             version: self.0,
             file: "/dev/null".to_owned(),
             key_file: None,

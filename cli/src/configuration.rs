@@ -31,7 +31,7 @@ pub(crate) fn read_compatibility(
         return Ok(());
     };
     let name = path.display().to_string();
-    let text = limited::read_file(&world.current_dir.join(path), config::LARGEST_DOCUMENT)
+    let text = limited::read_file(&world.current_dir.join(path), config::MAX_DOCUMENT_SIZE)
         .map_err(|source| CliError::Local {
             what: format!("cannot read `{name}`"),
             source,

@@ -7,7 +7,7 @@ use phase::{Consent, Disruption, Failure, PlanReport};
 use product::commands::apply::upgrades_without_backup;
 use report::fold::Titles;
 use report::plan::Detail;
-use report::{Holder, Style};
+use report::{PauseHandle, Style};
 
 use crate::world::Ask;
 
@@ -27,7 +27,7 @@ pub(crate) struct Question {
     pub(crate) cluster: String,
     pub(crate) titles: Titles,
     pub(crate) ask: Arc<dyn Ask>,
-    pub(crate) display: Holder,
+    pub(crate) display: PauseHandle,
 }
 
 /// Returns a warning if the plan upgrades MKE without making a backup.

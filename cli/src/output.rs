@@ -1,7 +1,7 @@
 //! Formats plans and JSON for standard output.
 
 use phase::{PlannedStep, StepKind};
-use product::run::Conduct;
+use product::run::DrainSettings;
 use report::plan::Detail;
 
 use crate::arguments::{OutputFormat, PlanPrinting};
@@ -27,7 +27,7 @@ pub(crate) fn print_plan(
     world.print(&text)?;
     let drains = |step: &PlannedStep| step.kind == StepKind::Drain;
     if print.output == OutputFormat::Table && plan.steps.iter().any(drains) {
-        world.say(&format!("Workers: {}", Conduct::of(&finished.shared)));
+        world.say(&format!("Workers: {}", DrainSettings::of(&finished.run)));
     }
     let missing = finished.report.excluded.len();
     if missing > 0 {

@@ -19,7 +19,7 @@ pub(crate) async fn read(
     if given == Some("-") {
         let stdin = std::mem::replace(&mut world.stdin, Box::new(io::empty()));
         let text = interruptible(world, move || {
-            limited::read(stdin, config::LARGEST_DOCUMENT)
+            limited::read(stdin, config::MAX_DOCUMENT_SIZE)
         })
         .await?
         .map_err(|source| CliError::Local {
@@ -33,9 +33,9 @@ pub(crate) async fn read(
     let full = world.current_dir.join(&path);
     // Reading from a pipe (`<(command)`) may block.
     let text = if full.is_file() {
-        read_file(&full, config::LARGEST_DOCUMENT)
+        read_file(&full, config::MAX_DOCUMENT_SIZE)
     } else {
-        interruptible(world, move || read_file(&full, config::LARGEST_DOCUMENT)).await?
+        interruptible(world, move || read_file(&full, config::MAX_DOCUMENT_SIZE)).await?
     };
     let text = text.map_err(|source| CliError::Read {
         path: path.clone(),

@@ -7,7 +7,7 @@ use config::Config;
 use hmac::{Hmac, KeyInit, Mac};
 use phase::permission::Permissions;
 use phase::{Consent, Failure, PlanReport, PlannedStep, StepKind};
-use product::run::{Conduct, Shared};
+use product::run::{DrainSettings, Run};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use sha2::Sha256;
@@ -33,7 +33,7 @@ pub(crate) struct Reviewed {
     /// The name of the cluster.
     cluster: String,
     /// Drain and concurrency settings for workers.
-    workers: Conduct,
+    workers: DrainSettings,
     plan: PlanReport,
     /// Absent in files written by earlier releases.
     pins: Option<Pins>,
@@ -91,11 +91,11 @@ pub(crate) fn write(world: &World, path: &Path, value: &impl Serialize) -> Resul
 
 impl Reviewed {
     /// Prepares a plan for saving.
-    pub(crate) fn new(shared: &Shared, plan: PlanReport) -> Self {
+    pub(crate) fn new(run: &Run, plan: PlanReport) -> Self {
         Self {
             format: FORMAT,
-            cluster: shared.config.name.clone(),
-            workers: Conduct::of(shared),
+            cluster: run.config.name.clone(),
+            workers: DrainSettings::of(run),
             pins: Some(Pins::new(&plan)),
             plan,
             again: String::new(),
@@ -103,7 +103,7 @@ impl Reviewed {
     }
 
     /// Checks that the current worker settings match the saved settings.
-    pub(crate) fn check(&self, workers: &Conduct) -> Result<(), CliError> {
+    pub(crate) fn check(&self, workers: &DrainSettings) -> Result<(), CliError> {
         if self.workers == *workers {
             return Ok(());
         }

@@ -10,12 +10,12 @@ use phase::{
     Emitter, Ending, Event, Limits, Manager, Mode, Options, Roster, RunReport, Stage, Stop,
     StopReason,
 };
-use product::backup::store::{Backups, Kept};
+use product::backup::store::{Backups, SavedBackup};
 use product::commands::supported::Purpose;
 use product::installer::generated_password;
 use product::run::connect::Connecting;
 use product::run::lock::HostLocks;
-use product::run::{Clock, Conduct, MkeDomain, RunInputs, Shared};
+use product::run::{Clock, DrainSettings, MkeDomain, Run, RunInputs};
 use report::fold::Titles;
 use report::{FinishReport, Output, RunDirectory, Sinks, SinksOptions, Style, Verbosity};
 
@@ -83,7 +83,7 @@ impl<'a> Request<'a> {
 pub(crate) struct Finished {
     pub(crate) report: RunReport<MkeDomain>,
     /// The state shared by all phases.
-    pub(crate) shared: Arc<Shared>,
+    pub(crate) run: Arc<Run>,
     pub(crate) titles: Titles,
     /// Colour style for stdout.
     pub(crate) style: Style,
@@ -103,7 +103,7 @@ pub(crate) async fn run(
             .iter_mut()
             .for_each(|host| host.image_dir = None);
         // Only the vendor's Windows installer is simulated.
-        config.mcr.use_vendors_installer();
+        config.mcr.use_default_installer();
     }
     if let Some(purpose) = request.purpose {
         refuse_unsupported(&config, purpose)?;
@@ -120,7 +120,7 @@ pub(crate) async fn run(
     let prepared = connecting::prepare(world, request.cluster, &config, &logins, &connections);
     let (ready, _) = prepared.await?;
     if let Some(backups) = request.backups {
-        ready.hide(&backups.shelf.passphrase());
+        ready.hide(&backups.store.passphrase());
     }
 
     let now = (world.now)();
@@ -128,9 +128,9 @@ pub(crate) async fn run(
     let clock = Arc::clone(&world.now);
     let debug = is_debug(world, request.common) || is_trace(world, request.common);
     let inputs = RunInputs {
-        max_unavailable: request.run.and_then(|run| run.concurrency),
-        drain_timeout: request.run.and_then(|run| run.drain_timeout),
-        forces_drain: request.run.is_some_and(|run| run.force_drain),
+        max_unavailable: request.run.and_then(|flags| flags.concurrency),
+        drain_timeout: request.run.and_then(|flags| flags.drain_timeout),
+        forces_drain: request.run.is_some_and(|flags| flags.force_drain),
         names_newer_engines: request.mode == Mode::Plan,
         debug,
         stores_backups: request.backups.is_some(),
@@ -140,32 +140,32 @@ pub(crate) async fn run(
     };
     let clock = Clock(Arc::new(move || clock().as_duration().as_secs_f64()));
     let cluster = config.name.clone();
-    let shared = Arc::new(Shared::new(config, run_id.clone(), inputs, clock));
+    let run = Arc::new(Run::new(config, run_id.clone(), inputs, clock));
     if let Some(reviewed) = &request.reviewed {
-        reviewed.check(&Conduct::of(&shared))?;
+        reviewed.check(&DrainSettings::of(&run))?;
     }
     let sinks = open_sinks(world, request, &cluster, &run_id, now);
     let mut receivers = sinks.sinks();
     receivers.extend(world.listeners.iter().cloned());
     let emitter = Emitter::new(receivers);
     let manager = build(ready.connecting(emitter.clone(), request.mode));
-    let locks = HostLocks::new(Arc::clone(&shared));
+    let locks = HostLocks::new(Arc::clone(&run));
     let stop = Stop::new();
-    let mut options = options(request, &shared, run_id, cluster, now, world.owner.clone());
+    let mut options = options(request, &run, run_id, cluster, now, world.owner.clone());
     if let Some(reviewed) = &request.reviewed {
         options.consent = Some(Arc::new(reviewed.clone()));
     } else if let Some(confirm_policy) = request.confirm_policy.filter(|_| !world.is_rehearsal) {
         options.consent = Some(Arc::new(Question {
             confirm_policy,
-            cluster: shared.config.name.clone(),
+            cluster: run.config.name.clone(),
             titles: Titles::new(&manager.phases()),
             ask: Arc::clone(&world.ask),
             display: sinks.holder(),
         }));
     }
     let stage = Stage {
-        shared: Arc::clone(&shared),
-        roster: Roster::new(shared.names().iter().cloned()),
+        run: Arc::clone(&run),
+        roster: Roster::new(run.names().iter().cloned()),
         emitter: emitter.clone(),
         store: (request.mode == Mode::Run).then_some(&locks as &dyn phase::lock::LockStore),
         stop: stop.clone(),
@@ -180,12 +180,12 @@ pub(crate) async fn run(
             }
         }
     };
-    for host in shared.connected_hosts().values() {
+    for host in run.connected_hosts().values() {
         host.close().await;
     }
     let finished = sinks.finish().await;
     print_log_error(world, &finished);
-    save_generated_password(world, &shared);
+    save_generated_password(world, &run);
     if let Some(backups) = request.backups {
         print_backups(world, backups);
     }
@@ -199,18 +199,18 @@ pub(crate) async fn run(
     );
     Ok(Finished {
         report,
-        shared,
+        run,
         titles: finished.fold.titles.clone(),
         style,
     })
 }
 
 /// Saves the administrator password that the installer generated to an owner-only file.
-fn save_generated_password(world: &mut World, shared: &Shared) {
-    let Some(password) = &generated_password(shared) else {
+fn save_generated_password(world: &mut World, run: &Run) {
+    let Some(password) = &generated_password(run) else {
         return;
     };
-    let user = shared.config.mke.admin_username.as_deref();
+    let user = run.config.mke.admin_username.as_deref();
     let user = user.unwrap_or("admin");
     if world.is_rehearsal {
         world.say(&format!(
@@ -220,7 +220,7 @@ fn save_generated_password(world: &mut World, shared: &Shared) {
     }
     let written = match world.home.as_deref() {
         None => Err("there is no home directory".to_owned()),
-        Some(home) => report::directory::keep_password(home, &shared.config.name, password)
+        Some(home) => report::directory::save_password(home, &run.config.name, password)
             .map_err(|error| error.to_string()),
     };
     match written {
@@ -238,11 +238,11 @@ fn save_generated_password(world: &mut World, shared: &Shared) {
 
 /// Prints the paths of the saved backups and their key files.
 fn print_backups(world: &mut World, backups: &Backups) {
-    for Kept {
+    for SavedBackup {
         version,
         file,
         key_file,
-    } in backups.shelf.kept()
+    } in backups.store.kept()
     {
         world.say(&format!("The backup of MKE {version} is in `{file}`"));
         if let Some(key_file) = key_file {
@@ -271,15 +271,17 @@ fn handle_signal(stop: &Stop, emitter: &Emitter, number: i32) {
 
 fn options(
     request: &Request<'_>,
-    shared: &Shared,
+    run: &Run,
     run_id: String,
     cluster: String,
     now: jiff::Timestamp,
     owner: String,
 ) -> Options {
-    let run = request.run;
-    let parallel = run.and_then(|run| run.parallel_hosts).map(usize::from);
-    let workers = shared.workers().len();
+    let flags = request.run;
+    let parallel = flags
+        .and_then(|flags| flags.parallel_hosts)
+        .map(usize::from);
+    let workers = run.workers().len();
     Options {
         run_id,
         version: VERSION.to_owned(),
@@ -289,16 +291,16 @@ fn options(
         owner,
         mode: request.mode,
         limits: Limits::new(parallel),
-        allow_unreachable: match run.map(|run| run.allow_unreachable) {
+        allow_unreachable: match flags.map(|flags| flags.allow_unreachable) {
             Some(Some(bound)) => bound.of(workers),
-            Some(None) => shared.config.update.max_failures as usize,
+            Some(None) => run.config.update.max_failures as usize,
             None => 0,
         },
         clean_up: request.clean_up,
-        timeout: run
-            .and_then(|run| run.timeout)
+        timeout: flags
+            .and_then(|flags| flags.timeout)
             .filter(|limit| !limit.is_zero()),
-        break_lock: run.is_some_and(|run| run.break_lock),
+        break_lock: flags.is_some_and(|flags| flags.break_lock),
         consent: None,
     }
 }

@@ -266,10 +266,10 @@ impl config::World for World {
     }
 
     fn read(&self, path: &Path) -> io::Result<Vec<u8>> {
-        crate::limited::read_file(path, config::LARGEST_FILE)
+        crate::limited::read_file(path, config::MAX_FILE_SIZE)
     }
 
-    fn is_there(&self, path: &Path) -> bool {
+    fn exists(&self, path: &Path) -> bool {
         match std::fs::metadata(path) {
             Ok(_) => true,
             Err(error) => error.kind() != io::ErrorKind::NotFound,

@@ -138,7 +138,7 @@ fn bare() -> Fleet {
 
 /// Returns a bare manager and a bare worker with the given OS profile.
 fn bare_of(profile: &str) -> Fleet {
-    let fleet = nobody();
+    let fleet = empty_fleet();
     for (name, last) in [("m1", 1), ("w1", 11)] {
         let mut spec = HostSpec::new(name, [10, 77, 1, last].into());
         spec.login = "lab".to_owned();
@@ -161,7 +161,7 @@ async fn installed() -> Fleet {
 }
 
 /// Returns a fleet without hosts.
-fn nobody() -> Fleet {
+fn empty_fleet() -> Fleet {
     hosts::fleet(1, EPOCH)
 }
 
@@ -437,8 +437,8 @@ async fn describe_mke_prints_a_table_or_json() {
 
 #[tokio::test(start_paused = true)]
 async fn describe_config_redacts_secrets_by_default() {
-    let masked = run(&nobody(), CONFIG, "describe config").await;
-    let shown = run(&nobody(), CONFIG, "describe config --disable-redact").await;
+    let masked = run(&empty_fleet(), CONFIG, "describe config").await;
+    let shown = run(&empty_fleet(), CONFIG, "describe config --disable-redact").await;
 
     assert_eq!((masked.status, shown.status), (0, 0));
     assert!(!masked.stdout.contains(PASSWORD), "{}", masked.stdout);
@@ -454,7 +454,7 @@ async fn reads_the_configuration_from_stdin() {
 
 #[tokio::test(start_paused = true)]
 async fn missing_configuration_error_lists_the_paths_tried() {
-    let ran = run(&nobody(), CONFIG, "plan -c other.yaml").await;
+    let ran = run(&empty_fleet(), CONFIG, "plan -c other.yaml").await;
 
     assert_eq!(ran.status, 2);
     assert!(ran.stderr.contains("other.yaml"), "{}", ran.stderr);
@@ -584,24 +584,34 @@ async fn event_log_has_one_start_and_one_finish_event() {
 
 #[tokio::test(start_paused = true)]
 async fn version_completion_register_and_help_need_no_hosts() {
-    let nobody = nobody();
-    let version = run(&nobody, "", "version").await;
+    let empty_fleet = empty_fleet();
+    let version = run(&empty_fleet, "", "version").await;
     assert!(
         version.stdout.starts_with("version: "),
         "{}",
         version.stdout
     );
     for shell in ["bash", "zsh", "fish"] {
-        let script = run(&nobody, "", &format!("completion --shell /bin/{shell}")).await;
+        let script = run(
+            &empty_fleet,
+            "",
+            &format!("completion --shell /bin/{shell}"),
+        )
+        .await;
         assert!(script.stdout.contains("launchpad"), "{shell}");
     }
-    assert_eq!(run(&nobody, "", "completion --shell tcsh").await.status, 2);
+    assert_eq!(
+        run(&empty_fleet, "", "completion --shell tcsh")
+            .await
+            .status,
+        2
+    );
     for words in ["register -a", "register -name N --company C -a yes"] {
-        assert_eq!(run(&nobody, "", words).await.status, 0, "{words}");
+        assert_eq!(run(&empty_fleet, "", words).await.status, 0, "{words}");
     }
-    assert_eq!(run(&nobody, "", "nonsense").await.status, 2);
-    assert_eq!(run(&nobody, "", "client-config").await.status, 2);
-    let help = run(&nobody, "", "help").await;
+    assert_eq!(run(&empty_fleet, "", "nonsense").await.status, 2);
+    assert_eq!(run(&empty_fleet, "", "client-config").await.status, 2);
+    let help = run(&empty_fleet, "", "help").await;
     assert_eq!((help.status, help.stderr.as_str()), (0, ""));
     assert!(help.stdout.contains("apply"), "{}", help.stdout);
 }

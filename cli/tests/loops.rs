@@ -30,12 +30,12 @@ mod event;
 mod good;
 #[path = "loops/judge.rs"]
 mod judge;
-#[path = "loops/mended.rs"]
-mod mended;
 #[path = "loops/mutation.rs"]
 mod mutation;
 #[path = "loops/openrc.rs"]
 mod openrc;
+#[path = "loops/regressions.rs"]
+mod regressions;
 #[path = "loops/trial.rs"]
 mod trial;
 #[path = "loops/uutils.rs"]

@@ -21,7 +21,7 @@ use crate::shown::{nearest, one_of, quoted, quoted_path};
 use crate::source::Span;
 use crate::substitute::{is_emptied, without_variables};
 use crate::suggest;
-use crate::world::{LARGEST_FILE, World, expand};
+use crate::world::{MAX_FILE_SIZE, World, expand};
 
 /// State shared by all decoders of a document.
 pub(crate) struct Context<'a> {
@@ -347,8 +347,8 @@ impl<'c> Value<'c> {
         let path = self.local_path()?;
         let full = self.cx.world.current_dir().join(&path);
         match self.cx.world.read(&full) {
-            Ok(content) if content.len() > LARGEST_FILE => {
-                let limit = LARGEST_FILE >> 20;
+            Ok(content) if content.len() > MAX_FILE_SIZE => {
+                let limit = MAX_FILE_SIZE >> 20;
                 let message = format!("{} is larger than {limit} MiB", self.full_path());
                 let problem = self.wrong(Code::FileTooLarge, message);
                 self.add(problem.hint("name another file"));

@@ -2,7 +2,7 @@
 
 use crate::code::Code;
 use crate::diagnostic::Diagnostic;
-use crate::source::{LARGEST_DOCUMENT, Source, Text};
+use crate::source::{MAX_DOCUMENT_SIZE, Source, Text};
 
 /// Decodes a document as UTF-8, or as UTF-16 if it starts with a UTF-16 byte order mark.
 ///
@@ -11,8 +11,8 @@ use crate::source::{LARGEST_DOCUMENT, Source, Text};
 /// Fails if the document is too large, is not validly encoded, or contains a NUL character.
 pub(crate) fn decode(source: Source) -> Result<Text, Box<Diagnostic>> {
     let Source { name, text } = source;
-    if text.len() > LARGEST_DOCUMENT {
-        let limit = LARGEST_DOCUMENT >> 20;
+    if text.len() > MAX_DOCUMENT_SIZE {
+        let limit = MAX_DOCUMENT_SIZE >> 20;
         let message = format!("the configuration is larger than {limit} MiB");
         return Err(Box::new(Diagnostic::of_file(Code::TooLarge, name, message)));
     }

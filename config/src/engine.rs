@@ -185,7 +185,7 @@ pub(crate) fn settings(value: &Value<'_>) -> BTreeMap<String, Json> {
         let known = KEYS.iter().find(|known| known.0 == key);
         let json = known.and_then(|known| typed(&value, known.1));
         let json = json.unwrap_or_else(|| value.json());
-        if let Some(hint) = unfit_for_swarm(&key, &json) {
+        if let Some(hint) = swarm_conflict_hint(&key, &json) {
             let message = format!("an engine with `{key}` cannot be part of a swarm");
             value.add(value.wrong_key(Code::EngineSetting, message).hint(hint));
         }
@@ -204,7 +204,7 @@ pub(crate) fn settings(value: &Value<'_>) -> BTreeMap<String, Json> {
 
 /// Returns the settings that only an engine can validate: unknown settings, and values that depend
 /// on the host or on each other.
-pub fn doubtful_settings(settings: &BTreeMap<String, Json>) -> BTreeMap<String, Json> {
+pub fn settings_to_validate(settings: &BTreeMap<String, Json>) -> BTreeMap<String, Json> {
     let driver = settings.get("log-driver").and_then(Json::as_str);
     let writes_files = matches!(driver, None | Some("" | "json-file" | "local"));
     let texts = |value: &Json, fits: fn(&str) -> bool| {
@@ -292,7 +292,7 @@ fn refused_labels(labels: &Json) -> Vec<Json> {
 }
 
 /// Returns a hint if the setting prevents an engine from being a swarm node.
-pub fn unfit_for_swarm(key: &str, value: &Json) -> Option<&'static str> {
+pub fn swarm_conflict_hint(key: &str, value: &Json) -> Option<&'static str> {
     match key {
         "live-restore" if *value == true => Some("remove it"),
         "firewall-backend" if *value == "nftables" => Some("remove it, or use `iptables`"),
@@ -483,7 +483,7 @@ mod tests {
     fn common_settings_need_no_validation_by_the_engine() {
         let doubtful = |settings: Json| {
             let settings = serde_json::from_value(settings).unwrap();
-            let found = doubtful_settings(&settings).into_keys();
+            let found = settings_to_validate(&settings).into_keys();
             found.collect::<Vec<String>>().join(" ")
         };
 
@@ -520,7 +520,7 @@ mod tests {
         }
         let own = |rack: &str| {
             let labels = json!({"labels": ["com.docker.shelf=3", rack]});
-            doubtful_settings(&serde_json::from_value(labels).unwrap())
+            settings_to_validate(&serde_json::from_value(labels).unwrap())
         };
         assert_eq!(own("rack=7"), own("rack=8"));
     }

@@ -105,7 +105,7 @@ pub use compatibility::{Compatibility, Fit, Hop, MsrFit, NoPath};
 pub use config::{Cluster, Config, Secrets};
 pub use diagnostic::{Diagnostic, Diagnostics, Snippet};
 pub use endpoint::{Endpoint, OpenSshEndpoint, SshEndpoint, WinRmEndpoint, WinRmTls};
-pub use engine::{doubtful_settings, unfit_for_swarm};
+pub use engine::{settings_to_validate, swarm_conflict_hint};
 pub use flags::Flags;
 pub use host::{HookPair, Hooks, Host, Role, UnknownRole};
 pub use load::{Loaded, load, load_for};
@@ -115,14 +115,14 @@ pub use mke::{Cloud, Mke};
 pub use msr::{Msr, ReplicaIds};
 pub use networks::KubernetesNetwork;
 pub use reads::Reads;
-pub use releases::Misfit;
+pub use releases::Incompatibility;
 pub use schema::json_schema;
 pub use secret::{holds_secret, without_password};
-pub use source::{LARGEST_DOCUMENT, Position, SIMULATED, STDIN, Source};
+pub use source::{MAX_DOCUMENT_SIZE, Position, SIMULATED, STDIN, Source};
 pub use starter::{
-    Inventory, ListedHost, LoadBalancer, PASSWORD_VARIABLE, Starter, StarterError, USUAL_MKE,
-    fitting_channel, parse_hosts, parse_inventory, propose_managers,
+    DEFAULT_MKE, Inventory, ListedHost, LoadBalancer, PASSWORD_VARIABLE, Starter, StarterError,
+    compatible_channel, parse_hosts, parse_inventory, propose_managers,
 };
 pub use update::{DrainPolicy, Engines, Share, Update, duration};
 pub use version::{Version, VersionError};
-pub use world::{LARGEST_FILE, NotFound, World, locate};
+pub use world::{MAX_FILE_SIZE, NotFound, World, locate};

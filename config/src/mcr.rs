@@ -81,12 +81,12 @@ impl Mcr {
     }
 
     /// Returns whether a custom Windows installer is configured.
-    pub fn has_own_installer(&self) -> bool {
+    pub fn has_custom_installer(&self) -> bool {
         self.install_url_windows != INSTALL_URL_WINDOWS
     }
 
     /// Replaces the configured Windows installer with the vendor's default.
-    pub fn use_vendors_installer(&mut self) {
+    pub fn use_default_installer(&mut self) {
         INSTALL_URL_WINDOWS.clone_into(&mut self.install_url_windows);
         self.installer_sha256 = None;
     }

@@ -106,7 +106,7 @@ impl Config {
     /// Returns an address pool for a new swarm if the default pool overlaps the pod network.
     ///
     /// Returns `None` if the flags set a pool, or if no subnet of the default pool is free.
-    pub fn pool_beside_pods(&self, hosts: &[IpAddr]) -> Option<String> {
+    pub fn non_overlapping_pool(&self, hosts: &[IpAddr]) -> Option<String> {
         let is_free = self.mcr.swarm_install_flags.has(POOL_FLAG)
             || overlaps(&self.mke.install_flags, &[SWARM_POOL]).is_empty();
         let pool = (!is_free).then(|| free_pool(&self.mke.install_flags, hosts));

@@ -405,7 +405,7 @@ impl<'t> Builder<'t> {
             if last_counts {
                 if let Some(first) = entries.replace(entry) {
                     let message = format!("{} is set twice: the last one counts", quoted(&name));
-                    let problem = Problem::warning(Code::LastKeyCounts, key.span, message);
+                    let problem = Problem::warning(Code::LegacyDuplicateKey, key.span, message);
                     self.problems
                         .push(problem.also(first, "it is already set in line"));
                 }

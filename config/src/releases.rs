@@ -14,7 +14,7 @@ const FORCE: &str = "--force-minimums";
 
 /// An incompatibility between the configured releases.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Misfit {
+pub struct Incompatibility {
     /// A phrase that describes the incompatibility.
     pub message: String,
     /// A suggested fix.
@@ -24,14 +24,18 @@ pub struct Misfit {
 }
 
 /// Checks MKE against the channel's engine version, if the channel name includes a version.
-pub(crate) fn misfit(compatibility: &Compatibility, mke: &Mke, mcr: &Mcr) -> Option<Misfit> {
+pub(crate) fn incompatibility(
+    compatibility: &Compatibility,
+    mke: &Mke,
+    mcr: &Mcr,
+) -> Option<Incompatibility> {
     let (version, channel) = (&mke.version, &mcr.channel);
     if version.major() != 3 || mcr.keeps_engine {
         return None;
     }
     let engine = engine_of(channel)?;
     match compatibility.fits(version, &engine) {
-        Fit::Refused { least } if !mke.install_flags.has(FORCE) => Some(Misfit {
+        Fit::Refused { least } if !mke.install_flags.has(FORCE) => Some(Incompatibility {
             message: format!(
                 "MKE {version} needs MCR {least} or newer, and the channel `{channel}` has an older one"
             ),
@@ -42,7 +46,7 @@ pub(crate) fn misfit(compatibility: &Compatibility, mke: &Mke, mcr: &Mcr) -> Opt
             ),
             is_refused: true,
         }),
-        Fit::Untested { since } => Some(Misfit {
+        Fit::Untested { since } => Some(Incompatibility {
             message: format!(
                 "MKE {version} is not known to run on MCR {}, which the channel `{channel}` has",
                 engine.major()
@@ -62,7 +66,7 @@ pub(crate) fn misfit_of_msr(
     msr: &Msr,
     mke: &Mke,
     mcr: &Mcr,
-) -> Option<Misfit> {
+) -> Option<Incompatibility> {
     let engine = engine_of(&mcr.channel).filter(|_| !mcr.keeps_engine);
     let (version, channel) = (&msr.version, &mcr.channel);
     let (message, hint) = match compatibility.fits_msr(version, engine.as_ref(), &mke.version) {
@@ -89,7 +93,7 @@ pub(crate) fn misfit_of_msr(
             format!("set `spec.mke.version` to {least} or newer"),
         ),
     };
-    Some(Misfit {
+    Some(Incompatibility {
         message,
         hint,
         is_refused: true,
@@ -117,12 +121,12 @@ impl Mcr {
 
 impl Config {
     /// Returns the known incompatibility between MKE and the channel's engines, if any.
-    pub fn misfit(&self, compatibility: &Compatibility) -> Option<Misfit> {
-        misfit(compatibility, &self.mke, &self.mcr)
+    pub fn incompatibility(&self, compatibility: &Compatibility) -> Option<Incompatibility> {
+        incompatibility(compatibility, &self.mke, &self.mcr)
     }
 
     /// Returns the known incompatibility of MSR with MKE or the channel's engines, if any.
-    pub fn msr_misfit(&self, compatibility: &Compatibility) -> Option<Misfit> {
+    pub fn msr_incompatibility(&self, compatibility: &Compatibility) -> Option<Incompatibility> {
         let msr = self.msr.as_ref()?;
         misfit_of_msr(compatibility, msr, &self.mke, &self.mcr)
     }

@@ -5,7 +5,7 @@ use std::fmt;
 /// Maximum document size, in bytes.
 ///
 /// This is enough for 5000 hosts, and a malicious document of this size is rejected in 0.1 s.
-pub const LARGEST_DOCUMENT: usize = 1 << 20;
+pub const MAX_DOCUMENT_SIZE: usize = 1 << 20;
 
 /// The default configuration file name.
 pub(crate) const DEFAULT_FILE: &str = "launchpad.yaml";

@@ -194,7 +194,7 @@ fn elsewhere(path: &str, written: &str, places: &[String]) -> String {
 /// Returns two paths if they are equally close and in different sections of the document.
 fn best_places(block: &Block, path: &str, is_meant: impl Fn(&str) -> bool) -> Vec<String> {
     let here = without_index(path);
-    let mut found: Vec<(usize, &Placed)> = schema::every_key()
+    let mut found: Vec<(usize, &Placed)> = schema::all_keys()
         .iter()
         .filter(|placed| is_meant(placed.key.name) && placed.block.name != block.name)
         .map(|placed| (distance(&here, &placed.parent), placed))
@@ -377,7 +377,7 @@ mod tests {
 
     #[test]
     fn all_suggested_paths_exist_in_the_schema() {
-        let all: Vec<String> = schema::every_key().iter().map(Placed::path).collect();
+        let all: Vec<String> = schema::all_keys().iter().map(Placed::path).collect();
         for (names, meant) in FOREIGN {
             let path = meant.split(':').next().unwrap_or_default();
             assert!(all.iter().any(|one| one == path), "{meant}");

@@ -326,10 +326,15 @@ impl Check<'_> {
         let (Some(mke), Some(mcr)) = (&config.mke, &config.mcr) else {
             return;
         };
-        if let Some(misfit) = releases::misfit(compatibility, mke, mcr) {
+        if let Some(incompatibility) = releases::incompatibility(compatibility, mke, mcr) {
             let path = "spec.mcr.channel";
-            let problem = Problem::warning(Code::Misfit, self.span(path), misfit.message);
-            self.problems.add(problem.path(path).hint(misfit.hint));
+            let problem = Problem::warning(
+                Code::Incompatibility,
+                self.span(path),
+                incompatibility.message,
+            );
+            self.problems
+                .add(problem.path(path).hint(incompatibility.hint));
         }
     }
 

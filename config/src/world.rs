@@ -13,12 +13,12 @@ pub trait World {
     fn home(&self) -> Option<PathBuf>;
     /// Returns the base directory for relative paths.
     fn current_dir(&self) -> PathBuf;
-    /// Reads at most [`LARGEST_FILE`] + 1 bytes of a file. The extra byte lets the caller detect an
+    /// Reads at most [`MAX_FILE_SIZE`] + 1 bytes of a file. The extra byte lets the caller detect an
     /// oversized file.
     fn read(&self, path: &Path) -> io::Result<Vec<u8>>;
     /// Returns whether a path exists. Implementations should avoid reading it, because a pipe can
     /// be read only once.
-    fn is_there(&self, path: &Path) -> bool {
+    fn exists(&self, path: &Path) -> bool {
         // An unreadable file still exists; the caller reports the error when it reads the file.
         match self.read(path) {
             Ok(_) => true,
@@ -36,7 +36,7 @@ pub trait World {
 }
 
 /// Maximum size of a file that a configuration refers to, in bytes.
-pub const LARGEST_FILE: usize = 4 << 20;
+pub const MAX_FILE_SIZE: usize = 4 << 20;
 
 /// The error returned if no configuration file exists.
 #[derive(Debug, thiserror::Error)]
@@ -73,8 +73,8 @@ pub fn locate(given: Option<&Path>, world: &dyn World) -> Result<PathBuf, NotFou
     };
     let mut tried = vec![first];
     tried.extend(tried.first().and_then(|path| other_extension(path)));
-    let is_there = |path: &&PathBuf| world.is_there(&world.current_dir().join(path));
-    match tried.iter().find(is_there) {
+    let exists = |path: &&PathBuf| world.exists(&world.current_dir().join(path));
+    match tried.iter().find(exists) {
         Some(found) => Ok(found.clone()),
         None => {
             let full = |path: PathBuf| {
@@ -135,8 +135,8 @@ mod tests {
             PathBuf::from("/work")
         }
         fn read(&self, path: &Path) -> io::Result<Vec<u8>> {
-            let is_there = self.0.iter().any(|file| Path::new(file) == path);
-            is_there
+            let exists = self.0.iter().any(|file| Path::new(file) == path);
+            exists
                 .then(Vec::new)
                 .ok_or_else(|| io::ErrorKind::NotFound.into())
         }

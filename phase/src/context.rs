@@ -15,7 +15,7 @@ use crate::stop::Stop;
 /// signal.
 pub struct Context<D: Domain> {
     /// Configuration and host handles.
-    pub shared: Arc<D::Shared>,
+    pub run: Arc<D::Run>,
     pub stop: Stop,
     pub limits: Limits,
     pub roster: Roster,
@@ -27,7 +27,7 @@ pub struct Context<D: Domain> {
 impl<D: Domain> Clone for Context<D> {
     fn clone(&self) -> Self {
         Self {
-            shared: Arc::clone(&self.shared),
+            run: Arc::clone(&self.run),
             stop: self.stop.clone(),
             limits: self.limits.clone(),
             roster: self.roster.clone(),

@@ -14,7 +14,7 @@ use crate::safety::{Hazard, Verdict};
 #[async_trait]
 pub trait Domain: Send + Sync + Sized + 'static {
     /// Configuration and host handles. Immutable during a run.
-    type Shared: Send + Sync;
+    type Run: Send + Sync;
     /// The observed state of one host. Must not contain secrets, because plans and events print it.
     type Facts: Clone + Default + PartialEq + Serialize + Send + Sync;
     /// Records of this run's changes to one host that later steps need but cannot observe.
@@ -28,14 +28,14 @@ pub trait Domain: Send + Sync + Sized + 'static {
     const HEALTH: Self::Aspect;
 
     /// Derives the cluster facts from the host states. Pure, and the only source of cluster facts.
-    fn summarise(shared: &Self::Shared, hosts: &States<Self>) -> Self::Cluster;
+    fn summarise(run: &Self::Run, hosts: &States<Self>) -> Self::Cluster;
 
     /// Returns whether the run may continue without this host (a worker) if the exclusion budget
     /// allows it.
-    fn may_be_excluded(shared: &Self::Shared, host: HostId) -> bool;
+    fn may_be_excluded(run: &Self::Run, host: HostId) -> bool;
 
     /// Returns whether this run may change a host. All hosts are observed and checked regardless.
-    fn may_be_changed(_shared: &Self::Shared, _host: HostId) -> bool {
+    fn may_be_changed(_shared: &Self::Run, _host: HostId) -> bool {
         true
     }
 

@@ -35,7 +35,7 @@ pub trait AnyPhase<D: Domain>: Send + Sync {
     /// See [`Phase::title`].
     fn title(&self) -> &'static str;
     /// See [`Phase::scope`].
-    fn scope(&self, shared: &D::Shared, cluster: &D::Cluster) -> Scope;
+    fn scope(&self, run: &D::Run, cluster: &D::Cluster) -> Scope;
     /// See [`Phase::plan`].
     fn plan(&self, hosts: &Hosts<D>) -> Plan<AnyChange>;
     /// See [`Phase::predict`].
@@ -90,8 +90,8 @@ impl<D: Domain, P: Phase<D>> AnyPhase<D> for P {
         Phase::title(self)
     }
 
-    fn scope(&self, shared: &D::Shared, cluster: &D::Cluster) -> Scope {
-        Phase::scope(self, shared, cluster)
+    fn scope(&self, run: &D::Run, cluster: &D::Cluster) -> Scope {
+        Phase::scope(self, run, cluster)
     }
 
     fn plan(&self, hosts: &Hosts<D>) -> Plan<AnyChange> {
@@ -101,7 +101,7 @@ impl<D: Domain, P: Phase<D>> AnyPhase<D> for P {
                 let is_allowed = |step: &Step<P::Change>| {
                     let mut disturbed = step.also.iter().chain([&step.host]);
                     self.serves_others()
-                        || disturbed.all(|host| D::may_be_changed(&hosts.shared, *host))
+                        || disturbed.all(|host| D::may_be_changed(&hosts.run, *host))
                 };
                 let had_steps = !steps.is_empty();
                 let steps: Vec<_> = steps.into_iter().filter(is_allowed).collect();

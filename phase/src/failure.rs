@@ -27,7 +27,7 @@ pub struct Failure {
     pub unreachable: bool,
     /// Whether the other hosts continue without this host, regardless of the exclusion budget.
     #[serde(skip)]
-    pub spares_others: bool,
+    pub excludes_host: bool,
     /// Whether the run stops even if the host could be excluded.
     #[serde(skip)]
     pub stops_run: bool,
@@ -55,7 +55,7 @@ impl Failure {
             command: None,
             hint: None,
             unreachable: false,
-            spares_others: false,
+            excludes_host: false,
             stops_run: false,
         }
     }
@@ -102,8 +102,8 @@ impl Failure {
 
     /// Lets the other hosts continue without this host.
     #[must_use]
-    pub fn sparing_others(mut self) -> Self {
-        self.spares_others = true;
+    pub fn excluding_host(mut self) -> Self {
+        self.excludes_host = true;
         self
     }
 

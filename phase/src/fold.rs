@@ -39,7 +39,7 @@ pub fn fold<D: Domain>(course: &Course<'_, D>, roster: &Roster, observed: &Hosts
     let mut incidental = BTreeSet::new();
     for phase in course.list() {
         let all = &folding.all;
-        let scope = phase.scope(&all.shared, &all.cluster);
+        let scope = phase.scope(&all.run, &all.cluster);
         let groups: Vec<Vec<HostId>> = match &scope {
             Scope::EachHost(rollout) => all
                 .ids()
@@ -75,7 +75,7 @@ pub fn fold<D: Domain>(course: &Course<'_, D>, roster: &Roster, observed: &Hosts
                 .extend(blocked(phase.title(), roster, rollout, &down, &steps));
         } else {
             let all = &mut folding.all;
-            all.cluster = Arc::new(D::summarise(&all.shared, &all.states));
+            all.cluster = Arc::new(D::summarise(&all.run, &all.states));
         }
         reasons.push((phase.id(), reason));
         folded.plan.steps.extend(steps);

@@ -48,7 +48,7 @@ pub type States<D> = BTreeMap<HostId, Arc<HostState<D>>>;
 /// `hosts[id]` panics if the host is not in the set. The manager rejects steps for such hosts.
 pub struct Hosts<D: Domain> {
     /// Configuration and host handles.
-    pub shared: Arc<D::Shared>,
+    pub run: Arc<D::Run>,
     /// Cluster facts, derived by [`Domain::summarise`]. Phases never write them.
     pub cluster: Arc<D::Cluster>,
     pub(crate) states: States<D>,
@@ -62,14 +62,14 @@ impl<D: Domain> Clone for Hosts<D> {
 
 impl<D: Domain> Hosts<D> {
     /// Creates the set from observed facts and derives the cluster facts.
-    pub fn new(shared: Arc<D::Shared>, facts: BTreeMap<HostId, D::Facts>) -> Self {
+    pub fn new(run: Arc<D::Run>, facts: BTreeMap<HostId, D::Facts>) -> Self {
         let states = facts
             .into_iter()
             .map(|(host, facts)| (host, Arc::new(HostState::observed(facts))))
             .collect();
-        let cluster = Arc::new(D::summarise(&shared, &states));
+        let cluster = Arc::new(D::summarise(&run, &states));
         Self {
-            shared,
+            run,
             cluster,
             states,
         }
@@ -84,7 +84,7 @@ impl<D: Domain> Hosts<D> {
     /// Returns a set with the given states and the same cluster facts.
     pub(crate) fn with_states(&self, states: States<D>) -> Self {
         Self {
-            shared: Arc::clone(&self.shared),
+            run: Arc::clone(&self.run),
             cluster: Arc::clone(&self.cluster),
             states,
         }

@@ -69,4 +69,4 @@ pub use roster::{HostId, Roster};
 pub use safety::{Hazard, Verdict};
 pub use step::{Cleanup, Disruption, Loss, LossKind, Step, StepKind, Target};
 pub use stop::{Stop, StopReason};
-pub use wait::{Look, Polling, wait_until};
+pub use wait::{Polled, Polling, wait_until};

@@ -14,7 +14,7 @@ pub enum ConcurrencyClass {
     Own,
     /// Gathers all facts of a host. The local machine buffers and parses the responses of many
     /// hosts at once.
-    Look,
+    Gather,
     /// Joins a node to the swarm or updates its node record, which loads the managers.
     Swarm,
     /// Pulls images, which loads a registry and may be rate-limited.
@@ -47,7 +47,7 @@ impl Limits {
 
     /// Maximum number of hosts that gather facts concurrently. This matches the number of
     /// connections opened per second, so hosts queue only if other hosts are unresponsive.
-    pub(crate) const LOOK: usize = 256;
+    pub(crate) const GATHER: usize = 256;
 
     /// Creates the limits. `parallel_hosts` is the value of `--parallel-hosts`: the maximum number
     /// of hosts to process in parallel, unlimited by default. Zero is treated as one.
@@ -55,7 +55,7 @@ impl Limits {
         let semaphore = |count: usize| Arc::new(Semaphore::new(count.clamp(1, 1 << 16)));
         Self {
             hosts: parallel_hosts.map(semaphore),
-            look: semaphore(Self::LOOK),
+            look: semaphore(Self::GATHER),
             swarm: semaphore(Self::SWARM),
             pull: semaphore(32),
         }
@@ -65,7 +65,7 @@ impl Limits {
     pub async fn enter(&self, class: ConcurrencyClass, stop: &Stop) -> Option<Permits> {
         let kind = match class {
             ConcurrencyClass::Own => None,
-            ConcurrencyClass::Look => Some(&self.look),
+            ConcurrencyClass::Gather => Some(&self.look),
             ConcurrencyClass::Swarm => Some(&self.swarm),
             ConcurrencyClass::Pull => Some(&self.pull),
         };
@@ -109,7 +109,7 @@ mod tests {
         let limits = Limits::new(None);
         let stop = Stop::new();
         for (class, most) in [
-            (ConcurrencyClass::Look, Limits::LOOK),
+            (ConcurrencyClass::Gather, Limits::GATHER),
             (ConcurrencyClass::Swarm, Limits::SWARM),
             (ConcurrencyClass::Pull, 32),
         ] {

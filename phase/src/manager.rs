@@ -53,7 +53,7 @@ pub struct Manager<D: Domain> {
 /// The environment of a run.
 pub struct Stage<'a, D: Domain> {
     /// Configuration and host handles.
-    pub shared: Arc<D::Shared>,
+    pub run: Arc<D::Run>,
     pub roster: Roster,
     /// The event emitter, shared with the observers of the host handles.
     pub emitter: Emitter,
@@ -124,12 +124,12 @@ struct Outcome<D: Domain> {
 }
 
 impl<D: Domain> Outcome<D> {
-    fn new(shared: Arc<D::Shared>) -> Self {
+    fn new(run: Arc<D::Run>) -> Self {
         Self {
             report: RunReport {
                 ending: Ending::Done,
                 plan: PlanReport::default(),
-                hosts: Hosts::new(shared, BTreeMap::new()),
+                hosts: Hosts::new(run, BTreeMap::new()),
                 failures: Vec::new(),
                 excluded: Vec::new(),
                 stopped: None,
@@ -148,7 +148,7 @@ impl<D: Domain> Manager<D> {
     /// Runs the phases. Failures are returned in the report.
     pub async fn run(&self, stage: Stage<'_, D>, options: &Options) -> RunReport<D> {
         let Stage {
-            shared,
+            run,
             roster,
             emitter,
             store,
@@ -156,14 +156,14 @@ impl<D: Domain> Manager<D> {
         } = stage;
         emitter.emit(self.started(options, &roster));
         let cx = Context {
-            shared,
+            run,
             stop: stop.clone(),
             limits: options.limits.clone(),
             roster,
             phase: "",
             emitter,
         };
-        let mut outcome = Outcome::new(Arc::clone(&cx.shared));
+        let mut outcome = Outcome::new(Arc::clone(&cx.run));
         let panicked = {
             let body =
                 AssertUnwindSafe(self.body(&cx, options, store, &mut outcome)).catch_unwind();

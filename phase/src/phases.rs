@@ -25,7 +25,7 @@ pub trait Observe<D: Domain>: Send + Sync + 'static {
     fn title(&self) -> &'static str;
 
     /// Returns whether the phase applies to this host, given the facts gathered so far.
-    fn is_needed(&self, _shared: &D::Shared, _host: HostId, _facts: &D::Facts) -> bool {
+    fn is_needed(&self, _shared: &D::Run, _host: HostId, _facts: &D::Facts) -> bool {
         true
     }
 
@@ -116,7 +116,7 @@ pub trait Phase<D: Domain>: Send + Sync + 'static {
     fn title(&self) -> &'static str;
 
     /// Returns the hosts that take part, which should be as few as correctness allows. Pure.
-    fn scope(&self, _shared: &D::Shared, _cluster: &D::Cluster) -> Scope {
+    fn scope(&self, _shared: &D::Run, _cluster: &D::Cluster) -> Scope {
         Scope::EachHost(Rollout::default())
     }
 

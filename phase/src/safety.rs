@@ -18,7 +18,7 @@ use crate::hosts::{HostState, Hosts, States};
 use crate::limits::Limits;
 use crate::roster::{HostId, Roster};
 use crate::step::{Disruption, Target};
-use crate::wait::{Look, Polling};
+use crate::wait::{Polled, Polling};
 
 /// Time to wait for a hazard to clear before the step is refused. After a leader election, members
 /// are briefly reported as down.
@@ -126,14 +126,14 @@ pub(crate) async fn confirm<D: Domain>(
     let waited = cx.wait_until(step.host, what, Polling::until(SETTLE_TIMEOUT), || async {
         let fresh = refresh(cx, witnesses).await;
         if fresh.is_empty() {
-            return Ok(Look::NotYet("no host reports its health".to_owned()));
+            return Ok(Polled::NotYet("no host reports its health".to_owned()));
         }
         let Err(hazard) = judge(step, start, &fresh) else {
-            return Ok(Look::Done(()));
+            return Ok(Polled::Done(()));
         };
         let reason = hazard.reason.clone();
         *last.lock().unwrap_or_else(PoisonError::into_inner) = Some(hazard);
-        Ok(Look::NotYet(reason))
+        Ok(Polled::NotYet(reason))
     });
     let waited = waited.await;
     let last = last.into_inner().unwrap_or_else(PoisonError::into_inner);
@@ -152,6 +152,6 @@ async fn refresh<D: Domain>(cx: &Context<D>, witnesses: &Hosts<D>) -> Hosts<D> {
         answered.then(|| (id, Arc::new(HostState::observed(facts))))
     };
     let reads: Vec<_> = witnesses.ids().map(read).collect();
-    let answers: Vec<_> = stream::iter(reads).buffered(Limits::LOOK).collect().await;
+    let answers: Vec<_> = stream::iter(reads).buffered(Limits::GATHER).collect().await;
     witnesses.with_states(answers.into_iter().flatten().collect())
 }

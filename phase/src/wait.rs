@@ -40,7 +40,7 @@ impl Polling {
 
 /// The result of one poll.
 #[derive(Debug)]
-pub enum Look<T> {
+pub enum Polled<T> {
     /// The condition is met.
     Done(T),
     /// The condition is not met yet. Contains the current status as a phrase.
@@ -59,15 +59,15 @@ pub async fn wait_until<T, F>(
     mut look: impl FnMut() -> F,
 ) -> Result<T, Failure>
 where
-    F: Future<Output = Result<Look<T>, Failure>>,
+    F: Future<Output = Result<Polled<T>, Failure>>,
 {
     let end = Instant::now() + polling.deadline;
     let mut pause = polling.first;
     let mut last = "no answer yet".to_owned();
     loop {
         match tokio::time::timeout_at(end, look()).await {
-            Ok(Ok(Look::Done(value))) => return Ok(value),
-            Ok(Ok(Look::NotYet(status))) => last = status,
+            Ok(Ok(Polled::Done(value))) => return Ok(value),
+            Ok(Ok(Polled::NotYet(status))) => last = status,
             Ok(Err(failure)) => return Err(failure),
             Err(_elapsed) => return Err(timeout_failure(what, polling.deadline, &last)),
         }
@@ -90,7 +90,7 @@ impl<D: Domain> Context<D> {
         mut look: impl FnMut() -> F,
     ) -> Result<T, Failure>
     where
-        F: Future<Output = Result<Look<T>, Failure>>,
+        F: Future<Output = Result<Polled<T>, Failure>>,
     {
         let reported = Mutex::new((Instant::now() + PROGRESS_DELAY, String::new()));
         let report = |status: &str| {
@@ -104,7 +104,7 @@ impl<D: Domain> Context<D> {
             let seen = look();
             async {
                 let seen = seen.await;
-                if let Ok(Look::NotYet(status)) = &seen {
+                if let Ok(Polled::NotYet(status)) = &seen {
                     report(status);
                 }
                 seen

@@ -235,7 +235,7 @@ impl<D: Domain> Walker<'_, D> {
             // All earlier joint phases have ended, so every host would compute the same scope.
             let scope = self.phase_states[index]
                 .scope
-                .get_or_init(|| phase.scope(&cx.shared, &lock(&self.state).cluster));
+                .get_or_init(|| phase.scope(&cx.run, &lock(&self.state).cluster));
             let result = match scope {
                 Scope::Together(participants) => {
                     let takes_part = participants.contains(&host);
@@ -334,7 +334,7 @@ impl<D: Domain> Walker<'_, D> {
         states: States<D>,
     ) -> Result<(), EarlyExit> {
         let mut hosts = Hosts {
-            shared: Arc::clone(&cx.shared),
+            run: Arc::clone(&cx.run),
             cluster: Arc::clone(&lock(&self.state).cluster),
             states,
         };
@@ -399,7 +399,7 @@ impl<D: Domain> Walker<'_, D> {
             if alone.is_none() {
                 let mut known = lock(&self.state).known.clone();
                 known.extend(hosts.states.clone());
-                hosts.cluster = Arc::new(D::summarise(&hosts.shared, &known));
+                hosts.cluster = Arc::new(D::summarise(&hosts.run, &known));
             }
             result?;
             previous = Some(step);
@@ -520,7 +520,7 @@ impl<D: Domain> Walker<'_, D> {
     fn leave(&self, index: usize, host: HostId, left: EarlyExit) {
         let has_failed = matches!(left, EarlyExit::Failed(_));
         if let EarlyExit::Failed(failure) = left {
-            match failure.spares_others {
+            match failure.excludes_host {
                 // The host is still in service.
                 true => self.window.leave(host),
                 false => self.window.lose(host, failure.unreachable),
@@ -528,12 +528,12 @@ impl<D: Domain> Walker<'_, D> {
             let name = self.cx.roster.name(host);
             let failure = failure.on_host(name).in_phase(self.list[index].id());
             let mut state = lock(&self.state);
-            let is_excluded = (failure.spares_others || state.budget > 0)
+            let is_excluded = (failure.excludes_host || state.budget > 0)
                 && !failure.stops_run
                 && failure.host.as_deref() == Some(name)
-                && D::may_be_excluded(&self.cx.shared, host);
+                && D::may_be_excluded(&self.cx.run, host);
             if is_excluded {
-                state.budget -= usize::from(!failure.spares_others);
+                state.budget -= usize::from(!failure.excludes_host);
                 self.cx.emit(Event::Excluded {
                     host: name.to_owned(),
                     failure: failure.clone(),

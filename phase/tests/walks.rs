@@ -45,7 +45,7 @@ struct Cluster {
 
 /// The behaviour of the toy hosts. Durations are in virtual time.
 #[derive(Default)]
-struct Shared {
+struct Run {
     managers: usize,
     /// Maximum number of concurrent installations.
     max_unavailable: Option<Bound>,
@@ -73,7 +73,7 @@ struct Shared {
 
 #[async_trait]
 impl Domain for Toy {
-    type Shared = Shared;
+    type Run = Run;
     type Facts = Facts;
     type Notes = Notes;
     type Cluster = Cluster;
@@ -81,7 +81,7 @@ impl Domain for Toy {
 
     const HEALTH: () = ();
 
-    fn summarise(_: &Shared, hosts: &States<Self>) -> Cluster {
+    fn summarise(_: &Run, hosts: &States<Self>) -> Cluster {
         let formed = hosts.values().any(|host| host.facts.joined);
         Cluster { formed }
     }
@@ -115,8 +115,8 @@ impl Domain for Toy {
         Ok(())
     }
 
-    fn may_be_excluded(shared: &Shared, host: HostId) -> bool {
-        host.0 >= shared.managers
+    fn may_be_excluded(run: &Run, host: HostId) -> bool {
+        host.0 >= run.managers
     }
 }
 
@@ -136,13 +136,13 @@ impl Observe<Toy> for Gather {
         host: HostId,
         facts: &mut Facts,
     ) -> Result<(), Failure> {
-        if cx.shared.unreachable.contains(&host.0) {
+        if cx.run.unreachable.contains(&host.0) {
             return Err(Failure::new("cannot connect").unreachable());
         }
-        let is_installed = cx.shared.installed.contains(&host.0);
-        facts.installed = cx.shared.already_installed || is_installed;
-        facts.down = cx.shared.down.contains(&host.0);
-        facts.joined = cx.shared.already_installed;
+        let is_installed = cx.run.installed.contains(&host.0);
+        facts.installed = cx.run.already_installed || is_installed;
+        facts.down = cx.run.down.contains(&host.0);
+        facts.joined = cx.run.already_installed;
         Ok(())
     }
 }
@@ -167,9 +167,9 @@ impl Phase<Toy> for Install {
     fn title(&self) -> &'static str {
         "Install"
     }
-    fn scope(&self, shared: &Shared, _: &Cluster) -> Scope {
+    fn scope(&self, run: &Run, _: &Cluster) -> Scope {
         Scope::EachHost(Rollout {
-            max_unavailable: shared.max_unavailable,
+            max_unavailable: run.max_unavailable,
             ..Rollout::default()
         })
     }
@@ -193,31 +193,24 @@ impl Phase<Toy> for Install {
         hosts: &mut Hosts<Toy>,
     ) -> Result<(), Failure> {
         let host = step.host;
-        cx.shared.installs_begun.fetch_add(1, Ordering::SeqCst);
-        let now = cx.shared.running_installs.fetch_add(1, Ordering::SeqCst) + 1;
-        cx.shared
-            .max_running_installs
-            .fetch_max(now, Ordering::SeqCst);
-        let seconds = cx
-            .shared
-            .install_seconds
-            .get(&host.0)
-            .copied()
-            .unwrap_or(10);
+        cx.run.installs_begun.fetch_add(1, Ordering::SeqCst);
+        let now = cx.run.running_installs.fetch_add(1, Ordering::SeqCst) + 1;
+        cx.run.max_running_installs.fetch_max(now, Ordering::SeqCst);
+        let seconds = cx.run.install_seconds.get(&host.0).copied().unwrap_or(10);
         tokio::time::sleep(Duration::from_secs(seconds)).await;
-        cx.shared.running_installs.fetch_sub(1, Ordering::SeqCst);
-        if cx.shared.install_fails.contains(&host.0) {
+        cx.run.running_installs.fetch_sub(1, Ordering::SeqCst);
+        if cx.run.install_fails.contains(&host.0) {
             return Err(Failure::new("cannot install the engine"));
         }
-        if let Some(left) = cx.shared.drops.lock().unwrap().get_mut(&host.0)
+        if let Some(left) = cx.run.drops.lock().unwrap().get_mut(&host.0)
             && *left > 0
         {
             *left -= 1;
             return Err(Failure::new("the connection was lost").unreachable());
         }
         let facts = &mut hosts[host].facts;
-        facts.installed = !cx.shared.misses_postcondition.contains(&host.0);
-        facts.needs_restart = cx.shared.install_needs_restart;
+        facts.installed = !cx.run.misses_postcondition.contains(&host.0);
+        facts.needs_restart = cx.run.install_needs_restart;
         Ok(())
     }
     async fn clean_up(
@@ -226,7 +219,7 @@ impl Phase<Toy> for Install {
         step: &Step<&InstallChange>,
         _: &mut Hosts<Toy>,
     ) -> Result<bool, Failure> {
-        cx.shared.cleaned.lock().unwrap().push(step.host.0);
+        cx.run.cleaned.lock().unwrap().push(step.host.0);
         Ok(true)
     }
 }
@@ -251,8 +244,8 @@ impl Phase<Toy> for Form {
     fn title(&self) -> &'static str {
         "Form"
     }
-    fn scope(&self, shared: &Shared, _: &Cluster) -> Scope {
-        let hosts = 0..shared.managers + shared.other_participants;
+    fn scope(&self, run: &Run, _: &Cluster) -> Scope {
+        let hosts = 0..run.managers + run.other_participants;
         Scope::Together(hosts.map(HostId).collect())
     }
     fn plan(&self, hosts: &Hosts<Toy>) -> Plan<FormChange> {
@@ -279,8 +272,8 @@ impl Phase<Toy> for Form {
         _: &Step<&FormChange>,
         hosts: &mut Hosts<Toy>,
     ) -> Result<(), Failure> {
-        tokio::time::sleep(Duration::from_secs(cx.shared.forming_seconds)).await;
-        assert!(!cx.shared.forming_panics, "forming the cluster panics");
+        tokio::time::sleep(Duration::from_secs(cx.run.forming_seconds)).await;
+        assert!(!cx.run.forming_panics, "forming the cluster panics");
         hosts[HostId(0)].facts.joined = true;
         Ok(())
     }
@@ -365,7 +358,7 @@ impl Sink for Recorder {
 
 struct World {
     hosts: usize,
-    shared: Shared,
+    run: Run,
     options: Options,
     checks: Vec<Box<dyn Check<Toy>>>,
     list: Vec<Box<dyn AnyPhase<Toy>>>,
@@ -375,16 +368,16 @@ struct World {
 struct Ran {
     report: RunReport<Toy>,
     events: Vec<Envelope>,
-    shared: Arc<Shared>,
+    run: Arc<Run>,
     seconds: u64,
 }
 
 fn world(hosts: usize, managers: usize) -> World {
     World {
         hosts,
-        shared: Shared {
+        run: Run {
             managers,
-            ..Shared::default()
+            ..Run::default()
         },
         options: Options {
             run_id: "r".into(),
@@ -420,10 +413,10 @@ async fn run_with(world: World, store: Option<&dyn LockStore>) -> Ran {
         closing: vec![],
     };
     let recorder = Arc::new(Recorder::default());
-    let shared = Arc::new(world.shared);
+    let run = Arc::new(world.run);
     let started = Instant::now();
     let stage = Stage {
-        shared: Arc::clone(&shared),
+        run: Arc::clone(&run),
         roster: Roster::new((0..world.hosts).map(|index| format!("h{index}"))),
         emitter: Emitter::new(vec![Arc::clone(&recorder) as Arc<dyn Sink>]),
         store,
@@ -442,7 +435,7 @@ async fn run_with(world: World, store: Option<&dyn LockStore>) -> Ran {
     Ran {
         report,
         events,
-        shared,
+        run,
         seconds,
     }
 }
@@ -475,8 +468,8 @@ async fn every_host_ends_as_planned_and_steps_match_the_plan() {
 #[tokio::test(start_paused = true)]
 async fn slow_worker_does_not_delay_a_manager_phase() {
     let mut world = world(1000, 3);
-    world.shared.forming_seconds = 420;
-    world.shared.install_seconds.insert(999, 500);
+    world.run.forming_seconds = 420;
+    world.run.install_seconds.insert(999, 500);
 
     let ran = run(world).await;
 
@@ -488,7 +481,7 @@ async fn slow_worker_does_not_delay_a_manager_phase() {
 #[tokio::test(start_paused = true)]
 async fn a_second_run_changes_nothing() {
     let mut world = world(5, 3);
-    world.shared.already_installed = true;
+    world.run.already_installed = true;
 
     let ran = run(world).await;
 
@@ -504,7 +497,7 @@ async fn a_second_run_changes_nothing() {
 async fn a_failing_manager_ends_the_run_without_a_hang() {
     for failing in 0..3 {
         let mut world = world(50, 3);
-        world.shared.install_fails = vec![failing];
+        world.run.install_fails = vec![failing];
 
         let ran = run(world).await;
 
@@ -515,7 +508,7 @@ async fn a_failing_manager_ends_the_run_without_a_hang() {
             Some(format!("h{failing}").as_str())
         );
         assert_eq!(ran.report.failures[0].phase.as_deref(), Some("install"));
-        assert_eq!(*ran.shared.cleaned.lock().unwrap(), [failing]);
+        assert_eq!(*ran.run.cleaned.lock().unwrap(), [failing]);
         assert!(ran.report.hosts.iter().all(|(_, host)| !host.facts.joined));
     }
 }
@@ -523,19 +516,19 @@ async fn a_failing_manager_ends_the_run_without_a_hang() {
 #[tokio::test(start_paused = true)]
 async fn reports_all_failures_and_starts_no_host_after_the_first_failure() {
     let mut world = world(20, 3);
-    world.shared.max_unavailable = Some(Bound::Hosts(5));
-    world.shared.install_fails = vec![0, 1, 2, 3, 4];
+    world.run.max_unavailable = Some(Bound::Hosts(5));
+    world.run.install_fails = vec![0, 1, 2, 3, 4];
 
     let ran = run(world).await;
 
     assert_eq!(ran.report.failures.len(), 5);
-    assert_eq!(ran.shared.installs_begun.load(Ordering::SeqCst), 5);
+    assert_eq!(ran.run.installs_begun.load(Ordering::SeqCst), 5);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_worker_within_the_budget_is_excluded() {
     let mut world = world(6, 3);
-    world.shared.install_fails = vec![5];
+    world.run.install_fails = vec![5];
     world.options.allow_unreachable = 1;
 
     let ran = run(world).await;
@@ -548,7 +541,7 @@ async fn a_worker_within_the_budget_is_excluded() {
 #[tokio::test(start_paused = true)]
 async fn phase_succeeds_if_the_excluded_host_had_no_steps_in_it() {
     let mut world = world(6, 3);
-    world.shared.install_fails = vec![5];
+    world.run.install_fails = vec![5];
     world.options.allow_unreachable = 1;
 
     let ran = run(world).await;
@@ -571,19 +564,19 @@ async fn phase_succeeds_if_the_excluded_host_had_no_steps_in_it() {
 #[tokio::test(start_paused = true)]
 async fn a_manager_is_never_excluded() {
     let mut world = world(6, 3);
-    world.shared.unreachable = vec![1];
+    world.run.unreachable = vec![1];
     world.options.allow_unreachable = 6;
 
     let ran = run(world).await;
 
     assert_eq!(ran.report.ending, Ending::Failed);
-    assert_eq!(ran.shared.installs_begun.load(Ordering::SeqCst), 0);
+    assert_eq!(ran.run.installs_begun.load(Ordering::SeqCst), 0);
 }
 
 #[tokio::test(start_paused = true)]
 async fn unreachable_workers_count_against_the_budget() {
     let mut world = world(6, 3);
-    world.shared.unreachable = vec![3, 4];
+    world.run.unreachable = vec![3, 4];
     world.options.allow_unreachable = 1;
 
     let ran = run(world).await;
@@ -596,8 +589,8 @@ async fn unreachable_workers_count_against_the_budget() {
 #[tokio::test(start_paused = true)]
 async fn joint_phase_does_not_wait_for_an_unreachable_host() {
     let mut world = world(5, 3);
-    world.shared.unreachable = vec![4];
-    world.shared.other_participants = 2;
+    world.run.unreachable = vec![4];
+    world.run.other_participants = 2;
     world.options.allow_unreachable = 1;
 
     let ran = run(world).await;
@@ -609,35 +602,35 @@ async fn joint_phase_does_not_wait_for_an_unreachable_host() {
 #[tokio::test(start_paused = true)]
 async fn step_is_retried_after_a_lost_connection() {
     let world = world(5, 3);
-    world.shared.drops.lock().unwrap().extend([(0, 1), (4, 2)]);
+    world.run.drops.lock().unwrap().extend([(0, 1), (4, 2)]);
 
     let ran = run(world).await;
 
     assert_eq!(ran.report.ending, Ending::Done, "{:?}", ran.report.failures);
-    assert_eq!(ran.shared.installs_begun.load(Ordering::SeqCst), 5 + 3);
+    assert_eq!(ran.run.installs_begun.load(Ordering::SeqCst), 5 + 3);
     assert_eq!(
         count(&ran, |event| matches!(event, Event::Retrying { .. })),
         3
     );
-    assert!(ran.shared.cleaned.lock().unwrap().is_empty());
+    assert!(ran.run.cleaned.lock().unwrap().is_empty());
 }
 
 #[tokio::test(start_paused = true)]
 async fn step_fails_if_every_attempt_loses_the_connection() {
     let world = world(4, 3);
-    world.shared.drops.lock().unwrap().insert(3, 9);
+    world.run.drops.lock().unwrap().insert(3, 9);
 
     let ran = run(world).await;
 
     assert_eq!(ran.report.ending, Ending::Failed);
     assert_eq!(ran.report.failures[0].message, "the connection was lost");
-    assert_eq!(ran.shared.installs_begun.load(Ordering::SeqCst), 4 + 2);
+    assert_eq!(ran.run.installs_begun.load(Ordering::SeqCst), 4 + 2);
 }
 
 #[tokio::test(start_paused = true)]
 async fn unmet_postcondition_fails_the_step() {
     let mut world = world(4, 3);
-    world.shared.misses_postcondition = vec![3];
+    world.run.misses_postcondition = vec![3];
 
     let ran = run(world).await;
 
@@ -651,7 +644,7 @@ async fn unmet_postcondition_fails_the_step() {
 #[tokio::test(start_paused = true)]
 async fn step_more_disruptive_than_planned_is_refused() {
     let mut world = world(4, 3);
-    world.shared.install_needs_restart = true;
+    world.run.install_needs_restart = true;
 
     let ran = run(world).await;
 
@@ -702,7 +695,7 @@ async fn interrupted_discovery_is_reported_as_unsuccessful() {
 #[tokio::test(start_paused = true)]
 async fn second_signal_stops_immediately_and_counts_completed_steps() {
     let mut world = world(4, 3);
-    world.shared.install_seconds.insert(3, 1);
+    world.run.install_seconds.insert(3, 1);
     let stop = world.stop.clone();
     let signal = async {
         tokio::time::sleep(Duration::from_secs(5)).await;
@@ -726,8 +719,8 @@ async fn second_signal_stops_immediately_and_counts_completed_steps() {
 async fn signal_at_any_time_ends_the_run() {
     for second in 0..25 {
         let mut world = world(7, 3);
-        world.shared.forming_seconds = 5;
-        world.shared.install_seconds.insert(6, 20);
+        world.run.forming_seconds = 5;
+        world.run.install_seconds.insert(6, 20);
         let stop = world.stop.clone();
         let signal = async {
             tokio::time::sleep(Duration::from_millis(second * 1000 + 500)).await;
@@ -749,7 +742,7 @@ async fn signal_at_any_time_ends_the_run() {
 async fn expired_timeout_stops_the_run() {
     let mut world = world(4, 3);
     world.options.timeout = Some(Duration::from_secs(12));
-    world.shared.forming_seconds = 60;
+    world.run.forming_seconds = 60;
 
     let ran = run(world).await;
 
@@ -760,7 +753,7 @@ async fn expired_timeout_stops_the_run() {
 #[tokio::test(start_paused = true)]
 async fn panic_is_reported_as_the_result_of_the_run() {
     let mut world = world(4, 3);
-    world.shared.forming_panics = true;
+    world.run.forming_panics = true;
 
     let ran = run(world).await;
 
@@ -776,7 +769,7 @@ async fn findings_of_all_hosts_are_reported_before_any_change() {
 
     assert_eq!(ran.report.failures.len(), 4);
     assert_eq!(ran.report.failures[0].hint.as_deref(), Some("mend it"));
-    assert_eq!(ran.shared.installs_begun.load(Ordering::SeqCst), 0);
+    assert_eq!(ran.run.installs_begun.load(Ordering::SeqCst), 0);
 }
 
 #[tokio::test(start_paused = true)]
@@ -801,7 +794,7 @@ async fn parallel_hosts_limits_concurrency() {
     let ran = run(world).await;
 
     assert_eq!(ran.report.ending, Ending::Done);
-    assert_eq!(ran.shared.max_running_installs.load(Ordering::SeqCst), 4);
+    assert_eq!(ran.run.max_running_installs.load(Ordering::SeqCst), 4);
 }
 
 #[tokio::test(start_paused = true)]
@@ -813,13 +806,13 @@ async fn plan_mode_changes_nothing() {
 
     assert_eq!(ran.report.ending, Ending::Planned);
     assert!(ran.report.plan.has_changes());
-    assert_eq!(ran.shared.installs_begun.load(Ordering::SeqCst), 0);
+    assert_eq!(ran.run.installs_begun.load(Ordering::SeqCst), 0);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_phase_starts_with_its_first_host_and_finishes_with_its_last() {
     let mut world = world(4, 3);
-    world.shared.install_seconds.insert(3, 60);
+    world.run.install_seconds.insert(3, 60);
 
     let ran = run(world).await;
 

@@ -19,7 +19,7 @@ use product::facts::parse::{ParseError, parse};
 use product::facts::{Facts, InstallerContainer, Question};
 use product::installer::operation::Operation;
 use product::run::connect::Connecting;
-use product::run::{Clock, Hosts, MkeDomain, RunInputs, Shared};
+use product::run::{Clock, Hosts, MkeDomain, Run, RunInputs};
 use product::tool::{LABEL_OPERATION, LABEL_REQUEST, MKE};
 use proptest::prelude::*;
 
@@ -127,7 +127,7 @@ impl Case {
         }
     }
 
-    fn shared(&self) -> Arc<Shared> {
+    fn run(&self) -> Arc<Run> {
         let hosts: String = HOSTS
             .iter()
             .zip(&self.hosts)
@@ -148,7 +148,7 @@ impl Case {
         };
         let loaded = config::load(source, &Empty).unwrap_or_else(|problems| panic!("{problems}"));
         let clock = Clock(Arc::new(|| 0.0));
-        Arc::new(Shared::new(
+        Arc::new(Run::new(
             loaded.config,
             "run".to_owned(),
             RunInputs::default(),
@@ -157,18 +157,18 @@ impl Case {
     }
 
     fn observed(&self) -> Hosts {
-        self.observed_by(self.shared())
+        self.observed_by(self.run())
     }
 
-    fn observed_by(&self, shared: Arc<Shared>) -> Hosts {
+    fn observed_by(&self, run: Arc<Run>) -> Hosts {
         let facts = self.facts.iter().cloned().enumerate();
         let facts = facts.map(|(index, facts)| (HostId(index), facts));
-        Hosts::new(shared, facts.collect())
+        Hosts::new(run, facts.collect())
     }
 
     fn plan_of(&self, manager: &Manager<MkeDomain>) -> PlanReport {
         let hosts = self.observed();
-        let roster = Roster::new(hosts.shared.names().iter().cloned());
+        let roster = Roster::new(hosts.run.names().iter().cloned());
         let folded = fold(&manager.course(&hosts), &roster, &hosts);
         assert_eq!(folded.blocked, []);
         folded.plan
@@ -267,13 +267,13 @@ fn a_host_for_msr_gets_what_a_worker_gets() {
     let manager = product::commands::apply::apply(connecting(), None);
     let found = |role| {
         let case = Case::bare();
-        let mut shared = Arc::into_inner(case.shared()).unwrap();
-        shared.config.hosts[2].role = role;
-        let hosts = case.observed_by(Arc::new(shared));
-        let roster = Roster::new(hosts.shared.names().iter().cloned());
+        let mut run = Arc::into_inner(case.run()).unwrap();
+        run.config.hosts[2].role = role;
+        let hosts = case.observed_by(Arc::new(run));
+        let roster = Roster::new(hosts.run.names().iter().cloned());
         let checks = manager.checks.iter();
         let findings: Vec<Finding> = checks.flat_map(|check| check.check(&hosts)).collect();
-        let may_be_excluded = MkeDomain::may_be_excluded(&hosts.shared, HostId(2));
+        let may_be_excluded = MkeDomain::may_be_excluded(&hosts.run, HostId(2));
         let plan = fold(&manager.course(&hosts), &roster, &hosts).plan;
         // A host of MSR has a label more.
         let steps = plan.steps.into_iter().map(|step| (step.phase, step.host));
@@ -788,8 +788,8 @@ fn a_host_with_an_unsupported_system_is_refused_without_a_probe() {
     let mut case = Case::bare();
     case.facts[2].files.texts.os_release = "ID=alpine\nPRETTY_NAME=\"Alpine 3.20\"\n".to_owned();
     let is_probed = |index: usize| {
-        let (shared, facts) = (case.shared(), &case.facts[index]);
-        ProbeSources.is_needed(&shared, HostId(index), facts)
+        let (run, facts) = (case.run(), &case.facts[index]);
+        ProbeSources.is_needed(&run, HostId(index), facts)
     };
 
     let others = Case::bare().errors();

@@ -24,7 +24,7 @@ use phase::{
     RunReport, Sink, Stage, Stop,
 };
 use product::run::connect::Connecting;
-use product::run::{Clock, MkeDomain, RunInputs, Shared};
+use product::run::{Clock, MkeDomain, Run, RunInputs};
 use renew_engines::RenewEngines;
 
 const WORKERS: u8 = 6;
@@ -123,10 +123,10 @@ impl Cluster {
         let clock = Clock(Arc::new(move || {
             (fleet.epoch() + fleet.elapsed()).as_secs_f64()
         }));
-        let shared = Shared::new(loaded.config, "run".to_owned(), RunInputs::default(), clock);
+        let run = Run::new(loaded.config, "run".to_owned(), RunInputs::default(), clock);
         let stage = Stage {
-            roster: Roster::new(shared.names().iter().cloned()),
-            shared: Arc::new(shared),
+            roster: Roster::new(run.names().iter().cloned()),
+            run: Arc::new(run),
             emitter,
             store: None,
             stop: Stop::new(),

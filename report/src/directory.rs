@@ -227,7 +227,7 @@ fn part_of(name: &str) -> String {
 
 /// Saves a password to an owner-only file in the cluster directory, and returns its path. Existing
 /// files are never overwritten.
-pub fn keep_password(home: &Path, cluster: &str, password: &SecretString) -> io::Result<PathBuf> {
+pub fn save_password(home: &Path, cluster: &str, password: &SecretString) -> io::Result<PathBuf> {
     let directory = cluster_directory(home, cluster);
     private(DirBuilder::new().recursive(true)).create(&directory)?;
     let (_, (path, mut file)) = first_free("admin-password", |name| {

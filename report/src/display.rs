@@ -106,7 +106,7 @@ pub(crate) struct Display {
 
 /// A handle that pauses the display, so that other code can prompt the user.
 #[derive(Clone)]
-pub struct Holder {
+pub struct PauseHandle {
     pub(crate) queue: Arc<Queue>,
     pub(crate) asked: mpsc::Sender<oneshot::Sender<()>>,
 }
@@ -116,7 +116,7 @@ pub struct Held {
     queue: Arc<Queue>,
 }
 
-impl Holder {
+impl PauseHandle {
     /// Clears the live lines and pauses the display until the returned guard is dropped.
     ///
     /// Returns once all earlier output has been written, so that a prompt can follow. Lines queued

@@ -46,7 +46,7 @@ pub mod terminal;
 mod writer;
 
 pub use directory::{DirectoryError, RunDirectory};
-pub use display::{Held, Holder, Output};
+pub use display::{Held, Output, PauseHandle};
 pub use fold::Fold;
 pub use line::Verbosity;
 pub use sinks::{FinishReport, Sinks, SinksOptions};

@@ -16,7 +16,7 @@ use crate::page::read::lines;
 
 /// A run that has a directory on disk.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct KeptRun {
+pub struct StoredRun {
     pub directory: PathBuf,
     /// Name of the cluster.
     pub cluster: String,
@@ -28,7 +28,7 @@ pub struct KeptRun {
 
 /// A short summary of a run.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Glance {
+pub struct RunSummary {
     /// `None` if the final event is missing.
     pub ending: Option<Ending>,
     /// Duration of the run, or the time of its latest event if it has not ended.
@@ -47,7 +47,7 @@ pub struct Retention {
     pub keep: usize,
 }
 
-impl KeptRun {
+impl StoredRun {
     /// Parses the path of a run directory. Returns `None` for any other directory.
     pub fn of(directory: &Path) -> Option<Self> {
         let name = directory.file_name()?.to_str()?;
@@ -91,9 +91,9 @@ impl KeptRun {
     }
 
     /// Reads the summary of the run from its event log.
-    pub fn glance(&self) -> io::Result<Glance> {
+    pub fn glance(&self) -> io::Result<RunSummary> {
         let mut file = BufReader::new(File::open(self.events())?);
-        let mut glance = Glance::default();
+        let mut glance = RunSummary::default();
         let mut disruptive = BTreeMap::new();
         lines(&mut file, |line| glance.take(line, &mut disruptive))?;
         Ok(glance)
@@ -112,7 +112,7 @@ impl KeptRun {
     }
 }
 
-impl Glance {
+impl RunSummary {
     fn take(&mut self, line: &[u8], running: &mut BTreeMap<(String, String), bool>) {
         // Most lines are command output, so extract only their timestamp instead of parsing them.
         let start = String::from_utf8_lossy(&line[..line.len().min(120)]);
@@ -174,13 +174,13 @@ pub fn is_in_progress(events: &Path) -> bool {
 }
 
 /// Returns the runs of all clusters under a home directory, newest first.
-pub fn kept(home: &Path) -> Vec<KeptRun> {
+pub fn kept(home: &Path) -> Vec<StoredRun> {
     let clusters = directories(&home.join(".mirantis-launchpad").join("cluster"));
     let runs = clusters
         .iter()
         .flat_map(|cluster| directories(&cluster.join("runs")));
-    let mut runs: Vec<KeptRun> = runs
-        .filter_map(|directory| KeptRun::of(&directory))
+    let mut runs: Vec<StoredRun> = runs
+        .filter_map(|directory| StoredRun::of(&directory))
         .collect();
     runs.sort_by(|a, b| (b.started_at, &b.directory).cmp(&(a.started_at, &a.directory)));
     runs
@@ -200,7 +200,7 @@ fn directories(path: &Path) -> Vec<PathBuf> {
 /// Returns the expired runs. `runs` must be sorted newest first.
 ///
 /// The latest `apply` of a cluster never expires, because `apply.log` links to it.
-pub fn old(runs: &[KeptRun], retention: Retention, now: Timestamp) -> Vec<&KeptRun> {
+pub fn old(runs: &[StoredRun], retention: Retention, now: Timestamp) -> Vec<&StoredRun> {
     let mut newer: BTreeMap<(&str, bool), usize> = BTreeMap::new();
     let mut applied = BTreeSet::new();
     let mut old = Vec::new();
@@ -220,8 +220,8 @@ pub fn old(runs: &[KeptRun], retention: Retention, now: Timestamp) -> Vec<&KeptR
 mod tests {
     use super::*;
 
-    fn run(name: &str) -> Option<KeptRun> {
-        KeptRun::of(&Path::new("/home/u/.mirantis-launchpad/cluster/prod/runs").join(name))
+    fn run(name: &str) -> Option<StoredRun> {
+        StoredRun::of(&Path::new("/home/u/.mirantis-launchpad/cluster/prod/runs").join(name))
     }
 
     #[test]
@@ -263,7 +263,7 @@ mod tests {
             "20260201T000000Z-apply-00000002",
             "20260101T000000Z-apply-00000001",
         ];
-        let runs: Vec<KeptRun> = names.iter().map(|name| run(name).unwrap()).collect();
+        let runs: Vec<StoredRun> = names.iter().map(|name| run(name).unwrap()).collect();
         let now = "2026-06-02T00:00:00Z".parse().unwrap();
         let old = |days: i64, keep| {
             let older_than = SignedDuration::from_hours(24 * days);

@@ -10,7 +10,7 @@ use tokio::task::JoinHandle;
 
 use crate::directory::RunDirectory;
 use crate::display::{
-    Display, DisplaySettings, DisplaySink, FoldSink, Holder, Output, Queue, Shared,
+    Display, DisplaySettings, DisplaySink, FoldSink, Output, PauseHandle, Queue, Shared,
 };
 use crate::fold::Fold;
 use crate::jsonl::{FirstError, JsonLines, LogError, PlainLog};
@@ -33,7 +33,7 @@ pub struct Sinks {
     shared: Arc<Shared>,
     sinks: Vec<Arc<dyn Sink>>,
     error: FirstError,
-    holder: Holder,
+    holder: PauseHandle,
     finish: oneshot::Sender<()>,
     display: JoinHandle<io::Result<()>>,
     directory: Option<PathBuf>,
@@ -88,7 +88,7 @@ impl Sinks {
             shared,
             sinks,
             error,
-            holder: Holder { queue, asked },
+            holder: PauseHandle { queue, asked },
             finish,
             display: tokio::spawn(display.run(asking, finished)),
             directory: options
@@ -103,7 +103,7 @@ impl Sinks {
     }
 
     /// Returns a handle that pauses the display during prompts.
-    pub fn holder(&self) -> Holder {
+    pub fn holder(&self) -> PauseHandle {
         self.holder.clone()
     }
 

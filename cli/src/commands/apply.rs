@@ -57,7 +57,7 @@ pub(crate) async fn run(world: &mut World, arguments: &ApplyArguments) -> Result
     match finished.report.ending {
         Ending::Planned => output::print_plan(world, &finished, &arguments.print)?,
         Ending::Done | Ending::Partial => {
-            let config = &finished.shared.config;
+            let config = &finished.run.config;
             world.say(&format!("  MKE: {}", config.mke_url()));
             if let Some(url) = config.msr_url() {
                 world.say(&format!("  MSR: {url}"));

@@ -23,7 +23,7 @@ pub(crate) async fn run(world: &mut World, arguments: &BackupArguments) -> Resul
     };
     let phases = |connecting| backup(connecting, backups.clone());
     let finished = session::run(world, &request, config, phases).await?;
-    for kept in backups.shelf.kept() {
+    for kept in backups.store.kept() {
         world.print(&format!("{}\n", kept.file))?;
     }
     Ok(session::status(&finished.report))

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use config::{Config, Endpoint, Host, Reads, Role, SshEndpoint};
 use phase::{Ending, Mode};
-use product::archive::offline_bundle::{Draft, OfflineBundle};
+use product::archive::offline_bundle::{BundleWriter, OfflineBundle};
 use product::commands::bundle::collect;
 use product::commands::supported::Purpose;
 use product::run::RunInputs;
@@ -38,7 +38,7 @@ pub(crate) async fn run(world: &mut World, arguments: &BundleArguments) -> Resul
     };
     let temporary = temp_file_beside(&place).map_err(cannot_write)?;
     let file = temporary.reopen().map_err(cannot_write)?;
-    let draft = Arc::new(Mutex::new(Draft::new(file)));
+    let draft = Arc::new(Mutex::new(BundleWriter::new(file)));
     let request = Request {
         mode: Mode::Run,
         purpose: Some(Purpose::Install),

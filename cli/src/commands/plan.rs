@@ -57,7 +57,7 @@ pub(crate) async fn run(world: &mut World, arguments: &PlanArguments) -> Result<
         output::print_plan(world, &finished, &arguments.print)?;
         if let Some(path) = &arguments.out {
             let plan = finished.report.plan.clone();
-            reviewed::write(world, path, &Reviewed::new(&finished.shared, plan))?;
+            reviewed::write(world, path, &Reviewed::new(&finished.run, plan))?;
         }
     }
     Ok(session::status(&finished.report))

@@ -4,8 +4,8 @@ use std::fs::File;
 use std::io::BufReader;
 use std::path::{Path, PathBuf};
 
-use report::page::{Circumstances, History, events, html};
-use report::runs::{KeptRun, is_in_progress};
+use report::page::{History, RunStatus, events, html};
+use report::runs::{StoredRun, is_in_progress};
 
 use super::runs::all;
 use crate::arguments::ReportArguments;
@@ -49,7 +49,7 @@ pub(crate) fn page(path: &Path) -> Result<String, CliError> {
             path.display()
         )));
     }
-    let circumstances = Circumstances {
+    let circumstances = RunStatus {
         is_running: history.fold.ended.is_none() && is_in_progress(path),
         unread: understood.others,
     };
@@ -73,7 +73,7 @@ fn find(world: &World, arguments: &ReportArguments) -> Result<PathBuf, CliError>
     }
     let Some(name) = &arguments.run else {
         let newest = runs.iter().find(|run| !run.reads_only());
-        return newest.map(KeptRun::events).ok_or_else(|| {
+        return newest.map(StoredRun::events).ok_or_else(|| {
             CliError::Usage(
                 "no run so far could change a host; `launchpad runs --all` lists the others"
                     .to_owned(),

@@ -51,7 +51,7 @@ fn print_leftovers(world: &mut World, finished: &Finished) {
     let excluded: Vec<&str> = report
         .excluded
         .iter()
-        .map(|(host, _)| finished.shared.name(*host))
+        .map(|(host, _)| finished.run.name(*host))
         .collect();
     if !excluded.is_empty() {
         world.say(&format!(

@@ -7,7 +7,7 @@ use phase::Ending;
 use report::Table;
 use report::elapsed::Elapsed;
 use report::printable::fit;
-use report::runs::{Glance, KeptRun, Retention, kept, old};
+use report::runs::{Retention, RunSummary, StoredRun, kept, old};
 use serde_json::json;
 
 use crate::arguments::{OutputFormat, RunsArguments};
@@ -40,7 +40,7 @@ pub(crate) async fn run(world: &mut World, arguments: &RunsArguments) -> Result<
         return Ok(error::DONE);
     }
     if !runs.is_empty() {
-        let runs: Vec<&KeptRun> = runs.iter().collect();
+        let runs: Vec<&StoredRun> = runs.iter().collect();
         world.print(&table(&runs))?;
     } else if hidden == 0 {
         world.say("There are no runs yet.");
@@ -54,7 +54,7 @@ pub(crate) async fn run(world: &mut World, arguments: &RunsArguments) -> Result<
 }
 
 /// Returns all runs of this user, newest first.
-pub(super) fn all(world: &World) -> Result<Vec<KeptRun>, CliError> {
+pub(super) fn all(world: &World) -> Result<Vec<StoredRun>, CliError> {
     match &world.home {
         Some(home) => Ok(kept(home)),
         None => Err(CliError::Prepare(
@@ -64,7 +64,7 @@ pub(super) fn all(world: &World) -> Result<Vec<KeptRun>, CliError> {
 }
 
 /// Returns a short label for the state of a run.
-fn state(run: &KeptRun, glance: Option<&Glance>) -> &'static str {
+fn state(run: &StoredRun, glance: Option<&RunSummary>) -> &'static str {
     match glance.map(|glance| glance.ending) {
         Some(Some(Ending::Done)) => "done",
         Some(Some(Ending::Planned)) => "planned",
@@ -78,9 +78,9 @@ fn state(run: &KeptRun, glance: Option<&Glance>) -> &'static str {
     }
 }
 
-fn table(runs: &[&KeptRun]) -> String {
+fn table(runs: &[&StoredRun]) -> String {
     let longest =
-        |name: fn(&KeptRun) -> &str| runs.iter().map(|run| name(run).len()).max().unwrap_or(0);
+        |name: fn(&StoredRun) -> &str| runs.iter().map(|run| name(run).len()).max().unwrap_or(0);
     let room = COLUMNS - OTHER_COLUMNS;
     // Each of the two columns may use the space that the other does not need.
     let cluster = longest(|run| &run.cluster).min(room - COMMAND_COLUMNS);
@@ -113,7 +113,7 @@ fn table(runs: &[&KeptRun]) -> String {
     table.to_text()
 }
 
-fn data(run: &KeptRun) -> serde_json::Value {
+fn data(run: &StoredRun) -> serde_json::Value {
     let glance = run.glance().ok();
     json!({
         "id": run.id,
@@ -131,7 +131,7 @@ fn data(run: &KeptRun) -> serde_json::Value {
 /// Lists old runs and removes them after confirmation.
 async fn prune(
     world: &mut World,
-    runs: &[KeptRun],
+    runs: &[StoredRun],
     arguments: &RunsArguments,
 ) -> Result<u8, CliError> {
     let retention = Retention {

@@ -10,7 +10,7 @@ use product::commands::support_bundle::support;
 use product::discovery::snapshot::Snapshot;
 use product::support_bundle::{SupportBundle, directory_of};
 use report::errors::one_line;
-use report::runs::KeptRun;
+use report::runs::StoredRun;
 use rig::redact::Redactor;
 
 use super::{report as reports, runs};
@@ -87,7 +87,7 @@ fn add_runs(bundle: &SupportBundle, world: &World, cluster: &str, redactor: &Red
         bundle.lacks("runs", "there is no home directory");
         return;
     };
-    let is_wanted = |run: &&KeptRun| run.cluster == cluster && !run.reads_only();
+    let is_wanted = |run: &&StoredRun| run.cluster == cluster && !run.reads_only();
     for run in all.iter().filter(is_wanted).take(RUNS) {
         let name = run
             .directory

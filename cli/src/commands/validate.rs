@@ -112,7 +112,7 @@ fn missing_keys(config: &Config, world: &World) -> Vec<Diagnostic> {
     }
     let missing = keys.into_iter().filter_map(|(place, key)| {
         let key = world.current_dir.join(key);
-        if config::World::is_there(world, &key) {
+        if config::World::exists(world, &key) {
             return None;
         }
         let message = format!(

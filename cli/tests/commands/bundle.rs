@@ -19,7 +19,7 @@ async fn site() -> Fleet {
 
 /// Like [`site`], with the given OS profile instead of Rocky Linux 9, and the given channel.
 async fn site_with(profile: &str, channel: &str) -> Fleet {
-    let hosts = nobody();
+    let hosts = empty_fleet();
     let rows = [
         ("m1", 1, "ubuntu-22.04"),
         ("w1", 11, profile),

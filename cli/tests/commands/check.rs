@@ -119,7 +119,7 @@ async fn apply_succeeds_after_the_access_problem_is_fixed() {
 
 #[tokio::test(start_paused = true)]
 async fn unreachable_subnet_is_reported_as_one_error() {
-    let fleet = nobody();
+    let fleet = empty_fleet();
     let mut rows = String::new();
     for number in 1..=40_u8 {
         let mut spec = HostSpec::new(&format!("h{number}"), [10, 77, 1, number].into());
@@ -157,7 +157,7 @@ async fn unreachable_subnet_is_reported_as_one_error() {
 #[tokio::test(start_paused = true)]
 async fn sudo_rs_password_prompt_is_reported_with_a_hint() {
     for (trouble, status) in [(Trouble::SudoPassword, 1), (Trouble::Requiretty, 0)] {
-        let fleet = nobody();
+        let fleet = empty_fleet();
         let mut spec = HostSpec::new("m1", [10, 77, 1, 1].into());
         "lab".clone_into(&mut spec.login);
         "ubuntu-26.04".clone_into(&mut spec.profile);
@@ -207,7 +207,7 @@ async fn unknown_target_is_a_usage_error() {
 /// The sudo rules of this host allow `id`, but few other commands.
 #[tokio::test(start_paused = true)]
 async fn partial_sudo_rights_are_rejected() {
-    let fleet = nobody();
+    let fleet = empty_fleet();
     let mut spec = HostSpec::new("m1", [10, 77, 1, 1].into());
     "lab".clone_into(&mut spec.login);
     spec.sudo = fleet::build::Sudo::Partial;

@@ -19,7 +19,7 @@ fn three() -> String {
 }
 
 fn bare_managers() -> Fleet {
-    let fleet = nobody();
+    let fleet = empty_fleet();
     for last in [1, 2, 3] {
         let mut spec = HostSpec::new(&format!("m{last}"), [10, 77, 1, last].into());
         spec.login = "lab".to_owned();

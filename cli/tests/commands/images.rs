@@ -23,7 +23,7 @@ async fn a_cluster_is_installed_without_a_registry() {
     let images = saved(":").await;
     let own = format!("user: lab}}\n    imageDir: {}", images.path().display());
     let config = CONFIG.replace("user: lab}", &own);
-    let hosts = nobody();
+    let hosts = empty_fleet();
     for (name, last) in [("m1", 1), ("w1", 11)] {
         let mut spec = HostSpec::new(name, [10, 77, 1, last].into());
         spec.login = "lab".to_owned();
@@ -61,7 +61,7 @@ async fn a_cluster_is_installed_without_a_registry() {
 
 /// Returns a bare manager and seven bare workers, and a configuration that sets `imageDir`.
 fn eight(images: &Path) -> (Fleet, String) {
-    let hosts = nobody();
+    let hosts = empty_fleet();
     let mut rows = String::new();
     for last in 1..=8 {
         let mut spec = HostSpec::new(&format!("h{last}"), [10, 77, 1, last].into());

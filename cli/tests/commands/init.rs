@@ -63,7 +63,7 @@ async fn init_on(
         seed: 1,
         signals: None,
     };
-    let fleet = nobody();
+    let fleet = empty_fleet();
     let mut world = rehearsal::world(&fleet, setting);
     world.is_rehearsal = false;
     world.stdout.is_terminal = is_terminal;
@@ -93,7 +93,7 @@ fn home() -> tempfile::TempDir {
 
 /// Returns the warnings and the effective form of a valid configuration.
 async fn described(text: &str) -> (String, String) {
-    let ran = run(&nobody(), text, "describe config").await;
+    let ran = run(&empty_fleet(), text, "describe config").await;
     assert_eq!(ran.status, 0, "{}\n{text}", ran.stderr);
     (ran.stderr, ran.stdout)
 }
@@ -110,7 +110,7 @@ async fn non_interactive_init_prints_a_template_with_todos() {
         "{}",
         result.stderr
     );
-    let warnings = run(&nobody(), &result.stdout, "validate").await.stderr;
+    let warnings = run(&empty_fleet(), &result.stdout, "validate").await.stderr;
     assert_eq!(
         warnings.matches("warning[LP-C0086]: to do: ").count(),
         2,
@@ -319,7 +319,7 @@ async fn signal_during_a_prompt_writes_no_file() {
         signals: Some(signals),
     };
     let (answer, waits) = std::sync::mpsc::channel();
-    let mut world = rehearsal::world(&nobody(), setting);
+    let mut world = rehearsal::world(&empty_fleet(), setting);
     world.ask = Arc::new(BlockingPrompt(Mutex::new(waits)));
     let words = ["launchpad", "init", "--output", "x.yaml"].map(OsString::from);
 
@@ -438,7 +438,7 @@ async fn the_next_step_names_the_file_that_was_written() {
 
 #[tokio::test]
 async fn schema_prints_valid_json() {
-    let ran = run(&nobody(), CONFIG, "schema").await;
+    let ran = run(&empty_fleet(), CONFIG, "schema").await;
 
     let schema: serde_json::Value = serde_json::from_str(&ran.stdout).unwrap();
 

@@ -80,7 +80,7 @@ async fn errors_refer_to_the_original_keys_and_lines() {
 
 #[tokio::test(start_paused = true)]
 async fn prints_the_latest_format_without_writing_files() {
-    let ran = run(&nobody(), OLD, "migrate").await;
+    let ran = run(&empty_fleet(), OLD, "migrate").await;
 
     assert_eq!(ran.status, 0, "{}", ran.stderr);
     assert_eq!(
@@ -123,7 +123,7 @@ spec:
 
 #[tokio::test(start_paused = true)]
 async fn write_replaces_the_file_and_keeps_a_backup() {
-    let ran = run(&nobody(), OLD, "migrate --write").await;
+    let ran = run(&empty_fleet(), OLD, "migrate --write").await;
 
     assert_eq!((ran.status, ran.stdout.as_str()), (0, ""), "{}", ran.stderr);
     let files = ran.files();
@@ -138,7 +138,7 @@ async fn write_replaces_the_file_and_keeps_a_backup() {
     assert_eq!(mode("launchpad.yaml"), mode("launchpad.yaml.bak"));
 
     let new = text("launchpad.yaml").clone();
-    let again = run(&nobody(), &new, "migrate --write").await;
+    let again = run(&empty_fleet(), &new, "migrate --write").await;
     assert_eq!(again.status, 0);
     assert!(again.stderr.contains("nothing to do"), "{}", again.stderr);
     assert_eq!(again.files().len(), 1);
@@ -153,7 +153,7 @@ async fn each_migrated_flag_is_reported_once() {
         // The last occurrence wins.
         (OLD.replace(user, "--admin-password=older"), 1, 1),
     ] {
-        let ran = run(&nobody(), &text, "migrate").await;
+        let ran = run(&empty_fleet(), &text, "migrate").await;
 
         let count = |what: &str| ran.stderr.matches(what).count();
         let found = (count("it was a flag"), count("a key of its own now"));
@@ -163,7 +163,7 @@ async fn each_migrated_flag_is_reported_once() {
 
 #[tokio::test(start_paused = true)]
 async fn diff_prints_a_unified_diff() {
-    let ran = run(&nobody(), OLD, "migrate --diff").await;
+    let ran = run(&empty_fleet(), OLD, "migrate --diff").await;
 
     assert_eq!(ran.status, 0, "{}", ran.stderr);
     for part in [
@@ -179,11 +179,11 @@ async fn diff_prints_a_unified_diff() {
 
 #[tokio::test(start_paused = true)]
 async fn stdin_can_be_migrated_but_not_with_write() {
-    let ran = run(&nobody(), OLD, "migrate -c -").await;
+    let ran = run(&empty_fleet(), OLD, "migrate -c -").await;
     assert_eq!(ran.status, 0, "{}", ran.stderr);
     assert!(ran.stdout.contains("mke/v1.6"));
 
-    let ran = run(&nobody(), OLD, "migrate -c - --write").await;
+    let ran = run(&empty_fleet(), OLD, "migrate -c - --write").await;
     assert_eq!(ran.status, 2);
     assert!(
         ran.stderr

@@ -87,7 +87,7 @@ async fn names_appear_in_output_and_do_not_change_hosts() {
 
 #[tokio::test(start_paused = true)]
 async fn identical_failures_of_named_hosts_are_reported_once() {
-    let fleet = nobody();
+    let fleet = empty_fleet();
 
     let ran = run(&fleet, &named(), "apply").await;
 

@@ -45,7 +45,7 @@ async fn migrate_hint_includes_the_config_path() {
     let older = CONFIG.replace("mke/v1.6", "mke/v1.5");
 
     for (path, flag) in PATHS {
-        let ran = beside(&nobody(), path, &older, &["validate"]).await;
+        let ran = beside(&empty_fleet(), path, &older, &["validate"]).await;
 
         let hint = format!(
             "hint: `launchpad migrate --diff{flag}` shows what that changes, `launchpad migrate \
@@ -57,7 +57,7 @@ async fn migrate_hint_includes_the_config_path() {
         stdin: older.into_bytes(),
         ..Given::default()
     };
-    let piped = run_words(&nobody(), CONFIG, &["validate", "-c", "-"], given).await;
+    let piped = run_words(&empty_fleet(), CONFIG, &["validate", "-c", "-"], given).await;
     let hint = "`launchpad migrate --config -` prints it in the newest form";
     assert!(piped.stderr.contains(hint), "{}", piped.stderr);
 }
@@ -91,7 +91,7 @@ async fn missing_configuration_suggests_init_or_the_config_flag() {
     for command in ["plan", "describe hosts", "client-config"] {
         let line = format!("{command} --config nowhere.yaml");
 
-        let ran = run(&nobody(), CONFIG, &line).await;
+        let ran = run(&empty_fleet(), CONFIG, &line).await;
 
         assert_eq!(ran.status, 2, "{command}");
         let hint = "\n  hint: create one with `launchpad init`, or pass `--config PATH`\n";

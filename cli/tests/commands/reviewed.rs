@@ -137,7 +137,7 @@ async fn rehearses_a_change_from_saved_facts() {
 #[tokio::test(start_paused = true)]
 async fn plan_for_many_hosts_is_summarised_unless_verbose() {
     const WORKERS: u8 = 57;
-    let fleet = nobody();
+    let fleet = empty_fleet();
     let mut hosts = String::new();
     for last in 1..=3 + WORKERS {
         let role = if last <= 3 { "manager" } else { "worker" };

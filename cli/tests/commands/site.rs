@@ -25,7 +25,7 @@ impl Site {
     /// Installs a cluster on the hosts in `names`, and leaves the `spare` hosts bare.
     pub(crate) async fn installed(names: &[&'static str], spare: &[&'static str]) -> Self {
         let site = Self {
-            fleet: nobody(),
+            fleet: empty_fleet(),
             names: [names, spare].concat(),
             hosts: names.iter().map(|name| (*name, "")).collect(),
             name: "toy",

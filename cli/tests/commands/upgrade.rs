@@ -14,7 +14,7 @@ async fn cluster(profile: &str) -> (Fleet, String) {
 
 /// Like [`cluster`], with engines from the given channel.
 async fn cluster_of(profile: &str, channel: &str) -> (Fleet, String) {
-    let fleet = nobody();
+    let fleet = empty_fleet();
     let mut hosts = String::new();
     for last in 1..=WORKERS + 1 {
         let (role, name) = match last {

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use super::{CONFIG, Given, PASSWORD, Ran, nobody, run, run_words, sent};
+use super::{CONFIG, Given, PASSWORD, Ran, empty_fleet, run, run_words, sent};
 
 /// Runs a command with the given files in the working directory.
 async fn run_beside(files: &[(&str, &str)], line: &str) -> Ran {
@@ -26,12 +26,12 @@ async fn run_at(home: tempfile::TempDir, line: &str, stdin: Vec<u8>) -> Ran {
         ..Given::default()
     };
     let words: Vec<&str> = line.split(' ').collect();
-    run_words(&nobody(), CONFIG, &words, given).await
+    run_words(&empty_fleet(), CONFIG, &words, given).await
 }
 
 #[tokio::test(start_paused = true)]
 async fn valid_configuration_passes_without_connecting() {
-    let hosts = nobody();
+    let hosts = empty_fleet();
 
     let ran = run(&hosts, CONFIG, "validate").await;
 
@@ -46,7 +46,7 @@ async fn warnings_are_shown_and_do_not_fail() {
         .replace("role: worker", "role: manager")
         .replace("stable-20.10", "stable");
 
-    let ran = run(&nobody(), &config, "validate").await;
+    let ran = run(&empty_fleet(), &config, "validate").await;
 
     assert_eq!(ran.status, 0, "{}", ran.stderr);
     for part in [
@@ -126,7 +126,7 @@ async fn json_output_lists_all_problems() {
 async fn text_output_shows_twenty_problems_and_counts_the_rest() {
     let keys: String = (0..30).map(|index| format!("key{index}: 1\n")).collect();
 
-    let ran = run(&nobody(), &format!("{CONFIG}{keys}"), "validate").await;
+    let ran = run(&empty_fleet(), &format!("{CONFIG}{keys}"), "validate").await;
 
     assert_eq!(ran.status, 2);
     assert_eq!(
@@ -170,8 +170,8 @@ async fn stdin_is_accepted_as_a_file_only_once() {
 async fn unsupported_version_is_a_warning_for_validate_and_an_error_for_plan() {
     let config = CONFIG.replace("3.8.8", "4.1.0");
 
-    let valid = run(&nobody(), &config, "validate").await;
-    let planned = run(&nobody(), &config, "plan").await;
+    let valid = run(&empty_fleet(), &config, "validate").await;
+    let planned = run(&empty_fleet(), &config, "plan").await;
 
     assert_eq!((valid.status, planned.status), (0, 2), "{}", valid.stderr);
     assert!(
@@ -190,7 +190,7 @@ async fn unsupported_version_is_a_warning_for_validate_and_an_error_for_plan() {
 async fn client_config_requires_admin_credentials() {
     let config = CONFIG.replace("    adminPassword: ${PASSWORD}\n", "");
 
-    let ran = run(&nobody(), &config, "client-config").await;
+    let ran = run(&empty_fleet(), &config, "client-config").await;
 
     assert_eq!(ran.status, 2);
     assert!(ran.stderr.contains("error[LP-C0077]"), "{}", ran.stderr);
@@ -201,7 +201,7 @@ async fn configuration_that_cannot_be_simulated_has_an_error_code() {
     // Two hosts share one address.
     let config = CONFIG.replace("10.77.1.11, ", "10.77.1.1, port: 2222, ");
 
-    let ran = run(&nobody(), &config, "rehearse").await;
+    let ran = run(&empty_fleet(), &config, "rehearse").await;
 
     assert_eq!(ran.status, 2, "{}", ran.stderr);
     assert!(ran.stderr.contains("error[LP-C0076]"), "{}", ran.stderr);
@@ -219,7 +219,7 @@ async fn warns_about_a_world_readable_private_key() {
             home: Some(home),
             ..Given::default()
         };
-        run_words(&nobody(), &config, &["validate"], given).await
+        run_words(&empty_fleet(), &config, &["validate"], given).await
     };
 
     let open = with_mode(0o644).await;
@@ -240,7 +240,7 @@ async fn warns_about_a_world_readable_private_key() {
 async fn warns_about_a_missing_private_key() {
     let config = CONFIG.replacen("user: lab", "user: lab, keyPath: keys/gone", 1);
 
-    let ran = run(&nobody(), &config, "validate").await;
+    let ran = run(&empty_fleet(), &config, "validate").await;
 
     assert_eq!(ran.status, 0, "{}", ran.stderr);
     for part in ["warning[LP-C0051]: there is no private key `", "keys/gone`"] {
@@ -326,7 +326,7 @@ async fn directory_is_rejected_as_a_configuration() {
 #[tokio::test(start_paused = true)]
 async fn explain_describes_an_error_code() {
     for line in ["explain LP-C0038", "explain c38", "explain LP-C38"] {
-        let ran = run(&nobody(), "", line).await;
+        let ran = run(&empty_fleet(), "", line).await;
 
         assert_eq!((ran.status, ran.stderr.as_str()), (0, ""), "{line}");
         for part in [
@@ -346,7 +346,7 @@ async fn unknown_code_suggests_a_similar_code() {
         ("LP-C0300", "did you mean `LP-C0030`? "),
         ("foo", ""),
     ] {
-        let ran = run(&nobody(), "", &format!("explain {code}")).await;
+        let ran = run(&empty_fleet(), "", &format!("explain {code}")).await;
 
         assert_eq!((ran.status, ran.stdout.as_str()), (2, ""));
         let expected =
@@ -357,7 +357,7 @@ async fn unknown_code_suggests_a_similar_code() {
 
 #[tokio::test(start_paused = true)]
 async fn all_codes_are_listed() {
-    let ran = run(&nobody(), "", "explain").await;
+    let ran = run(&empty_fleet(), "", "explain").await;
 
     assert_eq!(ran.status, 0, "{}", ran.stderr);
     assert_eq!(ran.stdout.lines().count(), config::Code::ALL.len() + 1);
@@ -371,8 +371,8 @@ async fn all_codes_are_listed() {
 
 #[tokio::test(start_paused = true)]
 async fn show_secrets_applies_only_to_describe_config() {
-    let shown = run(&nobody(), CONFIG, "describe config --show-secrets").await;
-    let refused = run(&nobody(), CONFIG, "describe hosts --show-secrets").await;
+    let shown = run(&empty_fleet(), CONFIG, "describe config --show-secrets").await;
+    let refused = run(&empty_fleet(), CONFIG, "describe hosts --show-secrets").await;
 
     assert_eq!((shown.status, refused.status), (0, 2));
     assert!(shown.stdout.contains(PASSWORD), "{}", shown.stdout);
@@ -404,7 +404,7 @@ async fn invalid_server_certificate_is_rejected_before_connecting() {
             ("apply", 2),
             ("reset --dry-run --force", 1),
         ] {
-            let hosts = nobody();
+            let hosts = empty_fleet();
             let ran = run(&hosts, &config, line).await;
 
             assert_eq!(ran.status, status, "{line}: {}", ran.stderr);

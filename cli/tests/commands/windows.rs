@@ -11,7 +11,7 @@ const WORKER: HostId = HostId(1);
 
 /// A bare manager with Linux, and a bare worker with Windows.
 pub(super) fn mixed(release: &str) -> Fleet {
-    let fleet = nobody();
+    let fleet = empty_fleet();
     for (name, last, profile) in [("m1", 1, fleet::profile::DEFAULT), ("w1", 11, release)] {
         let mut spec = HostSpec::new(name, [10, 77, 1, last].into());
         spec.login = "lab".to_owned();

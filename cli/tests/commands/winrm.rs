@@ -9,7 +9,7 @@ use super::*;
 
 /// Workers with Windows, one behind the other.
 fn workers(count: u8) -> Fleet {
-    let fleet = nobody();
+    let fleet = empty_fleet();
     for last in 1..=count {
         let mut spec = HostSpec::new(&format!("w{last}"), [10, 77, 2, last].into());
         "Administrator".clone_into(&mut spec.login);

@@ -16,7 +16,7 @@ use rand::seq::IndexedRandom as _;
 use rand::{Rng as _, SeedableRng as _};
 use serde_json::Value;
 
-use crate::cluster::{self, EPOCH, Ran, in_its_own_time, settle};
+use crate::cluster::{self, EPOCH, Ran, block_on_simulated, settle};
 use crate::draft::{BALANCER, Draft, Machine};
 use crate::event::{self, Event};
 use crate::mutation::{self, MIRROR, NEWER_CHANNEL, PROXY, REGISTRY};
@@ -56,7 +56,7 @@ struct Trial {
 
 /// Runs the trial for a seed.
 pub(crate) fn run(seed: u64) -> Result<(), String> {
-    in_its_own_time(async {
+    block_on_simulated(async {
         let (trial, fleet) = Trial::draw(seed);
         let result = trial.run(&fleet).await;
         result.map_err(|why| format!("{trial}\n{why}\nagain: ./dev simulate --seed {seed}"))

@@ -29,7 +29,7 @@ pub(crate) const BASTION: (&str, u8) = ("b1", 250);
 pub(crate) const ORDER: [usize; 4] = [0, 1, 2, 3];
 
 /// Runs a future on a new runtime with its own simulated clock.
-pub(crate) fn in_its_own_time<T>(work: impl Future<Output = T>) -> T {
+pub(crate) fn block_on_simulated<T>(work: impl Future<Output = T>) -> T {
     rehearsal::runtime().unwrap().block_on(work)
 }
 

@@ -24,7 +24,7 @@ pub(crate) async fn installed(machines: [Machine; 4]) -> Cluster {
 }
 
 /// Runs `apply` again, and returns the number of mutating commands that it sent.
-pub(crate) async fn changes_of_another_apply(cluster: &Cluster) -> usize {
+pub(crate) async fn changes_on_reapply(cluster: &Cluster) -> usize {
     cluster.fleet.forget_counts();
     good(cluster, &["apply"]).await;
     let sent = cluster.fleet.sent();

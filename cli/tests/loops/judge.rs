@@ -10,7 +10,7 @@ use fleet::{Fleet, HostId};
 use phase::{Emitter, Ending, Event};
 use serde_json::{Value, json};
 
-use crate::cluster::{self, EPOCH, in_its_own_time, settle};
+use crate::cluster::{self, EPOCH, block_on_simulated, settle};
 use crate::trial::must_succeed;
 
 const STOP: &str = "systemctl stop docker.socket docker.service";
@@ -36,7 +36,7 @@ struct Run {
 /// Installs the first `count` hosts, imitates a run that ends with `ending`, and returns the
 /// violations.
 fn judge(count: usize, ending: Ending, play: impl AsyncFnOnce(&Run)) -> Vec<String> {
-    in_its_own_time(async {
+    block_on_simulated(async {
         let hosts = HOSTS[..count]
             .iter()
             .zip(1..)

@@ -7,8 +7,8 @@ use fleet::files::{Credentials, Follow};
 use fleet::traffic::Kind;
 use fleet::{Fleet, HostId};
 
-use crate::cluster::{Cluster, HOSTS, Machine, ORDER, in_its_own_time, settle};
-use crate::good::{changes_of_another_apply, good, installed};
+use crate::cluster::{Cluster, HOSTS, Machine, ORDER, block_on_simulated, settle};
+use crate::good::{changes_on_reapply, good, installed};
 
 const ALL: [Machine; 4] = [Machine::OpenRc; 4];
 
@@ -34,10 +34,10 @@ fn has(fleet: &Fleet, host: HostId, path: &str) -> bool {
 
 #[test]
 fn install_converges_and_enables_the_engine_at_boot() {
-    in_its_own_time(async {
+    block_on_simulated(async {
         let cluster = installed(ALL).await;
 
-        assert_eq!(changes_of_another_apply(&cluster).await, 0);
+        assert_eq!(changes_on_reapply(&cluster).await, 0);
         for host in hosts() {
             assert!(has(&cluster.fleet, host, "/etc/runlevels/default/docker"));
             assert!(!has(&cluster.fleet, host, "/run/systemd/system"));
@@ -47,7 +47,7 @@ fn install_converges_and_enables_the_engine_at_boot() {
 
 #[test]
 fn mixed_openrc_and_systemd_cluster_converges() {
-    in_its_own_time(async {
+    block_on_simulated(async {
         let cluster = installed([
             Machine::Plain,
             Machine::OpenRc,
@@ -56,13 +56,13 @@ fn mixed_openrc_and_systemd_cluster_converges() {
         ])
         .await;
 
-        assert_eq!(changes_of_another_apply(&cluster).await, 0);
+        assert_eq!(changes_on_reapply(&cluster).await, 0);
     });
 }
 
 #[test]
 fn engines_are_restarted_when_their_configuration_changes_and_only_then() {
-    in_its_own_time(async {
+    block_on_simulated(async {
         let mut cluster = installed(ALL).await;
         let before: Vec<String> = hosts()
             .map(|host| engine_since(&cluster.fleet, host))
@@ -83,7 +83,7 @@ fn engines_are_restarted_when_their_configuration_changes_and_only_then() {
             );
         }
         assert_eq!(cluster.fleet.quorum().most_managers_down, 1);
-        assert_eq!(changes_of_another_apply(&cluster).await, 0);
+        assert_eq!(changes_on_reapply(&cluster).await, 0);
         let last: Vec<String> = hosts()
             .map(|host| engine_since(&cluster.fleet, host))
             .collect();
@@ -93,7 +93,7 @@ fn engines_are_restarted_when_their_configuration_changes_and_only_then() {
 
 #[test]
 fn a_reset_leaves_no_service_behind() {
-    in_its_own_time(async {
+    block_on_simulated(async {
         let cluster = installed(ALL).await;
 
         good(&cluster, &["reset", "--force"]).await;
@@ -118,7 +118,7 @@ fn a_reset_leaves_no_service_behind() {
 
 #[test]
 fn an_engine_that_was_killed_is_started_by_the_next_run() {
-    in_its_own_time(async {
+    block_on_simulated(async {
         let cluster = installed(ALL).await;
         let now = cluster.fleet.elapsed();
         cluster
@@ -130,13 +130,13 @@ fn an_engine_that_was_killed_is_started_by_the_next_run() {
         good(&cluster, &["apply"]).await;
 
         assert_ne!(engine_since(&cluster.fleet, HostId(3)), before);
-        assert_eq!(changes_of_another_apply(&cluster).await, 0);
+        assert_eq!(changes_on_reapply(&cluster).await, 0);
     });
 }
 
 #[test]
 fn engine_start_failure_shows_the_log_tail() {
-    in_its_own_time(async {
+    block_on_simulated(async {
         let cluster = installed(ALL).await;
         let now = cluster.fleet.elapsed();
         let broken = Blow::BreakEngine(Some(Duration::from_secs(3600)));
@@ -156,20 +156,20 @@ fn engine_start_failure_shows_the_log_tail() {
 
 #[test]
 fn cluster_recovers_after_a_reboot() {
-    in_its_own_time(async {
+    block_on_simulated(async {
         let cluster = installed(ALL).await;
 
         cluster.fleet.reboot(HostId(3)).await;
         settle().await;
 
         assert!(!engine_since(&cluster.fleet, HostId(3)).is_empty());
-        assert_eq!(changes_of_another_apply(&cluster).await, 0);
+        assert_eq!(changes_on_reapply(&cluster).await, 0);
     });
 }
 
 #[test]
 fn engine_proxy_settings_are_refused_with_a_hint() {
-    in_its_own_time(async {
+    block_on_simulated(async {
         let mut cluster = Cluster::with(1, &ORDER, ALL);
         (cluster.is_changed, cluster.has_proxy) = (true, true);
 

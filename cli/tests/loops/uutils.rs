@@ -2,20 +2,20 @@
 
 use fleet::HostId;
 
-use crate::cluster::{Machine, in_its_own_time, settle};
-use crate::good::{changes_of_another_apply, good, installed};
+use crate::cluster::{Machine, block_on_simulated, settle};
+use crate::good::{changes_on_reapply, good, installed};
 
 const ALL: [Machine; 4] = [Machine::Rust; 4];
 
 #[test]
 fn install_converges_and_reset_removes_it() {
-    in_its_own_time(async {
+    block_on_simulated(async {
         let cluster = installed(ALL).await;
         let first = HostId(0);
         let has = |path: &str| cluster.fleet.host(first, |host| host.files.exists(path));
         assert!(has("/usr/lib/cargo/bin/coreutils/install") && has("/usr/bin/docker"));
 
-        assert_eq!(changes_of_another_apply(&cluster).await, 0);
+        assert_eq!(changes_on_reapply(&cluster).await, 0);
         good(&cluster, &["reset", "--force"]).await;
         settle().await;
 
@@ -25,7 +25,7 @@ fn install_converges_and_reset_removes_it() {
 
 #[test]
 fn mixed_gnu_and_uutils_cluster_applies_changes() {
-    in_its_own_time(async {
+    block_on_simulated(async {
         let mut cluster =
             installed([Machine::Plain, Machine::Rust, Machine::Rust, Machine::Plain]).await;
         cluster.is_changed = true;
@@ -37,6 +37,6 @@ fn mixed_gnu_and_uutils_cluster_applies_changes() {
             .fleet
             .host(HostId(1), |host| host.files.text("/etc/docker/daemon.json"));
         assert!(changed.is_some_and(|text| text.contains("debug")));
-        assert_eq!(changes_of_another_apply(&cluster).await, 0);
+        assert_eq!(changes_on_reapply(&cluster).await, 0);
     });
 }

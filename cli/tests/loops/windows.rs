@@ -3,8 +3,8 @@
 use fleet::fault::{Blow, When};
 use fleet::{HostId, Starts};
 
-use crate::cluster::{Cluster, WITH_WINDOWS, in_its_own_time, settle};
-use crate::good::{changes_of_another_apply, good, installed};
+use crate::cluster::{Cluster, WITH_WINDOWS, block_on_simulated, settle};
+use crate::good::{changes_on_reapply, good, installed};
 
 const WORKER: HostId = HostId(3);
 
@@ -19,7 +19,7 @@ fn engine(cluster: &Cluster) -> Option<String> {
 
 #[test]
 fn an_install_reboots_the_worker_once_and_converges() {
-    in_its_own_time(async {
+    block_on_simulated(async {
         let cluster = Cluster::with(1, &crate::cluster::ORDER, WITH_WINDOWS);
         let before = cluster.fleet.starts();
 
@@ -36,13 +36,13 @@ fn an_install_reboots_the_worker_once_and_converges() {
             [false, false, false, true]
         );
         assert_eq!(engine(&cluster).as_deref(), Some("25.0.14"));
-        assert_eq!(changes_of_another_apply(&cluster).await, 0);
+        assert_eq!(changes_on_reapply(&cluster).await, 0);
     });
 }
 
 #[test]
 fn the_same_happens_over_winrm() {
-    in_its_own_time(async {
+    block_on_simulated(async {
         let mut cluster = Cluster::with(1, &crate::cluster::ORDER, WITH_WINDOWS);
         cluster.uses_win_rm = true;
 
@@ -50,7 +50,7 @@ fn the_same_happens_over_winrm() {
         settle().await;
 
         assert_eq!(engine(&cluster).as_deref(), Some("25.0.14"));
-        assert_eq!(changes_of_another_apply(&cluster).await, 0);
+        assert_eq!(changes_on_reapply(&cluster).await, 0);
         good(&cluster, &["reset", "--force"]).await;
         assert_eq!(engine(&cluster), None);
     });
@@ -58,7 +58,7 @@ fn the_same_happens_over_winrm() {
 
 #[test]
 fn settings_and_proxies_come_with_one_restart() {
-    in_its_own_time(async {
+    block_on_simulated(async {
         let mut cluster = installed(WITH_WINDOWS).await;
         let before = worker(&cluster);
         cluster.is_changed = true;
@@ -76,14 +76,14 @@ fn settings_and_proxies_come_with_one_restart() {
         });
         assert!(settings.unwrap().contains("\"debug\": true"));
         assert_eq!(proxy.as_deref(), Some("http://10.0.0.9:3128"));
-        assert_eq!(changes_of_another_apply(&cluster).await, 0);
+        assert_eq!(changes_on_reapply(&cluster).await, 0);
         assert_eq!(worker(&cluster), after);
     });
 }
 
 #[test]
 fn engines_and_mke_are_upgraded() {
-    in_its_own_time(async {
+    block_on_simulated(async {
         let mut cluster = installed(WITH_WINDOWS).await;
         let before = worker(&cluster);
         cluster.channel = cluster.newer_channel;
@@ -95,13 +95,13 @@ fn engines_and_mke_are_upgraded() {
         cluster.mke = "3.8.12";
         good(&cluster, &["apply"]).await;
         settle().await;
-        assert_eq!(changes_of_another_apply(&cluster).await, 0);
+        assert_eq!(changes_on_reapply(&cluster).await, 0);
     });
 }
 
 #[test]
 fn a_reset_leaves_nothing_and_another_install_needs_no_reboot() {
-    in_its_own_time(async {
+    block_on_simulated(async {
         let cluster = installed(WITH_WINDOWS).await;
 
         good(&cluster, &["reset", "--force"]).await;
@@ -125,7 +125,7 @@ fn a_reset_leaves_nothing_and_another_install_needs_no_reboot() {
 
 #[test]
 fn an_engine_that_was_killed_is_started_by_the_next_run() {
-    in_its_own_time(async {
+    block_on_simulated(async {
         let cluster = installed(WITH_WINDOWS).await;
         let now = cluster.fleet.elapsed();
         cluster
@@ -137,6 +137,6 @@ fn an_engine_that_was_killed_is_started_by_the_next_run() {
         good(&cluster, &["apply"]).await;
 
         assert!(worker(&cluster).engine.is_some());
-        assert_eq!(changes_of_another_apply(&cluster).await, 0);
+        assert_eq!(changes_on_reapply(&cluster).await, 0);
     });
 }

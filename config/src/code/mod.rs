@@ -143,7 +143,7 @@ codes! {
     0077 Error NoCredentials "the credentials of MKE's administrator are missing"
     // The engine.
     0078 Warning EngineKey "launchpad does not know a setting of the engine"
-    0079 Warning Misfit "MKE and the engine do not fit each other"
+    0079 Warning Incompatibility "MKE and the engine do not fit each other"
     // Valid but risky settings.
     0080 Warning EvenManagers "the number of managers is even"
     0081 Warning WithoutEffect "a key has no effect"
@@ -153,13 +153,13 @@ codes! {
     0085 Warning ChannelWithoutVersion "the channel names no version"
     0086 Warning Todo "a TODO comment is left"
     0087 Warning ShortVersion "a version names no release"
-    0088 Warning OddEnds "a value begins or ends with a typographic quote or space"
+    0088 Warning TypographicDelimiter "a value begins or ends with a typographic quote or space"
     0089 Warning ReplicaIds "a way to number replicas is unknown, and `random` is used"
     // Older API versions.
-    0090 Warning OlderForm "the configuration has the format of an older release"
+    0090 Warning LegacyVersion "the configuration has the format of an older release"
     0091 Warning ChangedMeaning "something in an older configuration means something else now"
     0092 Warning IgnoredKey "an unknown key is ignored in an older configuration"
-    0093 Warning LastKeyCounts "a key is twice in an older configuration; the last one is used"
+    0093 Warning LegacyDuplicateKey "a key is twice in an older configuration; the last one is used"
     // Server certificates.
     0094 Error WrongKey "a server certificate and its private key cannot be used"
     0095 Warning NoCa "a server certificate comes without that of its CA"

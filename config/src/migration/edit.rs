@@ -140,11 +140,11 @@ impl Node {
         let parent = if before.is_empty() {
             self
         } else {
-            let is_there = before
+            let exists = before
                 .iter()
                 .try_fold(&*self, |node, step| node.step(step))
                 .is_some();
-            if is_there {
+            if exists {
                 before
                     .iter()
                     .try_fold(self, |node, step| node.step_mut(step))?

@@ -6,7 +6,7 @@
 
 use serde_json::{Map, Value, json};
 
-use super::{Absent, Block, CONNECTIONS, DOCUMENT, Key, Kind, Support, every_key};
+use super::{Absent, Block, CONNECTIONS, DOCUMENT, Key, Kind, Support, all_keys};
 use crate::node::{Kind as Shape, Node};
 use crate::scalar;
 use crate::source::Text;
@@ -25,7 +25,7 @@ pub fn json_schema() -> String {
     let mut root = block(&DOCUMENT);
     root.insert("$schema".to_owned(), DRAFT.into());
     let mut definitions = Map::new();
-    for placed in every_key() {
+    for placed in all_keys() {
         if let Some(below) = placed.key.block() {
             definitions.insert(below.name.to_owned(), Value::Object(block(below)));
         }

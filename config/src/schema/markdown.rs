@@ -3,7 +3,7 @@
 //! The table for block `mcr` goes between the markers `<!-- keys: mcr -->` and
 //! `<!-- end of keys -->`. Text outside the markers is not generated.
 
-use super::{Absent, Block, Key, Kind, Support, every_key};
+use super::{Absent, Block, Key, Kind, Support, all_keys};
 use crate::schema::DOCUMENT;
 use crate::shown::one_of;
 
@@ -38,7 +38,7 @@ pub(super) fn regenerate(reference: &str) -> Result<String, String> {
 /// Returns the names of the blocks that have their own table.
 pub(super) fn sections() -> Vec<&'static str> {
     let mut names = vec![DOCUMENT.name];
-    for placed in every_key() {
+    for placed in all_keys() {
         let below = placed.key.block().map(|block| block.name);
         names.extend(below.filter(|name| !INLINE.contains(name) && *name != "spec"));
     }
@@ -51,7 +51,7 @@ fn named(name: &str) -> Option<&'static Block> {
     if name == DOCUMENT.name {
         return Some(&DOCUMENT);
     }
-    let mut below = every_key().iter().filter_map(|placed| placed.key.block());
+    let mut below = all_keys().iter().filter_map(|placed| placed.key.block());
     below.find(|block| block.name == name)
 }
 

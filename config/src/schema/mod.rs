@@ -251,7 +251,7 @@ impl Placed {
 }
 
 /// Returns all keys of the schema, without descending into recursive blocks such as `bastion`.
-pub(crate) fn every_key() -> &'static [Placed] {
+pub(crate) fn all_keys() -> &'static [Placed] {
     static ALL: LazyLock<Vec<Placed>> = LazyLock::new(|| {
         let mut found = Vec::new();
         walk(&DOCUMENT, "", &mut Vec::new(), &mut found);

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use jsonschema::Validator;
 use serde_json::{Value as Json, json};
 
-use super::{Absent, Block, Kind, Placed, Support, every_key, json as schema_of, markdown};
+use super::{Absent, Block, Kind, Placed, Support, all_keys, json as schema_of, markdown};
 use crate::load::load;
 use crate::source::{Source, Text};
 use crate::world::World;
@@ -211,7 +211,7 @@ fn invalid_values(kind: &Kind) -> Vec<String> {
 #[test]
 fn decoders_and_schema_accept_valid_values() {
     let validator = validator();
-    for placed in every_key() {
+    for placed in all_keys() {
         let mut values = valid_values(&placed.key.kind);
         values.extend(Some(placed.key.example.to_owned()).filter(|yaml| !yaml.is_empty()));
         if let Absent::Value(yaml) = placed.key.absent {
@@ -241,7 +241,7 @@ fn decoders_and_schema_accept_valid_values() {
 #[test]
 fn decoders_and_schema_reject_invalid_values() {
     let validator = validator();
-    for placed in every_key() {
+    for placed in all_keys() {
         let mut values = invalid_values(&placed.key.kind);
         if !placed.key.may_be_empty {
             values.push("null".to_owned());
@@ -266,7 +266,7 @@ fn decoders_and_schema_reject_invalid_values() {
 #[test]
 fn decoders_and_schema_reject_missing_and_unknown_keys() {
     let validator = validator();
-    for placed in every_key() {
+    for placed in all_keys() {
         let (text, path) = document(placed, "'@'");
         let mut root: Json = as_json(&text);
         let pointer = format!("/{}", placed.parent.replace("[]", ".0").replace('.', "/"));
@@ -346,7 +346,7 @@ fn decoders_and_schema_require_exactly_one_connection() {
 #[test]
 fn schema_allows_variables_except_in_kind_and_api_version() {
     let validator = validator();
-    for placed in every_key() {
+    for placed in all_keys() {
         let is_scalar = !valid_values(&placed.key.kind)
             .iter()
             .any(|one| one.starts_with(['[', '{']));
@@ -385,7 +385,7 @@ fn generates_a_valid_json_schema() {
 
 #[test]
 fn every_key_is_described() {
-    for placed in every_key() {
+    for placed in all_keys() {
         let (path, key) = (placed.path(), placed.key);
         let is_given = !key.example.is_empty() || ["spec", "hosts"].contains(&key.name);
         assert!(is_given, "{path} has no example");

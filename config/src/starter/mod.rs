@@ -19,7 +19,7 @@ use crate::host::Role;
 use crate::version::Version;
 
 /// The default MKE version.
-pub const USUAL_MKE: &str = "3.8.8";
+pub const DEFAULT_MKE: &str = "3.8.8";
 const DEFAULT_MSR: &str = "2.9.28";
 /// The compatible engine channel for each MKE minor release.
 const CHANNELS: &[((u64, u64), &str)] = &[
@@ -118,7 +118,7 @@ pub fn propose_managers(hosts: usize) -> usize {
 }
 
 /// Returns the engine channel that is compatible with an MKE version, if known.
-pub fn fitting_channel(mke_version: &str) -> Option<&'static str> {
+pub fn compatible_channel(mke_version: &str) -> Option<&'static str> {
     let version = Version::parse(mke_version).ok()?;
     let release = (version.major(), version.minor());
     let known = CHANNELS.iter().find(|(of, _)| *of == release);
@@ -138,7 +138,7 @@ impl Starter {
 
     /// Returns the requested MKE version, or the default.
     fn version(&self) -> &str {
-        self.mke_version.as_deref().unwrap_or(USUAL_MKE)
+        self.mke_version.as_deref().unwrap_or(DEFAULT_MKE)
     }
 }
 
@@ -346,9 +346,9 @@ mod tests {
 
     #[test]
     fn selects_the_channel_for_an_mke_version() {
-        assert_eq!(fitting_channel(USUAL_MKE), Some("stable-25.0"));
-        assert_eq!(fitting_channel("3.9.2"), Some("stable-29.2"));
-        assert_eq!(fitting_channel("4.0"), None);
-        assert_eq!(fitting_channel("x"), None);
+        assert_eq!(compatible_channel(DEFAULT_MKE), Some("stable-25.0"));
+        assert_eq!(compatible_channel("3.9.2"), Some("stable-29.2"));
+        assert_eq!(compatible_channel("4.0"), None);
+        assert_eq!(compatible_channel("x"), None);
     }
 }

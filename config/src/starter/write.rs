@@ -3,8 +3,8 @@
 use std::fmt::Write as _;
 
 use super::{
-    Assigned, DEFAULT_MSR, ListedHost, LoadBalancer, PASSWORD_VARIABLE, Starter, fitting_channel,
-    role_summary,
+    Assigned, DEFAULT_MSR, ListedHost, LoadBalancer, PASSWORD_VARIABLE, Starter,
+    compatible_channel, role_summary,
 };
 use crate::api::CURRENT;
 use crate::effective::escaped;
@@ -143,7 +143,7 @@ fn runtime(lines: &mut Lines, starter: &Starter) {
     let version = starter.version();
     lines.comment(2, "The container runtime of all hosts.");
     lines.line(2, "mcr:");
-    let fitting = fitting_channel(version);
+    let fitting = compatible_channel(version);
     match (&starter.channel, fitting) {
         (Some(channel), _) => lines.value(4, "channel", channel),
         (None, Some(channel)) => {

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use config::{Code, Diagnostics, Example, LARGEST_DOCUMENT, LARGEST_FILE, reference};
+use config::{Code, Diagnostics, Example, MAX_DOCUMENT_SIZE, MAX_FILE_SIZE, reference};
 
 use crate::fake::Machine;
 
@@ -18,7 +18,7 @@ pub(crate) fn machine() -> Machine {
         .file("/work/cert.pem", "CERT")
         .file("/work/key.pem", "KEY")
         .file("/work/logo.png", b"\x89PNG")
-        .file("/work/backup.tar", vec![b'x'; LARGEST_FILE + 1])
+        .file("/work/backup.tar", vec![b'x'; MAX_FILE_SIZE + 1])
         .mode("/home/me/.ssh/id_ed25519", 0o100_600)
         .mode("/home/me/.ssh/open_to_all", 0o100_644)
 }
@@ -55,7 +55,7 @@ pub(crate) fn complete_document(example: &Example) -> String {
 pub(crate) fn generated_example(code: Code) -> Option<Vec<u8>> {
     let aliases = |count: usize, of: &str| vec![of; count].join(", ");
     let text = match code {
-        Code::TooLarge => return Some(vec![b'#'; LARGEST_DOCUMENT + 1]),
+        Code::TooLarge => return Some(vec![b'#'; MAX_DOCUMENT_SIZE + 1]),
         Code::NotText => return Some(b"kind: \xE9".to_vec()),
         Code::NulByte => "kind: \0mke".to_owned(),
         Code::TooDeep => format!("a: {}", "[".repeat(100_000)),

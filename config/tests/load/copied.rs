@@ -111,7 +111,7 @@ fn warns_about_typographic_quotes_without_showing_the_password() {
         let one = found
             .items
             .iter()
-            .find(|one| one.code == config::Code::OddEnds);
+            .find(|one| one.code == config::Code::TypographicDelimiter);
         assert_eq!(one.unwrap().severity, Severity::Warning);
         assert!(!found.to_string().contains("horse"), "{found}");
     }

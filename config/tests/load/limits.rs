@@ -1,6 +1,6 @@
 //! Tests for the limits on document size, nesting depth and number of diagnostics.
 
-use config::LARGEST_DOCUMENT;
+use config::MAX_DOCUMENT_SIZE;
 
 use crate::fake::{Machine, document};
 
@@ -11,7 +11,7 @@ fn message(text: &str) -> String {
 
 #[test]
 fn rejects_oversized_documents() {
-    let text = format!("# {}\n", "x".repeat(LARGEST_DOCUMENT));
+    let text = format!("# {}\n", "x".repeat(MAX_DOCUMENT_SIZE));
 
     assert_eq!(message(&text), "the configuration is larger than 1 MiB");
     let fits = document("", "", "", "") + "#" + &"x".repeat(1_000_000);

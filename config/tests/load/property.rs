@@ -3,7 +3,7 @@
 //! The tests check them on a deterministically mutated corpus, and `./dev fuzz` checks them on
 //! input from libFuzzer.
 
-use config::{Diagnostics, LARGEST_DOCUMENT, Secrets, Source, World, load, migrated};
+use config::{Diagnostics, MAX_DOCUMENT_SIZE, Secrets, Source, World, load, migrated};
 
 /// Loads and migrates `bytes`. Fails with a description of the first violated invariant.
 pub(crate) fn check_invariants(bytes: &[u8], world: &dyn World) -> Result<(), String> {
@@ -55,7 +55,7 @@ fn check_positions(found: &Diagnostics, bytes: &[u8]) -> Result<(), String> {
     let longest = bytes.len() + 1;
     for one in &found.items {
         let Some(at) = one.position else {
-            if bytes.len() > LARGEST_DOCUMENT {
+            if bytes.len() > MAX_DOCUMENT_SIZE {
                 continue;
             }
             return Err(format!("without a place: {one}"));

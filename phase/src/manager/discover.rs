@@ -25,7 +25,7 @@ impl<D: Domain> Manager<D> {
         outcome: &mut Outcome<D>,
     ) {
         let facts = self.observe_all(cx, options, outcome).await;
-        outcome.report.hosts = Hosts::new(Arc::clone(&cx.shared), facts);
+        outcome.report.hosts = Hosts::new(Arc::clone(&cx.run), facts);
         if options.mode == Mode::Observe || !outcome.may_continue(cx) {
             return;
         }
@@ -99,7 +99,7 @@ impl<D: Domain> Manager<D> {
         };
         for (host, failure) in failed {
             let name = cx.roster.name(host);
-            if budget > 0 && D::may_be_excluded(&cx.shared, host) {
+            if budget > 0 && D::may_be_excluded(&cx.run, host) {
                 budget -= 1;
                 cx.emit(Event::Excluded {
                     host: name.to_owned(),
@@ -132,7 +132,7 @@ impl<D: Domain> Manager<D> {
     ) -> (HostId, Result<Option<D::Facts>, Failure>) {
         let mut facts = D::Facts::default();
         for phase in &self.observe {
-            if !phase.is_needed(&cx.shared, host, &facts) {
+            if !phase.is_needed(&cx.run, host, &facts) {
                 continue;
             }
             let Some(_permits) = cx.limits.enter(phase.class(), &cx.stop).await else {

@@ -120,7 +120,7 @@ impl<D: Domain> Walker<'_, D> {
                 let message = format!("cannot clean up: {error}");
                 cx.warn(Some(step.host), message, None);
                 // The host is still out of service, so it keeps its slot in the window.
-                failure.spares_others = false;
+                failure.excludes_host = false;
                 false
             }
         };
@@ -231,7 +231,7 @@ async fn refresh_facts<D: Domain>(
         .iter()
         .map(|&host| look(host, hosts[host].facts.clone()))
         .collect();
-    let mut running = stream::iter(looks).buffer_unordered(Limits::LOOK);
+    let mut running = stream::iter(looks).buffer_unordered(Limits::GATHER);
     while let Some((host, seen)) = running.next().await {
         hosts[host].facts = seen.map_err(|failure| failure.on_host(cx.roster.name(host)))?;
     }

@@ -76,7 +76,7 @@ async fn held_lock_fails_the_run_and_names_the_holder() {
 
     assert_eq!(ran.report.ending, Ending::Failed);
     assert!(ran.report.failures[0].message.contains("other@there"));
-    assert_eq!(ran.shared.installs_begun.load(Ordering::SeqCst), 0);
+    assert_eq!(ran.run.installs_begun.load(Ordering::SeqCst), 0);
     assert!(ran.seconds <= 10, "{} s", ran.seconds);
 }
 
@@ -89,7 +89,7 @@ async fn waits_for_the_lock_of_a_killed_run_to_expire() {
         ..Store::default()
     };
     let mut world = world(4, 3);
-    world.shared.already_installed = false;
+    world.run.already_installed = false;
 
     let ran = run_with(world, Some(&store)).await;
 
@@ -126,7 +126,7 @@ async fn a_lost_lock_stops_new_steps_and_names_its_host() {
         ..Store::default()
     };
     let mut world = world(4, 3);
-    world.shared.forming_seconds = 60;
+    world.run.forming_seconds = 60;
 
     let ran = run_with(world, Some(&store)).await;
 
@@ -166,8 +166,8 @@ async fn lock_is_released_however_the_run_ends() {
         let mut world = world(4, 3);
         let stop = world.stop.clone();
         match case {
-            1 => world.shared.install_fails = vec![1],
-            2 => world.shared.forming_panics = true,
+            1 => world.run.install_fails = vec![1],
+            2 => world.run.forming_panics = true,
             _ => {}
         }
         let signal = async {
@@ -191,7 +191,7 @@ async fn run_without_changes_does_not_take_the_lock() {
         ..Store::default()
     };
     let mut world = world(4, 3);
-    world.shared.already_installed = true;
+    world.run.already_installed = true;
 
     let ran = run_with(world, Some(&store)).await;
 

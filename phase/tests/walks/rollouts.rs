@@ -10,7 +10,7 @@ use phase::{
 };
 use serde::Serialize;
 
-use super::{Cluster, Ran, Shared, Toy, World, run, world};
+use super::{Cluster, Ran, Run, Toy, World, run, world};
 
 /// Drains a host, installs the engine and returns the host to service. Each step takes 10 s.
 struct Upgrade;
@@ -41,9 +41,9 @@ impl Phase<Toy> for Upgrade {
     fn title(&self) -> &'static str {
         "Upgrade"
     }
-    fn scope(&self, shared: &Shared, _: &Cluster) -> Scope {
+    fn scope(&self, run: &Run, _: &Cluster) -> Scope {
         Scope::EachHost(Rollout {
-            max_unavailable: shared.max_unavailable,
+            max_unavailable: run.max_unavailable,
             ..Rollout::default()
         })
     }
@@ -72,7 +72,7 @@ impl Phase<Toy> for Upgrade {
     ) -> Result<(), Failure> {
         tokio::time::sleep(Duration::from_secs(10)).await;
         if *step.change == Change::Install {
-            if cx.shared.install_fails.contains(&step.host.0) {
+            if cx.run.install_fails.contains(&step.host.0) {
                 return Err(Failure::new("cannot install the engine"));
             }
             hosts[step.host].facts.installed = true;
@@ -86,7 +86,7 @@ impl Phase<Toy> for Upgrade {
 fn old(hosts: usize, max_unavailable: &str) -> World {
     let mut world = world(hosts, 0);
     world.list = vec![Box::new(Upgrade)];
-    world.shared.max_unavailable = Some(max_unavailable.parse::<Bound>().unwrap());
+    world.run.max_unavailable = Some(max_unavailable.parse::<Bound>().unwrap());
     world
 }
 
@@ -126,8 +126,8 @@ async fn host_holds_its_slot_from_its_first_step_to_its_last() {
 #[tokio::test(start_paused = true)]
 async fn down_hosts_count_towards_max_unavailable() {
     let mut world = old(6, "3");
-    world.shared.down = vec![4, 5];
-    world.shared.installed = vec![4, 5];
+    world.run.down = vec![4, 5];
+    world.run.installed = vec![4, 5];
 
     let ran = run(world).await;
 
@@ -138,7 +138,7 @@ async fn down_hosts_count_towards_max_unavailable() {
 #[tokio::test(start_paused = true)]
 async fn down_hosts_are_changed_first() {
     let mut world = old(6, "1");
-    world.shared.down = vec![3, 5];
+    world.run.down = vec![3, 5];
 
     let ran = run(world).await;
 
@@ -152,8 +152,8 @@ async fn down_hosts_are_changed_first() {
 #[tokio::test(start_paused = true)]
 async fn run_fails_before_any_change_if_down_hosts_fill_the_window() {
     let mut world = old(6, "2");
-    world.shared.down = vec![4, 5];
-    world.shared.installed = vec![4, 5];
+    world.run.down = vec![4, 5];
+    world.run.installed = vec![4, 5];
 
     let ran = run(world).await;
 
@@ -168,8 +168,8 @@ async fn run_fails_before_any_change_if_down_hosts_fill_the_window() {
 #[tokio::test(start_paused = true)]
 async fn full_window_does_not_block_the_repair_of_a_down_host() {
     let mut world = old(6, "2");
-    world.shared.down = vec![3, 4, 5];
-    world.shared.installed = vec![0, 1, 2, 4, 5];
+    world.run.down = vec![3, 4, 5];
+    world.run.installed = vec![0, 1, 2, 4, 5];
 
     let ran = run(world).await;
 
@@ -180,7 +180,7 @@ async fn full_window_does_not_block_the_repair_of_a_down_host() {
 #[tokio::test(start_paused = true)]
 async fn failed_host_keeps_its_slot() {
     let mut world = old(4, "1");
-    world.shared.install_fails = vec![0];
+    world.run.install_fails = vec![0];
     world.options.allow_unreachable = 4;
 
     let ran = run(world).await;

@@ -134,7 +134,7 @@ fn header(name: &str, size: u64) -> io::Result<tar::Header> {
 }
 
 /// A bundle that is being written.
-pub struct Draft {
+pub struct BundleWriter {
     file: tokio::fs::File,
     /// Where the next member begins.
     end: u64,
@@ -144,7 +144,7 @@ pub struct Draft {
     contents: Vec<Content>,
 }
 
-impl fmt::Debug for Draft {
+impl fmt::Debug for BundleWriter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Draft")
             .field("contents", &self.contents)
@@ -152,7 +152,7 @@ impl fmt::Debug for Draft {
     }
 }
 
-impl Draft {
+impl BundleWriter {
     /// Begins a bundle in an empty file.
     pub fn new(file: File) -> Self {
         Self {
@@ -466,7 +466,7 @@ mod tests {
     }
 
     async fn written(path: &Path) {
-        let mut draft = Draft::new(File::create(path).unwrap());
+        let mut draft = BundleWriter::new(File::create(path).unwrap());
         draft.begin().await.unwrap();
         draft.write(&[b'x'; 5000]).await.unwrap();
         // The connection was lost: it begins once more.
@@ -518,7 +518,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("x.tar");
         let machines = ["x86_64", "Windows Server 2019", "Windows Server 2022"];
-        let mut draft = Draft::new(File::create(&path).unwrap());
+        let mut draft = BundleWriter::new(File::create(&path).unwrap());
         for machine in machines {
             draft.begin().await.unwrap();
             draft.write(&saved(machine)).await.unwrap();

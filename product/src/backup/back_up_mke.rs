@@ -8,9 +8,9 @@ use phase::{
 };
 use serde::Serialize;
 
-use crate::backup::store::{Backups, Found};
+use crate::backup::store::{Backups, ExistingBackup};
 use crate::backup::stream::take;
-use crate::run::{Cluster, Hosts, MkeDomain, Shared};
+use crate::run::{Cluster, Hosts, MkeDomain, Run};
 
 /// Backs MKE up.
 #[derive(Clone)]
@@ -53,30 +53,34 @@ fn id_of(cluster: &Cluster) -> &str {
 /// Returns the files that are named like fresh backups of an MKE that is to be upgraded.
 fn candidates<'a>(
     backups: &'a Backups,
-    shared: &'a Shared,
+    run: &'a Run,
     cluster: &'a Cluster,
-) -> impl Iterator<Item = &'a Found> {
-    let version = cluster.outdated_mke(shared);
+) -> impl Iterator<Item = &'a ExistingBackup> {
+    let version = cluster.outdated_mke(run);
     backups.fresh.iter().filter(move |found| {
         found.cluster == id_of(cluster) && Some(found.version.as_str()) == version
     })
 }
 
 /// Returns the existing backup that an upgrade relies on.
-fn usable<'a>(backups: &'a Backups, shared: &'a Shared, cluster: &'a Cluster) -> Option<&'a Found> {
-    candidates(backups, shared, cluster).find(|found| found.problem.is_none())
+fn usable<'a>(
+    backups: &'a Backups,
+    run: &'a Run,
+    cluster: &'a Cluster,
+) -> Option<&'a ExistingBackup> {
+    candidates(backups, run, cluster).find(|found| found.problem.is_none())
 }
 
 /// Names the existing backup that an upgrade relies on, or else the files that are ignored.
-fn existing(backups: &Backups, shared: &Shared, cluster: &Cluster) -> Vec<Finding> {
-    if let Some(Found { file, .. }) = usable(backups, shared, cluster) {
+fn existing(backups: &Backups, run: &Run, cluster: &Cluster) -> Vec<Finding> {
+    if let Some(ExistingBackup { file, .. }) = usable(backups, run, cluster) {
         let message = format!("the upgrade relies on the backup `{file}`, and makes no new one");
-        let backup = shared.config.command_line("backup");
+        let backup = run.config.command_line("backup");
         let hint = format!("make sure that you have its passphrase, or run `{backup}` first");
         return vec![Finding::warning(None, message, hint)];
     }
     let ignored =
-        candidates(backups, shared, cluster).filter_map(|Found { file, problem, .. }| {
+        candidates(backups, run, cluster).filter_map(|ExistingBackup { file, problem, .. }| {
             let message = format!("the backup `{file}` is ignored: {}", problem.as_ref()?);
             let hint = "do not restore from it; `apply` makes a new backup before the upgrade";
             Some(Finding::warning(None, message, hint))
@@ -86,16 +90,12 @@ fn existing(backups: &Backups, shared: &Shared, cluster: &Cluster) -> Vec<Findin
 
 impl BackUpMke {
     /// Returns the release to back up and where the backup goes, if one is due.
-    fn due<'a>(
-        &'a self,
-        shared: &'a Shared,
-        cluster: &'a Cluster,
-    ) -> Option<(&'a str, &'a Backups)> {
+    fn due<'a>(&'a self, run: &'a Run, cluster: &'a Cluster) -> Option<(&'a str, &'a Backups)> {
         let backups = self.backups.as_ref()?;
         let version = match self.occasion {
             Occasion::Request => cluster.mke_version()?,
-            Occasion::Upgrade if usable(backups, shared, cluster).is_some() => return None,
-            Occasion::Upgrade => cluster.outdated_mke(shared)?,
+            Occasion::Upgrade if usable(backups, run, cluster).is_some() => return None,
+            Occasion::Upgrade => cluster.outdated_mke(run)?,
         };
         Some((version, backups))
     }
@@ -113,22 +113,22 @@ impl Phase<MkeDomain> for BackUpMke {
         "Back up MKE"
     }
 
-    fn scope(&self, shared: &Shared, cluster: &Cluster) -> Scope {
-        Scope::Together(match self.due(shared, cluster) {
-            Some(_) => shared.managers(),
+    fn scope(&self, run: &Run, cluster: &Cluster) -> Scope {
+        Scope::Together(match self.due(run, cluster) {
+            Some(_) => run.managers(),
             None => Vec::new(),
         })
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<BackUp> {
-        let (shared, cluster) = (&hosts.shared, &hosts.cluster);
-        let due = self.due(shared, cluster);
+        let (run, cluster) = (&hosts.run, &hosts.cluster);
+        let due = self.due(run, cluster);
         let (Some((version, _)), Some(leader)) = (due, cluster.leader) else {
             return Plan::skip("no backup is needed");
         };
         let change = BackUp {
             version: version.to_owned(),
-            image: format!("{}/ucp:{version}", shared.config.mke.image_repo),
+            image: format!("{}/ucp:{version}", run.config.mke.image_repo),
         };
         let why = match self.occasion {
             Occasion::Request => "you asked for it",
@@ -151,9 +151,9 @@ impl Phase<MkeDomain> for BackUpMke {
         let backups = backups.ok_or_else(|| Failure::new("backups are switched off"))?;
         let BackUp { version, image } = step.change;
         let selinux = hosts[step.host].facts.system.selinux_enforcing;
-        let shelf = &*backups.shelf;
+        let store = &*backups.store;
         let cluster = id_of(&hosts.cluster).to_owned();
-        let kept = take(cx, step.host, image, (&cluster, version), selinux, shelf).await?;
+        let kept = take(cx, step.host, image, (&cluster, version), selinux, store).await?;
         cx.progress(step.host, format!("the backup is in `{}`", kept.file));
         Ok(())
     }
@@ -170,7 +170,7 @@ impl Check<MkeDomain> for BackUpMke {
     }
 
     fn check(&self, hosts: &Hosts) -> Vec<Finding> {
-        let due = self.due(&hosts.shared, &hosts.cluster);
+        let due = self.due(&hosts.run, &hosts.cluster);
         match due.map(|(_, backups)| &backups.obstacle) {
             Some(Some((message, hint))) => vec![Finding::error(None, message, hint)],
             None if self.occasion == Occasion::Request => vec![Finding::error(
@@ -180,7 +180,7 @@ impl Check<MkeDomain> for BackUpMke {
             )],
             Some(None) if self.occasion == Occasion::Request => Vec::new(),
             Some(None) | None => match &self.backups {
-                Some(backups) => existing(backups, &hosts.shared, &hosts.cluster),
+                Some(backups) => existing(backups, &hosts.run, &hosts.cluster),
                 None => Vec::new(),
             },
         }

@@ -9,7 +9,7 @@ use secrecy::SecretString;
 
 /// Where backups are kept.
 #[async_trait]
-pub trait Shelf: Send + Sync {
+pub trait BackupStore: Send + Sync {
     /// Returns the passphrase of the backups of this run.
     fn passphrase(&self) -> SecretString;
 
@@ -18,15 +18,15 @@ pub trait Shelf: Send + Sync {
     /// # Errors
     ///
     /// Fails if it cannot be written.
-    async fn open(&self, cluster: &str, version: &str) -> io::Result<Box<dyn Draft>>;
+    async fn open(&self, cluster: &str, version: &str) -> io::Result<Box<dyn BackupWriter>>;
 
     /// Returns the backups that were kept in this run.
-    fn kept(&self) -> Vec<Kept>;
+    fn kept(&self) -> Vec<SavedBackup>;
 }
 
 /// A backup that is being written. Dropped before it is kept, it leaves nothing behind.
 #[async_trait]
-pub trait Draft: Send {
+pub trait BackupWriter: Send {
     /// Appends bytes.
     ///
     /// # Errors
@@ -39,12 +39,12 @@ pub trait Draft: Send {
     /// # Errors
     ///
     /// Fails if that is not possible.
-    async fn keep(self: Box<Self>) -> io::Result<Kept>;
+    async fn keep(self: Box<Self>) -> io::Result<SavedBackup>;
 }
 
 /// A backup in its place.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Kept {
+pub struct SavedBackup {
     /// The release of MKE.
     pub version: String,
     /// Its file.
@@ -55,7 +55,7 @@ pub struct Kept {
 
 /// A file that is named like a fresh backup.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Found {
+pub struct ExistingBackup {
     /// The id of the swarm.
     pub cluster: String,
     /// The release of MKE.
@@ -70,9 +70,9 @@ pub struct Found {
 #[derive(Clone)]
 pub struct Backups {
     /// Where they are kept.
-    pub shelf: Arc<dyn Shelf>,
+    pub store: Arc<dyn BackupStore>,
     /// The files that are named like fresh backups, the newest first.
-    pub fresh: Vec<Found>,
+    pub fresh: Vec<ExistingBackup>,
     /// Why none can be kept, with what to do about it.
     pub obstacle: Option<(String, String)>,
 }

@@ -8,9 +8,9 @@ use phase::{Context, Failure, HostId};
 use rig::command::{Command, Effect};
 
 use crate::backup::check::BackupCheck;
-use crate::backup::store::{Draft, Kept, Shelf};
+use crate::backup::store::{BackupStore, BackupWriter, SavedBackup};
 use crate::run::MkeDomain;
-use crate::run::receive::{Subject, Taker, receive};
+use crate::run::receive::{ChunkSink, Transfer, receive};
 
 /// $1 image, $2 SELinux option or nothing; the passphrase comes in the environment.
 const BACK_UP: &str = include_str!("scripts/back_up_mke.sh");
@@ -24,9 +24,9 @@ pub(crate) async fn take(
     image: &str,
     (cluster, version): (&str, &str),
     selinux: bool,
-    shelf: &dyn Shelf,
-) -> Result<Kept, Failure> {
-    let draft = shelf.open(cluster, version).await.map_err(cannot_write)?;
+    store: &dyn BackupStore,
+) -> Result<SavedBackup, Failure> {
+    let draft = store.open(cluster, version).await.map_err(cannot_write)?;
     // It works through the engine's socket.
     let option = if selinux {
         "--security-opt=label=disable"
@@ -35,17 +35,17 @@ pub(crate) async fn take(
     };
     let command = Command::script(BACK_UP, Effect::Change)
         .args([image, option])
-        .secret_env("LAUNCHPAD_PASSPHRASE", shelf.passphrase())
+        .secret_env("LAUNCHPAD_PASSPHRASE", store.passphrase())
         .title("back up MKE")
         .docker();
-    let subject = Subject {
+    let transfer = Transfer {
         name: "backup",
         failed: "cannot back up MKE",
         silence: SILENCE,
     };
     let check = BackupCheck::default();
     let mut copy = Copy { draft, check };
-    let ended = receive(cx, host, command, &subject, &mut copy).await?;
+    let ended = receive(cx, host, command, &transfer, &mut copy).await?;
     let problem = match ended.status.success() {
         true => copy.check.problem(),
         false => Some("the vendor's tool has failed"),
@@ -69,12 +69,12 @@ fn cannot_write(error: io::Error) -> Failure {
 
 /// A backup on its way to its shelf.
 struct Copy {
-    draft: Box<dyn Draft>,
+    draft: Box<dyn BackupWriter>,
     check: BackupCheck,
 }
 
 #[async_trait]
-impl Taker for Copy {
+impl ChunkSink for Copy {
     async fn take(&mut self, piece: &[u8]) -> Result<(), Failure> {
         self.check.update(piece);
         self.draft.write(piece).await.map_err(cannot_write)

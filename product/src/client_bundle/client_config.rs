@@ -37,7 +37,7 @@ impl Observe<MkeDomain> for ClientConfig {
     ) -> Result<(), Failure> {
         let fetched = &self.download.0;
         match fetched
-            .get_or_init(|| fetch(&cx.shared, &self.connecting))
+            .get_or_init(|| fetch(&cx.run, &self.connecting))
             .await
         {
             Ok(_) => Ok(()),

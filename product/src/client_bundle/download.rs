@@ -24,7 +24,7 @@ use crate::images::pull::pull;
 use crate::installer;
 use crate::mke::api::login::{Credentials, Finding, LoginError, log_in};
 use crate::mke::api::{Api, ApiError};
-use crate::run::Shared;
+use crate::run::Run;
 use crate::run::connect::Connecting;
 use crate::tool::MKE;
 
@@ -58,20 +58,20 @@ impl Trouble {
 }
 
 /// Fetches a client bundle of the administrator; a new key is made for it at every call.
-pub(crate) async fn fetch(shared: &Shared, connecting: &Connecting) -> Fetched {
+pub(crate) async fn fetch(run: &Run, connecting: &Connecting) -> Fetched {
     let for_all = |id, failure| Err(BTreeMap::from([(id, failure)]));
-    let credentials = match Credentials::of(&shared.config.mke) {
+    let credentials = match Credentials::of(&run.config.mke) {
         Ok(credentials) => credentials,
         Err(error) => return for_all(HostId(0), refused(&error)),
     };
     let asking = Asking {
-        shared,
+        run,
         connecting,
         credentials,
         turn: Mutex::new(()),
     };
     let mut troubles = BTreeMap::new();
-    let mut attempts = futures_util::stream::iter(shared.managers())
+    let mut attempts = futures_util::stream::iter(run.managers())
         .map(|id| {
             let asking = &asking;
             async move { (id, asking.manager(id).await) }
@@ -110,7 +110,7 @@ pub(crate) async fn fetch(shared: &Shared, connecting: &Connecting) -> Fetched {
 
 /// What every attempt shares.
 struct Asking<'a> {
-    shared: &'a Shared,
+    run: &'a Run,
     connecting: &'a Connecting,
     credentials: Credentials<'a>,
     /// Held by who logs in.
@@ -125,24 +125,24 @@ impl Asking<'_> {
         for cause in &mut failure.causes {
             *cause = redactor.apply(cause).into_owned();
         }
-        failure.on_host(self.shared.name(id))
+        failure.on_host(self.run.name(id))
     }
 
     async fn manager(&self, id: HostId) -> Result<ClientBundle, Trouble> {
-        let (shared, name) = (self.shared, self.shared.name(id));
+        let (run, name) = (self.run, self.run.name(id));
         let host = self
             .connecting
-            .open(id, name, shared.host_config(id))
+            .open(id, name, run.host_config(id))
             .await
             .map_err(Trouble::Manager)?;
-        shared.connected(id, host);
+        run.connected(id, host);
         self.connected(id).await
     }
 
     async fn connected(&self, id: HostId) -> Result<ClientBundle, Trouble> {
-        let host = self.shared.host(id).map_err(Trouble::Manager)?;
-        let facts = gather(self.shared, id).await.map_err(Trouble::Manager)?;
-        let version = installed(&facts, &self.shared.config).map_err(Trouble::Manager)?;
+        let host = self.run.host(id).map_err(Trouble::Manager)?;
+        let facts = gather(self.run, id).await.map_err(Trouble::Manager)?;
+        let version = installed(&facts, &self.run.config).map_err(Trouble::Manager)?;
         let ca = self.ca(host, &facts, version).await?;
         let api = self.api(id, &facts, &ca).map_err(Trouble::Manager)?;
         // Who does not answer at all shall not keep the others from their turn.
@@ -157,9 +157,9 @@ impl Asking<'_> {
 
     /// Pulls the image of the installer to a manager, and tries it again.
     async fn with_image(&self, id: HostId) -> Result<ClientBundle, Trouble> {
-        let host = self.shared.host(id).map_err(Trouble::Manager)?;
-        let image = self.shared.mke_installer();
-        pull(self.shared, host, &MKE, false, &[image], PULL)
+        let host = self.run.host(id).map_err(Trouble::Manager)?;
+        let image = self.run.mke_installer();
+        pull(self.run, host, &MKE, false, &[image], PULL)
             .await
             .map_err(Trouble::Manager)?;
         self.connected(id).await
@@ -167,8 +167,8 @@ impl Asking<'_> {
 
     /// Returns the CA to verify with: that of the cluster, and the user's own where there is one.
     async fn ca(&self, host: &Host, facts: &Facts, version: &str) -> Result<String, Trouble> {
-        let mke = &self.shared.config.mke;
-        let wanted = self.shared.mke_installer();
+        let mke = &self.run.config.mke;
+        let wanted = self.run.mke_installer();
         let running = MKE.image(&mke.image_repo, version);
         let mut images = vec![wanted.clone()];
         if running != wanted {
@@ -203,9 +203,9 @@ impl Asking<'_> {
 
     /// Returns a client that accepts every name of the manager and of the cluster.
     fn api(&self, id: HostId, facts: &Facts, ca: &str) -> Result<Api, Failure> {
-        let config = &self.shared.config;
-        let mut names = self.shared.sans();
-        names.push(self.shared.host_config(id).address().to_owned());
+        let config = &self.run.config;
+        let mut names = self.run.sans();
+        names.push(self.run.host_config(id).address().to_owned());
         names.push(facts.network.internal_address.clone());
         names.push(facts.system.hostname.clone());
         let url = config.mke_url();
@@ -237,7 +237,7 @@ impl Asking<'_> {
                 .hint("check the proxy, if there is one; otherwise report this message as a bug")
         };
         let mut files = unpack::unpack(archive).map_err(|error| odd(&error))?;
-        let (name, user) = (&self.shared.config.name, self.credentials.username);
+        let (name, user) = (&self.run.config.name, self.credentials.username);
         let mut access = None;
         if let Some(file) = files.iter_mut().find(|file| file.name() == KUBE_YML) {
             let text = file.text().unwrap_or_default();
@@ -251,7 +251,7 @@ impl Asking<'_> {
             access = Some(found);
         }
         Ok(ClientBundle {
-            manager: self.shared.name(id).to_owned(),
+            manager: self.run.name(id).to_owned(),
             files,
             access,
         })

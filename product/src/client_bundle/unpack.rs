@@ -18,7 +18,7 @@ use zip::{CompressionMethod, ZipArchive, ZipReadOptions};
 /// How many entries a bundle may have; MKE's have 15.
 pub const MOST_ENTRIES: usize = 256;
 /// How large a file may be, in bytes; the largest of MKE has some 20 KiB.
-pub const LARGEST_FILE: u64 = 1 << 20;
+pub const MAX_FILE_SIZE: u64 = 1 << 20;
 /// How large all files may be together, in bytes.
 pub const LARGEST_BUNDLE: u64 = 8 << 20;
 /// How many parts a path may have; MKE's have three.
@@ -137,7 +137,7 @@ pub enum Refusal {
     #[error("is packed by method {0}")]
     Method(String),
     /// It is too large.
-    #[error("is larger than {} MiB", LARGEST_FILE >> 20)]
+    #[error("is larger than {} MiB", MAX_FILE_SIZE >> 20)]
     TooLarge,
     /// Its data is broken.
     #[error("cannot be unpacked")]
@@ -184,8 +184,8 @@ pub fn unpack(archive: &[u8]) -> Result<Vec<File>, BundleError> {
             continue;
         }
         let left = LARGEST_BUNDLE - total;
-        let content = content(&mut archive, index, left.min(LARGEST_FILE)).map_err(|refusal| {
-            if matches!(refusal, Refusal::TooLarge) && left < LARGEST_FILE {
+        let content = content(&mut archive, index, left.min(MAX_FILE_SIZE)).map_err(|refusal| {
+            if matches!(refusal, Refusal::TooLarge) && left < MAX_FILE_SIZE {
                 return BundleError::TooLarge;
             }
             refused(refusal)

@@ -135,7 +135,7 @@ fn repair(back_up: &BackUpMke, hosts: &Hosts) -> Option<Repair<MkeDomain>> {
             Damage {
                 has_lost_node,
                 has_lost_replica,
-                restarts_last: hosts.cluster.outdated_mke(&hosts.shared).is_none(),
+                restarts_last: hosts.cluster.outdated_mke(&hosts.run).is_none(),
             },
         ),
         first: None,
@@ -145,20 +145,20 @@ fn repair(back_up: &BackUpMke, hosts: &Hosts) -> Option<Repair<MkeDomain>> {
 /// Returns the hosts whose engines have to run before the rest can be planned: until then, their version and their
 /// membership are unknown.
 fn first_plan(hosts: &Hosts) -> Option<FirstPlan> {
-    let shared = &hosts.shared;
+    let run = &hosts.run;
     let is_unknown = |facts: &Facts| facts.is_silent() || presumed_node(hosts, facts).is_some();
     let unknown = hosts
         .facts()
-        .filter(|(id, facts)| shared.may_change(*id) && is_unknown(facts));
+        .filter(|(id, facts)| run.may_change(*id) && is_unknown(facts));
     let (hanging, stopped): (Vec<_>, Vec<_>) = unknown.partition(|(_, facts)| facts.is_hanging());
     // A member whose engine hangs may be needed for the majority until the stopped ones are back.
     let is_needed = |id: HostId| {
-        let role = shared.role(id);
-        role != Role::Worker && stopped.iter().any(|(other, _)| shared.role(*other) == role)
+        let role = run.role(id);
+        role != Role::Worker && stopped.iter().any(|(other, _)| run.role(*other) == role)
     };
     let restarted = hanging.iter().filter(|(id, _)| !is_needed(*id));
     let stopped: BTreeSet<HostId> = restarted.chain(&stopped).map(|(id, _)| *id).collect();
-    let names: Vec<&str> = stopped.iter().map(|id| shared.name(*id)).collect();
+    let names: Vec<&str> = stopped.iter().map(|id| run.name(*id)).collect();
     (!stopped.is_empty()).then(|| FirstPlan {
         reason: format!("the engine does not run on {}", phase::fold::some(&names)),
         hosts: stopped,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use phase::Manager;
 use tokio::sync::Mutex;
 
-use crate::archive::offline_bundle::Draft;
+use crate::archive::offline_bundle::BundleWriter;
 use crate::commands::apply::{closing, observe};
 use crate::discovery::gather_facts::Use;
 use crate::offline_bundle::collect_images::CollectImages;
@@ -14,7 +14,7 @@ use crate::run::MkeDomain;
 use crate::run::connect::Connecting;
 
 /// Returns the phases of `bundle`.
-pub fn collect(connecting: Connecting, draft: &Arc<Mutex<Draft>>) -> Manager<MkeDomain> {
+pub fn collect(connecting: Connecting, draft: &Arc<Mutex<BundleWriter>>) -> Manager<MkeDomain> {
     let packages = || Box::new(CollectPackages(Arc::clone(draft)));
     let images = || Box::new(CollectImages(Arc::clone(draft)));
     Manager {

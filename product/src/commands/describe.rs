@@ -92,7 +92,7 @@ pub fn msr_status(hosts: &Hosts) -> MsrStatus {
     let replicas = || all().filter(|msr| msr.replica.is_some());
     let versions = replicas().filter_map(|msr| msr.version.clone());
     let version = versions.min_by_key(|version| Version::parse(version).ok());
-    let registries = hosts.shared.registries();
+    let registries = hosts.run.msr_hosts();
     let state = match replicas().next() {
         Some(_) => "installed",
         None if all().count() < registries.len() => "unknown",
@@ -102,12 +102,12 @@ pub fn msr_status(hosts: &Hosts) -> MsrStatus {
         state: state.to_owned(),
         version,
         wanted_version: hosts
-            .shared
+            .run
             .config
             .msr
             .as_ref()
             .map(|msr| msr.version.to_string()),
-        url: hosts.shared.config.msr_url(),
+        url: hosts.run.config.msr_url(),
         replicas_healthy: replicas().filter(|msr| msr.ping == Some(200)).count(),
         replicas: replicas().count(),
     }
@@ -115,13 +115,12 @@ pub fn msr_status(hosts: &Hosts) -> MsrStatus {
 
 /// Returns a row for every host of the configuration.
 pub fn host_rows(hosts: &Hosts) -> Vec<HostRow> {
-    let (shared, cluster) = (&hosts.shared, &hosts.cluster);
-    let addresses = shared.config.host_addresses();
-    shared
-        .ids()
+    let (run, cluster) = (&hosts.run, &hosts.cluster);
+    let addresses = run.config.host_addresses();
+    run.ids()
         .zip(addresses)
         .map(|(id, address)| {
-            let config = shared.host_config(id);
+            let config = run.host_config(id);
             let known = hosts.facts_of(id);
             let engine = known.and_then(|facts| match &facts.engine.state {
                 EngineState::Silent(_) if !facts.has_root() => Some("no sudo".to_owned()),
@@ -150,7 +149,7 @@ pub fn host_rows(hosts: &Hosts) -> Vec<HostRow> {
 
 /// Returns what is told of MKE.
 pub fn mke_status(hosts: &Hosts) -> MkeStatus {
-    let (shared, cluster) = (&hosts.shared, &hosts.cluster);
+    let (run, cluster) = (&hosts.run, &hosts.cluster);
     let state = match &cluster.mke {
         Mke::Installed(_) => "installed",
         Mke::Absent if hosts.is_empty() => "unknown",
@@ -161,13 +160,13 @@ pub fn mke_status(hosts: &Hosts) -> MkeStatus {
     MkeStatus {
         state: state.to_owned(),
         version: cluster.mke_version().map(str::to_owned),
-        wanted_version: shared.config.mke.version.to_string(),
-        url: shared.config.mke_url(),
+        wanted_version: run.config.mke.version.to_string(),
+        url: run.config.mke_url(),
         managers_healthy: hosts
             .facts()
             .filter(|(_, facts)| facts.mke.ping == Some(200))
             .count(),
-        managers: shared.managers().len(),
+        managers: run.managers().len(),
         nodes_ready: cluster
             .nodes
             .values()
@@ -179,7 +178,7 @@ pub fn mke_status(hosts: &Hosts) -> MkeStatus {
 
 /// Returns why rows do not tell how the cluster is, and what to do about each.
 pub fn gaps(hosts: &Hosts) -> Vec<Failure> {
-    let shared = &hosts.shared;
+    let run = &hosts.run;
     let unasked = hosts
         .facts()
         .filter(|(_, facts)| facts.is_silent() && !facts.has_root());
@@ -187,7 +186,7 @@ pub fn gaps(hosts: &Hosts) -> Vec<Failure> {
     let findings = findings.chain(swarm::checks::without_leader(hosts));
     let failure = |finding: Finding| {
         let mut failure = Failure::new(finding.message);
-        failure.host = finding.host.map(|id| shared.name(id).to_owned());
+        failure.host = finding.host.map(|id| run.name(id).to_owned());
         failure.hint = finding.hint;
         failure
     };

@@ -4,17 +4,17 @@ use async_trait::async_trait;
 use config::Role;
 use phase::{AnyStep, Context, Domain, Failure, Hazard, HostId, States, Verdict};
 
-use crate::discovery::{gather, read_membership, tell_versions};
+use crate::discovery::{emit_versions, gather, read_membership};
 use crate::facts::{Facts, NodeState, Notes};
 use crate::msr;
 use crate::msr::health::Health;
 use crate::run::retry::retry;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared, cluster};
+use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run, cluster};
 use crate::safety;
 
 #[async_trait]
 impl Domain for MkeDomain {
-    type Shared = Shared;
+    type Run = Run;
     type Facts = Facts;
     type Notes = Notes;
     type Cluster = Cluster;
@@ -22,19 +22,19 @@ impl Domain for MkeDomain {
 
     const HEALTH: Aspect = Aspect::Health;
 
-    fn summarise(shared: &Shared, hosts: &States<Self>) -> Cluster {
-        cluster::summarise(shared, hosts)
+    fn summarise(run: &Run, hosts: &States<Self>) -> Cluster {
+        cluster::summarise(run, hosts)
     }
 
-    fn may_be_excluded(shared: &Shared, host: HostId) -> bool {
-        match shared.role(host) {
+    fn may_be_excluded(run: &Run, host: HostId) -> bool {
+        match run.role(host) {
             Role::Manager => false,
             Role::Worker | Role::Msr => true,
         }
     }
 
-    fn may_be_changed(shared: &Shared, host: HostId) -> bool {
-        shared.may_change(host)
+    fn may_be_changed(run: &Run, host: HostId) -> bool {
+        run.may_change(host)
     }
 
     /// A node that its managers do not reach, or whose engine does not answer.
@@ -72,7 +72,7 @@ impl Domain for MkeDomain {
     ) -> Result<(), Failure> {
         match aspect {
             Aspect::Membership => {
-                let handle = cx.shared.host(host)?;
+                let handle = cx.run.host(host)?;
                 let platform = facts.platform()?;
                 let (platform, known) = (&*platform, &*facts);
                 let read = || async move {
@@ -87,8 +87,8 @@ impl Domain for MkeDomain {
             Aspect::Health => {
                 Self::observe(cx, host, Aspect::Everything, facts).await?;
                 facts.probed.msr_members.clear();
-                if msr::health::can_ask(&cx.shared, host, facts) {
-                    let port = msr::health::port(&cx.shared, facts.msr.as_ref());
+                if msr::health::can_ask(&cx.run, host, facts) {
+                    let port = msr::health::port(&cx.run, facts.msr.as_ref());
                     match msr::health::ask(cx, host, port).await? {
                         Health::Known(members) => facts.probed.msr_members = members,
                         Health::Trouble(trouble) => facts.msr_trouble = Some(trouble),
@@ -97,10 +97,10 @@ impl Domain for MkeDomain {
                 Ok(())
             }
             Aspect::Everything => {
-                let seen = gather(&cx.shared, host).await?;
-                tell_versions(cx, host, facts, &seen);
+                let seen = gather(&cx.run, host).await?;
+                emit_versions(cx, host, facts, &seen);
                 facts.update(seen);
-                facts.refreshed_at = Some(cx.shared.clock.now());
+                facts.refreshed_at = Some(cx.run.clock.now());
                 Ok(())
             }
         }

@@ -10,7 +10,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use crate::facts::Facts;
-use crate::run::{Cluster, Hosts, MkeDomain, Shared};
+use crate::run::{Cluster, Hosts, MkeDomain, Run};
 
 type HostState = phase::HostState<MkeDomain>;
 
@@ -81,14 +81,14 @@ fn left(prune: bool, host: &HostState) -> Vec<String> {
 
 /// Returns what a reset leaves because the configuration does not ask for more, with the hosts.
 pub(crate) fn kept(hosts: &Hosts) -> Option<String> {
-    if hosts.shared.config.mcr.prune {
+    if hosts.run.config.mcr.prune {
         return None;
     }
     let has_data = |facts: &Facts| {
         facts.has_engine_data == Known::Is(true) || facts.files.hashes.daemon_json.is_some()
     };
     let names = hosts.facts().filter(|(_, facts)| has_data(facts));
-    let names: Vec<&str> = names.map(|(id, _)| hosts.shared.name(id)).collect();
+    let names: Vec<&str> = names.map(|(id, _)| hosts.run.name(id)).collect();
     let count = match names.as_slice() {
         [] => return None,
         [one] => (*one).to_owned(),
@@ -117,19 +117,19 @@ impl Phase<MkeDomain> for ReportLeftovers {
     }
 
     /// All hosts: the error comes when each has been reset.
-    fn scope(&self, shared: &Shared, _: &Cluster) -> Scope {
-        Scope::Together(shared.ids().collect())
+    fn scope(&self, run: &Run, _: &Cluster) -> Scope {
+        Scope::Together(run.ids().collect())
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<Leftovers> {
-        let prune = hosts.shared.config.mcr.prune;
+        let prune = hosts.run.config.mcr.prune;
         let mut all: BTreeMap<String, Vec<String>> = BTreeMap::new();
         let mut first = None;
         for (id, host) in hosts.iter() {
             for what in left(prune, host) {
                 first.get_or_insert(id);
                 let names = all.entry(what).or_default();
-                names.push(hosts.shared.name(id).to_owned());
+                names.push(hosts.run.name(id).to_owned());
             }
             // Only the removal of the engine's data shows what others keep beside it.
             if host.facts.has_engine_data == Known::AfterApply {

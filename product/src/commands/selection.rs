@@ -7,11 +7,11 @@ use crate::run::cluster::Mke;
 
 /// Returns why hosts cannot be changed alone: what is to be done first concerns the whole cluster.
 pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
-    let (shared, cluster) = (&hosts.shared, &hosts.cluster);
-    if shared.inputs.only.is_none() {
+    let (run, cluster) = (&hosts.run, &hosts.cluster);
+    if run.inputs.only.is_none() {
         return Vec::new();
     }
-    let whole = shared.config.command_line("apply");
+    let whole = run.config.command_line("apply");
     if cluster.install_under_way.is_some() || cluster.has_upgrade_under_way {
         let message = "an earlier run has not finished its work on MKE, which concerns every host";
         let hint = format!("let it finish first: `{whole}`");
@@ -26,12 +26,12 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
             "no manager can say whether MKE is installed".to_owned(),
             format!("bring the managers back first: `{whole}`"),
         ),
-        Mke::Installed(_) => match cluster.outdated_mke(shared) {
+        Mke::Installed(_) => match cluster.outdated_mke(run) {
             None => return Vec::new(),
             Some(from) => (
                 format!(
                     "MKE {from} is to become {}, which `--only` cannot do: it changes every host",
-                    shared.config.mke.version
+                    run.config.mke.version
                 ),
                 format!("upgrade first (`{whole}`), or set `spec.mke.version` to {from}"),
             ),

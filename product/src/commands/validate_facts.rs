@@ -35,8 +35,8 @@ impl Check<MkeDomain> for ValidateFacts {
         found.extend(engine::checks::findings(hosts));
         found.extend(mke::checks::install_only_flags(hosts));
         found.extend(mke::checks::vendor_step(hosts));
-        found.extend(mke::checks::default_sans(&hosts.shared));
-        found.extend(mke::checks::credentials(&hosts.shared));
+        found.extend(mke::checks::default_sans(&hosts.run));
+        found.extend(mke::checks::credentials(&hosts.run));
         found.extend(engine::checks::foreign_engine(hosts));
         found.extend(engine::checks::missing_channel(hosts));
         found.extend(mke::checks::old_engine(hosts));

@@ -23,7 +23,7 @@ impl Check<MkeDomain> for ValidateHosts {
     }
 
     fn check(&self, hosts: &Hosts) -> Vec<Finding> {
-        let shared = &hosts.shared;
+        let run = &hosts.run;
         let mut found = Vec::new();
         for (id, facts) in hosts.facts() {
             found.extend(checks::system(id, facts));
@@ -40,18 +40,18 @@ impl Check<MkeDomain> for ValidateHosts {
                 found.extend(checks::package_database(id, facts));
             }
             found.extend(checks::names(id, facts));
-            found.extend(checks::proxies(shared, id, facts));
+            found.extend(checks::proxies(run, id, facts));
             if hosts.cluster.mke == Mke::Absent || !facts.swarm.is_member() {
                 found.extend(checks::kubernetes_name(id, facts));
-                found.extend(checks::kubernetes_network(shared, id, facts));
-                found.extend(checks::resources(shared, id, facts));
-                found.extend(checks::ports_in_use(shared, id, facts));
+                found.extend(checks::kubernetes_network(run, id, facts));
+                found.extend(checks::resources(run, id, facts));
+                found.extend(checks::ports_in_use(run, id, facts));
                 found.extend(checks::firewall(id, facts));
-                found.extend(checks::pod_interfaces(shared, id, facts));
+                found.extend(checks::pod_interfaces(run, id, facts));
             }
             found.extend(engine::checks::sources(id, facts));
-            found.extend(checks::files(shared, id, facts));
-            let settings = configure_mcr::problem(shared, id, facts);
+            found.extend(checks::files(run, id, facts));
+            let settings = configure_mcr::problem(run, id, facts);
             found.extend(settings.map(|(problem, hint)| Finding::error(id, problem, hint)));
             found.extend(inspect_engine_storage::findings(hosts, id, facts));
         }

@@ -15,16 +15,16 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     let windows: Vec<(HostId, &Facts)> = windows.collect();
     let roles = windows.iter().filter_map(|(id, _)| role(hosts, *id));
     let mut found: Vec<Finding> = roles.collect();
-    let is_needed = |(id, facts): &(HostId, &Facts)| needs_engine(&hosts.shared, *id, facts);
-    if hosts.shared.inputs.bundle.is_none() && windows.iter().any(is_needed) {
-        found.extend(engine::checks::installer(&hosts.shared));
+    let is_needed = |(id, facts): &(HostId, &Facts)| needs_engine(&hosts.run, *id, facts);
+    if hosts.run.inputs.bundle.is_none() && windows.iter().any(is_needed) {
+        found.extend(engine::checks::installer(&hosts.run));
     }
     found.extend(data_plane(hosts, &windows));
     found
 }
 
 fn role(hosts: &Hosts, id: HostId) -> Option<Finding> {
-    let role = match hosts.shared.role(id) {
+    let role = match hosts.run.role(id) {
         Role::Manager => "manager",
         Role::Msr => "msr",
         Role::Worker => return None,
@@ -36,7 +36,7 @@ fn role(hosts: &Hosts, id: HostId) -> Option<Finding> {
 
 /// Pods on Windows need VXLAN, which only the install of MKE can choose.
 fn data_plane(hosts: &Hosts, windows: &[(HostId, &Facts)]) -> Option<Finding> {
-    let flags = &hosts.shared.config.mke.install_flags;
+    let flags = &hosts.run.config.mke.install_flags;
     let has_calico = !flags.has("--swarm-only") && !flags.has("--unmanaged-cni");
     let is_chosen = match flags.value("--calico-vxlan") {
         Some(value) => matches!(value.to_lowercase().as_str(), "" | "true" | "1" | "t"),
@@ -47,8 +47,8 @@ fn data_plane(hosts: &Hosts, windows: &[(HostId, &Facts)]) -> Option<Finding> {
         return None;
     }
     if is_chosen {
-        let shared = &hosts.shared;
-        let before = shared.install_flags_digest_without(&["--calico-vxlan"]);
+        let run = &hosts.run;
+        let before = run.install_flags_digest_without(&["--calico-vxlan"]);
         let mut recorded = hosts
             .facts()
             .map(|(_, facts)| &facts.files.owned.mke_install_flags);

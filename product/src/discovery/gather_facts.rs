@@ -4,9 +4,9 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use phase::{ConcurrencyClass, Context, Failure, HostId, Look, Observe, Polling};
+use phase::{ConcurrencyClass, Context, Failure, HostId, Observe, Polled, Polling};
 
-use crate::discovery::{gather, tell, tell_versions};
+use crate::discovery::{emit_versions, gather, tell};
 use crate::facts::{Facts, NodeState};
 use crate::run::MkeDomain;
 
@@ -71,7 +71,7 @@ impl Observe<MkeDomain> for GatherFacts {
     }
 
     fn class(&self) -> ConcurrencyClass {
-        ConcurrencyClass::Look
+        ConcurrencyClass::Gather
     }
 
     async fn observe(
@@ -80,21 +80,21 @@ impl Observe<MkeDomain> for GatherFacts {
         id: HostId,
         facts: &mut Facts,
     ) -> Result<(), Failure> {
-        *facts = gather(&cx.shared, id).await?;
+        *facts = gather(&cx.run, id).await?;
         // Facts of a swarm that elects a leader are of no use: it has one after 20 s at most.
         let waits = match self.0 {
             Use::Run => OF_RUN,
             Use::Report => OF_REPORT,
         };
         for (lack, limit) in waits {
-            if cx.shared.is_manager(id) && lack.is_in(facts) {
+            if cx.run.is_manager(id) && lack.is_in(facts) {
                 wait_for(cx, id, *lack, *limit, facts).await;
             }
         }
         tell(cx, id, "os", facts.system.os.name.clone().into());
         let address = facts.network.internal_address.clone();
         tell(cx, id, "internal_address", address.into());
-        tell_versions(cx, id, &Facts::default(), facts);
+        emit_versions(cx, id, &Facts::default(), facts);
         Ok(())
     }
 }
@@ -112,10 +112,10 @@ async fn wait_for(
     let keep = |seen| *last.lock().unwrap_or_else(PoisonError::into_inner) = Some(seen);
     let polling = Polling::until(limit);
     let settled = cx.wait_until(id, "the election of a leader", polling, || async {
-        let seen = gather(&cx.shared, id).await?;
+        let seen = gather(&cx.run, id).await?;
         let look = match lack.is_in(&seen) {
-            true => Look::NotYet(lack.what().to_owned()),
-            false => Look::Done(()),
+            true => Polled::NotYet(lack.what().to_owned()),
+            false => Polled::Done(()),
         };
         keep(seen);
         Ok(look)

@@ -14,7 +14,7 @@ use serde_json::json;
 use crate::facts::parse::{beginning, parse};
 use crate::facts::{Discovery, Facts, Question, SwarmState};
 use crate::run::failure::explain;
-use crate::run::{Shared, lock};
+use crate::run::{Run, lock};
 use crate::tool::{LABEL_OPERATION, MSR};
 
 /// Sends the discovery script to a host and reads its answer.
@@ -22,24 +22,24 @@ use crate::tool::{LABEL_OPERATION, MSR};
 /// # Errors
 ///
 /// Fails if the host does not answer in time, or not as a host with a shell would.
-pub async fn gather(shared: &Shared, id: HostId) -> Result<Facts, Failure> {
-    let host = shared.host(id)?;
-    let config = shared.host_config(id);
-    let mark = format!("launchpad-{}", shared.run_id);
+pub async fn gather(run: &Run, id: HostId) -> Result<Facts, Failure> {
+    let host = run.host(id)?;
+    let config = run.host_config(id);
+    let mark = format!("launchpad-{}", run.run_id);
     let discovery = Discovery {
         mark: &mark,
         takes_sudo: config.sudooverride,
-        controller_port: shared.config.mke.controller_port(),
-        replica_port: shared.replica_port(),
-        data_root: shared.data_root(id),
+        controller_port: run.config.mke.controller_port(),
+        replica_port: run.replica_port(),
+        data_root: run.data_root(id),
     };
-    let asked_at = shared.clock.now();
+    let asked_at = run.clock.now();
     let output = host
         .run(discovery.command())
         .await
         .map_err(|error| explain("cannot gather the facts", &error))?;
-    let answered_at = shared.clock.now();
-    let wanted = shared.environment(id);
+    let answered_at = run.clock.now();
+    let wanted = run.environment(id);
     let variables: Vec<String> = wanted.keys().cloned().collect();
     let question = Question {
         mark: &mark,
@@ -63,14 +63,11 @@ pub async fn gather(shared: &Shared, id: HostId) -> Result<Facts, Failure> {
         let outdated = platform.outdated_proxies(environment, &wanted, &facts.files.owned);
         host.unset(outdated);
     }
-    lock::record(shared, id, &facts);
+    lock::record(run, id, &facts);
     let installer = facts.installers.get(MSR.container);
     let restarts = |operation| ["upgrade", "reconfigure"].contains(&operation);
     if installer.is_some_and(|one| one.running && restarts(one.label(LABEL_OPERATION))) {
-        shared
-            .cache::<MsrChanging>()
-            .0
-            .store(true, Ordering::Relaxed);
+        run.cache::<MsrChanging>().0.store(true, Ordering::Relaxed);
     }
     Ok(facts)
 }
@@ -120,7 +117,7 @@ fn parse_membership(text: &str, facts: &mut Facts) -> Result<(), Failure> {
 }
 
 /// Tells which software a host has, as far as that is not known yet.
-pub(crate) fn tell_versions(cx: &Context<impl Domain>, id: HostId, known: &Facts, facts: &Facts) {
+pub(crate) fn emit_versions(cx: &Context<impl Domain>, id: HostId, known: &Facts, facts: &Facts) {
     // That of a host without an engine is told, too.
     if known.system.hostname.is_empty() || known.engine.version != facts.engine.version {
         let engine = serde_json::to_value(&facts.engine).unwrap_or_default();
@@ -154,8 +151,8 @@ pub(crate) fn tell(cx: &Context<impl Domain>, id: HostId, fact: &str, value: ser
 struct MsrChanging(AtomicBool);
 
 /// Returns whether any host had an installer that was restarting the replicas of MSR.
-pub(crate) fn is_msr_changing(shared: &Shared) -> bool {
-    shared.cache::<MsrChanging>().0.load(Ordering::Relaxed)
+pub(crate) fn is_msr_changing(run: &Run) -> bool {
+    run.cache::<MsrChanging>().0.load(Ordering::Relaxed)
 }
 
 #[cfg(test)]

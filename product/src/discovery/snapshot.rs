@@ -77,7 +77,7 @@ impl Snapshot {
     pub fn of(hosts: &Hosts) -> Self {
         Self {
             snapshot: FORMAT,
-            cluster: hosts.shared.config.name.clone(),
+            cluster: hosts.run.config.name.clone(),
             mke: hosts.cluster.mke_version().map(str::to_owned),
             hosts: hosts
                 .facts()
@@ -96,7 +96,7 @@ fn host(hosts: &Hosts, id: HostId, facts: &Facts) -> HostSnapshot {
     let channel = facts.files.texts.repository.as_deref();
     let channel = channel.and_then(configurer::repository::channel_of);
     HostSnapshot {
-        address: hosts.shared.host_config(id).address().to_owned(),
+        address: hosts.run.host_config(id).address().to_owned(),
         os: format!("{}-{}", facts.system.os.id, facts.system.os.version),
         architecture: facts.system.architecture.clone(),
         processors: facts.system.machine.processors,

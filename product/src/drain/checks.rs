@@ -13,19 +13,18 @@ use crate::swarm::node_changes::LABEL_DRAINED;
 
 /// Only the administrator can let pods go to other nodes.
 pub(crate) fn pods(hosts: &Hosts) -> Option<Finding> {
-    let shared = &hosts.shared;
-    if shared.config.mcr.keeps_engine {
+    let run = &hosts.run;
+    if run.config.mcr.keeps_engine {
         return None;
     }
-    let is_drained = |(id, facts): (HostId, &Facts)| {
-        !shared.is_manager(id) && outdated(shared, id, facts).is_some()
-    };
-    let is_new = hosts.cluster.outdated_mke(shared).is_some()
-        && upgrade_mke::releases_workers(shared)
-        && !shared.workers().is_empty();
+    let is_drained =
+        |(id, facts): (HostId, &Facts)| !run.is_manager(id) && outdated(run, id, facts).is_some();
+    let is_new = hosts.cluster.outdated_mke(run).is_some()
+        && upgrade_mke::releases_workers(run)
+        && !run.workers().is_empty();
     let is_needed =
         matches!(hosts.cluster.mke, Mke::Installed(_)) && (is_new || hosts.facts().any(is_drained));
-    (is_needed && Credentials::of(&shared.config.mke).is_err()).then(|| {
+    (is_needed && Credentials::of(&run.config.mke).is_err()).then(|| {
         Finding::warning(
             None,
             "workers are upgraded without moving their pods, which are restarted there: moving \

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use hyper::Method;
 use phase::failure::chain;
-use phase::{Context, Failure, HostId, Look, Polling};
+use phase::{Context, Failure, HostId, Polled, Polling};
 use secrecy::{ExposeSecret, SecretString};
 use serde_json::{Value, json};
 
@@ -42,21 +42,21 @@ impl Kubernetes {
         leader: HostId,
         hosts: &Hosts,
     ) -> Result<Option<Self>, Failure> {
-        let Ok(credentials) = Credentials::of(&cx.shared.config.mke) else {
+        let Ok(credentials) = Credentials::of(&cx.run.config.mke) else {
             return Ok(None);
         };
         // Managers without a leader cannot tell whether MKE is installed: the node may have pods.
         if matches!(hosts.cluster.mke, Mke::Absent | Mke::Partial) {
             return Ok(None);
         }
-        let manager = cx.shared.manager(leader)?;
+        let manager = cx.run.manager(leader)?;
         let api = ca::client(cx, leader, hosts).await?;
         let (polling, what) = (Polling::until(ANSWER), "MKE's administrator to log in");
         let token = cx.wait_until(leader, what, polling, || async {
             match log_in(&api, &manager, credentials, REQUEST).await {
-                Ok(token) => Ok(Look::Done(token)),
+                Ok(token) => Ok(Polled::Done(token)),
                 Err(error) if error.is_final() => Err(error.explain("cannot log in to Kubernetes")),
-                Err(error) => Ok(Look::NotYet(chain(&error))),
+                Err(error) => Ok(Polled::NotYet(chain(&error))),
             }
         });
         let token = token.await?;
@@ -115,7 +115,7 @@ impl Kubernetes {
     /// # Errors
     ///
     /// Fails where the API does not answer as it should.
-    pub(crate) async fn bring_back(&self, node: &str) -> Result<bool, KubernetesError> {
+    pub(crate) async fn return_to_service(&self, node: &str) -> Result<bool, KubernetesError> {
         let Some(seen) = self.node(node).await? else {
             return Ok(true);
         };

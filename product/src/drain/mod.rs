@@ -7,7 +7,7 @@ pub mod return_nodes;
 use std::time::Duration;
 
 use config::DrainPolicy;
-use phase::{Cleanup, Context, Failure, HostId, Look, Polling};
+use phase::{Cleanup, Context, Failure, HostId, Polled, Polling};
 use rig::{Command, Effect};
 
 use crate::drain::kubernetes::{Kubernetes, KubernetesError};
@@ -34,7 +34,7 @@ pub(crate) const RETURN_HINT: &str =
 
 /// From what a node is taken out of service.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Reach {
+pub enum DrainScope {
     /// From the swarm and Kubernetes: its engine stops.
     Everything,
     /// From Kubernetes only. Services of the swarm run on, those of MKE among them.
@@ -80,12 +80,12 @@ impl Node {
         &self,
         cx: &Context<MkeDomain>,
         host: HostId,
-        reach: Reach,
+        scope: DrainScope,
     ) -> Result<(), Failure> {
-        let manager = cx.shared.manager(self.leader)?;
-        let change = match reach {
-            Reach::Everything => Change::Drain,
-            Reach::Pods => Change::Mark,
+        let manager = cx.run.manager(self.leader)?;
+        let change = match scope {
+            DrainScope::Everything => Change::Drain,
+            DrainScope::Pods => Change::Mark,
         };
         nodes::change(cx, host, &self.id, &manager, &change).await
     }
@@ -100,48 +100,48 @@ impl Node {
         &self,
         cx: &Context<MkeDomain>,
         host: HostId,
-        reach: Reach,
+        scope: DrainScope,
         kubernetes: Option<&Kubernetes>,
     ) -> Result<(), Failure> {
-        let polling = Polling::until(cx.shared.drain_timeout());
+        let polling = Polling::until(cx.run.drain_timeout());
         let emptied = cx.wait_until(host, "the node to be empty", polling, || async {
-            let tasks = match reach {
-                Reach::Everything => match self.running_tasks(cx).await {
+            let tasks = match scope {
+                DrainScope::Everything => match self.running_tasks(cx).await {
                     Ok(tasks) => tasks,
                     Err(failure) if failure.unreachable => return Err(failure),
                     // An election can outlast the retries of the query.
-                    Err(failure) => return Ok(Look::NotYet(failure.to_string())),
+                    Err(failure) => return Ok(Polled::NotYet(failure.to_string())),
                 },
-                Reach::Pods => Some(Vec::new()),
+                DrainScope::Pods => Some(Vec::new()),
             };
             // Nothing can end on a node that is down: it is started elsewhere.
             let Some(tasks) = tasks else {
-                return Ok(Look::Done(()));
+                return Ok(Polled::Done(()));
             };
             let mut left = match kubernetes {
                 Some(kubernetes) => match kubernetes.drain(&self.name()).await {
                     Ok(left) => left,
-                    Err(error) => return Ok(Look::NotYet(said(&error))),
+                    Err(error) => return Ok(Polled::NotYet(said(&error))),
                 },
                 None => Vec::new(),
             };
             let tasks = tasks.into_iter();
             left.extend(tasks.map(|task| format!("the task {task} still runs")));
             Ok(match left.as_slice() {
-                [] => Look::Done(()),
-                left => Look::NotYet(some_of(left)),
+                [] => Polled::Done(()),
+                left => Polled::NotYet(some_of(left)),
             })
         });
         let emptied = tokio::select! {
             emptied = emptied => emptied,
             () = cx.stop.stopping() => {
-                return Err(Failure::new("not drained: the run is stopping").sparing_others());
+                return Err(Failure::new("not drained: the run is stopping").excluding_host());
             }
         };
         let Err(failure) = emptied else {
             return Ok(());
         };
-        match cx.shared.drain_policy() {
+        match cx.run.drain_policy() {
             DrainPolicy::Force => {
                 let message = format!("{failure}; continuing, and stopping what is left there");
                 cx.warn(Some(host), message, None);
@@ -149,7 +149,7 @@ impl Node {
             }
             DrainPolicy::Skip => Err(failure
                 .hint("free resources on other nodes, or relax what keeps it there, then run again")
-                .sparing_others()),
+                .excluding_host()),
             DrainPolicy::Stop => Err(failure.hint(
                 "free resources on other nodes, or relax what keeps it there; `--drain-timeout` \
                  gives it more time, and `--force-drain` stops what is left",
@@ -163,7 +163,7 @@ impl Node {
     /// # Errors
     ///
     /// Fails where the managers refuse or do not answer, and where the node does not become ready.
-    pub(crate) async fn bring_back(
+    pub(crate) async fn return_to_service(
         &self,
         cx: &Context<MkeDomain>,
         host: HostId,
@@ -182,10 +182,10 @@ impl Node {
         };
         let what = format!("the node `{}` to be ready in Kubernetes", self.hostname);
         cx.wait_until(host, &what, Polling::until(READY), || async {
-            Ok(match kubernetes.bring_back(&self.name()).await {
-                Ok(true) => Look::Done(()),
-                Ok(false) => Look::NotYet("its kubelet has not reported it yet".to_owned()),
-                Err(error) => Look::NotYet(said(&error)),
+            Ok(match kubernetes.return_to_service(&self.name()).await {
+                Ok(true) => Polled::Done(()),
+                Ok(false) => Polled::NotYet("its kubelet has not reported it yet".to_owned()),
+                Err(error) => Polled::NotYet(said(&error)),
             })
         })
         .await
@@ -203,14 +203,14 @@ impl Node {
         if let Some(kubernetes) = &kubernetes {
             let what = "Kubernetes to uncordon the node";
             let uncordoned = cx.wait_until(host, what, Polling::until(READY), || async {
-                Ok(match kubernetes.bring_back(&self.name()).await {
-                    Ok(_) => Look::Done(()),
-                    Err(error) => Look::NotYet(said(&error)),
+                Ok(match kubernetes.return_to_service(&self.name()).await {
+                    Ok(_) => Polled::Done(()),
+                    Err(error) => Polled::NotYet(said(&error)),
                 })
             });
             uncordoned.await?;
         }
-        let manager = cx.shared.manager(self.leader)?;
+        let manager = cx.run.manager(self.leader)?;
         nodes::change(cx, host, &self.id, &manager, &Change::Return).await?;
         Ok(kubernetes)
     }

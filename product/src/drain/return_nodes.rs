@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use crate::drain;
 use crate::facts::{Availability, NodeState};
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
+use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::node_changes::LABEL_DRAINED;
 
 /// Returns nodes.
@@ -42,7 +42,7 @@ impl Phase<MkeDomain> for ReturnNodes {
         "Return nodes"
     }
 
-    fn scope(&self, _: &Shared, cluster: &Cluster) -> Scope {
+    fn scope(&self, _: &Run, cluster: &Cluster) -> Scope {
         Scope::Together(cluster.leader.into_iter().collect())
     }
 
@@ -99,7 +99,7 @@ impl Phase<MkeDomain> for ReturnNodes {
                 id: id.clone(),
                 hostname: hostname.clone(),
             };
-            node.bring_back(cx, step.host, hosts).await?;
+            node.return_to_service(cx, step.host, hosts).await?;
         }
         Ok(())
     }

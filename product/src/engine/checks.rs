@@ -9,7 +9,7 @@ use serde_json::{Map, Value};
 use crate::engine::storage;
 use crate::engine::versions::{has_newer, is_upgraded, outdated};
 use crate::facts::{EngineState, Facts};
-use crate::run::{Hosts, Shared};
+use crate::run::{Hosts, Run};
 
 /// Storage drivers with the first major version of the engine that does not start on them. Images are lost
 /// where the driver changes (deprecated features of moby).
@@ -17,8 +17,8 @@ const GONE_DRIVERS: &[(&str, u64)] = &[("aufs", 24), ("overlay", 24), ("devicema
 
 /// Returns every problem.
 pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
-    let shared = &hosts.shared;
-    if shared.config.mcr.keeps_engine {
+    let run = &hosts.run;
+    if run.config.mcr.keeps_engine {
         return Vec::new();
     }
     let present = hosts
@@ -27,11 +27,11 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     let mut found: Vec<Finding> = too_new(hosts).into_iter().collect();
     found.extend(newer(hosts));
     for (id, facts) in present {
-        found.extend(other_flavour(shared, id, facts));
-        found.extend(version(shared, id, facts));
-        if outdated(shared, id, facts).is_some() {
-            found.extend(storage_driver(shared, id, facts));
-            found.extend(settings(shared, id, facts));
+        found.extend(other_flavour(run, id, facts));
+        found.extend(version(run, id, facts));
+        if outdated(run, id, facts).is_some() {
+            found.extend(storage_driver(run, id, facts));
+            found.extend(settings(run, id, facts));
         }
     }
     found
@@ -40,15 +40,15 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
 /// Engines that the installed release of MKE was never tried with, where the release that is wanted was: MKE goes
 /// first then.
 fn too_new(hosts: &Hosts) -> Option<Finding> {
-    let shared = &hosts.shared;
-    let compatibility = &shared.inputs.compatibility;
+    let run = &hosts.run;
+    let compatibility = &run.inputs.compatibility;
     let installed = Version::parse(hosts.cluster.mke_version()?).ok()?;
-    let wanted = &shared.config.mke.version;
+    let wanted = &run.config.mke.version;
     hosts.facts().find_map(|(id, facts)| {
-        outdated(shared, id, facts)?;
+        outdated(run, id, facts)?;
         let newest = facts.probed.newest_engine.as_deref();
         let engine = newest.and_then(|text| Version::parse(text).ok());
-        let engine = engine.or_else(|| shared.config.mcr.newest_engine())?;
+        let engine = engine.or_else(|| run.config.mcr.newest_engine())?;
         let Fit::Untested { since } = compatibility.fits(&installed, &engine) else {
             return None;
         };
@@ -68,12 +68,12 @@ fn too_new(hosts: &Hosts) -> Option<Finding> {
 
 /// Newer engines of the channel that nobody has asked for, and channels that do not tell which they have.
 fn newer(hosts: &Hosts) -> Option<Finding> {
-    let shared = &hosts.shared;
+    let run = &hosts.run;
     let all = hosts
         .facts()
-        .filter(|(id, facts)| is_upgraded(shared, *id) && facts.engine_version().is_some());
-    let channel = &shared.config.mcr.channel;
-    if shared.wants_newest_engines() {
+        .filter(|(id, facts)| is_upgraded(run, *id) && facts.engine_version().is_some());
+    let channel = &run.config.mcr.channel;
+    if run.wants_newest_engines() {
         let is_unknown = |(_, facts): (HostId, &Facts)| facts.probed.newest_engine.is_none();
         return all.clone().any(is_unknown).then(|| {
             Finding::warning(
@@ -87,7 +87,7 @@ fn newer(hosts: &Hosts) -> Option<Finding> {
         });
     }
     let stays =
-        |(id, facts): &(HostId, &Facts)| has_newer(facts) && outdated(shared, *id, facts).is_none();
+        |(id, facts): &(HostId, &Facts)| has_newer(facts) && outdated(run, *id, facts).is_none();
     let old: Vec<&Facts> = all.filter(stays).map(|(_, facts)| facts).collect();
     let newest = old
         .iter()
@@ -97,7 +97,7 @@ fn newer(hosts: &Hosts) -> Option<Finding> {
         1 => "1 host has an older one".to_owned(),
         many => format!("{many} hosts have older ones"),
     };
-    shared.inputs.names_newer_engines.then(|| {
+    run.inputs.names_newer_engines.then(|| {
         Finding::warning(
             None,
             format!("the channel `{channel}` has MCR {newest}, and {hosts}"),
@@ -107,8 +107,8 @@ fn newer(hosts: &Hosts) -> Option<Finding> {
 }
 
 /// Packages for FIPS have the same versions as others: no package manager replaces one by the other.
-fn other_flavour(shared: &Shared, id: HostId, facts: &Facts) -> Option<Finding> {
-    let wanted = &shared.config.mcr;
+fn other_flavour(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
+    let wanted = &run.config.mcr;
     let on_host = configurer::repository::channel_of(facts.files.texts.repository.as_deref()?)?;
     (config::is_fips(on_host) != wanted.is_fips()).then(|| {
         Finding::error(
@@ -124,8 +124,8 @@ fn other_flavour(shared: &Shared, id: HostId, facts: &Facts) -> Option<Finding> 
 }
 
 /// An engine that is newer than those of the channel, or is left as it is.
-fn version(shared: &Shared, id: HostId, facts: &Facts) -> Option<Finding> {
-    let mcr = &shared.config.mcr;
+fn version(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
+    let mcr = &run.config.mcr;
     let (channel, installed) = (&mcr.channel, facts.engine_version()?);
     match mcr.compare(installed)? {
         Ordering::Greater => Some(Finding::error(
@@ -136,7 +136,7 @@ fn version(shared: &Shared, id: HostId, facts: &Facts) -> Option<Finding> {
             ),
             "set `spec.mcr.channel` to the channel that it came from",
         )),
-        Ordering::Less if shared.host_config(id).mcrupgradeskip => Some(Finding::warning(
+        Ordering::Less if run.host_config(id).mcrupgradeskip => Some(Finding::warning(
             id,
             format!("MCR {installed} stays, although the channel `{channel}` has newer ones"),
             "remove `mcrupgradeskip` from this host to upgrade it, too",
@@ -145,8 +145,8 @@ fn version(shared: &Shared, id: HostId, facts: &Facts) -> Option<Finding> {
     }
 }
 
-fn storage_driver(shared: &Shared, id: HostId, facts: &Facts) -> Option<Finding> {
-    let major = shared.config.mcr.major()?;
+fn storage_driver(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
+    let major = run.config.mcr.major()?;
     let driver = facts.engine.storage_driver.as_deref()?;
     let is_gone = |(name, since): &&(&str, u64)| *name == driver && major >= *since;
     GONE_DRIVERS.iter().find(is_gone).map(|_| {
@@ -165,14 +165,14 @@ fn storage_driver(shared: &Shared, id: HostId, facts: &Facts) -> Option<Finding>
 }
 
 /// Settings of the administrator; those of the configuration were judged when it was read.
-fn settings(shared: &Shared, id: HostId, facts: &Facts) -> Vec<Finding> {
+fn settings(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
     let text = facts.files.texts.daemon_json.as_deref().unwrap_or_default();
     let Ok(mut settings) = serde_json::from_str::<Map<String, Value>>(text) else {
         return Vec::new();
     };
     // These are about to be replaced.
     settings.retain(|key, _| !facts.files.owned.daemon_json.contains_key(key));
-    let unknown = shared.config.mcr.unknown_settings(&settings).into_iter();
+    let unknown = run.config.mcr.unknown_settings(&settings).into_iter();
     let finding = |(message, hint): (String, String)| {
         let path = facts.paths().daemon_json;
         Finding::error(id, format!("{path}: {message}"), hint)
@@ -181,8 +181,8 @@ fn settings(shared: &Shared, id: HostId, facts: &Facts) -> Vec<Finding> {
 }
 
 /// Returns the problem of an installer that comes neither by HTTPS nor from this machine: hosts run it as administrator.
-pub(crate) fn installer(shared: &Shared) -> Option<Finding> {
-    let source = shared.engine_source();
+pub(crate) fn installer(run: &Run) -> Option<Finding> {
+    let source = run.engine_source();
     let url = source.installer.url.as_deref()?;
     let is_safe = url.to_lowercase().starts_with("https://");
     (!is_safe).then(|| {
@@ -229,8 +229,8 @@ pub(crate) fn foreign_engine(hosts: &Hosts) -> Vec<Finding> {
 
 /// A channel without packages for a host: the package manager would find out after the host was changed.
 pub(crate) fn missing_channel(hosts: &Hosts) -> Vec<Finding> {
-    let channel = &hosts.shared.config.mcr.channel;
-    let compatibility = &hosts.shared.inputs.compatibility;
+    let channel = &hosts.run.config.mcr.channel;
+    let compatibility = &hosts.run.inputs.compatibility;
     hosts
         .facts()
         .filter_map(|(id, facts)| {

@@ -13,9 +13,9 @@ use serde_json::{Value, json};
 
 use crate::engine::refused_setting;
 use crate::facts::{EngineState, Facts, FormerSettings, Init, text_hash};
-use crate::host::actions::carry_out;
+use crate::host::actions::execute;
 use crate::run::failure::explain_or;
-use crate::run::{Aspect, Hosts, MkeDomain, Shared};
+use crate::run::{Aspect, Hosts, MkeDomain, Run};
 
 /// Configures the engine.
 pub struct ConfigureMcr;
@@ -59,11 +59,11 @@ impl fmt::Display for WriteDaemonJson {
 
 /// Decides; pure. A file that is not JSON is refused by the validation, before any change.
 fn decide(
-    shared: &Shared,
+    run: &Run,
     id: HostId,
     facts: &Facts,
 ) -> Result<Option<WriteDaemonJson>, daemon_json::DaemonJsonError> {
-    let wanted = shared.daemon_json(id, facts);
+    let wanted = run.daemon_json(id, facts);
     let mut owned = facts.files.owned.clone();
     let text = facts.files.texts.daemon_json.as_deref();
     let path = facts.paths().daemon_json;
@@ -77,20 +77,20 @@ fn decide(
 }
 
 /// Returns what has to change in the file of a host, if it can be changed.
-pub(crate) fn change(shared: &Shared, id: HostId, facts: &Facts) -> Option<WriteDaemonJson> {
-    decide(shared, id, facts).ok().flatten()
+pub(crate) fn change(run: &Run, id: HostId, facts: &Facts) -> Option<WriteDaemonJson> {
+    decide(run, id, facts).ok().flatten()
 }
 
 /// Returns why the file of a host cannot be changed, where it has to be, or cannot stay as it is.
 /// What to do about it comes second.
-pub fn problem(shared: &Shared, id: HostId, facts: &Facts) -> Option<(String, &'static str)> {
+pub fn problem(run: &Run, id: HostId, facts: &Facts) -> Option<(String, &'static str)> {
     const MEND: &str = "correct the file. Do not delete it: without a `data-root` that it may set, the engine does not find its data";
-    let error = match decide(shared, id, facts) {
+    let error = match decide(run, id, facts) {
         Ok(change) => {
             let text = change.map(|change| change.text);
             let text = text.as_ref().map(ExposeSecret::expose_secret);
             let text = text.or(facts.files.texts.daemon_json.as_deref())?;
-            return match unfit_for_swarm(facts, text) {
+            return match swarm_conflict_hint(facts, text) {
                 Some(message) => Some((message, MEND)),
                 None => unfit_for_service(facts, text),
             };
@@ -102,16 +102,17 @@ pub fn problem(shared: &Shared, id: HostId, facts: &Facts) -> Option<(String, &'
         text = format!("{text}: {cause}");
     }
     let needed =
-        !shared.daemon_json(id, facts).is_empty() || !facts.files.owned.daemon_json.is_empty();
+        !run.daemon_json(id, facts).is_empty() || !facts.files.owned.daemon_json.is_empty();
     needed.then_some((text, MEND))
 }
 
 /// A setting of an administrator that `docker swarm init` and `join` refuse. The configuration cannot
 /// have it.
-fn unfit_for_swarm(facts: &Facts, text: &str) -> Option<String> {
+fn swarm_conflict_hint(facts: &Facts, text: &str) -> Option<String> {
     let settings: BTreeMap<String, Value> = serde_json::from_str(text).ok()?;
     let mut settings = settings.iter();
-    let (key, _) = settings.find(|(key, value)| config::unfit_for_swarm(key, value).is_some())?;
+    let (key, _) =
+        settings.find(|(key, value)| config::swarm_conflict_hint(key, value).is_some())?;
     (!facts.swarm.is_member()).then(|| {
         format!(
             "{} has `{key}`, and an engine with it cannot join a swarm",
@@ -145,10 +146,10 @@ async fn check(
     change: &WriteDaemonJson,
 ) -> Result<(), Failure> {
     let command = platform.check_settings(change.text.clone());
-    let checked = cx.shared.host(id)?.run(command).await;
+    let checked = cx.run.host(id)?.run(command).await;
     checked.map(drop).map_err(|error| {
         let said = error.exited().map_or("", |(_, _, stderr)| stderr);
-        let configured = &cx.shared.host_config(id).mcr_config;
+        let configured = &cx.run.host_config(id).mcr_config;
         let hint = refused_setting::next_move(
             change.text.expose_secret(),
             platform.paths().daemon_json,
@@ -164,14 +165,14 @@ async fn check(
 }
 
 /// Writes the former settings of an engine again.
-pub(crate) async fn give_back(
+pub(crate) async fn restore_settings(
     cx: &Context<MkeDomain>,
     id: HostId,
     platform: &dyn Platform,
     former: &FormerSettings,
 ) -> Result<(), Failure> {
     let settings = platform.write_settings(former.text.clone());
-    carry_out(cx, id, &[settings, platform.record(&former.owned)]).await
+    execute(cx, id, &[settings, platform.record(&former.owned)]).await
 }
 
 #[async_trait]
@@ -189,14 +190,14 @@ impl Phase<MkeDomain> for ConfigureMcr {
     fn plan(&self, hosts: &Hosts) -> Plan<WriteDaemonJson> {
         let reason = "daemon.json says what it should on every host";
         Plan::for_each(hosts, reason, |id, host| {
-            let change = change(&hosts.shared, id, &host.facts)?;
+            let change = change(&hosts.run, id, &host.facts)?;
             let why = "`mcrConfig` of the host differs";
             Some(Step::new(id, change, why, Disruption::Live))
         })
     }
 
     fn values(&self, step: &Step<&WriteDaemonJson>, hosts: &Hosts) -> Value {
-        let mut settings = hosts.shared.daemon_json(step.host, &hosts[step.host].facts);
+        let mut settings = hosts.run.daemon_json(step.host, &hosts[step.host].facts);
         settings.retain(|key, _| step.change.set.contains(key));
         json!([settings, step.change.unset])
     }
@@ -239,6 +240,6 @@ impl Phase<MkeDomain> for ConfigureMcr {
         }
         let settings = platform.write_settings(Some(step.change.text.clone()));
         let actions = [platform.record(&step.change.owned), settings];
-        carry_out(cx, step.host, &actions).await
+        execute(cx, step.host, &actions).await
     }
 }

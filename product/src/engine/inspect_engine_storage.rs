@@ -9,30 +9,30 @@ use crate::engine::{configure_mcr, versions};
 use crate::facts::{EngineState, Facts};
 use crate::host::prepare_hosts;
 use crate::run::failure::explain;
-use crate::run::{Hosts, MkeDomain, Shared};
+use crate::run::{Hosts, MkeDomain, Run};
 
 /// Inspects the storage of engines.
 pub struct InspectEngineStorage;
 
 /// Returns the settings that this run starts an existing engine with, if it does.
-fn next_settings(shared: &Shared, id: HostId, facts: &Facts) -> Option<Settings> {
-    if facts.engine.state == EngineState::Absent || !shared.may_change(id) || !facts.has_root() {
+fn next_settings(run: &Run, id: HostId, facts: &Facts) -> Option<Settings> {
+    if facts.engine.state == EngineState::Absent || !run.may_change(id) || !facts.has_root() {
         return None;
     }
-    if let Some(change) = configure_mcr::change(shared, id, facts) {
+    if let Some(change) = configure_mcr::change(run, id, facts) {
         return Settings::of_file(Some(change.text()));
     }
     let restarts = facts.is_silent()
         || facts.engine.needs_restart
         || !facts.packages.broken.is_empty()
-        || versions::outdated(shared, id, facts).is_some()
-        || prepare_hosts::changes_proxies(shared, id, facts);
+        || versions::outdated(run, id, facts).is_some()
+        || prepare_hosts::changes_proxies(run, id, facts);
     restarts.then(|| Settings::of_file(facts.files.texts.daemon_json.as_deref()))?
 }
 
 /// Refuses settings with which a node would lose its data.
 pub(crate) fn findings(hosts: &Hosts, id: HostId, facts: &Facts) -> Vec<Finding> {
-    let Some(next) = next_settings(&hosts.shared, id, facts) else {
+    let Some(next) = next_settings(&hosts.run, id, facts) else {
         return Vec::new();
     };
     // If neither the engine nor its disk tells whether it is a node, the managers do.
@@ -57,8 +57,8 @@ impl Observe<MkeDomain> for InspectEngineStorage {
         "Inspect engine storage"
     }
 
-    fn is_needed(&self, shared: &Shared, id: HostId, facts: &Facts) -> bool {
-        next_settings(shared, id, facts).is_some_and(|next| {
+    fn is_needed(&self, run: &Run, id: HostId, facts: &Facts) -> bool {
+        next_settings(run, id, facts).is_some_and(|next| {
             facts.is_silent()
                 || facts.files.has_drop_ins
                 || !storage::changes(facts, &next).is_empty()
@@ -72,7 +72,7 @@ impl Observe<MkeDomain> for InspectEngineStorage {
         facts: &mut Facts,
     ) -> Result<(), Failure> {
         // A host without a platform is refused by the validation.
-        let (Some(next), Ok(platform)) = (next_settings(&cx.shared, id, facts), facts.platform())
+        let (Some(next), Ok(platform)) = (next_settings(&cx.run, id, facts), facts.platform())
         else {
             return Ok(());
         };
@@ -82,7 +82,7 @@ impl Observe<MkeDomain> for InspectEngineStorage {
             let Some(command) = platform.read_storage(&roots) else {
                 break;
             };
-            let output = cx.shared.host(id)?.run(command).await;
+            let output = cx.run.host(id)?.run(command).await;
             let output = output
                 .map_err(|error| explain("cannot read where the engine keeps its data", &error))?;
             facts.engine.layout = Some(Layout::parse(&output.stdout_text(), &roots));

@@ -15,7 +15,7 @@ use crate::engine::refused_setting;
 use crate::facts::{EngineState, Facts, SwarmState, text_hash};
 use crate::host::actions::carry_out_with_progress;
 use crate::run::upload::{Sent, upload};
-use crate::run::{Aspect, Hosts, MkeDomain, Shared};
+use crate::run::{Aspect, Hosts, MkeDomain, Run};
 
 /// Installs the engine.
 pub struct InstallMcr;
@@ -65,13 +65,13 @@ fn why_install(facts: &Facts) -> Option<String> {
 }
 
 /// Returns packages of the distribution that are needed and not there.
-fn needed(shared: &Shared, facts: &Facts) -> Vec<String> {
+fn needed(run: &Run, facts: &Facts) -> Vec<String> {
     // Hosts without a platform are refused before anything is changed.
     let Ok(platform) = facts.platform() else {
         return Vec::new();
     };
     let mut missing = platform.missing_packages(Needed::ForEngine, &facts.packages.installed);
-    if shared.inputs.bundle.is_some() {
+    if run.inputs.bundle.is_some() {
         missing.extend(platform.missing_packages(Needed::ForRepository, &facts.packages.installed));
     }
     missing.into_iter().map(str::to_owned).collect()
@@ -86,39 +86,39 @@ fn replaced(facts: &Facts) -> Vec<String> {
 }
 
 /// Returns the install of the engine, and why, if a host needs one.
-pub(crate) fn change(shared: &Shared, facts: &Facts) -> Option<(InstallEngine, String)> {
+pub(crate) fn change(run: &Run, facts: &Facts) -> Option<(InstallEngine, String)> {
     let why = why_install(facts)?;
-    let mcr = &shared.config.mcr;
+    let mcr = &run.config.mcr;
     let change = InstallEngine {
         channel: mcr.channel.clone(),
-        repository: match shared.inputs.bundle {
+        repository: match run.inputs.bundle {
             Some(_) => "the bundle".to_owned(),
             None => config::without_password(&mcr.repo_url),
         },
-        packages: needed(shared, facts),
+        packages: needed(run, facts),
         replaces: replaced(facts),
     };
     Some((change, why))
 }
 
 /// Returns the values that decide which engine a host gets.
-pub(crate) fn source(shared: &Shared) -> Value {
-    let mcr = &shared.config.mcr;
+pub(crate) fn source(run: &Run) -> Value {
+    let mcr = &run.config.mcr;
     let installer = (&mcr.install_url_windows, &mcr.installer_sha256);
-    match shared.inputs.bundle {
+    match run.inputs.bundle {
         Some(_) => json!([mcr.channel, "bundle"]),
         None => json!([mcr.channel, mcr.repo_url, mcr.repo_keys, installer]),
     }
 }
 
 /// Writes down that the host knows the repository of the channel.
-pub(crate) fn predict_repository(shared: &Shared, facts: &mut Facts) {
-    if shared.inputs.bundle.is_some() {
+pub(crate) fn predict_repository(run: &Run, facts: &mut Facts) {
+    if run.inputs.bundle.is_some() {
         return;
     }
     // Hosts without a platform are refused before anything is changed.
     if let Ok(platform) = facts.platform() {
-        let repository = platform.repository(&shared.engine_source());
+        let repository = platform.repository(&run.engine_source());
         facts.files.hashes.repository = Some(text_hash(&repository.text));
         facts.files.texts.repository = Some(repository.text);
     }
@@ -135,30 +135,30 @@ pub(crate) async fn install(
     facts: &Facts,
 ) -> Result<(), Failure> {
     let platform = facts.platform()?;
-    let config = &cx.shared.config.mcr;
+    let config = &cx.run.config.mcr;
     let mut owned = facts.files.owned.clone();
-    let actions = if let Some(bundle) = &cx.shared.inputs.bundle {
+    let actions = if let Some(bundle) = &cx.run.inputs.bundle {
         let system = platform.support().system;
         let found = bundle.packages(&system, &config.channel);
         let (packages, _) =
             found.ok_or_else(|| Failure::new("the bundle has no packages for this host"))?;
-        let receive = platform.receive_packages(&cx.shared.run_id);
+        let receive = platform.receive_packages(&cx.run.run_id);
         let failed = "cannot send the packages of the bundle";
         let sent = Sent::new(packages.size);
         upload(cx, id, receive, "receive packages", packages, &sent, failed).await?;
-        let installer = cx.shared.engine_source().installer;
+        let installer = cx.run.engine_source().installer;
         platform.install_received_engine(
-            &cx.shared.run_id,
+            &cx.run.run_id,
             installer,
             &facts.packages.installed,
             &mut owned,
         )
     } else {
-        let repository = repository(&cx.shared, facts).await?;
+        let repository = repository(&cx.run, facts).await?;
         platform.install_engine(&repository, &facts.packages.installed, &mut owned)
     };
     let text = facts.files.texts.daemon_json.as_deref().unwrap_or_default();
-    let configured = &cx.shared.host_config(id).mcr_config;
+    let configured = &cx.run.host_config(id).mcr_config;
     let installed = carry_out_with_progress(cx, id, &actions).await;
     let place = facts.paths().daemon_json;
     installed.map_err(|failure| refused_setting::hinted(failure, text, place, configured))
@@ -169,11 +169,11 @@ pub(crate) async fn install(
 /// # Errors
 ///
 /// Fails if the installer is a file of this machine that cannot be read.
-pub(crate) async fn repository(shared: &Shared, facts: &Facts) -> Result<Repository, Failure> {
-    let mut source = shared.engine_source();
+pub(crate) async fn repository(run: &Run, facts: &Facts) -> Result<Repository, Failure> {
+    let mut source = run.engine_source();
     let installer;
     if facts.capabilities().uses_installer {
-        installer = shared.installer().await?;
+        installer = run.installer().await?;
         source.installer = &installer;
     }
     Ok(facts.platform()?.repository(&source))
@@ -193,7 +193,7 @@ impl Phase<MkeDomain> for InstallMcr {
 
     fn plan(&self, hosts: &Hosts) -> Plan<InstallEngine> {
         Plan::for_each(hosts, "every host has an engine", |id, host| {
-            let (change, why) = change(&hosts.shared, &host.facts)?;
+            let (change, why) = change(&hosts.run, &host.facts)?;
             let disruption = match host.facts.capabilities().install_reboots {
                 true => Disruption::Reboot,
                 // Completing an installation restarts the engine that runs.
@@ -205,11 +205,11 @@ impl Phase<MkeDomain> for InstallMcr {
     }
 
     fn values(&self, _: &Step<&InstallEngine>, hosts: &Hosts) -> Value {
-        source(&hosts.shared)
+        source(&hosts.run)
     }
 
     fn predict(&self, step: &Step<&InstallEngine>, hosts: &mut Hosts) {
-        let shared = Arc::clone(&hosts.shared);
+        let run = Arc::clone(&hosts.run);
         let facts = &mut hosts[step.host].facts;
         facts.engine.state = EngineState::Running;
         facts.engine.version = Some(Known::AfterApply);
@@ -226,7 +226,7 @@ impl Phase<MkeDomain> for InstallMcr {
         if facts.swarm.state == SwarmState::Unknown {
             facts.swarm.state = SwarmState::Inactive;
         }
-        predict_repository(&shared, facts);
+        predict_repository(&run, facts);
     }
 
     fn changes(&self) -> Option<Aspect> {

@@ -9,8 +9,8 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::facts::Facts;
-use crate::host::actions::carry_out;
-use crate::run::{Aspect, Hosts, MkeDomain, Shared};
+use crate::host::actions::execute;
+use crate::run::{Aspect, Hosts, MkeDomain, Run};
 
 /// Installs the license.
 pub struct InstallMcrLicense;
@@ -29,8 +29,8 @@ impl fmt::Display for WriteLicense {
 }
 
 /// Returns the file that a host shall have, if a license is given.
-fn wanted(shared: &Shared, facts: &Facts) -> Option<SecretFile> {
-    let license = shared.config.mcr.license.clone()?;
+fn wanted(run: &Run, facts: &Facts) -> Option<SecretFile> {
+    let license = run.config.mcr.license.clone()?;
     // Hosts without a platform are refused before anything is changed.
     let platform = facts.platform().ok()?;
     Some(platform.license(&facts.engine_data(), license))
@@ -49,11 +49,11 @@ impl Phase<MkeDomain> for InstallMcrLicense {
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<WriteLicense> {
-        if hosts.shared.config.mcr.license.is_none() {
+        if hosts.run.config.mcr.license.is_none() {
             return Plan::skip("no license of the engine is configured");
         }
         Plan::for_each(hosts, "every engine has its license", |id, host| {
-            let file = wanted(&hosts.shared, &host.facts)?;
+            let file = wanted(&hosts.run, &host.facts)?;
             let why = match host.facts.files.secret_hashes.get(&file.path) {
                 Some(hash) if *hash == file.sha256() => return None,
                 Some(_) => "the engine has another license",
@@ -65,11 +65,11 @@ impl Phase<MkeDomain> for InstallMcrLicense {
     }
 
     fn values(&self, step: &Step<&WriteLicense>, hosts: &Hosts) -> Value {
-        json!(wanted(&hosts.shared, &hosts[step.host].facts).map(|file| file.sha256()))
+        json!(wanted(&hosts.run, &hosts[step.host].facts).map(|file| file.sha256()))
     }
 
     fn predict(&self, step: &Step<&WriteLicense>, hosts: &mut Hosts) {
-        let file = wanted(&hosts.shared, &hosts[step.host].facts);
+        let file = wanted(&hosts.run, &hosts[step.host].facts);
         let facts = &mut hosts[step.host].facts;
         facts
             .files
@@ -88,11 +88,11 @@ impl Phase<MkeDomain> for InstallMcrLicense {
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
         let facts = &hosts[step.host].facts;
-        let Some(file) = wanted(&cx.shared, facts) else {
+        let Some(file) = wanted(&cx.run, facts) else {
             return Ok(());
         };
         let mut owned = facts.files.owned.clone();
         let actions = file.write(&*facts.platform()?, &mut owned);
-        carry_out(cx, step.host, &actions).await
+        execute(cx, step.host, &actions).await
     }
 }

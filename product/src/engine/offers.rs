@@ -9,7 +9,7 @@ use configurer::channel::Offer;
 use phase::{Failure, HostId};
 
 use crate::facts::Facts;
-use crate::run::Shared;
+use crate::run::Run;
 use crate::run::failure::explain;
 
 /// How many hosts may fail to reach a server before no other one asks it.
@@ -37,16 +37,16 @@ pub(crate) enum Interest {
 
 /// Returns what the channel offers a host. The offer is empty if no host reaches its server.
 pub(crate) async fn read(
-    shared: &Shared,
+    run: &Run,
     id: HostId,
     facts: &Facts,
     interest: Interest,
 ) -> Result<Offer, Failure> {
-    let (platform, host) = (facts.platform()?, shared.host(id)?);
-    let repository = platform.repository(&shared.engine_source());
+    let (platform, host) = (facts.platform()?, run.host(id)?);
+    let repository = platform.repository(&run.engine_source());
     let list = repository.list_urls.first().cloned().unwrap_or_default();
     let asked = {
-        let offers = shared.cache::<Offers>();
+        let offers = run.cache::<Offers>();
         let mut lists = offers.0.lock().unwrap_or_else(PoisonError::into_inner);
         Arc::clone(lists.entry(list).or_default())
     };
@@ -57,7 +57,7 @@ pub(crate) async fn read(
     };
     if asked.offer.is_none() && asked.tries < tries {
         asked.tries += 1;
-        let command = platform.read_channel(&repository, patience, &shared.environment(id));
+        let command = platform.read_channel(&repository, patience, &run.environment(id));
         let output = host.run(command).await;
         let output =
             output.map_err(|error| explain("cannot read the versions in the channel", &error))?;

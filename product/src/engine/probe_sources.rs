@@ -14,7 +14,7 @@ use crate::engine::versions::{is_upgraded, needs_engine};
 use crate::facts::Facts;
 use crate::images::has_release;
 use crate::run::failure::explain;
-use crate::run::{MkeDomain, Shared};
+use crate::run::{MkeDomain, Run};
 
 /// The host of the registry of Docker Hub.
 const DOCKER_HUB: &str = "registry-1.docker.io";
@@ -23,27 +23,27 @@ const DOCKER_HUB: &str = "registry-1.docker.io";
 pub struct ProbeSources;
 
 /// Returns what a host has to reach, and the name by which a finding speaks of each place.
-fn sources(shared: &Shared, id: HostId, facts: &Facts) -> (Sources, BTreeMap<String, String>) {
+fn sources(run: &Run, id: HostId, facts: &Facts) -> (Sources, BTreeMap<String, String>) {
     // A host without a platform is refused, whatever it reaches.
     let Ok(platform) = facts.platform() else {
         return Default::default();
     };
     let mut names = BTreeMap::new();
-    let bundle = &shared.inputs.bundle;
-    if needs_engine(shared, id, facts) && bundle.is_none() {
-        let repository = platform.repository(&shared.engine_source());
+    let bundle = &run.inputs.bundle;
+    if needs_engine(run, id, facts) && bundle.is_none() {
+        let repository = platform.repository(&run.engine_source());
         let shown = config::without_password(&repository.first_url);
         names.insert(repository.first_url, shown);
     }
-    let mke = &shared.config.mke;
-    let is_outdated = shared.has_other_release(facts);
+    let mke = &run.config.mke;
+    let is_outdated = run.has_other_release(facts);
     let pulls = (!facts.swarm.is_member() || is_outdated)
-        && shared.gets_images(id, facts)
-        && !has_release(shared, facts);
+        && run.needs_pulled_images(id, facts)
+        && !has_release(run, facts);
     // An engine that is told to use a mirror or a proxy of its own goes another way than curl.
     let goes_another_way = ["registry-mirrors", "proxies", "insecure-registries"]
         .iter()
-        .any(|key| shared.host_config(id).mcr_config.contains_key(*key));
+        .any(|key| run.host_config(id).mcr_config.contains_key(*key));
     // What a bundle lacks is told by its own check; a registry of the site may have it.
     let is_outside = bundle.is_some() && !mke.has_custom_repo();
     if pulls && !goes_another_way && !is_outside {
@@ -55,17 +55,17 @@ fn sources(shared: &Shared, id: HostId, facts: &Facts) -> (Sources, BTreeMap<Str
 }
 
 /// Returns why it matters what the channel has for a host, if it does.
-fn interest(shared: &Shared, id: HostId, facts: &Facts) -> Option<Interest> {
+fn interest(run: &Run, id: HostId, facts: &Facts) -> Option<Interest> {
     facts.platform().ok()?;
-    if needs_engine(shared, id, facts) {
+    if needs_engine(run, id, facts) {
         return Some(Interest::Needed);
     }
-    if !is_upgraded(shared, id) {
+    if !is_upgraded(run, id) {
         return None;
     }
-    match shared.wants_newest_engines() {
+    match run.wants_newest_engines() {
         true => Some(Interest::Needed),
-        false => shared.inputs.names_newer_engines.then_some(Interest::News),
+        false => run.inputs.names_newer_engines.then_some(Interest::News),
     }
 }
 
@@ -79,9 +79,9 @@ async fn probe(
     if sources.places.is_empty() {
         return Ok(Seen::default());
     }
-    let environment = cx.shared.environment(id);
+    let environment = cx.run.environment(id);
     let command = facts.platform()?.probe(sources, &environment);
-    let output = cx.shared.host(id)?.run(command).await;
+    let output = cx.run.host(id)?.run(command).await;
     let output =
         output.map_err(|error| explain("cannot probe repositories and registries", &error))?;
     Ok(sources.read(&output.stdout_text()))
@@ -97,8 +97,8 @@ impl Observe<MkeDomain> for ProbeSources {
         "Probe repositories and registries"
     }
 
-    fn is_needed(&self, shared: &Shared, id: HostId, facts: &Facts) -> bool {
-        interest(shared, id, facts).is_some() || sources(shared, id, facts).0 != Sources::default()
+    fn is_needed(&self, run: &Run, id: HostId, facts: &Facts) -> bool {
+        interest(run, id, facts).is_some() || sources(run, id, facts).0 != Sources::default()
     }
 
     async fn observe(
@@ -107,18 +107,17 @@ impl Observe<MkeDomain> for ProbeSources {
         id: HostId,
         facts: &mut Facts,
     ) -> Result<(), Failure> {
-        let (sources, names) = sources(&cx.shared, id, facts);
-        let is_bundled = cx.shared.inputs.bundle.is_some();
-        if facts.capabilities().uses_installer && !is_bundled && needs_engine(&cx.shared, id, facts)
-        {
+        let (sources, names) = sources(&cx.run, id, facts);
+        let is_bundled = cx.run.inputs.bundle.is_some();
+        if facts.capabilities().uses_installer && !is_bundled && needs_engine(&cx.run, id, facts) {
             // A file that is not there is told before anything is changed.
-            cx.shared.installer().await?;
+            cx.run.installer().await?;
         }
         let known = &*facts;
         let bundled = || {
-            let bundle = cx.shared.inputs.bundle.as_ref()?;
+            let bundle = cx.run.inputs.bundle.as_ref()?;
             let system = known.platform().ok()?.support().system;
-            let (_, engine) = bundle.packages(&system, &cx.shared.config.mcr.channel)?;
+            let (_, engine) = bundle.packages(&system, &cx.run.config.mcr.channel)?;
             Some(Offer {
                 newest: engine.map(str::to_owned),
                 missing: None,
@@ -128,8 +127,8 @@ impl Observe<MkeDomain> for ProbeSources {
             if is_bundled {
                 return Ok(bundled().unwrap_or_default());
             }
-            match interest(&cx.shared, id, known) {
-                Some(interest) => offers::read(&cx.shared, id, known, interest).await,
+            match interest(&cx.run, id, known) {
+                Some(interest) => offers::read(&cx.run, id, known, interest).await,
                 None => Ok(Offer::default()),
             }
         };

@@ -6,32 +6,32 @@ use std::time::Duration;
 
 use config::{Role, Version};
 use configurer::Platform;
-use phase::{Context, Failure, HostId, Look, Polling, Rollout, Scope};
+use phase::{Context, Failure, HostId, Polled, Polling, Rollout, Scope};
 use rig::Host;
 
 use crate::discovery::read_membership;
 use crate::facts::{Facts, Swarm, SwarmState};
 use crate::host::actions::follow;
 use crate::run::failure::explain;
-use crate::run::{Cluster, MkeDomain, Shared};
+use crate::run::{Cluster, MkeDomain, Run};
 
 /// How long an engine may take to answer, and its node to be back in the swarm.
 const START: Duration = Duration::from_secs(300);
 
 /// Returns how a phase goes through the engines of one role that it stops for a while: managers one after
 /// the other, and hosts of MSR; workers a few at a time.
-pub(crate) fn disturbed(shared: &Shared, cluster: &Cluster, role: Role) -> Scope {
+pub(crate) fn disturbed(run: &Run, cluster: &Cluster, role: Role) -> Scope {
     let with_replica = &cluster.workers_with_replica;
     match role {
-        Role::Manager => Scope::Together(shared.managers()),
+        Role::Manager => Scope::Together(run.managers()),
         // Most replicas have to answer at any time: one host after the other, whatever the window.
         Role::Msr => {
-            let registries = shared.registries().into_iter();
+            let registries = run.msr_hosts().into_iter();
             Scope::Together(registries.chain(with_replica.iter().copied()).collect())
         }
         Role::Worker => Scope::EachHost(Rollout {
-            hosts: Some(&shared.plain_workers() - with_replica),
-            max_unavailable: Some(shared.window()),
+            hosts: Some(&run.workers_without_msr() - with_replica),
+            max_unavailable: Some(run.window()),
             ..Rollout::default()
         }),
     }
@@ -49,14 +49,14 @@ pub(crate) async fn renew(
     platform: &dyn Platform,
     expected: Option<&str>,
 ) -> Result<Swarm, Failure> {
-    let host = cx.shared.host(id)?;
+    let host = cx.run.host(id)?;
     let (installed, running) = versions(host, platform).await?;
     if running.as_ref() != Some(&installed) {
         let restarted = configurer::run(host, &platform.restart_engine()).await;
         let next = restarted.map_err(|error| explain("the new engine does not start", &error))?;
         follow(cx, id, next).await?;
     }
-    let mcr = &cx.shared.config.mcr;
+    let mcr = &cx.run.config.mcr;
     let parse = |text: &str| Version::parse(text).ok();
     let is_older = match (parse(&installed), expected.and_then(parse)) {
         (Some(installed), Some(expected)) => installed.release() < expected,
@@ -86,16 +86,16 @@ pub(crate) async fn come_back(
     platform: &dyn Platform,
     has_quorum: bool,
 ) -> Result<Swarm, Failure> {
-    let host = cx.shared.host(id)?;
+    let host = cx.run.host(id)?;
     let what = "the engine to answer";
     cx.wait_until(id, what, Polling::until(START), || async {
         let mut facts = Facts::default();
         Ok(match read_membership(host, platform, &mut facts).await {
             Ok(()) if facts.swarm.state == SwarmState::Pending && has_quorum => {
-                Look::NotYet("the node is coming back to its swarm".to_owned())
+                Polled::NotYet("the node is coming back to its swarm".to_owned())
             }
-            Ok(()) => Look::Done(facts.swarm),
-            Err(failure) => Look::NotYet(failure.to_string()),
+            Ok(()) => Polled::Done(facts.swarm),
+            Err(failure) => Polled::NotYet(failure.to_string()),
         })
     })
     .await

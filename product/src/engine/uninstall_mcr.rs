@@ -57,7 +57,7 @@ impl Phase<MkeDomain> for UninstallMcr {
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<RemoveEngine> {
-        let prune = hosts.shared.config.mcr.prune;
+        let prune = hosts.run.config.mcr.prune;
         Plan::for_each(hosts, "no host has an engine", |id, host| {
             let facts = &host.facts;
             let has_data = prune
@@ -131,7 +131,7 @@ impl Phase<MkeDomain> for UninstallMcr {
             data: facts.engine_data(),
             // A Windows host has kept it where launchpad has installed the engine.
             installer: match facts.capabilities().uses_installer {
-                true => cx.shared.installer().await.unwrap_or_default(),
+                true => cx.run.installer().await.unwrap_or_default(),
                 false => Installer::default(),
             },
         };
@@ -149,7 +149,7 @@ impl Phase<MkeDomain> for UninstallMcr {
         if change.prune {
             let command = platform.remove_engine_data(&removal);
             cx.progress(step.host, command.to_string());
-            let answer = cx.shared.host(step.host)?.run(command).await;
+            let answer = cx.run.host(step.host)?.run(command).await;
             let answer =
                 answer.map_err(|error| explain("cannot remove the engine's data", &error))?;
             let foreign = answer.stdout_text().lines().map(str::to_owned).collect();

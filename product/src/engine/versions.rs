@@ -6,21 +6,21 @@ use config::Version;
 use phase::HostId;
 
 use crate::facts::{EngineState, Facts};
-use crate::run::Shared;
+use crate::run::Run;
 
 /// Returns whether a host takes part in upgrades of engines.
-pub(crate) fn is_upgraded(shared: &Shared, id: HostId) -> bool {
-    !shared.config.mcr.keeps_engine && !shared.host_config(id).mcrupgradeskip
+pub(crate) fn is_upgraded(run: &Run, id: HostId) -> bool {
+    !run.config.mcr.keeps_engine && !run.host_config(id).mcrupgradeskip
 }
 
 /// Returns the version of an engine that is to be replaced: it is older than all of the channel, or than the
 /// newest of it where that is wanted.
-pub(crate) fn outdated(shared: &Shared, id: HostId, facts: &Facts) -> Option<String> {
-    let version = facts.engine_version().filter(|_| is_upgraded(shared, id))?;
-    let is_outdated = match shared.config.mcr.compare(version) {
+pub(crate) fn outdated(run: &Run, id: HostId, facts: &Facts) -> Option<String> {
+    let version = facts.engine_version().filter(|_| is_upgraded(run, id))?;
+    let is_outdated = match run.config.mcr.compare(version) {
         Some(Ordering::Less) => true,
         Some(Ordering::Greater) => false,
-        Some(Ordering::Equal) | None => shared.wants_newest_engines() && has_newer(facts),
+        Some(Ordering::Equal) | None => run.wants_newest_engines() && has_newer(facts),
     };
     is_outdated.then(|| version.to_owned())
 }
@@ -34,6 +34,6 @@ pub(crate) fn has_newer(facts: &Facts) -> bool {
 }
 
 /// Returns whether an engine will be installed on a host, or replaced.
-pub(crate) fn needs_engine(shared: &Shared, id: HostId, facts: &Facts) -> bool {
-    facts.engine.state == EngineState::Absent || outdated(shared, id, facts).is_some()
+pub(crate) fn needs_engine(run: &Run, id: HostId, facts: &Facts) -> bool {
+    facts.engine.state == EngineState::Absent || outdated(run, id, facts).is_some()
 }

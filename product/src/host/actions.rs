@@ -13,13 +13,13 @@ use crate::run::failure::explain_action;
 /// # Errors
 ///
 /// Fails at the first that fails.
-pub async fn carry_out(
+pub async fn execute(
     cx: &Context<MkeDomain>,
     host: HostId,
     actions: &[Action],
 ) -> Result<(), Failure> {
     for action in actions {
-        let carried_out = configurer::carry_out(cx.shared.host(host)?, action).await;
+        let carried_out = configurer::carry_out(cx.run.host(host)?, action).await;
         follow(
             cx,
             host,
@@ -54,7 +54,7 @@ pub async fn carry_out_with_progress(
 ) -> Result<(), Failure> {
     for action in actions {
         cx.progress(host, action.what());
-        carry_out(cx, host, std::slice::from_ref(action)).await?;
+        execute(cx, host, std::slice::from_ref(action)).await?;
     }
     Ok(())
 }

@@ -8,14 +8,14 @@ use rig::access::{self, Place, Trouble};
 
 use crate::facts::{Facts, Init};
 use crate::ports::taken;
-use crate::run::Shared;
+use crate::run::Run;
 
 /// Returns what is wrong with a host before its ports are tested, each with a word for programs.
-pub fn troubles(shared: &Shared, id: HostId, facts: &Facts) -> Vec<(&'static str, Finding)> {
+pub fn troubles(run: &Run, id: HostId, facts: &Facts) -> Vec<(&'static str, Finding)> {
     let found = [
         ("no-root", privilege(id, facts)),
-        ("port-in-use", ports_in_use(shared, id, facts)),
-        ("pod-interfaces", pod_interfaces(shared, id, facts)),
+        ("port-in-use", ports_in_use(run, id, facts)),
+        ("pod-interfaces", pod_interfaces(run, id, facts)),
     ];
     let found = found.into_iter();
     found
@@ -42,14 +42,14 @@ pub(crate) fn privilege(id: HostId, facts: &Facts) -> Vec<Finding> {
 }
 
 /// Ports that another program listens on, if neither swarm nor MKE is there yet.
-pub(crate) fn ports_in_use(shared: &Shared, id: HostId, facts: &Facts) -> Vec<Finding> {
+pub(crate) fn ports_in_use(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
     let is_taken_by_us =
         facts.swarm.is_member() || !facts.mke.containers.is_empty() || !facts.installers.is_empty();
     // An engine that hangs holds the ports of its swarm, and does not say so.
     if is_taken_by_us || facts.is_silent() {
         return Vec::new();
     }
-    let wanted = taken(&shared.config, shared.role(id));
+    let wanted = taken(&run.config, run.role(id));
     let in_use: Vec<String> = wanted
         .into_iter()
         .filter(|port| facts.network.listening.contains(port))
@@ -72,8 +72,8 @@ pub(crate) fn ports_in_use(shared: &Shared, id: HostId, facts: &Facts) -> Vec<Fi
 }
 
 /// NetworkManager changes routes of interfaces that Calico has made.
-pub(crate) fn pod_interfaces(shared: &Shared, id: HostId, facts: &Facts) -> Vec<Finding> {
-    let flags = &shared.config.mke.install_flags;
+pub(crate) fn pod_interfaces(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
+    let flags = &run.config.mke.install_flags;
     let has_calico = !flags.has("--swarm-only") && !flags.has("--unmanaged-cni");
     if !facts.network.manages_pod_interfaces || !has_calico {
         return Vec::new();
@@ -128,8 +128,8 @@ pub(crate) fn package_database(id: HostId, facts: &Facts) -> Option<Finding> {
 
 /// The engine gets its proxies from a drop-in of systemd; what other inits read is a file of the
 /// engine's package, which is not ours.
-pub(crate) fn proxies(shared: &Shared, id: HostId, facts: &Facts) -> Option<Finding> {
-    let is_wanted = proxy::drop_in(&shared.environment(id)).is_some();
+pub(crate) fn proxies(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
+    let is_wanted = proxy::drop_in(&run.environment(id)).is_some();
     (is_wanted && facts.system.init == Init::OpenRc).then(|| {
         Finding::error(
             id,
@@ -191,8 +191,8 @@ pub(crate) fn kubernetes_name(id: HostId, facts: &Facts) -> Option<Finding> {
 }
 
 /// Pods and services with addresses of hosts take their traffic.
-pub(crate) fn kubernetes_network(shared: &Shared, id: HostId, facts: &Facts) -> Option<Finding> {
-    let found = shared
+pub(crate) fn kubernetes_network(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
+    let found = run
         .config
         .kubernetes_network_of(&facts.network.internal_address)?;
     let KubernetesNetwork {
@@ -225,8 +225,8 @@ pub(crate) fn record(id: HostId, facts: &Facts) -> Option<Finding> {
     ))
 }
 
-pub(crate) fn resources(shared: &Shared, id: HostId, facts: &Facts) -> Vec<Finding> {
-    let (role, least_memory, least_disk) = match shared.role(id) {
+pub(crate) fn resources(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
+    let (role, least_memory, least_disk) = match run.role(id) {
         Role::Manager => ("manager", LEAST_MEMORY.0, LEAST_DISK.0),
         Role::Worker | Role::Msr => ("worker", LEAST_MEMORY.1, LEAST_DISK.1),
     };
@@ -258,7 +258,7 @@ pub(crate) fn resources(shared: &Shared, id: HostId, facts: &Facts) -> Vec<Findi
             format!(
                 "a {role} needs {} of free disk under {}, and the host has {}",
                 gigabytes(least_disk),
-                shared.data_root(id),
+                run.data_root(id),
                 gigabytes(disk)
             ),
             "free space there, or use a larger disk",
@@ -278,13 +278,13 @@ pub(crate) fn firewall(id: HostId, facts: &Facts) -> Option<Finding> {
 }
 
 /// Files of the host that cannot be changed as they are, and variables that no file can hold.
-pub(crate) fn files(shared: &Shared, id: HostId, facts: &Facts) -> Vec<Finding> {
+pub(crate) fn files(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
     let mut found = Vec::new();
     for path in &facts.files.unreadable {
         let hint = "check that root can read the file on the host, then run again";
         found.push(Finding::error(id, format!("cannot read {path}"), hint));
     }
-    let environment = shared.environment(id);
+    let environment = run.environment(id);
     let pairs = environment
         .iter()
         .map(|(name, value)| (name.as_str(), value.as_str()));

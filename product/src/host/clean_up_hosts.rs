@@ -14,7 +14,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use crate::facts::{Facts, text_hash};
-use crate::host::actions::carry_out;
+use crate::host::actions::execute;
 use crate::run::{Aspect, Hosts, MkeDomain};
 
 /// Cleans up.
@@ -163,6 +163,6 @@ impl Phase<MkeDomain> for CleanUpHosts {
         // `reset` names a record that cannot be read at its end.
         let record = (!change.keeps_record).then_some(&change.owned);
         actions.extend(platform.clean_up(&change.files, record));
-        carry_out(cx, step.host, &actions).await
+        execute(cx, step.host, &actions).await
     }
 }

@@ -35,7 +35,7 @@ pub(crate) fn clashes(hosts: &Hosts) -> Vec<Finding> {
                 let others: Vec<&str> = ids
                     .iter()
                     .filter(|other| **other != id)
-                    .map(|other| hosts.shared.name(*other))
+                    .map(|other| hosts.run.name(*other))
                     .collect();
                 let message = format!("the {what} `{value}` is also used by {}", others.join(", "));
                 found.push(Finding::error(id, message, hint));
@@ -57,7 +57,7 @@ pub(crate) fn clocks(hosts: &Hosts) -> Vec<Finding> {
     };
     let (right, of_right) = facts[right];
     let whose = match facts.len() {
-        2 => format!("that of {}", hosts.shared.name(right)),
+        2 => format!("that of {}", hosts.run.name(right)),
         _ => "those of the other hosts".to_owned(),
     };
     let wrong = facts.iter().filter_map(|(id, facts)| {

@@ -14,8 +14,8 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::facts::{EngineState, Facts, text_hash};
-use crate::host::actions::carry_out;
-use crate::run::{Aspect, Hosts, MkeDomain, Shared};
+use crate::host::actions::execute;
+use crate::run::{Aspect, Hosts, MkeDomain, Run};
 
 /// Prepares hosts.
 pub struct PrepareHosts;
@@ -74,13 +74,13 @@ impl fmt::Display for Prepare {
 }
 
 /// Returns whether the proxy settings of the engine change, which restarts it.
-pub(crate) fn changes_proxies(shared: &Shared, id: HostId, facts: &Facts) -> bool {
-    decide(shared, id, facts).proxies
+pub(crate) fn changes_proxies(run: &Run, id: HostId, facts: &Facts) -> bool {
+    decide(run, id, facts).proxies
 }
 
 /// Decides; pure.
-fn decide(shared: &Shared, id: HostId, facts: &Facts) -> Prepare {
-    let wanted = shared.environment(id);
+fn decide(run: &Run, id: HostId, facts: &Facts) -> Prepare {
+    let wanted = run.environment(id);
     let mut owned = facts.files.owned.clone();
     // Hosts without a platform are refused before anything is changed.
     let platform = facts.platform().ok();
@@ -98,7 +98,7 @@ fn decide(shared: &Shared, id: HostId, facts: &Facts) -> Prepare {
     };
     let packages = match (&facts.engine.state, &platform) {
         // From a bundle, all packages come with the engine.
-        (EngineState::Absent, Some(platform)) if shared.inputs.bundle.is_none() => {
+        (EngineState::Absent, Some(platform)) if run.inputs.bundle.is_none() => {
             let missing =
                 platform.missing_packages(Needed::ForRepository, &facts.packages.installed);
             missing.into_iter().map(str::to_owned).collect()
@@ -134,7 +134,7 @@ impl Phase<MkeDomain> for PrepareHosts {
 
     fn plan(&self, hosts: &Hosts) -> Plan<Prepare> {
         Plan::for_each(hosts, "every host is prepared", |id, host| {
-            let change = decide(&hosts.shared, id, &host.facts);
+            let change = decide(&hosts.run, id, &host.facts);
             let why = if !change.packages.is_empty() {
                 "the repository of the engine is set up with them"
             } else if change.proxies || !change.set.is_empty() || !change.unset.is_empty() {
@@ -149,7 +149,7 @@ impl Phase<MkeDomain> for PrepareHosts {
     }
 
     fn values(&self, step: &Step<&Prepare>, hosts: &Hosts) -> Value {
-        json!([step.change, hosts.shared.environment(step.host)])
+        json!([step.change, hosts.run.environment(step.host)])
     }
 
     fn predict(&self, step: &Step<&Prepare>, hosts: &mut Hosts) {
@@ -185,7 +185,7 @@ impl Phase<MkeDomain> for PrepareHosts {
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
         let actions = actions(&hosts[step.host].facts, step.change)?;
-        carry_out(cx, step.host, &actions).await
+        execute(cx, step.host, &actions).await
     }
 }
 

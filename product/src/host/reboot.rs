@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use config::Endpoint;
 use configurer::{Boot, windows};
-use phase::{Context, Failure, HostId, Look, Polling};
+use phase::{Context, Failure, HostId, Polled, Polling};
 
 use crate::run::MkeDomain;
 use crate::run::failure::explain;
@@ -23,11 +23,11 @@ pub(crate) async fn reboot(
     booted: Boot,
     has_begun: bool,
 ) -> Result<(), Failure> {
-    if matches!(cx.shared.host_config(id).connection, Endpoint::Local) {
+    if matches!(cx.run.host_config(id).connection, Endpoint::Local) {
         let failure = Failure::new("the host needs a reboot, and it runs launchpad");
         return Err(failure.hint("reboot it, then run the same command again"));
     }
-    let host = cx.shared.host(id)?;
+    let host = cx.run.host(id)?;
     if !has_begun {
         cx.progress(id, "rebooting");
         let requested = host.run(windows::request_reboot()).await;
@@ -40,12 +40,12 @@ pub(crate) async fn reboot(
         let asked = host.run(windows::read_boot()).await;
         Ok(
             match asked.map(|output| Boot::read(&output.stdout_text())) {
-                Ok(Some(now)) if now.is_after(booted) => Look::Done(()),
+                Ok(Some(now)) if now.is_after(booted) => Polled::Done(()),
                 Ok(_) => {
                     host.close().await;
-                    Look::NotYet("it has not gone down yet".to_owned())
+                    Polled::NotYet("it has not gone down yet".to_owned())
                 }
-                Err(error) => Look::NotYet(explain("it does not answer", &error).to_string()),
+                Err(error) => Polled::NotYet(explain("it does not answer", &error).to_string()),
             },
         )
     })

@@ -85,7 +85,7 @@ impl Phase<MkeDomain> for RunHooks {
 
     fn plan(&self, hosts: &Hosts) -> Plan<RunHooksOfHost> {
         Plan::for_each(hosts, "no host has such hooks", |id, _| {
-            let count = self.commands(hosts.shared.host_config(id)).len();
+            let count = self.commands(hosts.run.host_config(id)).len();
             let change = RunHooksOfHost { count };
             let why = "hooks run every time";
             (count > 0).then(|| Step::new(id, change, why, Disruption::None))
@@ -93,10 +93,10 @@ impl Phase<MkeDomain> for RunHooks {
     }
 
     fn values(&self, step: &Step<&RunHooksOfHost>, hosts: &Hosts) -> Value {
-        let shared = &hosts.shared;
+        let run = &hosts.run;
         json!([
-            self.commands(shared.host_config(step.host)),
-            shared.environment(step.host)
+            self.commands(run.host_config(step.host)),
+            run.environment(step.host)
         ])
     }
 
@@ -115,12 +115,12 @@ impl Phase<MkeDomain> for RunHooks {
     ) -> Result<(), Failure> {
         let id = step.host;
         let is_restricted = hosts[id].facts.capabilities().restricts_engine_socket;
-        let host = cx.shared.host(id)?;
-        let commands = self.commands(cx.shared.host_config(id));
+        let host = cx.run.host(id)?;
+        let commands = self.commands(cx.run.host_config(id));
         for (index, text) in commands.iter().enumerate() {
             let number = index + 1;
             // As after the next login: this connection may be older than /etc/environment.
-            let environment = cx.shared.environment(id).into_iter();
+            let environment = cx.run.environment(id).into_iter();
             let command = environment
                 .fold(
                     Command::raw(text, Effect::Change),

@@ -52,14 +52,14 @@ impl Phase<MkeDomain> for AuthenticateDocker {
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<LogIn> {
-        let logins = &hosts.shared.inputs.logins;
+        let logins = &hosts.run.inputs.logins;
         if logins.is_empty() {
             return Plan::skip("no registry credentials are given");
         }
-        let of_mke = hosts.shared.config.mke.registry().unwrap_or_default();
+        let of_mke = hosts.run.config.mke.registry().unwrap_or_default();
         Plan::for_each(hosts, "nothing has to be pulled", |id, _| {
             // Only hosts of MSR have to reach its registry.
-            let is_of_msr = hosts.shared.role(id) == Role::Msr;
+            let is_of_msr = hosts.run.role(id) == Role::Msr;
             let logins = logins.iter();
             let logins = logins.filter(|login| is_of_msr || login.server == of_mke);
             let change = LogIn {
@@ -81,15 +81,15 @@ impl Phase<MkeDomain> for AuthenticateDocker {
         step: &Step<&LogIn>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
-        let host = cx.shared.host(step.host)?;
+        let host = cx.run.host(step.host)?;
         let platform = hosts[step.host].facts.platform()?;
-        let logins = cx.shared.inputs.logins.iter();
+        let logins = cx.run.inputs.logins.iter();
         let is_due = |login: &&RegistryLogin| {
             let registries = &step.change.registries;
             registries.iter().any(|registry| registry == name(login))
         };
         let logins: Vec<&RegistryLogin> = logins.filter(is_due).collect();
-        log_in(host, &*platform, &cx.shared.run_id, &logins).await
+        log_in(host, &*platform, &cx.run.run_id, &logins).await
     }
 }
 

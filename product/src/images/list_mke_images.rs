@@ -11,7 +11,7 @@ use crate::images::parse_listing;
 use crate::images::pull::pull;
 use crate::installer;
 use crate::run::cluster::Mke;
-use crate::run::{Cluster, Hosts, MkeDomain, Shared};
+use crate::run::{Cluster, Hosts, MkeDomain, Run};
 use crate::tool::MKE;
 
 /// How long the installer's own image may take to come.
@@ -45,7 +45,7 @@ impl Phase<MkeDomain> for ListMkeImages {
         "List MKE images"
     }
 
-    fn scope(&self, _: &Shared, cluster: &Cluster) -> Scope {
+    fn scope(&self, _: &Run, cluster: &Cluster) -> Scope {
         Scope::Together(cluster.leader.into_iter().collect())
     }
 
@@ -53,7 +53,7 @@ impl Phase<MkeDomain> for ListMkeImages {
         let cluster = &hosts.cluster;
         let install = cluster.mke == Mke::Absent && cluster.install_under_way.is_none();
         let join = matches!(cluster.mke, Mke::Installed(_)) && cluster.hosts_to_join;
-        let upgrade = cluster.outdated_mke(&hosts.shared).is_some();
+        let upgrade = cluster.outdated_mke(&hosts.run).is_some();
         let why = match (install, upgrade, join) {
             (true, _, _) => "MKE is not installed",
             (false, true, _) => "MKE will be upgraded",
@@ -61,7 +61,7 @@ impl Phase<MkeDomain> for ListMkeImages {
             (false, false, false) => return Plan::skip("no host needs images"),
         };
         Plan::for_each(hosts, "there is no manager", |leader, _| {
-            let image = hosts.shared.mke_installer();
+            let image = hosts.run.mke_installer();
             let change = AskInstaller { image };
             Some(Step::new(leader, change, why, Disruption::Live).for_cluster())
         })
@@ -80,11 +80,11 @@ impl Phase<MkeDomain> for ListMkeImages {
         step: &Step<&AskInstaller>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
-        let host = cx.shared.host(step.host)?;
+        let host = cx.run.host(step.host)?;
         let has_windows = hosts.cluster.has_windows;
         let leader = &mut hosts[step.host];
         pull(
-            &cx.shared,
+            &cx.run,
             host,
             &MKE,
             leader.notes.logged_in,
@@ -93,7 +93,7 @@ impl Phase<MkeDomain> for ListMkeImages {
         )
         .await?;
         let mut arguments = vec!["images", "--list"];
-        if cx.shared.config.mke.install_flags.has("--swarm-only") {
+        if cx.run.config.mke.install_flags.has("--swarm-only") {
             arguments.push("--swarm-only");
         }
         let selinux = leader.facts.system.selinux_enforcing;

@@ -15,16 +15,11 @@ use phase::HostId;
 
 use crate::facts::Facts;
 use crate::run::cluster::Mke;
-use crate::run::{Hosts, Shared};
+use crate::run::{Hosts, Run};
 
 /// Returns which of the images of MKE a host gets. A worker runs few of them: with the vendor's repositories, it gets
 /// those that it has in another release.
-pub fn needed<'i>(
-    shared: &Shared,
-    id: HostId,
-    facts: &Facts,
-    images: &'i [String],
-) -> Vec<&'i str> {
+pub fn needed<'i>(run: &Run, id: HostId, facts: &Facts, images: &'i [String]) -> Vec<&'i str> {
     let repository = |image: &str| image.rsplit_once(':').map(|(name, _)| name.to_owned());
     let known: BTreeSet<_> = facts
         .probed
@@ -32,8 +27,7 @@ pub fn needed<'i>(
         .keys()
         .map(|name| repository(name))
         .collect();
-    let gets_all =
-        shared.is_manager(id) || shared.config.mke.has_custom_repo() || facts.is_windows();
+    let gets_all = run.is_manager(id) || run.config.mke.has_custom_repo() || facts.is_windows();
     let images = images.iter().map(String::as_str);
     images
         .filter(|image| gets_all || known.contains(&repository(image)))
@@ -42,37 +36,33 @@ pub fn needed<'i>(
 
 /// Returns whether a host has to have the images of MKE before MKE or the host can join.
 pub fn needs_images(hosts: &Hosts, id: HostId) -> bool {
-    let (shared, cluster, host) = (&hosts.shared, &hosts.cluster, &hosts[id]);
+    let (run, cluster, host) = (&hosts.run, &hosts.cluster, &hosts[id]);
     let comes = match &cluster.mke {
         Mke::Absent => cluster.install_under_way.is_none(),
-        Mke::Installed(_) => {
-            !host.facts.swarm.is_member() || cluster.outdated_mke(shared).is_some()
-        }
+        Mke::Installed(_) => !host.facts.swarm.is_member() || cluster.outdated_mke(run).is_some(),
         Mke::Unknown | Mke::Partial => false,
     };
     // A node whose engine has just started does not run MKE yet, and cannot report its release.
-    let is_upgraded = host.facts.swarm.is_member() && cluster.outdated_mke(shared).is_some();
-    !host.notes.images_pulled && (is_upgraded || shared.gets_images(id, &host.facts)) && comes
+    let is_upgraded = host.facts.swarm.is_member() && cluster.outdated_mke(run).is_some();
+    !host.notes.images_pulled && (is_upgraded || run.needs_pulled_images(id, &host.facts)) && comes
 }
 
 /// Returns whether a host will run a release that it does not run now.
-pub fn needs_new_images(shared: &Shared, id: HostId, facts: &Facts) -> bool {
-    !facts.swarm.is_member()
-        || shared.has_other_release(facts)
-        || needs_msr_images(shared, id, facts)
+pub fn needs_new_images(run: &Run, id: HostId, facts: &Facts) -> bool {
+    !facts.swarm.is_member() || run.has_other_release(facts) || needs_msr_images(run, id, facts)
 }
 
 /// Returns whether a host will run a version of MSR that it does not run now.
-pub fn needs_msr_images(shared: &Shared, id: HostId, facts: &Facts) -> bool {
-    let is_one = shared.role(id) == Role::Msr && shared.msr().is_some();
-    is_one && (!facts.has_replica() || shared.is_msr_outdated(facts.msr.as_ref()))
+pub fn needs_msr_images(run: &Run, id: HostId, facts: &Facts) -> bool {
+    let is_one = run.role(id) == Role::Msr && run.msr().is_some();
+    is_one && (!facts.has_replica() || run.is_msr_outdated(facts.msr.as_ref()))
 }
 
 /// Returns whether a host has the images of the release that is wanted, or gets them from this machine: then it needs
 /// no registry. The image of the agents stands for all of them.
-pub fn has_release(shared: &Shared, facts: &Facts) -> bool {
+pub fn has_release(run: &Run, facts: &Facts) -> bool {
     let system = if facts.is_windows() { "-win" } else { "" };
-    let agent = format!("/ucp-agent{system}:{}", shared.config.mke.version);
+    let agent = format!("/ucp-agent{system}:{}", run.config.mke.version);
     let saved = facts
         .probed
         .image_files

@@ -6,7 +6,7 @@ use configurer::docker;
 use phase::Failure;
 use rig::{Command, Host};
 
-use crate::run::Shared;
+use crate::run::Run;
 use crate::run::failure::explain_or;
 use crate::tool::Tool;
 
@@ -19,15 +19,15 @@ const LIMITED: &str = "toomanyrequests";
 ///
 /// Fails if an image cannot be pulled, naming it and what the registry said.
 pub(crate) async fn pull(
-    shared: &Shared,
+    run: &Run,
     host: &Host,
     tool: &Tool,
     logged_in: bool,
     images: &[String],
     limit: Duration,
 ) -> Result<(), Failure> {
-    let login_of = logged_in.then_some(shared.run_id.as_str());
-    run(host, tool, docker::pull(login_of, images).timeout(limit)).await
+    let login_of = logged_in.then_some(run.run_id.as_str());
+    run_command(host, tool, docker::pull(login_of, images).timeout(limit)).await
 }
 
 /// Runs a command that pulls images of a product.
@@ -35,7 +35,7 @@ pub(crate) async fn pull(
 /// # Errors
 ///
 /// Fails as [`pull`] does.
-pub(crate) async fn run(host: &Host, tool: &Tool, pull: Command) -> Result<(), Failure> {
+pub(crate) async fn run_command(host: &Host, tool: &Tool, pull: Command) -> Result<(), Failure> {
     let (product, key) = (tool.product, tool.product.to_lowercase());
     host.run(pull).await.map(drop).map_err(|error| {
         let said = error.exited().map_or("", |(_, _, stderr)| stderr);

@@ -10,7 +10,7 @@ use serde::Serialize;
 
 use crate::images::{in_repository, needed, needs_images, pull, vendor_name};
 use crate::run::failure::explain;
-use crate::run::{Cluster, Hosts, MkeDomain, Shared};
+use crate::run::{Cluster, Hosts, MkeDomain, Run};
 use crate::tool::MKE;
 
 /// How long all images of one host may take.
@@ -50,7 +50,7 @@ impl Phase<MkeDomain> for PullMkeImages {
         "Pull MKE images"
     }
 
-    fn scope(&self, _: &Shared, _: &Cluster) -> Scope {
+    fn scope(&self, _: &Run, _: &Cluster) -> Scope {
         Scope::EachHost(Rollout {
             class: ConcurrencyClass::Pull,
             ..Rollout::default()
@@ -58,7 +58,7 @@ impl Phase<MkeDomain> for PullMkeImages {
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<PullImages> {
-        let mke = &hosts.shared.config.mke;
+        let mke = &hosts.run.config.mke;
         Plan::for_each(hosts, "no host needs images", |id, _| {
             let change = PullImages {
                 version: mke.version.to_string(),
@@ -79,8 +79,8 @@ impl Phase<MkeDomain> for PullMkeImages {
         step: &Step<&PullImages>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
-        let host = cx.shared.host(step.host)?;
-        let mke = &cx.shared.config.mke;
+        let host = cx.run.host(step.host)?;
+        let mke = &cx.run.config.mke;
         let custom = mke.has_custom_repo();
         let HostState { facts, notes, .. } = &hosts[step.host];
         let listed = match facts.is_windows() {
@@ -93,7 +93,7 @@ impl Phase<MkeDomain> for PullMkeImages {
                     .hint("set `spec.mke.version` to a release that supports Windows workers"),
             );
         }
-        let images: Vec<String> = needed(&cx.shared, step.host, facts, listed)
+        let images: Vec<String> = needed(&cx.run, step.host, facts, listed)
             .into_iter()
             .map(|image| match custom {
                 true => in_repository(&mke.image_repo, image),
@@ -104,9 +104,9 @@ impl Phase<MkeDomain> for PullMkeImages {
             return Ok(());
         }
         let platform = facts.platform()?;
-        let login_of = notes.logged_in.then_some(cx.shared.run_id.as_str());
+        let login_of = notes.logged_in.then_some(cx.run.run_id.as_str());
         let pull = platform.pull(login_of, &images).timeout(LIMIT);
-        pull::run(host, &MKE, pull).await?;
+        pull::run_command(host, &MKE, pull).await?;
         if custom {
             let listed = listed.iter().map(|image| vendor_name(image));
             let names: Vec<(String, String)> = images.into_iter().zip(listed).collect();

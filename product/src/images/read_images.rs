@@ -13,7 +13,7 @@ use crate::archive::images::{ImageFile, ImageFiles, SavedImage, names_and_ids};
 use crate::facts::{EngineState, Facts};
 use crate::images::needs_new_images;
 use crate::run::failure::explain;
-use crate::run::{MkeDomain, Shared};
+use crate::run::{MkeDomain, Run};
 
 /// Reads which images there are.
 pub struct ReadImages;
@@ -28,13 +28,13 @@ impl Observe<MkeDomain> for ReadImages {
         "Read image archives"
     }
 
-    fn is_needed(&self, shared: &Shared, id: HostId, facts: &Facts) -> bool {
+    fn is_needed(&self, run: &Run, id: HostId, facts: &Facts) -> bool {
         let may_have_some =
-            facts.engine.state == EngineState::Running && shared.gets_images(id, facts);
-        match needs_new_images(shared, id, facts) {
-            true => has_files(shared, id) || may_have_some,
+            facts.engine.state == EngineState::Running && run.needs_pulled_images(id, facts);
+        match needs_new_images(run, id, facts) {
+            true => has_files(run, id) || may_have_some,
             // A node that has just joined does not run MKE yet, and cannot tell the release.
-            false => has_files(shared, id) && facts.mke.proxy_version.is_none(),
+            false => has_files(run, id) && facts.mke.proxy_version.is_none(),
         }
     }
 
@@ -44,8 +44,8 @@ impl Observe<MkeDomain> for ReadImages {
         id: HostId,
         facts: &mut Facts,
     ) -> Result<(), Failure> {
-        if let Some(directory) = &cx.shared.host_config(id).image_dir {
-            facts.probed.image_files = files(&cx.shared, directory).await?;
+        if let Some(directory) = &cx.run.host_config(id).image_dir {
+            facts.probed.image_files = files(&cx.run, directory).await?;
         }
         if facts.is_windows() {
             let is_for_windows = |image: &SavedImage| {
@@ -55,15 +55,15 @@ impl Observe<MkeDomain> for ReadImages {
             let files = Arc::make_mut(&mut facts.probed.image_files);
             files.retain(|file| file.images.iter().any(is_for_windows));
         }
-        if let Some(bundle) = &cx.shared.inputs.bundle
+        if let Some(bundle) = &cx.run.inputs.bundle
             && let Ok(platform) = facts.platform()
         {
             let machine = platform.support().machine;
-            let images = bundle.images(cx.shared.role(id), &machine);
+            let images = bundle.images(cx.run.role(id), &machine);
             Arc::make_mut(&mut facts.probed.image_files).extend(images.cloned());
         }
-        if facts.engine.state == EngineState::Running && needs_new_images(&cx.shared, id, facts) {
-            let listed = cx.shared.host(id)?.run(docker::list_images()).await;
+        if facts.engine.state == EngineState::Running && needs_new_images(&cx.run, id, facts) {
+            let listed = cx.run.host(id)?.run(docker::list_images()).await;
             let listed = listed.map_err(|error| explain("cannot list the images", &error))?;
             facts.probed.images = names_and_ids(&listed.stdout_text());
         }
@@ -72,17 +72,17 @@ impl Observe<MkeDomain> for ReadImages {
 }
 
 /// Returns whether there may be images for a host on this machine.
-fn has_files(shared: &Shared, id: HostId) -> bool {
-    shared.host_config(id).image_dir.is_some() || shared.inputs.bundle.is_some()
+fn has_files(run: &Run, id: HostId) -> bool {
+    run.host_config(id).image_dir.is_some() || run.inputs.bundle.is_some()
 }
 
 #[derive(Default)]
 struct Directories(Mutex<BTreeMap<PathBuf, ImageFiles>>);
 
 /// Opens the archives of a directory, once for all hosts.
-async fn files(shared: &Shared, directory: &Path) -> Result<Arc<Vec<ImageFile>>, Failure> {
+async fn files(run: &Run, directory: &Path) -> Result<Arc<Vec<ImageFile>>, Failure> {
     let cell = {
-        let opened = shared.cache::<Directories>();
+        let opened = run.cache::<Directories>();
         let mut known = opened.0.lock().unwrap_or_else(PoisonError::into_inner);
         Arc::clone(known.entry(directory.to_owned()).or_default())
     };

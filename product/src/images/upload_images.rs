@@ -18,7 +18,7 @@ use crate::images::needs_new_images;
 use crate::images::sharing::{Route, Sharing, Source, is_shareable};
 use crate::ports::free_between_hosts;
 use crate::run::upload::{Sent, megabytes, upload};
-use crate::run::{Cluster, Hosts, MkeDomain, Shared};
+use crate::run::{Cluster, Hosts, MkeDomain, Run};
 
 /// Uploads images.
 pub struct UploadImages;
@@ -69,11 +69,11 @@ fn has(facts: &Facts, image: &SavedImage) -> bool {
 }
 
 fn change(hosts: &Hosts, id: HostId, facts: &Facts) -> Option<LoadImages> {
-    let (shared, cluster) = (&hosts.shared, &hosts.cluster);
+    let (run, cluster) = (&hosts.run, &hosts.cluster);
     // An engine that has just started does not run MKE yet, and cannot tell the release.
     let is_upgraded = facts.mke.proxy_version.is_none()
-        && (cluster.holds_workers || cluster.outdated_mke(shared).is_some());
-    if !is_upgraded && !needs_new_images(shared, id, facts) {
+        && (cluster.holds_workers || cluster.outdated_mke(run).is_some());
+    if !is_upgraded && !needs_new_images(run, id, facts) {
         return None;
     }
     let lacks_some = |file: &&ImageFile| file.images.iter().any(|image| !has(facts, image));
@@ -98,7 +98,7 @@ impl Phase<MkeDomain> for UploadImages {
         "Upload images"
     }
 
-    fn scope(&self, _: &Shared, _: &Cluster) -> Scope {
+    fn scope(&self, _: &Run, _: &Cluster) -> Scope {
         // Uploads wait for their turn themselves: hosts that copy do not count.
         Scope::EachHost(Rollout::default())
     }
@@ -153,17 +153,17 @@ async fn get(
     file: &ImageFile,
     sent: &Sent,
 ) -> Result<(), Failure> {
-    let sharing = cx.shared.cache::<Sharing>();
+    let sharing = cx.run.cache::<Sharing>();
     let source = Source {
-        address: cx.shared.advertise_address(id, facts),
-        ports: free_between_hosts(&cx.shared, id, facts),
+        address: cx.run.advertise_address(id, facts),
+        ports: free_between_hosts(&cx.run, id, facts),
     };
     loop {
         let turn = tokio::select! {
             biased;
             turn = sharing.turn(id, &source, &file.part) => turn,
             () = cx.stop.stopping() => {
-                return Err(Failure::new("no images loaded: the run is stopping").sparing_others());
+                return Err(Failure::new("no images loaded: the run is stopping").excluding_host());
             }
         };
         let Some(turn) = turn else {
@@ -200,9 +200,9 @@ async fn copy(
     let (started, size) = (Instant::now(), megabytes(file.part.size));
     let (name, source) = (file.part.path.display(), cx.roster.name(from));
     cx.progress(to, format!("copies `{name}` ({size} MB) from {source}"));
-    let shared = &cx.shared;
-    let (server, client) = (shared.host(from)?, shared.host(to)?);
-    let images = shared
+    let run = &cx.run;
+    let (server, client) = (run.host(from)?, run.host(to)?);
+    let images = run
         .cache::<Sharing>()
         .copy(from, server, client, file)
         .await?;

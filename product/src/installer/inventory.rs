@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use phase::{Context, Failure, HostId, Look, Polling};
+use phase::{Context, Failure, HostId, Polled, Polling};
 use rig::{Command, Effect};
 
 use crate::facts::{Inventory, Object};
@@ -93,7 +93,7 @@ pub(crate) async fn remove(
             of_kind.map(|object| object.name.as_str()).collect()
         };
         let Some(kind) = KINDS.into_iter().find(|kind| !names(kind).is_empty()) else {
-            return Ok(Look::Done(true));
+            return Ok(Polled::Done(true));
         };
         let listed = Vec::from_iter(names(kind)).join(", ");
         cx.progress(id, format!("removing {kind}s: {listed}"));
@@ -102,7 +102,7 @@ pub(crate) async fn remove(
             _ => Command::change("docker").args([kind, "rm"]),
         };
         let command = command.args(names(kind)).timeout(REMOVAL).docker();
-        Ok(Look::NotYet(match cx.shared.host(id)?.run(command).await {
+        Ok(Polled::NotYet(match cx.run.host(id)?.run(command).await {
             Ok(_) => format!("{kind}s were removed"),
             Err(error) => error.to_string(),
         }))

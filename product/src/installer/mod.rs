@@ -17,7 +17,7 @@ use std::collections::VecDeque;
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use phase::{Context, Failure, HostId, Look, Polling, wait_until};
+use phase::{Context, Failure, HostId, Polled, Polling, wait_until};
 use rig::Host;
 use rig::command::{Command, Effect};
 use rig::redact::REDACTED;
@@ -29,7 +29,7 @@ use crate::installer::log::{Level, parse_line};
 use crate::installer::operation::{Found, Operation};
 use crate::run::failure::explain;
 use crate::run::retry::run_with_retry;
-use crate::run::{MkeDomain, Shared};
+use crate::run::{MkeDomain, Run};
 use crate::tool::{LABEL_OPERATION, LABEL_VERSION, Tool};
 
 /// How many lines of the log a failure shows.
@@ -61,7 +61,7 @@ pub async fn run(
     operation: &Operation,
     facts: &mut Facts,
 ) -> Result<(), Failure> {
-    let host = cx.shared.host(host_id)?;
+    let host = cx.run.host(host_id)?;
     let name = operation.tool.container;
     let mut found = operation.compare(facts.installers.get(name));
     if found == Found::Nothing {
@@ -69,7 +69,7 @@ pub async fn run(
             Ok(()) => {}
             // It was started, and the connection was lost before the answer came.
             Err(failure) if says(&failure, "is already in use by container") => {
-                facts.update(gather(&cx.shared, host_id).await?);
+                facts.update(gather(&cx.run, host_id).await?);
                 found = operation.compare(facts.installers.get(name));
             }
             Err(failure) => return Err(failure),
@@ -149,8 +149,8 @@ pub async fn ask(
 struct GeneratedPassword(OnceLock<SecretString>);
 
 /// Returns the administrator's password if an installer has generated it in this run.
-pub fn generated_password(shared: &Shared) -> Option<SecretString> {
-    shared.cache::<GeneratedPassword>().0.get().cloned()
+pub fn generated_password(run: &Run) -> Option<SecretString> {
+    run.cache::<GeneratedPassword>().0.get().cloned()
 }
 
 /// What the log of an operation said.
@@ -169,7 +169,7 @@ impl Transcript {
         let split = words.and_then(|words| Some((words, parsed.message.split_once(words)?)));
         if let Some((words, (before, password))) = split {
             let hidden = format!("{before}{words}{REDACTED}");
-            let generated = cx.shared.cache::<GeneratedPassword>();
+            let generated = cx.run.cache::<GeneratedPassword>();
             generated.0.get_or_init(|| password.trim().into());
             parsed.message = hidden.into();
         }
@@ -270,7 +270,7 @@ async fn follow(
             .sensitive_output()
             .docker();
         if let Err(error) = host.stream(command, &mut sink).await {
-            return Ok(Look::NotYet(error.to_string()));
+            return Ok(Polled::NotYet(error.to_string()));
         }
         read_status(cx, host, operation.tool).await
     })
@@ -282,7 +282,7 @@ async fn read_status(
     cx: &Context<MkeDomain>,
     host: &Host,
     tool: &Tool,
-) -> Result<Look<i64>, Failure> {
+) -> Result<Polled<i64>, Failure> {
     let command = Command::script(STATUS, Effect::Read)
         .arg(tool.container)
         .title(format!("status of {tool}"))
@@ -290,21 +290,21 @@ async fn read_status(
         .docker();
     let text = match host.run(command).await {
         Ok(output) => output.stdout_text().trim().to_owned(),
-        Err(error) => return Ok(Look::NotYet(error.to_string())),
+        Err(error) => return Ok(Polled::NotYet(error.to_string())),
     };
     match text
         .strip_prefix("exited ")
         .and_then(|status| status.parse().ok())
     {
-        Some(status) => Ok(Look::Done(status)),
+        Some(status) => Ok(Polled::Done(status)),
         None if text == "absent" => Err(Failure::new(format!(
             "the container of {tool} was removed while it was running"
         ))
         .hint(format!(
             "run `{}` to see the state of the cluster",
-            cx.shared.config.command_line("plan")
+            cx.run.config.command_line("plan")
         ))),
-        None => Ok(Look::NotYet(text)),
+        None => Ok(Polled::NotYet(text)),
     }
 }
 

@@ -14,7 +14,7 @@ use crate::engine::install_mcr::{InstallEngine, InstallMcr};
 use crate::engine::{configure_mcr, install_mcr};
 use crate::facts::{EngineState, Facts};
 use crate::maintenance::restart_mcr::{RestartEngine, RestartMcr};
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
+use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 
 /// The first major version that checks its settings without being started (`dockerd --validate`).
 const CHECKS_ITSELF: u64 = 23;
@@ -46,12 +46,12 @@ impl fmt::Display for Prove {
 
 /// Returns the settings that only a start of the engine can prove, if a host has to: one that runs cannot
 /// check them, or there is none yet.
-fn to_prove(shared: &Shared, id: HostId, facts: &Facts) -> Option<String> {
+fn to_prove(run: &Run, id: HostId, facts: &Facts) -> Option<String> {
     let version = facts.engine_version().map(Version::parse);
     let cannot_check =
         version.is_some_and(|version| version.is_ok_and(|version| version.major() < CHECKS_ITSELF));
-    let settings = shared.daemon_json(id, facts).into_iter().collect();
-    let doubtful = config::doubtful_settings(&settings);
+    let settings = run.daemon_json(id, facts).into_iter().collect();
+    let doubtful = config::settings_to_validate(&settings);
     let is_needed = cannot_check || facts.engine.state == EngineState::Absent;
     (is_needed && !doubtful.is_empty()).then(|| format!("{doubtful:?}"))
 }
@@ -60,8 +60,8 @@ fn to_prove(shared: &Shared, id: HostId, facts: &Facts) -> Option<String> {
 fn chosen(hosts: &Hosts) -> Vec<(HostId, WriteDaemonJson)> {
     let mut groups: BTreeMap<String, Vec<(HostId, WriteDaemonJson)>> = BTreeMap::new();
     for (id, facts) in hosts.facts() {
-        if let Some(doubtful) = to_prove(&hosts.shared, id, facts)
-            && let Some(change) = configure_mcr::change(&hosts.shared, id, facts)
+        if let Some(doubtful) = to_prove(&hosts.run, id, facts)
+            && let Some(change) = configure_mcr::change(&hosts.run, id, facts)
         {
             groups.entry(doubtful).or_default().push((id, change));
         }
@@ -69,7 +69,7 @@ fn chosen(hosts: &Hosts) -> Vec<(HostId, WriteDaemonJson)> {
     let several = groups.into_values().filter(|group| group.len() > 1);
     let cost = |(id, _): &(HostId, WriteDaemonJson)| {
         let facts = &hosts[*id].facts;
-        (hosts.shared.is_manager(*id), facts.swarm.is_leader)
+        (hosts.run.is_manager(*id), facts.swarm.is_leader)
     };
     several
         .filter_map(|group| group.into_iter().min_by_key(cost))
@@ -88,14 +88,14 @@ impl Phase<MkeDomain> for ProveSettings {
         "Test engine settings on one host"
     }
 
-    fn scope(&self, shared: &Shared, _: &Cluster) -> Scope {
-        Scope::Together(shared.ids().collect())
+    fn scope(&self, run: &Run, _: &Cluster) -> Scope {
+        Scope::Together(run.ids().collect())
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<Prove> {
         let steps = chosen(hosts).into_iter().flat_map(|(id, change)| {
             let why = "other hosts get these settings only if this engine starts with them";
-            let start = match install_mcr::change(&hosts.shared, &hosts[id].facts) {
+            let start = match install_mcr::change(&hosts.run, &hosts[id].facts) {
                 Some((install, _)) => Step::new(id, Prove::Install(install), why, Disruption::Live),
                 None => Step::new(id, Prove::Restart(RestartEngine), why, Disruption::Restart),
             };
@@ -122,7 +122,7 @@ impl Phase<MkeDomain> for ProveSettings {
         match step.change {
             Prove::Write(change) => ConfigureMcr.predict(&step.with_change(change), hosts),
             Prove::Restart(change) => {
-                let role = hosts.shared.role(step.host);
+                let role = hosts.run.role(step.host);
                 RestartMcr(role).predict(&step.with_change(change), hosts);
             }
             Prove::Install(change) => InstallMcr.predict(&step.with_change(change), hosts),
@@ -142,7 +142,7 @@ impl Phase<MkeDomain> for ProveSettings {
         match step.change {
             Prove::Write(change) => ConfigureMcr.run(cx, &step.with_change(change), hosts).await,
             Prove::Restart(change) => {
-                let role = cx.shared.role(step.host);
+                let role = cx.run.role(step.host);
                 RestartMcr(role)
                     .run(cx, &step.with_change(change), hosts)
                     .await

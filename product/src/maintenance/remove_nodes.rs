@@ -9,8 +9,8 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::drain::kubernetes::Kubernetes;
-use crate::drain::{self, Reach};
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
+use crate::drain::{self, DrainScope};
+use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::node_changes::Change;
 use crate::swarm::prune::{is_gone, is_lost, wanted, wiped_host};
 use crate::swarm::{health, nodes};
@@ -74,9 +74,9 @@ impl Phase<MkeDomain> for RemoveNodes {
     }
 
     /// Finding unlisted nodes requires the facts of all hosts.
-    fn scope(&self, shared: &Shared, _: &Cluster) -> Scope {
-        Scope::Together(match shared.prunes() {
-            true => shared.ids().collect(),
+    fn scope(&self, run: &Run, _: &Cluster) -> Scope {
+        Scope::Together(match run.prunes() {
+            true => run.ids().collect(),
             false => Vec::new(),
         })
     }
@@ -123,7 +123,7 @@ impl Phase<MkeDomain> for RemoveNodes {
 
     fn predict(&self, step: &Step<&RemoveNode>, hosts: &mut Hosts) {
         // Any manager may lead the next steps.
-        for id in hosts.shared.managers() {
+        for id in hosts.run.managers() {
             if hosts
                 .facts_of(id)
                 .is_some_and(|facts| facts.nodes.contains_key(&step.change.node))
@@ -144,7 +144,7 @@ impl Phase<MkeDomain> for RemoveNodes {
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
         let (leader, node) = (step.host, step.change.node.as_str());
-        let manager = cx.shared.manager(leader)?;
+        let manager = cx.run.manager(leader)?;
         if step.change.is_manager {
             nodes::change(cx, leader, node, &manager, &Change::Demote).await?;
             nodes::wait_for_demotion(cx, leader, node).await?;
@@ -152,8 +152,8 @@ impl Phase<MkeDomain> for RemoveNodes {
         if !step.change.is_down {
             let node = step.change.seen_by(leader);
             let kubernetes = Kubernetes::connect(cx, leader, hosts).await?;
-            node.cordon(cx, leader, Reach::Everything).await?;
-            node.drain(cx, leader, Reach::Everything, kubernetes.as_ref())
+            node.cordon(cx, leader, DrainScope::Everything).await?;
+            node.drain(cx, leader, DrainScope::Everything, kubernetes.as_ref())
                 .await?;
         }
         nodes::remove(cx, leader, node).await?;
@@ -180,6 +180,8 @@ impl Phase<MkeDomain> for RemoveNodes {
         hosts: &mut Hosts,
     ) -> Result<bool, Failure> {
         let node = step.change.seen_by(step.host);
-        node.bring_back(cx, step.host, hosts).await.map(|()| true)
+        node.return_to_service(cx, step.host, hosts)
+            .await
+            .map(|()| true)
     }
 }

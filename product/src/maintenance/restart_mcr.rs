@@ -15,7 +15,7 @@ use crate::facts::{EngineState, Facts, Swarm};
 use crate::host::actions::follow;
 use crate::msr;
 use crate::run::failure::explain_or;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
+use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::health;
 
 /// Restarts the engines of the hosts with one role.
@@ -62,8 +62,8 @@ impl Phase<MkeDomain> for RestartMcr {
         }
     }
 
-    fn scope(&self, shared: &Shared, cluster: &Cluster) -> Scope {
-        engine::restart::disturbed(shared, cluster, self.0)
+    fn scope(&self, run: &Run, cluster: &Cluster) -> Scope {
+        engine::restart::disturbed(run, cluster, self.0)
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<RestartEngine> {
@@ -104,12 +104,12 @@ impl Phase<MkeDomain> for RestartMcr {
     ) -> Result<(), Failure> {
         // Without the others that are down there may be no quorum: the last of them waits for it.
         let is_down = |(id, facts): (HostId, &Facts)| {
-            id != step.host && cx.shared.is_manager(id) && facts.is_silent()
+            id != step.host && cx.run.is_manager(id) && facts.is_silent()
         };
         let is_last = !hosts.facts().any(is_down);
         let swarm = restart(cx, step.host, hosts, is_last).await?;
         // If a started engine turns out to have another role, the checks of the second plan report that.
-        match swarm.is_manager && cx.shared.is_manager(step.host) {
+        match swarm.is_manager && cx.run.is_manager(step.host) {
             true if is_last => health::gate(cx, step.host, hosts).await,
             true => Ok(()),
             false => msr::gate_after_restart(cx, step.host, hosts).await,
@@ -125,7 +125,7 @@ async fn restart(
     hosts: &Hosts,
     has_quorum: bool,
 ) -> Result<Swarm, Failure> {
-    let host = cx.shared.host(id)?;
+    let host = cx.run.host(id)?;
     let platform = hosts[id].facts.platform()?;
     let platform = &*platform;
     // It was restarted already where the connection was lost over it.
@@ -159,7 +159,7 @@ async fn does_not_start(
         .daemon_json
         .as_deref()
         .unwrap_or_default();
-    let configured = &cx.shared.host_config(id).mcr_config;
+    let configured = &cx.run.host_config(id).mcr_config;
     let hint = refused_setting::next_move(
         text,
         state.facts.paths().daemon_json,
@@ -171,8 +171,8 @@ async fn does_not_start(
         return explain_or("the engine does not start", error, hint);
     };
     cx.progress(id, "restoring the former settings of the engine");
-    let what = match configure_mcr::give_back(cx, id, platform, former).await {
-        Ok(()) => match cx.shared.host(id) {
+    let what = match configure_mcr::restore_settings(cx, id, platform, former).await {
+        Ok(()) => match cx.run.host(id) {
             Ok(host) if host.run(platform.restart_engine()).await.is_ok() => {
                 "the engine does not start with its new settings; it runs with the former ones again"
             }

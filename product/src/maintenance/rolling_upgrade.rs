@@ -12,9 +12,9 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::drain::kubernetes::Kubernetes;
-use crate::drain::{Node, RETURN, RETURN_HINT, Reach};
+use crate::drain::{DrainScope, Node, RETURN, RETURN_HINT};
 use crate::engine::restart;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
+use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 
 /// A node whose upgrade has failed may be broken, so it is not returned to service.
 const REPORT: Cleanup = Cleanup::Restore("report that the node stays drained");
@@ -37,7 +37,7 @@ pub trait Upgrade: Send + Sync + 'static {
     type Change: fmt::Display + Serialize + Send + Sync + 'static;
 
     /// The workloads that must leave the node first.
-    const REACH: Reach;
+    const SCOPE: DrainScope;
 
     /// Returns the id and the title of the phase for a role.
     fn names(role: Role) -> (&'static str, &'static str);
@@ -75,14 +75,18 @@ impl<U: Upgrade> Phase<MkeDomain> for Rolling<U> {
             NodeStep::Drain => {
                 let node = Node::of(cx, host, hosts)?;
                 let kubernetes = Kubernetes::connect(cx, node.leader, hosts).await?;
-                node.cordon(cx, host, U::REACH).await?;
-                node.drain(cx, host, U::REACH, kubernetes.as_ref()).await
+                node.cordon(cx, host, U::SCOPE).await?;
+                node.drain(cx, host, U::SCOPE, kubernetes.as_ref()).await
             }
             NodeStep::Change(change) => {
                 U::upgrade(cx, host, hosts).await?;
                 U::wait(cx, host, change, hosts).await
             }
-            NodeStep::Return => Node::of(cx, host, hosts)?.bring_back(cx, host, hosts).await,
+            NodeStep::Return => {
+                Node::of(cx, host, hosts)?
+                    .return_to_service(cx, host, hosts)
+                    .await
+            }
         }
     }
 
@@ -95,7 +99,9 @@ impl<U: Upgrade> Phase<MkeDomain> for Rolling<U> {
         match step.change {
             NodeStep::Drain => {
                 let node = Node::of(cx, step.host, hosts)?;
-                node.bring_back(cx, step.host, hosts).await.map(|()| true)
+                node.return_to_service(cx, step.host, hosts)
+                    .await
+                    .map(|()| true)
             }
             NodeStep::Change(_) => {
                 let name = &hosts[step.host].facts.system.hostname;
@@ -115,8 +121,8 @@ impl<U: Upgrade> Phase<MkeDomain> for Rolling<U> {
         U::names(self.1).1
     }
 
-    fn scope(&self, shared: &Shared, cluster: &Cluster) -> Scope {
-        restart::disturbed(shared, cluster, self.1)
+    fn scope(&self, run: &Run, cluster: &Cluster) -> Scope {
+        restart::disturbed(run, cluster, self.1)
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<Self::Change> {

@@ -10,7 +10,7 @@ use phase::{Context, Disruption, Failure, HostId, Known, Plan, Step};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::drain::Reach;
+use crate::drain::DrainScope;
 use crate::engine::versions::outdated;
 use crate::engine::{self, install_mcr};
 use crate::facts::Facts;
@@ -44,11 +44,11 @@ impl fmt::Display for ReplaceEngine {
 }
 
 fn steps(hosts: &Hosts, id: HostId, facts: &Facts) -> Vec<Step<NodeStep<ReplaceEngine>>> {
-    let shared = &hosts.shared;
+    let run = &hosts.run;
     let node = facts.node_id().and_then(|id| hosts.cluster.nodes.get(id));
     let is_marked = node.is_some_and(|node| node.labels.contains_key(LABEL_DRAINED));
     let back = |why| Step::new(id, NodeStep::Return, why, Disruption::Live);
-    let Some(from) = outdated(shared, id, facts) else {
+    let Some(from) = outdated(run, id, facts) else {
         let back = is_marked.then(|| back("an upgrade was cut off"));
         return back.into_iter().collect();
     };
@@ -56,10 +56,10 @@ fn steps(hosts: &Hosts, id: HostId, facts: &Facts) -> Vec<Step<NodeStep<ReplaceE
     let change = ReplaceEngine {
         from,
         to: facts.probed.newest_engine.clone(),
-        channel: shared.config.mcr.channel.clone(),
+        channel: run.config.mcr.channel.clone(),
     };
     // A manager that is drained would lose the containers of MKE.
-    if !shared.is_manager(id) && facts.swarm.is_member() {
+    if !run.is_manager(id) && facts.swarm.is_member() {
         return NodeStep::around(id, change, why);
     }
     let replace = Step::new(id, NodeStep::Change(change), why, Disruption::Restart);
@@ -71,7 +71,7 @@ fn steps(hosts: &Hosts, id: HostId, facts: &Facts) -> Vec<Step<NodeStep<ReplaceE
 impl Upgrade for UpgradeMcr {
     type Change = ReplaceEngine;
 
-    const REACH: Reach = Reach::Everything;
+    const SCOPE: DrainScope = DrainScope::Everything;
 
     fn names(role: Role) -> (&'static str, &'static str) {
         match role {
@@ -92,17 +92,17 @@ impl Upgrade for UpgradeMcr {
     }
 
     fn values(change: &ReplaceEngine, hosts: &Hosts) -> Value {
-        json!([change.to, install_mcr::source(&hosts.shared)])
+        json!([change.to, install_mcr::source(&hosts.run)])
     }
 
     fn predict(id: HostId, _: &ReplaceEngine, hosts: &mut Hosts) {
-        let shared = Arc::clone(&hosts.shared);
+        let run = Arc::clone(&hosts.run);
         let host = &mut hosts[id];
         host.notes.mke_disturbed = true;
         host.facts.engine.version = Some(Known::AfterApply);
         host.facts.engine.started = Some(Known::AfterApply);
         host.facts.engine.needs_restart = false;
-        install_mcr::predict_repository(&shared, &mut host.facts);
+        install_mcr::predict_repository(&run, &mut host.facts);
     }
 
     async fn upgrade(cx: &Context<MkeDomain>, id: HostId, hosts: &Hosts) -> Result<(), Failure> {

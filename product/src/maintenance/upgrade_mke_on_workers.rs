@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use config::Role;
-use phase::{Context, Domain as _, Failure, HostId, Look, Phase, Plan, Polling};
+use phase::{Context, Domain as _, Failure, HostId, Phase, Plan, Polled, Polling};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::drain::{Node, Reach};
+use crate::drain::{DrainScope, Node};
 use crate::facts::{Facts, MkeOnHost};
 use crate::maintenance::rolling_upgrade::{NodeStep, Upgrade};
 use crate::mke::upgrade_mke;
@@ -47,7 +47,7 @@ fn is_held(hosts: &Hosts, facts: &Facts) -> bool {
     let node = facts.node_id().and_then(|id| hosts.cluster.nodes.get(id));
     let is_worker = facts.swarm.is_member() && !facts.swarm.is_manager;
     // An upgrade that was rolled back leaves labels on workers that have the same release as the managers.
-    let wanted = hosts.shared.config.mke.version.as_str();
+    let wanted = hosts.run.config.mke.version.as_str();
     let is_old = facts.mke.proxy_version.as_deref() != Some(wanted);
     let has_label = is_old && node.is_some_and(|node| node.labels.contains_key(LABEL_HELD));
     is_worker && (has_label || hosts.cluster.holds_workers)
@@ -57,7 +57,7 @@ fn is_held(hosts: &Hosts, facts: &Facts) -> bool {
 impl Upgrade for UpgradeMkeOnWorkers {
     type Change = ReleaseWorker;
 
-    const REACH: Reach = Reach::Pods;
+    const SCOPE: DrainScope = DrainScope::Pods;
 
     fn names(role: Role) -> (&'static str, &'static str) {
         match role {
@@ -67,8 +67,8 @@ impl Upgrade for UpgradeMkeOnWorkers {
     }
 
     fn plan(hosts: &Hosts) -> Plan<NodeStep<ReleaseWorker>> {
-        let mke = &hosts.shared.config.mke;
-        if !upgrade_mke::releases_workers(&hosts.shared) {
+        let mke = &hosts.run.config.mke;
+        if !upgrade_mke::releases_workers(&hosts.run) {
             return Plan::skip("`upgradeFlags` leave the workers to you");
         }
         let steps = |(id, facts): (HostId, &Facts)| {
@@ -94,7 +94,7 @@ impl Upgrade for UpgradeMkeOnWorkers {
     /// MKE upgrades a worker as soon as the label that holds it back is removed.
     async fn upgrade(cx: &Context<MkeDomain>, id: HostId, hosts: &Hosts) -> Result<(), Failure> {
         let node = Node::of(cx, id, hosts)?;
-        let manager = cx.shared.manager(node.leader)?;
+        let manager = cx.run.manager(node.leader)?;
         nodes::change(cx, id, &node.id, &manager, &Change::Release).await
     }
 
@@ -111,7 +111,7 @@ impl Upgrade for UpgradeMkeOnWorkers {
             let looked = MkeDomain::observe(cx, id, Aspect::Everything, &mut seen).await;
             Ok(match looked {
                 Ok(()) => is_upgraded(&seen.mke, &change.to),
-                Err(failure) => Look::NotYet(failure.to_string()),
+                Err(failure) => Polled::NotYet(failure.to_string()),
             })
         });
         upgraded.await.map_err(|failure| {
@@ -123,12 +123,12 @@ impl Upgrade for UpgradeMkeOnWorkers {
 
 /// Judges whether a worker runs a release for good: its old agent ends a moment after the new one has begun, and may put
 /// the old containers back until then.
-fn is_upgraded(seen: &MkeOnHost, to: &str) -> Look<()> {
+fn is_upgraded(seen: &MkeOnHost, to: &str) -> Polled<()> {
     match seen.proxy_version.as_deref() {
-        Some(version) if version != to => Look::NotYet(format!("it runs MKE {version}")),
-        Some(_) if seen.agents > 1 => Look::NotYet("the old agent of MKE still runs".to_owned()),
-        Some(_) => Look::Done(()),
-        None => Look::NotYet("the containers of MKE are being replaced".to_owned()),
+        Some(version) if version != to => Polled::NotYet(format!("it runs MKE {version}")),
+        Some(_) if seen.agents > 1 => Polled::NotYet("the old agent of MKE still runs".to_owned()),
+        Some(_) => Polled::Done(()),
+        None => Polled::NotYet("the containers of MKE are being replaced".to_owned()),
     }
 }
 
@@ -143,7 +143,7 @@ mod tests {
             agents,
             ..MkeOnHost::default()
         };
-        let is_done = |seen: MkeOnHost| matches!(is_upgraded(&seen, "3.8.9"), Look::Done(()));
+        let is_done = |seen: MkeOnHost| matches!(is_upgraded(&seen, "3.8.9"), Polled::Done(()));
 
         assert!(is_done(seen(Some("3.8.9"), 1)));
         assert!(!is_done(seen(Some("3.8.9"), 2)));

@@ -8,12 +8,12 @@ use crate::facts::{EngineState, Facts};
 use crate::installer::operation::{Found, Operation};
 use crate::mke::{hops, install_mke, upgrade_mke};
 use crate::run::cluster::Mke;
-use crate::run::{Hosts, Shared};
+use crate::run::{Hosts, Run};
 use crate::swarm::checks::is_silent;
 use crate::tool::{LABEL_OPERATION, LABEL_VERSION, MKE};
 
 pub(crate) fn mke_state(hosts: &Hosts) -> Vec<Finding> {
-    let (shared, cluster) = (&hosts.shared, &hosts.cluster);
+    let (run, cluster) = (&hosts.run, &hosts.cluster);
     let under_way = cluster.install_under_way.is_some();
     match &cluster.mke {
         Mke::Partial if !under_way => vec![Finding::error(
@@ -24,13 +24,13 @@ pub(crate) fn mke_state(hosts: &Hosts) -> Vec<Finding> {
                 "see `docker ps -a` on the managers: MKE may still be starting, or its containers may be \
                  stopped. Only if this is a failed first install, run `{}`: it destroys the cluster, with \
                  the swarm, MKE's data and MSR's images",
-                shared.config.command_line("reset")
+                run.config.command_line("reset")
             ),
         )],
         // An engine that was stopped is started by the restart phase where systemd knows it; what
         // is on it can be judged only then. Until then nothing about MKE is decided.
         Mke::Unknown
-            if shared
+            if run
                 .managers()
                 .iter()
                 .all(|id| is_silent(hosts.facts_of(*id)))
@@ -63,16 +63,16 @@ pub(crate) fn mke_state(hosts: &Hosts) -> Vec<Finding> {
 /// Returns whether this run changes what may keep the engine of a manager from starting: its settings, or
 /// an installation that was cut off.
 fn is_mended(hosts: &Hosts) -> bool {
-    let shared = &hosts.shared;
+    let run = &hosts.run;
     hosts.facts().any(|(id, facts)| {
-        let changes = || configure_mcr::change(shared, id, facts).is_some();
-        shared.is_manager(id) && (!facts.packages.broken.is_empty() || changes())
+        let changes = || configure_mcr::change(run, id, facts).is_some();
+        run.is_manager(id) && (!facts.packages.broken.is_empty() || changes())
     })
 }
 
 /// What is typed on a manager; all are taken to be like the first.
 fn engine_command(hosts: &Hosts, verb: &str) -> String {
-    let managers = hosts.shared.managers();
+    let managers = hosts.run.managers();
     let first = managers.first().and_then(|id| hosts.facts_of(*id));
     first.map_or_else(
         || Facts::default().engine_command(verb),
@@ -82,13 +82,13 @@ fn engine_command(hosts: &Hosts, verb: &str) -> String {
 
 /// What the engine of each manager says in place of an answer.
 fn silences(hosts: &Hosts) -> String {
-    let shared = &hosts.shared;
-    let managers = shared.managers().into_iter();
+    let run = &hosts.run;
+    let managers = run.managers().into_iter();
     let said: Vec<String> = managers
         .map(
             |id| match hosts.facts_of(id).map(|facts| &facts.engine.state) {
-                Some(EngineState::Silent(said)) => format!("{}: {said}", shared.name(id)),
-                _ => format!("{}: nothing is known of it", shared.name(id)),
+                Some(EngineState::Silent(said)) => format!("{}: {said}", run.name(id)),
+                _ => format!("{}: nothing is known of it", run.name(id)),
             },
         )
         .collect();
@@ -97,8 +97,8 @@ fn silences(hosts: &Hosts) -> String {
 
 /// The release that is installed against the one that is wanted: one upgrade has to lead there.
 pub(crate) fn mke_version(hosts: &Hosts) -> Vec<Finding> {
-    let (shared, cluster) = (&hosts.shared, &hosts.cluster);
-    let wanted = &shared.config.mke.version;
+    let (run, cluster) = (&hosts.run, &hosts.cluster);
+    let wanted = &run.config.mke.version;
     let Some(text) = cluster.mke_version() else {
         return Vec::new();
     };
@@ -109,7 +109,7 @@ pub(crate) fn mke_version(hosts: &Hosts) -> Vec<Finding> {
             "see the image of the container `ucp-proxy` on the managers",
         )];
     };
-    let hops = match shared.inputs.compatibility.path(&installed, wanted) {
+    let hops = match run.inputs.compatibility.path(&installed, wanted) {
         Ok(hops) => hops,
         Err(error) => return vec![Finding::error(None, error.to_string(), error.hint())],
     };
@@ -137,21 +137,24 @@ pub(crate) fn mke_version(hosts: &Hosts) -> Vec<Finding> {
 
 /// What keeps the vendor's tool from upgrading MKE: it would find out after hosts were changed.
 fn upgrade(hosts: &Hosts) -> Vec<Finding> {
-    let shared = &hosts.shared;
-    let mke = &shared.config.mke;
+    let run = &hosts.run;
+    let mke = &run.config.mke;
     let mut found = Vec::new();
     if !mke.upgrade_flags.has("--force-minimums") {
         // Engines are upgraded first.
         let is_upgraded = |id| {
             let facts = hosts.facts_of(id);
-            facts.is_some_and(|facts| versions::outdated(shared, id, facts).is_some())
+            facts.is_some_and(|facts| versions::outdated(run, id, facts).is_some())
         };
         let old: Vec<_> = hops::outdated(hosts, &mke.version).collect();
         let (upgraded, stay): (Vec<_>, Vec<_>) =
             old.into_iter().partition(|one| is_upgraded(one.0));
-        let misfit = shared.config.misfit(&shared.inputs.compatibility);
-        let misfit = misfit.filter(|misfit| misfit.is_refused && !upgraded.is_empty());
-        found.extend(misfit.map(|misfit| Finding::error(None, misfit.message, misfit.hint)));
+        let incompatibility = run.config.incompatibility(&run.inputs.compatibility);
+        let incompatibility = incompatibility
+            .filter(|incompatibility| incompatibility.is_refused && !upgraded.is_empty());
+        found.extend(incompatibility.map(|incompatibility| {
+            Finding::error(None, incompatibility.message, incompatibility.hint)
+        }));
         found.extend(stay.into_iter().map(|(id, engine, least)| {
             Finding::error(
                 id,
@@ -179,7 +182,7 @@ fn upgrade(hosts: &Hosts) -> Vec<Finding> {
 
 /// Says how a host gets an engine that is new enough.
 fn newer_engine(hosts: &Hosts, id: HostId, least: &Version) -> String {
-    if hosts.shared.host_config(id).mcrupgradeskip {
+    if hosts.run.host_config(id).mcrupgradeskip {
         return "remove `mcrupgradeskip` from this host to upgrade its engine, too".to_owned();
     }
     let newest = hosts
@@ -196,7 +199,7 @@ fn newer_engine(hosts: &Hosts, id: HostId, least: &Version) -> String {
 
 /// Workers that wait for the user.
 pub(crate) fn held_back(hosts: &Hosts) -> Option<Finding> {
-    let is_upgraded = hosts.cluster.outdated_mke(&hosts.shared).is_none();
+    let is_upgraded = hosts.cluster.outdated_mke(&hosts.run).is_none();
     let (message, hint) = upgrade_mke::held_back(hosts).filter(|_| is_upgraded)?;
     Some(Finding::warning(None, message, hint))
 }
@@ -213,7 +216,7 @@ pub(crate) fn install_only_flags(hosts: &Hosts) -> Vec<Finding> {
     let Some(installed_with) = recorded else {
         return Vec::new();
     };
-    let wanted = hosts.shared.install_flags_digest();
+    let wanted = hosts.run.install_flags_digest();
     if *installed_with == wanted {
         return Vec::new();
     }
@@ -233,8 +236,8 @@ pub(crate) fn install_only_flags(hosts: &Hosts) -> Vec<Finding> {
 /// operation, or one that was asked for otherwise.
 pub(crate) fn vendor_step(hosts: &Hosts) -> Vec<Finding> {
     let ours = [
-        install_mke::operation(&hosts.shared),
-        upgrade_mke::operation(&hosts.shared, &hosts.cluster),
+        install_mke::operation(&hosts.run),
+        upgrade_mke::operation(&hosts.run, &hosts.cluster),
     ];
     hosts
         .facts()
@@ -259,8 +262,8 @@ pub(crate) fn vendor_step(hosts: &Hosts) -> Vec<Finding> {
 }
 
 /// What needs the administrator's password, and does not have it.
-pub(crate) fn credentials(shared: &Shared) -> Vec<Finding> {
-    let mke = &shared.config.mke;
+pub(crate) fn credentials(run: &Run) -> Vec<Finding> {
+    let mke = &run.config.mke;
     if mke.nodes_health_retry == 0 || (mke.admin_username.is_some() && mke.admin_password.is_some())
     {
         return Vec::new();
@@ -274,22 +277,22 @@ pub(crate) fn credentials(shared: &Shared) -> Vec<Finding> {
 
 /// An engine that the installer of MKE refuses: it would find out after all hosts were changed.
 pub(crate) fn old_engine(hosts: &Hosts) -> Option<Finding> {
-    let shared = &hosts.shared;
-    let misfit = shared.config.misfit(&shared.inputs.compatibility)?;
+    let run = &hosts.run;
+    let incompatibility = run.config.incompatibility(&run.inputs.compatibility)?;
     let is_installed = hosts.cluster.mke != Mke::Absent;
-    (misfit.is_refused && !is_installed).then(|| Finding::error(None, misfit.message, misfit.hint))
+    (incompatibility.is_refused && !is_installed)
+        .then(|| Finding::error(None, incompatibility.message, incompatibility.hint))
 }
 
 /// Without any `--san` the managers' addresses are used, as the seed does.
-pub(crate) fn default_sans(shared: &Shared) -> Vec<Finding> {
-    if shared.config.mke.install_flags.has("--san") {
+pub(crate) fn default_sans(run: &Run) -> Vec<Finding> {
+    if run.config.mke.install_flags.has("--san") {
         return Vec::new();
     }
-    shared
-        .managers()
+    run.managers()
         .into_iter()
         .map(|id| {
-            let address = shared.host_config(id).address();
+            let address = run.host_config(id).address();
             Finding::warning(
                 id,
                 format!("no `--san` is given: `--san={address}` is used for this manager"),

@@ -10,8 +10,8 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::facts::Facts;
-use crate::host::actions::carry_out;
-use crate::run::{Aspect, Hosts, MkeDomain, Shared};
+use crate::host::actions::execute;
+use crate::run::{Aspect, Hosts, MkeDomain, Run};
 
 /// Configures the cloud provider.
 pub struct ConfigureCloudProvider;
@@ -32,8 +32,8 @@ impl fmt::Display for WriteCloudConfig {
 }
 
 /// Returns the file that a host shall have, if there is one.
-fn wanted(shared: &Shared, facts: &Facts) -> Option<SecretFile> {
-    let cloud = shared.config.mke.cloud.as_ref()?;
+fn wanted(run: &Run, facts: &Facts) -> Option<SecretFile> {
+    let cloud = run.config.mke.cloud.as_ref()?;
     // Hosts without a platform are refused before anything is changed.
     let platform = facts.platform().ok()?;
     platform.cloud_config(&cloud.provider, cloud.config_data.clone()?)
@@ -52,12 +52,12 @@ impl Phase<MkeDomain> for ConfigureCloudProvider {
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<WriteCloudConfig> {
-        let cloud = hosts.shared.config.mke.cloud.as_ref();
+        let cloud = hosts.run.config.mke.cloud.as_ref();
         let Some(cloud) = cloud.filter(|cloud| cloud.config_data.is_some()) else {
             return Plan::skip("no cloud configuration is given");
         };
         Plan::for_each(hosts, "every host has the configuration", |id, host| {
-            let file = wanted(&hosts.shared, &host.facts)?;
+            let file = wanted(&hosts.run, &host.facts)?;
             let why = match host.facts.files.secret_hashes.get(&file.path) {
                 Some(hash) if *hash == file.sha256() => return None,
                 Some(_) => "the configuration differs",
@@ -72,11 +72,11 @@ impl Phase<MkeDomain> for ConfigureCloudProvider {
     }
 
     fn values(&self, step: &Step<&WriteCloudConfig>, hosts: &Hosts) -> Value {
-        json!(wanted(&hosts.shared, &hosts[step.host].facts).map(SecretFile::into_fact))
+        json!(wanted(&hosts.run, &hosts[step.host].facts).map(SecretFile::into_fact))
     }
 
     fn predict(&self, step: &Step<&WriteCloudConfig>, hosts: &mut Hosts) {
-        let file = wanted(&hosts.shared, &hosts[step.host].facts);
+        let file = wanted(&hosts.run, &hosts[step.host].facts);
         let facts = &mut hosts[step.host].facts;
         facts
             .files
@@ -95,11 +95,11 @@ impl Phase<MkeDomain> for ConfigureCloudProvider {
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
         let facts = &hosts[step.host].facts;
-        let Some(file) = wanted(&cx.shared, facts) else {
+        let Some(file) = wanted(&cx.run, facts) else {
             return Ok(());
         };
         let mut owned = facts.files.owned.clone();
         let actions = file.write(&*facts.platform()?, &mut owned);
-        carry_out(cx, step.host, &actions).await
+        execute(cx, step.host, &actions).await
     }
 }

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::installer::operation::Found;
 use crate::mke::upgrade_mke::{self, Upgrade};
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
+use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::tool::MKE;
 
 /// Finishes an upgrade of MKE.
@@ -24,15 +24,15 @@ impl Phase<MkeDomain> for FinishMkeUpgrade {
         "Finish MKE upgrade"
     }
 
-    fn scope(&self, shared: &Shared, cluster: &Cluster) -> Scope {
+    fn scope(&self, run: &Run, cluster: &Cluster) -> Scope {
         Scope::Together(match cluster.has_upgrade_under_way {
-            true => shared.ids().collect(),
+            true => run.ids().collect(),
             false => Vec::new(),
         })
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<Upgrade> {
-        let operation = upgrade_mke::operation(&hosts.shared, &hosts.cluster);
+        let operation = upgrade_mke::operation(&hosts.run, &hosts.cluster);
         let mut found = hosts.facts().filter(|(_, facts)| {
             operation.compare(facts.installers.get(MKE.container)) == Found::Same
         });
@@ -51,7 +51,7 @@ impl Phase<MkeDomain> for FinishMkeUpgrade {
     }
 
     fn values(&self, _: &Step<&Upgrade>, hosts: &Hosts) -> Value {
-        upgrade_mke::operation(&hosts.shared, &hosts.cluster).values()
+        upgrade_mke::operation(&hosts.run, &hosts.cluster).values()
     }
 
     fn predict(&self, step: &Step<&Upgrade>, hosts: &mut Hosts) {

@@ -26,7 +26,7 @@ pub struct HopRow {
 pub fn hops(hosts: &Hosts, to: &Version) -> Result<Vec<HopRow>, Finding> {
     let Mke::Installed(installed) = &hosts.cluster.mke else {
         let message = "there is nothing to upgrade: MKE is not installed, or no manager answers";
-        let look = hosts.shared.config.command_line("describe mke");
+        let look = hosts.run.config.command_line("describe mke");
         let hint = format!("see `{look}`");
         return Err(Finding::error(None, message, hint));
     };
@@ -34,12 +34,12 @@ pub fn hops(hosts: &Hosts, to: &Version) -> Result<Vec<HopRow>, Finding> {
         let hint = "see the image of the container `ucp-proxy` on the managers";
         Finding::error(hosts.cluster.leader, error.to_string(), hint)
     })?;
-    let compatibility = &hosts.shared.inputs.compatibility;
+    let compatibility = &hosts.run.inputs.compatibility;
     let hops = compatibility.path(&from, to);
     let hops = hops.map_err(|error| Finding::error(None, error.to_string(), error.hint()))?;
     let row = |hop: config::Hop| HopRow {
         outdated_hosts: outdated(hosts, &hop.version)
-            .map(|(id, _, _)| hosts.shared.name(id).to_owned())
+            .map(|(id, _, _)| hosts.run.name(id).to_owned())
             .collect(),
         version: hop.version.to_string(),
         engine: hop.engine.map(|engine| engine.to_string()),
@@ -53,7 +53,7 @@ pub(crate) fn outdated<'h>(
     hosts: &'h Hosts,
     mke: &'h Version,
 ) -> impl Iterator<Item = (HostId, Version, Version)> + 'h {
-    let compatibility = &hosts.shared.inputs.compatibility;
+    let compatibility = &hosts.run.inputs.compatibility;
     hosts.facts().filter_map(move |(id, facts)| {
         let engine = Version::parse(facts.engine_version()?).ok()?;
         match compatibility.fits(mke, &engine) {

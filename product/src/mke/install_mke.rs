@@ -4,21 +4,21 @@ use std::fmt;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use phase::{Cleanup, Context, Disruption, Failure, Look, Phase, Plan, Polling, Scope, Step};
+use phase::{Cleanup, Context, Disruption, Failure, Phase, Plan, Polled, Polling, Scope, Step};
 use secrecy::{ExposeSecret, SecretString};
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::discovery::gather;
 use crate::facts::{Attempt, Facts, Object};
-use crate::host::actions::carry_out;
+use crate::host::actions::execute;
 use crate::installer;
 use crate::installer::inventory::{self, Product};
 use crate::installer::operation::{Found, Operation, Secret, take_secrets};
 use crate::mke::api::ca::cluster_ca;
 use crate::mke::installer_config;
 use crate::run::cluster::Mke;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
+use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::tool::MKE;
 
 /// How long the installer may take.
@@ -57,12 +57,12 @@ impl fmt::Display for Install {
 }
 
 /// Returns the operation, without starting it; pure.
-pub fn operation(shared: &Shared) -> Operation {
-    let mke = &shared.config.mke;
-    let mut given = shared.install_flags();
+pub fn operation(run: &Run) -> Operation {
+    let mke = &run.config.mke;
+    let mut given = run.install_flags();
     let mut secrets = take_secrets(&mut given);
     let mut flags = given.shell_words();
-    if shared.inputs.debug && !mke.install_flags.has("--debug") {
+    if run.inputs.debug && !mke.install_flags.has("--debug") {
         flags.push("--debug".to_owned());
     }
     if mke.config_data.is_some() && !mke.install_flags.has("--existing-config") {
@@ -91,7 +91,7 @@ pub fn operation(shared: &Shared) -> Operation {
     Operation {
         tool: &MKE,
         name: "install",
-        image: shared.mke_installer(),
+        image: run.mke_installer(),
         version: mke.version.to_string(),
         flags,
         secrets,
@@ -117,7 +117,7 @@ impl Phase<MkeDomain> for InstallMke {
         "Install MKE"
     }
 
-    fn scope(&self, _: &Shared, cluster: &Cluster) -> Scope {
+    fn scope(&self, _: &Run, cluster: &Cluster) -> Scope {
         Scope::Together(cluster.leader.into_iter().collect())
     }
 
@@ -125,7 +125,7 @@ impl Phase<MkeDomain> for InstallMke {
         let Some((leader, facts)) = hosts.facts().next() else {
             return Plan::skip("there is no manager");
         };
-        let operation = operation(&hosts.shared);
+        let operation = operation(&hosts.run);
         let found = operation.compare(facts.installers.get(MKE.container));
         let is_under_way = found == Found::Same;
         if !is_under_way {
@@ -156,9 +156,9 @@ impl Phase<MkeDomain> for InstallMke {
     }
 
     fn values(&self, _: &Step<&Install>, hosts: &Hosts) -> Value {
-        let config = hosts.shared.config.mke.config_data.as_ref();
+        let config = hosts.run.config.mke.config_data.as_ref();
         json!([
-            operation(&hosts.shared).values(),
+            operation(&hosts.run).values(),
             config.map(ExposeSecret::expose_secret)
         ])
     }
@@ -181,8 +181,8 @@ impl Phase<MkeDomain> for InstallMke {
         step: &Step<&Install>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
-        let manager = cx.shared.manager(step.host)?;
-        let operation = operation(&cx.shared);
+        let manager = cx.run.manager(step.host)?;
+        let operation = operation(&cx.run);
         if hosts[step.host].notes.mke_install == Attempt::NotStarted {
             let mut before = inventory::list(cx, step.host, Product::Mke).await?;
             if step.change.is_under_way {
@@ -192,14 +192,14 @@ impl Phase<MkeDomain> for InstallMke {
             }
             hosts[step.host].notes.mke_install = Attempt::Started(before);
         }
-        let config = cx.shared.config.mke.config_data.clone();
+        let config = cx.run.config.mke.config_data.clone();
         if let Some(data) = config.clone().filter(|_| !step.change.is_under_way) {
             installer_config::create(&manager, data).await?;
         }
         let facts = &mut hosts[step.host].facts;
         // Before the installer, as every record: afterwards nobody would write it any more.
-        facts.files.owned.mke_install_flags = Some(cx.shared.install_flags_digest());
-        carry_out(cx, step.host, &[facts.files.owned.record()]).await?;
+        facts.files.owned.mke_install_flags = Some(cx.run.install_flags_digest());
+        execute(cx, step.host, &[facts.files.owned.record()]).await?;
         let facts = &mut hosts[step.host].facts;
         let result = installer::run(cx, step.host, &operation, facts).await;
         let is_over = !facts.installers.contains_key(MKE.container);
@@ -250,13 +250,13 @@ async fn settle(cx: &Context<MkeDomain>, step: &Step<&Install>) -> Result<Facts,
     let wanted = &step.change.version;
     let what = format!("MKE {wanted} to run on the leader");
     cx.wait_until(step.host, &what, Polling::until(SETTLE), || async {
-        let facts = gather(&cx.shared, step.host).await?;
+        let facts = gather(&cx.run, step.host).await?;
         Ok(match &facts.mke.proxy_version {
             Some(version) if version == wanted && !facts.mke.services.is_empty() => {
-                Look::Done(facts)
+                Polled::Done(facts)
             }
-            Some(version) => Look::NotYet(format!("version {version}")),
-            None => Look::NotYet("no container ucp-proxy".to_owned()),
+            Some(version) => Polled::NotYet(format!("version {version}")),
+            None => Polled::NotYet("no container ucp-proxy".to_owned()),
         })
     })
     .await

@@ -14,7 +14,7 @@ use serde_json::Value;
 use crate::facts::Facts;
 use crate::mke::certificates;
 use crate::run::cluster::Mke;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
+use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::health;
 
 /// Writes the server certificate.
@@ -39,8 +39,8 @@ fn hash(text: &SecretString) -> String {
 }
 
 /// Returns the three files, where all of them are given.
-fn wanted(shared: &Shared) -> Option<BTreeMap<&'static str, SecretString>> {
-    let certificates = shared.config.mke.certificates.as_ref()?;
+fn wanted(run: &Run) -> Option<BTreeMap<&'static str, SecretString>> {
+    let certificates = run.config.mke.certificates.as_ref()?;
     Some(BTreeMap::from([
         ("ca.pem", certificates.ca.clone()),
         ("cert.pem", certificates.cert.clone()),
@@ -49,8 +49,8 @@ fn wanted(shared: &Shared) -> Option<BTreeMap<&'static str, SecretString>> {
 }
 
 /// Returns the files of a manager that are missing or differ, with the hashes they shall have.
-fn missing(shared: &Shared, facts: &Facts) -> BTreeMap<String, String> {
-    wanted(shared)
+fn missing(run: &Run, facts: &Facts) -> BTreeMap<String, String> {
+    wanted(run)
         .unwrap_or_default()
         .iter()
         .map(|(name, text)| ((*name).to_owned(), hash(text)))
@@ -59,8 +59,8 @@ fn missing(shared: &Shared, facts: &Facts) -> BTreeMap<String, String> {
 }
 
 /// Returns whether a manager gets the certificate of another CA.
-pub(crate) fn replaces_ca(shared: &Shared, facts: &Facts) -> bool {
-    missing(shared, facts).contains_key("ca.pem")
+pub(crate) fn replaces_ca(run: &Run, facts: &Facts) -> bool {
+    missing(run, facts).contains_key("ca.pem")
 }
 
 #[async_trait]
@@ -75,12 +75,12 @@ impl Phase<MkeDomain> for InstallMkeCertificates {
         "Install MKE certificates"
     }
 
-    fn scope(&self, shared: &Shared, _: &Cluster) -> Scope {
-        Scope::Together(shared.managers())
+    fn scope(&self, run: &Run, _: &Cluster) -> Scope {
+        Scope::Together(run.managers())
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<WriteCertificates> {
-        if wanted(&hosts.shared).is_none() {
+        if wanted(&hosts.run).is_none() {
             return Plan::skip("no server certificate is configured");
         }
         let disruption = match hosts.cluster.mke {
@@ -90,7 +90,7 @@ impl Phase<MkeDomain> for InstallMkeCertificates {
         let why = "the server certificate differs";
         let mut steps: Vec<Step<WriteCertificates>> = hosts
             .facts()
-            .map(|(host, facts)| (host, missing(&hosts.shared, facts)))
+            .map(|(host, facts)| (host, missing(&hosts.run, facts)))
             .filter(|(_, files)| !files.is_empty())
             .map(|(host, files)| Step::new(host, WriteCertificates { files }, why, disruption))
             .collect();
@@ -99,7 +99,7 @@ impl Phase<MkeDomain> for InstallMkeCertificates {
     }
 
     fn values(&self, _: &Step<&WriteCertificates>, hosts: &Hosts) -> Value {
-        wanted(&hosts.shared)
+        wanted(&hosts.run)
             .unwrap_or_default()
             .values()
             .map(hash)
@@ -122,8 +122,8 @@ impl Phase<MkeDomain> for InstallMkeCertificates {
         step: &Step<&WriteCertificates>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
-        let manager = cx.shared.manager(step.host)?;
-        for (name, text) in wanted(&cx.shared).unwrap_or_default() {
+        let manager = cx.run.manager(step.host)?;
+        for (name, text) in wanted(&cx.run).unwrap_or_default() {
             if !step.change.files.contains_key(name) {
                 continue;
             }

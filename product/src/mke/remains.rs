@@ -24,7 +24,7 @@ pub(crate) async fn remove(
     hosts: &Hosts,
 ) -> Result<(), Failure> {
     if hosts.facts_of(leader).is_some_and(Facts::engine_runs)
-        && let Err(failure) = remove_services(&cx.shared.manager(leader)?).await
+        && let Err(failure) = remove_services(&cx.run.manager(leader)?).await
     {
         cx.warn(Some(leader), failure.to_string(), None);
     }
@@ -33,7 +33,7 @@ pub(crate) async fn remove(
     let results = cx
         .on_each_host(running, ConcurrencyClass::Own, |id| async move {
             let platform = hosts[id].facts.platform()?;
-            let host = cx.shared.host(id)?;
+            let host = cx.run.host(id)?;
             host.run(platform.remove_mke())
                 .await
                 .map(drop)

@@ -12,7 +12,7 @@ use crate::facts::{Facts, MkeOnHost};
 use crate::installer;
 use crate::installer::operation::Operation;
 use crate::mke::remains;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
+use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::tool::MKE;
 
 /// How long the vendor's uninstaller may take.
@@ -57,8 +57,8 @@ impl Phase<MkeDomain> for UninstallMke {
         "Uninstall MKE"
     }
 
-    fn scope(&self, shared: &Shared, _: &Cluster) -> Scope {
-        Scope::Together(shared.ids().collect())
+    fn scope(&self, run: &Run, _: &Cluster) -> Scope {
+        Scope::Together(run.ids().collect())
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<Uninstall> {
@@ -114,7 +114,7 @@ impl Phase<MkeDomain> for UninstallMke {
         };
         if let (Some(version), Some(id)) = (&step.change.version, &step.change.cluster_id) {
             let facts = &mut hosts[step.host].facts;
-            let operation = operation(&cx.shared, version, id);
+            let operation = operation(&cx.run, version, id);
             match installer::run(cx, step.host, &operation, facts).await {
                 Ok(()) => {}
                 // Somebody wants to stop: the uninstaller goes on and is joined by the next run.
@@ -130,16 +130,16 @@ impl Phase<MkeDomain> for UninstallMke {
     }
 }
 
-fn operation(shared: &Shared, version: &str, cluster_id: &str) -> Operation {
+fn operation(run: &Run, version: &str, cluster_id: &str) -> Operation {
     let mut flags = vec![format!("--id {cluster_id}"), "--purge-config".to_owned()];
     // The network plugin is the user's own then, and so are its files.
-    if shared.config.mke.install_flags.has("--unmanaged-cni") {
+    if run.config.mke.install_flags.has("--unmanaged-cni") {
         flags.push("--unmanaged-cni".to_owned());
     }
     Operation {
         tool: &MKE,
         name: "uninstall-ucp",
-        image: MKE.image(&shared.config.mke.image_repo, version),
+        image: MKE.image(&run.config.mke.image_repo, version),
         version: version.to_owned(),
         flags,
         secrets: Vec::new(),

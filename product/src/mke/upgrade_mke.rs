@@ -9,19 +9,19 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use phase::{
-    Context, Disruption, Domain as _, Failure, HostId, Known, Look, Phase, Plan, Polling, Scope,
+    Context, Disruption, Domain as _, Failure, HostId, Known, Phase, Plan, Polled, Polling, Scope,
     Step,
 };
 use secrecy::SecretString;
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::discovery::{gather, tell_versions};
+use crate::discovery::{emit_versions, gather};
 use crate::facts::Facts;
 use crate::installer;
 use crate::installer::operation::{FORCE_BACKUP, Operation, Secret, take_secrets};
 use crate::run::cluster::Mke;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
+use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::node_changes::{Change, LABEL_HELD};
 use crate::swarm::unlisted_nodes::{about, unlisted};
 use crate::swarm::{health, nodes};
@@ -61,31 +61,31 @@ impl fmt::Display for Upgrade {
 }
 
 /// Returns whether launchpad lets workers be upgraded, a few at a time. With the flag, that is up to the user.
-pub(crate) fn releases_workers(shared: &Shared) -> bool {
-    !shared.config.mke.upgrade_flags.has(MANUAL)
+pub(crate) fn releases_workers(run: &Run) -> bool {
+    !run.config.mke.upgrade_flags.has(MANUAL)
 }
 
 /// Returns the operation, without starting it; pure.
-pub(crate) fn operation(shared: &Shared, cluster: &Cluster) -> Operation {
-    let mke = &shared.config.mke;
+pub(crate) fn operation(run: &Run, cluster: &Cluster) -> Operation {
+    let mke = &run.config.mke;
     let given = &mke.upgrade_flags;
     let mut own = given.clone();
     let secrets = take_secrets(&mut own);
     let mut flags = own.shell_words();
-    if shared.inputs.debug && !given.has("--debug") {
+    if run.inputs.debug && !given.has("--debug") {
         flags.push("--debug".to_owned());
     }
     let id = cluster.swarm_id.as_ref().and_then(Known::get);
     if let Some(id) = id.filter(|_| !given.has("--id")) {
         flags.push(format!("--id={id}"));
     }
-    if !shared.inputs.stores_backups && !given.has(FORCE_BACKUP) {
+    if !run.inputs.stores_backups && !given.has(FORCE_BACKUP) {
         flags.push(FORCE_BACKUP.to_owned());
     }
     if mke.has_custom_repo() && !given.has("--pull") {
         flags.push("--pull=never".to_owned());
     }
-    if releases_workers(shared) && !shared.workers().is_empty() {
+    if releases_workers(run) && !run.workers().is_empty() {
         flags.push(MANUAL.to_owned());
     }
     let username = mke.admin_username.clone().map(SecretString::from);
@@ -95,7 +95,7 @@ pub(crate) fn operation(shared: &Shared, cluster: &Cluster) -> Operation {
     Operation {
         tool: &MKE,
         name: UPGRADE_OPERATION,
-        image: shared.mke_installer(),
+        image: run.mke_installer(),
         version: mke.version.to_string(),
         flags,
         secrets: secrets
@@ -109,7 +109,7 @@ pub(crate) fn operation(shared: &Shared, cluster: &Cluster) -> Operation {
 
 /// Returns what upgrades MKE from a release to the one that is wanted.
 pub(crate) fn change(hosts: &Hosts, from: &str) -> Upgrade {
-    let operation = operation(&hosts.shared, &hosts.cluster);
+    let operation = operation(&hosts.run, &hosts.cluster);
     Upgrade {
         from: from.to_owned(),
         to: operation.version,
@@ -130,16 +130,16 @@ impl Phase<MkeDomain> for UpgradeMke {
         "Upgrade MKE"
     }
 
-    fn scope(&self, shared: &Shared, cluster: &Cluster) -> Scope {
-        Scope::Together(match cluster.outdated_mke(shared) {
-            Some(_) => shared.ids().collect(),
+    fn scope(&self, run: &Run, cluster: &Cluster) -> Scope {
+        Scope::Together(match cluster.outdated_mke(run) {
+            Some(_) => run.ids().collect(),
             None => cluster.leader.into_iter().collect(),
         })
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<Upgrade> {
-        let (shared, cluster) = (&hosts.shared, &hosts.cluster);
-        let (Some(from), Some(leader)) = (cluster.outdated_mke(shared), cluster.leader) else {
+        let (run, cluster) = (&hosts.run, &hosts.cluster);
+        let (Some(from), Some(leader)) = (cluster.outdated_mke(run), cluster.leader) else {
             return Plan::skip(match &cluster.mke {
                 Mke::Installed(version) => format!("MKE {version} is already installed"),
                 Mke::Absent | Mke::Unknown | Mke::Partial => "MKE is not installed".to_owned(),
@@ -151,7 +151,7 @@ impl Phase<MkeDomain> for UpgradeMke {
     }
 
     fn values(&self, _: &Step<&Upgrade>, hosts: &Hosts) -> Value {
-        operation(&hosts.shared, &hosts.cluster).values()
+        operation(&hosts.run, &hosts.cluster).values()
     }
 
     fn predict(&self, step: &Step<&Upgrade>, hosts: &mut Hosts) {
@@ -174,7 +174,7 @@ impl Phase<MkeDomain> for UpgradeMke {
 
 /// Writes what an upgrade leads to on the managers. Workers can be held back.
 pub(crate) fn predict(step: &Step<&Upgrade>, hosts: &mut Hosts) {
-    let holds_workers = !hosts.shared.workers().is_empty();
+    let holds_workers = !hosts.run.workers().is_empty();
     hosts[step.host].notes.mke_disturbed = true;
     hosts[step.host].notes.holds_workers = holds_workers;
     hosts[step.host].facts.installers.remove(MKE.container);
@@ -190,7 +190,7 @@ pub(crate) async fn run(
     hosts: &mut Hosts,
 ) -> Result<(), Failure> {
     let proxy = health::proxy_id(cx, step.host).await;
-    let operation = operation(&cx.shared, &hosts.cluster);
+    let operation = operation(&cx.run, &hosts.cluster);
     let managers = managers(hosts);
     let facts = &mut hosts[step.host].facts;
     let upgrade = installer::run(cx, step.host, &operation, facts);
@@ -225,10 +225,10 @@ async fn release_strangers(
     leader: HostId,
     hosts: &Hosts,
 ) -> Result<(), Failure> {
-    if !releases_workers(&cx.shared) {
+    if !releases_workers(&cx.run) {
         return Ok(());
     }
-    let manager = cx.shared.manager(leader)?;
+    let manager = cx.run.manager(leader)?;
     let nodes = &hosts[leader].facts.nodes;
     let is_stranger = |id: &str| unlisted(hosts).iter().any(|(other, _)| *other == id);
     for (id, node) in nodes.iter().filter(|(id, _)| is_stranger(id)) {
@@ -272,17 +272,20 @@ async fn settle(
     let seen = cx.wait_until(step.host, &what, polling, || async {
         let seen = match look(cx, known).await {
             Ok(seen) => seen,
-            Err(failure) if failure.unreachable => return Ok(Look::NotYet(failure.to_string())),
+            Err(failure) if failure.unreachable => return Ok(Polled::NotYet(failure.to_string())),
             Err(failure) => return Err(failure),
         };
         let late = seen
             .iter()
             .find(|(_, facts)| facts.mke.proxy_version.as_ref() != Some(to));
         let Some((id, facts)) = late else {
-            return Ok(Look::Done(seen));
+            return Ok(Polled::Done(seen));
         };
         let version = facts.mke.proxy_version.as_deref().unwrap_or("no MKE");
-        Ok(Look::NotYet(format!("{}: {version}", cx.roster.name(*id))))
+        Ok(Polled::NotYet(format!(
+            "{}: {version}",
+            cx.roster.name(*id)
+        )))
     });
     let seen = seen.await.map_err(|failure| {
         failure.hint(format!(
@@ -307,12 +310,12 @@ async fn wait_for_rollback(
     let last = Mutex::new(BTreeMap::new());
     let what = format!("the rollback to MKE {release}");
     let rolled_back = cx.wait_until(leader, &what, Polling::until(SETTLE), || async {
-        let read = |id| async move { Some((id, gather(&cx.shared, id).await.ok()?)) };
+        let read = |id| async move { Some((id, gather(&cx.run, id).await.ok()?)) };
         let seen = futures_util::future::join_all(managers(hosts).into_iter().map(read)).await;
         let seen: BTreeMap<HostId, Facts> = seen.into_iter().flatten().collect();
         let look = match all_run(hosts, &seen, release) {
-            true => Look::Done(()),
-            false => Look::NotYet(releases(hosts, &seen)),
+            true => Polled::Done(()),
+            false => Polled::NotYet(releases(hosts, &seen)),
         };
         *last.lock().unwrap_or_else(PoisonError::into_inner) = seen;
         Ok(look)
@@ -336,7 +339,7 @@ fn all_run(hosts: &Hosts, seen: &BTreeMap<HostId, Facts>, release: &str) -> bool
 /// Lists the release of each manager.
 fn releases(hosts: &Hosts, seen: &BTreeMap<HostId, Facts>) -> String {
     let describe = |id: HostId| {
-        let name = hosts.shared.name(id);
+        let name = hosts.run.name(id);
         let facts = seen.get(&id).filter(|facts| facts.engine_runs());
         match facts.map(|facts| facts.mke.proxy_version.as_deref()) {
             Some(release) => format!("{name} runs {}", release.unwrap_or("no MKE")),
@@ -358,7 +361,7 @@ async fn explained(
     let Upgrade { from, to, .. } = step.change;
     let seen = wait_for_rollback(cx, step.host, from, hosts).await;
     for (id, facts) in &seen {
-        tell_versions(cx, *id, &hosts[*id].facts, facts);
+        emit_versions(cx, *id, &hosts[*id].facts, facts);
     }
     let outcome = match (all_run(hosts, &seen, from), has_changed) {
         (true, _) if from == to => "failed after the managers were upgraded".to_owned(),
@@ -402,7 +405,7 @@ pub(crate) fn held(hosts: &Hosts) -> Vec<&str> {
 
 /// Returns which workers wait for the user to upgrade them, and how that is done. Nothing where launchpad does it.
 pub(crate) fn held_back(hosts: &Hosts) -> Option<(String, String)> {
-    if releases_workers(&hosts.shared) {
+    if releases_workers(&hosts.run) {
         return None;
     }
     let held = held(hosts);

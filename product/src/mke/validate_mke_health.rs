@@ -6,7 +6,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use phase::failure::chain;
 use phase::{
-    Context, Disruption, Failure, HostId, Look, Phase, Plan, Polling, Scope, Step, StepKind,
+    Context, Disruption, Failure, HostId, Phase, Plan, Polled, Polling, Scope, Step, StepKind,
 };
 use secrecy::ExposeSecret;
 use serde::{Deserialize, Serialize};
@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use crate::mke::api::login::{Credentials, LoginError, log_in};
 use crate::mke::api::{Api, ca};
 use crate::run::cluster::Mke;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
+use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::health::tell;
 use crate::swarm::prune;
 
@@ -61,12 +61,12 @@ impl Phase<MkeDomain> for ValidateMkeHealth {
         "Check MKE health"
     }
 
-    fn scope(&self, shared: &Shared, _: &Cluster) -> Scope {
+    fn scope(&self, run: &Run, _: &Cluster) -> Scope {
         // Finding the nodes that are removed requires the facts of all hosts.
-        let checks_nodes = shared.config.mke.nodes_health_retry > 0;
-        Scope::Together(match checks_nodes && shared.prunes() {
-            true => shared.ids().collect(),
-            false => shared.managers(),
+        let checks_nodes = run.config.mke.nodes_health_retry > 0;
+        Scope::Together(match checks_nodes && run.prunes() {
+            true => run.ids().collect(),
+            false => run.managers(),
         })
     }
 
@@ -85,7 +85,7 @@ impl Phase<MkeDomain> for ValidateMkeHealth {
             facts.mke.ping != Some(200) && age.is_none_or(|age| age < ANSWER.as_secs_f64())
         });
         let change = WaitForMke {
-            node_rounds: hosts.shared.config.mke.nodes_health_retry,
+            node_rounds: hosts.run.config.mke.nodes_health_retry,
             limit: match cluster.is_disturbed || restarts {
                 true => ANSWER,
                 false => SETTLED,
@@ -128,8 +128,8 @@ impl Phase<MkeDomain> for ValidateMkeHealth {
         };
         cx.wait_until(step.host, what, polling, || async {
             Ok(match ping_all(cx, &api, &managers).await? {
-                None => Look::Done(()),
-                Some(trouble) => Look::NotYet(trouble),
+                None => Polled::Done(()),
+                Some(trouble) => Polled::NotYet(trouble),
             })
         })
         .await
@@ -146,7 +146,7 @@ impl Phase<MkeDomain> for ValidateMkeHealth {
 }
 
 fn managers(hosts: &Hosts) -> impl Iterator<Item = HostId> {
-    hosts.ids().filter(|id| hosts.shared.is_manager(*id))
+    hosts.ids().filter(|id| hosts.run.is_manager(*id))
 }
 
 /// Writes down that MKE answers on every manager.
@@ -164,7 +164,7 @@ async fn ping_all(
     managers: &[HostId],
 ) -> Result<Option<String>, Failure> {
     let answers = futures_util::future::join_all(managers.iter().map(|&id| async move {
-        let host = cx.shared.host(id)?;
+        let host = cx.run.host(id)?;
         Ok::<_, Failure>(api.get(host, "/_ping", None, REQUEST).await)
     }))
     .await;
@@ -208,10 +208,10 @@ async fn nodes_ready(
     step: &Step<&WaitForMke>,
     api: &Api,
 ) -> Result<(), Failure> {
-    let host = cx.shared.host(step.host)?;
+    let host = cx.run.host(step.host)?;
     let refused =
         |error: LoginError| error.explain("cannot ask MKE for its nodes (`nodesHealthRetry`)");
-    let credentials = Credentials::of(&cx.shared.config.mke).map_err(refused)?;
+    let credentials = Credentials::of(&cx.run.config.mke).map_err(refused)?;
     let rounds = step.change.node_rounds;
     let deadline = (Duration::from_secs(10) * rounds).max(Duration::from_secs(30));
     cx.wait_until(
@@ -222,20 +222,20 @@ async fn nodes_ready(
             let token = match log_in(api, host, credentials, REQUEST).await {
                 Ok(token) => token,
                 Err(error) if error.is_final() => return Err(refused(error)),
-                Err(error) => return Ok(Look::NotYet(chain(&error))),
+                Err(error) => return Ok(Polled::NotYet(chain(&error))),
             };
             let nodes = match api
                 .get(host, "/nodes", Some(token.expose_secret()), REQUEST * 3)
                 .await
             {
                 Ok(answer) => serde_json::from_slice::<Vec<ApiNode>>(&answer.body).ok(),
-                Err(error) => return Ok(Look::NotYet(chain(&error))),
+                Err(error) => return Ok(Polled::NotYet(chain(&error))),
             };
             Ok(
                 match nodes.map(|nodes| not_ready(&nodes, &step.change.removed)) {
-                    None => Look::NotYet("the list of nodes cannot be read".to_owned()),
-                    Some(None) => Look::Done(()),
-                    Some(Some(trouble)) => Look::NotYet(trouble),
+                    None => Polled::NotYet("the list of nodes cannot be read".to_owned()),
+                    Some(None) => Polled::Done(()),
+                    Some(Some(trouble)) => Polled::NotYet(trouble),
                 },
             )
         },

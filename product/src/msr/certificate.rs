@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use phase::{Context, Failure, Finding, HostId, Look, Polling};
+use phase::{Context, Failure, Finding, HostId, Polled, Polling};
 use rig::Host;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
@@ -11,7 +11,7 @@ use secrecy::ExposeSecret;
 
 use crate::facts::Certificate;
 use crate::msr;
-use crate::run::{Hosts, MkeDomain, Shared};
+use crate::run::{Hosts, MkeDomain, Run};
 
 /// How long a replica may take to show its certificate.
 const LIMIT: Duration = Duration::from_secs(15);
@@ -20,8 +20,8 @@ const LIMIT: Duration = Duration::from_secs(15);
 const CHANGED: Duration = Duration::from_secs(120);
 
 /// Returns the certificate that the configuration has for MSR, if it comes with its key.
-pub(crate) fn configured(shared: &Shared) -> Option<Certificate> {
-    let parts = &shared.msr()?.certificates;
+pub(crate) fn configured(run: &Run) -> Option<Certificate> {
+    let parts = &run.msr()?.certificates;
     let text = parts
         .cert
         .data
@@ -34,7 +34,7 @@ pub(crate) fn configured(shared: &Shared) -> Option<Certificate> {
 /// Returns the certificate that replicas are to serve instead of theirs, and one that they serve; `None` if there is
 /// nothing to change, or the configuration has an earlier one.
 pub(crate) fn renewal(hosts: &Hosts) -> Option<(Certificate, &Certificate)> {
-    let configured = configured(&hosts.shared)?;
+    let configured = configured(&hosts.run)?;
     let mut others = served_by_hosts(hosts).filter(|served| **served != configured);
     let served = others.next()?;
     (!configured.precedes(served)).then_some((configured, served))
@@ -48,7 +48,7 @@ fn served_by_hosts(hosts: &Hosts) -> impl Iterator<Item = &Certificate> {
 
 /// Judges the configured certificate, if MSR does not serve it yet.
 pub(crate) fn finding(hosts: &Hosts) -> Option<Finding> {
-    let configured = configured(&hosts.shared)?;
+    let configured = configured(&hosts.run)?;
     let newer = served_by_hosts(hosts).find(|served| configured.precedes(served));
     if let Some(served) = newer {
         return Some(Finding::warning(
@@ -60,7 +60,7 @@ pub(crate) fn finding(hosts: &Hosts) -> Option<Finding> {
         ));
     }
     let is_used = msr::existing(hosts).is_none() || renewal(hosts).is_some();
-    let now = Duration::from_secs_f64(hosts.shared.clock.now().max(0.0));
+    let now = Duration::from_secs_f64(hosts.run.clock.now().max(0.0));
     let is_over = configured.expires() < now;
     (is_used && is_over).then(|| {
         Finding::error(
@@ -86,7 +86,7 @@ pub(crate) async fn wait(
     let what = "MSR to serve the new certificate";
     cx.wait_until(id, what, Polling::until(CHANGED), || async {
         let trouble = trouble(cx, &all, wanted).await?;
-        Ok(trouble.map_or(Look::Done(()), Look::NotYet))
+        Ok(trouble.map_or(Polled::Done(()), Polled::NotYet))
     })
     .await?;
     for (id, _) in all {
@@ -119,7 +119,7 @@ async fn trouble(
     wanted: &Certificate,
 ) -> Result<Option<String>, Failure> {
     for (id, port) in all {
-        let said = match served(cx.shared.host(*id)?, *port).await {
+        let said = match served(cx.run.host(*id)?, *port).await {
             Ok(served) if served == *wanted => continue,
             Ok(served) => format!("it serves {served}"),
             Err(trouble) => trouble,
@@ -132,7 +132,7 @@ async fn trouble(
 /// Returns the hosts that have a replica, with its port.
 pub(crate) fn with_replica(hosts: &Hosts) -> Vec<(HostId, u16)> {
     let all = msr::hosts_of_msr(hosts).filter(|(_, msr)| msr::replica(hosts, *msr).is_some());
-    all.map(|(id, msr)| (id, msr::port(&hosts.shared, msr)))
+    all.map(|(id, msr)| (id, msr::port(&hosts.run, msr)))
         .collect()
 }
 

@@ -11,7 +11,7 @@ use crate::run::Hosts;
 
 /// Returns every problem.
 pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
-    if hosts.shared.msr().is_none() {
+    if hosts.run.msr().is_none() {
         return unmanaged(hosts);
     }
     let mut found = fit(hosts);
@@ -32,15 +32,15 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
 
 /// Whether the version runs on the MKE and the engines that the hosts will have.
 fn fit(hosts: &Hosts) -> Vec<Finding> {
-    let shared = &hosts.shared;
-    let compatibility = &shared.inputs.compatibility;
-    let Some(msr) = shared.msr() else {
+    let run = &hosts.run;
+    let compatibility = &run.inputs.compatibility;
+    let Some(msr) = run.msr() else {
         return Vec::new();
     };
-    let misfit = shared.config.msr_misfit(compatibility);
-    let misfit = misfit.map(|misfit| match misfit.is_refused {
-        true => Finding::error(None, misfit.message, misfit.hint),
-        false => Finding::warning(None, misfit.message, misfit.hint),
+    let incompatibility = run.config.msr_incompatibility(compatibility);
+    let incompatibility = incompatibility.map(|incompatibility| match incompatibility.is_refused {
+        true => Finding::error(None, incompatibility.message, incompatibility.hint),
+        false => Finding::warning(None, incompatibility.message, incompatibility.hint),
     });
     // Replicas that are there are upgraded after the engines: their version has to run on the new ones, too.
     let installed = msr::hosts_of_msr(hosts).filter_map(|(_, msr)| msr?.version.as_deref());
@@ -48,8 +48,8 @@ fn fit(hosts: &Hosts) -> Vec<Finding> {
     let too_old = installed
         .filter(|installed| *installed < msr.version)
         .find_map(|installed| {
-            let engine = shared.config.mcr.newest_engine()?;
-            let fit = compatibility.fits_msr(&installed, Some(&engine), &shared.config.mke.version);
+            let engine = run.config.mcr.newest_engine()?;
+            let fit = compatibility.fits_msr(&installed, Some(&engine), &run.config.mke.version);
             match fit {
                 MsrFit::NewEngine(until) => Some((installed, until)),
                 MsrFit::Yes | MsrFit::OldEngine(_) | MsrFit::OldMke(_) => None,
@@ -75,12 +75,12 @@ fn fit(hosts: &Hosts) -> Vec<Finding> {
             ),
         )
     });
-    misfit.into_iter().chain(order).collect()
+    incompatibility.into_iter().chain(order).collect()
 }
 
 /// Whether one upgrade leads from the version that is installed to the one that is wanted.
 fn version(hosts: &Hosts) -> Vec<Finding> {
-    let Some(msr) = hosts.shared.msr() else {
+    let Some(msr) = hosts.run.msr() else {
         return Vec::new();
     };
     let wanted = &msr.version;
@@ -120,13 +120,13 @@ fn version(hosts: &Hosts) -> Vec<Finding> {
 
 /// The vendor's tool gets into the cluster as its administrator.
 fn password(hosts: &Hosts) -> Option<Finding> {
-    let shared = &hosts.shared;
+    let run = &hosts.run;
     let lacks_one = |(_, msr): (_, Option<&crate::facts::MsrOnHost>)| {
-        msr.is_none_or(|found| found.replica.is_none()) || shared.is_msr_outdated(msr)
+        msr.is_none_or(|found| found.replica.is_none()) || run.is_msr_outdated(msr)
     };
     // An install of MKE can make one up.
     let will_be_known = hosts.cluster.mke_version().is_none();
-    let is_missing = msr::login(shared).is_none() && !will_be_known;
+    let is_missing = msr::login(run).is_none() && !will_be_known;
     let is_needed = msr::hosts_of_msr(hosts).any(lacks_one) || reconfigure_msr::is_needed(hosts);
     (is_missing && is_needed).then(|| {
         Finding::error(
@@ -139,14 +139,14 @@ fn password(hosts: &Hosts) -> Option<Finding> {
 
 /// Replicas that do not serve: nothing may be done to the others then.
 fn health(hosts: &Hosts) -> Vec<Finding> {
-    let shared = &hosts.shared;
-    let is_started = |id| shared.may_change(id) && hosts.facts_of(id).is_some_and(Facts::is_silent);
+    let run = &hosts.run;
+    let is_started = |id| run.may_change(id) && hosts.facts_of(id).is_some_and(Facts::is_silent);
     // The first plan starts stopped engines, and their replicas may restore the quorum.
-    if shared.registries().into_iter().any(is_started) {
+    if run.msr_hosts().into_iter().any(is_started) {
         return Vec::new();
     }
     let has_lost_most = msr::has_lost_most(hosts);
-    if has_lost_most && hosts.shared.inputs.repairs_msr {
+    if has_lost_most && hosts.run.inputs.repairs_msr {
         return Vec::new();
     }
     let is_without_quorum = msr::is_without_quorum(hosts);
@@ -162,7 +162,7 @@ fn health(hosts: &Hosts) -> Vec<Finding> {
                  `--repair-msr` does not apply. On each MSR host, start the engine and the containers \
                  that `docker ps -a --filter name=dtr-` lists, and check the network between the hosts"
             }
-            MsrTrouble::Login if hosts.shared.config.mke.certificates.is_some() => {
+            MsrTrouble::Login if hosts.run.config.mke.certificates.is_some() => {
                 "check `spec.mke.adminUsername` and `spec.mke.adminPassword`. If they are correct, MSR may not know the \
                  CA of MKE's certificate: run the vendor's `reconfigure` with `--ucp-ca`"
             }
@@ -202,7 +202,7 @@ fn earlier_data(hosts: &Hosts) -> Vec<Finding> {
 
 /// More than half of the replicas have to answer.
 fn parity(hosts: &Hosts) -> Option<Finding> {
-    let count = hosts.shared.registries().len();
+    let count = hosts.run.msr_hosts().len();
     (count > 0 && count.is_multiple_of(2)).then(|| {
         Finding::warning(
             None,
@@ -217,9 +217,9 @@ fn parity(hosts: &Hosts) -> Option<Finding> {
 
 /// A replica that is to be removed is upgraded with the others first, but only listed hosts get images from a bundle.
 fn without_images(hosts: &Hosts) -> Option<Finding> {
-    let shared = &hosts.shared;
-    shared.inputs.bundle.as_ref()?;
-    msr::hosts_of_msr(hosts).find(|(_, msr)| shared.is_msr_outdated(*msr))?;
+    let run = &hosts.run;
+    run.inputs.bundle.as_ref()?;
+    msr::hosts_of_msr(hosts).find(|(_, msr)| run.is_msr_outdated(*msr))?;
     let mut unlisted = remove_msr_replicas::strangers(hosts).into_iter();
     let (id, _) = unlisted.find(|(_, answers)| *answers)?;
     Some(Finding::error(
@@ -233,7 +233,7 @@ fn without_images(hosts: &Hosts) -> Option<Finding> {
 
 /// The vendor's tool upgrades and reconfigures all replicas or none.
 fn change_of_all(hosts: &Hosts) -> Option<Finding> {
-    let is_outdated = |(_, msr)| hosts.shared.is_msr_outdated(msr);
+    let is_outdated = |(_, msr)| hosts.run.is_msr_outdated(msr);
     let change = match msr::hosts_of_msr(hosts).any(is_outdated) {
         true => "upgraded",
         false if reconfigure_msr::is_needed(hosts) => "reconfigured",
@@ -252,7 +252,7 @@ fn change_of_all(hosts: &Hosts) -> Option<Finding> {
 
 /// Ports of replicas that are not those of the configuration.
 fn ports(hosts: &Hosts) -> Vec<Finding> {
-    let wanted = hosts.shared.replica_port();
+    let wanted = hosts.run.replica_port();
     let warning = |(id, msr): (phase::HostId, Option<&crate::facts::MsrOnHost>)| {
         let port = msr?.port.filter(|port| *port != wanted)?;
         Some(Finding::warning(
@@ -266,7 +266,7 @@ fn ports(hosts: &Hosts) -> Vec<Finding> {
 
 /// Replicas that this configuration says nothing of.
 fn unmanaged(hosts: &Hosts) -> Vec<Finding> {
-    if !hosts.shared.registries().is_empty() {
+    if !hosts.run.msr_hosts().is_empty() {
         return Vec::new();
     }
     let warning = |id: &phase::HostId| {
@@ -290,7 +290,7 @@ fn elsewhere(hosts: &Hosts) -> Option<Finding> {
     let here = |id: &String| {
         let mut all = hosts.facts();
         all.any(|(host, facts)| {
-            facts.node_id() == Some(id.as_str()) && hosts.shared.role(host) == Role::Msr
+            facts.node_id() == Some(id.as_str()) && hosts.run.role(host) == Role::Msr
         })
     };
     let mut nodes = hosts.cluster.nodes.iter();

@@ -11,32 +11,32 @@ use serde::Deserialize;
 
 use crate::facts::{Facts, MsrOnHost, MsrTrouble};
 use crate::installer::generated_password;
-use crate::run::Shared;
+use crate::run::Run;
 use crate::run::linux_host::LinuxHost;
 
 /// The administrator whom MKE has if none is named.
 const ADMIN: &str = "admin";
 
 /// Returns the port of a replica: that which it has, else that of the configuration.
-pub(crate) fn port(shared: &Shared, msr: Option<&MsrOnHost>) -> u16 {
+pub(crate) fn port(run: &Run, msr: Option<&MsrOnHost>) -> u16 {
     let port = msr.and_then(|msr| msr.port);
-    port.unwrap_or_else(|| shared.replica_port())
+    port.unwrap_or_else(|| run.replica_port())
 }
 
 /// Returns the name and the password of the administrator, by which MSR reaches MKE.
-pub(crate) fn login(shared: &Shared) -> Option<(String, SecretString)> {
-    let (mke, flags) = (&shared.config.mke, &shared.msr()?.install_flags);
+pub(crate) fn login(run: &Run) -> Option<(String, SecretString)> {
+    let (mke, flags) = (&run.config.mke, &run.msr()?.install_flags);
     let username = flags.value("--ucp-username").map(str::to_owned);
     let username = username.or_else(|| mke.admin_username.clone());
     let password = flags.value("--ucp-password").map(SecretString::from);
     let password = password.or_else(|| mke.admin_password.clone());
-    let password = password.or_else(|| generated_password(shared));
+    let password = password.or_else(|| generated_password(run));
     Some((username.unwrap_or_else(|| ADMIN.to_owned()), password?))
 }
 
 /// Returns whether a host has a replica that can be asked for the health of all of them.
-pub(crate) fn can_ask(shared: &Shared, id: HostId, facts: &Facts) -> bool {
-    facts.has_replica() && shared.role(id) == Role::Msr && login(shared).is_some()
+pub(crate) fn can_ask(run: &Run, id: HostId, facts: &Facts) -> bool {
+    facts.has_replica() && run.role(id) == Role::Msr && login(run).is_some()
 }
 
 /// Says that the administrator's password is missing.
@@ -98,12 +98,12 @@ impl Status {
 ///
 /// Fails where the host does not answer, or the password is not known.
 pub(crate) async fn ask(
-    cx: &Context<impl Domain<Shared = Shared>>,
+    cx: &Context<impl Domain<Run = Run>>,
     id: HostId,
     port: u16,
 ) -> Result<Health, Failure> {
-    let (username, password) = login(&cx.shared).ok_or_else(no_password)?;
-    let host: LinuxHost = cx.shared.registry(id)?;
+    let (username, password) = login(&cx.run).ok_or_else(no_password)?;
+    let host: LinuxHost = cx.run.msr_host(id)?;
     let escaped = |text: &str| text.replace('\\', "\\\\").replace('"', "\\\"");
     let user = format!(
         "user = \"{}:{}\"\n",

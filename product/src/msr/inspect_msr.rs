@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use config::Role;
-use phase::{Context, Failure, HostId, Look, Observe, Polling};
+use phase::{Context, Failure, HostId, Observe, Polled, Polling};
 
 use crate::discovery::is_msr_changing;
 use crate::facts::{Certificate, Facts, MsrTrouble};
 use crate::installer::inventory::{self, Product};
 use crate::msr::{self, Health, certificate};
-use crate::run::{MkeDomain, Shared};
+use crate::run::{MkeDomain, Run};
 
 /// How long a replica may take that has just been started.
 const START: Duration = Duration::from_secs(60);
@@ -34,10 +34,10 @@ impl Observe<MkeDomain> for InspectMsr {
         "Inspect MSR"
     }
 
-    fn is_needed(&self, shared: &Shared, id: HostId, facts: &Facts) -> bool {
+    fn is_needed(&self, run: &Run, id: HostId, facts: &Facts) -> bool {
         let is_idle = facts.engine_runs() && facts.installers.is_empty() && facts.has_root();
-        let may_have_volumes = shared.role(id) == Role::Msr && !facts.has_replica() && is_idle;
-        msr::can_ask(shared, id, facts) || may_have_volumes
+        let may_have_volumes = run.role(id) == Role::Msr && !facts.has_replica() && is_idle;
+        msr::can_ask(run, id, facts) || may_have_volumes
     }
 
     async fn observe(
@@ -53,11 +53,11 @@ impl Observe<MkeDomain> for InspectMsr {
             return Ok(());
         }
         let last = Mutex::new(None);
-        let port = msr::port(&cx.shared, facts.msr.as_ref());
+        let port = msr::port(&cx.run, facts.msr.as_ref());
         let mut known = members(cx, id, port, START, &last).await;
         // An interrupted run leaves the vendor's tool running, which restarts one replica after the other.
         let has_failed = matches!(&known, Err(failure) if !failure.unreachable);
-        if has_failed && is_msr_changing(&cx.shared) {
+        if has_failed && is_msr_changing(&cx.run) {
             known = members(cx, id, port, msr::GATE, &last).await;
         }
         match known {
@@ -86,14 +86,14 @@ async fn members(
     let known = cx.wait_until(id, what, Polling::until(limit), || async {
         let trouble = match msr::ask(cx, id, port).await? {
             Health::Known(members) => match msr::trouble(&members) {
-                Some(lost) if is_msr_changing(&cx.shared) => MsrTrouble::Silent(lost),
-                Some(_) | None => return Ok(Look::Done(members)),
+                Some(lost) if is_msr_changing(&cx.run) => MsrTrouble::Silent(lost),
+                Some(_) | None => return Ok(Polled::Done(members)),
             },
             Health::Trouble(trouble) => trouble,
         };
         let said = trouble.to_string();
         *last.lock().unwrap_or_else(PoisonError::into_inner) = Some(trouble);
-        Ok(Look::NotYet(said))
+        Ok(Polled::NotYet(said))
     });
     known.await
 }
@@ -104,10 +104,10 @@ async fn served_certificate(
     id: HostId,
     port: u16,
 ) -> Result<Option<Certificate>, Failure> {
-    if certificate::configured(&cx.shared).is_none() {
+    if certificate::configured(&cx.run).is_none() {
         return Ok(None);
     }
-    let served = certificate::served(cx.shared.host(id)?, port).await;
+    let served = certificate::served(cx.run.host(id)?, port).await;
     Ok(match served {
         Ok(served) => Some(served),
         Err(trouble) => {

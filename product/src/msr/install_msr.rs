@@ -10,7 +10,7 @@ use serde_json::Value;
 use crate::installer::operation::{Found, Operation};
 use crate::msr::{self, Numbers, new_replica};
 use crate::run::cluster::Mke;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
+use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::tool::MSR;
 
 /// Installs MSR.
@@ -42,7 +42,7 @@ impl fmt::Display for Install {
 
 /// Returns the operation, without what only the run knows; pure.
 fn operation(hosts: &Hosts, node: &str, replica: Option<&str>) -> Option<Operation> {
-    let msr = hosts.shared.msr()?;
+    let msr = hosts.run.msr()?;
     let given = msr::install_flags(msr);
     let mut flags = given.shell_words();
     if !given.has("--ucp-node") {
@@ -66,13 +66,13 @@ impl Phase<MkeDomain> for InstallMsr {
         "Install MSR"
     }
 
-    fn scope(&self, shared: &Shared, cluster: &Cluster) -> Scope {
-        Scope::Together(msr::participants(shared, cluster))
+    fn scope(&self, run: &Run, cluster: &Cluster) -> Scope {
+        Scope::Together(msr::participants(run, cluster))
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<Install> {
-        let shared = &hosts.shared;
-        let Some(msr) = shared.msr() else {
+        let run = &hosts.run;
+        let Some(msr) = run.msr() else {
             return Plan::skip("no host has the role `msr`");
         };
         if msr::existing(hosts).is_some() {
@@ -107,7 +107,7 @@ impl Phase<MkeDomain> for InstallMsr {
     }
 
     fn values(&self, _: &Step<&Install>, hosts: &Hosts) -> Value {
-        msr::values(&hosts.shared)
+        msr::values(&hosts.run)
     }
 
     fn predict(&self, step: &Step<&Install>, hosts: &mut Hosts) {
@@ -130,7 +130,7 @@ impl Phase<MkeDomain> for InstallMsr {
         let node = &hosts[step.host].facts.system.hostname;
         let mut operation = operation(hosts, node, step.change.replica.as_deref());
         if let Some(operation) = &mut operation {
-            operation.secrets.extend(msr::certificates(&cx.shared));
+            operation.secrets.extend(msr::certificates(&cx.run));
         }
         new_replica::create(cx, step.host, hosts, operation).await
     }

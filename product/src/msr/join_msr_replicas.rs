@@ -11,7 +11,7 @@ use crate::facts::{Attempt, Object};
 use crate::installer::inventory;
 use crate::installer::inventory::Product;
 use crate::msr::{self, Numbers, new_replica};
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
+use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 
 /// Adds replicas.
 pub struct JoinMsrReplicas;
@@ -52,12 +52,12 @@ impl Phase<MkeDomain> for JoinMsrReplicas {
         "Join MSR replicas"
     }
 
-    fn scope(&self, shared: &Shared, cluster: &Cluster) -> Scope {
-        Scope::Together(msr::participants(shared, cluster))
+    fn scope(&self, run: &Run, cluster: &Cluster) -> Scope {
+        Scope::Together(msr::participants(run, cluster))
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<Join> {
-        let Some(msr) = hosts.shared.msr() else {
+        let Some(msr) = hosts.run.msr() else {
             return Plan::skip("no host has the role `msr`");
         };
         if msr::existing(hosts).is_none() {
@@ -81,7 +81,7 @@ impl Phase<MkeDomain> for JoinMsrReplicas {
             let step = step.on_failure(msr::CLEANUP);
             match former {
                 Some(former) => {
-                    let host = hosts.shared.name(id);
+                    let host = hosts.run.name(id);
                     step.losing(
                         LossKind::Data,
                         format!("the volumes of the former MSR replica {former} on {host}"),
@@ -94,7 +94,7 @@ impl Phase<MkeDomain> for JoinMsrReplicas {
     }
 
     fn values(&self, step: &Step<&Join>, hosts: &Hosts) -> Value {
-        json!([step.change.former, msr::values(&hosts.shared)])
+        json!([step.change.former, msr::values(&hosts.run)])
     }
 
     fn predict(&self, step: &Step<&Join>, hosts: &mut Hosts) {
@@ -125,7 +125,7 @@ impl Phase<MkeDomain> for JoinMsrReplicas {
         }
         let node = &hosts[step.host].facts.system.hostname;
         let msr = cx
-            .shared
+            .run
             .msr()
             .ok_or_else(|| Failure::new("no host has the role `msr`"))?;
         let mut flags = msr::join_flags(msr);

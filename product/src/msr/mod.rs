@@ -19,7 +19,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use config::{Flags, Msr, ReplicaIds, Role};
-use phase::{Cleanup, Context, Failure, HostId, Known, Look, Polling};
+use phase::{Cleanup, Context, Failure, HostId, Known, Polled, Polling};
 use rig::Command;
 use rig::shell::quote;
 use secrecy::SecretString;
@@ -30,7 +30,7 @@ use crate::installer::operation::{Operation, Secret};
 use crate::mke::api::ca::{self, cluster_ca};
 use crate::mke::api::login::{Credentials, LoginError, log_in};
 use crate::msr::health::{last_words, no_password};
-use crate::run::{Cluster, Hosts, MkeDomain, Shared};
+use crate::run::{Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::LABEL_MSR;
 use crate::tool::MSR;
 
@@ -69,8 +69,8 @@ const OF_REPLICAS: [&str; 5] = [
 
 /// Returns who takes part in what the vendor's tool does: the hosts of MSR, and the manager that knows the CA of
 /// the cluster.
-pub(crate) fn participants(shared: &Shared, cluster: &Cluster) -> Vec<HostId> {
-    let registries = shared.registries();
+pub(crate) fn participants(run: &Run, cluster: &Cluster) -> Vec<HostId> {
+    let registries = run.msr_hosts();
     let leader = cluster.leader.filter(|_| !registries.is_empty());
     let mut all: Vec<HostId> = leader.into_iter().chain(registries).collect();
     all.sort_unstable();
@@ -80,7 +80,7 @@ pub(crate) fn participants(shared: &Shared, cluster: &Cluster) -> Vec<HostId> {
 /// Returns the hosts of MSR, with what is known of it there.
 pub(crate) fn hosts_of_msr(hosts: &Hosts) -> impl Iterator<Item = (HostId, Option<&MsrOnHost>)> {
     let all = hosts.facts();
-    let all = all.filter(|(id, _)| hosts.shared.role(*id) == Role::Msr);
+    let all = all.filter(|(id, _)| hosts.run.role(*id) == Role::Msr);
     all.map(|(id, facts)| (id, facts.msr.as_ref()))
 }
 
@@ -124,7 +124,7 @@ pub(crate) fn has_lost_most(hosts: &Hosts) -> bool {
     }
     // A stopped engine may have a replica, which comes back with it.
     let may_have_one = |(id, facts): &(HostId, &Facts)| {
-        facts.has_replica() || facts.is_silent() && hosts.shared.role(*id) == Role::Msr
+        facts.has_replica() || facts.is_silent() && hosts.run.role(*id) == Role::Msr
     };
     let mut remaining = hosts.facts().filter(may_have_one).count();
     let mut gone = 0;
@@ -190,7 +190,7 @@ pub(crate) struct Numbers(Option<u64>);
 impl Numbers {
     /// Continues after the replicas that there are.
     pub(crate) fn after(hosts: &Hosts) -> Self {
-        let msr = hosts.shared.msr();
+        let msr = hosts.run.msr();
         if msr.is_none_or(|msr| msr.replica_ids == ReplicaIds::Random) {
             return Self(None);
         }
@@ -232,8 +232,8 @@ pub(crate) fn operation(
     version: &str,
     mut flags: Vec<String>,
 ) -> Option<Operation> {
-    let shared = &hosts.shared;
-    let msr = shared.msr()?;
+    let run = &hosts.run;
+    let msr = run.msr()?;
     flags.push(flag("--ucp-url", &mke_address(hosts)));
     // The host's shell reads the CA, as it does other flags: it may be `$(curl …)`.
     let trust = match msr.install_flags.has("--ucp-insecure-tls") {
@@ -241,7 +241,7 @@ pub(crate) fn operation(
         false => "--ucp-ca",
     };
     flags.extend(msr.install_flags.only(&[trust]).shell_words());
-    if shared.inputs.debug && !flags.iter().any(|flag| flag.starts_with("--debug")) {
+    if run.inputs.debug && !flags.iter().any(|flag| flag.starts_with("--debug")) {
         flags.push("--debug".to_owned());
     }
     Some(Operation {
@@ -256,8 +256,8 @@ pub(crate) fn operation(
 }
 
 /// Returns the certificates of MSR, as the installer takes them.
-pub(crate) fn certificates(shared: &Shared) -> impl Iterator<Item = Secret> {
-    let parts = shared.msr().map(|msr| &msr.certificates);
+pub(crate) fn certificates(run: &Run) -> impl Iterator<Item = Secret> {
+    let parts = run.msr().map(|msr| &msr.certificates);
     let text = |data: Option<&SecretString>| data.cloned();
     let parts = parts.map(|parts| {
         [
@@ -271,11 +271,9 @@ pub(crate) fn certificates(shared: &Shared) -> impl Iterator<Item = Secret> {
 }
 
 /// Returns the configured values that the vendor's tool gets, for [`phase::Phase::values`].
-pub(crate) fn values(shared: &Shared) -> serde_json::Value {
-    let certificates: Vec<_> = certificates(shared)
-        .map(|secret| secret.exposed())
-        .collect();
-    let values = shared.msr().map(|msr| {
+pub(crate) fn values(run: &Run) -> serde_json::Value {
+    let certificates: Vec<_> = certificates(run).map(|secret| secret.exposed()).collect();
+    let values = run.msr().map(|msr| {
         let flags = [&msr.install_flags, &msr.upgrade_flags].map(Flags::shell_words);
         (msr.version.as_str(), &msr.image_repo, flags, certificates)
     });
@@ -284,7 +282,7 @@ pub(crate) fn values(shared: &Shared) -> serde_json::Value {
 
 /// Returns where hosts of MSR reach MKE: a name and, if it is not 443, a port.
 fn mke_address(hosts: &Hosts) -> String {
-    let url = hosts.shared.config.mke_url();
+    let url = hosts.run.config.mke_url();
     let place = url.split_once("://").map_or(url.as_str(), |(_, rest)| rest);
     let place = place.split('/').next().unwrap_or_default();
     let (name, port) = match place.rsplit_once(':') {
@@ -315,13 +313,13 @@ pub(crate) async fn operate(
     operation: Option<Operation>,
 ) -> Result<(), Failure> {
     let mut operation = operation.ok_or_else(|| Failure::new("no host has the role `msr`"))?;
-    let (username, password) = login(&cx.shared).ok_or_else(no_password)?;
+    let (username, password) = login(&cx.run).ok_or_else(no_password)?;
     let username = SecretString::from(username);
     operation.secrets.extend([
         Secret::Variable("UCP_USERNAME", username),
         Secret::Variable("UCP_PASSWORD", password),
     ]);
-    let flags = cx.shared.msr().map(|msr| &msr.install_flags);
+    let flags = cx.run.msr().map(|msr| &msr.install_flags);
     let knows_ca = |flags: &Flags| flags.has("--ucp-insecure-tls") || flags.has("--ucp-ca");
     if !flags.is_some_and(knows_ca) {
         let leader = hosts.cluster.leader;
@@ -347,11 +345,11 @@ pub(crate) async fn operate(
 
 /// Returns the error with which MKE rejects the credentials that the vendor's tool gets, if it does.
 async fn rejected_login(cx: &Context<MkeDomain>, hosts: &Hosts) -> Option<LoginError> {
-    let (username, password) = &login(&cx.shared)?;
+    let (username, password) = &login(&cx.run)?;
     let leader = hosts.cluster.leader?;
     let api = ca::client(cx, leader, hosts).await.ok()?;
     let credentials = Credentials { username, password };
-    let result = log_in(&api, cx.shared.host(leader).ok()?, credentials, LOGIN).await;
+    let result = log_in(&api, cx.run.host(leader).ok()?, credentials, LOGIN).await;
     result.err().filter(LoginError::is_final)
 }
 
@@ -369,7 +367,7 @@ pub(crate) async fn gate(
     let with_replica =
         hosts_of_msr(hosts).filter(|(other, msr)| *other == id || replica(hosts, *msr).is_some());
     let all: Vec<(HostId, u16)> = with_replica
-        .map(|(id, msr)| (id, port(&cx.shared, msr)))
+        .map(|(id, msr)| (id, port(&cx.run, msr)))
         .collect();
     let members = wait(cx, id, &all).await?;
     keep(hosts, &members);
@@ -413,10 +411,10 @@ pub(crate) async fn wait(
                 Err(failure) => return Err(failure),
             };
             if let Some(trouble) = trouble {
-                return Ok(Look::NotYet(format!("{}: {trouble}", cx.roster.name(id))));
+                return Ok(Polled::NotYet(format!("{}: {trouble}", cx.roster.name(id))));
             }
         }
-        Ok(Look::Done(known))
+        Ok(Polled::Done(known))
     });
     gate.await.map_err(|failure| {
         failure.hint("see `docker ps -a` on the hosts of MSR, then run the same command again")
@@ -446,11 +444,11 @@ pub(crate) async fn gate_after_restart(
     if replica(hosts, msr).is_none() {
         return Ok(());
     }
-    if cx.shared.role(id) == Role::Msr && login(&cx.shared).is_some() {
+    if cx.run.role(id) == Role::Msr && login(&cx.run).is_some() {
         return gate(cx, id, hosts).await;
     }
-    let port = port(&cx.shared, msr);
-    let host = cx.shared.host(id)?;
+    let port = port(&cx.run, msr);
+    let host = cx.run.host(id)?;
     let polling = Polling::until(GATE);
     let what = "the replica of MSR to serve";
     cx.wait_until(id, what, polling, || async {
@@ -459,8 +457,8 @@ pub(crate) async fn gate_after_restart(
             .arg(format!("https://127.0.0.1:{port}/_ping"))
             .timeout(Duration::from_secs(30));
         Ok(match host.run(ping).await {
-            Ok(_) => Look::Done(()),
-            Err(error) => Look::NotYet(last_words(&error)),
+            Ok(_) => Polled::Done(()),
+            Err(error) => Polled::NotYet(last_words(&error)),
         })
     })
     .await

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use phase::{Context, Failure, HostId, Look, Polling};
+use phase::{Context, Failure, HostId, Polled, Polling};
 
 use crate::facts::{Attempt, Object};
 use crate::installer::inventory;
@@ -95,12 +95,12 @@ async fn members(
     id: HostId,
     hosts: &Hosts,
 ) -> Result<BTreeSet<String>, Failure> {
-    let port = msr::port(&cx.shared, hosts[id].facts.msr.as_ref());
+    let port = msr::port(&cx.run, hosts[id].facts.msr.as_ref());
     let what = "MSR to list its replicas";
     let members = cx.wait_until(id, what, Polling::until(MEMBERS), || async {
         Ok(match msr::ask(cx, id, port).await? {
-            Health::Known(members) => Look::Done(members.into_keys().collect()),
-            Health::Trouble(trouble) => Look::NotYet(trouble.to_string()),
+            Health::Known(members) => Polled::Done(members.into_keys().collect()),
+            Health::Trouble(trouble) => Polled::NotYet(trouble.to_string()),
         })
     });
     members.await

@@ -12,7 +12,7 @@ use crate::images::{in_repository, needs_msr_images, parse_listing, pull};
 use crate::installer;
 use crate::installer::operation::Operation;
 use crate::run::failure::explain;
-use crate::run::{Cluster, Hosts, MkeDomain, Shared};
+use crate::run::{Cluster, Hosts, MkeDomain, Run};
 use crate::tool::MSR;
 
 /// How long all images of one host may take.
@@ -52,20 +52,20 @@ impl Phase<MkeDomain> for PullMsrImages {
         "Pull MSR images"
     }
 
-    fn scope(&self, shared: &Shared, _: &Cluster) -> Scope {
+    fn scope(&self, run: &Run, _: &Cluster) -> Scope {
         Scope::EachHost(Rollout {
-            hosts: Some(shared.registries().into_iter().collect()),
+            hosts: Some(run.msr_hosts().into_iter().collect()),
             ..Rollout::default()
         })
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<PullImages> {
-        let Some(msr) = hosts.shared.msr() else {
+        let Some(msr) = hosts.run.msr() else {
             return Plan::skip("no host has the role `msr`");
         };
         Plan::for_each(hosts, "no host needs images of MSR", |id, host| {
             let needs_them =
-                !host.notes.msr_images_pulled && needs_msr_images(&hosts.shared, id, &host.facts);
+                !host.notes.msr_images_pulled && needs_msr_images(&hosts.run, id, &host.facts);
             let change = PullImages {
                 version: msr.version.to_string(),
                 repository: msr.image_repo.clone(),
@@ -91,7 +91,7 @@ impl Phase<MkeDomain> for PullMsrImages {
         } = step.change;
         let image = MSR.image(repository, version);
         pull(cx, step.host, hosts, std::slice::from_ref(&image)).await?;
-        let host = cx.shared.host(step.host)?;
+        let host = cx.run.host(step.host)?;
         let facts = &hosts[step.host].facts;
         let arguments = ["images"];
         let listed = installer::ask(
@@ -140,11 +140,11 @@ async fn pull(
     images: &[String],
 ) -> Result<(), Failure> {
     let state = &hosts[id];
-    let login_of = state.notes.logged_in.then_some(cx.shared.run_id.as_str());
+    let login_of = state.notes.logged_in.then_some(cx.run.run_id.as_str());
     let command = state
         .facts
         .platform()?
         .pull(login_of, images)
         .timeout(LIMIT);
-    pull::run(cx.shared.host(id)?, &MSR, command).await
+    pull::run_command(cx.run.host(id)?, &MSR, command).await
 }

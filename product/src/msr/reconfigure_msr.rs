@@ -15,7 +15,7 @@ use crate::installer::operation::Found;
 use crate::mke::install_mke_certificates;
 use crate::msr::{self, certificate, pull_msr_images};
 use crate::run::cluster::Mke;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
+use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::tool::MSR;
 
 /// Reconfigures MSR.
@@ -47,27 +47,27 @@ impl fmt::Display for Reconfigure {
 fn gets_new_mke_ca(hosts: &Hosts) -> bool {
     let mut managers = hosts
         .facts()
-        .filter(|(id, _)| hosts.shared.managers().contains(id));
+        .filter(|(id, _)| hosts.run.managers().contains(id));
     let is_installed = matches!(hosts.cluster.mke, Mke::Installed(_));
     is_installed
-        && managers.any(|(_, facts)| install_mke_certificates::replaces_ca(&hosts.shared, facts))
+        && managers.any(|(_, facts)| install_mke_certificates::replaces_ca(&hosts.run, facts))
 }
 
 /// Returns whether MSR verifies MKE with the CA that launchpad gives it.
-fn trusts_cluster_ca(shared: &Shared) -> bool {
-    let flags = shared.msr().map(|msr| &msr.install_flags);
+fn trusts_cluster_ca(run: &Run) -> bool {
+    let flags = run.msr().map(|msr| &msr.install_flags);
     flags.is_some_and(|flags| !flags.has("--ucp-ca") && !flags.has("--ucp-insecure-tls"))
 }
 
 /// Returns whether the replicas have to be reconfigured.
 pub(crate) fn is_needed(hosts: &Hosts) -> bool {
-    let has_new_mke_ca = || trusts_cluster_ca(&hosts.shared) && gets_new_mke_ca(hosts);
+    let has_new_mke_ca = || trusts_cluster_ca(&hosts.run) && gets_new_mke_ca(hosts);
     msr::existing(hosts).is_some() && (certificate::renewal(hosts).is_some() || has_new_mke_ca())
 }
 
 /// Warns if MSR will not be able to verify MKE.
 pub(crate) fn finding(hosts: &Hosts) -> Option<Finding> {
-    let flags = &hosts.shared.msr()?.install_flags;
+    let flags = &hosts.run.msr()?.install_flags;
     let is_left_behind = flags.has("--ucp-ca") && gets_new_mke_ca(hosts);
     (is_left_behind && msr::existing(hosts).is_some()).then(|| {
         Finding::warning(
@@ -90,12 +90,12 @@ impl Phase<MkeDomain> for ReconfigureMsr {
         "Reconfigure MSR"
     }
 
-    fn scope(&self, shared: &Shared, cluster: &Cluster) -> Scope {
-        Scope::Together(msr::participants(shared, cluster))
+    fn scope(&self, run: &Run, cluster: &Cluster) -> Scope {
+        Scope::Together(msr::participants(run, cluster))
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<Reconfigure> {
-        if hosts.shared.msr().is_none() {
+        if hosts.run.msr().is_none() {
             return Plan::skip("no host has the role `msr`");
         }
         let Some((leader, _)) = msr::existing(hosts) else {
@@ -117,15 +117,15 @@ impl Phase<MkeDomain> for ReconfigureMsr {
         let change = Reconfigure {
             version: version.unwrap_or_default(),
             certificate: renewal.map(|(configured, _)| configured),
-            has_new_mke_ca: trusts_cluster_ca(&hosts.shared) && gets_new_mke_ca(hosts),
+            has_new_mke_ca: trusts_cluster_ca(&hosts.run) && gets_new_mke_ca(hosts),
         };
         let step = Step::new(leader, change, why, Disruption::Restart);
         let step = step.for_cluster().joining(MSR.container);
-        step.also_on(hosts.shared.registries()).into()
+        step.also_on(hosts.run.msr_hosts()).into()
     }
 
     fn values(&self, step: &Step<&Reconfigure>, hosts: &Hosts) -> Value {
-        json!([step.change, msr::values(&hosts.shared)])
+        json!([step.change, msr::values(&hosts.run)])
     }
 
     fn predict(&self, step: &Step<&Reconfigure>, hosts: &mut Hosts) {
@@ -175,7 +175,7 @@ async fn reconfigure(
         .as_mut()
         .filter(|_| step.change.certificate.is_some())
     {
-        operation.secrets.extend(msr::certificates(&cx.shared));
+        operation.secrets.extend(msr::certificates(&cx.run));
     }
     let host = step.host;
     let installer = hosts[host].facts.installers.get(MSR.container);

@@ -5,14 +5,14 @@ use std::fmt;
 
 use async_trait::async_trait;
 use phase::{
-    Context, Disruption, Failure, Finding, Look, LossKind, Phase, Plan, Polling, Scope, Step,
+    Context, Disruption, Failure, Finding, LossKind, Phase, Plan, Polled, Polling, Scope, Step,
 };
 use serde::Serialize;
 use serde_json::Value;
 
 use crate::facts::Facts;
 use crate::msr::{self, Health, pull_msr_images};
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
+use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 
 /// Removes replicas.
 pub struct RemoveMsrReplicas;
@@ -39,7 +39,7 @@ impl fmt::Display for RemoveReplica {
 /// not say whether it has one: it may be any of them.
 pub(crate) fn strangers(hosts: &Hosts) -> Vec<(&str, bool)> {
     let known = msr::hosts_of_msr(hosts).filter(|(_, msr)| msr.is_some());
-    if known.count() < hosts.shared.registries().len() {
+    if known.count() < hosts.run.msr_hosts().len() {
         return Vec::new();
     }
     let members = msr::members(hosts).into_iter();
@@ -49,7 +49,7 @@ pub(crate) fn strangers(hosts: &Hosts) -> Vec<(&str, bool)> {
 
 /// Warns of replicas that stay although no host of the configuration has them.
 pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
-    if hosts.shared.config.cluster.prune {
+    if hosts.run.config.cluster.prune {
         return Vec::new();
     }
     let healthy = strangers(hosts).into_iter().filter(|(_, answers)| *answers);
@@ -82,8 +82,8 @@ impl Phase<MkeDomain> for RemoveMsrReplicas {
         "Remove MSR replicas"
     }
 
-    fn scope(&self, shared: &Shared, cluster: &Cluster) -> Scope {
-        Scope::Together(msr::participants(shared, cluster))
+    fn scope(&self, run: &Run, cluster: &Cluster) -> Scope {
+        Scope::Together(msr::participants(run, cluster))
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<RemoveReplica> {
@@ -92,7 +92,7 @@ impl Phase<MkeDomain> for RemoveMsrReplicas {
         };
         let msr = hosts[leader].facts.msr.as_ref();
         let version = msr.and_then(|msr| msr.version.clone()).unwrap_or_default();
-        let prunes = hosts.shared.prunes();
+        let prunes = hosts.run.prunes();
         let unwanted = strangers(hosts).into_iter();
         let unwanted = unwanted.filter(|(_, answers)| !answers || prunes);
         let steps = unwanted.map(|(id, answers)| {
@@ -150,14 +150,14 @@ impl Phase<MkeDomain> for RemoveMsrReplicas {
         msr::operate(cx, step.host, hosts, operation).await?;
         let (replica, port) = (
             &step.change.replica,
-            msr::port(&cx.shared, hosts[asked].facts.msr.as_ref()),
+            msr::port(&cx.run, hosts[asked].facts.msr.as_ref()),
         );
         let what = format!("MSR to forget the replica {replica}");
         cx.wait_until(asked, &what, Polling::until(msr::GATE), || async {
             Ok(match msr::ask(cx, asked, port).await? {
-                Health::Known(members) if !members.contains_key(replica) => Look::Done(()),
-                Health::Known(_) => Look::NotYet("it is still listed".to_owned()),
-                Health::Trouble(trouble) => Look::NotYet(trouble.to_string()),
+                Health::Known(members) if !members.contains_key(replica) => Polled::Done(()),
+                Health::Known(_) => Polled::NotYet("it is still listed".to_owned()),
+                Health::Trouble(trouble) => Polled::NotYet(trouble.to_string()),
             })
         })
         .await?;

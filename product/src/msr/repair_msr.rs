@@ -7,7 +7,7 @@ use phase::{Context, Disruption, Failure, LossKind, Phase, Plan, Scope, Step};
 use serde::Serialize;
 
 use crate::msr::{self, pull_msr_images};
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
+use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 
 /// Repairs MSR.
 pub struct RepairMsr;
@@ -43,9 +43,9 @@ impl Phase<MkeDomain> for RepairMsr {
         "Repair MSR"
     }
 
-    fn scope(&self, shared: &Shared, cluster: &Cluster) -> Scope {
-        Scope::Together(match shared.inputs.repairs_msr {
-            true => msr::participants(shared, cluster),
+    fn scope(&self, run: &Run, cluster: &Cluster) -> Scope {
+        Scope::Together(match run.inputs.repairs_msr {
+            true => msr::participants(run, cluster),
             false => Vec::new(),
         })
     }
@@ -93,7 +93,7 @@ impl Phase<MkeDomain> for RepairMsr {
         let operation = msr::operation(hosts, "emergency-repair", version, flags);
         pull_msr_images::pull_tool(cx, step.host, hosts, operation.as_ref()).await?;
         msr::operate(cx, step.host, hosts, operation).await?;
-        let port = msr::port(&cx.shared, hosts[step.host].facts.msr.as_ref());
+        let port = msr::port(&cx.run, hosts[step.host].facts.msr.as_ref());
         let members = msr::wait(cx, step.host, &[(step.host, port)]).await?;
         msr::keep(hosts, &members);
         Ok(())

@@ -72,7 +72,7 @@ impl Phase<MkeDomain> for UninstallMsr {
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
         let platform = hosts[step.host].facts.platform()?;
-        let removed = cx.shared.host(step.host)?.run(platform.remove_msr()).await;
+        let removed = cx.run.host(step.host)?.run(platform.remove_msr()).await;
         removed
             .map(drop)
             .map_err(|error| explain("the containers of MSR cannot be removed", &error))

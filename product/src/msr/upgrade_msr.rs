@@ -9,7 +9,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use crate::msr;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
+use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::tool::MSR;
 
 /// Upgrades MSR.
@@ -42,18 +42,18 @@ impl Phase<MkeDomain> for UpgradeMsr {
         "Upgrade MSR"
     }
 
-    fn scope(&self, shared: &Shared, cluster: &Cluster) -> Scope {
-        Scope::Together(msr::participants(shared, cluster))
+    fn scope(&self, run: &Run, cluster: &Cluster) -> Scope {
+        Scope::Together(msr::participants(run, cluster))
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<Upgrade> {
-        let Some(msr) = hosts.shared.msr() else {
+        let Some(msr) = hosts.run.msr() else {
             return Plan::skip("no host has the role `msr`");
         };
         let Some((leader, _)) = msr::existing(hosts) else {
             return Plan::skip("MSR is not installed");
         };
-        let old = msr::hosts_of_msr(hosts).filter(|(_, msr)| hosts.shared.is_msr_outdated(*msr));
+        let old = msr::hosts_of_msr(hosts).filter(|(_, msr)| hosts.run.is_msr_outdated(*msr));
         let old = old.filter_map(|(_, msr)| msr?.version.as_deref());
         let Some(from) = old.min_by_key(|version| Version::parse(version).ok()) else {
             return Plan::skip(format!("MSR {} is already installed", msr.version));
@@ -65,11 +65,11 @@ impl Phase<MkeDomain> for UpgradeMsr {
         let why = format!("MSR {from} is installed");
         let step = Step::new(leader, change, why, Disruption::Restart);
         let step = step.for_cluster().joining(MSR.container);
-        step.also_on(hosts.shared.registries()).into()
+        step.also_on(hosts.run.msr_hosts()).into()
     }
 
     fn values(&self, _: &Step<&Upgrade>, hosts: &Hosts) -> Value {
-        msr::values(&hosts.shared)
+        msr::values(&hosts.run)
     }
 
     fn predict(&self, step: &Step<&Upgrade>, hosts: &mut Hosts) {
@@ -96,7 +96,7 @@ impl Phase<MkeDomain> for UpgradeMsr {
     ) -> Result<(), Failure> {
         let (_, existing) = msr::known(hosts)?;
         let msr = cx
-            .shared
+            .run
             .msr()
             .ok_or_else(|| Failure::new("no host has the role `msr`"))?;
         let mut flags = msr.upgrade_flags.shell_words();

@@ -12,7 +12,7 @@ use rig::Host;
 use serde::Serialize;
 use tokio::sync::Mutex;
 
-use crate::archive::offline_bundle::{Draft, Supply};
+use crate::archive::offline_bundle::{BundleWriter, Supply};
 use crate::facts::{EngineState, Facts};
 use crate::images::authenticate_docker::log_in;
 use crate::images::pull::{self, pull};
@@ -20,14 +20,14 @@ use crate::images::{in_repository, parse_listing, vendor_name};
 use crate::installer;
 use crate::offline_bundle::member::add;
 use crate::run::failure::explain;
-use crate::run::{Cluster, Hosts, MkeDomain, Shared};
+use crate::run::{Cluster, Hosts, MkeDomain, Run};
 use crate::tool::{MKE, MSR, Tool};
 
 /// How long all images of a product may take.
 const LIMIT: Duration = Duration::from_secs(2 * 60 * 60);
 
 /// Collects images.
-pub struct CollectImages(pub Arc<Mutex<Draft>>);
+pub struct CollectImages(pub Arc<Mutex<BundleWriter>>);
 
 /// Pull images, and take them to this machine.
 #[derive(Debug, Serialize)]
@@ -79,12 +79,12 @@ impl Phase<MkeDomain> for CollectImages {
         "Collect images"
     }
 
-    fn scope(&self, shared: &Shared, _: &Cluster) -> Scope {
-        Scope::Together(shared.ids().collect())
+    fn scope(&self, run: &Run, _: &Cluster) -> Scope {
+        Scope::Together(run.ids().collect())
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<Collect> {
-        let config = &hosts.shared.config;
+        let config = &hosts.run.config;
         let step = |id: HostId| {
             let mut products = vec![format!("MKE {}", config.mke.version)];
             // MSR runs on Linux only.
@@ -99,7 +99,7 @@ impl Phase<MkeDomain> for CollectImages {
 
     /// Noted before the first login: whatever comes of it, its directory has to go at the end.
     fn predict(&self, step: &Step<&Collect>, hosts: &mut Hosts) {
-        hosts[step.host].notes.logged_in = !hosts.shared.inputs.logins.is_empty();
+        hosts[step.host].notes.logged_in = !hosts.run.inputs.logins.is_empty();
     }
 
     async fn run(
@@ -108,10 +108,10 @@ impl Phase<MkeDomain> for CollectImages {
         step: &Step<&Collect>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
-        let host = cx.shared.host(step.host)?;
+        let host = cx.run.host(step.host)?;
         let platform = hosts[step.host].facts.platform()?;
-        let logins: Vec<_> = cx.shared.inputs.logins.iter().collect();
-        log_in(host, &*platform, &cx.shared.run_id, &logins).await?;
+        let logins: Vec<_> = cx.run.inputs.logins.iter().collect();
+        log_in(host, &*platform, &cx.run.run_id, &logins).await?;
         let before = names(host).await?;
         // The installers, which list the images, run on Linux only.
         let collected = match hosts[step.host].facts.is_windows() {
@@ -143,18 +143,18 @@ async fn names(host: &Host) -> Result<BTreeSet<String>, Failure> {
 /// Collects the images for Linux, and lists those for Windows if there are hosts that can pull them.
 async fn collect(
     cx: &Context<MkeDomain>,
-    draft: &Mutex<Draft>,
+    draft: &Mutex<BundleWriter>,
     id: HostId,
     hosts: &mut Hosts,
 ) -> Result<(), Failure> {
     let has_windows = collectors(hosts).len() > 1;
     let facts = &hosts[id].facts;
-    let config = &cx.shared.config;
+    let config = &cx.run.config;
     let mut question = vec!["images", "--list"];
     if config.mke.install_flags.has("--swarm-only") {
         question.push("--swarm-only");
     }
-    let image = cx.shared.mke_installer();
+    let image = cx.run.mke_installer();
     let listed = list(cx, id, facts, (&MKE, &image), &question).await?;
     let mut windows_images = Vec::new();
     if has_windows {
@@ -162,7 +162,7 @@ async fn collect(
         windows_images = list(cx, id, facts, (&MKE, &image), &question).await?;
         windows_images.retain(|image| !listed.contains(image));
     }
-    let mut pairs = mke_pairs(&cx.shared, &listed);
+    let mut pairs = mke_pairs(&cx.run, &listed);
     pairs.push((image.clone(), image));
     let version = config.mke.version.to_string();
     take(cx, draft, id, facts, pairs, (&MKE, version)).await?;
@@ -182,7 +182,7 @@ async fn collect(
 /// Collects the images for Windows that the host with Linux has listed.
 async fn collect_for_windows(
     cx: &Context<MkeDomain>,
-    draft: &Mutex<Draft>,
+    draft: &Mutex<BundleWriter>,
     id: HostId,
     hosts: &Hosts,
 ) -> Result<(), Failure> {
@@ -190,14 +190,14 @@ async fn collect_for_windows(
     let listed = lists.find(|images| !images.is_empty());
     let listed =
         listed.ok_or_else(|| Failure::new("the MKE installer lists no image for Windows"))?;
-    let pairs = mke_pairs(&cx.shared, listed);
-    let version = cx.shared.config.mke.version.to_string();
+    let pairs = mke_pairs(&cx.run, listed);
+    let version = cx.run.config.mke.version.to_string();
     take(cx, draft, id, &hosts[id].facts, pairs, (&MKE, version)).await
 }
 
 /// Returns images of MKE by the names of the repository, which hosts ask for, and by those of the vendor, which MKE knows.
-fn mke_pairs(shared: &Shared, listed: &[String]) -> Vec<(String, String)> {
-    let mke = &shared.config.mke;
+fn mke_pairs(run: &Run, listed: &[String]) -> Vec<(String, String)> {
+    let mke = &run.config.mke;
     let pairs = listed.iter().map(|name| match mke.has_custom_repo() {
         true => (in_repository(&mke.image_repo, name), vendor_name(name)),
         false => (name.clone(), name.clone()),
@@ -205,8 +205,8 @@ fn mke_pairs(shared: &Shared, listed: &[String]) -> Vec<(String, String)> {
     pairs.collect()
 }
 
-fn has_login(shared: &Shared) -> bool {
-    !shared.inputs.logins.is_empty()
+fn has_login(run: &Run) -> bool {
+    !run.inputs.logins.is_empty()
 }
 
 /// Asks the installer of a product which images it needs.
@@ -217,10 +217,10 @@ async fn list(
     (tool, image): (&Tool, &String),
     question: &[&str],
 ) -> Result<Vec<String>, Failure> {
-    let host = cx.shared.host(id)?;
-    let login = has_login(&cx.shared);
+    let host = cx.run.host(id)?;
+    let login = has_login(&cx.run);
     let images = std::slice::from_ref(image);
-    pull(&cx.shared, host, tool, login, images, LIMIT).await?;
+    pull(&cx.run, host, tool, login, images, LIMIT).await?;
     let listed =
         installer::ask(host, tool, image, facts.system.selinux_enforcing, question).await?;
     let names = parse_listing(&listed.unwrap_or_default());
@@ -233,19 +233,19 @@ async fn list(
 /// Pulls images, names them as the product knows them, and adds them to the bundle.
 async fn take(
     cx: &Context<MkeDomain>,
-    draft: &Mutex<Draft>,
+    draft: &Mutex<BundleWriter>,
     id: HostId,
     facts: &Facts,
     pairs: Vec<(String, String)>,
     (tool, version): (&Tool, String),
 ) -> Result<(), Failure> {
-    let host = cx.shared.host(id)?;
+    let host = cx.run.host(id)?;
     let platform = facts.platform()?;
     let images: Vec<String> = pairs.iter().map(|(image, _)| image.clone()).collect();
     cx.progress(id, format!("pulling {} images", images.len()));
-    let login_of = has_login(&cx.shared).then_some(cx.shared.run_id.as_str());
+    let login_of = has_login(&cx.run).then_some(cx.run.run_id.as_str());
     let pull = platform.pull(login_of, &images).timeout(LIMIT);
-    pull::run(host, tool, pull).await?;
+    pull::run_command(host, tool, pull).await?;
     let renamed = pairs.iter().filter(|(image, name)| image != name);
     let renamed: Vec<(String, String)> = renamed.cloned().collect();
     if !renamed.is_empty() {

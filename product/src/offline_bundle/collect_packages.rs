@@ -10,16 +10,16 @@ use phase::{
 use serde::Serialize;
 use tokio::sync::Mutex;
 
-use crate::archive::offline_bundle::{Draft, Supply};
+use crate::archive::offline_bundle::{BundleWriter, Supply};
 use crate::engine::checks;
 use crate::engine::install_mcr::repository;
 use crate::engine::offers::{self, Interest};
 use crate::offline_bundle::member::add;
 use crate::run::failure::explain;
-use crate::run::{Cluster, Hosts, MkeDomain, Shared};
+use crate::run::{Cluster, Hosts, MkeDomain, Run};
 
 /// Collects packages.
-pub struct CollectPackages(pub Arc<Mutex<Draft>>);
+pub struct CollectPackages(pub Arc<Mutex<BundleWriter>>);
 
 /// Collect the packages of the engine.
 #[derive(Debug, Serialize)]
@@ -49,7 +49,7 @@ impl Phase<MkeDomain> for CollectPackages {
         "Collect packages"
     }
 
-    fn scope(&self, _: &Shared, cluster: &Cluster) -> Scope {
+    fn scope(&self, _: &Run, cluster: &Cluster) -> Scope {
         Scope::EachHost(Rollout {
             hosts: Some(cluster.collectors.clone()),
             ..Rollout::default()
@@ -59,7 +59,7 @@ impl Phase<MkeDomain> for CollectPackages {
     fn plan(&self, hosts: &Hosts) -> Plan<Collect> {
         Plan::for_each(hosts, "no host can collect packages", |id, host| {
             let change = Collect {
-                channel: hosts.shared.config.mcr.channel.clone(),
+                channel: hosts.run.config.mcr.channel.clone(),
                 system: host.facts.system.os.name.clone(),
             };
             let why = "hosts without internet install them";
@@ -79,7 +79,7 @@ impl Phase<MkeDomain> for CollectPackages {
     ) -> Result<(), Failure> {
         let facts = &hosts[step.host].facts;
         let platform = facts.platform()?;
-        let offer = offers::read(&cx.shared, step.host, facts, Interest::Needed).await?;
+        let offer = offers::read(&cx.run, step.host, facts, Interest::Needed).await?;
         let Collect { channel, system } = step.change;
         if let Some(address) = offer.missing {
             let address = config::without_password(&address);
@@ -89,8 +89,8 @@ impl Phase<MkeDomain> for CollectPackages {
             ))
             .hint(hint.unwrap_or("set `spec.mcr.channel` to one that exists")));
         }
-        let repository = repository(&cx.shared, facts).await?;
-        let command = platform.collect_packages(&repository, &cx.shared.run_id);
+        let repository = repository(&cx.run, facts).await?;
+        let command = platform.collect_packages(&repository, &cx.run.run_id);
         let command = command.ok_or_else(|| Failure::new(not_yet(system)))?;
         let supply = Supply::Packages {
             system: platform.support().system,
@@ -109,8 +109,8 @@ impl Phase<MkeDomain> for CollectPackages {
         hosts: &mut Hosts,
     ) -> Result<bool, Failure> {
         let platform = hosts[step.host].facts.platform()?;
-        let remove = platform.remove_packages(&cx.shared.run_id);
-        let removed = cx.shared.host(step.host)?.run(remove).await;
+        let remove = platform.remove_packages(&cx.run.run_id);
+        let removed = cx.run.host(step.host)?.run(remove).await;
         removed.map_err(|error| explain("packages are left on the host", &error))?;
         Ok(true)
     }
@@ -131,11 +131,11 @@ impl Check<MkeDomain> for CollectPackages {
     }
 
     fn check(&self, hosts: &Hosts) -> Vec<Finding> {
-        let source = hosts.shared.engine_source();
+        let source = hosts.run.engine_source();
         let needs_installer = hosts
             .facts()
             .any(|(_, facts)| facts.capabilities().uses_installer);
-        let installer = needs_installer.then(|| checks::installer(&hosts.shared));
+        let installer = needs_installer.then(|| checks::installer(&hosts.run));
         let found = hosts.facts().filter_map(|(id, facts)| {
             let platform = match facts.platform() {
                 Ok(platform) => platform,

@@ -7,9 +7,9 @@ use phase::{Context, Failure, HostId};
 use rig::Command;
 use tokio::sync::{Mutex, MutexGuard};
 
-use crate::archive::offline_bundle::{Draft, Supply};
+use crate::archive::offline_bundle::{BundleWriter, Supply};
 use crate::run::MkeDomain;
-use crate::run::receive::{Subject, Taker, receive};
+use crate::run::receive::{ChunkSink, Transfer, receive};
 
 /// How long a host may send nothing: it downloads everything first.
 const SILENCE: Duration = Duration::from_secs(45 * 60);
@@ -21,19 +21,19 @@ const SILENCE: Duration = Duration::from_secs(45 * 60);
 /// Fails if the command does, or if the bundle cannot be written; then the archive is not part of it.
 pub(crate) async fn add(
     cx: &Context<MkeDomain>,
-    draft: &Mutex<Draft>,
+    draft: &Mutex<BundleWriter>,
     id: HostId,
     command: Command,
     supply: Supply,
 ) -> Result<(), Failure> {
     let failed = format!("cannot collect {supply}");
-    let subject = Subject {
+    let transfer = Transfer {
         name: "collection",
         failed: &failed,
         silence: SILENCE,
     };
     let mut member = Member { draft, taken: None };
-    let ended = receive(cx, id, command, &subject, &mut member).await?;
+    let ended = receive(cx, id, command, &transfer, &mut member).await?;
     match member.taken {
         Some(mut draft) if ended.status.success() => draft.end(supply).await.map_err(cannot_write),
         Some(_) | None => Err(Failure::new(&failed).command(ended.as_failed(failed))),
@@ -49,12 +49,12 @@ fn cannot_write(error: std::io::Error) -> Failure {
 
 /// An archive on its way into the bundle. That is taken when something comes: until then, others write theirs.
 struct Member<'d> {
-    draft: &'d Mutex<Draft>,
-    taken: Option<MutexGuard<'d, Draft>>,
+    draft: &'d Mutex<BundleWriter>,
+    taken: Option<MutexGuard<'d, BundleWriter>>,
 }
 
 #[async_trait]
-impl Taker for Member<'_> {
+impl ChunkSink for Member<'_> {
     async fn take(&mut self, piece: &[u8]) -> Result<(), Failure> {
         let draft = match &mut self.taken {
             Some(draft) => draft,

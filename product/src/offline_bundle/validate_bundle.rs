@@ -6,7 +6,7 @@ use crate::archive::offline_bundle::OfflineBundle;
 use crate::engine::versions::needs_engine;
 use crate::facts::Facts;
 use crate::images::{has_release, needs_msr_images, needs_new_images};
-use crate::run::{Hosts, MkeDomain, Shared};
+use crate::run::{Hosts, MkeDomain, Run};
 
 /// Checks the bundle.
 pub struct ValidateBundle;
@@ -21,15 +21,13 @@ impl Check<MkeDomain> for ValidateBundle {
     }
 
     fn check(&self, hosts: &Hosts) -> Vec<Finding> {
-        let shared = &hosts.shared;
-        let Some(bundle) = &shared.inputs.bundle else {
+        let run = &hosts.run;
+        let Some(bundle) = &run.inputs.bundle else {
             return Vec::new();
         };
         let found = hosts.facts().flat_map(|(id, facts)| {
-            let packages = packages(shared, bundle, id, facts);
-            packages
-                .into_iter()
-                .chain(images(shared, bundle, id, facts))
+            let packages = packages(run, bundle, id, facts);
+            packages.into_iter().chain(images(run, bundle, id, facts))
         });
         found.collect()
     }
@@ -45,11 +43,11 @@ fn lacks(id: HostId, bundle: &OfflineBundle, what: &str, from: &str) -> Finding 
 }
 
 /// Packages for a host that needs an engine.
-fn packages(shared: &Shared, bundle: &OfflineBundle, id: HostId, facts: &Facts) -> Option<Finding> {
+fn packages(run: &Run, bundle: &OfflineBundle, id: HostId, facts: &Facts) -> Option<Finding> {
     // Hosts without a platform are refused elsewhere.
     let support = facts.platform().ok()?.support();
-    let channel = &shared.config.mcr.channel;
-    if !needs_engine(shared, id, facts) || bundle.packages(&support.system, channel).is_some() {
+    let channel = &run.config.mcr.channel;
+    if !needs_engine(run, id, facts) || bundle.packages(&support.system, channel).is_some() {
         return None;
     }
     let (name, architecture) = (&facts.system.os.name, &support.architecture);
@@ -58,22 +56,23 @@ fn packages(shared: &Shared, bundle: &OfflineBundle, id: HostId, facts: &Facts) 
 }
 
 /// Images for a host that will run other ones.
-fn images(shared: &Shared, bundle: &OfflineBundle, id: HostId, facts: &Facts) -> Vec<Finding> {
+fn images(run: &Run, bundle: &OfflineBundle, id: HostId, facts: &Facts) -> Vec<Finding> {
     let Ok(platform) = facts.platform() else {
         return Vec::new();
     };
     let machine = platform.support().machine;
-    let mke = &shared.config.mke;
+    let mke = &run.config.mke;
     let mut wanted = Vec::new();
     // A registry of the site may have them.
-    let comes_from_outside = !mke.has_custom_repo() && !has_release(shared, facts);
-    if comes_from_outside && shared.gets_images(id, facts) && needs_new_images(shared, id, facts) {
+    let comes_from_outside = !mke.has_custom_repo() && !has_release(run, facts);
+    if comes_from_outside && run.needs_pulled_images(id, facts) && needs_new_images(run, id, facts)
+    {
         wanted.push(("mke", mke.version.to_string()));
     }
-    let msr = shared.msr().filter(|_| needs_msr_images(shared, id, facts));
+    let msr = run.msr().filter(|_| needs_msr_images(run, id, facts));
     wanted.extend(msr.map(|msr| ("msr", msr.version.to_string())));
     let missing = wanted.into_iter().filter(|(product, version)| {
-        let loaded = *product == "mke" && has_release(shared, facts);
+        let loaded = *product == "mke" && has_release(run, facts);
         !loaded && !bundle.has_images(product, version, &machine)
     });
     let find = |(product, version): (&str, String)| {

@@ -6,14 +6,16 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use phase::{Context, Disruption, Event, Failure, HostId, Look, Phase, Plan, Polling, Scope, Step};
+use phase::{
+    Context, Disruption, Event, Failure, HostId, Phase, Plan, Polled, Polling, Scope, Step,
+};
 use serde::Serialize;
 use serde_json::Value;
 use tokio::time::Instant;
 
 use crate::facts::Facts;
 use crate::ports::{Closed, Party, test};
-use crate::run::{Cluster, Hosts, MkeDomain, Shared};
+use crate::run::{Cluster, Hosts, MkeDomain, Run};
 
 /// How long closed ports are tested again: a network that was away for a moment is no firewall.
 const AGAIN: Duration = Duration::from_secs(30);
@@ -64,15 +66,15 @@ impl Phase<MkeDomain> for CheckPorts {
     }
 
     /// Nobody waits for the others where no host joins.
-    fn scope(&self, shared: &Shared, cluster: &Cluster) -> Scope {
+    fn scope(&self, run: &Run, cluster: &Cluster) -> Scope {
         Scope::Together(match !cluster.has_swarm() || cluster.hosts_to_join {
-            true => shared.ids().collect(),
+            true => run.ids().collect(),
             false => Vec::new(),
         })
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<TestPorts> {
-        let joins = |id, facts| hosts.shared.may_change(id) && is_new(facts);
+        let joins = |id, facts| hosts.run.may_change(id) && is_new(facts);
         let new = hosts.facts().filter(|(id, facts)| joins(*id, facts));
         let new: BTreeSet<HostId> = new.map(|(id, _)| id).collect();
         let Some(first) = new.first().copied() else {
@@ -101,7 +103,7 @@ impl Phase<MkeDomain> for CheckPorts {
         step: &Step<&TestPorts>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
-        let tested = test(&cx.shared, parties(cx, hosts, &step.change.hosts)?).await;
+        let tested = test(&cx.run, parties(cx, hosts, &step.change.hosts)?).await;
         for untested in tested.untested {
             let Failure { message, hint, .. } = untested.failure;
             cx.warn(Some(untested.host), message, hint.as_deref());
@@ -134,7 +136,7 @@ fn parties(
     tested: &BTreeSet<HostId>,
 ) -> Result<Vec<Party>, Failure> {
     let parties = hosts.facts().map(|(id, facts)| {
-        let party = Party::new(&cx.shared, id, facts)?;
+        let party = Party::new(&cx.run, id, facts)?;
         Ok(match tested.contains(&id) {
             true => party,
             false => party.map(Party::dialling_only),
@@ -159,7 +161,7 @@ async fn stays_closed(
     let end = Instant::now() + AGAIN;
     let look = || async {
         let tested: BTreeSet<HostId> = lock().iter().map(|closed| closed.host).collect();
-        let found = test(&cx.shared, parties(cx, hosts, &tested)?).await;
+        let found = test(&cx.run, parties(cx, hosts, &tested)?).await;
         let closed: Vec<Closed> = found.closed.into_iter().filter(|it| it.is_vital).collect();
         let first = closed.first().map(|closed| {
             let failure = closed.failure.clone();
@@ -167,7 +169,7 @@ async fn stays_closed(
         });
         *lock() = closed;
         let first = first.filter(|_| Instant::now() < end);
-        Ok(first.map_or(Look::Done(()), Look::NotYet))
+        Ok(first.map_or(Polled::Done(()), Polled::NotYet))
     };
     // What is closed is told, not that the time is over.
     let _ = cx

@@ -25,7 +25,7 @@ use rig::{Command, Host};
 use crate::facts::Facts;
 pub use crate::ports::judge::{Closed, Untested};
 use crate::ports::routes::routes;
-use crate::run::Shared;
+use crate::run::Run;
 
 /// After this time hosts end a test themselves, whatever has become of us.
 const LONGEST: Duration = Duration::from_secs(600);
@@ -143,9 +143,9 @@ const BETWEEN_HOSTS: [u16; 13] = [
 
 /// Returns the ports for hosts that have something to give to each other, as far as they are free on a host. On one that
 /// is in the swarm, the cluster may take its own at any time.
-pub(crate) fn free_between_hosts(shared: &Shared, id: HostId, facts: &Facts) -> Vec<u16> {
+pub(crate) fn free_between_hosts(run: &Run, id: HostId, facts: &Facts) -> Vec<u16> {
     let taken = match facts.swarm.is_member() {
-        true => taken(&shared.config, shared.role(id)),
+        true => taken(&run.config, run.role(id)),
         false => Vec::new(),
     };
     let is_free = |port: &u16| !taken.contains(port) && !facts.network.listening.contains(port);
@@ -167,11 +167,11 @@ struct Peer {
 }
 
 impl Peer {
-    fn new(shared: &Shared, id: HostId, facts: &Facts) -> Self {
+    fn new(run: &Run, id: HostId, facts: &Facts) -> Self {
         Self {
             id,
-            address: shared.advertise_address(id, facts),
-            is_manager: shared.is_manager(id),
+            address: run.advertise_address(id, facts),
+            is_manager: run.is_manager(id),
             is_tested: true,
             in_use: facts.network.listening.iter().copied().collect(),
             firewall: facts.network.firewall,
@@ -193,14 +193,14 @@ impl Party {
     /// # Errors
     ///
     /// Fails where the host is not connected, or its system is not known.
-    pub fn new(shared: &Shared, id: HostId, facts: &Facts) -> Result<Option<Self>, Failure> {
+    pub fn new(run: &Run, id: HostId, facts: &Facts) -> Result<Option<Self>, Failure> {
         let command = facts.platform()?.test_ports(&id.0.to_string(), LONGEST);
         let Some(command) = command else {
             return Ok(None);
         };
         Ok(Some(Self {
-            peer: Peer::new(shared, id, facts),
-            host: shared.host(id)?.clone(),
+            peer: Peer::new(run, id, facts),
+            host: run.host(id)?.clone(),
             command,
         }))
     }
@@ -223,7 +223,7 @@ pub struct Tested {
 }
 
 /// Tests the ports of hosts. One that cannot take part is told as untested.
-pub async fn test(shared: &Shared, parties: Vec<Party>) -> Tested {
+pub async fn test(run: &Run, parties: Vec<Party>) -> Tested {
     let mut peers = Vec::new();
     let mut lines = Vec::new();
     for Party {
@@ -235,9 +235,9 @@ pub async fn test(shared: &Shared, parties: Vec<Party>) -> Tested {
         peers.push(peer);
         lines.push((host, command));
     }
-    let routes = routes(&peers, &needs(&shared.config));
+    let routes = routes(&peers, &needs(&run.config));
     let heard = talk::test(&peers, &routes, lines).await;
-    judge::judge(&peers, &routes, &heard, &|id| shared.name(id).to_owned())
+    judge::judge(&peers, &routes, &heard, &|id| run.name(id).to_owned())
 }
 
 #[cfg(test)]

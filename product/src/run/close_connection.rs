@@ -24,8 +24,8 @@ impl Closing<MkeDomain> for CloseConnection {
         if !state.notes.logged_in {
             return Ok(());
         }
-        let command = state.facts.platform()?.log_out(&cx.shared.run_id);
-        cx.shared
+        let command = state.facts.platform()?.log_out(&cx.run.run_id);
+        cx.run
             .host(id)?
             .run(command)
             .await

@@ -8,7 +8,7 @@ use phase::{Domain, HostId, HostState, Known, States};
 use serde::Serialize;
 
 use crate::facts::{EngineState, Facts, Node, Notes, SwarmState};
-use crate::run::Shared;
+use crate::run::Run;
 use crate::tool::{LABEL_OPERATION, LABEL_VERSION, MKE, UPGRADE_OPERATION};
 
 /// What is known about the cluster.
@@ -80,10 +80,10 @@ impl Cluster {
     }
 
     /// Returns the installed version of MKE if it is older than the configured one.
-    pub fn outdated_mke(&self, shared: &Shared) -> Option<&str> {
+    pub fn outdated_mke(&self, run: &Run) -> Option<&str> {
         let installed = self.mke_version()?;
         let version = Version::parse(installed).ok()?;
-        (version < shared.config.mke.version).then_some(installed)
+        (version < run.config.mke.version).then_some(installed)
     }
 
     /// Returns whether there is a swarm.
@@ -93,11 +93,11 @@ impl Cluster {
 }
 
 /// Derives what is known of the cluster from its hosts.
-pub fn summarise<D>(shared: &Shared, hosts: &States<D>) -> Cluster
+pub fn summarise<D>(run: &Run, hosts: &States<D>) -> Cluster
 where
     D: Domain<Facts = Facts, Notes = Notes>,
 {
-    let managers: Vec<_> = shared
+    let managers: Vec<_> = run
         .managers()
         .into_iter()
         .filter_map(|id| Some((id, &**hosts.get(&id)?)))
@@ -137,16 +137,16 @@ where
         .any(|found| found.label(LABEL_OPERATION) == UPGRADE_OPERATION);
     let joins = |(&id, host): (&HostId, _)| {
         let host: &HostState<D> = host;
-        let is_new = !host.facts.swarm.is_member() && shared.may_change(id);
-        is_new && shared.gets_images(id, &host.facts)
+        let is_new = !host.facts.swarm.is_member() && run.may_change(id);
+        is_new && run.needs_pulled_images(id, &host.facts)
     };
     Cluster {
         leader: leader
             .map(|(id, _)| *id)
-            .or_else(|| shared.managers().into_iter().next()),
+            .or_else(|| run.managers().into_iter().next()),
         // Without a quorum managers do not know the id of their swarm.
         swarm_id: swarm_id.or_else(|| in_swarm().next().map(|_| Known::AfterApply)),
-        join_address: leader.map(|(id, host)| shared.swarm_address(*id, &host.facts)),
+        join_address: leader.map(|(id, host)| run.swarm_address(*id, &host.facts)),
         nodes: nodes
             .clone()
             .find(|nodes| !nodes.is_empty())
@@ -166,10 +166,10 @@ where
         holds_workers: managers.iter().any(|(_, host)| host.notes.holds_workers),
         workers_with_replica: hosts
             .iter()
-            .filter(|(id, host)| shared.role(**id) == Role::Worker && host.facts.has_replica())
+            .filter(|(id, host)| run.role(**id) == Role::Worker && host.facts.has_replica())
             .map(|(id, _)| *id)
             .collect(),
-        collectors: match shared.inputs.collects_bundle {
+        collectors: match run.inputs.collects_bundle {
             true => collectors(hosts.iter().map(|(id, host)| (*id, &host.facts))),
             false => BTreeSet::new(),
         },

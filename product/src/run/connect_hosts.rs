@@ -22,8 +22,8 @@ impl Observe<MkeDomain> for Connect {
         "Connect to hosts"
     }
 
-    fn is_needed(&self, shared: &crate::run::Shared, id: HostId, _: &Facts) -> bool {
-        shared.host(id).is_err()
+    fn is_needed(&self, run: &crate::run::Run, id: HostId, _: &Facts) -> bool {
+        run.host(id).is_err()
     }
 
     async fn observe(
@@ -34,9 +34,9 @@ impl Observe<MkeDomain> for Connect {
     ) -> Result<(), Failure> {
         let host = self
             .0
-            .open(id, cx.shared.name(id), cx.shared.host_config(id))
+            .open(id, cx.run.name(id), cx.run.host_config(id))
             .await?;
-        cx.shared.connected(id, host);
+        cx.run.connected(id, host);
         Ok(())
     }
 }

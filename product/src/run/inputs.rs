@@ -11,7 +11,7 @@ use phase::{Bound, HostId};
 use serde::{Deserialize, Serialize};
 
 use crate::archive::offline_bundle::OfflineBundle;
-use crate::run::Shared;
+use crate::run::Run;
 
 /// What the user asked for on the command line and in the environment.
 #[derive(Debug, Clone)]
@@ -69,7 +69,7 @@ impl Default for RunInputs {
 
 /// How a run treats workers that it changes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Conduct {
+pub struct DrainSettings {
     /// How many may be unavailable at the same time.
     pub max_unavailable: usize,
     /// How many seconds one may take to be empty.
@@ -81,30 +81,30 @@ pub struct Conduct {
     pub only: Vec<String>,
 }
 
-impl Conduct {
+impl DrainSettings {
     /// Returns what the configuration and the command line say.
-    pub fn of(shared: &Shared) -> Self {
-        let policy = match shared.drain_policy() {
+    pub fn of(run: &Run) -> Self {
+        let policy = match run.drain_policy() {
             DrainPolicy::Stop => "stop",
             DrainPolicy::Skip => "skip",
             DrainPolicy::Force => "force",
         };
         Self {
-            max_unavailable: shared.window().of(shared.plain_workers().len()).max(1),
-            drain_seconds: shared.drain_timeout().as_secs(),
+            max_unavailable: run.window().of(run.workers_without_msr().len()).max(1),
+            drain_seconds: run.drain_timeout().as_secs(),
             drain_policy: policy.to_owned(),
-            only: shared
+            only: run
                 .inputs
                 .only
                 .iter()
                 .flatten()
-                .map(|id| shared.name(*id).to_owned())
+                .map(|id| run.name(*id).to_owned())
                 .collect(),
         }
     }
 }
 
-impl fmt::Display for Conduct {
+impl fmt::Display for DrainSettings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let then = match self.drain_policy.as_str() {
             "force" => "what is left is stopped",

@@ -16,7 +16,7 @@ use rig::retry::Backoff;
 use rig::{CommandError, Output};
 
 use crate::facts::Facts;
-use crate::run::Shared;
+use crate::run::Run;
 use crate::run::failure::explain;
 use crate::run::linux_host::LinuxHost;
 
@@ -38,16 +38,16 @@ const RELEASE: &str = include_str!("scripts/release_lock.sh");
 
 /// The lock of one run, on the hosts that discovery has found.
 pub struct HostLocks {
-    shared: Arc<Shared>,
+    run: Arc<Run>,
     /// The hosts that hold it for us.
     held: Mutex<Vec<LinuxHost>>,
 }
 
 impl HostLocks {
     /// Makes the lock of a run; nothing is taken yet.
-    pub fn new(shared: Arc<Shared>) -> Self {
+    pub fn new(run: Arc<Run>) -> Self {
         Self {
-            shared,
+            run,
             held: Mutex::default(),
         }
     }
@@ -66,15 +66,15 @@ impl HostLocks {
     /// The first manager is always among them, so that a run that begins before there is a swarm
     /// and one that begins after it meet there.
     fn holders(&self) -> Vec<(LinuxHost, Option<String>)> {
-        let observed = self.shared.cache::<Observed>();
+        let observed = self.run.cache::<Observed>();
         let seen = observed.0.lock().unwrap_or_else(PoisonError::into_inner);
         let any_swarm = seen.values().any(|facts| facts.is_in_swarm);
-        let managers = self.shared.managers();
+        let managers = self.run.managers();
         let mut holders = Vec::new();
         for (index, id) in managers.into_iter().enumerate() {
             let facts = seen.get(&id);
             let is_locked = facts.is_some_and(|facts| facts.is_locked);
-            if let Ok(host) = self.shared.manager(id)
+            if let Ok(host) = self.run.manager(id)
                 && (index == 0 || any_swarm || is_locked)
             {
                 let last_run = facts.and_then(|facts| facts.last_run.clone());
@@ -247,13 +247,13 @@ struct LockFacts {
 struct Observed(Mutex<BTreeMap<HostId, LockFacts>>);
 
 /// Records the state of the lock that discovery has found on a host.
-pub(crate) fn record(shared: &Shared, id: HostId, facts: &Facts) {
+pub(crate) fn record(run: &Run, id: HostId, facts: &Facts) {
     let seen = LockFacts {
         last_run: facts.last_run.clone(),
         is_in_swarm: facts.swarm.is_manager,
         is_locked: facts.lock.is_some(),
     };
-    let observed = shared.cache::<Observed>();
+    let observed = run.cache::<Observed>();
     let mut observed = observed.0.lock().unwrap_or_else(PoisonError::into_inner);
     observed.insert(id, seen);
 }

@@ -31,10 +31,10 @@ pub use configurer::docker::RegistryLogin;
 
 pub use self::cluster::Cluster;
 pub use self::domain::{Aspect, Hosts, MkeDomain};
-pub use self::inputs::{Clock, Conduct, RunInputs};
+pub use self::inputs::{Clock, DrainSettings, RunInputs};
 
 /// What every phase of a run shares.
-pub struct Shared {
+pub struct Run {
     /// The configuration.
     pub config: Config,
     /// Name of this run, unique.
@@ -51,7 +51,7 @@ pub struct Shared {
     installer: Installer,
 }
 
-impl Shared {
+impl Run {
     /// Makes the shared state of a run; no host is connected yet.
     pub fn new(config: Config, run_id: String, inputs: RunInputs, clock: Clock) -> Self {
         let hosts = config.hosts.iter().map(|_| OnceCell::new()).collect();
@@ -133,14 +133,14 @@ impl Shared {
     }
 
     /// Returns the workers that are not for MSR.
-    pub fn plain_workers(&self) -> BTreeSet<HostId> {
+    pub fn workers_without_msr(&self) -> BTreeSet<HostId> {
         self.ids()
             .filter(|id| self.role(*id) == Role::Worker)
             .collect()
     }
 
     /// Returns the hosts of MSR in configuration order.
-    pub fn registries(&self) -> Vec<HostId> {
+    pub fn msr_hosts(&self) -> Vec<HostId> {
         self.ids()
             .filter(|id| self.role(*id) == Role::Msr)
             .collect()
@@ -184,7 +184,7 @@ impl Shared {
     /// # Errors
     ///
     /// Fails for a host that was never connected, or that the configuration has as something else.
-    pub fn registry(&self, id: HostId) -> Result<LinuxHost, Failure> {
+    pub fn msr_host(&self, id: HostId) -> Result<LinuxHost, Failure> {
         let host = LinuxHost::of(self.host(id)?, self.role(id));
         host.filter(|_| self.role(id) == Role::Msr)
             .ok_or_else(|| Failure::new("the host is not a host of MSR"))

@@ -21,7 +21,7 @@ const STRIDE: u64 = 100 << 20;
 
 /// Takes what comes.
 #[async_trait]
-pub(crate) trait Taker: Send {
+pub(crate) trait ChunkSink: Send {
     /// Takes the next bytes.
     ///
     /// # Errors
@@ -32,7 +32,7 @@ pub(crate) trait Taker: Send {
 
 /// What is received, in the words of messages.
 #[derive(Debug)]
-pub(crate) struct Subject<'s> {
+pub(crate) struct Transfer<'s> {
     /// What it is (`backup`).
     pub(crate) name: &'static str,
     /// What cannot be done without it (`cannot back up MKE`).
@@ -70,17 +70,17 @@ pub(crate) async fn receive(
     cx: &Context<MkeDomain>,
     id: HostId,
     command: Command,
-    subject: &Subject<'_>,
-    taker: &mut dyn Taker,
+    transfer: &Transfer<'_>,
+    sink: &mut dyn ChunkSink,
 ) -> Result<Ended, Failure> {
-    let attached = cx.shared.host(id)?.attach(command, false).await;
+    let attached = cx.run.host(id)?.attach(command, false).await;
     let Attached {
         mut stdout,
         stderr,
         mut ending,
         ..
-    } = attached.map_err(|error| explain(subject.failed, &error))?;
-    let copy = copy(cx, id, &mut stdout, subject, taker);
+    } = attached.map_err(|error| explain(transfer.failed, &error))?;
+    let copy = copy(cx, id, &mut stdout, transfer, sink);
     // The host is not done before all is read: where nothing more is written here, its words are not waited for.
     let words = match tokio::try_join!(copy, async { Ok(words(stderr).await) }) {
         Ok(((), words)) => words,
@@ -90,7 +90,7 @@ pub(crate) async fn receive(
         }
     };
     let status = ending.wait().await;
-    let status = status.map_err(|error| explain(subject.failed, &error))?;
+    let status = status.map_err(|error| explain(transfer.failed, &error))?;
     Ok(Ended { status, words })
 }
 
@@ -98,10 +98,10 @@ async fn copy(
     cx: &Context<MkeDomain>,
     id: HostId,
     source: &mut (dyn AsyncRead + Send + Unpin),
-    subject: &Subject<'_>,
-    taker: &mut dyn Taker,
+    transfer: &Transfer<'_>,
+    sink: &mut dyn ChunkSink,
 ) -> Result<(), Failure> {
-    let Subject { name, silence, .. } = subject;
+    let Transfer { name, silence, .. } = transfer;
     let mut buffer = vec![0; PIECE];
     let (mut total, mut told) = (0, STRIDE);
     loop {
@@ -125,7 +125,7 @@ async fn copy(
                 return Err(Failure::new(message));
             }
         };
-        taker.take(&buffer[..length]).await?;
+        sink.take(&buffer[..length]).await?;
         total += length as u64;
         if total >= told {
             told += STRIDE;

@@ -78,7 +78,7 @@ pub async fn run_with_retry(
     failed: &str,
     command: Command,
 ) -> Result<Output, Failure> {
-    let handle = cx.shared.host(host)?;
+    let handle = cx.run.host(host)?;
     let what = command.to_string();
     let attempt = || async {
         let output = handle.run(command.clone()).await;

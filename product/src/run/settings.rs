@@ -10,13 +10,13 @@ use phase::{Bound, Failure, HostId};
 use serde_json::Value;
 
 use crate::facts::{Facts, MsrOnHost};
-use crate::run::Shared;
+use crate::run::Run;
 use crate::tool::MKE;
 
 /// The port of the swarm's control plane.
 const SWARM_PORT: u16 = 2377;
 
-impl Shared {
+impl Run {
     /// Returns the names by which the cluster is reached: those of `--san`, else the addresses of
     /// the managers.
     pub fn sans(&self) -> Vec<String> {
@@ -72,7 +72,7 @@ impl Shared {
     /// With the vendor's repositories MKE itself pulls on workers that join; from a custom repository the
     /// images have to be there under the names that MKE knows them by. For an upgrade they have to be there
     /// in any case: MKE would pull them when the worker is empty already.
-    pub fn gets_images(&self, id: HostId, facts: &Facts) -> bool {
+    pub fn needs_pulled_images(&self, id: HostId, facts: &Facts) -> bool {
         match self.role(id) {
             Role::Manager => true,
             // Those for Windows are large, and a kubelet there waits for them in vain.
@@ -181,7 +181,7 @@ impl Shared {
             Share::Hosts(hosts) => Bound::Hosts(hosts as usize),
             Share::Percent(percent) => Bound::Percent(percent),
         });
-        let tenth = self.plain_workers().len() / 10;
+        let tenth = self.workers_without_msr().len() / 10;
         let careful = Bound::Hosts(tenth.clamp(1, 5));
         let wanted = self.inputs.max_unavailable.or(configured);
         wanted.unwrap_or(careful)
@@ -232,7 +232,7 @@ impl Shared {
     /// Returns the configuration of MSR, if any host has the role `msr`.
     pub(crate) fn msr(&self) -> Option<&config::Msr> {
         let msr = self.config.msr.as_ref();
-        msr.filter(|_| !self.registries().is_empty())
+        msr.filter(|_| !self.msr_hosts().is_empty())
     }
 
     /// Returns whether a replica is older than the configured version of MSR.

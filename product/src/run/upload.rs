@@ -34,7 +34,7 @@ pub(crate) async fn upload(
             cx.progress(id, text);
         }
     };
-    let host = cx.shared.host(id)?;
+    let host = cx.run.host(id)?;
     match host.feed(command, title, part, &tell).await {
         Ok(_) => Ok(()),
         Err(TransferError::Command { source, .. }) => Err(explain(failed, &source)),

@@ -27,7 +27,7 @@ pub(crate) fn witnesses(step: &AnyStep, hosts: &Hosts) -> Vec<HostId> {
     if joins_installer(step, hosts) {
         return Vec::new();
     }
-    let (shared, cluster) = (&hosts.shared, &hosts.cluster);
+    let (run, cluster) = (&hosts.run, &hosts.cluster);
     let (has_manager, has_replica) = match &step.target {
         Target::Node(id) => match cluster.nodes.get(id) {
             Some(node) => (node.is_manager(), false),
@@ -39,17 +39,17 @@ pub(crate) fn witnesses(step: &AnyStep, hosts: &Hosts) -> Vec<HostId> {
             for (id, facts) in each {
                 has_manager |= may_run_manager(hosts, facts);
                 has_replica |= facts.engine_runs() && facts.has_replica()
-                    || facts.is_hanging() && shared.role(id) == Role::Msr;
+                    || facts.is_hanging() && run.role(id) == Role::Msr;
             }
             (has_manager, has_replica)
         }
     };
     let mut witnesses = Vec::new();
     if has_manager {
-        witnesses.extend(shared.managers());
+        witnesses.extend(run.managers());
     }
     if has_replica && !step.loses(LossKind::Registry) {
-        witnesses.extend(shared.registries());
+        witnesses.extend(run.msr_hosts());
         witnesses.extend(&cluster.workers_with_replica);
     }
     witnesses
@@ -86,7 +86,7 @@ pub(crate) fn hazard(step: &AnyStep, start: &Hosts, witnesses: &Hosts) -> Verdic
             .facts_of(id)
             .map(|was| check_identity(start, was, now));
         checked.transpose().map_err(|hazard| Hazard {
-            reason: format!("{}: {}", start.shared.name(id), hazard.reason),
+            reason: format!("{}: {}", start.run.name(id), hazard.reason),
             ..hazard
         })?;
     }
@@ -118,7 +118,7 @@ fn check_losses(step: &AnyStep, start: &Hosts) -> Result<(), Hazard> {
     let Some(loss) = step.losses.first() else {
         return Ok(());
     };
-    if start.shared.config.cluster.protect {
+    if start.run.config.cluster.protect {
         return Err(Hazard::new(
             format!(
                 "`spec.cluster.protect` is set, and this would destroy {}",
@@ -171,7 +171,7 @@ fn check_earlier_registry(start: &Hosts, before: &Facts, after: &Facts) -> Resul
     let Some(id) = after.replica_id().filter(|_| is_new) else {
         return Ok(());
     };
-    if start.shared.registries().is_empty() || start.facts().any(|(_, facts)| facts.has_replica()) {
+    if start.run.msr_hosts().is_empty() || start.facts().any(|(_, facts)| facts.has_replica()) {
         return Ok(());
     }
     Err(Hazard::new(

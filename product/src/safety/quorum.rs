@@ -50,7 +50,7 @@ struct Member {
 impl Quorum {
     /// Returns the managers as the hosts in `now` know them. A host of `start` that `now` lacks is down.
     pub(super) fn of_swarm(start: &Hosts, now: &Hosts) -> Self {
-        let shared = &start.shared;
+        let run = &start.run;
         let views = now.facts().filter(|(_, facts)| !facts.nodes.is_empty());
         let view = views.max_by_key(|(_, facts)| facts.swarm.is_leader);
         let nodes = view.into_iter().flat_map(|(_, facts)| &facts.nodes);
@@ -68,7 +68,7 @@ impl Quorum {
                 (id.clone(), member)
             })
             .collect();
-        for host in shared.managers() {
+        for host in run.managers() {
             let answer = now.facts_of(host);
             let in_swarm = |facts: &&Facts| facts.swarm.node_id.is_some();
             let known = match answer.filter(|facts| !facts.is_silent()) {
@@ -78,7 +78,7 @@ impl Quorum {
             let Some(known) = known else {
                 continue;
             };
-            let name = shared.name(host).to_owned();
+            let name = run.name(host).to_owned();
             let node = known.node_id().and_then(|id| view?.1.nodes.get(id));
             // The raft may not have noticed yet that an engine has stopped. The state of a node lags even more.
             let is_reachable =
@@ -101,7 +101,7 @@ impl Quorum {
 
     /// Returns the replicas as the hosts in `now` know them. A replica is up only if nothing reports it as down.
     pub(super) fn of_msr(start: &Hosts, now: &Hosts) -> Self {
-        let shared = &start.shared;
+        let run = &start.run;
         let mut members: BTreeMap<String, Member> = BTreeMap::new();
         for (id, is_up) in now.facts().flat_map(|(_, facts)| &facts.probed.msr_members) {
             let member = members.entry(id.clone()).or_insert_with(|| Member {
@@ -114,12 +114,12 @@ impl Quorum {
         // Without a login, replicas do not list each other: then the hosts are counted.
         let is_listed = !members.is_empty();
         let workers = start.cluster.workers_with_replica.iter().copied();
-        for host in shared.registries().into_iter().chain(workers) {
+        for host in run.msr_hosts().into_iter().chain(workers) {
             let answer = now.facts_of(host).filter(|facts| facts.msr.is_some());
             if answer.is_some_and(|facts| !facts.has_replica()) {
                 continue;
             }
-            let name = shared.name(host).to_owned();
+            let name = run.name(host).to_owned();
             let id = answer.or(start.facts_of(host)).and_then(Facts::replica_id);
             if let Some(member) = id.and_then(|id| members.get_mut(id)) {
                 member.is_up &= answer.is_some_and(|facts| facts.msr_trouble.is_none());
@@ -138,7 +138,7 @@ impl Quorum {
             }
         }
         // An engine that hangs does not name its replica: assume that it has one of those that are up.
-        for host in shared.registries() {
+        for host in run.msr_hosts() {
             let is_mapped = members.values().any(|member| member.host == Some(host));
             if is_mapped || !start.facts_of(host).is_some_and(Facts::is_hanging) {
                 continue;

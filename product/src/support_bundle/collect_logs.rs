@@ -25,7 +25,7 @@ impl Observe<MkeDomain> for CollectLogs {
     }
 
     fn class(&self) -> ConcurrencyClass {
-        ConcurrencyClass::Look
+        ConcurrencyClass::Gather
     }
 
     async fn observe(
@@ -36,7 +36,7 @@ impl Observe<MkeDomain> for CollectLogs {
     ) -> Result<(), Failure> {
         let bundle = &self.0;
         let directory = directory_of(cx.roster.name(id));
-        let mark = format!("launchpad-{}", cx.shared.run_id);
+        let mark = format!("launchpad-{}", cx.run.run_id);
         let command = match facts.platform() {
             Ok(platform) => platform.show_state(&mark, bundle.lines),
             Err(failure) => {
@@ -51,7 +51,7 @@ impl Observe<MkeDomain> for CollectLogs {
         };
         let mut parts = Parts::default();
         let mut take = |line: &str| keep(parts.take(&mark, line));
-        let ended = cx.shared.host(id)?.stream(command, &mut take).await;
+        let ended = cx.run.host(id)?.stream(command, &mut take).await;
         keep(parts.end());
         // What is missing here is no reason to leave out what the others have.
         match ended {

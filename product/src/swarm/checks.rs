@@ -21,15 +21,15 @@ pub(crate) enum Purpose {
 
 /// Two swarms are an error before any change; so is a node that belongs to another one.
 pub(crate) fn one_swarm(hosts: &Hosts, purpose: Purpose) -> Vec<Finding> {
-    let (shared, cluster) = (&hosts.shared, &hosts.cluster);
+    let (run, cluster) = (&hosts.run, &hosts.cluster);
     let mut found = Vec::new();
-    let managers = shared.managers();
+    let managers = run.managers();
     let swarm_of = |id: &HostId| hosts.facts_of(*id).and_then(Facts::cluster_id);
     let swarms: BTreeSet<&str> = managers.iter().filter_map(swarm_of).collect();
     if swarms.len() > 1 {
         let parts: Vec<String> = managers
             .iter()
-            .filter_map(|id| Some(format!("{} in {}", shared.name(*id), swarm_of(id)?)))
+            .filter_map(|id| Some(format!("{} in {}", run.name(*id), swarm_of(id)?)))
             .collect();
         found.push(Finding::error(
             None,
@@ -90,7 +90,7 @@ pub(crate) fn one_swarm(hosts: &Hosts, purpose: Purpose) -> Vec<Finding> {
         } else {
             "worker"
         };
-        let should = match shared.role(id) {
+        let should = match run.role(id) {
             Role::Manager => "manager",
             Role::Worker | Role::Msr => "worker",
         };
@@ -135,7 +135,7 @@ pub(crate) fn swarm_state(hosts: &Hosts) -> Vec<Finding> {
 
 /// Managers that all answer and elect nobody do not reach each other: nothing that this run does helps.
 pub(crate) fn leader(hosts: &Hosts) -> Option<Finding> {
-    let managers = hosts.shared.managers();
+    let managers = hosts.run.managers();
     let is_any_silent = managers.iter().any(|id| is_silent(hosts.facts_of(*id)));
     let is_named = hosts.facts().any(|(_, facts)| facts.cannot_list_swarm());
     without_leader(hosts).filter(|_| !is_any_silent && !is_named)
@@ -147,7 +147,7 @@ pub(crate) fn is_silent(facts: Option<&Facts>) -> bool {
 
 /// Reports a swarm without a leader, or whose managers do not answer at all.
 pub(crate) fn without_leader(hosts: &Hosts) -> Option<Finding> {
-    let managers = hosts.shared.managers();
+    let managers = hosts.run.managers();
     let known = || managers.iter().filter_map(|id| hosts.facts_of(*id));
     let answering = known().filter(|facts| facts.engine_runs()).count();
     let is_electing = known().any(Facts::is_without_leader);
@@ -173,9 +173,9 @@ pub(crate) fn without_leader(hosts: &Hosts) -> Option<Finding> {
 
 /// The network of pods against the address pools of the swarm, which are fixed when it is created.
 pub(crate) fn pod_network(hosts: &Hosts) -> Option<Finding> {
-    let (config, cluster) = (&hosts.shared.config, &hosts.cluster);
+    let (config, cluster) = (&hosts.run.config, &hosts.cluster);
     if !cluster.has_swarm() {
-        if swarm::pool_beside_pods(hosts).is_some() {
+        if swarm::non_overlapping_pool(hosts).is_some() {
             return None;
         }
         let (pods, pool) = config.overlapping_networks(None)?;

@@ -20,19 +20,19 @@ fn recorded(cluster: &Cluster) -> BTreeSet<&str> {
 /// Returns the recorded name if it is not the configured one.
 fn other(hosts: &Hosts) -> Option<&str> {
     let recorded = recorded(&hosts.cluster);
-    let is_ours = recorded.contains(hosts.shared.config.name.as_str());
+    let is_ours = recorded.contains(hosts.run.config.name.as_str());
     recorded.first().copied().filter(|_| !is_ours)
 }
 
 /// Returns the name to record: the configured one, unless the cluster has another and is not being renamed.
 pub(crate) fn wanted(hosts: &Hosts) -> &str {
-    let kept = other(hosts).filter(|_| !hosts.shared.inputs.renames);
-    kept.unwrap_or(&hosts.shared.config.name)
+    let kept = other(hosts).filter(|_| !hosts.run.inputs.renames);
+    kept.unwrap_or(&hosts.run.config.name)
 }
 
 /// Returns a message and a hint if the cluster has another name than the configuration.
 pub(crate) fn mismatch(hosts: &Hosts) -> Option<(String, String)> {
-    let (recorded, name) = (other(hosts)?, &hosts.shared.config.name);
+    let (recorded, name) = (other(hosts)?, &hosts.run.config.name);
     Some((
         format!(
             "these hosts belong to the cluster `{recorded}`, but the configuration is for `{name}`"
@@ -46,6 +46,6 @@ pub(crate) fn mismatch(hosts: &Hosts) -> Option<(String, String)> {
 
 /// Warns if the cluster keeps another name.
 pub(crate) fn finding(hosts: &Hosts) -> Option<Finding> {
-    let (message, hint) = mismatch(hosts).filter(|_| !hosts.shared.inputs.renames)?;
+    let (message, hint) = mismatch(hosts).filter(|_| !hosts.run.inputs.renames)?;
     Some(Finding::warning(None, message, hint))
 }

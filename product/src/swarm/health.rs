@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use phase::{Context, Event, Failure, HostId, Look, Polling};
+use phase::{Context, Event, Failure, HostId, Polled, Polling};
 use rig::command::{Command, Effect};
 
 use crate::run::cluster::Mke;
@@ -79,7 +79,7 @@ pub async fn gate_with_delay(
 /// Returns the port of the controllers, if MKE is installed.
 fn mke_port(cx: &Context<MkeDomain>, hosts: &Hosts) -> Option<u16> {
     let is_installed = matches!(hosts.cluster.mke, Mke::Installed(_));
-    is_installed.then(|| cx.shared.config.mke.controller_port())
+    is_installed.then(|| cx.run.config.mke.controller_port())
 }
 
 /// Does something that takes MKE away from managers for a while, and tells when it does not answer there.
@@ -88,7 +88,7 @@ pub(crate) async fn observed<T>(
     managers: &[HostId],
     work: impl Future<Output = T>,
 ) -> T {
-    let port = Some(cx.shared.config.mke.controller_port());
+    let port = Some(cx.run.config.mke.controller_port());
     let told = Told::default();
     let polling = Polling {
         first: WATCH,
@@ -98,7 +98,7 @@ pub(crate) async fn observed<T>(
     let watch = phase::wait_until("the end of the work", polling, || async {
         // Whoever does the work judges it: here, a manager that cannot be asked is only not asked.
         let _ = round(cx, managers, port, &told).await;
-        Ok(Look::<()>::NotYet(String::new()))
+        Ok(Polled::<()>::NotYet(String::new()))
     });
     let mut work = std::pin::pin!(work);
     tokio::select! {
@@ -168,15 +168,15 @@ async fn wait(
                 let times = good.fetch_add(1, Ordering::Relaxed) + 1;
                 let wanted = wanted.load(Ordering::Relaxed);
                 if times >= wanted {
-                    return Ok(Look::Done(()));
+                    return Ok(Polled::Done(()));
                 }
-                Ok(Look::NotYet(format!("healthy {times} of {wanted} times")))
+                Ok(Polled::NotYet(format!("healthy {times} of {wanted} times")))
             }
             Some(trouble) => {
                 good.store(0, Ordering::Relaxed);
                 // The disturbance has come.
                 wanted.fetch_min(GOOD_ROUNDS, Ordering::Relaxed);
-                Ok(Look::NotYet(trouble))
+                Ok(Polled::NotYet(trouble))
             }
         }
     })
@@ -198,7 +198,7 @@ async fn round(
             .timeout(Duration::from_secs(20))
             .docker();
         async move {
-            let host = cx.shared.manager(id)?;
+            let host = cx.run.manager(id)?;
             Ok::<_, Failure>(match host.run(command).await {
                 Ok(output) => {
                     let answer = output.stdout_text().trim().to_owned();
@@ -236,6 +236,6 @@ pub(crate) async fn proxy_id(cx: &Context<MkeDomain>, host: HostId) -> Option<St
         .timeout(Duration::from_secs(30))
         .docker();
     // Without an answer, a rollback is not told from an upgrade that did not begin.
-    let output = cx.shared.manager(host).ok()?.run(command).await.ok()?;
+    let output = cx.run.manager(host).ok()?.run(command).await.ok()?;
     Some(output.stdout_text().trim().to_owned())
 }

@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use crate::facts::SwarmState;
 use crate::images::sharing::Sharing;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
+use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::swarm;
 
 /// Makes the swarm.
@@ -53,7 +53,7 @@ impl Phase<MkeDomain> for InitSwarm {
         "Initialize the swarm"
     }
 
-    fn scope(&self, _: &Shared, cluster: &Cluster) -> Scope {
+    fn scope(&self, _: &Run, cluster: &Cluster) -> Scope {
         Scope::Together(cluster.leader.into_iter().collect())
     }
 
@@ -67,11 +67,11 @@ impl Phase<MkeDomain> for InitSwarm {
             if host.facts.swarm.state == SwarmState::Unknown {
                 return None;
             }
-            let mcr = &hosts.shared.config.mcr;
+            let mcr = &hosts.run.config.mcr;
             let change = InitSwarmOnLeader {
-                advertise: hosts.shared.swarm_address(leader, &host.facts),
+                advertise: hosts.run.swarm_address(leader, &host.facts),
                 flags: mcr.swarm_install_flags.shell_words(),
-                pool: swarm::pool_beside_pods(hosts),
+                pool: swarm::non_overlapping_pool(hosts),
                 then: mcr.swarm_update_commands.clone(),
             };
             let why = "no manager is in a swarm";
@@ -99,14 +99,14 @@ impl Phase<MkeDomain> for InitSwarm {
         step: &Step<&InitSwarmOnLeader>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
-        let manager = cx.shared.manager(step.host)?;
+        let manager = cx.run.manager(step.host)?;
         let change = step.change;
         // There is one already where the connection was lost after it was made.
         if !hosts[step.host].facts.swarm.is_member() {
             let pool = change.pool.iter();
             let pool = pool.map(|pool| format!("--default-addr-pool={pool}"));
             let flags: Vec<String> = change.flags.iter().cloned().chain(pool).collect();
-            cx.shared.cache::<Sharing>().leave(step.host).await;
+            cx.run.cache::<Sharing>().leave(step.host).await;
             swarm::init(&manager, &change.advertise, &flags).await?;
         }
         for text in &change.then {

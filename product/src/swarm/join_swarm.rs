@@ -12,7 +12,7 @@ use serde::Serialize;
 
 use crate::facts::{Facts, SwarmState};
 use crate::images::sharing::Sharing;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
+use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::{Invitation, health, join, join_tokens, leave};
 
 /// Joins the hosts with one role.
@@ -67,11 +67,11 @@ impl Phase<MkeDomain> for JoinSwarm {
         }
     }
 
-    fn scope(&self, shared: &Shared, _: &Cluster) -> Scope {
+    fn scope(&self, run: &Run, _: &Cluster) -> Scope {
         match self.0 {
-            Role::Manager => Scope::Together(shared.managers()),
+            Role::Manager => Scope::Together(run.managers()),
             Role::Worker | Role::Msr => Scope::EachHost(Rollout {
-                hosts: Some(shared.workers()),
+                hosts: Some(run.workers()),
                 class: ConcurrencyClass::Swarm,
                 ..Rollout::default()
             }),
@@ -86,7 +86,7 @@ impl Phase<MkeDomain> for JoinSwarm {
         Plan::for_each(hosts, "every host is in the swarm", |id, host| {
             let is_stuck = is_stuck(&host.facts);
             let change = Join {
-                advertise: hosts.shared.swarm_address(id, &host.facts),
+                advertise: hosts.run.swarm_address(id, &host.facts),
                 as_manager,
                 gives_up: is_stuck,
             };
@@ -146,7 +146,7 @@ impl Phase<MkeDomain> for JoinSwarm {
             advertise,
             leader,
         };
-        cx.shared.cache::<Sharing>().leave(step.host).await;
+        cx.run.cache::<Sharing>().leave(step.host).await;
         join(cx, step.host, &*platform, invitation).await?;
         match as_manager {
             true => health::gate_after_join(cx, step.host, hosts).await,

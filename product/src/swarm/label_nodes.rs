@@ -12,7 +12,7 @@ use phase::{
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::run::{Cluster, Hosts, MkeDomain, Shared};
+use crate::run::{Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::node_changes::Change;
 use crate::swarm::{LABEL_MANAGED, LABEL_MSR, LABEL_SANS, health, nodes};
 
@@ -43,21 +43,17 @@ impl fmt::Display for SetLabels {
 }
 
 /// Returns the labels that a node lacks.
-fn missing(
-    shared: &Shared,
-    id: HostId,
-    present: &BTreeMap<String, String>,
-) -> BTreeMap<String, String> {
+fn missing(run: &Run, id: HostId, present: &BTreeMap<String, String>) -> BTreeMap<String, String> {
     let mut labels = BTreeMap::new();
-    let of_msr = (shared.role(id) == Role::Msr).then_some(LABEL_MSR);
+    let of_msr = (run.role(id) == Role::Msr).then_some(LABEL_MSR);
     for label in of_msr.into_iter().chain([LABEL_MANAGED]) {
         if present.get(label).is_none_or(|value| value != "true") {
             labels.insert(label.to_owned(), "true".to_owned());
         }
     }
     let names = present.get(LABEL_SANS).map_or("", String::as_str);
-    if shared.is_manager(id)
-        && let Some(names) = with_names(names, &shared.sans())
+    if run.is_manager(id)
+        && let Some(names) = with_names(names, &run.sans())
     {
         labels.insert(LABEL_SANS.to_owned(), names);
     }
@@ -91,7 +87,7 @@ impl Phase<MkeDomain> for LabelNodes {
         "Label nodes"
     }
 
-    fn scope(&self, _: &Shared, _: &Cluster) -> Scope {
+    fn scope(&self, _: &Run, _: &Cluster) -> Scope {
         Scope::EachHost(Rollout {
             class: ConcurrencyClass::Swarm,
             ..Rollout::default()
@@ -106,7 +102,7 @@ impl Phase<MkeDomain> for LabelNodes {
                 .and_then(|id| hosts.cluster.nodes.get(id));
             let none = BTreeMap::new();
             let present = node.map_or(&none, |node| &node.labels);
-            let labels = missing(&hosts.shared, id, present);
+            let labels = missing(&hosts.run, id, present);
             let change = SetLabels {
                 renews_certificate: present.contains_key(LABEL_SANS)
                     && labels.contains_key(LABEL_SANS),
@@ -120,7 +116,7 @@ impl Phase<MkeDomain> for LabelNodes {
 
     /// All labels: MKE sets some of them itself when a node joins.
     fn values(&self, step: &Step<&SetLabels>, hosts: &Hosts) -> Value {
-        json!(missing(&hosts.shared, step.host, &BTreeMap::new()))
+        json!(missing(&hosts.run, step.host, &BTreeMap::new()))
     }
 
     /// Only the managers know the labels of a node.
@@ -145,14 +141,14 @@ impl Phase<MkeDomain> for LabelNodes {
     ) -> Result<(), Failure> {
         let leader = hosts.cluster.leader;
         let leader = leader.ok_or_else(|| Failure::new("there is no swarm"))?;
-        let leader = cx.shared.manager(leader)?;
+        let leader = cx.run.manager(leader)?;
         let node = hosts[step.host]
             .facts
             .node_id()
             .ok_or_else(|| Failure::new("the host has no node id"))?
             .to_owned();
         // MKE reloads the controller of such a manager some seconds later: one after the other.
-        let renewal = cx.shared.cache::<CertificateRenewal>();
+        let renewal = cx.run.cache::<CertificateRenewal>();
         let _turn = match step.change.renews_certificate {
             true => Some(renewal.0.lock().await),
             false => None,

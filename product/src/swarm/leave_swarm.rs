@@ -10,7 +10,7 @@ use phase::{
 use serde::Serialize;
 
 use crate::facts::{EngineState, Facts, NodeState, SwarmState};
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
+use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::unlisted_nodes::strangers;
 use crate::swarm::{LABEL_MSR, leave};
 
@@ -78,12 +78,12 @@ impl Phase<MkeDomain> for LeaveSwarm {
         }
     }
 
-    fn scope(&self, shared: &Shared, _: &Cluster) -> Scope {
+    fn scope(&self, run: &Run, _: &Cluster) -> Scope {
         match self.0 {
             // Everybody: the workers come when they have left.
-            Role::Manager => Scope::Together(shared.ids().collect()),
+            Role::Manager => Scope::Together(run.ids().collect()),
             Role::Worker | Role::Msr => Scope::EachHost(Rollout {
-                hosts: Some(shared.workers()),
+                hosts: Some(run.workers()),
                 class: ConcurrencyClass::Swarm,
                 ..Rollout::default()
             }),

@@ -16,7 +16,7 @@ pub mod unlisted_nodes;
 use std::time::Duration;
 
 use configurer::Platform;
-use phase::{Context, Failure, HostId, Look, Polling};
+use phase::{Context, Failure, HostId, Polled, Polling};
 use rig::{Command, CommandError, Effect};
 use secrecy::{ExposeSecret, SecretString};
 use tokio::sync::OnceCell;
@@ -48,9 +48,9 @@ const INIT_LIMIT: Duration = Duration::from_secs(120);
 const TOKENS: &str = include_str!("scripts/read_join_tokens.sh");
 
 /// Returns the address pool to give to a new swarm, where the default one overlaps with the network of pods.
-pub fn pool_beside_pods(hosts: &Hosts) -> Option<String> {
+pub fn non_overlapping_pool(hosts: &Hosts) -> Option<String> {
     let addresses = &hosts.cluster.addresses;
-    hosts.shared.config.pool_beside_pods(addresses)
+    hosts.run.config.non_overlapping_pool(addresses)
 }
 
 /// Makes a swarm on a manager. `advertise` is the address by which the others will reach it, `flags` are the
@@ -92,8 +92,8 @@ pub async fn run_users(manager: &LinuxHost, text: &str) -> Result<(), Failure> {
 ///
 /// Fails where the leader does not hand them out.
 pub async fn join_tokens(cx: &Context<MkeDomain>, leader: HostId) -> Result<JoinTokens, Failure> {
-    let host = cx.shared.manager(leader)?;
-    cx.shared
+    let host = cx.run.manager(leader)?;
+    cx.run
         .cache::<OnceCell<JoinTokens>>()
         .get_or_try_init(|| async {
             let command = Command::script(TOKENS, Effect::Read)
@@ -147,7 +147,7 @@ pub async fn join(
     platform: &dyn Platform,
     invitation: Invitation<'_>,
 ) -> Result<(), Failure> {
-    let host = cx.shared.host(id)?;
+    let host = cx.run.host(id)?;
     let Invitation {
         token,
         advertise,
@@ -177,8 +177,8 @@ pub async fn join(
                 read_membership(host, platform, &mut facts).await?;
                 let Swarm { state, error, .. } = facts.swarm;
                 match state {
-                    SwarmState::Active => Ok(Look::Done(())),
-                    SwarmState::Pending => Ok(Look::NotYet(error.unwrap_or_else(|| {
+                    SwarmState::Active => Ok(Polled::Done(())),
+                    SwarmState::Pending => Ok(Polled::NotYet(error.unwrap_or_else(|| {
                         format!("the engine goes on trying to reach `{leader}`")
                     }))),
                     _ => Err(Failure::new(format!(

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use phase::{Context, Failure, HostId, Look, Polling};
+use phase::{Context, Failure, HostId, Polled, Polling};
 use rig::{Command, Effect};
 use serde_json::Value;
 
@@ -28,7 +28,7 @@ pub(crate) async fn change(
     leader: &LinuxHost,
     change: &Change,
 ) -> Result<(), Failure> {
-    let queue = cx.shared.cache::<NodeQueue>();
+    let queue = cx.run.cache::<NodeQueue>();
     let attempt = || queue.change(leader, node, change);
     retry(cx, id, "change the node", attempt).await
 }
@@ -54,13 +54,13 @@ pub(crate) async fn wait_for_demotion(
 }
 
 /// Reads from the answer of a manager whether a node has left the raft.
-fn demotion(answer: &str) -> Look<()> {
+fn demotion(answer: &str) -> Polled<()> {
     match serde_json::from_str::<Value>(answer) {
         Ok(node) if node.get("ManagerStatus").is_some() => {
-            Look::NotYet("it is still a manager".to_owned())
+            Polled::NotYet("it is still a manager".to_owned())
         }
-        Ok(node) if node.get("ID").is_some() => Look::Done(()),
-        _ => Look::NotYet(format!("the leader answered: {}", answer.trim())),
+        Ok(node) if node.get("ID").is_some() => Polled::Done(()),
+        _ => Polled::NotYet(format!("the leader answered: {}", answer.trim())),
     }
 }
 
@@ -96,7 +96,7 @@ mod tests {
             ("", false),
         ] {
             assert_eq!(
-                matches!(demotion(answer), Look::Done(())),
+                matches!(demotion(answer), Polled::Done(())),
                 is_done,
                 "{answer}"
             );

@@ -17,7 +17,7 @@ pub(crate) fn is_ours(node: &Node) -> bool {
 
 /// Returns the nodes to remove, in their order: workers, managers that are down, other managers, the leader.
 pub(crate) fn wanted(hosts: &Hosts) -> Vec<(&str, &Node)> {
-    if !hosts.shared.prunes() {
+    if !hosts.run.prunes() {
         return Vec::new();
     }
     let mut found = orphans(hosts);
@@ -35,7 +35,7 @@ pub(crate) fn removed(hosts: &Hosts) -> Vec<String> {
 /// Returns the host that has the address of a node which it no longer is: the host was wiped, or has left the swarm.
 pub(crate) fn wiped_host(hosts: &Hosts, node: &Node) -> Option<HostId> {
     let mut all = hosts.facts();
-    let found = all.find(|(id, facts)| hosts.shared.advertise_address(*id, facts) == node.address);
+    let found = all.find(|(id, facts)| hosts.run.advertise_address(*id, facts) == node.address);
     found.map(|(id, _)| id)
 }
 
@@ -61,16 +61,16 @@ pub(crate) fn removes_lost_node(hosts: &Hosts) -> bool {
 
 /// Reports what happens to nodes that are not in the configuration.
 pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
-    let prunes = hosts.shared.config.cluster.prune;
+    let prunes = hosts.run.config.cluster.prune;
     // With a replica that is left, those of other hosts are removed before their nodes.
-    let has_no_replica = hosts.shared.registries().is_empty();
+    let has_no_replica = hosts.run.msr_hosts().is_empty();
     let finding = |(_, node): (&str, &Node)| {
         let is_removed = prunes && is_ours(node);
         match wiped_host(hosts, node) {
             // A node of another swarm is reported as such.
             Some(host) if is_in_another_swarm(hosts, host) => None,
             // `--only` suspends the removal, but not the join.
-            Some(host) if !is_removed || !hosts.shared.prunes() => Some(old_node(hosts, host, node)),
+            Some(host) if !is_removed || !hosts.run.prunes() => Some(old_node(hosts, host, node)),
             None if !is_removed => Some(stays(hosts, node)),
             _ => (has_no_replica && node.labels.contains_key(LABEL_MSR)).then(|| {
                 Finding::error(
@@ -96,7 +96,7 @@ fn old_node(hosts: &Hosts, host: HostId, node: &Node) -> Finding {
     let (role, name) = (&node.role, &node.hostname);
     let message =
         format!("the host {state}, and its old {role} node `{name}` is still in the swarm");
-    let hint = match (is_ours(node), hosts.shared.config.cluster.prune) {
+    let hint = match (is_ours(node), hosts.run.config.cluster.prune) {
         (false, _) => {
             "check the address of the host. If it was reinstalled, find the id of the old node with `docker node ls`, \
              and remove it with `docker node demote` and `docker node rm`: launchpad did not add it"
@@ -108,10 +108,10 @@ fn old_node(hosts: &Hosts, host: HostId, node: &Node) -> Finding {
         }
     };
     let joins_as_manager = node.is_manager() && !is_member;
-    let gets_replica = hosts.shared.role(host) == Role::Msr && !facts.has_replica();
+    let gets_replica = hosts.run.role(host) == Role::Msr && !facts.has_replica();
     let is_in_the_way =
         joins_as_manager || (gets_replica && facts.system.hostname == node.hostname);
-    match is_in_the_way && hosts.shared.may_change(host) {
+    match is_in_the_way && hosts.run.may_change(host) {
         true => Finding::error(host, message, hint),
         false => Finding::warning(host, message, hint),
     }
@@ -119,7 +119,7 @@ fn old_node(hosts: &Hosts, host: HostId, node: &Node) -> Finding {
 
 fn stays(hosts: &Hosts, node: &Node) -> Finding {
     let is_ours = is_ours(node);
-    let fate = match hosts.shared.config.cluster.prune && !is_ours {
+    let fate = match hosts.run.config.cluster.prune && !is_ours {
         true => "launchpad did not add it, and leaves it unchanged",
         false => "launchpad leaves it as it is",
     };

@@ -8,7 +8,7 @@ use phase::{Context, Disruption, Failure, HostId, Phase, Plan, Scope, Step};
 use serde::Serialize;
 
 use crate::facts::Facts;
-use crate::run::{Cluster, Hosts, MkeDomain, Shared};
+use crate::run::{Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::cluster_name::LABEL;
 use crate::swarm::node_changes::Change;
 use crate::swarm::{cluster_name, nodes};
@@ -46,13 +46,13 @@ impl Phase<MkeDomain> for RecordClusterName {
         "Record the cluster name"
     }
 
-    fn scope(&self, shared: &Shared, _: &Cluster) -> Scope {
-        Scope::Together(shared.managers())
+    fn scope(&self, run: &Run, _: &Cluster) -> Scope {
+        Scope::Together(run.managers())
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<RecordName> {
         let name = cluster_name::wanted(hosts);
-        let renames = hosts.shared.inputs.renames;
+        let renames = hosts.run.inputs.renames;
         let lacks_name = |facts: &Facts| {
             let node = facts.node_id().and_then(|id| hosts.cluster.nodes.get(id));
             let recorded = node.and_then(|node| node.labels.get(LABEL));
@@ -88,7 +88,7 @@ impl Phase<MkeDomain> for RecordClusterName {
         step: &Step<&RecordName>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
-        let leader = cx.shared.manager(step.host)?;
+        let leader = cx.run.manager(step.host)?;
         let label = (LABEL.to_owned(), step.change.name.clone());
         let change = Change::Label(BTreeMap::from([label]));
         let labelled = step.change.managers.iter().map(|&id| {

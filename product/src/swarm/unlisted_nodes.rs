@@ -15,7 +15,7 @@ pub fn strangers(hosts: &Hosts) -> Vec<&Node> {
 
 /// Returns the same nodes with their ids.
 pub(crate) fn unlisted(hosts: &Hosts) -> Vec<(&str, &Node)> {
-    if hosts.shared.ids().any(|id| hosts.facts_of(id).is_none()) {
+    if hosts.run.ids().any(|id| hosts.facts_of(id).is_none()) {
         return Vec::new();
     }
     let nodes = hosts.cluster.nodes.iter();
@@ -56,7 +56,7 @@ pub(crate) fn presumed_node<'h>(hosts: &'h Hosts, facts: &Facts) -> Option<&'h N
 /// Returns the nodes that no host of the configuration is or can become again. Unlike [`unlisted`], this includes the
 /// old node of a host that was wiped.
 pub(crate) fn orphans(hosts: &Hosts) -> Vec<(&str, &Node)> {
-    if hosts.shared.ids().any(|id| hosts.facts_of(id).is_none()) {
+    if hosts.run.ids().any(|id| hosts.facts_of(id).is_none()) {
         return Vec::new();
     }
     let listed: BTreeSet<&str> = hosts

@@ -8,7 +8,7 @@ use phase::{
     Context, Disruption, Ending, Failure, HostId, Known, Phase, Plan, Scope, Step, Target,
 };
 use product::facts::Facts;
-use product::run::{Aspect, Hosts, MkeDomain, Shared};
+use product::run::{Aspect, Hosts, MkeDomain, Run};
 use rig::{Command, Effect};
 
 use crate::Cluster;
@@ -51,8 +51,8 @@ impl Phase<MkeDomain> for Careless {
         "Take no care"
     }
 
-    fn scope(&self, shared: &Shared, _: &product::run::Cluster) -> Scope {
-        Scope::Together(shared.ids().collect())
+    fn scope(&self, run: &Run, _: &product::run::Cluster) -> Scope {
+        Scope::Together(run.ids().collect())
     }
 
     fn plan(&self, _: &Hosts) -> Plan<String> {
@@ -83,7 +83,7 @@ impl Phase<MkeDomain> for Careless {
         _: &mut Hosts,
     ) -> Result<(), Failure> {
         let command = Command::script(self.script, Effect::Change).elevated();
-        cx.shared.host(step.host)?.run(command).await.unwrap();
+        cx.run.host(step.host)?.run(command).await.unwrap();
         Ok(())
     }
 }

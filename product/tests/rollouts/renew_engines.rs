@@ -9,7 +9,7 @@ use phase::{
     Bound, Context, Disruption, Failure, HostId, Known, Phase, Plan, Rollout, Scope, Step,
 };
 use product::run::retry::run_with_retry;
-use product::run::{Aspect, Cluster, Hosts, MkeDomain, Shared};
+use product::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use rig::Command;
 use serde::Serialize;
 
@@ -51,9 +51,9 @@ impl Phase<MkeDomain> for RenewEngines {
         "Renew engines"
     }
 
-    fn scope(&self, shared: &Shared, _: &Cluster) -> Scope {
+    fn scope(&self, run: &Run, _: &Cluster) -> Scope {
         Scope::EachHost(Rollout {
-            hosts: Some(shared.workers()),
+            hosts: Some(run.workers()),
             max_unavailable: Some(self.max_unavailable),
             ..Rollout::default()
         })

@@ -2,7 +2,7 @@
 
 use phase::Ending;
 
-use super::Circumstances;
+use super::RunStatus;
 use super::history::{History, changes};
 use super::markup::Markup;
 use crate::elapsed::Elapsed;
@@ -17,13 +17,13 @@ enum Badge {
 }
 
 /// Returns the title of the page.
-pub(super) fn title(history: &History, circumstances: Circumstances) -> String {
+pub(super) fn title(history: &History, circumstances: RunStatus) -> String {
     let (_, verdict) = verdict(history, circumstances);
     format!("{}: {verdict}", subject(history))
 }
 
 /// Writes the header of the page.
-pub(super) fn write(page: &mut Markup, history: &History, circumstances: Circumstances) {
+pub(super) fn write(page: &mut Markup, history: &History, circumstances: RunStatus) {
     let (badge, verdict) = verdict(history, circumstances);
     page.tags("<header>\n").element("p", &subject(history));
     page.tags("<h1><span class=\"badge ").tags(match badge {
@@ -55,7 +55,7 @@ fn subject(history: &History) -> String {
     }
 }
 
-fn verdict(history: &History, circumstances: Circumstances) -> (Badge, String) {
+fn verdict(history: &History, circumstances: RunStatus) -> (Badge, String) {
     let (badge, text) = match history.fold.ended.as_ref().map(|ended| ended.ending) {
         Some(Ending::Done) => (Badge::Good, "Done"),
         Some(Ending::Planned) => (Badge::Neutral, "Planned"),
@@ -84,7 +84,7 @@ fn outcome(history: &History) -> String {
 }
 
 /// Returns the next step for the user.
-fn next(history: &History, circumstances: Circumstances) -> String {
+fn next(history: &History, circumstances: RunStatus) -> String {
     let command = history
         .fold
         .run
@@ -141,7 +141,7 @@ fn unfinished(history: &History) -> Vec<&str> {
     hosts
 }
 
-fn facts(history: &History, circumstances: Circumstances) -> Vec<(&'static str, String)> {
+fn facts(history: &History, circumstances: RunStatus) -> Vec<(&'static str, String)> {
     let mut facts = Vec::new();
     if let Some(started) = history.fold.started_at() {
         facts.push((

@@ -40,7 +40,7 @@ const SCRIPT: &str = include_str!("script.js");
 
 /// Information about a run that is not in its events.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Circumstances {
+pub struct RunStatus {
     /// Whether the run is still in progress.
     pub is_running: bool,
     /// Number of lines in the event log that could not be parsed.
@@ -48,7 +48,7 @@ pub struct Circumstances {
 }
 
 /// Renders the report of a run.
-pub fn html(history: &History, circumstances: Circumstances) -> String {
+pub fn html(history: &History, circumstances: RunStatus) -> String {
     let mut page = Markup::default();
     let title = headline::title(history, circumstances);
     page.tags("<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n");

@@ -19,7 +19,7 @@ fn page(text: &str) -> String {
     let unread = parse_counts.others;
     html(
         &history,
-        Circumstances {
+        RunStatus {
             is_running: false,
             unread,
         },

@@ -11,7 +11,7 @@ use product::facts::Facts;
 use product::host;
 use product::ports::{self, Closed, Party, Tested, Untested};
 use product::run::connect::unreachable;
-use product::run::{Clock, RunInputs, Shared};
+use product::run::{Clock, Run, RunInputs};
 use report::phrases::name_hosts;
 use rig::observer::OutputStream;
 use rig::{ConnectError, Host};
@@ -82,16 +82,16 @@ pub(crate) async fn run(
     let now = Arc::clone(&world.now);
     let clock = Clock(Arc::new(move || now().as_duration().as_secs_f64()));
     let run_id = (world.run_id)();
-    let shared = Shared::new(config, run_id, RunInputs::default(), clock);
+    let run = Run::new(config, run_id, RunInputs::default(), clock);
     let seen: Vec<Mutex<Option<Result<Facts, Finding>>>> =
         chosen.iter().map(|_| Mutex::default()).collect();
     let work = |number: usize, stop: phase::Stop| {
-        let (one, shared, place) = (&chosen[number], &shared, &seen[number]);
+        let (one, run, place) = (&chosen[number], &run, &seen[number]);
         let host = hosts.handle(number, one);
         let unprepared = &unprepared;
         async move {
             let facts = tokio::select! {
-                facts = gather(shared, HostId(number), host, unprepared) => facts,
+                facts = gather(run, HostId(number), host, unprepared) => facts,
                 () = stop.stopping() => return Outcome::of(&one.name, Ended::Interrupted),
             };
             *place.lock().unwrap_or_else(PoisonError::into_inner) = Some(facts);
@@ -107,16 +107,16 @@ pub(crate) async fn run(
         let facts = place.into_inner();
         facts.unwrap_or_else(PoisonError::into_inner)
     });
-    let (mut checked, parties) = prepare(&shared, seen);
+    let (mut checked, parties) = prepare(&run, seen);
     let tested = tokio::select! {
-        tested = ports::test(&shared, parties) => tested,
+        tested = ports::test(&run, parties) => tested,
         // The listeners on the hosts exit when the connections close.
         Some(signal) = world.signals.recv() => return Err(CliError::Interrupted(signal)),
     };
-    for host in shared.connected_hosts().values() {
+    for host in run.connected_hosts().values() {
         host.close().await;
     }
-    note(&shared, tested, &mut checked);
+    note(&run, tested, &mut checked);
     let text = match arguments.output {
         OutputFormat::Json => json(&checked),
         OutputFormat::Table => text(&checked),
@@ -129,40 +129,40 @@ pub(crate) async fn run(
 
 /// Connects to a host and gathers its facts.
 async fn gather(
-    shared: &Shared,
+    run: &Run,
     id: HostId,
     host: Host,
     unprepared: &BTreeMap<String, Arc<ConnectError>>,
 ) -> Result<Facts, Finding> {
-    let connected = match unprepared.get(shared.name(id)) {
+    let connected = match unprepared.get(run.name(id)) {
         Some(error) => Err(Arc::clone(error)),
         None => host.connect().await,
     };
     if let Err(error) = connected {
-        let address = shared.host_config(id).address();
-        let failure = unreachable(&error).reached_at(shared.name(id), address);
+        let address = run.host_config(id).address();
+        let failure = unreachable(&error).reached_at(run.name(id), address);
         return Err(Finding::problem(error.class(), failure));
     }
-    shared.connected(id, host);
-    let facts = discovery::gather(shared, id).await;
+    run.connected(id, host);
+    let facts = discovery::gather(run, id).await;
     facts.map_err(|failure| Finding::problem("no-facts", failure))
 }
 
 /// Returns the initial results for each host, and the hosts that take part in the port test.
 fn prepare(
-    shared: &Shared,
+    run: &Run,
     seen: impl Iterator<Item = Option<Result<Facts, Finding>>>,
 ) -> (Vec<Checked>, Vec<Party>) {
     let (mut all, mut parties) = (Vec::new(), Vec::new());
-    for (id, facts) in shared.ids().zip(seen) {
+    for (id, facts) in run.ids().zip(seen) {
         let mut checked = Checked {
-            name: shared.name(id).to_owned(),
+            name: run.name(id).to_owned(),
             ..Checked::default()
         };
         match facts {
             Some(Ok(facts)) => {
-                checked.address = Some(shared.advertise_address(id, &facts));
-                let troubles = host::checks::troubles(shared, id, &facts);
+                checked.address = Some(run.advertise_address(id, &facts));
+                let troubles = host::checks::troubles(run, id, &facts);
                 let found = troubles.into_iter().map(|(class, trouble)| {
                     let mut failure = Failure::new(trouble.message);
                     failure.hint = trouble.hint;
@@ -174,7 +174,7 @@ fn prepare(
                 });
                 checked.found.extend(found);
                 if facts.has_root() {
-                    match Party::new(shared, id, &facts) {
+                    match Party::new(run, id, &facts) {
                         Ok(Some(party)) => parties.push(party),
                         Ok(None) => {
                             let failure = Failure::new("ports of hosts with Windows are not tested")
@@ -199,7 +199,7 @@ fn prepare(
 }
 
 /// Adds the findings of the port test to the results of each host.
-fn note(shared: &Shared, tested: Tested, checked: &mut [Checked]) {
+fn note(run: &Run, tested: Tested, checked: &mut [Checked]) {
     for Closed {
         host,
         ports,
@@ -215,7 +215,7 @@ fn note(shared: &Shared, tested: Tested, checked: &mut [Checked]) {
         checked[host.0].found.push(Found {
             finding,
             ports: ports.iter().map(ToString::to_string).collect(),
-            from: from.iter().map(|id| shared.name(*id).to_owned()).collect(),
+            from: from.iter().map(|id| run.name(*id).to_owned()).collect(),
         });
     }
     for Untested {

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use config::{
-    Inventory, LoadBalancer, Source, Starter, USUAL_MKE, fitting_channel, propose_managers,
+    DEFAULT_MKE, Inventory, LoadBalancer, Source, Starter, compatible_channel, propose_managers,
 };
 
 use super::{hosts_of_inventory, inventory};
@@ -69,11 +69,13 @@ impl Interview<'_> {
             known.name = Some(name);
         }
         if known.mke_version.is_none() {
-            let version = self.ask("Version of MKE", USUAL_MKE, parse_version).await?;
+            let version = self
+                .ask("Version of MKE", DEFAULT_MKE, parse_version)
+                .await?;
             known.mke_version = Some(version);
         }
-        let version = known.mke_version.as_deref().unwrap_or(USUAL_MKE);
-        if known.channel.is_none() && fitting_channel(version).is_none() {
+        let version = known.mke_version.as_deref().unwrap_or(DEFAULT_MKE);
+        if known.channel.is_none() && compatible_channel(version).is_none() {
             let question = format!("Channel of the engine for MKE {version}");
             let channel = self
                 .ask(&question, "set it later", parse_optional_channel)

@@ -13,9 +13,9 @@ pub fn assumed(config: &Config, compatibility: &Compatibility, scenario: &Scenar
         .map(|release| format!("{release} exists; this version of launchpad does not know it"))
         .collect();
     let untried = config
-        .misfit(compatibility)
-        .filter(|misfit| !misfit.is_refused);
-    all.extend(untried.map(|misfit| misfit.message));
+        .incompatibility(compatibility)
+        .filter(|incompatibility| !incompatibility.is_refused);
+    all.extend(untried.map(|incompatibility| incompatibility.message));
     all.extend(systems(config, scenario, System::Linux));
     all.extend(systems(config, scenario, System::Windows));
     all.push("hosts reach each other, logins and sudo work, and no port is taken".to_owned());
@@ -39,7 +39,7 @@ pub fn assumed(config: &Config, compatibility: &Compatibility, scenario: &Scenar
             "the repository in `spec.mcr.repoURL` has packages of the channel `{channel}`"
         ));
     }
-    if config.mcr.has_own_installer() {
+    if config.mcr.has_custom_installer() {
         all.push("the installer in `installURLWindows` works as the vendor's".to_owned());
     }
     let names = config.hosts.iter().flat_map(|host| host.environment.keys());

@@ -28,12 +28,12 @@ pub(crate) async fn cluster_ca(
     leader: HostId,
     hosts: &Hosts,
 ) -> Result<String, Failure> {
-    let cached = cx.shared.cache::<ClusterCa>();
+    let cached = cx.run.cache::<ClusterCa>();
     let ca = cached
         .0
         .get_or_try_init(|| dump_ca(cx, leader, hosts))
         .await?;
-    let own = cx.shared.config.mke.certificates.as_ref();
+    let own = cx.run.config.mke.certificates.as_ref();
     Ok(match own {
         Some(own) => format!("{ca}\n{}", own.ca.expose_secret()),
         None => ca.clone(),
@@ -51,19 +51,19 @@ pub(crate) async fn client(
     hosts: &Hosts,
 ) -> Result<Api, Failure> {
     let ca = cluster_ca(cx, leader, hosts).await?;
-    let mut names = cx.shared.sans();
+    let mut names = cx.run.sans();
     for (_, facts) in hosts.facts() {
         names.push(facts.network.internal_address.clone());
         names.push(facts.system.hostname.clone());
     }
-    for id in cx.shared.managers() {
-        names.push(cx.shared.host_config(id).address().to_owned());
+    for id in cx.run.managers() {
+        names.push(cx.run.host_config(id).address().to_owned());
     }
     for node in hosts.cluster.nodes.values() {
         names.push(node.address.clone());
         names.push(node.hostname.clone());
     }
-    Api::try_new(&ca, &names, cx.shared.config.mke.controller_port())
+    Api::try_new(&ca, &names, cx.run.config.mke.controller_port())
         .map_err(|error| Failure::new("cannot talk to MKE").caused_by(&error))
 }
 
@@ -74,11 +74,11 @@ async fn dump_ca(
     leader: HostId,
     hosts: &Hosts,
 ) -> Result<String, Failure> {
-    let wanted = cx.shared.mke_installer();
+    let wanted = cx.run.mke_installer();
     let running = hosts.cluster.mke_version();
-    let running = running.map(|version| MKE.image(&cx.shared.config.mke.image_repo, version));
+    let running = running.map(|version| MKE.image(&cx.run.config.mke.image_repo, version));
     let running = running.filter(|running| *running != wanted);
-    let others = cx.shared.managers().into_iter().filter(|id| *id != leader);
+    let others = cx.run.managers().into_iter().filter(|id| *id != leader);
     let managers: Vec<HostId> = std::iter::once(leader).chain(others).collect();
     for image in std::iter::once(&wanted).chain(&running) {
         for id in &managers {
@@ -88,9 +88,9 @@ async fn dump_ca(
         }
     }
     let logged_in = hosts.get(leader).is_some_and(|known| known.notes.logged_in);
-    let host = cx.shared.host(leader)?;
+    let host = cx.run.host(leader)?;
     let image = std::slice::from_ref(&wanted);
-    pull(&cx.shared, host, &MKE, logged_in, image, PULL).await?;
+    pull(&cx.run, host, &MKE, logged_in, image, PULL).await?;
     let ca = ask(cx, leader, hosts, &wanted).await?;
     ca.ok_or_else(|| Failure::new("no manager has the image of the MKE installer"))
 }
@@ -104,7 +104,7 @@ async fn ask(
 ) -> Result<Option<String>, Failure> {
     let known = hosts.get(id);
     let selinux = known.is_some_and(|known| known.facts.system.selinux_enforcing);
-    let host = cx.shared.host(id)?;
+    let host = cx.run.host(id)?;
     let answer = installer::ask(host, &MKE, image, selinux, &["dump-certs", "--ca"]).await?;
     let Some(text) = answer else {
         return Ok(None);

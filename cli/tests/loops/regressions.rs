@@ -7,7 +7,7 @@ use fleet::HostId;
 use fleet::fault::{Blow, Verdict, When};
 use fleet::snapshot::{Snapshot, differences};
 
-use crate::cluster::{Cluster, HOSTS, ORDER, Ran, in_its_own_time};
+use crate::cluster::{Cluster, HOSTS, ORDER, Ran, block_on_simulated};
 
 /// Returns the 1-based number of the first command on `host` that starts with `title`, according to
 /// the events of a fault-free run.
@@ -59,7 +59,7 @@ fn partial_install_does_not_block_the_next_install() {
             ("UCP_SIM_FAIL".to_owned(), "no".to_owned()),
         ]);
 
-        let (first, second) = in_its_own_time(async {
+        let (first, second) = block_on_simulated(async {
             let cluster = Cluster::new(1, &ORDER);
             cluster.fleet.set_bootstrapper_faults(faults);
             let first = cluster.run(&["apply"], None).await.unwrap();
@@ -76,10 +76,10 @@ fn partial_install_does_not_block_the_next_install() {
 /// reset must then leave the hosts in the same state as a fault-free reset.
 fn assert_reset_recovers(host: HostId, title: &str, trouble: &Verdict, status: u8) {
     let reset = ["reset", "--force"];
-    let (ran, expected) = in_its_own_time(reference(&reset, true));
+    let (ran, expected) = block_on_simulated(reference(&reset, true));
     let number = number_of(&ran, host, title);
 
-    let (first, second, found) = in_its_own_time(async {
+    let (first, second, found) = block_on_simulated(async {
         let (cluster, _) = installed().await;
         cluster.fleet.forget_counts();
         cluster.fleet.plan_verdict(host, number, trouble.clone());
@@ -134,10 +134,10 @@ fn reset_survives_an_engine_restart_while_a_node_leaves() {
         (1, "docker swarm leave"),
     ] {
         let reset = ["reset", "--force"];
-        let (ran, _) = in_its_own_time(reference(&reset, true));
+        let (ran, _) = block_on_simulated(reference(&reset, true));
         let number = number_of(&ran, HostId(host), title);
 
-        let ran = in_its_own_time(async {
+        let ran = block_on_simulated(async {
             let (cluster, _) = installed().await;
             cluster.fleet.forget_counts();
             let when = When::Command(HostId(host), number);
@@ -153,7 +153,7 @@ fn reset_survives_an_engine_restart_while_a_node_leaves() {
 
 #[test]
 fn install_survives_a_dropped_connection() {
-    let (ran, _) = in_its_own_time(reference(&["apply"], false));
+    let (ran, _) = block_on_simulated(reference(&["apply"], false));
     for (host, title) in [
         (0, "acquire the run lock"),
         (0, "docker rm --force ucp"),
@@ -165,7 +165,7 @@ fn install_survives_a_dropped_connection() {
     ] {
         let number = number_of(&ran, HostId(host), title);
         for trouble in [Verdict::LoseBefore, Verdict::LoseAfter] {
-            let ran = in_its_own_time(async {
+            let ran = block_on_simulated(async {
                 let cluster = Cluster::new(1, &ORDER);
                 cluster
                     .fleet
@@ -185,10 +185,10 @@ fn install_survives_a_dropped_connection() {
 
 #[test]
 fn query_is_retried_if_its_response_is_lost() {
-    let (ran, _) = in_its_own_time(reference(&["apply"], false));
+    let (ran, _) = block_on_simulated(reference(&["apply"], false));
     let number = number_of(&ran, HostId(0), "read the swarm membership");
 
-    let ran = in_its_own_time(async {
+    let ran = block_on_simulated(async {
         let cluster = Cluster::new(1, &ORDER);
         cluster
             .fleet
@@ -202,10 +202,10 @@ fn query_is_retried_if_its_response_is_lost() {
 
 #[test]
 fn lock_survives_a_short_network_outage() {
-    let (ran, _) = in_its_own_time(reference(&["apply"], false));
+    let (ran, _) = block_on_simulated(reference(&["apply"], false));
     let number = number_of(&ran, HostId(0), "renew the run lock");
 
-    let ran = in_its_own_time(async {
+    let ran = block_on_simulated(async {
         let cluster = Cluster::new(1, &ORDER);
         let gap = Blow::Unplug(Some(Duration::from_secs(1)));
         let when = When::Command(HostId(0), number);
@@ -218,10 +218,10 @@ fn lock_survives_a_short_network_outage() {
 
 #[test]
 fn ownership_record_survives_a_temporarily_full_disk() {
-    let (ran, expected) = in_its_own_time(reference(&["apply"], false));
+    let (ran, expected) = block_on_simulated(reference(&["apply"], false));
     let number = number_of(&ran, HostId(0), "start the MKE installer");
 
-    let found = in_its_own_time(async {
+    let found = block_on_simulated(async {
         let cluster = Cluster::new(1, &ORDER);
         let full = Blow::FillDisk(Some(Duration::from_secs(400)));
         cluster
@@ -244,7 +244,7 @@ fn ownership_record_survives_a_temporarily_full_disk() {
 
 #[test]
 fn lock_lost_in_a_reboot_is_reported() {
-    let ran = in_its_own_time(async {
+    let ran = block_on_simulated(async {
         let cluster = Cluster::new(1, &ORDER);
         cluster
             .fleet
