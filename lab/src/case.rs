@@ -118,16 +118,6 @@ const CASES: &[Case] = &[
         run: |scene| Box::pin(upgrade::run(scene)),
     },
     Case {
-        name: "reset",
-        about: "reset with and without prune leaves hosts as they were, twice, and usable",
-        hosts: &["m1", "m2", "m3", "w1"],
-        flavour: Flavour::Bare,
-        from: State::Bare,
-        leaves: State::Used,
-        tool: Tool::Launchpad,
-        run: |scene| Box::pin(reset::run(scene)),
-    },
-    Case {
         name: "secrets",
         about: "passwords reach those who need them and are seen nowhere else",
         hosts: &["m1", "w1"],
@@ -157,6 +147,16 @@ const CASES: &[Case] = &[
         leaves: State::Used,
         tool: Tool::Lab,
         run: |scene| Box::pin(smoke::run(scene)),
+    },
+    Case {
+        name: "hard/reset",
+        about: "reset with and without prune leaves hosts as they were, twice, and usable",
+        hosts: &["m1", "m2", "m3", "w1"],
+        flavour: Flavour::Bare,
+        from: State::Bare,
+        leaves: State::Used,
+        tool: Tool::Launchpad,
+        run: |scene| Box::pin(reset::run(scene)),
     },
     Case {
         name: "hard/outages",
@@ -618,6 +618,7 @@ mod tests {
             names(&["hard"]),
             [
                 "hard/smoke",
+                "hard/reset",
                 "hard/outages",
                 "hard/interrupted",
                 "hard/adopted",

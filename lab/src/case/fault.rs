@@ -264,7 +264,7 @@ END
     },
     Fault {
         name: "repository-left",
-        case: "reset",
+        case: "hard/reset",
         moment: "after-reset",
         about: "a reset leaves the product's repository on a host",
         sign: "/etc/apt/sources.list.d/mirantis.sources",
@@ -278,7 +278,7 @@ END
     },
     Fault {
         name: "data-left",
-        case: "reset",
+        case: "hard/reset",
         moment: "after-prune",
         about: "a reset with prune leaves the engine's data",
         sign: "file /var/lib/docker: new",
