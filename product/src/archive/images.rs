@@ -1,4 +1,4 @@
-//! Archives of images in a directory of this machine, as `docker save` writes them, and which images they hold.
+//! Reads the `docker save` archives in a local directory, and lists their images.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -12,77 +12,61 @@ use rig::transfer::Part;
 use serde::Deserialize;
 use tokio::sync::OnceCell;
 
-/// What was found in a directory, once one host needs to know.
+/// The archives in a directory, read when the first host needs them.
 pub(crate) type ImageFiles = Arc<OnceCell<Arc<Vec<ImageFile>>>>;
 
-/// How long a host may take to receive and load one archive.
+/// Timeout for a host to receive and load one archive.
 pub(crate) const LOAD_LIMIT: Duration = Duration::from_secs(6 * 60 * 60);
 
-/// The list of images in an archive.
-const LIST: &str = "manifest.json";
+const MANIFEST: &str = "manifest.json";
 
-/// How many bytes that list may have; for a hundred images it has some 50 KB.
-const LARGEST_LIST: u64 = 16 << 20;
+/// Maximum size of the manifest in bytes. A hundred images take about 50 KB.
+const MAX_MANIFEST_BYTES: u64 = 16 << 20;
 
-/// An archive of images.
+/// An archive written by `docker save`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ImageFile {
-    /// Where it is: a file, or a part of a bundle.
+    /// The location of the archive: a whole file, or a part of a bundle.
     pub part: Part,
-    /// What it holds.
     pub images: Vec<SavedImage>,
 }
 
-/// An image in an archive.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SavedImage {
-    /// Its names, as an engine tells them (`mirantis/ucp:3.8.8`).
+    /// The names as the engine reports them (`mirantis/ucp:3.8.8`).
     pub names: Vec<String>,
-    /// The SHA-256 of its configuration, by which engines know it.
+    /// The SHA-256 of the image configuration, which engines use as the image id.
     pub id: String,
 }
 
-/// Why the archives of a directory cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum ImageFileError {
-    /// A file or the directory cannot be read.
     #[error("cannot read `{}`", path.display())]
     Read {
-        /// Which.
         path: PathBuf,
-        /// The cause.
         #[source]
         source: io::Error,
     },
-    /// An archive has no list of images.
-    #[error("`{}` is not an archive of `docker save`: it has no `{LIST}`", .0.display())]
+    #[error("`{}` is not an archive of `docker save`: it has no `{MANIFEST}`", .0.display())]
     NoList(PathBuf),
-    /// The list of images is not what `docker save` writes.
     #[error("the list of images in `{}` cannot be read", path.display())]
     List {
-        /// The archive.
         path: PathBuf,
-        /// The cause.
         #[source]
         source: serde_json::Error,
     },
-    /// There is nothing to load.
     #[error("there is no `*.tar` and no `*.gz` in `{}`", .0.display())]
     Empty(PathBuf),
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct Listed {
+struct ManifestEntry {
     config: String,
     repo_tags: Option<Vec<String>>,
 }
 
-/// Opens all archives of a directory; not those in directories below it.
-///
-/// # Errors
-///
-/// Fails at the first one that no engine could load.
+/// Reads all archives in a directory, without its subdirectories. Fails at the first invalid one.
 pub fn read(directory: &Path) -> Result<Vec<ImageFile>, ImageFileError> {
     let unreadable = |path: &Path| {
         let path = path.to_owned();
@@ -112,9 +96,9 @@ fn open(path: PathBuf) -> Result<ImageFile, ImageFileError> {
         let is_compressed = file.read_exact(&mut magic).is_ok() && magic == [0x1f, 0x8b];
         file.rewind()?;
         let list = match is_compressed {
-            true => list_in(tar::Archive::new(MultiGzDecoder::new(file)).entries()?),
-            // Layers are skipped without being read.
-            false => list_in(tar::Archive::new(file).entries_with_seek()?),
+            true => find_manifest(tar::Archive::new(MultiGzDecoder::new(file)).entries()?),
+            // Seeking skips the layers without reading them.
+            false => find_manifest(tar::Archive::new(file).entries_with_seek()?),
         };
         io::Result::Ok((size, list?))
     })();
@@ -125,7 +109,7 @@ fn open(path: PathBuf) -> Result<ImageFile, ImageFileError> {
     let Some(list) = list else {
         return Err(ImageFileError::NoList(path));
     };
-    let images = match saved(&list) {
+    let images = match parse_manifest(&list) {
         Ok(images) => images,
         Err(source) => return Err(ImageFileError::List { path, source }),
     };
@@ -137,19 +121,14 @@ fn open(path: PathBuf) -> Result<ImageFile, ImageFileError> {
     Ok(ImageFile { part, images })
 }
 
-/// Reads which images an archive holds that is not compressed; nothing where it has no list of them.
-///
-/// # Errors
-///
-/// Fails if it cannot be read.
+/// Lists the images in an uncompressed archive. Returns `None` if it has no manifest.
 pub(crate) fn images_in(archive: impl Read) -> io::Result<Option<Vec<SavedImage>>> {
-    let list = list_in(tar::Archive::new(archive).entries()?)?;
-    Ok(list.map(|list| saved(&list)).transpose()?)
+    let list = find_manifest(tar::Archive::new(archive).entries()?)?;
+    Ok(list.map(|list| parse_manifest(&list)).transpose()?)
 }
 
-/// Reads the list of images in an archive.
-fn saved(list: &[u8]) -> serde_json::Result<Vec<SavedImage>> {
-    let images: Vec<Listed> = serde_json::from_slice(list)?;
+fn parse_manifest(list: &[u8]) -> serde_json::Result<Vec<SavedImage>> {
+    let images: Vec<ManifestEntry> = serde_json::from_slice(list)?;
     let images = images.into_iter().map(|image| {
         // `<id>.json`, or `blobs/sha256/<id>`.
         let file = image.config.rsplit('/').next().unwrap_or_default();
@@ -165,30 +144,30 @@ fn saved(list: &[u8]) -> serde_json::Result<Vec<SavedImage>> {
     Ok(images.collect())
 }
 
-fn list_in<R: Read>(entries: tar::Entries<'_, R>) -> io::Result<Option<Vec<u8>>> {
+fn find_manifest<R: Read>(entries: tar::Entries<'_, R>) -> io::Result<Option<Vec<u8>>> {
     for entry in entries {
         let entry = entry?;
         if entry
             .path_bytes()
             .strip_prefix(b"./")
             .unwrap_or(&entry.path_bytes())
-            == LIST.as_bytes()
+            == MANIFEST.as_bytes()
         {
             let mut list = Vec::new();
-            entry.take(LARGEST_LIST).read_to_end(&mut list)?;
+            entry.take(MAX_MANIFEST_BYTES).read_to_end(&mut list)?;
             return Ok(Some(list));
         }
     }
     Ok(None)
 }
 
-/// Returns the name of an image without the registry that is taken where none is named.
+/// Strips the default registry and namespace from an image name.
 pub fn plain_name(name: &str) -> &str {
     let name = name.strip_prefix("docker.io/").unwrap_or(name);
     name.strip_prefix("library/").unwrap_or(name)
 }
 
-/// Reads lines of `<name> sha256:<id>`.
+/// Parses lines of the form `<name> sha256:<id>`.
 pub(crate) fn names_and_ids(text: &str) -> BTreeMap<String, String> {
     let lines = text.lines().filter_map(|line| line.split_once(' '));
     let images = lines.map(|(name, id)| {
@@ -222,12 +201,12 @@ mod tests {
     const NEW: &str = r#"[{"Config":"blobs/sha256/def","RepoTags":null,"Layers":[]}]"#;
 
     #[test]
-    fn archives_tell_their_images_plain_and_compressed() {
+    fn lists_images_of_plain_and_compressed_archives() {
         let directory = tempfile::tempdir().unwrap();
         let write = |name: &str, bytes: &[u8]| std::fs::write(directory.path().join(name), bytes);
-        write("a.tar", &archive(&[("layer.tar", "x"), (LIST, OLD)])).unwrap();
+        write("a.tar", &archive(&[("layer.tar", "x"), (MANIFEST, OLD)])).unwrap();
         let mut packed = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
-        packed.write_all(&archive(&[(LIST, NEW)])).unwrap();
+        packed.write_all(&archive(&[(MANIFEST, NEW)])).unwrap();
         write("b.tar.gz", &packed.finish().unwrap()).unwrap();
         write("notes.txt", b"x").unwrap();
 
@@ -245,14 +224,14 @@ mod tests {
     }
 
     #[test]
-    fn what_no_engine_could_load_is_named() {
+    fn rejects_invalid_archives() {
         for (name, bytes, told) in [
             (
                 "a.tar",
                 archive(&[("index.json", "{}")]),
                 "is not an archive of `docker save`",
             ),
-            ("a.tar", archive(&[(LIST, "{}")]), "list of images"),
+            ("a.tar", archive(&[(MANIFEST, "{}")]), "list of images"),
             ("a.tar.gz", vec![0x1f, 0x8b, 0, 1], "cannot read"),
             ("a.txt", Vec::new(), "there is no `*.tar`"),
         ] {

@@ -1,4 +1,4 @@
-//! Archives on this machine that hosts get their packages and images from.
+//! Local archives that supply hosts with packages and images.
 
 pub mod images;
 pub mod offline_bundle;

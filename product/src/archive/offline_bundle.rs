@@ -1,7 +1,8 @@
-//! The file of `launchpad bundle`: packages and images for a site without internet.
+//! The file format of `launchpad bundle`: packages and images for a site without internet access.
 //!
-//! It is a plain tar: archives as hosts have sent them, and a manifest with their sizes and hashes as the last
-//! member. It is written from its beginning to its end, and read whole before anything is changed.
+//! A bundle is an uncompressed tar file. It contains the archives as received from the hosts,
+//! followed by a manifest with their sizes and hashes. It is written in one pass, and verified
+//! completely before any host is changed.
 
 use std::fmt;
 use std::fs::File;
@@ -16,70 +17,62 @@ use tokio::io::{AsyncSeekExt as _, AsyncWriteExt as _};
 
 use crate::archive::images::{ImageFile, images_in};
 
-/// The name of the manifest.
 const MANIFEST: &str = "launchpad-bundle.json";
 
-/// The format that this version writes; it reads no newer one.
+/// The format version that is written. Newer formats are rejected.
 const FORMAT: u32 = 1;
 
-/// How many bytes a manifest may have; one of ten systems has some 3 KB.
-const LARGEST_MANIFEST: u64 = 1 << 20;
+/// Maximum size of the manifest in bytes. Ten systems take about 3 KB.
+const MAX_MANIFEST_BYTES: u64 = 1 << 20;
 
-/// How many archives a bundle may have.
-const MOST_CONTENTS: usize = 100;
+const MAX_ARCHIVES: usize = 100;
 
-/// Where images are.
-const IMAGES: &str = "images/";
+const IMAGES_DIR: &str = "images/";
 
-/// Where images for Windows are. Versions of launchpad without them load all of `images/` on Linux.
-const WINDOWS_IMAGES: &str = "windows-images/";
+/// A separate directory, because older versions of launchpad load all of `images/` on Linux hosts.
+const WINDOWS_IMAGES_DIR: &str = "windows-images/";
 
-/// The size of a block of tar.
+/// The tar block size.
 const BLOCK: u64 = 512;
 
-/// What a bundle says of itself.
 #[derive(Debug, Serialize, Deserialize)]
 struct Manifest {
     format: u32,
     contents: Vec<Content>,
 }
 
-/// An archive in a bundle.
+/// The manifest entry of one archive.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Content {
-    /// The name of the member.
+    /// The path in the tar file.
     pub file: String,
-    /// How many bytes it has.
     pub size: u64,
-    /// SHA-256, in hexadecimal digits.
+    /// Hex-encoded.
     pub sha256: String,
-    /// What it holds.
     #[serde(flatten)]
     pub supply: Supply,
 }
 
-/// What an archive in a bundle holds.
+/// Describes the contents of an archive.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "lowercase")]
 pub enum Supply {
-    /// Packages of the engine, with all that they need.
+    /// The engine packages and all their dependencies.
     Packages {
-        /// The systems that can install them (`ubuntu-jammy-amd64`).
+        /// The system that the packages are built for (`ubuntu-jammy-amd64`).
         system: String,
-        /// The name of the system on the host that has collected them.
+        /// The OS name of the host that collected the packages.
         name: String,
-        /// The channel of the engine.
         channel: String,
-        /// The newest version of the engine there.
+        /// The newest engine version in the channel.
         engine: Option<String>,
     },
-    /// Images, as `docker save` writes them.
+    /// Images in the format of `docker save`.
     Images {
         /// `mke` or `msr`.
         product: String,
-        /// The version of the product.
         version: String,
-        /// What they run on: a processor as `uname -m` names it, or a release of Windows.
+        /// The architecture as printed by `uname -m`, or a Windows release.
         machine: String,
     },
 }
@@ -93,8 +86,8 @@ impl Supply {
                 version,
                 machine,
             } => match machine.strip_prefix("Windows Server ") {
-                Some(release) => format!("{WINDOWS_IMAGES}{product}-{version}-{release}.tar"),
-                None => format!("{IMAGES}{product}-{version}.tar"),
+                Some(release) => format!("{WINDOWS_IMAGES_DIR}{product}-{version}-{release}.tar"),
+                None => format!("{IMAGES_DIR}{product}-{version}.tar"),
             },
         }
     }
@@ -133,12 +126,11 @@ fn header(name: &str, size: u64) -> io::Result<tar::Header> {
     Ok(header)
 }
 
-/// A bundle that is being written.
 pub struct BundleWriter {
     file: tokio::fs::File,
-    /// Where the next member begins.
+    /// The offset of the next member.
     end: u64,
-    /// How many bytes the member has that is being written.
+    /// Bytes written to the current member.
     size: u64,
     sum: Sha256,
     contents: Vec<Content>,
@@ -153,7 +145,7 @@ impl fmt::Debug for BundleWriter {
 }
 
 impl BundleWriter {
-    /// Begins a bundle in an empty file.
+    /// `file` must be empty.
     pub fn new(file: File) -> Self {
         Self {
             file: file.into(),
@@ -164,34 +156,21 @@ impl BundleWriter {
         }
     }
 
-    /// Begins an archive. One that was begun before and has not ended is forgotten.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the file cannot be written.
+    /// Starts an archive, and discards any unfinished one.
     pub async fn begin(&mut self) -> io::Result<()> {
         (self.size, self.sum) = (0, Sha256::new());
-        // Its header comes when its size is known.
+        // Leave room for the header, which is written once the size is known.
         let start = SeekFrom::Start(self.end + BLOCK);
         self.file.seek(start).await.map(drop)
     }
 
-    /// Appends bytes to the archive.
-    ///
-    /// # Errors
-    ///
-    /// Fails if they cannot be written.
     pub async fn write(&mut self, piece: &[u8]) -> io::Result<()> {
         self.sum.update(piece);
         self.size += piece.len() as u64;
         self.file.write_all(piece).await
     }
 
-    /// Ends the archive.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the file cannot be written.
+    /// Finishes the current archive, and adds it to the manifest.
     pub async fn end(&mut self, supply: Supply) -> io::Result<()> {
         let file = supply.file();
         let sum = std::mem::take(&mut self.sum);
@@ -205,7 +184,7 @@ impl BundleWriter {
         Ok(())
     }
 
-    /// Fills the last block, and writes the header in front.
+    /// Pads the last block, and writes the header of the member.
     async fn close(&mut self, name: &str) -> io::Result<()> {
         let blocks = self.size.div_ceil(BLOCK);
         let padding = vec![0; (blocks * BLOCK - self.size) as usize];
@@ -217,11 +196,7 @@ impl BundleWriter {
         Ok(())
     }
 
-    /// Ends the bundle, and returns what is in it.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the file cannot be written.
+    /// Writes the manifest and the tar trailer. Returns the manifest entries.
     pub async fn finish(&mut self) -> io::Result<Vec<Content>> {
         let manifest = Manifest {
             format: FORMAT,
@@ -239,44 +214,32 @@ impl BundleWriter {
     }
 }
 
-/// Why a bundle cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum BundleError {
-    /// It cannot be read, or ends too early.
+    /// The file is unreadable or truncated.
     #[error("cannot read the bundle `{}`", path.display())]
     Read {
-        /// The file.
         path: PathBuf,
-        /// The cause.
         #[source]
         source: io::Error,
     },
-    /// It has no manifest.
     #[error("`{}` is not a complete bundle: it has no `{MANIFEST}`", .0.display())]
     NoManifest(PathBuf),
-    /// The manifest makes no sense.
     #[error("the manifest of the bundle `{}` cannot be read", path.display())]
     Manifest {
-        /// The file.
         path: PathBuf,
-        /// The cause.
         #[source]
         source: serde_json::Error,
     },
-    /// It is of a newer version of launchpad, or larger than any is.
+    /// The format version is unknown, or the manifest has too many entries.
     #[error("the bundle `{}` has a format that this version of launchpad does not know", .0.display())]
     Format(PathBuf),
-    /// An archive in it has changed.
+    /// An archive does not match its manifest entry.
     #[error("the bundle `{}` is damaged: `{file}` in it has changed", path.display())]
-    Damaged {
-        /// The file.
-        path: PathBuf,
-        /// The archive.
-        file: String,
-    },
+    Damaged { path: PathBuf, file: String },
 }
 
-/// A member as it was found.
+/// A member of the tar file, before it is compared with the manifest.
 struct Member {
     file: String,
     start: u64,
@@ -285,7 +248,7 @@ struct Member {
     images: Option<ImageFile>,
 }
 
-/// A bundle that was verified.
+/// A verified bundle.
 #[derive(Debug)]
 pub struct OfflineBundle {
     path: PathBuf,
@@ -293,11 +256,7 @@ pub struct OfflineBundle {
 }
 
 impl OfflineBundle {
-    /// Reads a bundle to its end, and verifies everything in it.
-    ///
-    /// # Errors
-    ///
-    /// Fails if it is not as it was written.
+    /// Reads the whole bundle, and verifies every archive against the manifest.
     pub fn open(path: &Path) -> Result<Self, BundleError> {
         let (members, manifest) = members(path).map_err(|source| BundleError::Read {
             path: path.to_owned(),
@@ -309,7 +268,7 @@ impl OfflineBundle {
                 path: path.to_owned(),
                 source,
             })?;
-        if manifest.format != FORMAT || manifest.contents.len() > MOST_CONTENTS {
+        if manifest.format != FORMAT || manifest.contents.len() > MAX_ARCHIVES {
             return Err(BundleError::Format(path.to_owned()));
         }
         let mut contents = Vec::new();
@@ -336,17 +295,15 @@ impl OfflineBundle {
         Ok(Self { path, contents })
     }
 
-    /// Returns its file.
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// Returns what is in it.
     pub fn supplies(&self) -> impl Iterator<Item = &Supply> {
         self.contents.iter().map(|(content, ..)| &content.supply)
     }
 
-    /// Returns the packages of a channel for a system, and the version of the engine there.
+    /// Returns the package archive for a system and a channel, with its engine version.
     pub fn packages(&self, of: &str, from: &str) -> Option<(&Part, Option<&str>)> {
         self.contents
             .iter()
@@ -361,7 +318,7 @@ impl OfflineBundle {
             })
     }
 
-    /// Returns whether it has the images of a version of a product for a machine.
+    /// Returns whether the bundle has the images for a product, a version and a machine.
     pub fn has_images(&self, of: &str, wanted: &str, on: &str) -> bool {
         self.supplies().any(|supply| match supply {
             Supply::Images {
@@ -373,7 +330,7 @@ impl OfflineBundle {
         })
     }
 
-    /// Returns the images for hosts with a role, on a machine: only hosts of MSR run MSR.
+    /// Returns the image archives for a role and a machine. Only MSR hosts get the MSR images.
     pub fn images(&self, role: Role, on: &str) -> impl Iterator<Item = &ImageFile> {
         let is_wanted = move |supply: &Supply| match supply {
             Supply::Images {
@@ -388,7 +345,7 @@ impl OfflineBundle {
     }
 }
 
-/// Reads all members, and the manifest among them.
+/// Hashes all members. The manifest is returned separately.
 fn members(path: &Path) -> io::Result<(Vec<Member>, Option<Vec<u8>>)> {
     let mut archive = tar::Archive::new(File::open(path)?);
     let (mut members, mut manifest) = (Vec::new(), None);
@@ -398,27 +355,27 @@ fn members(path: &Path) -> io::Result<(Vec<Member>, Option<Vec<u8>>)> {
         let (start, size) = (entry.raw_file_position(), entry.size());
         if file == MANIFEST {
             let mut text = Vec::new();
-            entry.take(LARGEST_MANIFEST).read_to_end(&mut text)?;
+            entry.take(MAX_MANIFEST_BYTES).read_to_end(&mut text)?;
             manifest = Some(text);
             continue;
         }
-        if members.len() == MOST_CONTENTS {
+        if members.len() == MAX_ARCHIVES {
             return Err(io::Error::other("it has too many members"));
         }
-        let mut summed = Summed {
+        let mut reader = HashingReader {
             source: &mut entry,
             sum: Sha256::new(),
         };
-        // What is no archive of images is told by its hash.
-        let images = match [IMAGES, WINDOWS_IMAGES]
+        // Ignore parse errors: the hash check reports a damaged archive.
+        let images = match [IMAGES_DIR, WINDOWS_IMAGES_DIR]
             .iter()
             .any(|start| file.starts_with(start))
         {
-            true => images_in(&mut summed).ok().flatten(),
+            true => images_in(&mut reader).ok().flatten(),
             false => None,
         };
-        io::copy(&mut summed, &mut io::sink())?;
-        let sha256 = hex::encode(summed.sum.finalize());
+        io::copy(&mut reader, &mut io::sink())?;
+        let sha256 = hex::encode(reader.sum.finalize());
         let images = images.map(|images| ImageFile {
             part: Part {
                 path: path.to_owned(),
@@ -438,13 +395,12 @@ fn members(path: &Path) -> io::Result<(Vec<Member>, Option<Vec<u8>>)> {
     Ok((members, manifest))
 }
 
-/// Sums up what is read through it.
-struct Summed<R> {
+struct HashingReader<R> {
     source: R,
     sum: Sha256,
 }
 
-impl<R: Read> Read for Summed<R> {
+impl<R: Read> Read for HashingReader<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let length = self.source.read(buffer)?;
         self.sum.update(&buffer[..length]);
@@ -466,20 +422,20 @@ mod tests {
     }
 
     async fn written(path: &Path) {
-        let mut draft = BundleWriter::new(File::create(path).unwrap());
-        draft.begin().await.unwrap();
-        draft.write(&[b'x'; 5000]).await.unwrap();
-        // The connection was lost: it begins once more.
+        let mut writer = BundleWriter::new(File::create(path).unwrap());
+        writer.begin().await.unwrap();
+        writer.write(&[b'x'; 5000]).await.unwrap();
+        // Restart the archive, as after a lost connection.
         for system in ["ubuntu-jammy-amd64", "rocky-9-x86_64"] {
-            draft.begin().await.unwrap();
-            draft.write(system.as_bytes()).await.unwrap();
-            draft.end(packages(system)).await.unwrap();
+            writer.begin().await.unwrap();
+            writer.write(system.as_bytes()).await.unwrap();
+            writer.end(packages(system)).await.unwrap();
         }
-        draft.finish().await.unwrap();
+        writer.finish().await.unwrap();
     }
 
     #[tokio::test]
-    async fn a_bundle_is_read_as_it_was_written() {
+    async fn a_bundle_round_trips() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("x.tar");
         written(&path).await;
@@ -502,7 +458,7 @@ mod tests {
         }
     }
 
-    /// An archive with an image that has this id.
+    /// Builds an archive with one image.
     fn saved(id: &str) -> Vec<u8> {
         let list = format!(r#"[{{"Config":"{id}.json","RepoTags":null,"Layers":[]}}]"#);
         let mut archive = tar::Builder::new(Vec::new());
@@ -518,13 +474,13 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("x.tar");
         let machines = ["x86_64", "Windows Server 2019", "Windows Server 2022"];
-        let mut draft = BundleWriter::new(File::create(&path).unwrap());
+        let mut writer = BundleWriter::new(File::create(&path).unwrap());
         for machine in machines {
-            draft.begin().await.unwrap();
-            draft.write(&saved(machine)).await.unwrap();
-            draft.end(images(machine)).await.unwrap();
+            writer.begin().await.unwrap();
+            writer.write(&saved(machine)).await.unwrap();
+            writer.end(images(machine)).await.unwrap();
         }
-        let contents = draft.finish().await.unwrap();
+        let contents = writer.finish().await.unwrap();
 
         let bundle = OfflineBundle::open(&path).unwrap();
 
@@ -533,7 +489,7 @@ mod tests {
             let ids: Vec<&str> = found.map(|file| file.images[0].id.as_str()).collect();
             assert_eq!(ids, [machine]);
         }
-        // Earlier versions of launchpad load all of these into hosts with Linux.
+        // Older versions of launchpad load all of `images/` on Linux hosts.
         let files = contents.iter().map(|content| content.file.as_str());
         let on_linux: Vec<&str> = files.filter(|file| file.starts_with("images/")).collect();
         assert_eq!(on_linux, ["images/mke-3.8.8.tar"]);
@@ -559,7 +515,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_bundle_that_has_changed_is_refused() {
+    async fn rejects_a_modified_or_truncated_bundle() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("x.tar");
         written(&path).await;
