@@ -1,4 +1,4 @@
-//! The certificate of a server, as a fact.
+//! The TLS certificate of a server.
 
 use std::fmt;
 use std::time::Duration;
@@ -9,16 +9,16 @@ use serde::{Serialize, Serializer};
 use x509_cert::certificate::{CertificateInner, Raw};
 use x509_cert::der::Decode as _;
 
-/// A certificate, as far as it is compared and shown.
+/// The fields of a certificate that are compared or displayed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Certificate {
-    /// SHA-256 of all of it.
+    /// SHA-256 of the DER encoding.
     fingerprint: String,
-    /// The common name, or else the whole subject.
+    /// The common name, or the full subject if there is no common name.
     name: String,
     subject: String,
     issuer: String,
-    /// Since the epoch.
+    /// Time since the Unix epoch.
     issued: Duration,
     expires: Duration,
     last_day: String,
@@ -42,7 +42,6 @@ impl Serialize for Certificate {
 }
 
 impl Certificate {
-    /// Reads a certificate; `None` if it is none.
     pub(crate) fn read(der: &CertificateDer<'_>) -> Option<Self> {
         let read = CertificateInner::<Raw>::from_der(der).ok()?;
         let read = read.tbs_certificate();
@@ -61,13 +60,13 @@ impl Certificate {
         })
     }
 
-    /// Returns whether this is an earlier certificate of the same server, from the same issuer.
+    /// Returns whether `self` was issued before `other`, with the same subject and issuer.
     pub(crate) fn precedes(&self, other: &Self) -> bool {
         let of = |one: &Self| (one.subject.clone(), one.issuer.clone());
         of(self) == of(other) && self.issued < other.issued
     }
 
-    /// Returns until when it is valid, since the epoch.
+    /// Returns the expiry time since the Unix epoch.
     pub(crate) fn expires(&self) -> Duration {
         self.expires
     }

@@ -1,8 +1,8 @@
-//! What is known about one host, and how it is found out: one script, one round trip.
+//! The facts of one host, gathered by one script in one round trip.
 //!
-//! Every part of the script has its own limit and status, so that an engine that hangs is a fact
-//! ("the engine does not answer"), not a hang, and never the same as "MKE is not installed".
-//! Nothing here is secret: texts that may hold one are kept beside the facts, not among them.
+//! Each part of the script has its own timeout and exit status. An unresponsive engine is therefore
+//! recorded as a fact: it does not block discovery, and is never mistaken for "MKE is not
+//! installed". Serialised facts contain no secrets, because [`Texts`] is skipped.
 
 mod certificate;
 mod engine;
@@ -49,45 +49,40 @@ pub struct Facts {
     pub files: Files,
     #[serde(flatten)]
     pub probed: Probed,
-    /// Whether there is data that a reset with `mcr.prune` removes.
+    /// Whether the host has data that a reset with `mcr.prune` would remove.
     pub has_engine_data: Known<bool>,
-    /// The container engine.
     pub engine: Engine,
-    /// The node's membership in a swarm.
     pub swarm: Swarm,
-    /// The nodes of the swarm as this manager sees them, by node id.
+    /// The swarm nodes that this manager lists, by node id.
     pub nodes: BTreeMap<String, Node>,
-    /// MKE on this host.
     pub mke: MkeOnHost,
-    /// MSR on this host; `None` where the engine does not answer.
+    /// `None` if the engine does not respond.
     #[serde(skip_serializing_if = "MsrOnHost::is_nothing")]
     pub msr: Option<MsrOnHost>,
-    /// Why the replica on this host does not know the others.
+    /// Why the local replica cannot list the other replicas.
     #[serde(skip)]
     pub msr_trouble: Option<MsrTrouble>,
-    /// The containers of vendors' installers that were started and not yet removed, by name. Plans show that of
-    /// MKE, under the key that they have had for it.
+    /// Installer containers that have not been removed yet, by name. For compatibility, plans show
+    /// only the MKE installer, under its original key.
     #[serde(rename = "bootstrap", serialize_with = "products::installer_of_mke")]
     pub installers: BTreeMap<&'static str, InstallerContainer>,
-    /// SHA-256 of the files of the external server certificate, by name.
+    /// SHA-256 of each file of the external server certificate, by file name.
     pub certificates: BTreeMap<String, String>,
     /// The run lock, if it is held.
     #[serde(skip)]
-    pub lock: Option<LockSeen>,
-    /// Id of the run that last gave the lock back.
+    pub lock: Option<ObservedLock>,
+    /// The id of the last run that released the lock.
     #[serde(skip)]
     pub last_run: Option<String>,
-    /// When a step last caused these facts to be read again, in seconds since the epoch.
+    /// When these facts were last refreshed after a step, in seconds since the Unix epoch.
     #[serde(skip)]
     pub refreshed_at: Option<f64>,
 }
 
-/// The run lock as discovery saw it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LockSeen {
-    /// Seconds since the holder's last heartbeat, by the clock of this host.
+pub struct ObservedLock {
+    /// Time since the holder's last heartbeat, measured by the clock of this host.
     pub age_seconds: u64,
-    /// The record.
     pub record: phase::lock::LockRecord,
 }
 
@@ -98,7 +93,7 @@ impl Facts {
         *self = Self { probed, ..seen };
     }
 
-    /// Records that the host is in no swarm.
+    /// Records that the host is not a swarm member.
     pub fn forget_swarm(&mut self) {
         self.nodes.clear();
         self.swarm = Swarm {
@@ -107,21 +102,16 @@ impl Facts {
         };
     }
 
-    /// Returns the id of the replica of MSR, if it is known.
     pub fn replica_id(&self) -> Option<&String> {
         self.msr.as_ref()?.replica.as_ref()?.get()
     }
 
-    /// Returns whether there is a replica of MSR.
     pub fn has_replica(&self) -> bool {
         self.msr.as_ref().is_some_and(|msr| msr.replica.is_some())
     }
 
-    /// Returns the platform of the host.
-    ///
-    /// # Errors
-    ///
-    /// Fails where the engine is not made for its system. Such hosts are refused before any change.
+    /// Fails if the engine does not support the operating system. Such hosts are rejected before
+    /// any change.
     pub fn platform(&self) -> Result<Box<dyn Platform>, Failure> {
         configurer::platform(configurer::System {
             os_release: &self.files.texts.os_release,
@@ -131,7 +121,8 @@ impl Facts {
         .map_err(|error| Failure::new(error.to_string()).hint(error.hint()))
     }
 
-    /// Returns where the engine keeps its data: as it says, or else as its settings do.
+    /// Returns the engine's data directory: the reported, the configured or the default one, in
+    /// that order.
     pub fn engine_data(&self) -> String {
         let settings = self.files.texts.daemon_json.as_deref();
         let configured = || settings.and_then(daemon_json::data_root);
@@ -139,38 +130,36 @@ impl Facts {
         known.unwrap_or_else(|| self.paths().data_root.to_owned())
     }
 
-    /// Returns what launchpad can do on the platform of the host.
     pub fn capabilities(&self) -> &'static configurer::Capabilities {
         configurer::capabilities(&self.system.os.id)
     }
 
-    /// Returns whether the host has Windows, for which MKE has its own images and requirements. For all other
-    /// differences, use [`Facts::platform`] or [`Facts::capabilities`].
+    /// Use this only for MKE's Windows images and requirements. For all other differences, use
+    /// [`Facts::platform`] or [`Facts::capabilities`].
     pub fn is_windows(&self) -> bool {
         self.system.os.id == configurer::windows::ID
     }
 
-    /// Returns where files are on the host.
     pub fn paths(&self) -> &'static Paths {
         self.capabilities().paths
     }
 
-    /// Returns whether commands can become root.
+    /// Returns whether commands can run as root.
     pub fn has_root(&self) -> bool {
         self.system.privilege != "none"
     }
 
-    /// Returns whether there is an engine that does not answer.
+    /// Returns whether the engine is installed but does not respond.
     pub fn is_silent(&self) -> bool {
         matches!(self.engine.state, EngineState::Silent(_))
     }
 
-    /// Returns whether the engine accepts queries without answering them. Its node and containers may still work.
+    /// Returns whether queries to the engine time out. Its node and containers may still work.
     pub fn is_hanging(&self) -> bool {
         self.is_silent() && self.engine.has_timed_out
     }
 
-    /// Returns what somebody on the host types about the engine: `start`, `restart`, `status`.
+    /// Returns the command line to `start`, `restart` or show the `status` of the engine service.
     pub fn engine_command(&self, verb: &str) -> String {
         match self.system.init {
             Init::OpenRc => format!("rc-service docker {verb}"),
@@ -179,31 +168,30 @@ impl Facts {
         }
     }
 
-    /// Returns whether the engine answers.
+    /// Returns whether the engine responds.
     pub fn engine_runs(&self) -> bool {
         self.engine.state == EngineState::Running
     }
 
-    /// Returns whether the engine has started, and is not back in its swarm yet: nobody can say then whether
-    /// it manages it.
+    /// Returns whether the engine has started but has not rejoined its swarm yet. In this state, it
+    /// is unknown whether the node is a manager.
     pub fn is_returning(&self) -> bool {
         self.swarm.state == SwarmState::Pending && self.node_id().is_some()
     }
 
-    /// Returns whether a manager has no leader: it has just started, an election goes on, or more than half of
-    /// the managers are away. A manager that does not list its swarm knows as little.
+    /// Returns whether a manager has no leader: it has just started, an election is in progress, or
+    /// the quorum is lost. Also true if the manager cannot list its swarm.
     pub fn is_without_leader(&self) -> bool {
         let error = self.swarm.error.as_deref().unwrap_or_default();
         let lacks_one = self.swarm.is_manager && error.contains("does not have a leader");
         lacks_one || self.is_returning() || self.cannot_list_swarm()
     }
 
-    /// Returns whether a manager reports no problem, but has not listed its nodes and services.
+    /// Returns whether a manager reports no error, but failed to list its nodes and services.
     pub fn cannot_list_swarm(&self) -> bool {
         self.swarm.error.as_deref() == Some(swarm::SWARM_NOT_LISTED)
     }
 
-    /// Returns the node id, where it is known already.
     pub fn node_id(&self) -> Option<&str> {
         self.swarm
             .node_id
@@ -212,7 +200,6 @@ impl Facts {
             .map(String::as_str)
     }
 
-    /// Returns the id of the swarm, where it is known already.
     pub fn cluster_id(&self) -> Option<&str> {
         self.swarm
             .cluster_id
@@ -221,7 +208,6 @@ impl Facts {
             .map(String::as_str)
     }
 
-    /// Returns the version of the engine, where it is known already.
     pub fn engine_version(&self) -> Option<&str> {
         self.engine
             .version
@@ -236,7 +222,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_data_directory_is_the_engines_own_or_the_configured_one() {
+    fn the_reported_data_directory_overrides_the_configured_one() {
         let mut facts = Facts::default();
         assert_eq!(facts.engine_data(), "/var/lib/docker");
         facts.files.texts.daemon_json = Some("{\"data-root\": \"/data/docker\"}".to_owned());

@@ -7,53 +7,48 @@ use serde::{Serialize, Serializer};
 
 use crate::tool::MKE;
 
-/// MKE on one host.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct MkeOnHost {
-    /// Version of the running proxy container: the tag of its image.
+    /// The image tag of the running proxy container.
     pub proxy_version: Option<String>,
-    /// The release that the swarm service of the managers' agents deploys; managers only.
+    /// The version that the manager agent service deploys. Only set on managers.
     #[serde(skip)]
     pub deployed_version: Option<String>,
-    /// How many agents of MKE run: two while one release takes over from another.
+    /// The number of running MKE agents: two during the handover between versions.
     #[serde(skip)]
     pub agents: usize,
-    /// Names of the containers of MKE, and of one that Kubernetes runs, if there is any.
+    /// The names of the MKE containers, and of one Kubernetes container if any exists.
     pub containers: Vec<String>,
-    /// Names of the swarm services that begin with `ucp-`; managers only.
+    /// The swarm services whose names start with `ucp-`. Only set on managers.
     pub services: Vec<String>,
-    /// HTTP status of `/_ping` on this host, where a manager answered at all.
+    /// The HTTP status of `/_ping` on this host, if the controller responded.
     pub ping: Option<u16>,
 }
 
-/// MSR on one host.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct MsrOnHost {
-    /// Id of its replica.
+    /// The replica id.
     pub replica: Option<Known<String>>,
-    /// Version of its replica.
     pub version: Option<String>,
-    /// How many containers of MSR there are.
     #[serde(skip)]
     pub containers: usize,
-    /// HTTP status of `/_ping`, where a replica answered at all.
+    /// The HTTP status of `/_ping`, if the replica responded.
     #[serde(skip)]
     pub ping: Option<u16>,
-    /// The port of the host by which it is reached, while it runs.
+    /// The published HTTPS port, while the replica is running.
     #[serde(skip)]
     pub port: Option<u16>,
 }
 
-/// Why a replica of MSR does not tell how the others are.
+/// Why an MSR replica does not report the health of the other replicas.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum MsrTrouble {
-    /// It answers that it cannot serve, as one does that half of the others have left.
+    /// The replica reports that it is unavailable, for example after losing its quorum.
     #[error("{0}")]
     CannotServe(String),
-    /// It does not let the administrator in.
     #[error("it does not accept the name and the password of MKE's administrator")]
     Login,
-    /// It does not answer, or not as MSR does.
+    /// The replica does not respond, or the response is not from MSR.
     #[error("{0}")]
     Silent(String),
 }
@@ -65,21 +60,18 @@ impl MsrOnHost {
     }
 }
 
-/// The container of a vendor's installer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct InstallerContainer {
-    /// Id of the container.
     pub id: String,
-    /// Whether it is still running.
     pub running: bool,
-    /// Its exit status, once it has ended.
+    /// Only meaningful after the container has exited.
     pub exit_code: i64,
-    /// Its labels.
     pub labels: BTreeMap<String, String>,
 }
 
 impl InstallerContainer {
-    /// Returns a label; `unknown` where it has none of that name: somebody else has started it.
+    /// Returns `unknown` for a missing label, which means that launchpad did not start the
+    /// container.
     pub fn label(&self, name: &str) -> &str {
         self.labels.get(name).map_or("unknown", String::as_str)
     }

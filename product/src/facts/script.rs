@@ -6,29 +6,26 @@ use rig::{Command, Effect};
 
 use crate::tool::TOOLS;
 
-/// The discovery script; its arguments are described at its top.
+/// The script documents its arguments in its header.
 const SCRIPT: &str = include_str!("discover.sh");
 
-/// How long the whole script may take; its parts have limits of their own.
-const LIMIT: Duration = Duration::from_secs(180);
+/// Timeout for the whole script. Each part also has its own timeout.
+const TIMEOUT: Duration = Duration::from_secs(180);
 
-/// What the script has to be told.
+/// The arguments of the discovery script.
 #[derive(Debug, Clone, Copy)]
 pub struct Discovery<'a> {
-    /// Begins each header of the answer.
+    /// The marker that starts each header line of the output.
     pub mark: &'a str,
-    /// Whether sudo is taken without trying it (`sudooverride`).
+    /// Whether sudo is used without testing it first (`sudooverride`).
     pub takes_sudo: bool,
-    /// The port of the MKE controller.
     pub controller_port: u16,
-    /// The port of a replica of MSR.
     pub replica_port: u16,
-    /// Where the engine keeps its data.
     pub data_root: &'a str,
 }
 
 impl Discovery<'_> {
-    /// Returns the command that asks a host for its facts; [`parse`](crate::facts::parse::parse) reads the answer.
+    /// Returns the discovery command. [`parse`](crate::facts::parse::parse) reads its output.
     pub fn command(&self) -> Command {
         let mode = if self.takes_sudo {
             "override"
@@ -44,7 +41,7 @@ impl Discovery<'_> {
             .arg(installers.join(" "))
             .arg(self.replica_port.to_string())
             .title("gather facts")
-            .timeout(LIMIT)
+            .timeout(TIMEOUT)
             .sensitive_output()
     }
 }

@@ -1,7 +1,7 @@
-//! Enums for states that hosts report as words.
+//! Enums for states that hosts report as strings.
 
-/// Defines an enum that converts from and to the given words. The first variant is the default.
-/// Other words, for example from a newer engine, are kept in `Other`.
+/// Defines an enum that converts from and to the given strings. The first variant is the default.
+/// Unknown strings, for example from a newer engine, are kept in `Other`.
 macro_rules! string_enum {
     ($(#[$meta:meta])* $name:ident { $first:ident = $default:literal $(, $variant:ident = $word:literal)* }) => {
         $(#[$meta])*

@@ -1,4 +1,4 @@
-//! The facts of a node, and of the swarm as its managers see it.
+//! The swarm facts: the membership of the local node, and the nodes that managers list.
 
 use std::collections::BTreeMap;
 
@@ -7,48 +7,42 @@ use serde::Serialize;
 
 use crate::facts::string_enum::string_enum;
 
-/// The node's membership in a swarm.
+/// The swarm membership of the local node.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Swarm {
     pub state: SwarmState,
-    /// Id of the node.
     pub node_id: Option<Known<String>>,
-    /// Id of the swarm; only managers know it.
+    /// Only set on managers.
     pub cluster_id: Option<Known<String>>,
-    /// Whether the node is a manager.
     pub is_manager: bool,
-    /// Whether the node leads the raft, as the node itself sees it.
+    /// Whether the node reports itself as the raft leader.
     pub is_leader: bool,
-    /// What the engine says is wrong.
+    /// The swarm error that the engine reports.
     pub error: Option<String>,
-    /// Pools of addresses for its networks; only managers know them.
+    /// The default address pools for swarm networks. Only set on managers.
     #[serde(skip)]
     pub address_pools: Vec<String>,
-    /// Whether managers are locked after their engine restarts; only managers know it.
+    /// Whether managers are locked after an engine restart. Only set on managers.
     #[serde(skip)]
     pub has_autolock: bool,
 }
 
 impl Swarm {
-    /// Returns whether the node is a member of a swarm.
     pub fn is_member(&self) -> bool {
         matches!(self.state, SwarmState::Active | SwarmState::Pending)
     }
 }
 
-/// A node of the swarm as a manager sees it.
+/// A swarm node as listed by a manager.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Node {
-    /// Host name.
     pub hostname: String,
     pub state: NodeState,
-    /// Address.
     pub address: String,
     pub role: NodeRole,
     pub availability: Availability,
-    /// Labels.
     pub labels: BTreeMap<String, String>,
-    /// Whether it leads the raft.
+    /// Whether the node is the raft leader.
     pub leader: bool,
     /// Only set for managers.
     pub reachability: Option<Reachability>,
@@ -59,19 +53,18 @@ impl Node {
         self.role == NodeRole::Manager
     }
 
-    /// Returns whether the managers do not reach the node.
     pub fn is_down(&self) -> bool {
         self.state == NodeState::Down || self.reachability == Some(Reachability::Unreachable)
     }
 }
 
 string_enum! {
-    /// The state of the local node. `Unknown` if no engine has answered.
+    /// The state of the local node. `Unknown` if the engine did not respond.
     SwarmState { Unknown = "", Inactive = "inactive", Pending = "pending", Active = "active", Locked = "locked", Error = "error" }
 }
 
 string_enum! {
-    /// The state of a node, as the managers see it.
+    /// The state of a node as reported by the managers.
     NodeState { Unknown = "unknown", Ready = "ready", Down = "down" }
 }
 
@@ -84,7 +77,7 @@ string_enum! {
 }
 
 string_enum! {
-    /// Whether the other managers reach a manager.
+    /// Whether a manager is reachable from the other managers.
     Reachability { Unknown = "unknown", Reachable = "reachable", Unreachable = "unreachable" }
 }
 

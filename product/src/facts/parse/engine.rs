@@ -1,4 +1,4 @@
-//! What the engine of a host tells over its socket: itself, its swarm, and the containers of MKE and MSR.
+//! Parses the responses of the engine API: the engine, its swarm, and the MKE and MSR containers.
 
 use std::collections::BTreeMap;
 
@@ -13,35 +13,35 @@ use crate::facts::{
 };
 use crate::tool::TOOLS;
 
-/// What an engine has answered over its socket: behind each answer stand its status and address.
-struct Answers {
-    /// The status of the program that has asked.
+/// The API responses in one part of the output. Each body is followed by its HTTP status and URL.
+struct Responses {
+    /// The exit status of the client program.
     status: i32,
     all: Vec<(u16, String, Vec<Value>)>,
-    /// What was printed that is no answer.
-    said: Option<String>,
+    /// The last line that is not part of a response.
+    other_output: Option<String>,
 }
 
-impl Answers {
+impl Responses {
     fn of(part: &Part) -> Self {
-        let (mut all, mut values, mut said) = (Vec::new(), Vec::new(), None);
+        let (mut all, mut values, mut other_output) = (Vec::new(), Vec::new(), None);
         for line in &part.lines {
-            if let Some((status, path)) = answered(line) {
+            if let Some((status, path)) = status_line(line) {
                 all.push((status, path.to_owned(), std::mem::take(&mut values)));
             } else if let Ok(value) = serde_json::from_str(line) {
                 values.push(value);
             } else if !line.is_empty() {
-                said = Some(line.clone());
+                other_output = Some(line.clone());
             }
         }
         Self {
             status: part.status,
             all,
-            said,
+            other_output,
         }
     }
 
-    /// Returns the good answers under a path.
+    /// Returns the bodies of the successful responses under a path.
     fn good(&self, path: &str) -> impl Iterator<Item = &Vec<Value>> {
         let good = move |(status, at, _): &&(u16, String, Vec<Value>)| {
             *status == 200 && at.starts_with(path)
@@ -49,14 +49,14 @@ impl Answers {
         self.all.iter().filter(good).map(|(.., values)| values)
     }
 
-    /// Returns whether a path was asked for, and every request for it has succeeded.
+    /// Returns whether a path was requested, and all requests for it succeeded.
     fn has(&self, path: &str) -> bool {
         let asked = self.all.iter().filter(|(_, at, _)| at.starts_with(path));
         let mut statuses = asked.map(|(status, ..)| *status).peekable();
         statuses.peek().is_some() && statuses.all(|status| status == 200)
     }
 
-    /// Returns what was answered under a path, the items of lists one by one.
+    /// Deserialises the responses under a path. Arrays are flattened.
     fn get<T: for<'de> Deserialize<'de>>(&self, path: &str) -> Vec<T> {
         let items = self.good(path).flatten().flat_map(|value| match value {
             Value::Array(items) => items.as_slice(),
@@ -66,17 +66,21 @@ impl Answers {
     }
 }
 
-/// Reads `200 http://localhost/info`.
-fn answered(line: &str) -> Option<(u16, &str)> {
+/// Parses `200 http://localhost/info`.
+fn status_line(line: &str) -> Option<(u16, &str)> {
     let (status, address) = line.split_once(' ')?;
     let path = address.strip_prefix("http://localhost")?;
     Some((status.parse().ok()?, path))
 }
 
-/// Reads what is known of the engine, and of what runs on it.
+/// Fills in the facts of the engine, the swarm, MKE and MSR.
 pub(super) fn engine(facts: &mut Facts, part: &impl Fn(&str) -> Part) {
-    let answers = Answers::of(&part("engine"));
-    let value: Value = answers.get("/info").into_iter().next().unwrap_or_default();
+    let responses = Responses::of(&part("engine"));
+    let value: Value = responses
+        .get("/info")
+        .into_iter()
+        .next()
+        .unwrap_or_default();
     let text = |pointer: &str| {
         value
             .pointer(pointer)
@@ -85,26 +89,27 @@ pub(super) fn engine(facts: &mut Facts, part: &impl Fn(&str) -> Part) {
     };
     let known = |pointer: &str| text(pointer).map(|text| Known::Is(text.to_owned()));
     let unit = unit(&part("engine-unit"));
-    // The command alone is not the engine: an installation may have been cut off between them.
+    // An interrupted installation may have left the docker CLI without the daemon.
     let installed =
         part("dockerd").status == 0 || unit.get("LoadState").is_some_and(|state| state == "loaded");
     let version = known("/ServerVersion");
     let state = match (&version, installed) {
-        (Some(_), _) if answers.has("/containers/json") => EngineState::Running,
+        (Some(_), _) if responses.has("/containers/json") => EngineState::Running,
         (None, false) => EngineState::Absent,
-        _ => EngineState::Silent(why_silent(&answers, &value)),
+        _ => EngineState::Silent(why_silent(&responses, &value)),
     };
-    // systemd remembers the start of a unit that is gone.
+    // systemd keeps the start time of a removed unit.
     let started = started(&unit).filter(|_| state != EngineState::Absent);
     let times = started.and_then(|started| times(&part("clock"), &unit, started));
     let lists = |key: &str, word: &str| value[key].to_string().contains(word);
     facts.engine = Engine {
         remaps_users: lists("SecurityOptions", "name=userns"),
         has_containerd_store: lists("DriverStatus", "io.containerd.snapshotter"),
-        has_edited_settings: !owns_settings(facts) && is_younger(&part("daemon-json"), times),
+        has_edited_settings: !owns_settings(facts)
+            && changed_after_start(&part("daemon-json"), times),
         layout: None,
-        has_timed_out: matches!(answers.status, 124 | 137),
-        needs_restart: state == EngineState::Running && changed_since(facts, &part, &unit, times),
+        has_timed_out: matches!(responses.status, 124 | 137),
+        needs_restart: state == EngineState::Running && needs_restart(facts, &part, &unit, times),
         age_seconds: times.map(|times| times.now - times.started),
         state,
         version,
@@ -129,7 +134,7 @@ pub(super) fn engine(facts: &mut Facts, part: &impl Fn(&str) -> Part) {
             .and_then(|pools| serde_json::from_value(pools.clone()).ok())
             .unwrap_or_default(),
     };
-    let swarm = Answers::of(&part("swarm"));
+    let swarm = Responses::of(&part("swarm"));
     if facts.swarm.is_manager && !(swarm.has("/nodes") && swarm.has("/services")) {
         let error = &mut facts.swarm.error;
         error.get_or_insert_with(|| SWARM_NOT_LISTED.to_owned());
@@ -137,13 +142,13 @@ pub(super) fn engine(facts: &mut Facts, part: &impl Fn(&str) -> Part) {
     facts.nodes = swarm
         .get("/nodes")
         .into_iter()
-        .map(|seen: NodeSeen| (seen.id.clone(), seen.into()))
+        .map(|seen: ApiNode| (seen.id.clone(), seen.into()))
         .collect();
     facts.swarm.is_leader = facts
         .node_id()
         .and_then(|id| facts.nodes.get(id))
         .is_some_and(|node| node.leader);
-    let containers: Vec<ContainerSeen> = answers.get("/containers/json");
+    let containers: Vec<ApiContainer> = responses.get("/containers/json");
     facts.installers = TOOLS
         .iter()
         .filter_map(|tool| {
@@ -152,7 +157,7 @@ pub(super) fn engine(facts: &mut Facts, part: &impl Fn(&str) -> Part) {
             Some((tool.container, found.installer()))
         })
         .collect();
-    facts.mke = mke(&answers, &containers, &swarm, &part("ping"));
+    facts.mke = mke(&responses, &containers, &swarm, &part("ping"));
     facts.msr = match facts.engine.state {
         EngineState::Silent(_) => None,
         EngineState::Absent | EngineState::Running => Some(msr(&containers, &part("replica-ping"))),
@@ -160,26 +165,26 @@ pub(super) fn engine(facts: &mut Facts, part: &impl Fn(&str) -> Part) {
     facts.certificates = hashes(&part("certificates"));
 }
 
-fn why_silent(answers: &Answers, info: &Value) -> String {
+fn why_silent(responses: &Responses, info: &Value) -> String {
     let error = info
         .pointer("/ServerErrors/0")
         .and_then(Value::as_str)
         .map(str::to_owned);
-    let refused = answers.all.iter().find(|(status, ..)| *status >= 400);
-    match answers.status {
-        124 | 137 if answers.has("/info") => "it does not list its containers".to_owned(),
+    let refused = responses.all.iter().find(|(status, ..)| *status >= 400);
+    match responses.status {
+        124 | 137 if responses.has("/info") => "it does not list its containers".to_owned(),
         124 | 137 => "no answer within 20 s".to_owned(),
         127 => "the docker command is missing".to_owned(),
-        // Statuses of curl.
+        // An exit status of curl.
         7 => "nothing listens on its socket".to_owned(),
         status => error
             .or_else(|| refused.map(|(status, path, _)| format!("status {status} for {path}")))
-            .or_else(|| answers.said.clone())
+            .or_else(|| responses.other_output.clone())
             .unwrap_or_else(|| format!("the query ended with status {status}")),
     }
 }
 
-/// Returns when the engine was started, in microseconds: since boot, with OpenRC since 1970.
+/// Returns the engine's start time in microseconds since boot, or since the Unix epoch with OpenRC.
 fn started(unit: &BTreeMap<String, String>) -> Option<u64> {
     let number = |key: &str| unit.get(key)?.replace('.', "").parse::<u64>().ok();
     let since_boot = number("ExecMainStartTimestampMonotonic");
@@ -196,11 +201,11 @@ fn unit(part: &Part) -> BTreeMap<String, String> {
         .collect()
 }
 
-/// Seconds since 1970, by the clock of the host.
+/// Seconds since the Unix epoch, measured by the clock of the host.
 #[derive(Clone, Copy)]
 struct Times {
     now: f64,
-    /// When the engine was started.
+    /// The start time of the engine.
     started: f64,
 }
 
@@ -223,8 +228,8 @@ fn seconds(text: &str) -> Option<f64> {
     text.trim().parse().ok()
 }
 
-/// Whether the engine's files are younger than the engine.
-fn changed_since(
+/// Returns whether the engine's configuration files changed after it started.
+fn needs_restart(
     facts: &Facts,
     part: &impl Fn(&str) -> Part,
     unit: &BTreeMap<String, String>,
@@ -236,36 +241,36 @@ fn changed_since(
     {
         return true;
     }
-    // An administrator's own changes are not loaded for them.
-    (owns_settings(facts) && is_younger(&part("daemon-json"), times))
-        || is_younger(&part("drop-ins"), times)
+    // Manual edits of daemon.json do not trigger a restart.
+    (owns_settings(facts) && changed_after_start(&part("daemon-json"), times))
+        || changed_after_start(&part("drop-ins"), times)
 }
 
-/// Returns whether daemon.json is as launchpad wrote it.
+/// Returns whether daemon.json is unchanged since launchpad wrote it.
 fn owns_settings(facts: &Facts) -> bool {
     let text = facts.files.texts.daemon_json.as_deref();
     text.is_some_and(|text| facts.files.owned.owns_file(facts.paths().daemon_json, text))
 }
 
-/// Returns whether a file was changed after the engine was started. A time in the future was written by
-/// another clock, and is ignored.
-fn is_younger(file: &Part, times: Option<Times>) -> bool {
+/// Returns whether a file was modified after the engine started. A timestamp in the future comes
+/// from another clock, and is ignored.
+fn changed_after_start(file: &Part, times: Option<Times>) -> bool {
     let changed = seconds(file.first()).filter(|_| file.status == 0);
     let both = changed.zip(times);
     both.is_some_and(|(changed, times)| changed > times.started && changed <= times.now)
 }
 
-/// A node, as `GET /nodes` tells of it.
+/// An item of `GET /nodes`.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct NodeSeen {
+struct ApiNode {
     #[serde(rename = "ID")]
     id: String,
     spec: NodeSpec,
     #[serde(default)]
     description: NodeDescription,
     status: NodeStatus,
-    manager_status: Option<ManagerSeen>,
+    manager_status: Option<ManagerStatus>,
 }
 
 #[derive(Deserialize)]
@@ -292,14 +297,14 @@ struct NodeStatus {
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct ManagerSeen {
+struct ManagerStatus {
     #[serde(default)]
     leader: bool,
     reachability: Option<String>,
 }
 
-impl From<NodeSeen> for Node {
-    fn from(seen: NodeSeen) -> Self {
+impl From<ApiNode> for Node {
+    fn from(seen: ApiNode) -> Self {
         let manager = seen.manager_status;
         Self {
             hostname: seen.description.hostname,
@@ -314,10 +319,10 @@ impl From<NodeSeen> for Node {
     }
 }
 
-/// A container, as `GET /containers/json` tells of it.
+/// An item of `GET /containers/json`.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct ContainerSeen {
+struct ApiContainer {
     id: String,
     names: Vec<String>,
     image: String,
@@ -326,18 +331,18 @@ struct ContainerSeen {
     #[serde(default)]
     status: String,
     labels: Option<BTreeMap<String, String>>,
-    ports: Option<Vec<PortSeen>>,
+    ports: Option<Vec<ApiPort>>,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct PortSeen {
+struct ApiPort {
     private_port: u16,
     #[serde(default)]
     public_port: u16,
 }
 
-impl ContainerSeen {
+impl ApiContainer {
     fn name(&self) -> &str {
         let first = self.names.first();
         first.map_or("", |name| name.trim_start_matches('/'))
@@ -347,7 +352,7 @@ impl ContainerSeen {
         self.state == "running"
     }
 
-    /// Returns whether it is a task of the services that keep MKE on each node.
+    /// Returns whether the container is a task of an MKE agent service.
     fn is_agent(&self) -> bool {
         ["ucp-agent", "ucp-worker-agent"]
             .iter()
@@ -368,7 +373,7 @@ impl ContainerSeen {
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct ServiceSeen {
+struct ApiService {
     spec: ServiceSpec,
 }
 
@@ -380,27 +385,32 @@ struct ServiceSpec {
     task_template: Value,
 }
 
-fn mke(answers: &Answers, containers: &[ContainerSeen], swarm: &Answers, ping: &Part) -> MkeOnHost {
-    // Workers with Windows have an agent only, whose name depends on how MKE was upgraded.
+fn mke(
+    responses: &Responses,
+    containers: &[ApiContainer],
+    swarm: &Responses,
+    ping: &Part,
+) -> MkeOnHost {
+    // Windows workers run only an agent, whose name depends on how MKE was upgraded.
     let is_proxy =
-        |one: &ContainerSeen| one.name() == "ucp-proxy" || one.image.contains("/ucp-agent-win:");
+        |one: &ApiContainer| one.name() == "ucp-proxy" || one.image.contains("/ucp-agent-win:");
     let mut running = containers.iter().filter(|one| one.is_running());
     let agents = running.clone().filter(|one| one.is_agent()).count();
     let proxy = running.find(|one| is_proxy(one));
-    // A list shows the id of an image whose tag was moved; the container itself keeps the name.
-    let inspected: Option<Value> = answers.get("/containers/ucp-proxy/json").pop();
+    // If a tag has moved, the container list shows the image id, but `inspect` still shows the tag.
+    let inspected: Option<Value> = responses.get("/containers/ucp-proxy/json").pop();
     let named = inspected
         .as_ref()
         .and_then(|one| one.pointer("/Config/Image"));
     let named = named.and_then(Value::as_str);
     let mut names: Vec<String> = containers
         .iter()
-        .map(ContainerSeen::name)
+        .map(ApiContainer::name)
         .filter(|name| name.starts_with("ucp-") || name.starts_with("k8s_"))
         .map(str::to_owned)
         .collect();
     names.sort();
-    let services: Vec<ServiceSeen> = swarm.get("/services");
+    let services: Vec<ApiService> = swarm.get("/services");
     let deployed_version = services
         .iter()
         .find(|one| matches!(one.spec.name.as_str(), "ucp-agent" | "ucp-manager-agent"))
@@ -425,8 +435,9 @@ fn mke(answers: &Answers, containers: &[ContainerSeen], swarm: &Answers, ping: &
     }
 }
 
-/// Reads the containers of a replica. Before version 2.7 they had no labels: their names end with its id.
-fn msr(containers: &[ContainerSeen], ping: &Part) -> MsrOnHost {
+/// Derives the replica's facts from its containers. Before MSR 2.7, they had no labels, so the
+/// replica id is taken from the end of the container name.
+fn msr(containers: &[ApiContainer], ping: &Part) -> MsrOnHost {
     let own = containers.iter();
     let own = own.filter(|one| one.name().starts_with("dtr-") && !one.name().contains('.'));
     let store = own

@@ -1,5 +1,5 @@
-//! Reads what the discovery script printed. Never fails on a part: what cannot be read is a fact
-//! that is missing; only an answer without its frame is an error.
+//! Parses the output of the discovery script. An unreadable part results in missing facts, not in
+//! an error.
 
 mod engine;
 mod network;
@@ -17,46 +17,25 @@ use rig::access::Place;
 use rig::privilege::Privilege;
 
 use crate::facts::parse::part::{Part, Question, hashes, os, text_hash, with_newline};
-use crate::facts::{Facts, FileHashes, Files, LockSeen, Machine, Network, Packages, System, Texts};
+use crate::facts::{
+    Facts, FileHashes, Files, Machine, Network, ObservedLock, Packages, System, Texts,
+};
 
-/// Why an answer could not be read at all.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 pub enum ParseError {
-    /// The script did not get to its end.
     #[error("the discovery script ended early, after part `{last}`")]
-    Truncated {
-        /// The last part that was printed.
-        last: String,
-    },
-    /// No line of the script was found in the output.
+    Truncated { last: String },
+    /// The output contains no header line of the script.
     #[error("the host did not print the output of the discovery script; it printed `{printed}`")]
-    NoAnswer {
-        /// The beginning of the output.
-        printed: String,
-    },
-    /// The facts of a Windows host are not a JSON object.
+    NoAnswer { printed: String },
     #[error("the facts are not a JSON object ({reason}); they begin with `{printed}`")]
-    NotJson {
-        /// What the parser reported.
-        reason: String,
-        /// The beginning of the text.
-        printed: String,
-    },
-    /// A fact of a Windows host is missing or has the wrong type.
+    NotJson { reason: String, printed: String },
+    /// A field in the JSON of a Windows host is missing or has the wrong type.
     #[error("invalid field `{name}`: {reason}")]
-    Field {
-        /// Its name in the JSON object.
-        name: &'static str,
-        /// What is wrong with it.
-        reason: String,
-    },
+    Field { name: &'static str, reason: String },
 }
 
-/// Reads the answer of one host.
-///
-/// # Errors
-///
-/// Fails where the output does not hold the whole answer: the script was cut off.
+/// Parses the output of one host. Fails if it is truncated, or if a Windows host sent invalid JSON.
 pub fn parse(output: &str, question: &Question<'_>) -> Result<Facts, ParseError> {
     let parts = parts(output, question.mark)?;
     if let Some(part) = parts.get("windows") {
@@ -103,7 +82,7 @@ pub fn parse(output: &str, question: &Question<'_>) -> Result<Facts, ParseError>
         },
         packages: Packages {
             installed: packages(&part("packages")),
-            database_error: package_trouble(&part("packages")),
+            database_error: package_database_error(&part("packages")),
             broken: broken_packages(&part("packages")),
         },
         has_engine_data: Known::Is(has_data),
@@ -155,13 +134,13 @@ fn parts(output: &str, mark: &str) -> Result<BTreeMap<String, Part>, ParseError>
     }
 }
 
-/// Returns the beginning of a text, for an error message.
+/// Shortens text to a single line for an error message.
 pub(crate) fn beginning(text: &str) -> String {
     let words: Vec<&str> = text.split_whitespace().take(200).collect();
     words.join(" ").chars().take(400).collect()
 }
 
-/// Reads `<mark> <part> <exit status>`.
+/// Parses `<mark> <part> <exit status>`.
 fn header<'a>(line: &'a str, mark: &str) -> Option<(&'a str, i32)> {
     let rest = line.strip_prefix(mark)?.strip_prefix(' ')?;
     let (name, status) = rest.split_once(' ')?;
@@ -183,7 +162,8 @@ fn machine(machine: &Part, data: Option<&Place>) -> Machine {
     }
 }
 
-/// Reads `rw /var/lib` for each place, and behind a header what `df` says of each, in the same order.
+/// Parses one line such as `rw /var/lib` per directory. `disks` is the output of `df`: a header,
+/// then the directories in the same order.
 fn places(places: &Part, disks: &Part) -> Vec<Place> {
     let place = |line: &String| {
         let (access, path) = line.split_once(' ')?;
@@ -205,7 +185,8 @@ fn places(places: &Part, disks: &Part) -> Vec<Place> {
     places
 }
 
-/// Reads `/dev/vda1 100 60 40 60% 640 320 /`: size, used, free, share, inodes, free ones, mount.
+/// Parses `/dev/vda1 100 60 40 60% 640 320 /`: device, size, used, free, usage, inodes, free
+/// inodes, mount point.
 fn read_disk(place: &mut Place, line: &str) {
     let words: Vec<&str> = line.split_whitespace().collect();
     let [device, _, _, free, _, inodes, free_inodes, mount @ ..] = words.as_slice() else {
@@ -214,7 +195,7 @@ fn read_disk(place: &mut Place, line: &str) {
     (*device).clone_into(&mut place.device);
     place.mount = mount.join(" ");
     place.free_kib = free.parse().ok();
-    // Some file systems make as many as are wanted, and say 0 of 0.
+    // File systems that allocate inodes on demand report 0 of 0.
     place.free_inodes = free_inodes
         .parse()
         .ok()
@@ -229,7 +210,7 @@ fn firewall(part: &Part) -> Option<Firewall> {
     })
 }
 
-/// Reads `ss -Htln state listening`: the local address is the third column.
+/// Parses `ss -Htln state listening`. The local address is the third column.
 fn ports(part: &Part) -> Vec<u16> {
     let mut ports: Vec<u16> = part
         .good()
@@ -259,9 +240,9 @@ fn packages(part: &Part) -> BTreeMap<String, String> {
         .collect()
 }
 
-/// Returns what the package manager says of a database that it cannot read. rpm lists nothing then, as on
-/// a bare host; the last line has the place.
-fn package_trouble(part: &Part) -> Option<String> {
+/// Returns the package manager's error if its database is unreadable. In that case, rpm lists no
+/// packages, as on a fresh host, and its last error line contains the path of the database.
+fn package_database_error(part: &Part) -> Option<String> {
     if matches!(part.status, 124 | 137) {
         return Some("no answer within 10 s".to_owned());
     }
@@ -273,7 +254,7 @@ fn package_trouble(part: &Part) -> Option<String> {
     }
 }
 
-/// Packages that dpkg has begun with and not brought to an end.
+/// Returns the packages that dpkg has only partly installed.
 fn broken_packages(part: &Part) -> Vec<String> {
     let is_broken = |status: &str| {
         matches!(
@@ -310,7 +291,7 @@ fn read_files(facts: &mut Facts, part: &impl Fn(&str) -> Part) {
         repository: hash(&texts.repository),
     };
     facts.files.texts = texts;
-    // Status 3 is a file that does not exist.
+    // Status 3 means that the file does not exist.
     let is_unreadable = |name: &str| !matches!(part(name).status, 0 | 3);
     let files = [
         ("daemon-json", LINUX.daemon_json),
@@ -331,23 +312,23 @@ fn read_files(facts: &mut Facts, part: &impl Fn(&str) -> Part) {
     }
 }
 
-/// Whether there is data that goes with the engine: that of containerd stays where others use it.
+/// The data of containerd counts only if no other software uses containerd.
 fn has_engine_data(directories: &Part, containerd_users: &BTreeSet<String>) -> bool {
     let has = |path: &str| directories.lines.iter().any(|line| line == path);
     has("/var/lib/docker") || has("/var/lib/containerd") && containerd_users.is_empty()
 }
 
-/// Reads the namespace of every task of containerd.
+/// Returns the namespaces of all containerd tasks that do not belong to the engine.
 fn containerd_users(part: &Part) -> BTreeSet<String> {
     let of_engine = |name: &str| matches!(name, "moby" | "plugins.moby");
     let namespaces = part.good().iter().filter(|name| !of_engine(name));
     namespaces.cloned().collect()
 }
 
-fn lock(part: &Part) -> Option<LockSeen> {
+fn lock(part: &Part) -> Option<ObservedLock> {
     let age_seconds = part.good().first()?.trim().parse().unwrap_or(0);
     let record: LockRecord = serde_json::from_str(part.good().get(1)?).ok()?;
-    Some(LockSeen {
+    Some(ObservedLock {
         age_seconds,
         record,
     })

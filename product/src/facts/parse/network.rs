@@ -1,11 +1,11 @@
-//! Which addresses a host has, and by which one the other nodes reach it.
+//! Parses the addresses of a host, and selects its internal address.
 
 use std::net::IpAddr;
 
 use crate::facts::parse::part::Question;
 use crate::facts::{Facts, InterfaceAddress};
 
-/// Reads `ip -o addr show`: `2: eth0    inet 10.0.0.1/24 brd ...`.
+/// Parses `ip -o addr show`: `2: eth0    inet 10.0.0.1/24 brd ...`.
 pub(super) fn addresses(lines: &[String]) -> Vec<InterfaceAddress> {
     lines
         .iter()
@@ -21,12 +21,12 @@ pub(super) fn addresses(lines: &[String]) -> Vec<InterfaceAddress> {
         .collect()
 }
 
-/// Finds the private interface and the internal address.
+/// Selects the private interface and the internal address.
 ///
-/// The rules of the seed, without its slips: the configured interface; else the interface of the
-/// first route to a private network; else that of the default route. On it the first IPv4 address
-/// that is not the connection address, else the connection address itself. Addresses that may move to another host
-/// count only if there is no other one.
+/// The rules are those of the Go Launchpad, without its bugs. The interface is the configured one,
+/// then that of the first route to a private network, then that of the default route. The address
+/// is the interface's first IPv4 address other than the connection address, with the connection
+/// address as the fallback. Floating addresses are used only if there is no other address.
 pub(super) fn internal(facts: &mut Facts, lines: &[String], question: &Question<'_>) {
     let interface = question
         .private_interface
@@ -53,8 +53,8 @@ pub(super) fn internal(facts: &mut Facts, lines: &[String], question: &Question<
     facts.network.private_interface = interface;
 }
 
-/// Returns the addresses that keepalived and its like add to an interface, and take away again: they are the second of
-/// their network, or have a network of their own. Some clouds give all hosts addresses of the latter kind.
+/// Returns the addresses that tools such as keepalived may move between hosts: secondary and /32
+/// addresses. Some clouds assign /32 addresses to all hosts.
 fn floating(lines: &[String]) -> Vec<IpAddr> {
     let lines = lines.iter().map(|line| line.split_whitespace());
     lines
@@ -72,9 +72,9 @@ fn device(route: &str) -> Option<String> {
     words.next().map(str::to_owned)
 }
 
-/// Interfaces that container engines and cluster networks make for themselves.
-fn is_made_by_software(interface: &str) -> bool {
-    // Administrators have bridges of their own: `br-lan`.
+/// Returns whether a container engine or a cluster network created the interface.
+fn is_container_interface(interface: &str) -> bool {
+    // Do not match bridges that administrators create, such as `br-lan`.
     let of_engine = interface.strip_prefix("br-");
     let is_id = |id: &str| id.len() == 12 && id.bytes().all(|byte| byte.is_ascii_hexdigit());
     let others = [
@@ -88,7 +88,7 @@ fn private_route(routes: &[String]) -> Option<String> {
         let network = route.split_whitespace().next()?.split('/').next()?;
         let network: std::net::Ipv4Addr = network.parse().ok()?;
         let device = device(route)?;
-        (network.is_private() && !is_made_by_software(&device)).then_some(device)
+        (network.is_private() && !is_container_interface(&device)).then_some(device)
     })
 }
 
@@ -104,7 +104,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_private_network_may_be_behind_a_bridge() {
+    fn the_private_route_skips_only_container_bridges() {
         for (routes, interface) in [
             (
                 &[
@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_that_moves_between_hosts_is_not_the_internal_one() {
+    fn prefers_a_fixed_address_to_a_floating_one() {
         let route = "10.0.0.0/24 dev eth0 proto kernel scope link src 10.0.0.11";
         for (reached_at, lines, internal) in [
             // keepalived, with and without a prefix length.
@@ -157,9 +157,9 @@ mod tests {
                 &["inet 203.0.113.5/24", "inet 10.0.0.11/24"],
                 "10.0.0.11",
             ),
-            // A cloud whose hosts have no other kind.
+            // A cloud that assigns only /32 addresses.
             ("198.51.100.7", &["inet 10.0.0.11/32"], "10.0.0.11"),
-            // Nothing that MKE could use.
+            // No address that MKE can use.
             ("fd00::11", &["inet6 fd00::11/64"], "fd00::11"),
         ] {
             let mut lines: Vec<String> = lines

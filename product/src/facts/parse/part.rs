@@ -1,4 +1,4 @@
-//! What a host is asked, and the parts of its answer.
+//! The inputs of the parser: the context of the query, and the parts of the output.
 
 use std::collections::BTreeMap;
 
@@ -6,24 +6,24 @@ use rig::hash::sha256;
 
 use crate::facts::Os;
 
-/// What is known before the script runs.
+/// The context that the parser needs in addition to the output.
 #[derive(Debug, Clone)]
 pub struct Question<'a> {
-    /// The mark of this run, first on every header line.
+    /// The marker that starts each header line.
     pub mark: &'a str,
     /// The configured private interface.
     pub private_interface: Option<&'a str>,
-    /// The address by which the host is reached.
+    /// The connection address.
     pub address: &'a str,
-    /// The names of the variables that the configuration sets there.
+    /// The names of the environment variables that are configured for the host.
     pub variables: &'a [String],
-    /// Our clock half way through the round trip, in seconds since the epoch.
+    /// The local time at the midpoint of the round trip, in seconds since the Unix epoch.
     pub now: f64,
-    /// Half of the round trip, in seconds: how far that may be off.
+    /// The margin of error of `now` in seconds: half the round-trip time.
     pub doubt: f64,
 }
 
-/// One part of the answer.
+/// One section of the script's output, with its exit status.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Part {
     pub(super) status: i32,
@@ -35,7 +35,7 @@ impl Part {
         self.lines.first().map_or("", String::as_str)
     }
 
-    /// The lines, if the part ended well.
+    /// Returns the lines, or an empty slice if the part failed.
     pub(super) fn good(&self) -> &[String] {
         if self.status == 0 { &self.lines } else { &[] }
     }
@@ -53,7 +53,7 @@ pub(super) fn with_newline(lines: &[String]) -> String {
     text
 }
 
-/// Returns the hash by which facts speak of a file's text.
+/// Hashes the contents of a file, ignoring trailing newlines.
 pub fn text_hash(text: &str) -> String {
     sha256(text.trim_end_matches('\n'))
 }
@@ -67,7 +67,7 @@ pub(super) fn os(text: &str) -> Os {
     }
 }
 
-/// Reads what `sha256sum` prints: the hashes of files, by name.
+/// Parses the output of `sha256sum` into hashes by file name.
 pub(super) fn hashes(part: &Part) -> BTreeMap<String, String> {
     let lines = part.good().iter().filter_map(|line| line.split_once(' '));
     lines

@@ -1,4 +1,4 @@
-//! Reads the facts of a Windows host, which are JSON. What the engine answers is the same as on Linux.
+//! Parses the JSON facts of a Windows host. The engine's responses are the same as on Linux.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -18,14 +18,15 @@ use crate::facts::{
     Facts, FileHashes, Files, Init, InterfaceAddress, Machine, Network, System, Texts,
 };
 
-/// Declares what `discover.ps1` prints. Fields are read one by one, because serde does not name a field of the wrong type.
+/// Declares the output of `discover.ps1`. Fields are deserialised one by one, because serde's type
+/// errors do not name the field.
 macro_rules! seen {
     ($($name:ident: $type:ty,)*) => {
-        struct Seen {
+        struct RawFacts {
             $($name: $type,)*
         }
 
-        impl Seen {
+        impl RawFacts {
             fn read(object: &Map<String, Value>) -> Result<Self, ParseError> {
                 Ok(Self { $($name: field(object, stringify!($name))?,)* })
             }
@@ -46,8 +47,8 @@ seen! {
     booted: i64,
     processors: u64,
     memory: u64,
-    places: Vec<SeenPlace>,
-    addresses: Vec<SeenAddress>,
+    places: Vec<RawPlace>,
+    addresses: Vec<RawAddress>,
     listening: Vec<u16>,
     has_engine: bool,
     started: Option<f64>,
@@ -64,32 +65,27 @@ seen! {
 }
 
 #[derive(Deserialize)]
-struct SeenPlace {
+struct RawPlace {
     path: String,
     drive: String,
     free: u64,
 }
 
 #[derive(Deserialize)]
-struct SeenAddress {
+struct RawAddress {
     interface: String,
     address: IpAddr,
     #[serde(default)]
     has_gateway: bool,
 }
 
-/// Reads the facts.
-///
-/// # Errors
-///
-/// Fails if the text is not a JSON object, or if a field is missing or has the wrong type.
 pub(super) fn parse(text: &str, question: &Question<'_>) -> Result<Facts, ParseError> {
     let object = serde_json::from_str(text).map_err(|error| ParseError::NotJson {
         reason: error.to_string(),
-        // The values in a damaged object may be secret.
+        // The values in a malformed object may be secret.
         printed: beginning(text.split_inclusive("\":").next().unwrap_or_default()),
     })?;
-    let seen = Seen::read(&object)?;
+    let seen = RawFacts::read(&object)?;
     let os_release = format!(
         "ID={}\nVERSION_ID=\"{}\"\nPRETTY_NAME=\"{}\"\n",
         configurer::windows::ID,
@@ -163,7 +159,7 @@ pub(super) fn parse(text: &str, question: &Question<'_>) -> Result<Facts, ParseE
     };
     network(&mut facts, &seen.addresses, question);
     engine(&mut facts, &|name| part(&seen, name));
-    facts.engine.needs_restart |= is_younger(seen.proxies_changed, &seen);
+    facts.engine.needs_restart |= changed_after_start(seen.proxies_changed, &seen);
     Ok(facts)
 }
 
@@ -177,7 +173,7 @@ fn field<T: DeserializeOwned>(
     T::deserialize(value).map_err(|error| invalid(error.to_string()))
 }
 
-fn place(seen: &SeenPlace) -> Place {
+fn place(seen: &RawPlace) -> Place {
     Place {
         path: seen.path.clone(),
         exists: true,
@@ -190,8 +186,8 @@ fn place(seen: &SeenPlace) -> Place {
     }
 }
 
-/// Returns the variables of the machine that the configuration or the record names, as lines. Others may be secret.
-/// Names have no case.
+/// Formats the machine's environment variables that are configured or owned by launchpad. Other
+/// variables are left out, because they may be secret. Names are case-insensitive.
 fn variables(found: &BTreeMap<String, String>, question: &Question<'_>, owned: &Owned) -> String {
     let mut known = BTreeSet::new();
     let names = question.variables.iter().chain(owned.environment.keys());
@@ -202,11 +198,11 @@ fn variables(found: &BTreeMap<String, String>, question: &Question<'_>, owned: &
     environment::to_text(found.filter(|(name, _)| known.contains(&name.to_ascii_uppercase())))
 }
 
-/// Finds the address by which other nodes reach the host: the first one of the configured interface that is not the
-/// address of the connection, else one of a private network.
+/// Selects the internal address: the first address of the private interface, preferably not the
+/// connection address. By default, that interface is the first one in a private network.
 ///
-/// An engine in a swarm takes the addresses of an interface over, and gives them to one of its own.
-fn network(facts: &mut Facts, seen: &[SeenAddress], question: &Question<'_>) {
+/// In a swarm, the engine moves the addresses of an interface to `vEthernet (<interface>)`.
+fn network(facts: &mut Facts, seen: &[RawAddress], question: &Question<'_>) {
     let plain = |name: &str| {
         let inner = name.strip_prefix("vEthernet (");
         let inner = inner.and_then(|rest| rest.strip_suffix(')'));
@@ -223,7 +219,7 @@ fn network(facts: &mut Facts, seen: &[SeenAddress], question: &Question<'_>) {
     let usable = seen
         .iter()
         .filter(|one| !is_of_engine(&plain(&one.interface)));
-    let is_private = |one: &&SeenAddress| match one.address {
+    let is_private = |one: &&RawAddress| match one.address {
         IpAddr::V4(address) => address.is_private(),
         IpAddr::V6(_) => false,
     };
@@ -247,8 +243,8 @@ fn network(facts: &mut Facts, seen: &[SeenAddress], question: &Question<'_>) {
     facts.network.private_interface = interface;
 }
 
-/// Returns a part as a host with Linux would tell it.
-fn part(seen: &Seen, name: &str) -> Part {
+/// Builds the equivalent part of the Linux output, for the shared engine parser.
+fn part(seen: &RawFacts, name: &str) -> Part {
     let good = |lines: Vec<String>| Part { status: 0, lines };
     let absent = Part {
         status: 3,
@@ -256,7 +252,7 @@ fn part(seen: &Seen, name: &str) -> Part {
     };
     match name {
         "engine" if seen.started.is_some() => good(seen.answers.clone()),
-        // As curl says it where nothing listens.
+        // The exit status of curl for a refused connection.
         "engine" => Part {
             status: 7,
             lines: Vec::new(),
@@ -279,9 +275,9 @@ fn part(seen: &Seen, name: &str) -> Part {
     }
 }
 
-/// Returns whether something was changed since the engine was started. A time that is yet to come was written by another
-/// clock, and says nothing.
-fn is_younger(changed: Option<f64>, seen: &Seen) -> bool {
+/// Returns whether `changed` is later than the start of the engine. A timestamp in the future comes
+/// from another clock, and is ignored.
+fn changed_after_start(changed: Option<f64>, seen: &RawFacts) -> bool {
     let (Some(changed), Some(started)) = (changed, seen.started) else {
         return false;
     };
@@ -336,7 +332,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bad_answer_names_the_field_or_shows_the_text() {
+    fn parse_errors_name_the_field_or_quote_the_output() {
         let (mut wrong, mut missing) = (seen(), seen());
         wrong["started"] = json!({});
         missing.as_object_mut().unwrap().remove("has_engine");
@@ -356,7 +352,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_becomes_the_facts_of_a_host() {
+    fn parses_the_facts_of_a_windows_host() {
         let facts = read(&seen(), None);
 
         assert!(facts.is_windows() && facts.has_root());
@@ -375,7 +371,7 @@ mod tests {
     }
 
     #[test]
-    fn the_internal_address_is_found_although_the_engine_has_taken_it() {
+    fn finds_the_internal_address_on_a_vethernet_interface() {
         for (configured, interface, address) in [
             (None, "Ethernet 2", "10.0.0.30"),
             (Some("Ethernet 2"), "Ethernet 2", "10.0.0.30"),
@@ -390,7 +386,7 @@ mod tests {
     }
 
     #[test]
-    fn an_engine_is_restarted_for_proxies_that_it_does_not_have_yet() {
+    fn a_proxy_change_after_the_engine_started_requires_a_restart() {
         let mut seen = seen();
         seen["proxies_changed"] = json!(1_795_000_060.0);
         assert!(read(&seen, None).engine.needs_restart);
@@ -400,7 +396,7 @@ mod tests {
     }
 
     #[test]
-    fn an_engine_that_does_not_run_is_silent_and_one_that_is_not_there_is_absent() {
+    fn distinguishes_a_stopped_engine_from_a_missing_one() {
         let mut seen = seen();
         seen["started"] = Value::Null;
         assert!(read(&seen, None).is_silent());
