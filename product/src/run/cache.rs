@@ -1,10 +1,10 @@
-//! Storage for caches that live as long as a run, and belong to the modules above it.
+//! Storage for caches that live as long as a run. Higher-level modules define their types.
 
 use std::any::{Any, TypeId};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// The mutable state of a run, by type. Each subject keeps its type private, so no other can access it.
+/// The mutable state of a run, by type. Each module keeps its type private for exclusive access.
 #[derive(Default)]
 pub(super) struct Caches(Mutex<BTreeMap<TypeId, Arc<dyn Any + Send + Sync>>>);
 

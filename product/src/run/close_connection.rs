@@ -1,4 +1,4 @@
-//! Removes this run's registry login from a host, whatever the end of the run.
+//! Removes this run's registry login from a host, regardless of the outcome of the run.
 
 use async_trait::async_trait;
 use phase::{Closing, Context, Failure, HostId, HostState};
@@ -6,7 +6,6 @@ use phase::{Closing, Context, Failure, HostId, HostState};
 use crate::run::domain::MkeDomain;
 use crate::run::failure::explain;
 
-/// Removes the login of this run.
 pub struct CloseConnection;
 
 #[async_trait]

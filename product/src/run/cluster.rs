@@ -11,67 +11,59 @@ use crate::facts::{EngineState, Facts, Node, Notes, SwarmState};
 use crate::run::Run;
 use crate::tool::{LABEL_OPERATION, LABEL_VERSION, MKE, UPGRADE_OPERATION};
 
-/// What is known about the cluster.
-///
-/// A phase sees only the hosts in its scope. Questions about all hosts are answered here.
+/// A phase sees only the hosts in its scope, so it reads facts that depend on all hosts from here.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Cluster {
-    /// The manager that cluster-wide commands go to: the raft leader where there is a swarm, else
-    /// the first manager of the configuration.
+    /// The manager that runs cluster-wide commands: the raft leader, or the first configured
+    /// manager if there is no swarm.
     pub leader: Option<HostId>,
-    /// Id of the swarm.
     pub swarm_id: Option<Known<String>>,
-    /// The address by which nodes join, with its port.
+    /// The address and port that nodes use to join.
     pub join_address: Option<String>,
-    /// The nodes as the leader sees them, by node id.
+    /// The nodes that the leader lists, by node id.
     pub nodes: BTreeMap<String, Node>,
-    /// What is known of MKE.
     pub mke: Mke,
-    /// The version that an installer, which an earlier run has started, is installing.
+    /// The version that an installer from an earlier run is installing.
     pub install_under_way: Option<String>,
-    /// Whether a manager has the container of an upgrade that an earlier run has started.
+    /// Whether a manager has an upgrade container from an earlier run.
     pub has_upgrade_under_way: bool,
-    /// Whether hosts will join for which images have to be pulled.
+    /// Whether any joining host needs images to be pulled.
     pub hosts_to_join: bool,
-    /// The images of MKE, once the installer has listed them.
+    /// The MKE images, once the installer has listed them.
     pub images: Vec<String>,
-    /// Those for workers with Windows.
     pub windows_images: Vec<String>,
-    /// Whether any host runs Windows.
     #[serde(skip)]
     pub has_windows: bool,
     /// The internal addresses of all hosts.
     #[serde(skip)]
     pub addresses: Vec<IpAddr>,
-    /// Whether workers will wait for their upgrade of MKE, once the managers are upgraded.
+    /// Whether the MKE upgrade of the managers defers the workers.
     pub holds_workers: bool,
-    /// Hosts with a replica of MSR that the configuration has as workers.
+    /// Hosts that have an MSR replica, but are configured as workers.
     #[serde(skip)]
     pub workers_with_replica: BTreeSet<HostId>,
-    /// The hosts that collect packages for a bundle: one for each system.
+    /// The hosts that collect packages for a bundle: one per system.
     #[serde(skip)]
     pub collectors: BTreeSet<HostId>,
-    /// Whether this run has changed something that MKE's health may depend on.
+    /// Whether this run made a change that may affect the health of MKE.
     pub is_disturbed: bool,
 }
 
-/// Whether MKE is on the cluster.
+/// The installation state of MKE.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Mke {
-    /// Nothing of it is there.
     #[default]
     Absent,
-    /// The managers cannot say: their engine does not answer.
+    /// The managers do not respond, or have no leader.
     Unknown,
-    /// Parts of it are there, left by an install that did not end.
+    /// An unfinished installation has left some components.
     Partial,
-    /// It is installed, in this version.
+    /// Contains the version.
     Installed(String),
 }
 
 impl Cluster {
-    /// Returns the version of MKE that is installed.
     pub fn mke_version(&self) -> Option<&str> {
         match &self.mke {
             Mke::Installed(version) => Some(version),
@@ -86,13 +78,12 @@ impl Cluster {
         (version < run.config.mke.version).then_some(installed)
     }
 
-    /// Returns whether there is a swarm.
     pub fn has_swarm(&self) -> bool {
         self.swarm_id.is_some()
     }
 }
 
-/// Derives what is known of the cluster from its hosts.
+/// Derives the facts of the cluster from those of its hosts.
 pub fn summarise<D>(run: &Run, hosts: &States<D>) -> Cluster
 where
     D: Domain<Facts = Facts, Notes = Notes>,
@@ -107,7 +98,7 @@ where
             .iter()
             .filter(|(_, host)| host.facts.swarm.is_manager)
     };
-    // If the leader has moved to a manager that was not asked since, the newest list of nodes counts.
+    // If leadership has moved to a manager with stale facts, use the most recent node list.
     let rank = |facts: &Facts| {
         let refreshed_at = facts.refreshed_at.filter(|_| !facts.nodes.is_empty());
         (facts.swarm.is_leader, refreshed_at)
@@ -121,7 +112,7 @@ where
         )
         .or_else(|| managers.first());
     let swarm_id = in_swarm().find_map(|(_, host)| host.facts.swarm.cluster_id.clone());
-    // A manager that joins in this run does not know the nodes yet.
+    // A manager that joins in this run has no node list yet.
     let nodes = leader
         .into_iter()
         .chain(in_swarm())
@@ -144,7 +135,7 @@ where
         leader: leader
             .map(|(id, _)| *id)
             .or_else(|| run.managers().into_iter().next()),
-        // Without a quorum managers do not know the id of their swarm.
+        // Without a quorum, managers do not report the swarm id.
         swarm_id: swarm_id.or_else(|| in_swarm().next().map(|_| Known::AfterApply)),
         join_address: leader.map(|(id, host)| run.swarm_address(*id, &host.facts)),
         nodes: nodes
@@ -152,7 +143,7 @@ where
             .find(|nodes| !nodes.is_empty())
             .cloned()
             .unwrap_or_default(),
-        mke: judge_mke(managers.iter().map(|(_, host)| &host.facts)),
+        mke: mke_state(managers.iter().map(|(_, host)| &host.facts)),
         install_under_way: install.map(|found| found.label(LABEL_VERSION).to_owned()),
         has_upgrade_under_way,
         hosts_to_join: hosts.iter().map(|(id, host)| (id, &**host)).any(joins),
@@ -177,7 +168,7 @@ where
     }
 }
 
-/// Returns the images that the installer has listed on one of the managers.
+/// Returns the first non-empty image list in the notes of the managers.
 fn listed(
     managers: &[(HostId, &HostState<impl Domain<Notes = Notes>>)],
     of: impl Fn(&Notes) -> &Vec<String>,
@@ -187,14 +178,12 @@ fn listed(
     found.cloned().unwrap_or_default()
 }
 
-/// Judges whether MKE is installed.
-///
-/// Installed means: a manager runs the proxy, and the swarm has the service that keeps it there.
-/// An engine that does not answer says nothing: then the answer is [`Mke::Unknown`], unless
-/// another manager knows.
-fn judge_mke<'a>(mut managers: impl Iterator<Item = &'a Facts> + Clone) -> Mke {
+/// MKE is installed if a manager runs the proxy, and the swarm has the agent service that maintains
+/// it. If an engine does not respond, the state is [`Mke::Unknown`], unless another manager
+/// confirms the installation.
+fn mke_state<'a>(mut managers: impl Iterator<Item = &'a Facts> + Clone) -> Mke {
     let has_agent = managers.clone().any(|facts| !facts.mke.services.is_empty());
-    // Managers are upgraded one after the other: the cluster is at the release of the last one.
+    // Managers are upgraded one at a time, so the cluster's version is the lowest one.
     let version = managers
         .clone()
         .filter_map(|facts| facts.mke.proxy_version.clone())
@@ -202,11 +191,11 @@ fn judge_mke<'a>(mut managers: impl Iterator<Item = &'a Facts> + Clone) -> Mke {
     let has_parts = managers
         .clone()
         .any(|facts| !facts.mke.containers.is_empty());
-    // An engine that runs knows the state of its swarm: one that does not will be started by this
-    // run, and has not been asked since.
+    // A running engine always reports a swarm state. An unknown state means that this run will
+    // start the engine, and has not queried it yet.
     let silent = managers.any(|facts| match &facts.engine.state {
         EngineState::Silent(_) => true,
-        // Nor does it know services while the swarm has no leader.
+        // Services cannot be listed while the swarm has no leader.
         EngineState::Running => {
             facts.swarm.state == SwarmState::Unknown || facts.is_without_leader()
         }
@@ -221,7 +210,7 @@ fn judge_mke<'a>(mut managers: impl Iterator<Item = &'a Facts> + Clone) -> Mke {
     }
 }
 
-/// Returns the hosts that collect packages: one for each system.
+/// Selects one host per system to collect packages.
 fn collectors<'f>(hosts: impl Iterator<Item = (HostId, &'f Facts)>) -> BTreeSet<HostId> {
     let mut systems = BTreeSet::new();
     let is_first = |(_, facts): &(HostId, &Facts)| {
@@ -249,47 +238,47 @@ mod tests {
     }
 
     #[test]
-    fn a_silent_engine_is_not_an_absent_mke() {
+    fn mke_state_is_unknown_if_the_engine_does_not_respond() {
         let silent = manager(None, &[], EngineState::Silent("no answer".into()));
 
-        assert_eq!(judge_mke([&silent].into_iter()), Mke::Unknown);
+        assert_eq!(mke_state([&silent].into_iter()), Mke::Unknown);
     }
 
     #[test]
-    fn managers_without_a_leader_do_not_know_whether_mke_is_whole() {
+    fn mke_state_is_unknown_without_a_leader() {
         let mut manager = manager(Some("3.8.8"), &[], EngineState::Running);
         manager.swarm.is_manager = true;
         manager.swarm.error = Some("The swarm does not have a leader.".to_owned());
 
-        assert_eq!(judge_mke([&manager].into_iter()), Mke::Unknown);
+        assert_eq!(mke_state([&manager].into_iter()), Mke::Unknown);
     }
 
     #[test]
-    fn another_manager_can_tell_for_a_silent_one() {
+    fn one_responsive_manager_confirms_the_installation() {
         let silent = manager(None, &[], EngineState::Silent("no answer".into()));
-        let well = manager(Some("3.8.8"), &["ucp-agent"], EngineState::Running);
+        let healthy = manager(Some("3.8.8"), &["ucp-agent"], EngineState::Running);
 
         assert_eq!(
-            judge_mke([&silent, &well].into_iter()),
+            mke_state([&silent, &healthy].into_iter()),
             Mke::Installed("3.8.8".into())
         );
     }
 
     #[test]
-    fn mke_is_upgraded_when_the_last_manager_is() {
+    fn the_mke_version_is_the_lowest_of_all_managers() {
         let new = manager(Some("3.8.12"), &["ucp-agent"], EngineState::Running);
         let old = manager(Some("3.8.8"), &["ucp-agent"], EngineState::Running);
 
         assert_eq!(
-            judge_mke([&new, &old].into_iter()),
+            mke_state([&new, &old].into_iter()),
             Mke::Installed("3.8.8".into())
         );
     }
 
     #[test]
-    fn a_proxy_without_its_service_is_half_an_install() {
+    fn a_proxy_without_the_agent_service_is_a_partial_installation() {
         let half = manager(Some("3.8.8"), &[], EngineState::Running);
 
-        assert_eq!(judge_mke([&half].into_iter()), Mke::Partial);
+        assert_eq!(mke_state([&half].into_iter()), Mke::Partial);
     }
 }

@@ -1,4 +1,4 @@
-//! Makes the handles of hosts, and hands what happens on them to the event stream.
+//! Creates host handles, and forwards their activity to the event stream.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,40 +11,35 @@ use rig::redact::Redactor;
 use rig::retry::Backoff;
 use rig::{Confirm, Connector, Endpoint, Host, HostOptions};
 
-/// What every host handle of a run is made of.
+/// The settings that all host handles of a run share.
 pub struct Connecting {
-    /// Makes connections.
     pub connector: Arc<dyn Connector>,
-    /// Where what happens on hosts is told.
     pub emitter: Emitter,
-    /// Knows the secrets of the run.
     pub redactor: Redactor,
-    /// Bounds that all hosts share.
     pub limits: SharedLimits,
-    /// How connecting is tried again.
+    /// The retry policy for connection attempts.
     pub backoff: Backoff,
-    /// Refuse every command that changes something.
+    /// Whether commands that change a host are rejected.
     pub dry_run: bool,
-    /// Asked before each command (`--confirm`).
+    /// Prompts before each command (`--confirm`).
     pub confirm: Option<Arc<dyn Confirm>>,
 }
 
-/// How a host is reached and treated.
+/// The connection settings of one host.
 #[derive(Debug, Clone, Copy)]
 pub struct HostAccess<'a> {
-    /// Its connection.
     pub connection: &'a Endpoint,
-    /// Whether sudo is used without asking whether it is needed.
+    /// Whether sudo is used without checking whether it is needed.
     pub sudo_override: bool,
-    /// Whether docker commands of the user are run through sudo.
+    /// Whether the user's docker commands run through sudo.
     pub sudo_docker: bool,
-    /// The wanted environment, whose proxies every command gets; `None` leaves commands what the
-    /// login gives them.
+    /// The configured environment, whose proxy variables are passed to every command. With `None`,
+    /// commands keep the login environment.
     pub environment: Option<&'a BTreeMap<String, String>>,
 }
 
 impl Connecting {
-    /// Returns what is usual: no secret is known, and every command is carried out without a question.
+    /// Uses the defaults: no secrets to redact, no dry run and no prompts.
     pub fn new(connector: Arc<dyn Connector>, emitter: Emitter) -> Self {
         Self {
             connector,
@@ -57,12 +52,7 @@ impl Connecting {
         }
     }
 
-    /// Makes the handle of a host and connects.
-    ///
-    /// # Errors
-    ///
-    /// Fails where the host cannot be connected to, once that will not pass or the deadline is
-    /// over.
+    /// Connects to a configured host. Retries until an error is permanent or the deadline expires.
     pub async fn open(
         &self,
         id: HostId,
@@ -78,11 +68,7 @@ impl Connecting {
         self.open_with(id, name, &access).await
     }
 
-    /// Makes the handle of a host that need not be one of the configuration, and connects.
-    ///
-    /// # Errors
-    ///
-    /// As [`Connecting::open`].
+    /// Like [`Connecting::open`], for a host that does not have to be in the configuration.
     pub async fn open_with(
         &self,
         id: HostId,
@@ -97,7 +83,7 @@ impl Connecting {
         Ok(host)
     }
 
-    /// Makes the handle of a host; it is connected to when it is first needed.
+    /// Creates a host handle that connects on first use.
     pub fn handle(&self, id: HostId, name: &str, access: &HostAccess<'_>) -> Host {
         let observer = EventObserver {
             emitter: self.emitter.clone(),
@@ -127,7 +113,6 @@ impl Connecting {
     }
 }
 
-/// Explains why a host cannot be connected to.
 pub fn unreachable(error: &rig::ConnectError) -> Failure {
     let failure = Failure::new("cannot connect")
         .caused_by(error)
@@ -135,11 +120,11 @@ pub fn unreachable(error: &rig::ConnectError) -> Failure {
     error.hint().into_iter().fold(failure, Failure::hint)
 }
 
-/// Hands the observations of one host to the event stream.
+/// Forwards the observations of one host to the event stream.
 struct EventObserver {
     emitter: Emitter,
     host: String,
-    /// Commands are numbered for each host; events number them for the run.
+    /// The offset that makes this host's command ids unique within the run.
     first_id: u64,
 }
 

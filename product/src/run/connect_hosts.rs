@@ -9,7 +9,6 @@ use crate::facts::Facts;
 use crate::run::connect::Connecting;
 use crate::run::domain::MkeDomain;
 
-/// Opens connections.
 pub struct Connect(pub Arc<Connecting>);
 
 #[async_trait]

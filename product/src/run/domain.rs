@@ -1,20 +1,20 @@
-//! The types by which the phase manager knows the product.
+//! The types that represent the product in the phase manager.
 
 /// The product: MCR, MKE and MSR.
 pub struct MkeDomain;
 
-/// The hosts that take part in a phase, with what is known of them.
+/// The hosts in the scope of a phase, with their facts.
 pub type Hosts = phase::Hosts<MkeDomain>;
 
 /// A part of the facts that a step can change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Aspect {
-    /// Anything: the whole discovery script.
+    /// All facts from the discovery script.
     Everything,
-    /// The node's membership in the swarm.
+    /// The swarm membership of the node.
     Membership,
-    /// Everything, and the health of the replicas as the one on this host reports it.
+    /// All facts, and the health of the MSR replicas as reported by the local replica.
     Health,
-    /// Facts that the step reads from the host itself, because it waits for them.
+    /// Facts that the step reads itself, because it polls them.
     Reported,
 }

@@ -1,13 +1,12 @@
-//! Turns the errors of `rig` into failures that events can carry.
+//! Converts `rig` errors into failures for the event stream.
 
 use phase::Failure;
 use phase::failure::FailedCommand;
 use rig::CommandError;
 
-/// How many lines of standard error a failure shows.
 const STDERR_LINES: usize = 20;
 
-/// Explains why a command on a host failed.
+/// Converts a command error into a failure with the message `what`.
 pub fn explain(what: &str, error: &CommandError) -> Failure {
     let failure = explain_briefly(what, error);
     match error.exited() {
@@ -20,7 +19,7 @@ pub fn explain(what: &str, error: &CommandError) -> Failure {
     }
 }
 
-/// Explains why a command on a host failed, without its text and its standard error.
+/// Like [`explain`], without the command line and its standard error.
 pub fn explain_briefly(what: &str, error: &CommandError) -> Failure {
     let mut failure = Failure::new(what).caused_by(error);
     if let Some(hint) = error.hint() {
@@ -32,7 +31,7 @@ pub fn explain_briefly(what: &str, error: &CommandError) -> Failure {
     failure
 }
 
-/// Explains why a command on a host failed, with a step that helps where the error names none.
+/// Like [`explain`], with a fallback hint for errors that have none.
 pub fn explain_or(what: &str, error: &CommandError, otherwise: impl Into<String>) -> Failure {
     let failure = explain(what, error);
     match failure.hint {
@@ -41,7 +40,6 @@ pub fn explain_or(what: &str, error: &CommandError, otherwise: impl Into<String>
     }
 }
 
-/// Returns the lines of standard error that a failure shows.
 pub fn last_lines(stderr: &str) -> Vec<String> {
     let mut tail: Vec<String> = stderr
         .lines()
@@ -53,7 +51,6 @@ pub fn last_lines(stderr: &str) -> Vec<String> {
     tail
 }
 
-/// Explains why an action on a host failed.
 pub fn explain_action(error: &configurer::ActionError) -> Failure {
     explain(&error.to_string(), &error.source)
 }

@@ -13,36 +13,33 @@ use serde::{Deserialize, Serialize};
 use crate::archive::offline_bundle::OfflineBundle;
 use crate::run::Run;
 
-/// What the user asked for on the command line and in the environment.
+/// The options from the command line and the environment.
 #[derive(Debug, Clone)]
 pub struct RunInputs {
-    /// `--concurrency`: how many workers may be unavailable at the same time.
+    /// `--concurrency`: the maximum number of unavailable workers.
     pub max_unavailable: Option<Bound>,
-    /// `--drain-timeout`: how long a worker may take to be empty.
     pub drain_timeout: Option<Duration>,
-    /// `--force-drain`: go on then, although something still runs there.
+    /// `--force-drain`: continue after the drain timeout, even if workloads are still running.
     pub forces_drain: bool,
-    /// `--force-upgrade`: upgrade every engine to the newest of its channel.
+    /// `--force-upgrade`: upgrade every engine to the newest version in its channel.
     pub forces_upgrade: bool,
-    /// `--repair-msr`: make a registry of the replica that is left, if most are lost.
+    /// `--repair-msr`: rebuild MSR from the surviving replica if the majority is lost.
     pub repairs_msr: bool,
-    /// `--rename`: record the configured name in a cluster that has another.
+    /// `--rename`: replace the recorded cluster name with the configured one.
     pub renames: bool,
-    /// Whether newer engines than those of the hosts are named, although nobody asks for them.
+    /// Whether to report newer engine versions even if no upgrade is requested.
     pub names_newer_engines: bool,
-    /// `--only`: the hosts that may be changed; all of them without it.
+    /// `--only`: the hosts that may be changed. `None` means all hosts.
     pub only: Option<BTreeSet<HostId>>,
     /// `--debug`: pass `--debug` to the installer.
     pub debug: bool,
-    /// Credentials of registries.
     pub logins: Vec<RegistryLogin>,
-    /// Which releases can follow each other, and which fit each other.
+    /// The supported upgrade paths and version combinations.
     pub compatibility: Compatibility,
     /// Whether backups can be stored; false with `--no-backup`.
     pub stores_backups: bool,
-    /// `--bundle`: where packages and images come from.
+    /// `--bundle`: the source of packages and images.
     pub bundle: Option<Arc<OfflineBundle>>,
-    /// Whether this run collects an offline bundle.
     pub collects_bundle: bool,
 }
 
@@ -67,22 +64,19 @@ impl Default for RunInputs {
     }
 }
 
-/// How a run treats workers that it changes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DrainSettings {
-    /// How many may be unavailable at the same time.
     pub max_unavailable: usize,
-    /// How many seconds one may take to be empty.
+    /// Timeout for draining one worker.
     pub drain_seconds: u64,
-    /// What happens to one that is not empty by then: `stop`, `skip` or `force`.
+    /// The action after the timeout: `stop`, `skip` or `force`.
     pub drain_policy: String,
-    /// The only hosts that may be changed; all of them if there are none.
+    /// The hosts that may be changed. Empty means all hosts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub only: Vec<String>,
 }
 
 impl DrainSettings {
-    /// Returns what the configuration and the command line say.
     pub fn of(run: &Run) -> Self {
         let policy = match run.drain_policy() {
             DrainPolicy::Stop => "stop",
@@ -123,12 +117,12 @@ impl fmt::Display for DrainSettings {
     }
 }
 
-/// Tells the time: seconds since the epoch, as a value that a test can hand in.
+/// A wall clock that tests can replace.
 #[derive(Clone)]
 pub struct Clock(pub Arc<dyn Fn() -> f64 + Send + Sync>);
 
 impl Clock {
-    /// Returns the time now, in seconds since the epoch.
+    /// Returns the time in seconds since the Unix epoch.
     pub fn now(&self) -> f64 {
         (self.0)()
     }

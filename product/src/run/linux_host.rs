@@ -10,7 +10,7 @@ use rig::Host;
 pub struct LinuxHost(Host);
 
 impl LinuxHost {
-    /// Returns `None` for a worker, which may run Windows. Managers and replicas of MSR always run Linux.
+    /// Returns `None` for a worker, which may run Windows. Managers and MSR hosts always run Linux.
     pub(crate) fn of(host: &Host, role: Role) -> Option<Self> {
         match role {
             Role::Manager | Role::Msr => Some(Self(host.clone())),

@@ -1,8 +1,8 @@
-//! The run lock on the managers: a directory in `/run`, made atomically, gone with a reboot.
+//! The run lock: a directory in `/run` on the managers, created atomically and cleared by a reboot.
 //!
-//! While there is no swarm the first manager of the configuration holds it; with one, every
-//! manager does, taken in configuration order. A manager on which a dead run has left its lock
-//! joins them, so that the lock is taken over and given back.
+//! Without a swarm, the lock is acquired on the first configured manager. With a swarm, it is
+//! acquired on all managers, in configuration order. Managers with a stale lock are always
+//! included, so that the stale lock is taken over and released.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -20,31 +20,31 @@ use crate::run::Run;
 use crate::run::failure::explain;
 use crate::run::linux_host::LinuxHost;
 
-/// Takes the lock. $1 record, $2 id of the run in it, $3 `break` or `keep`, $4 seconds after which a lock
-/// is stale. Prints `ours <last run>` or `held <age> <record>`.
+/// Arguments: the record, its run id, `break` or `keep`, and the seconds after which a lock is
+/// stale. Prints `ours <last run>` or `held <age> <record>`.
 const ACQUIRE: &str = include_str!("scripts/acquire_lock.sh");
 
-/// Sends a heartbeat. $1 run id. Prints `kept` or `lost`.
+/// Sends a heartbeat. Argument: the run id. Prints `kept` or `lost`.
 const RENEW: &str = include_str!("scripts/renew_lock.sh");
 
-/// How long a manager may take to renew the lock, a connection that is made again included. The
-/// others count without it, and then it is tried again.
-const ANSWER: Duration = Duration::from_secs(12);
+/// Timeout for one manager to renew the lock, including a reconnect. After a timeout, the other
+/// managers decide the result, and the next heartbeat retries.
+const RENEW_TIMEOUT: Duration = Duration::from_secs(12);
 
 const FAILED: &str = "the run lock cannot be renewed";
 
-/// Gives the lock back. $1 run id.
+/// Argument: the run id.
 const RELEASE: &str = include_str!("scripts/release_lock.sh");
 
-/// The lock of one run, on the hosts that discovery has found.
+/// Stores the lock of one run on the discovered managers.
 pub struct HostLocks {
     run: Arc<Run>,
-    /// The hosts that hold it for us.
+    /// The hosts on which this run holds the lock.
     held: Mutex<Vec<LinuxHost>>,
 }
 
 impl HostLocks {
-    /// Makes the lock of a run; nothing is taken yet.
+    /// Does not acquire the lock yet.
     pub fn new(run: Arc<Run>) -> Self {
         Self {
             run,
@@ -59,12 +59,12 @@ impl HostLocks {
             .clone()
     }
 
-    /// Returns the managers that hold the lock, with the run that discovery saw as the last on
-    /// each: all that are connected where any is in a swarm, else the first and those on which a
-    /// lock was seen.
+    /// Returns the managers to lock, each with the last run id that discovery found on it. If any
+    /// manager is in a swarm, these are all connected managers. Otherwise, they are the first
+    /// manager and any manager with an existing lock.
     ///
-    /// The first manager is always among them, so that a run that begins before there is a swarm
-    /// and one that begins after it meet there.
+    /// The first manager is always included, so that runs that start before and after the creation
+    /// of the swarm exclude each other.
     fn holders(&self) -> Vec<(LinuxHost, Option<String>)> {
         let observed = self.run.cache::<Observed>();
         let seen = observed.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -102,8 +102,8 @@ impl LockStore for HostLocks {
                 Ok(Answer::Held { by, age }) => Ok(Acquired::Held { by, age }),
                 Err(failure) => Err(failure),
             };
-            // What was taken on others goes back, the one that did not answer included: it may
-            // have taken it all the same. Why it failed counts, not whether this works.
+            // Roll back, including on the host that failed: it may have acquired the lock anyway.
+            // Release errors are ignored, so that the original failure is reported.
             for (host, _) in &holders[..=index] {
                 let _ = release(host, record).await;
             }
@@ -123,10 +123,13 @@ impl LockStore for HostLocks {
                 .timeout(Duration::from_secs(10))
                 .elevated()
                 .at_once();
-            (host, tokio::time::timeout(ANSWER, host.run(command)).await)
+            (
+                host,
+                tokio::time::timeout(RENEW_TIMEOUT, host.run(command)).await,
+            )
         });
-        // One manager whose engine or network is being restarted must not end the run: the lock
-        // is lost only where a manager says so, or none of them answers.
+        // A restart of one manager's engine or network must not end the run. The lock is lost only
+        // if a manager reports the loss, or if no manager responds.
         let mut answered = false;
         let mut trouble = None;
         for (host, result) in futures_util::future::join_all(renewals).await {
@@ -161,12 +164,12 @@ impl LockStore for HostLocks {
     }
 }
 
-/// Runs a command that does no harm if it runs twice: again where the connection is lost over it. Whether
-/// the lock was taken or given back is not known then.
-async fn repeat_if_lost(host: &LinuxHost, command: Command) -> Result<Output, CommandError> {
+/// Runs an idempotent command. Retries if the connection is lost, because the state of the lock is
+/// then unknown.
+async fn retry_on_disconnect(host: &LinuxHost, command: Command) -> Result<Output, CommandError> {
     let backoff = Backoff {
         deadline: Duration::from_secs(10),
-        // Rehearsals are repeatable.
+        // A fixed seed keeps rehearsals deterministic.
         seed: Some(0),
         ..Backoff::default()
     };
@@ -193,7 +196,7 @@ async fn take(host: &LinuxHost, record: &LockRecord, break_lock: bool) -> Result
         .timeout(Duration::from_secs(30))
         .elevated()
         .at_once();
-    let output = repeat_if_lost(host, command)
+    let output = retry_on_disconnect(host, command)
         .await
         .map_err(|error| explain("cannot acquire the run lock", &error).on_host(host.name()))?;
     Ok(parse_answer(output.stdout_text().trim(), record))
@@ -207,7 +210,7 @@ fn parse_answer(text: &str, ours: &LockRecord) -> Answer {
     }
     let rest = text.strip_prefix("held ").unwrap_or(text);
     let (age, record) = rest.split_once(' ').unwrap_or((rest, ""));
-    // A lock without a record was made this very moment: its holder is about to write it.
+    // A lock without a record has just been created, and its holder is about to write the record.
     let by = serde_json::from_str(record).unwrap_or_else(|_| LockRecord {
         run_id: "unknown".to_owned(),
         owner: "somebody".to_owned(),
@@ -227,26 +230,25 @@ async fn release(host: &LinuxHost, record: &LockRecord) -> Result<(), Failure> {
         .timeout(Duration::from_secs(10))
         .elevated()
         .at_once();
-    repeat_if_lost(host, command)
+    retry_on_disconnect(host, command)
         .await
         .map(drop)
         .map_err(|error| explain("cannot release the run lock", &error).on_host(host.name()))
 }
 
-/// What the lock has to know of a manager.
 struct LockFacts {
-    /// The run that gave the lock back last.
+    /// The last run that released the lock.
     last_run: Option<String>,
-    /// Whether the host is a manager of a swarm.
+    /// Whether the host is a swarm manager.
     is_in_swarm: bool,
-    /// Whether a run held the lock on it, a dead one included.
+    /// Whether the host had a lock, even a stale one.
     is_locked: bool,
 }
 
 #[derive(Default)]
 struct Observed(Mutex<BTreeMap<HostId, LockFacts>>);
 
-/// Records the state of the lock that discovery has found on a host.
+/// Records the lock state that discovery found on a host.
 pub(crate) fn record(run: &Run, id: HostId, facts: &Facts) {
     let seen = LockFacts {
         last_run: facts.last_run.clone(),
@@ -264,7 +266,7 @@ mod tests {
 
     use super::*;
 
-    /// Creates a lock whose last heartbeat was in 2001, and the script that takes it.
+    /// Creates a lock whose last heartbeat was in 2001, and a copy of the acquire script.
     fn stale_lock() -> tempfile::TempDir {
         let directory = tempfile::tempdir().unwrap();
         let script = ACQUIRE.replace("dir=/run/launchpad", "dir=.");
@@ -282,7 +284,7 @@ mod tests {
 
     #[test]
     fn only_one_of_two_runs_takes_over_a_stale_lock() {
-        // The second run does all its work before the nth program that the first one starts.
+        // The second run executes completely just before the first run starts its nth program.
         for nth in 1..=12 {
             let directory = stale_lock();
             let race = format!(

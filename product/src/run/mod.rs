@@ -1,4 +1,4 @@
-//! What every phase of a run shares: the configuration, the host handles, what the user asked for.
+//! The state that all phases of a run share: the configuration, the options and the host handles.
 
 mod cache;
 pub mod close_connection;
@@ -33,26 +33,21 @@ pub use self::cluster::Cluster;
 pub use self::domain::{Aspect, Hosts, MkeDomain};
 pub use self::inputs::{Clock, DrainSettings, RunInputs};
 
-/// What every phase of a run shares.
 pub struct Run {
-    /// The configuration.
     pub config: Config,
-    /// Name of this run, unique.
     pub run_id: String,
-    /// What the user asked for.
     pub inputs: RunInputs,
-    /// The wall clock of this machine.
     pub clock: Clock,
     names: Vec<String>,
-    /// The hosts, in configuration order; filled when they are connected.
+    /// In configuration order. Each cell is set when its host connects.
     hosts: Vec<OnceCell<Host>>,
     caches: Caches,
-    /// The vendor's installer for Windows hosts, without its content.
+    /// The vendor installer for Windows hosts, without its content.
     installer: Installer,
 }
 
 impl Run {
-    /// Makes the shared state of a run; no host is connected yet.
+    /// Does not connect to any host.
     pub fn new(config: Config, run_id: String, inputs: RunInputs, clock: Clock) -> Self {
         let hosts = config.hosts.iter().map(|_| OnceCell::new()).collect();
         let names = config.host_names();
@@ -74,7 +69,6 @@ impl Run {
         }
     }
 
-    /// Returns the cache of type `T` for this run.
     pub(crate) fn cache<T: Default + Send + Sync + 'static>(&self) -> Arc<T> {
         self.caches.get()
     }
@@ -84,14 +78,12 @@ impl Run {
         self.names.get(id.0).map_or("?", String::as_str)
     }
 
-    /// Returns whether this run may change a host.
     pub fn may_change(&self, id: HostId) -> bool {
         let only = self.inputs.only.as_ref();
         only.is_none_or(|only| only.contains(&id))
     }
 
-    /// Returns whether nodes are removed that are not in the configuration. Where only some hosts may be changed,
-    /// others do not go either.
+    /// Returns whether nodes that are not in the configuration are removed. `--only` disables this.
     pub fn prunes(&self) -> bool {
         self.config.cluster.prune && self.inputs.only.is_none()
     }
@@ -101,12 +93,10 @@ impl Run {
         &self.names
     }
 
-    /// Returns the configuration of a host.
     pub fn host_config(&self, id: HostId) -> &config::Host {
         &self.config.hosts[id.0]
     }
 
-    /// Returns the role of a host.
     pub fn role(&self, id: HostId) -> Role {
         self.host_config(id).role
     }
@@ -123,7 +113,7 @@ impl Run {
             .collect()
     }
 
-    /// Returns the workers of the swarm: those of MSR, too.
+    /// Returns all swarm workers, including the MSR hosts.
     pub fn workers(&self) -> BTreeSet<HostId> {
         let is_worker = |id: &HostId| match self.role(*id) {
             Role::Manager => false,
@@ -132,65 +122,49 @@ impl Run {
         self.ids().filter(is_worker).collect()
     }
 
-    /// Returns the workers that are not for MSR.
     pub fn workers_without_msr(&self) -> BTreeSet<HostId> {
         self.ids()
             .filter(|id| self.role(*id) == Role::Worker)
             .collect()
     }
 
-    /// Returns the hosts of MSR in configuration order.
+    /// Returns the MSR hosts in configuration order.
     pub fn msr_hosts(&self) -> Vec<HostId> {
         self.ids()
             .filter(|id| self.role(*id) == Role::Msr)
             .collect()
     }
 
-    /// Returns whether a host is a manager.
     pub fn is_manager(&self, id: HostId) -> bool {
         self.role(id) == Role::Manager
     }
 
-    /// Puts a connected host in its place; a second connection of the same host is dropped.
+    /// Stores the handle of a connected host. A second handle for the same host is dropped.
     pub fn connected(&self, id: HostId, host: Host) {
-        // A place is filled once: phases run after it was.
         drop(self.hosts[id.0].set(host));
     }
 
-    /// Returns the handle of a connected host.
-    ///
-    /// # Errors
-    ///
-    /// Fails for a host that was never connected.
+    /// Fails if the host was never connected.
     pub fn host(&self, id: HostId) -> Result<&Host, Failure> {
         self.hosts[id.0]
             .get()
             .ok_or_else(|| Failure::new("the host is not connected").unreachable())
     }
 
-    /// Returns the handle of a connected manager.
-    ///
-    /// # Errors
-    ///
-    /// Fails for a host that was never connected, or that the configuration has as something else.
+    /// Fails if the host was never connected, or is not configured as a manager.
     pub fn manager(&self, id: HostId) -> Result<LinuxHost, Failure> {
         let host = LinuxHost::of(self.host(id)?, self.role(id));
         host.filter(|_| self.is_manager(id))
             .ok_or_else(|| Failure::new("the host is not a manager"))
     }
 
-    /// Returns the handle of a connected host of MSR, which runs on Linux only.
-    ///
-    /// # Errors
-    ///
-    /// Fails for a host that was never connected, or that the configuration has as something else.
+    /// Fails if the host was never connected, or does not have the role `msr`.
     pub fn msr_host(&self, id: HostId) -> Result<LinuxHost, Failure> {
         let host = LinuxHost::of(self.host(id)?, self.role(id));
         host.filter(|_| self.role(id) == Role::Msr)
             .ok_or_else(|| Failure::new("the host is not a host of MSR"))
     }
 
-    /// Returns all connected hosts.
     pub fn connected_hosts(&self) -> BTreeMap<HostId, &Host> {
         self.ids()
             .filter_map(|id| self.hosts[id.0].get().map(|host| (id, host)))

@@ -1,4 +1,4 @@
-//! Takes what a command on a host prints, for as long as it goes on: backups, packages, images.
+//! Streams the output of a command from a host: backups, packages and images.
 
 use std::time::Duration;
 
@@ -12,60 +12,48 @@ use tokio::io::{AsyncRead, AsyncReadExt as _};
 use crate::run::domain::MkeDomain;
 use crate::run::failure::{explain, last_lines};
 
-/// How much is read at once.
-const PIECE: usize = 256 << 10;
-/// How much of what the command says beside it is kept.
-const WORDS: u64 = 64 << 10;
-/// How many bytes pass between two messages about the progress.
-const STRIDE: u64 = 100 << 20;
+const CHUNK_SIZE: usize = 256 << 10;
+/// Maximum number of bytes kept from standard error.
+const MAX_STDERR_BYTES: u64 = 64 << 10;
+/// Number of bytes between progress messages.
+const PROGRESS_BYTES: u64 = 100 << 20;
 
-/// Takes what comes.
 #[async_trait]
 pub(crate) trait ChunkSink: Send {
-    /// Takes the next bytes.
-    ///
-    /// # Errors
-    ///
-    /// Fails if they cannot be written.
     async fn take(&mut self, piece: &[u8]) -> Result<(), Failure>;
 }
 
-/// What is received, in the words of messages.
 #[derive(Debug)]
 pub(crate) struct Transfer<'s> {
-    /// What it is (`backup`).
+    /// The name of the data in messages (`backup`).
     pub(crate) name: &'static str,
-    /// What cannot be done without it (`cannot back up MKE`).
+    /// The failure message (`cannot back up MKE`).
     pub(crate) failed: &'s str,
-    /// How long the host may send nothing.
+    /// Idle timeout.
     pub(crate) silence: Duration,
 }
 
-/// How a command has ended whose output was received.
+/// The exit status and standard error of a finished command.
 #[derive(Debug)]
 pub(crate) struct Ended {
-    /// Its exit status.
     pub(crate) status: ExitStatus,
-    words: String,
+    stderr: String,
 }
 
 impl Ended {
-    /// Returns the command as a failure shows it.
     pub(crate) fn as_failed(&self, command: String) -> FailedCommand {
         FailedCommand {
             command,
             status: self.status.to_string(),
-            stderr_tail: last_lines(&self.words),
+            stderr_tail: last_lines(&self.stderr),
         }
     }
 }
 
-/// Runs a command and hands over what it prints.
+/// Runs a command, and streams its standard output to `sink`. The caller checks the exit status.
 ///
-/// # Errors
-///
-/// Fails if the connection is lost, if nothing comes for too long, if the taker fails, and if the run is interrupted. How
-/// the command has ended is for the caller to judge.
+/// Fails if the connection is lost, the idle timeout expires, the sink fails, or the run is
+/// interrupted.
 pub(crate) async fn receive(
     cx: &Context<MkeDomain>,
     id: HostId,
@@ -81,9 +69,9 @@ pub(crate) async fn receive(
         ..
     } = attached.map_err(|error| explain(transfer.failed, &error))?;
     let copy = copy(cx, id, &mut stdout, transfer, sink);
-    // The host is not done before all is read: where nothing more is written here, its words are not waited for.
-    let words = match tokio::try_join!(copy, async { Ok(words(stderr).await) }) {
-        Ok(((), words)) => words,
+    // The command cannot exit until its output is read. If the copy fails, do not wait for stderr.
+    let stderr = match tokio::try_join!(copy, async { Ok(read_stderr(stderr).await) }) {
+        Ok(((), stderr)) => stderr,
         Err(failure) => {
             ending.end().await;
             return Err(failure);
@@ -91,7 +79,7 @@ pub(crate) async fn receive(
     };
     let status = ending.wait().await;
     let status = status.map_err(|error| explain(transfer.failed, &error))?;
-    Ok(Ended { status, words })
+    Ok(Ended { status, stderr })
 }
 
 async fn copy(
@@ -102,8 +90,8 @@ async fn copy(
     sink: &mut dyn ChunkSink,
 ) -> Result<(), Failure> {
     let Transfer { name, silence, .. } = transfer;
-    let mut buffer = vec![0; PIECE];
-    let (mut total, mut told) = (0, STRIDE);
+    let mut buffer = vec![0; CHUNK_SIZE];
+    let (mut total, mut next_report) = (0, PROGRESS_BYTES);
     loop {
         let read = tokio::select! {
             read = tokio::time::timeout(*silence, source.read(&mut buffer)) => read,
@@ -127,18 +115,21 @@ async fn copy(
         };
         sink.take(&buffer[..length]).await?;
         total += length as u64;
-        if total >= told {
-            told += STRIDE;
+        if total >= next_report {
+            next_report += PROGRESS_BYTES;
             cx.progress(id, format!("{} MB of the {name} are here", total >> 20));
         }
     }
 }
 
-/// Reads what a command says; what is more than enough is dropped.
-async fn words(mut stderr: Box<dyn AsyncRead + Send + Unpin>) -> String {
+/// Reads standard error to the end, and keeps only its beginning.
+async fn read_stderr(mut stderr: Box<dyn AsyncRead + Send + Unpin>) -> String {
     let mut kept = Vec::new();
-    // A broken stream has nothing more to say; the exit status tells how the command ended.
-    let _ = (&mut stderr).take(WORDS).read_to_end(&mut kept).await;
+    // Ignore read errors: the exit status reports the outcome of the command.
+    let _ = (&mut stderr)
+        .take(MAX_STDERR_BYTES)
+        .read_to_end(&mut kept)
+        .await;
     let _ = tokio::io::copy(&mut stderr, &mut tokio::io::sink()).await;
     String::from_utf8_lossy(&kept).into_owned()
 }

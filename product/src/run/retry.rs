@@ -1,4 +1,4 @@
-//! Retries operations of the swarm that fail for a temporary reason.
+//! Retries swarm operations after temporary failures.
 
 use std::time::Duration;
 
@@ -9,9 +9,10 @@ use rig::{Command, Output};
 use crate::run::MkeDomain;
 use crate::run::failure::explain;
 
-/// Errors of busy managers, and of the docker command while an engine restarts.
+/// Errors from busy managers, and from the docker CLI while an engine restarts.
 ///
-/// `update out of sequence`: the object has changed since it was read. The docker command does not retry.
+/// `update out of sequence` means that the object changed after it was read. The docker CLI does
+/// not retry in that case.
 const TEMPORARY: &[&str] = &[
     "update out of sequence",
     "does not have a leader",
@@ -22,12 +23,8 @@ const TEMPORARY: &[&str] = &[
     "error during connect",
 ];
 
-/// Retries an idempotent operation for up to a minute: while managers are busy, while an engine restarts, and
-/// if the connection is lost. The events name `host`.
-///
-/// # Errors
-///
-/// The last error.
+/// Retries an idempotent operation for up to a minute if managers are busy, an engine restarts, or
+/// the connection is lost. Retry events are attributed to `host`. Returns the last error.
 pub(crate) async fn retry<T, F>(
     cx: &Context<impl Domain>,
     host: HostId,
@@ -41,37 +38,35 @@ where
         first: Duration::from_millis(100),
         longest: Duration::from_secs(3),
         deadline: Duration::from_secs(60),
-        // Rehearsals are repeatable.
+        // A fixed seed keeps rehearsals deterministic.
         seed: Some(host.0 as u64),
     };
     let is_temporary = |line: &String| TEMPORARY.iter().any(|words| line.contains(words));
-    let will_pass = |failure: &Failure| failure.unreachable || said(failure).any(is_temporary);
+    let is_retryable =
+        |failure: &Failure| failure.unreachable || error_lines(failure).any(is_temporary);
     let note = |attempt, delay: Duration, failure: &Failure| {
         cx.emit(Event::Retrying {
             host: cx.roster.name(host).to_owned(),
             what: what.to_owned(),
             attempt,
             delay_ms: u64::try_from(delay.as_millis()).unwrap_or(u64::MAX),
-            error: said(failure)
+            error: error_lines(failure)
                 .next_back()
                 .unwrap_or(&failure.message)
                 .clone(),
         });
     };
-    backoff.retry(attempt, will_pass, note).await
+    backoff.retry(attempt, is_retryable, note).await
 }
 
-/// Returns what led to a failure, line by line, the last words of the command at the end.
-fn said(failure: &Failure) -> impl DoubleEndedIterator<Item = &String> {
+/// Returns the causes of a failure, followed by the last lines of standard error.
+fn error_lines(failure: &Failure) -> impl DoubleEndedIterator<Item = &String> {
     let stderr = failure.command.iter().flat_map(|one| &one.stderr_tail);
     failure.causes.iter().chain(stderr)
 }
 
-/// Runs an idempotent command of an engine, and retries temporary failures. `failed` says what could not be done.
-///
-/// # Errors
-///
-/// The last error.
+/// Runs an idempotent docker command, and retries temporary failures. `failed` is the failure
+/// message.
 pub async fn run_with_retry(
     cx: &Context<MkeDomain>,
     host: HostId,

@@ -17,8 +17,7 @@ use crate::tool::MKE;
 const SWARM_PORT: u16 = 2377;
 
 impl Run {
-    /// Returns the names by which the cluster is reached: those of `--san`, else the addresses of
-    /// the managers.
+    /// Returns the values of `--san`, or the addresses of the managers by default.
     pub fn sans(&self) -> Vec<String> {
         let given: Vec<String> = self
             .config
@@ -39,8 +38,7 @@ impl Run {
             .collect()
     }
 
-    /// Returns the flags of the installer, with the cloud and the default names of the cluster where
-    /// none are given.
+    /// Returns the install flags, with defaults for `--cloud-provider` and `--san`.
     pub fn install_flags(&self) -> Flags {
         let mut flags = self.given_install_flags();
         if !flags.has("--san") {
@@ -62,20 +60,20 @@ impl Run {
         flags
     }
 
-    /// Returns the image of the installer of the version of MKE that is wanted.
+    /// Returns the installer image for the configured MKE version.
     pub fn mke_installer(&self) -> String {
         MKE.image(&self.config.mke.image_repo, &self.config.mke.version)
     }
 
-    /// Returns whether launchpad pulls the images of MKE to a host.
+    /// Returns whether launchpad pulls the MKE images on a host.
     ///
-    /// With the vendor's repositories MKE itself pulls on workers that join; from a custom repository the
-    /// images have to be there under the names that MKE knows them by. For an upgrade they have to be there
-    /// in any case: MKE would pull them when the worker is empty already.
+    /// With the vendor's repositories, MKE pulls the images itself when a worker joins. Images from
+    /// a custom repository must already exist under the names that MKE expects. An upgrade always
+    /// needs them in advance, because MKE would pull them only after the worker is drained.
     pub fn needs_pulled_images(&self, id: HostId, facts: &Facts) -> bool {
         match self.role(id) {
             Role::Manager => true,
-            // Those for Windows are large, and a kubelet there waits for them in vain.
+            // Windows images are large, and the kubelet times out waiting for them.
             Role::Worker | Role::Msr => {
                 facts.is_windows()
                     || self.config.mke.has_custom_repo()
@@ -84,20 +82,20 @@ impl Run {
         }
     }
 
-    /// Returns whether a host runs another release of MKE than the one that is wanted.
+    /// Returns whether a host runs an MKE version other than the configured one.
     pub fn has_other_release(&self, facts: &Facts) -> bool {
         let installed = facts.mke.proxy_version.as_deref();
         let installed = installed.and_then(|version| Version::parse(version).ok());
         installed.is_some_and(|version| version != self.config.mke.version)
     }
 
-    /// Returns a hash of the flags that only an install reads; names of the cluster are left out,
-    /// as they can be changed later.
+    /// Hashes the flags that only apply during installation. `--san` is excluded, because it can be
+    /// changed later.
     pub fn install_flags_digest(&self) -> String {
         self.install_flags_digest_without(&[])
     }
 
-    /// Returns that hash as it was before these flags were added.
+    /// Like [`Self::install_flags_digest`], but also excludes the flags in `names`.
     pub fn install_flags_digest_without(&self, names: &[&str]) -> String {
         let text: Vec<String> = self
             .given_install_flags()
@@ -109,7 +107,7 @@ impl Run {
         configurer::owned::hash(&text.join("\n"))
     }
 
-    /// Returns what the engine's configuration file shall say on a host.
+    /// Returns the desired contents of daemon.json on a host.
     pub fn daemon_json(&self, id: HostId, facts: &Facts) -> serde_json::Map<String, Value> {
         let mut wanted: serde_json::Map<String, Value> = self
             .host_config(id)
@@ -123,7 +121,6 @@ impl Run {
         wanted
     }
 
-    /// Returns the environment of a host.
     pub fn environment(&self, id: HostId) -> BTreeMap<String, String> {
         self.host_config(id)
             .environment
@@ -132,7 +129,6 @@ impl Run {
             .collect()
     }
 
-    /// Returns where engines come from.
     pub fn engine_source(&self) -> EngineSource<'_> {
         let mcr = &self.config.mcr;
         EngineSource {
@@ -143,11 +139,7 @@ impl Run {
         }
     }
 
-    /// Returns the installer for Windows hosts, with its content if this machine has it.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the file cannot be read.
+    /// Returns the installer for Windows hosts. If it is a local file, its content is loaded.
     pub async fn installer(&self) -> Result<Installer, Failure> {
         let mut installer = self.installer.clone();
         if installer.url.is_none() {
@@ -164,7 +156,7 @@ impl Run {
         Ok(installer)
     }
 
-    /// Returns where the engine of a host keeps its data, as far as the configuration says it.
+    /// Returns the configured data directory of the engine, or the Linux default.
     pub fn data_root(&self, id: HostId) -> &str {
         let configured = self.host_config(id).mcr_config.get("data-root");
         let configured = configured.and_then(serde_json::Value::as_str);
@@ -173,8 +165,8 @@ impl Run {
             .unwrap_or(configurer::paths::LINUX.data_root)
     }
 
-    /// Returns how many workers may be unavailable at the same time: a tenth of them unless told, but not more
-    /// than five, which is what a cluster should be able to lose.
+    /// Returns the maximum number of unavailable workers. The default is 10% of the workers, but at
+    /// most five, a loss that a cluster should tolerate.
     pub fn window(&self) -> Bound {
         let configured = self.config.update.max_unavailable;
         let configured = configured.map(|share| match share {
@@ -187,13 +179,11 @@ impl Run {
         wanted.unwrap_or(careful)
     }
 
-    /// Returns how long a worker may take to be empty.
     pub fn drain_timeout(&self) -> Duration {
         let configured = self.config.update.drain_timeout;
         self.inputs.drain_timeout.unwrap_or(configured)
     }
 
-    /// Returns what happens to a worker that is not empty by then.
     pub fn drain_policy(&self) -> DrainPolicy {
         match self.inputs.forces_drain {
             true => DrainPolicy::Force,
@@ -201,18 +191,18 @@ impl Run {
         }
     }
 
-    /// Returns whether every engine is upgraded to the newest of its channel.
+    /// Returns whether every engine is upgraded to the newest version in its channel.
     pub fn wants_newest_engines(&self) -> bool {
         self.inputs.forces_upgrade || self.config.update.mcr == Engines::Newest
     }
 
-    /// Returns the port by which a replica of MSR is reached on its host.
+    /// Returns the published HTTPS port of MSR replicas.
     pub fn replica_port(&self) -> u16 {
         let msr = self.config.msr.as_ref();
         msr.map_or(443, config::Msr::https_port)
     }
 
-    /// Returns the address by which other nodes reach the swarm's control plane on this host.
+    /// Returns the address and port of the swarm's control plane on a host.
     pub fn swarm_address(&self, id: HostId, facts: &Facts) -> String {
         let address = self.advertise_address(id, facts);
         match address.parse::<IpAddr>() {
@@ -221,7 +211,6 @@ impl Run {
         }
     }
 
-    /// Returns the address by which this host is known in the swarm.
     pub fn advertise_address(&self, id: HostId, facts: &Facts) -> String {
         self.host_config(id)
             .swarm_address
@@ -229,13 +218,13 @@ impl Run {
             .unwrap_or_else(|| facts.network.internal_address.clone())
     }
 
-    /// Returns the configuration of MSR, if any host has the role `msr`.
+    /// Returns the MSR configuration, if any host has the role `msr`.
     pub(crate) fn msr(&self) -> Option<&config::Msr> {
         let msr = self.config.msr.as_ref();
         msr.filter(|_| !self.msr_hosts().is_empty())
     }
 
-    /// Returns whether a replica is older than the configured version of MSR.
+    /// Returns whether a replica is older than the configured MSR version.
     pub(crate) fn is_msr_outdated(&self, found: Option<&MsrOnHost>) -> bool {
         let installed = found.and_then(|found| Version::parse(found.version.as_deref()?).ok());
         installed.is_some_and(|installed| self.msr().is_some_and(|msr| installed < msr.version))

@@ -1,4 +1,4 @@
-//! Sends parts of files to commands on hosts, and says how far that is.
+//! Streams parts of local files to commands on hosts, and reports the progress.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -11,14 +11,9 @@ use tokio::time::Instant;
 use crate::run::domain::MkeDomain;
 use crate::run::failure::explain;
 
-/// How often the progress of an upload is told.
-const PAUSE: Duration = Duration::from_secs(10);
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Runs a command with a part of a file as its input. `failed` is what cannot be done if it fails.
-///
-/// # Errors
-///
-/// Fails if the command does, and if the file cannot be read.
+/// Runs a command with a part of a file as its standard input. `failed` is the failure message.
 pub(crate) async fn upload(
     cx: &Context<MkeDomain>,
     id: HostId,
@@ -29,26 +24,26 @@ pub(crate) async fn upload(
     failed: &str,
 ) -> Result<(), Failure> {
     let before = sent.bytes.load(Ordering::Relaxed);
-    let tell = |bytes: u64| {
-        if let Some(text) = sent.told(before + bytes) {
+    let report = |bytes: u64| {
+        if let Some(text) = sent.update(before + bytes) {
             cx.progress(id, text);
         }
     };
     let host = cx.run.host(id)?;
-    match host.feed(command, title, part, &tell).await {
+    match host.feed(command, title, part, &report).await {
         Ok(_) => Ok(()),
         Err(TransferError::Command { source, .. }) => Err(explain(failed, &source)),
         Err(error) => Err(Failure::new(failed).caused_by(&error)),
     }
 }
 
-/// How far the upload to a host is.
+/// The progress of the uploads to one host.
 pub(crate) struct Sent {
     total: AtomicU64,
     started: Instant,
     bytes: AtomicU64,
-    /// When it was told last, in milliseconds after the start.
-    told: AtomicU64,
+    /// The time of the last report, in milliseconds since `started`.
+    last_report: AtomicU64,
 }
 
 impl Sent {
@@ -57,29 +52,28 @@ impl Sent {
             total: AtomicU64::new(total),
             started: Instant::now(),
             bytes: AtomicU64::new(0),
-            told: AtomicU64::new(0),
+            last_report: AtomicU64::new(0),
         }
     }
 
-    /// Takes note of bytes that the host has from elsewhere.
+    /// Subtracts bytes that the host received from another source from the total.
     pub(crate) fn spare(&self, bytes: u64) {
         self.total.fetch_sub(bytes, Ordering::Relaxed);
     }
 
-    /// Takes note of all bytes that were sent; returns what to tell of it now and then.
-    fn told(&self, bytes: u64) -> Option<String> {
+    /// Records the number of bytes sent so far. Returns a progress message if one is due.
+    fn update(&self, bytes: u64) -> Option<String> {
         self.bytes.store(bytes, Ordering::Relaxed);
         let elapsed = self.started.elapsed();
         let now = elapsed.as_millis() as u64;
-        if now < self.told.load(Ordering::Relaxed) + PAUSE.as_millis() as u64 {
+        if now < self.last_report.load(Ordering::Relaxed) + PROGRESS_INTERVAL.as_millis() as u64 {
             return None;
         }
-        self.told.store(now, Ordering::Relaxed);
+        self.last_report.store(now, Ordering::Relaxed);
         Some(progress(bytes, self.total.load(Ordering::Relaxed), elapsed))
     }
 }
 
-/// Says how much was sent, how fast, and how long the rest takes at that rate.
 fn progress(bytes: u64, total: u64, elapsed: Duration) -> String {
     let rate = bytes as f64 / elapsed.as_secs_f64().max(0.001);
     let left = total.saturating_sub(bytes) as f64 / rate.max(1.0);
@@ -101,7 +95,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_upload_tells_how_long_it_will_take() {
+    fn progress_shows_the_rate_and_the_remaining_time() {
         let said = progress(500_000_000, 2_000_000_000, Duration::from_secs(10));
 
         assert_eq!(said, "500 of 2000 MB sent, 50 MB/s, 30 s left");
