@@ -6,33 +6,29 @@ use std::time::Duration;
 use async_trait::async_trait;
 use phase::{ConcurrencyClass, Context, Failure, HostId, Observe, Polled, Polling};
 
-use crate::discovery::{emit_versions, gather, tell};
+use crate::discovery::{emit_fact, emit_versions, gather};
 use crate::facts::{Facts, NodeState};
 use crate::run::MkeDomain;
 
-/// Gathers facts.
 pub struct GatherFacts(pub Use);
 
-/// What the facts are gathered for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Use {
-    /// To change the hosts, or to plan that.
+    /// Planning or applying changes.
     Run,
-    /// To tell somebody who waits for the answer.
+    /// An interactive report, for which the user is waiting.
     Report,
 }
 
-/// What managers do not know yet, and soon will.
+/// Information that managers lack temporarily.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Lack {
-    /// Who leads them.
+enum Missing {
     Leader,
-    /// How the nodes are: a new leader takes all of them for unknown until they have reported to it,
-    /// within 5 s.
+    /// A new leader lists all nodes as unknown until they report to it, which takes up to 5 s.
     Nodes,
 }
 
-impl Lack {
+impl Missing {
     fn is_in(self, facts: &Facts) -> bool {
         match self {
             Self::Leader => facts.is_without_leader(),
@@ -51,13 +47,12 @@ impl Lack {
     }
 }
 
-/// What a run waits for, and how long: an election takes 10 to 20 s.
-const OF_RUN: &[(Lack, Duration)] = &[(Lack::Leader, Duration::from_secs(30))];
+/// An election takes 10 to 20 s.
+const RUN_TIMEOUTS: &[(Missing, Duration)] = &[(Missing::Leader, Duration::from_secs(30))];
 
-/// What a report waits for, and how long.
-const OF_REPORT: &[(Lack, Duration)] = &[
-    (Lack::Leader, Duration::from_secs(15)),
-    (Lack::Nodes, Duration::from_secs(8)),
+const REPORT_TIMEOUTS: &[(Missing, Duration)] = &[
+    (Missing::Leader, Duration::from_secs(15)),
+    (Missing::Nodes, Duration::from_secs(8)),
 ];
 
 #[async_trait]
@@ -81,30 +76,30 @@ impl Observe<MkeDomain> for GatherFacts {
         facts: &mut Facts,
     ) -> Result<(), Failure> {
         *facts = gather(&cx.run, id).await?;
-        // Facts of a swarm that elects a leader are of no use: it has one after 20 s at most.
+        // Facts gathered during an election are unusable, so wait for it to finish.
         let waits = match self.0 {
-            Use::Run => OF_RUN,
-            Use::Report => OF_REPORT,
+            Use::Run => RUN_TIMEOUTS,
+            Use::Report => REPORT_TIMEOUTS,
         };
-        for (lack, limit) in waits {
-            if cx.run.is_manager(id) && lack.is_in(facts) {
-                wait_for(cx, id, *lack, *limit, facts).await;
+        for (missing, limit) in waits {
+            if cx.run.is_manager(id) && missing.is_in(facts) {
+                wait_for(cx, id, *missing, *limit, facts).await;
             }
         }
-        tell(cx, id, "os", facts.system.os.name.clone().into());
+        emit_fact(cx, id, "os", facts.system.os.name.clone().into());
         let address = facts.network.internal_address.clone();
-        tell(cx, id, "internal_address", address.into());
+        emit_fact(cx, id, "internal_address", address.into());
         emit_versions(cx, id, &Facts::default(), facts);
         Ok(())
     }
 }
 
-/// Gathers the facts again until they lack this no more, or the time is over: without a quorum there is
-/// no leader, and then whoever reads the facts says so.
+/// Polls the facts until the information is available or the timeout expires. A timeout is not an
+/// error here: without a quorum there is no leader, and the consumer of the facts reports that.
 async fn wait_for(
     cx: &Context<MkeDomain>,
     id: HostId,
-    lack: Lack,
+    missing: Missing,
     limit: Duration,
     facts: &mut Facts,
 ) {
@@ -113,12 +108,12 @@ async fn wait_for(
     let polling = Polling::until(limit);
     let settled = cx.wait_until(id, "the election of a leader", polling, || async {
         let seen = gather(&cx.run, id).await?;
-        let look = match lack.is_in(&seen) {
-            true => Polled::NotYet(lack.what().to_owned()),
+        let polled = match missing.is_in(&seen) {
+            true => Polled::NotYet(missing.what().to_owned()),
             false => Polled::Done(()),
         };
         keep(seen);
-        Ok(look)
+        Ok(polled)
     });
     let _ = settled.await;
     if let Some(seen) = last.into_inner().unwrap_or_else(PoisonError::into_inner) {

@@ -1,4 +1,4 @@
-//! Reads the facts of a host, before the plan and after steps.
+//! Reads the facts of a host, before planning and after steps.
 
 pub mod gather_facts;
 pub mod snapshot;
@@ -17,11 +17,7 @@ use crate::run::failure::explain;
 use crate::run::{Run, lock};
 use crate::tool::{LABEL_OPERATION, MSR};
 
-/// Sends the discovery script to a host and reads its answer.
-///
-/// # Errors
-///
-/// Fails if the host does not answer in time, or not as a host with a shell would.
+/// Runs the discovery script on a host, and parses its output.
 pub async fn gather(run: &Run, id: HostId) -> Result<Facts, Failure> {
     let host = run.host(id)?;
     let config = run.host_config(id);
@@ -72,11 +68,7 @@ pub async fn gather(run: &Run, id: HostId) -> Result<Facts, Failure> {
     Ok(facts)
 }
 
-/// Reads the membership of the local node into its facts.
-///
-/// # Errors
-///
-/// Fails where the engine does not answer.
+/// Refreshes only the swarm membership in `facts`. Fails if the engine does not respond.
 pub async fn read_membership(
     host: &Host,
     platform: &dyn Platform,
@@ -116,12 +108,12 @@ fn parse_membership(text: &str, facts: &mut Facts) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Tells which software a host has, as far as that is not known yet.
+/// Emits an event for each software version that differs from `known`.
 pub(crate) fn emit_versions(cx: &Context<impl Domain>, id: HostId, known: &Facts, facts: &Facts) {
-    // That of a host without an engine is told, too.
+    // The first discovery always emits this event, even for a host without an engine.
     if known.system.hostname.is_empty() || known.engine.version != facts.engine.version {
         let engine = serde_json::to_value(&facts.engine).unwrap_or_default();
-        tell(cx, id, "engine", engine);
+        emit_fact(cx, id, "engine", engine);
     }
     let msr = |facts: &Facts| facts.msr.as_ref().and_then(|msr| msr.version.clone());
     for (name, before, now) in [
@@ -133,13 +125,17 @@ pub(crate) fn emit_versions(cx: &Context<impl Domain>, id: HostId, known: &Facts
         ("msr", msr(known), msr(facts)),
     ] {
         if before != now {
-            tell(cx, id, name, json!({ "version": now }));
+            emit_fact(cx, id, name, json!({ "version": now }));
         }
     }
 }
 
-/// Emits one fact of a host as an event.
-pub(crate) fn tell(cx: &Context<impl Domain>, id: HostId, fact: &str, value: serde_json::Value) {
+pub(crate) fn emit_fact(
+    cx: &Context<impl Domain>,
+    id: HostId,
+    fact: &str,
+    value: serde_json::Value,
+) {
     cx.emit(Event::FactGathered {
         host: Some(cx.roster.name(id).to_owned()),
         fact: fact.to_owned(),
@@ -150,7 +146,7 @@ pub(crate) fn tell(cx: &Context<impl Domain>, id: HostId, fact: &str, value: ser
 #[derive(Default)]
 struct MsrChanging(AtomicBool);
 
-/// Returns whether any host had an installer that was restarting the replicas of MSR.
+/// Returns whether discovery found a running installer that restarts the MSR replicas.
 pub(crate) fn is_msr_changing(run: &Run) -> bool {
     run.cache::<MsrChanging>().0.load(Ordering::Relaxed)
 }
@@ -160,14 +156,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn text_that_is_not_a_membership_is_shown() {
+    fn invalid_membership_output_is_quoted_in_the_error() {
         let failure = parse_membership("#< CLIXML\r\n<Objs>", &mut Facts::default()).unwrap_err();
 
         assert!(failure.message.ends_with("`#< CLIXML <Objs>`"), "{failure}");
     }
 
     #[test]
-    fn text_that_is_not_from_the_discovery_script_is_shown() {
+    fn invalid_discovery_output_is_quoted_in_the_error() {
         let question = Question {
             mark: "M",
             private_interface: None,

@@ -1,4 +1,5 @@
-//! What `plan --facts` saves of a cluster: enough for simulated hosts to take its place, and no secrets.
+//! The cluster snapshot that `plan --facts` saves. It contains enough to simulate the hosts, and no
+//! secrets.
 
 use std::collections::BTreeMap;
 
@@ -9,71 +10,60 @@ use serde_json::{Map, Value};
 use crate::facts::Facts;
 use crate::run::Hosts;
 
-/// The form of the files.
+/// The version of the file format.
 pub const FORMAT: u32 = 1;
 
-/// Labels that MKE and launchpad set by themselves.
+/// Prefixes of the labels that MKE and launchpad set.
 const OWN_LABELS: [&str; 2] = ["com.docker.ucp.", "com.mirantis.launchpad."];
 
-/// A cluster as it was found.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Snapshot {
-    /// The form of the file.
+    /// The version of the file format.
     pub snapshot: u32,
-    /// Name of the cluster.
     pub cluster: String,
-    /// The release of MKE, if it is installed.
+    /// The MKE version, if MKE is installed.
     pub mke: Option<String>,
-    /// The hosts that have answered.
+    /// The hosts that responded.
     pub hosts: Vec<HostSnapshot>,
 }
 
-/// A host as it was found.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct HostSnapshot {
-    /// Its address in the configuration.
+    /// The configured address.
     pub address: String,
-    /// Its system, as `ubuntu-22.04`.
+    /// For example `ubuntu-22.04`.
     pub os: String,
-    /// Its architecture, as `uname -m` names it.
+    /// As printed by `uname -m`.
     pub architecture: String,
-    /// How many processors it has.
     pub processors: u64,
-    /// Its main memory in bytes.
     pub memory_bytes: u64,
-    /// Free bytes where the engine keeps its data.
+    /// Free space in the engine's data directory.
     pub free_disk_bytes: u64,
-    /// Its init system.
     pub init: String,
-    /// Whether SELinux is enforcing.
     pub selinux_enforcing: bool,
-    /// The version of its engine, if there is one that answers.
+    /// The engine version, if the engine responds.
     pub engine: Option<String>,
-    /// Whether the engine comes from a channel for FIPS.
+    /// Whether the engine comes from a FIPS channel.
     pub is_fips: bool,
-    /// The settings of the engine, without those that hold a secret.
+    /// The settings in daemon.json that contain no secrets.
     pub settings: BTreeMap<String, Value>,
-    /// Settings that are left out.
+    /// The keys of the settings that contain secrets.
     pub withheld_settings: Vec<String>,
-    /// Its node, if it is in the swarm.
+    /// `None` if the host is not a swarm member.
     pub node: Option<NodeSnapshot>,
 }
 
-/// A node as its managers know it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeSnapshot {
-    /// Whether it is a manager.
     pub is_manager: bool,
-    /// Whether it leads the others.
     pub is_leader: bool,
     /// `active`, `pause` or `drain`.
     pub availability: String,
-    /// Its labels, without those that MKE and launchpad set.
+    /// Excludes the labels that MKE and launchpad set.
     pub labels: BTreeMap<String, String>,
 }
 
 impl Snapshot {
-    /// Takes a snapshot of what was read from the hosts.
     pub fn of(hosts: &Hosts) -> Self {
         Self {
             snapshot: FORMAT,
