@@ -1,4 +1,4 @@
-//! Tests the ports between hosts before those join the swarm that are not in it yet.
+//! Tests the ports between hosts before new hosts join the swarm.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -17,23 +17,22 @@ use crate::facts::Facts;
 use crate::ports::{Closed, Party, test};
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
 
-/// How long closed ports are tested again: a network that was away for a moment is no firewall.
-const AGAIN: Duration = Duration::from_secs(30);
+/// Closed ports are retested for this period, so that a brief outage is not mistaken for a
+/// firewall.
+const RETEST_PERIOD: Duration = Duration::from_secs(30);
 
-/// The timeout of all repetitions. A test that is cut off leaves its ports open for some seconds, where the next run
-/// finds them, so the last one gets time to end.
-const LIMIT: Duration = Duration::from_secs(300);
+/// Timeout for all retests. It is long enough for the last test to finish, because an aborted test
+/// keeps its ports open for a few seconds, and the next run would find them in use.
+const RETEST_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// Tests the ports between hosts.
 pub struct CheckPorts;
 
-/// Test the ports between hosts.
 #[derive(Debug, Serialize)]
 pub struct TestPorts {
     /// The hosts whose ports are tested.
     #[serde(skip)]
     hosts: BTreeSet<HostId>,
-    /// How many they are.
+    /// The number of those hosts.
     pub tested: usize,
 }
 
@@ -65,7 +64,7 @@ impl Phase<MkeDomain> for CheckPorts {
         "Check ports"
     }
 
-    /// Nobody waits for the others where no host joins.
+    /// The scope is empty if no host joins, so that hosts do not wait for each other.
     fn scope(&self, run: &Run, cluster: &Cluster) -> Scope {
         Scope::Together(match !cluster.has_swarm() || cluster.hosts_to_join {
             true => run.ids().collect(),
@@ -119,7 +118,7 @@ impl Phase<MkeDomain> for CheckPorts {
             .into_iter()
             .map(|closed| closed.failure.on_host(cx.roster.name(closed.host)))
             .collect();
-        // All of them are told; the step can fail with one.
+        // A step returns only one failure, so emit the others as events.
         let last = failures.pop();
         for failure in failures {
             let failure = failure.in_phase(cx.phase);
@@ -129,7 +128,7 @@ impl Phase<MkeDomain> for CheckPorts {
     }
 }
 
-/// Returns all hosts as parties of a test of some of them.
+/// Returns all hosts as participants. Hosts that are not in `tested` only dial.
 fn parties(
     cx: &Context<MkeDomain>,
     hosts: &Hosts,
@@ -146,7 +145,7 @@ fn parties(
     parties.map(|parties| parties.into_iter().flatten().collect())
 }
 
-/// Tests hosts with closed ports again for a while, and returns what is closed at last.
+/// Retests hosts with closed ports, and returns the ports that remain closed.
 async fn stays_closed(
     cx: &Context<MkeDomain>,
     leader: HostId,
@@ -158,8 +157,8 @@ async fn stays_closed(
     }
     let left = Mutex::new(closed);
     let lock = || left.lock().unwrap_or_else(PoisonError::into_inner);
-    let end = Instant::now() + AGAIN;
-    let look = || async {
+    let end = Instant::now() + RETEST_PERIOD;
+    let retest = || async {
         let tested: BTreeSet<HostId> = lock().iter().map(|closed| closed.host).collect();
         let found = test(&cx.run, parties(cx, hosts, &tested)?).await;
         let closed: Vec<Closed> = found.closed.into_iter().filter(|it| it.is_vital).collect();
@@ -171,9 +170,9 @@ async fn stays_closed(
         let first = first.filter(|_| Instant::now() < end);
         Ok(first.map_or(Polled::Done(()), Polled::NotYet))
     };
-    // What is closed is told, not that the time is over.
+    // Report the closed ports, not the timeout.
     let _ = cx
-        .wait_until(leader, "open ports", Polling::until(LIMIT), look)
+        .wait_until(leader, "open ports", Polling::until(RETEST_TIMEOUT), retest)
         .await;
     left.into_inner().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,4 +1,4 @@
-//! Which ports are closed, from where, and what opens them: pure.
+//! Derives the closed ports and the hints for opening them from the test results. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,74 +7,64 @@ use phase::{Failure, HostId};
 
 use crate::ports::Peer;
 use crate::ports::routes::Route;
-use crate::ports::talk::Heard;
+use crate::ports::session::HostReport;
 
-/// How many hosts are named; more are counted.
-const NAMED: usize = 3;
+/// Messages list up to this many hosts by name, and only the number of hosts above that.
+const MAX_NAMED_HOSTS: usize = 3;
 
-/// Ports of a host that others do not reach.
+/// Ports of a host that other hosts cannot reach.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Closed {
-    /// The host.
     pub host: HostId,
-    /// The ports.
     pub ports: Vec<Port>,
-    /// The hosts that do not reach them.
     pub from: Vec<HostId>,
-    /// Whether there is no cluster without one of them.
+    /// Whether the cluster requires any of the ports.
     pub is_vital: bool,
-    /// What is closed to whom, and what opens it.
     pub failure: Failure,
 }
 
-/// What could not be tested of a host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Untested {
-    /// The host.
     pub host: HostId,
-    /// The ports in question; none where it is all of them.
+    /// Empty if no port of the host was tested.
     pub ports: Vec<Port>,
-    /// Why not.
     pub failure: Failure,
 }
 
-/// What happens to packets.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-enum Fate {
-    /// Nothing comes back.
+enum Blocked {
     Dropped,
-    /// Something on the way answers that they may not pass.
+    /// A firewall or router returned this error.
     Rejected(String),
 }
 
-/// What became of one port, by the hosts that have dialled it.
+/// The results for one port, from all hosts that dialled it.
 #[derive(Debug, Default)]
 struct Dialled {
     by: BTreeSet<usize>,
     closed_to: BTreeSet<usize>,
-    fate: Option<Fate>,
+    blocked: Option<Blocked>,
     is_vital: bool,
 }
 
-/// Returns what is closed, and what could not be tested.
 pub(super) fn judge(
     peers: &[Peer],
     routes: &[Route],
-    heard: &[Heard],
+    reports: &[HostReport],
     name: &dyn Fn(HostId) -> String,
 ) -> crate::ports::Tested {
     let mut ports: Vec<BTreeMap<Port, Dialled>> = peers.iter().map(|_| BTreeMap::new()).collect();
     for route in routes {
         for (port, is_vital) in &route.ports {
-            let Some(fate) = fate(peers, route, *port, heard) else {
+            let Some(blocked) = blocked(peers, route, *port, reports) else {
                 continue;
             };
             let dialled = ports[route.to].entry(*port).or_default();
             dialled.by.insert(route.from);
             dialled.is_vital = *is_vital;
-            if let Some(fate) = fate {
+            if let Some(blocked) = blocked {
                 dialled.closed_to.insert(route.from);
-                dialled.fate.get_or_insert(fate);
+                dialled.blocked.get_or_insert(blocked);
             }
         }
     }
@@ -83,80 +73,86 @@ pub(super) fn judge(
         tested
             .closed
             .extend(closed(peers, peer, &ports[place], name));
-        tested.untested.extend(untested(peer, &heard[place]));
+        tested.untested.extend(untested(peer, &reports[place]));
     }
     tested
 }
 
-/// Returns what became of a port on a route: nothing is known, it is open, or it is closed.
+/// Returns `None` if the result is unknown, `Some(None)` if the port is open, and otherwise how it
+/// is blocked.
 #[expect(clippy::option_option, reason = "three answers, each used once")]
-fn fate(peers: &[Peer], route: &Route, port: Port, heard: &[Heard]) -> Option<Option<Fate>> {
-    let (from, to) = (&heard[route.from], &heard[route.to]);
+fn blocked(
+    peers: &[Peer],
+    route: &Route,
+    port: Port,
+    reports: &[HostReport],
+) -> Option<Option<Blocked>> {
+    let (from, to) = (&reports[route.from], &reports[route.to]);
     let address = &peers[route.to].address;
     if !from.dialled.contains(address) {
         return None;
     }
-    let is_ours = to.listened.contains(&port) && to.trouble.is_none();
+    let is_ours = to.listened.contains(&port) && to.failure.is_none();
     match port.protocol {
         Protocol::Udp if !is_ours => None,
         Protocol::Udp => {
-            let has_come = to.came.contains(&(port.number, peers[route.from].id.0));
-            Some((!has_come).then_some(Fate::Dropped))
+            let has_come = to.received.contains(&(port.number, peers[route.from].id.0));
+            Some((!has_come).then_some(Blocked::Dropped))
         }
         Protocol::Tcp => {
             let place = (address.clone(), port.number);
             if from.open.contains(&place) {
                 return Some(None);
             }
-            match from.barred.get(&place) {
-                None if from.trouble.is_some() => None,
-                None => Some(Some(Fate::Dropped)),
-                // Where nothing listens, that is the answer of the host itself.
+            match from.rejected.get(&place) {
+                None if from.failure.is_some() => None,
+                None => Some(Some(Blocked::Dropped)),
+                // Without a test listener, the host itself refuses, so the route is open.
                 Some(why) if why == "Connection refused" && !is_ours => Some(None),
-                Some(why) => Some(Some(Fate::Rejected(why.clone()))),
+                Some(why) => Some(Some(Blocked::Rejected(why.clone()))),
             }
         }
     }
 }
 
-/// Returns the closed ports of a host, those with the same answer as one.
+/// Returns the closed ports of a host, grouped by result.
 fn closed(
     peers: &[Peer],
     peer: &Peer,
     ports: &BTreeMap<Port, Dialled>,
     name: &dyn Fn(HostId) -> String,
 ) -> Vec<Closed> {
-    let mut groups: BTreeMap<(&Fate, Option<&BTreeSet<usize>>), Vec<Port>> = BTreeMap::new();
+    let mut groups: BTreeMap<(&Blocked, Option<&BTreeSet<usize>>), Vec<Port>> = BTreeMap::new();
     for (port, dialled) in ports {
-        if let Some(fate) = &dialled.fate {
-            // Not all ports are dialled by the same hosts: closed to all is the same for each.
+        if let Some(blocked) = &dialled.blocked {
+            // Callers differ by port. Ports that are closed to all callers share a group.
             let some = (dialled.closed_to != dialled.by).then_some(&dialled.closed_to);
-            groups.entry((fate, some)).or_default().push(*port);
+            groups.entry((blocked, some)).or_default().push(*port);
         }
     }
-    let groups = groups.into_iter().map(|((fate, _), closed)| {
+    let groups = groups.into_iter().map(|((blocked, _), closed)| {
         let of_group = || closed.iter().filter_map(|port| ports.get(port));
         let from: BTreeSet<usize> = of_group().flat_map(|it| &it.closed_to).copied().collect();
         let verb = if closed.len() == 1 { "is" } else { "are" };
-        let what = match fate {
-            Fate::Dropped => "packets are dropped".to_owned(),
-            Fate::Rejected(why) => format!("packets are rejected (`{why}`)"),
+        let what = match blocked {
+            Blocked::Dropped => "packets are dropped".to_owned(),
+            Blocked::Rejected(why) => format!("packets are rejected (`{why}`)"),
         };
         let list = listed(closed.iter().map(Port::to_string).collect());
-        let whom = whom(peers, &from, name);
-        let failure = Failure::new(format!("{list} {verb} closed to {whom}: {what}"));
+        let callers = describe_hosts(peers, &from, name);
+        let failure = Failure::new(format!("{list} {verb} closed to {callers}: {what}"));
         Closed {
             host: peer.id,
             from: from.iter().map(|place| peers[*place].id).collect(),
             is_vital: of_group().any(|it| it.is_vital),
-            failure: failure.hint(opens(peer.firewall, &closed)),
+            failure: failure.hint(firewall_hint(peer.firewall, &closed)),
             ports: closed,
         }
     });
     groups.collect()
 }
 
-fn opens(firewall: Option<Firewall>, ports: &[Port]) -> String {
+fn firewall_hint(firewall: Option<Firewall>, ports: &[Port]) -> String {
     match firewall {
         Some(firewall) => format!(
             "{firewall} runs on the host; open the ports there, as root: {}",
@@ -169,9 +165,13 @@ fn opens(firewall: Option<Firewall>, ports: &[Port]) -> String {
     }
 }
 
-/// Names a few hosts, and counts more.
-fn whom(peers: &[Peer], places: &BTreeSet<usize>, name: &dyn Fn(HostId) -> String) -> String {
-    if places.len() <= NAMED {
+/// Lists a few hosts by name, or counts many hosts by role.
+fn describe_hosts(
+    peers: &[Peer],
+    places: &BTreeSet<usize>,
+    name: &dyn Fn(HostId) -> String,
+) -> String {
+    if places.len() <= MAX_NAMED_HOSTS {
         let names = places.iter().map(|place| name(peers[*place].id));
         return listed(names.collect());
     }
@@ -186,7 +186,7 @@ fn whom(peers: &[Peer], places: &BTreeSet<usize>, name: &dyn Fn(HostId) -> Strin
     listed(counts.collect())
 }
 
-/// Returns words as `a, b and c`.
+/// Joins words as `a, b and c`.
 fn listed(mut words: Vec<String>) -> String {
     match (words.pop(), words.is_empty()) {
         (None, _) => String::new(),
@@ -195,18 +195,18 @@ fn listed(mut words: Vec<String>) -> String {
     }
 }
 
-fn untested(peer: &Peer, heard: &Heard) -> Vec<Untested> {
+fn untested(peer: &Peer, report: &HostReport) -> Vec<Untested> {
     let mut found = Vec::new();
     let untested = |ports: Vec<Port>, failure: Failure| Untested {
         host: peer.id,
         ports,
         failure,
     };
-    if let Some(failure) = &heard.trouble {
+    if let Some(failure) = &report.failure {
         found.push(untested(Vec::new(), failure.clone()));
     }
     let mut reasons: BTreeMap<&str, Vec<Port>> = BTreeMap::new();
-    for (port, why) in &heard.refused {
+    for (port, why) in &report.refused {
         reasons.entry(why).or_default().push(*port);
     }
     for (why, ports) in reasons {
@@ -236,8 +236,8 @@ mod tests {
         (0..count).map(peer).collect()
     }
 
-    /// Everybody dials the last one, which listens; nothing arrives.
-    fn silence(count: usize) -> (Vec<Peer>, Vec<Route>, Vec<Heard>) {
+    /// All hosts dial the last host, which listens but receives nothing.
+    fn silence(count: usize) -> (Vec<Peer>, Vec<Route>, Vec<HostReport>) {
         let (peers, to) = (peers(count), count - 1);
         let ports = vec![(TCP, true), (UDP, true)];
         let routes = (0..to).map(|from| Route {
@@ -245,59 +245,59 @@ mod tests {
             to,
             ports: ports.clone(),
         });
-        let heard = (0..count).map(|place| Heard {
+        let reports = (0..count).map(|place| HostReport {
             dialled: BTreeSet::from([peers[to].address.clone()]),
             listened: match place == to {
                 true => BTreeSet::from([TCP, UDP]),
                 false => BTreeSet::new(),
             },
-            ..Heard::default()
+            ..HostReport::default()
         });
-        let heard = heard.collect();
-        (peers, routes.collect(), heard)
+        let reports = reports.collect();
+        (peers, routes.collect(), reports)
     }
 
-    fn told(peers: &[Peer], routes: &[Route], heard: &[Heard]) -> Vec<String> {
-        let tested = judge(peers, routes, heard, &|id| format!("h{}", id.0));
+    fn messages(peers: &[Peer], routes: &[Route], reports: &[HostReport]) -> Vec<String> {
+        let tested = judge(peers, routes, reports, &|id| format!("h{}", id.0));
         let closed = tested.closed.into_iter().map(|it| it.failure.message);
         closed.collect()
     }
 
     #[test]
-    fn a_firewall_that_drops_all_is_one_finding() {
-        let (peers, routes, heard) = silence(7);
+    fn ports_dropped_for_all_hosts_are_one_finding() {
+        let (peers, routes, reports) = silence(7);
 
         assert_eq!(
-            told(&peers, &routes, &heard),
+            messages(&peers, &routes, &reports),
             ["2377/tcp and 4789/udp are closed to 3 managers and 3 workers: packets are dropped"]
         );
     }
 
     #[test]
-    fn what_has_arrived_is_open() {
-        let (peers, routes, mut heard) = silence(3);
-        heard[0].open.insert(("10.0.0.2".to_owned(), 2377));
-        heard[1].open.insert(("10.0.0.2".to_owned(), 2377));
-        heard[2].came.insert((4789, 0));
+    fn ports_that_receive_traffic_are_open() {
+        let (peers, routes, mut reports) = silence(3);
+        reports[0].open.insert(("10.0.0.2".to_owned(), 2377));
+        reports[1].open.insert(("10.0.0.2".to_owned(), 2377));
+        reports[2].received.insert((4789, 0));
 
         assert_eq!(
-            told(&peers, &routes, &heard),
+            messages(&peers, &routes, &reports),
             ["4789/udp is closed to h1: packets are dropped"]
         );
     }
 
     #[test]
-    fn a_refusal_is_that_of_a_firewall_only_where_the_host_listens() {
-        let (peers, routes, mut heard) = silence(2);
-        heard[1].came.insert((4789, 0));
+    fn a_refused_connection_means_closed_only_if_the_host_listens() {
+        let (peers, routes, mut reports) = silence(2);
+        reports[1].received.insert((4789, 0));
         let place = ("10.0.0.1".to_owned(), 2377);
-        heard[0]
-            .barred
+        reports[0]
+            .rejected
             .insert(place, "Connection refused".to_owned());
 
-        let rejected = told(&peers, &routes, &heard);
-        heard[1].listened.clear();
-        let nothing_listens = told(&peers, &routes, &heard);
+        let rejected = messages(&peers, &routes, &reports);
+        reports[1].listened.clear();
+        let nothing_listens = messages(&peers, &routes, &reports);
 
         let said = "2377/tcp is closed to h0: packets are rejected (`Connection refused`)";
         assert_eq!(rejected, [said]);
@@ -305,15 +305,15 @@ mod tests {
     }
 
     #[test]
-    fn what_was_not_tested_is_not_closed() {
-        let (peers, routes, mut heard) = silence(3);
-        heard[0].dialled.clear();
-        heard[1].open.insert(("10.0.0.2".to_owned(), 2377));
-        heard[2].listened.remove(&UDP);
+    fn untested_ports_are_not_reported_as_closed() {
+        let (peers, routes, mut reports) = silence(3);
+        reports[0].dialled.clear();
+        reports[1].open.insert(("10.0.0.2".to_owned(), 2377));
+        reports[2].listened.remove(&UDP);
         let in_use = "Address already in use".to_owned();
-        heard[2].refused.insert(UDP, in_use);
+        reports[2].refused.insert(UDP, in_use);
 
-        let tested = judge(&peers, &routes, &heard, &|id| format!("h{}", id.0));
+        let tested = judge(&peers, &routes, &reports, &|id| format!("h{}", id.0));
 
         assert_eq!(tested.closed, []);
         let untested: Vec<&str> = tested
@@ -325,11 +325,11 @@ mod tests {
     }
 
     #[test]
-    fn the_hint_is_a_command_where_the_firewall_has_one() {
-        let (mut peers, routes, heard) = silence(2);
+    fn the_hint_includes_the_firewall_command() {
+        let (mut peers, routes, reports) = silence(2);
         peers[1].firewall = Some(Firewall::Firewalld);
 
-        let tested = judge(&peers, &routes, &heard, &|id| format!("h{}", id.0));
+        let tested = judge(&peers, &routes, &reports, &|id| format!("h{}", id.0));
 
         let hint = tested.closed[0].failure.hint.clone().unwrap();
         assert!(hint.ends_with(

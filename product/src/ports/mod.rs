@@ -1,18 +1,13 @@
-//! Whether the hosts of a cluster reach each other on the ports that swarm and MKE need.
+//! Tests whether hosts reach each other on the ports that swarm and MKE need.
 //!
-//! Hosts listen where a port is free, and dial what is there otherwise. Each host is dialled by all managers and
-//! by three workers, so that a test of a thousand hosts stays cheap.
-//!
-//! | module | holds |
-//! |---|---|
-//! | `routes` | who dials which ports of whom: pure |
-//! | `talk` | listens and dials |
-//! | `judge` | which ports are closed, from where, and what opens them: pure |
+//! Each host starts a listener on the ports that are free; ports in use are tested against the
+//! existing service. Each host is dialled by all managers but only three workers, so that the test
+//! scales to a thousand hosts.
 
 pub mod check_ports;
 mod judge;
 mod routes;
-mod talk;
+mod session;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -27,40 +22,37 @@ pub use crate::ports::judge::{Closed, Untested};
 use crate::ports::routes::routes;
 use crate::run::Run;
 
-/// After this time hosts end a test themselves, whatever has become of us.
-const LONGEST: Duration = Duration::from_secs(600);
+/// Hosts end a test on their own after this timeout, even if launchpad has disconnected.
+const SESSION_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// Which hosts have a port open for others.
+/// The hosts that listen on a port.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum On {
     All,
     Managers,
 }
 
-/// Who needs a port of another host.
+/// The hosts that connect to a port.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum By {
     All,
     Managers,
-    /// Nobody but the host itself.
     Itself,
 }
 
-/// What a port is needed for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum For {
-    /// Swarm and MKE: there is no cluster without it.
+    /// Required by swarm or MKE.
     Cluster,
-    /// Kubernetes.
     Kubernetes,
-    /// The network of pods, where it is MKE's own.
+    /// The pod network, if MKE manages it.
     PodNetwork,
-    /// Metrics and the like: the cluster works without it.
-    Comfort,
+    /// Features that the cluster works without, such as metrics.
+    Optional,
 }
 
-/// The ports of swarm and MKE 3.8, as `mke install` lists them, with the meaning that the system requirements of
-/// UCP 3.2 give them.
+/// The ports of swarm and MKE 3.8, as listed by `mke install`. Their purposes come from the system
+/// requirements of UCP 3.2.
 const PORTS: &[(Port, On, By, For)] = &[
     (Port::tcp(179), On::All, By::All, For::PodNetwork),
     (Port::tcp(443), On::Managers, By::All, For::Cluster),
@@ -83,28 +75,27 @@ const PORTS: &[(Port, On, By, For)] = &[
     (Port::tcp(12384), On::Managers, By::Managers, For::Cluster),
     (Port::tcp(12385), On::Managers, By::Managers, For::Cluster),
     (Port::tcp(12386), On::Managers, By::Managers, For::Cluster),
-    (Port::tcp(12387), On::Managers, By::Managers, For::Comfort),
+    (Port::tcp(12387), On::Managers, By::Managers, For::Optional),
     (Port::tcp(12388), On::Managers, By::All, For::Kubernetes),
-    (Port::tcp(12390), On::Managers, By::Managers, For::Comfort),
+    (Port::tcp(12390), On::Managers, By::Managers, For::Optional),
 ];
 
-/// A port that a cluster needs.
+/// A port that the cluster uses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Need {
     port: Port,
     on: On,
     by: By,
-    /// Whether there is no cluster without it.
+    /// Whether the cluster cannot work without the port.
     is_vital: bool,
 }
 
-/// Returns the ports that a cluster with this configuration needs.
 fn needs(config: &Config) -> Vec<Need> {
     let flags = &config.mke.install_flags;
     let given = |flag: &str| flags.value(flag).and_then(|port| port.parse().ok());
     let data_path = config.mcr.swarm_install_flags.value("--data-path-port");
     let is_used = |purpose: For| match purpose {
-        For::Cluster | For::Comfort => true,
+        For::Cluster | For::Optional => true,
         For::Kubernetes => !flags.has("--swarm-only"),
         For::PodNetwork => !flags.has("--swarm-only") && !flags.has("--unmanaged-cni"),
     };
@@ -122,13 +113,13 @@ fn needs(config: &Config) -> Vec<Need> {
             port,
             on,
             by,
-            is_vital: purpose != For::Comfort,
+            is_vital: purpose != For::Optional,
         }
     });
     needs.collect()
 }
 
-/// Returns the TCP ports that the cluster takes on a host of a role.
+/// Returns the TCP ports that the cluster uses on a host with this role.
 pub(crate) fn taken(config: &Config, role: Role) -> Vec<u16> {
     let needs = needs(config).into_iter();
     let of_role = needs.filter(|need| need.on == On::All || role == Role::Manager);
@@ -136,13 +127,13 @@ pub(crate) fn taken(config: &Config, role: Role) -> Vec<u16> {
     tcp.map(|need| need.port.number).collect()
 }
 
-/// Ports between hosts that need nothing opened: those that all hosts dial come first.
+/// Ports that the cluster already requires to be open. Ports that all hosts dial come first.
 const BETWEEN_HOSTS: [u16; 13] = [
     7946, 12376, 12379, 12380, 12381, 12382, 12383, 12384, 12385, 12386, 12387, 12388, 2377,
 ];
 
-/// Returns the ports for hosts that have something to give to each other, as far as they are free on a host. On one that
-/// is in the swarm, the cluster may take its own at any time.
+/// Returns the ports on a host that are free for transfers between hosts. On a swarm member, the
+/// cluster's ports are excluded, because the cluster may bind them at any time.
 pub(crate) fn free_between_hosts(run: &Run, id: HostId, facts: &Facts) -> Vec<u16> {
     let taken = match facts.swarm.is_member() {
         true => taken(&run.config, run.role(id)),
@@ -152,16 +143,16 @@ pub(crate) fn free_between_hosts(run: &Run, id: HostId, facts: &Facts) -> Vec<u1
     BETWEEN_HOSTS.into_iter().filter(is_free).collect()
 }
 
-/// A host of the cluster, as far as its ports matter.
+/// The facts of a host that the port test needs.
 #[derive(Debug, Clone)]
 struct Peer {
     id: HostId,
-    /// The address that the nodes of the cluster use for it.
+    /// The advertised swarm address.
     address: String,
     is_manager: bool,
-    /// Whether its own ports are tested; all hosts may dial those of others.
+    /// Whether this host's own ports are tested. Any host may dial other hosts.
     is_tested: bool,
-    /// The TCP ports that something listens on.
+    /// The TCP ports that already have a listener.
     in_use: BTreeSet<u16>,
     firewall: Option<Firewall>,
 }
@@ -179,7 +170,7 @@ impl Peer {
     }
 }
 
-/// A host that takes part in a test.
+/// A host that participates in a test.
 #[derive(Debug)]
 pub struct Party {
     peer: Peer,
@@ -188,13 +179,12 @@ pub struct Party {
 }
 
 impl Party {
-    /// Returns a connected host whose ports are tested; nothing if its system has no way to do that.
-    ///
-    /// # Errors
-    ///
-    /// Fails where the host is not connected, or its system is not known.
+    /// Returns `None` if the platform does not support port tests. Fails if the host is not
+    /// connected, or its operating system is unsupported.
     pub fn new(run: &Run, id: HostId, facts: &Facts) -> Result<Option<Self>, Failure> {
-        let command = facts.platform()?.test_ports(&id.0.to_string(), LONGEST);
+        let command = facts
+            .platform()?
+            .test_ports(&id.0.to_string(), SESSION_TIMEOUT);
         let Some(command) = command else {
             return Ok(None);
         };
@@ -205,7 +195,7 @@ impl Party {
         }))
     }
 
-    /// Lets it dial others only.
+    /// Excludes this host's own ports from the test.
     #[must_use]
     pub fn dialling_only(mut self) -> Self {
         self.peer.is_tested = false;
@@ -213,16 +203,14 @@ impl Party {
     }
 }
 
-/// What a test has found.
+/// The results of a test, in host order.
 #[derive(Debug, Default)]
 pub struct Tested {
-    /// Ports that are closed, in the order of the hosts that have them.
     pub closed: Vec<Closed>,
-    /// What could not be tested, in the order of the hosts.
     pub untested: Vec<Untested>,
 }
 
-/// Tests the ports of hosts. One that cannot take part is told as untested.
+/// Tests the ports between hosts. A host that cannot participate is reported as untested.
 pub async fn test(run: &Run, parties: Vec<Party>) -> Tested {
     let mut peers = Vec::new();
     let mut lines = Vec::new();
@@ -236,8 +224,8 @@ pub async fn test(run: &Run, parties: Vec<Party>) -> Tested {
         lines.push((host, command));
     }
     let routes = routes(&peers, &needs(&run.config));
-    let heard = talk::test(&peers, &routes, lines).await;
-    judge::judge(&peers, &routes, &heard, &|id| run.name(id).to_owned())
+    let reports = session::test(&peers, &routes, lines).await;
+    judge::judge(&peers, &routes, &reports, &|id| run.name(id).to_owned())
 }
 
 #[cfg(test)]
@@ -245,7 +233,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_port_stands_once() {
+    fn the_port_table_has_no_duplicates() {
         let all: BTreeSet<Port> = PORTS.iter().map(|(port, ..)| *port).collect();
 
         assert_eq!(all.len(), PORTS.len());

@@ -1,23 +1,23 @@
-//! Who dials which ports of whom: pure.
+//! Selects the pairs of hosts to test, and the ports for each pair. Pure.
 
 use configurer::ports::Port;
 
 use crate::ports::{By, Need, On, Peer};
 
-/// How many workers dial each host.
+/// The number of workers that dial each host.
 const WORKERS: usize = 3;
 
-/// One host dials ports of another; both by their place in the list.
+/// The ports that one host dials on another. `from` and `to` are indices into the peer list.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Route {
     pub(super) from: usize,
     pub(super) to: usize,
-    /// The ports, and whether there is no cluster without them.
+    /// Each port, and whether the cluster requires it.
     pub(super) ports: Vec<(Port, bool)>,
 }
 
-/// Returns the routes that are tested: each host is dialled by all managers, and by workers that are far apart in
-/// the configuration, where neighbours are often in one rack.
+/// Each host is dialled by all managers, and by workers that are far apart in the configuration,
+/// because adjacent hosts often share a rack.
 pub(super) fn routes(peers: &[Peer], needs: &[Need]) -> Vec<Route> {
     let places = |is_manager: bool| {
         let of_role = peers.iter().enumerate();
@@ -31,9 +31,9 @@ pub(super) fn routes(peers: &[Peer], needs: &[Need]) -> Vec<Route> {
             (true, _) => managers
                 .iter()
                 .copied()
-                .chain(some_of(&workers, to))
+                .chain(sample_workers(&workers, to))
                 .collect(),
-            // Whoever joins needs the managers that there are.
+            // Joining hosts must reach the existing managers.
             (false, true) => (0..peers.len())
                 .filter(|from| peers[*from].is_tested)
                 .collect(),
@@ -59,8 +59,8 @@ pub(super) fn routes(peers: &[Peer], needs: &[Need]) -> Vec<Route> {
     routes
 }
 
-/// Returns three of the workers, evenly spread behind the place `to`, without that one.
-fn some_of(workers: &[usize], to: usize) -> Vec<usize> {
+/// Returns up to three evenly spaced workers, starting after index `to` and excluding it.
+fn sample_workers(workers: &[usize], to: usize) -> Vec<usize> {
     let start = workers.partition_point(|place| *place <= to);
     let others = workers.iter().cycle().skip(start).take(workers.len());
     let others: Vec<usize> = others.copied().filter(|place| *place != to).collect();
@@ -122,12 +122,12 @@ mod tests {
             assert_eq!((managers, workers.len()), (3 - usize::from(to < 3), 3));
             assert!(!workers.contains(&to));
         }
-        // No worker has more to do than others, but for those that dial managers, too.
+        // The load is even, except for the workers that also dial managers.
         assert!(dials.values().all(|count| *count <= 6));
     }
 
     #[test]
-    fn who_joins_is_dialled_and_dials_the_managers() {
+    fn a_joining_host_is_dialled_and_dials_the_managers() {
         let gossip = [need(Port::tcp(7946), On::All, By::All)];
         let mut peers = cluster(2, 9);
         peers[..10]
@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn small_clusters_dial_whom_they_have() {
+    fn small_clusters_test_all_pairs() {
         let gossip = [need(Port::tcp(7946), On::All, By::All)];
 
         assert_eq!(routes(&cluster(1, 0), &gossip), []);
@@ -150,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn ports_of_managers_are_tested_on_managers_and_from_those_who_need_them() {
+    fn manager_ports_are_dialled_only_by_hosts_that_need_them() {
         let needs = [
             need(Port::tcp(2377), On::Managers, By::All),
             need(Port::tcp(12379), On::Managers, By::Managers),

@@ -1,4 +1,4 @@
-//! Listens on ports and dials others: one session on each host, in which it does both.
+//! Runs the port test: one session per host, which both listens and dials.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -18,46 +18,45 @@ use crate::ports::Peer;
 use crate::ports::routes::Route;
 use crate::run::failure::explain_briefly;
 
-/// How many hosts begin or end at the same time.
-const AT_ONCE: usize = 64;
-/// How long a host may take to become root and to listen.
-const BEGIN: Duration = Duration::from_secs(30);
-/// How long a host may take to dial others where all answer.
-const DIAL: Duration = Duration::from_secs(30);
-/// How much longer it may take for every 64 that do not.
-const SILENCE: Duration = Duration::from_secs(6);
-/// How long a host may take to report datagrams after all of them were sent.
-const ARRIVAL: Duration = Duration::from_secs(3);
-/// How long a host may take to close its ports.
-const END: Duration = Duration::from_secs(15);
-/// How many bytes are read of what a host says: two lines for each port of a thousand hosts.
-const MOST: u64 = 16 << 20;
+/// Maximum number of sessions that start or end concurrently.
+const CONCURRENCY: usize = 64;
+/// Timeout for a host to become root and start listening.
+const START_TIMEOUT: Duration = Duration::from_secs(30);
+/// Timeout for dialling if all peers respond.
+const DIAL_TIMEOUT: Duration = Duration::from_secs(30);
+/// Additional timeout for every 64 peers, in case they do not respond.
+const BATCH_TIMEOUT: Duration = Duration::from_secs(6);
+/// Timeout for a host to report datagrams after all of them were sent.
+const DATAGRAM_TIMEOUT: Duration = Duration::from_secs(3);
+/// Timeout for a host to close its ports.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(15);
+/// Maximum output of a host in bytes: enough for two lines per port for a thousand hosts.
+const MAX_OUTPUT_BYTES: u64 = 16 << 20;
 
-/// What a host has said.
+/// The results that one host reported.
 #[derive(Debug, Default)]
-pub(super) struct Heard {
-    /// The ports that it has listened on for us.
+pub(super) struct HostReport {
+    /// The ports on which the host started a test listener.
     pub(super) listened: BTreeSet<Port>,
-    /// Why it could not listen on others.
+    /// The ports on which the host could not listen, with the errors.
     pub(super) refused: BTreeMap<Port, String>,
-    /// The ports that datagrams have come to, with the hosts that have sent them.
-    pub(super) came: BTreeSet<(u16, usize)>,
-    /// The addresses that it has dialled.
+    /// The port and the sender's host id of each received datagram.
+    pub(super) received: BTreeSet<(u16, usize)>,
     pub(super) dialled: BTreeSet<String>,
-    /// The ports that it has reached.
+    /// The addresses and ports that accepted a connection.
     pub(super) open: BTreeSet<(String, u16)>,
-    /// What it was told at others.
-    pub(super) barred: BTreeMap<(String, u16), String>,
-    /// Why it has not taken part to the end.
-    pub(super) trouble: Option<Failure>,
+    /// The errors of failed connections, by address and port.
+    pub(super) rejected: BTreeMap<(String, u16), String>,
+    /// Why the host did not complete the test.
+    pub(super) failure: Option<Failure>,
 }
 
-/// Lets all hosts listen, then dial, then close their ports. Answers come in the order of `peers`.
+/// Makes all hosts listen, then dial, then close their ports. Results are in the order of `peers`.
 pub(super) async fn test(
     peers: &[Peer],
     routes: &[Route],
     lines: Vec<(Host, Command)>,
-) -> Vec<Heard> {
+) -> Vec<HostReport> {
     let mut dials: Vec<Vec<&Route>> = peers.iter().map(|_| Vec::new()).collect();
     let mut wanted: Vec<BTreeSet<Port>> = peers.iter().map(|_| BTreeSet::new()).collect();
     let mut incoming: Vec<Vec<&Route>> = peers.iter().map(|_| Vec::new()).collect();
@@ -81,7 +80,7 @@ pub(super) async fn test(
             }
             .boxed()
         });
-    let begun = in_order(begun, AT_ONCE).await;
+    let begun = in_order(begun, CONCURRENCY).await;
     let dialled = begun.into_iter().map(|(place, mut session)| {
         let orders: Vec<String> = dials[place]
             .iter()
@@ -96,7 +95,7 @@ pub(super) async fn test(
         }
         .boxed()
     });
-    // It is the hosts that work now, and who waits for a time limit is not to be waited for.
+    // No concurrency limit: the hosts do the work, and one host's timeout must not delay the rest.
     let dialled = in_order(dialled, usize::MAX).await;
     let received = dialled.into_iter().map(|(place, mut session)| {
         let incoming = std::mem::take(&mut incoming[place]);
@@ -110,8 +109,8 @@ pub(super) async fn test(
     let ended = received
         .into_iter()
         .map(|(place, session)| async move { (place, session.end().await) }.boxed());
-    let heard = in_order(ended, AT_ONCE).await;
-    heard.into_iter().map(|(_, heard)| heard).collect()
+    let reports = in_order(ended, CONCURRENCY).await;
+    reports.into_iter().map(|(_, report)| report).collect()
 }
 
 async fn in_order<T, F>(work: impl Iterator<Item = F>, at_once: usize) -> Vec<(usize, T)>
@@ -125,8 +124,8 @@ where
     done
 }
 
-/// Returns the ports that a host can listen on for us: datagrams may be taken by others without our knowledge,
-/// which the host says then.
+/// Returns the ports that are free for a test listener. Discovery does not list UDP ports, so the
+/// host reports conflicts on those when it tries to listen.
 fn free(wanted: &BTreeSet<Port>, peer: &Peer) -> BTreeSet<Port> {
     let is_free = |port: &&Port| match port.protocol {
         Protocol::Tcp => !peer.in_use.contains(&port.number),
@@ -137,14 +136,13 @@ fn free(wanted: &BTreeSet<Port>, peer: &Peer) -> BTreeSet<Port> {
 
 type Output = Box<dyn AsyncRead + Send + Unpin>;
 
-/// The session on a host.
 struct Session {
-    heard: Heard,
-    /// None where it could not begin, or has failed.
-    line: Option<Line>,
+    report: HostReport,
+    /// `None` if the session did not start, or has failed.
+    line: Option<Channel>,
 }
 
-struct Line {
+struct Channel {
     stdin: Box<dyn AsyncWrite + Send + Unpin>,
     stdout: Split<BufReader<Take<Output>>>,
     stderr: Take<Output>,
@@ -152,21 +150,20 @@ struct Line {
 }
 
 impl Session {
-    /// Returns that of a host that has nothing to do.
     fn idle() -> Self {
         Self {
-            heard: Heard::default(),
+            report: HostReport::default(),
             line: None,
         }
     }
 
     async fn begin(host: &Host, command: Command, ports: &BTreeSet<Port>) -> Self {
         let mut session = Self::idle();
-        let attached = match timeout(BEGIN, host.attach(command, true)).await {
+        let attached = match timeout(START_TIMEOUT, host.attach(command, true)).await {
             Ok(Ok(attached)) => attached,
             Ok(Err(error)) => {
                 let failure = explain_briefly("the host cannot take part in the test", &error);
-                session.heard.trouble = Some(failure);
+                session.report.failure = Some(failure);
                 return session;
             }
             Err(_) => {
@@ -180,51 +177,51 @@ impl Session {
             stderr,
             ending,
         } = attached;
-        session.line = Some(Line {
+        session.line = Some(Channel {
             stdin,
-            stdout: BufReader::new(stdout.take(MOST)).split(b'\n'),
-            stderr: stderr.take(MOST),
+            stdout: BufReader::new(stdout.take(MAX_OUTPUT_BYTES)).split(b'\n'),
+            stderr: stderr.take(MAX_OUTPUT_BYTES),
             ending,
         });
-        // Connections first: where another test holds a port, its datagrams are not taken away, which Linux
-        // would allow.
+        // TCP first: a conflict reveals a concurrent test. Linux would allow binding its UDP ports
+        // again, which would steal its datagrams.
         for protocol in [Protocol::Tcp, Protocol::Udp] {
             let of_it = ports.iter().filter(|port| port.protocol == protocol);
             let numbers: Vec<u16> = of_it.map(|port| port.number).collect();
-            if !numbers.is_empty() && session.heard.refused.is_empty() {
+            if !numbers.is_empty() && session.report.refused.is_empty() {
                 session.listen(protocol, &numbers).await;
             }
         }
         session
     }
 
-    /// Listens on ports, and returns when the host does or has said why not.
+    /// Starts the listeners, and waits until the host confirms them or reports an error.
     async fn listen(&mut self, protocol: Protocol, numbers: &[u16]) {
-        self.tell(&Order::Listen(protocol, numbers).to_string())
+        self.send(&Order::Listen(protocol, numbers).to_string())
             .await;
-        let deadline = Instant::now() + BEGIN;
+        let deadline = Instant::now() + START_TIMEOUT;
         let mut left: BTreeSet<u16> = numbers.iter().copied().collect();
         while !left.is_empty() {
             let port = |number: u16| Port { number, protocol };
-            match self.hear(deadline).await {
+            match self.next_message(deadline).await {
                 Some(Said::Listens(number)) if left.remove(&number) => {
-                    self.heard.listened.insert(port(number));
+                    self.report.listened.insert(port(number));
                 }
                 Some(Said::Refused(number, why)) => {
-                    self.heard.refused.insert(port(number), why);
+                    self.report.refused.insert(port(number), why);
                     left.remove(&number);
                     if protocol == Protocol::Tcp {
-                        // They are opened as one.
-                        let all = self.heard.listened.iter();
+                        // The TCP ports are opened together, so one failure closes all of them.
+                        let all = self.report.listened.iter();
                         let all = all.filter(|port| port.protocol == Protocol::Udp);
-                        self.heard.listened = all.copied().collect();
+                        self.report.listened = all.copied().collect();
                         return;
                     }
                 }
                 Some(Said::CannotListen) => {
                     let why = "`systemd-socket-activate` is not there";
                     let refused = left.iter().map(|number| (port(*number), why.to_owned()));
-                    self.heard.refused.extend(refused);
+                    self.report.refused.extend(refused);
                     return;
                 }
                 Some(_) => {}
@@ -233,33 +230,33 @@ impl Session {
         }
     }
 
-    /// Dials other hosts, and returns when all of them have answered or had the time to.
+    /// Dials other hosts, and waits until all of them have responded or timed out.
     async fn dial(&mut self, orders: &[String]) {
         if orders.is_empty() {
             return;
         }
         let text = format!("{}{}", orders.concat(), Order::Wait);
-        self.tell(&text).await;
+        self.send(&text).await;
         let rounds = u32::try_from(orders.len() / 64 + 1).unwrap_or(u32::MAX);
-        let deadline = Instant::now() + DIAL + SILENCE * rounds;
-        while let Some(said) = self.hear(deadline).await {
+        let deadline = Instant::now() + DIAL_TIMEOUT + BATCH_TIMEOUT * rounds;
+        while let Some(said) = self.next_message(deadline).await {
             if said == Said::Dialled {
                 return;
             }
         }
     }
 
-    /// Waits until the host has reported the datagrams of all routes to it, or has had the time to. Its listener
-    /// starts a program for the first datagram, and closing the port earlier would lose them all.
+    /// Waits until the host reports the datagrams of all incoming routes, or the timeout expires.
+    /// The listener starts a program on the first datagram, so closing early would lose them all.
     async fn receive(&mut self, incoming: Vec<&Route>, peers: &[Peer]) {
-        let deadline = Instant::now() + ARRIVAL;
+        let deadline = Instant::now() + DATAGRAM_TIMEOUT;
         for route in incoming {
             let sender = peers[route.from].id.0;
             for (port, _) in &route.ports {
-                if port.protocol != Protocol::Udp || !self.heard.listened.contains(port) {
+                if port.protocol != Protocol::Udp || !self.report.listened.contains(port) {
                     continue;
                 }
-                while !self.heard.came.contains(&(port.number, sender)) {
+                while !self.report.received.contains(&(port.number, sender)) {
                     if !self.drain(deadline).await {
                         return;
                     }
@@ -268,11 +265,11 @@ impl Session {
         }
     }
 
-    /// Lets the host close its ports, and hears what has come to them.
-    async fn end(mut self) -> Heard {
-        let deadline = Instant::now() + END;
+    /// Makes the host close its ports, and reads the remaining output.
+    async fn end(mut self) -> HostReport {
+        let deadline = Instant::now() + CLOSE_TIMEOUT;
         if let Some(line) = &mut self.line {
-            // The far end may be gone already: then its outputs have ended, too.
+            // Ignore errors: if the remote process has exited, its output streams are closed, too.
             let _ = line.stdin.shutdown().await;
         }
         while self.drain(deadline).await {}
@@ -286,10 +283,10 @@ impl Session {
                 line.ending.end().await;
             }
         }
-        self.heard
+        self.report
     }
 
-    async fn tell(&mut self, text: &str) {
+    async fn send(&mut self, text: &str) {
         let Some(line) = &mut self.line else {
             return;
         };
@@ -297,13 +294,13 @@ impl Session {
             line.stdin.write_all(text.as_bytes()).await?;
             line.stdin.flush().await
         };
-        if !matches!(timeout(BEGIN, written).await, Ok(Ok(()))) {
+        if !matches!(timeout(START_TIMEOUT, written).await, Ok(Ok(()))) {
             self.fail("the connection was lost");
         }
     }
 
-    /// Returns the next thing that matters; nothing where there is none in time.
-    async fn hear(&mut self, deadline: Instant) -> Option<Said> {
+    /// Returns the next recognised message. Fails the session on a timeout or a lost connection.
+    async fn next_message(&mut self, deadline: Instant) -> Option<Said> {
         loop {
             let line = match &mut self.line {
                 Some(line) => timeout_at(deadline, line.stdout.next_segment()).await,
@@ -313,7 +310,7 @@ impl Session {
                 Ok(Ok(Some(bytes))) => {
                     let said = Said::read(&String::from_utf8_lossy(&bytes));
                     if let Some(said) = said {
-                        self.heard.note(&said);
+                        self.report.note(&said);
                         return Some(said);
                     }
                 }
@@ -323,7 +320,7 @@ impl Session {
         }
     }
 
-    /// Hears one more line; returns whether there was one.
+    /// Records one more line of output. Returns `false` at the end of the output or on a timeout.
     async fn drain(&mut self, deadline: Instant) -> bool {
         let Some(line) = &mut self.line else {
             return false;
@@ -331,7 +328,7 @@ impl Session {
         match timeout_at(deadline, line.stdout.next_segment()).await {
             Ok(Ok(Some(bytes))) => {
                 let said = Said::read(&String::from_utf8_lossy(&bytes));
-                said.iter().for_each(|said| self.heard.note(said));
+                said.iter().for_each(|said| self.report.note(said));
                 true
             }
             Ok(_) | Err(_) => false,
@@ -339,15 +336,15 @@ impl Session {
     }
 
     fn fail(&mut self, why: &str) {
-        // What was begun is ended with it.
+        // Dropping the channel ends the remote command.
         self.line = None;
         let hint = "check whether the host is overloaded, then test again: `launchpad check ports`";
         let failure = Failure::new(format!("the host cannot take part in the test: {why}"));
-        self.heard.trouble.get_or_insert(failure.hint(hint));
+        self.report.failure.get_or_insert(failure.hint(hint));
     }
 }
 
-impl Heard {
+impl HostReport {
     fn note(&mut self, said: &Said) {
         match said {
             Said::Dials(address) => {
@@ -357,11 +354,11 @@ impl Heard {
                 self.open.insert((address.clone(), *port));
             }
             Said::Barred(address, port, why) => {
-                self.barred.insert((address.clone(), *port), why.clone());
+                self.rejected.insert((address.clone(), *port), why.clone());
             }
             Said::Came(port, name) => {
                 let from = name.parse().ok();
-                self.came.extend(from.map(|from| (*port, from)));
+                self.received.extend(from.map(|from| (*port, from)));
             }
             Said::CannotListen | Said::Listens(_) | Said::Refused(..) | Said::Dialled => {}
         }
