@@ -1,4 +1,4 @@
-//! Carries out on hosts what `configurer` has decided.
+//! Executes the actions from `configurer` on hosts.
 
 use configurer::Next;
 use configurer::action::Action;
@@ -8,11 +8,8 @@ use crate::host::reboot::reboot;
 use crate::run::MkeDomain;
 use crate::run::failure::explain_action;
 
-/// Carries actions out, one after the other. A host that needs a reboot gets it before the next one.
-///
-/// # Errors
-///
-/// Fails at the first that fails.
+/// Executes actions in order, and stops at the first failure. If an action requires a reboot, the
+/// host reboots before the next action.
 pub async fn execute(
     cx: &Context<MkeDomain>,
     host: HostId,
@@ -30,11 +27,7 @@ pub async fn execute(
     Ok(())
 }
 
-/// Does what has to follow an action.
-///
-/// # Errors
-///
-/// Fails where a reboot does.
+/// Reboots the host if the preceding action requires it.
 pub async fn follow(cx: &Context<MkeDomain>, host: HostId, next: Next) -> Result<(), Failure> {
     match next {
         Next::Nothing => Ok(()),
@@ -42,11 +35,7 @@ pub async fn follow(cx: &Context<MkeDomain>, host: HostId, next: Next) -> Result
     }
 }
 
-/// Carries actions out that take long, and reports each as progress.
-///
-/// # Errors
-///
-/// Fails at the first that fails.
+/// Like [`execute`], for slow actions: reports each action as progress.
 pub async fn carry_out_with_progress(
     cx: &Context<MkeDomain>,
     host: HostId,

@@ -10,7 +10,7 @@ use crate::facts::{Facts, Init};
 use crate::ports::taken;
 use crate::run::Run;
 
-/// Returns what is wrong with a host before its ports are tested, each with a word for programs.
+/// Returns the findings for a host before the port test, each with a machine-readable code.
 pub fn troubles(run: &Run, id: HostId, facts: &Facts) -> Vec<(&'static str, Finding)> {
     let found = [
         ("no-root", privilege(id, facts)),
@@ -23,7 +23,7 @@ pub fn troubles(run: &Run, id: HostId, facts: &Facts) -> Vec<(&'static str, Find
         .collect()
 }
 
-/// The login user cannot become root.
+/// Reports a login user that cannot become root.
 pub(crate) fn privilege(id: HostId, facts: &Facts) -> Vec<Finding> {
     if facts.has_root() {
         return Vec::new();
@@ -41,11 +41,11 @@ pub(crate) fn privilege(id: HostId, facts: &Facts) -> Vec<Finding> {
     vec![Finding::error(id, message, hint)]
 }
 
-/// Ports that another program listens on, if neither swarm nor MKE is there yet.
+/// Reports MKE ports that another program uses, on a host without swarm and MKE.
 pub(crate) fn ports_in_use(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
     let is_taken_by_us =
         facts.swarm.is_member() || !facts.mke.containers.is_empty() || !facts.installers.is_empty();
-    // An engine that hangs holds the ports of its swarm, and does not say so.
+    // An unresponsive engine may hold the swarm ports without reporting its membership.
     if is_taken_by_us || facts.is_silent() {
         return Vec::new();
     }
@@ -71,7 +71,7 @@ pub(crate) fn ports_in_use(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding>
     )]
 }
 
-/// NetworkManager changes routes of interfaces that Calico has made.
+/// Warns if NetworkManager may change the routes of Calico's interfaces.
 pub(crate) fn pod_interfaces(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
     let flags = &run.config.mke.install_flags;
     let has_calico = !flags.has("--swarm-only") && !flags.has("--unmanaged-cni");
@@ -87,12 +87,12 @@ pub(crate) fn pod_interfaces(run: &Run, id: HostId, facts: &Facts) -> Vec<Findin
     )]
 }
 
-/// The least main memory of a manager and of a worker, in bytes: 8 GB and 4 GB after the system
-/// requirements of UCP 3.2, less what a machine of that size keeps for itself.
-const LEAST_MEMORY: (u64, u64) = (7_500_000_000, 3_700_000_000);
+/// Minimum memory of a manager and of a worker, in bytes: 8 GB and 4 GB according to the system
+/// requirements of UCP 3.2, minus the memory that such a machine reserves.
+const MIN_MEMORY: (u64, u64) = (7_500_000_000, 3_700_000_000);
 
-/// The least free disk of a manager and of a worker, in bytes: 10 GB and 500 MB in `/var`.
-const LEAST_DISK: (u64, u64) = (10_000_000_000, 500_000_000);
+/// Minimum free disk space of a manager and of a worker, in bytes: 10 GB and 500 MB in `/var`.
+const MIN_DISK: (u64, u64) = (10_000_000_000, 500_000_000);
 
 pub(crate) fn system(id: HostId, facts: &Facts) -> Option<Finding> {
     match facts.platform() {
@@ -108,7 +108,7 @@ pub(crate) fn system(id: HostId, facts: &Facts) -> Option<Finding> {
     }
 }
 
-/// File systems that nothing can be written to, each once.
+/// Reports each file system that is not writable, once.
 pub(crate) fn file_systems<'p>(
     id: HostId,
     places: impl IntoIterator<Item = &'p Place>,
@@ -118,7 +118,7 @@ pub(crate) fn file_systems<'p>(
     troubles.map(finding).collect()
 }
 
-/// Packages can neither be installed nor removed.
+/// Reports an unreadable package database, which prevents installing and removing packages.
 pub(crate) fn package_database(id: HostId, facts: &Facts) -> Option<Finding> {
     let said = facts.packages.database_error.as_ref()?;
     let message = format!("the package manager cannot read its database: {said}");
@@ -126,8 +126,8 @@ pub(crate) fn package_database(id: HostId, facts: &Facts) -> Option<Finding> {
     Some(Finding::error(id, message, hint))
 }
 
-/// The engine gets its proxies from a drop-in of systemd; what other inits read is a file of the
-/// engine's package, which is not ours.
+/// Rejects proxies with OpenRC. launchpad configures them in a systemd drop-in; other init systems
+/// read a file that belongs to the engine package.
 pub(crate) fn proxies(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
     let is_wanted = proxy::drop_in(&run.environment(id)).is_some();
     (is_wanted && facts.system.init == Init::OpenRc).then(|| {
@@ -167,7 +167,7 @@ pub(crate) fn names(id: HostId, facts: &Facts) -> Vec<Finding> {
     found
 }
 
-/// A node of Kubernetes has the name of its host, in small letters: a DNS name.
+/// Kubernetes uses the lowercase host name as the node name, which must be a valid DNS name.
 pub(crate) fn kubernetes_name(id: HostId, facts: &Facts) -> Option<Finding> {
     let name = facts.system.hostname.to_lowercase();
     let why = if name == "localhost" || name.starts_with("localhost.") {
@@ -190,7 +190,7 @@ pub(crate) fn kubernetes_name(id: HostId, facts: &Facts) -> Option<Finding> {
     ))
 }
 
-/// Pods and services with addresses of hosts take their traffic.
+/// Warns if the host's address is in the pod or service network, which would capture its traffic.
 pub(crate) fn kubernetes_network(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
     let found = run
         .config
@@ -211,7 +211,8 @@ pub(crate) fn kubernetes_network(run: &Run, id: HostId, facts: &Facts) -> Option
     ))
 }
 
-/// Without its record, launchpad would take what it has made itself for an administrator's.
+/// Reports an unreadable ownership record. Without it, launchpad would treat its own files as the
+/// administrator's.
 pub(crate) fn record(id: HostId, facts: &Facts) -> Option<Finding> {
     let why = facts.files.unreadable_record.as_ref()?;
     Some(Finding::error(
@@ -226,38 +227,38 @@ pub(crate) fn record(id: HostId, facts: &Facts) -> Option<Finding> {
 }
 
 pub(crate) fn resources(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
-    let (role, least_memory, least_disk) = match run.role(id) {
-        Role::Manager => ("manager", LEAST_MEMORY.0, LEAST_DISK.0),
-        Role::Worker | Role::Msr => ("worker", LEAST_MEMORY.1, LEAST_DISK.1),
+    let (role, min_memory, min_disk) = match run.role(id) {
+        Role::Manager => ("manager", MIN_MEMORY.0, MIN_DISK.0),
+        Role::Worker | Role::Msr => ("worker", MIN_MEMORY.1, MIN_DISK.1),
     };
     let gigabytes =
         |bytes: u64| format!("{}.{} GB", bytes / 1_000_000_000, bytes / 100_000_000 % 10);
     let mut found = Vec::new();
     let memory = facts.system.machine.memory_bytes;
-    if memory > 0 && memory < least_memory {
+    if memory > 0 && memory < min_memory {
         found.push(Finding::warning(
             id,
             format!(
                 "a {role} needs {} of memory, and the host has {}",
-                gigabytes(least_memory),
+                gigabytes(min_memory),
                 gigabytes(memory)
             ),
             "give the host more memory; the MKE installer refuses hosts with far too little",
         ));
     }
     let disk = facts.system.machine.free_disk_bytes;
-    // One that takes nothing at all has its own finding.
-    let is_told = facts
+    // A file system that is not writable has its own finding.
+    let is_reported = facts
         .system
         .places
         .first()
         .is_some_and(|data| data.trouble().is_some());
-    if disk > 0 && disk < least_disk && !is_told {
+    if disk > 0 && disk < min_disk && !is_reported {
         found.push(Finding::error(
             id,
             format!(
                 "a {role} needs {} of free disk under {}, and the host has {}",
-                gigabytes(least_disk),
+                gigabytes(min_disk),
                 run.data_root(id),
                 gigabytes(disk)
             ),
@@ -267,7 +268,7 @@ pub(crate) fn resources(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
     found
 }
 
-/// Only a test shows which ports are open.
+/// Only a warning, because it takes a port test to find out which ports are closed.
 pub(crate) fn firewall(id: HostId, facts: &Facts) -> Option<Finding> {
     let firewall = facts.network.firewall?;
     Some(Finding::warning(
@@ -277,7 +278,7 @@ pub(crate) fn firewall(id: HostId, facts: &Facts) -> Option<Finding> {
     ))
 }
 
-/// Files of the host that cannot be changed as they are, and variables that no file can hold.
+/// Reports unreadable files, and variables that cannot be stored in the environment file.
 pub(crate) fn files(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
     let mut found = Vec::new();
     for path in &facts.files.unreadable {

@@ -1,5 +1,5 @@
-//! Removes the rest of what is ours on a host: environment, proxy settings, licenses, the package
-//! repository, the record itself.
+//! Removes everything else that launchpad owns on a host: environment variables, proxy settings,
+//! licenses, the package repository, and the ownership record.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -17,29 +17,26 @@ use crate::facts::{Facts, text_hash};
 use crate::host::actions::execute;
 use crate::run::{Aspect, Hosts, MkeDomain};
 
-/// Cleans up.
 pub struct CleanUpHosts;
 
-/// Remove the rest of what is ours.
 #[derive(Debug, Serialize)]
 pub struct CleanUp {
-    /// Variables that are removed from /etc/environment.
+    /// The variables to remove from /etc/environment.
     pub unset: Vec<String>,
-    /// Files that are removed.
+    /// The files to remove.
     pub files: Vec<String>,
-    /// The change of the environment.
     #[serde(skip)]
     environment: Option<Edit>,
-    /// What has the variables, as a phrase.
+    /// The location of the variables, for display.
     #[serde(skip)]
     place: &'static str,
-    /// What is ours afterwards.
+    /// The ownership record after the step.
     #[serde(skip)]
     owned: Owned,
-    /// Which of the files are what.
+    /// The repository and proxy files among `files`.
     #[serde(skip)]
     own_files: OwnFiles,
-    /// Whether the record stays although nothing is known to be ours: it cannot be read.
+    /// Whether the ownership record is kept because it cannot be read.
     #[serde(skip)]
     keeps_record: bool,
 }
@@ -75,14 +72,14 @@ fn decide(facts: &Facts) -> CleanUp {
             let files = platform.own_files(repository, texts.proxy_drop_in.as_deref(), &owned);
             (edit, files)
         }
-        // Refused before anything is changed.
+        // Unsupported hosts are rejected before any change.
         Err(_) => (None, OwnFiles::default()),
     };
     let mut files = own_files.repository.clone();
     files.extend(own_files.proxies.clone());
     files.extend(owned.own_secret_files(&facts.files.secret_hashes));
     files.extend(facts.files.leftovers.iter().cloned());
-    // What the engine's data directory still holds of ours is that of a later apply.
+    // Any of launchpad's files that remain in the data directory are left for a later apply.
     owned.files.clear();
     owned.mke_install_flags = None;
     CleanUp {
@@ -119,7 +116,8 @@ impl Phase<MkeDomain> for CleanUpHosts {
         })
     }
 
-    /// It removes what the record lists, and the uninstallation of the engine shortens that list.
+    /// No values: the step removes the recorded files, and uninstalling the engine shortens that
+    /// list.
     fn values(&self, _: &Step<&CleanUp>, _: &Hosts) -> Value {
         Value::Null
     }
@@ -160,7 +158,7 @@ impl Phase<MkeDomain> for CleanUpHosts {
         let environment = change.environment.as_ref();
         let environment = environment.map(|edit| platform.write_environment(edit));
         let mut actions: Vec<Action> = environment.into_iter().collect();
-        // `reset` names a record that cannot be read at its end.
+        // An unreadable record is kept, and `reset` reports it at the end.
         let record = (!change.keeps_record).then_some(&change.owned);
         actions.extend(platform.clean_up(&change.files, record));
         execute(cx, step.host, &actions).await

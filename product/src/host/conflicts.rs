@@ -7,17 +7,17 @@ use phase::{Finding, HostId};
 use crate::facts::Facts;
 use crate::run::Hosts;
 
-/// How far the clocks of two hosts may be apart, in seconds: certificates and raft suffer beyond.
-const LARGEST_SKEW: f64 = 5.0;
+/// Maximum clock skew between two hosts, in seconds. More skew disrupts certificates and raft.
+const MAX_SKEW: f64 = 5.0;
 
-/// Host names and internal addresses that two hosts share.
+/// Reports duplicate host names and internal addresses.
 pub(crate) fn clashes(hosts: &Hosts) -> Vec<Finding> {
     let mut found = Vec::new();
     for (what, hint, value) in [
         (
             "host name",
             "give every host a name of its own (`hostnamectl set-hostname`, on Windows `Rename-Computer`)",
-            // Kubernetes takes `Node1` and `node1` for one.
+            // Kubernetes treats `Node1` and `node1` as the same name.
             (|facts: &Facts| facts.system.hostname.to_lowercase()) as fn(&Facts) -> String,
         ),
         (
@@ -45,14 +45,14 @@ pub(crate) fn clashes(hosts: &Hosts) -> Vec<Finding> {
     found
 }
 
-/// Clocks that are apart; measured against ours, compared among the hosts.
+/// Reports clock skew between hosts. The local clock serves only as the basis for the measurement.
 pub(crate) fn clocks(hosts: &Hosts) -> Vec<Finding> {
     let facts: Vec<(HostId, &Facts)> = hosts.facts().collect();
     let skews: Vec<f64> = facts
         .iter()
         .map(|(_, it)| it.system.clock_skew_seconds)
         .collect();
-    let Some(right) = right_clock(&skews) else {
+    let Some(right) = reference_clock(&skews) else {
         return Vec::new();
     };
     let (right, of_right) = facts[right];
@@ -63,7 +63,7 @@ pub(crate) fn clocks(hosts: &Hosts) -> Vec<Finding> {
     let wrong = facts.iter().filter_map(|(id, facts)| {
         let apart = facts.system.clock_skew_seconds - of_right.system.clock_skew_seconds;
         let doubt = facts.system.clock_doubt_seconds + of_right.system.clock_doubt_seconds;
-        let is_wrong = apart.abs() - doubt > LARGEST_SKEW;
+        let is_wrong = apart.abs() - doubt > MAX_SKEW;
         is_wrong.then(|| {
             let way = if apart > 0.0 { "ahead of" } else { "behind" };
             let message = format!("the clock is {:.0} s {way} {whose}", apart.abs());
@@ -74,14 +74,14 @@ pub(crate) fn clocks(hosts: &Hosts) -> Vec<Finding> {
     wrong.collect()
 }
 
-/// Returns which clock the others are compared with: one that most of them agree with, and of several
-/// such the one nearest to ours.
-fn right_clock(skews: &[f64]) -> Option<usize> {
+/// Returns the index of the clock that agrees with the most hosts. In a tie, the clock closest to
+/// the local clock wins.
+fn reference_clock(skews: &[f64]) -> Option<usize> {
     let mut sorted = skews.to_vec();
     sorted.sort_by(f64::total_cmp);
     let agreeing = |skew: f64| {
-        let below = sorted.partition_point(|other| *other < skew - LARGEST_SKEW);
-        sorted.partition_point(|other| *other <= skew + LARGEST_SKEW) - below
+        let below = sorted.partition_point(|other| *other < skew - MAX_SKEW);
+        sorted.partition_point(|other| *other <= skew + MAX_SKEW) - below
     };
     let clocks = skews.iter().copied().enumerate();
     let best = clocks.max_by(|(_, one), (_, other)| {
@@ -96,19 +96,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_right_clock_is_that_of_most_hosts_or_the_nearest_to_ours() {
+    fn the_reference_clock_follows_the_majority_then_the_local_clock() {
         for (skews, right) in [
             (&[0.0, 90.0][..], 0.0),
             (&[90.0, 0.1], 0.1),
             (&[-90.0, 0.0], 0.0),
             (&[0.0, 0.2, 90.0, 90.1], 0.0),
             (&[200.0, 90.0, 1.0], 1.0),
-            // Ours is the one that is wrong.
+            // The local clock is wrong.
             (&[60.0, 61.0, 0.0], 60.0),
             (&[7.0], 7.0),
         ] {
-            assert_eq!(skews[right_clock(skews).unwrap()], right, "{skews:?}");
+            assert_eq!(skews[reference_clock(skews).unwrap()], right, "{skews:?}");
         }
-        assert_eq!(right_clock(&[]), None);
+        assert_eq!(reference_clock(&[]), None);
     }
 }

@@ -1,5 +1,5 @@
-//! Prepares a host: environment, proxy settings of the engine, packages that have to be there, and
-//! what a run that was killed has left.
+//! Prepares a host: sets the environment and the engine's proxies, installs prerequisites, and
+//! cleans up after killed runs.
 
 use std::fmt;
 
@@ -17,32 +17,29 @@ use crate::facts::{EngineState, Facts, text_hash};
 use crate::host::actions::execute;
 use crate::run::{Aspect, Hosts, MkeDomain, Run};
 
-/// Prepares hosts.
 pub struct PrepareHosts;
 
-/// Prepare a host.
 #[derive(Debug, Default, Serialize)]
 pub struct Prepare {
-    /// Variables of /etc/environment that are set.
+    /// The variables to set in /etc/environment.
     pub set: Vec<String>,
-    /// Variables of /etc/environment that are removed.
+    /// The variables to remove from /etc/environment.
     pub unset: Vec<String>,
     /// Whether the engine's proxy settings change.
     pub proxies: bool,
-    /// Packages that are installed.
+    /// The packages to install.
     pub packages: Vec<String>,
-    /// Directories of a run that was killed.
+    /// Directories left by a killed run.
     pub leftovers: Vec<String>,
-    /// The change of the environment.
     #[serde(skip)]
     environment: Option<Edit>,
-    /// The new text of the engine's proxy settings; the inner `None` removes them.
+    /// The new text of the engine's proxy settings. `Some(None)` removes them.
     #[serde(skip)]
     proxy_settings: Option<Option<SecretString>>,
-    /// What is ours afterwards.
+    /// The ownership record after the step.
     #[serde(skip)]
     owned: Owned,
-    /// What has the variables, as a phrase.
+    /// The location of the variables, for display.
     #[serde(skip)]
     place: &'static str,
 }
@@ -73,16 +70,15 @@ impl fmt::Display for Prepare {
     }
 }
 
-/// Returns whether the proxy settings of the engine change, which restarts it.
+/// Returns whether the engine's proxy settings change, which requires a restart.
 pub(crate) fn changes_proxies(run: &Run, id: HostId, facts: &Facts) -> bool {
     decide(run, id, facts).proxies
 }
 
-/// Decides; pure.
 fn decide(run: &Run, id: HostId, facts: &Facts) -> Prepare {
     let wanted = run.environment(id);
     let mut owned = facts.files.owned.clone();
-    // Hosts without a platform are refused before anything is changed.
+    // Unsupported hosts are rejected before any change.
     let platform = facts.platform().ok();
     let edit = platform.as_ref().and_then(|platform| {
         let text = facts.files.texts.environment.as_deref();
@@ -97,13 +93,13 @@ fn decide(run: &Run, id: HostId, facts: &Facts) -> Prepare {
         _ => false,
     };
     let packages = match (&facts.engine.state, &platform) {
-        // From a bundle, all packages come with the engine.
+        // A bundle installs all packages together with the engine.
         (EngineState::Absent, Some(platform)) if run.inputs.bundle.is_none() => {
             let missing =
                 platform.missing_packages(Needed::ForRepository, &facts.packages.installed);
             missing.into_iter().map(str::to_owned).collect()
         }
-        // What it takes to install the engine is there where the engine is.
+        // A host with an engine already has the prerequisites.
         _ => Vec::new(),
     };
     let Edit { set, unset, .. } = edit.clone().unwrap_or_default();
@@ -189,7 +185,7 @@ impl Phase<MkeDomain> for PrepareHosts {
     }
 }
 
-/// Returns what to do, the record of what is ours first.
+/// The ownership record is written first, before the changes that it describes.
 fn actions(facts: &Facts, change: &Prepare) -> Result<Vec<Action>, Failure> {
     let platform = facts.platform()?;
     let mut actions = Vec::new();

@@ -1,4 +1,4 @@
-//! Reboots Windows hosts whose installers need that. It is over when the host tells another time of its boot.
+//! Reboots Windows hosts if an installer requires it. A new boot time confirms the reboot.
 
 use std::time::Duration;
 
@@ -9,14 +9,11 @@ use phase::{Context, Failure, HostId, Polled, Polling};
 use crate::run::MkeDomain;
 use crate::run::failure::explain;
 
-/// How long a host may take to be back: it installs a feature of the system while it boots.
-const BACK: Duration = Duration::from_secs(30 * 60);
+/// Timeout for a reboot. The host installs a Windows feature while it boots.
+const REBOOT_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 
-/// Reboots a host, if it does not do so already, and waits until it is back.
-///
-/// # Errors
-///
-/// Fails if the host is the machine that runs launchpad, if it refuses, and if it does not come back in time.
+/// Reboots a host unless it is already rebooting, and waits until it is up again. Fails for the
+/// host that runs launchpad.
 pub(crate) async fn reboot(
     cx: &Context<MkeDomain>,
     id: HostId,
@@ -33,10 +30,10 @@ pub(crate) async fn reboot(
         let requested = host.run(windows::request_reboot()).await;
         requested.map_err(|error| explain("cannot reboot the host", &error))?;
     }
-    // What is left of the connection does not outlive the reboot.
+    // The connection does not survive the reboot.
     host.close().await;
     let what = "the host to be back after its reboot";
-    cx.wait_until(id, what, Polling::until(BACK), || async {
+    cx.wait_until(id, what, Polling::until(REBOOT_TIMEOUT), || async {
         let asked = host.run(windows::read_boot()).await;
         Ok(
             match asked.map(|output| Boot::read(&output.stdout_text())) {

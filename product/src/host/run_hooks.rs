@@ -1,4 +1,4 @@
-//! Runs the user's hooks of a host, before or after an action.
+//! Runs the user's hooks on a host, before or after `apply` and `reset`.
 
 use std::fmt;
 use std::time::Duration;
@@ -15,29 +15,21 @@ use serde_json::{Value, json};
 use crate::run::failure::{explain, last_lines};
 use crate::run::{Hosts, MkeDomain};
 
-/// How long one hook may take.
-const LIMIT: Duration = Duration::from_secs(30 * 60);
+const HOOK_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 
-/// When hooks run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Moment {
-    /// Before `apply`.
     BeforeApply,
-    /// After `apply`.
     AfterApply,
-    /// Before `reset`.
     BeforeReset,
-    /// After `reset`.
     AfterReset,
 }
 
-/// Runs the hooks of one moment.
 pub struct RunHooks(pub Moment);
 
-/// Run the hooks of one host, in their order.
 #[derive(Debug, Serialize)]
 pub struct RunHooksOfHost {
-    /// How many there are; their text may hold secrets.
+    /// Only the number of hooks is shown, because their commands may contain secrets.
     pub count: usize,
 }
 
@@ -102,7 +94,7 @@ impl Phase<MkeDomain> for RunHooks {
 
     fn predict(&self, _: &Step<&RunHooksOfHost>, _: &mut Hosts) {}
 
-    /// Only the user knows whether their commands may run twice.
+    /// Hooks are never retried, because they may not be idempotent.
     fn is_repeatable(&self) -> bool {
         false
     }
@@ -119,7 +111,7 @@ impl Phase<MkeDomain> for RunHooks {
         let commands = self.commands(cx.run.host_config(id));
         for (index, text) in commands.iter().enumerate() {
             let number = index + 1;
-            // As after the next login: this connection may be older than /etc/environment.
+            // Pass the variables explicitly: this login may predate the change to /etc/environment.
             let environment = cx.run.environment(id).into_iter();
             let command = environment
                 .fold(
@@ -127,7 +119,7 @@ impl Phase<MkeDomain> for RunHooks {
                     |command, (name, value)| command.env(name, value),
                 )
                 .title(format!("hook {number} of {}", commands.len()))
-                .timeout(LIMIT);
+                .timeout(HOOK_TIMEOUT);
             let command =
                 match is_restricted && command.is_users_docker() && !may_use_engine(host).await? {
                     true => command.elevated(),
@@ -152,7 +144,7 @@ impl Phase<MkeDomain> for RunHooks {
     }
 }
 
-/// Returns whether the login user may use the container engine without becoming root.
+/// Returns whether the login user can access the engine without becoming root.
 async fn may_use_engine(host: &Host) -> Result<bool, Failure> {
     match host.run(docker::test_access()).await {
         Ok(_) => Ok(true),
@@ -164,9 +156,8 @@ async fn may_use_engine(host: &Host) -> Result<bool, Failure> {
     }
 }
 
-/// Returns what helps a user whose hook has failed.
 fn hint(stderr: &str) -> &'static str {
-    // Every version of the client has its own words around these.
+    // The rest of the message differs between client versions.
     if stderr.contains("permission denied") && stderr.contains("docker.sock") {
         "the login user may not use the container engine: write `sudo docker` in the hook"
     } else {
