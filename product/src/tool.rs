@@ -1,36 +1,36 @@
-//! The installers that there are. Another one is another value in this file.
+//! The supported vendor installers. To add an installer, define another [`Tool`] here.
 
 use std::fmt;
 
-/// A vendor's installer: an image that is run on a host.
+/// A vendor installer: an image that runs on a host.
 #[derive(Debug)]
 pub struct Tool {
-    /// What it installs, as messages name it.
+    /// The product name, for messages.
     pub product: &'static str,
-    /// Name of its image, without repository and version.
+    /// Without repository and tag.
     pub image_name: &'static str,
-    /// Name of its container. Discovery finds containers whose names begin with it.
+    /// The container name. Discovery finds containers whose names start with it.
     pub container: &'static str,
-    /// What it sees of the host, as `docker run --volume` takes it.
+    /// Values for `docker run --volume`.
     pub volumes: &'static [&'static str],
-    /// What its log has before an administrator's password that it has generated.
+    /// The text that precedes a generated administrator password in the log.
     pub before_password: Option<&'static str>,
 }
 
-/// All installers. Discovery asks each host for their containers.
+/// Discovery queries each host for the containers of these installers.
 pub const TOOLS: &[&Tool] = &[&MKE, &MSR];
 
-/// The installer of MKE. It requires the name of its container.
+/// The MKE installer requires this exact container name.
 pub const MKE: Tool = Tool {
     product: "MKE",
     image_name: "ucp",
     container: "ucp",
     volumes: &["/var/run/docker.sock:/var/run/docker.sock"],
-    // The Go Launchpad looks for the same words.
+    // The Go Launchpad matches the same text.
     before_password: Some("Generated random admin password: "),
 };
 
-/// The installer of MSR. It reaches the cluster through the API of MKE, not through the engine of its host.
+/// The MSR installer accesses the cluster through the MKE API, not through the local engine.
 pub const MSR: Tool = Tool {
     product: "MSR",
     image_name: "dtr",
@@ -46,12 +46,11 @@ impl fmt::Display for Tool {
 }
 
 impl Tool {
-    /// Returns its image in a repository.
     pub fn image(&self, repository: &str, version: impl fmt::Display) -> String {
         format!("{repository}/{}:{version}", self.image_name)
     }
 
-    /// Returns the options of `docker run` that each of its containers gets.
+    /// Returns the `docker run` options that all operations share.
     pub(crate) fn options(&self, selinux_enforcing: bool) -> Vec<String> {
         let mut options: Vec<String> = self
             .volumes
@@ -65,14 +64,11 @@ impl Tool {
     }
 }
 
-/// Label: the operation.
 pub const LABEL_OPERATION: &str = "com.mirantis.launchpad.operation";
 
-/// Label: the version of the installer.
 pub const LABEL_VERSION: &str = "com.mirantis.launchpad.version";
 
-/// Label: a hash of what was asked, without its secrets.
+/// The label that holds a hash of the request, excluding secrets.
 pub const LABEL_REQUEST: &str = "com.mirantis.launchpad.request";
 
-/// The name of the operation that upgrades a product.
 pub const UPGRADE_OPERATION: &str = "upgrade";

@@ -1,4 +1,4 @@
-//! Lists what a product has on a host, so that a cleanup removes only what a failed step created.
+//! Lists a product's objects on a host, so that a cleanup removes only those of a failed step.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -12,18 +12,16 @@ use crate::run::retry::run_with_retry;
 
 const LIST: &str = include_str!("scripts/list_objects.sh");
 
-/// Timeout for a removal. Agents that are being stopped may still create containers.
-const REMOVAL: Duration = Duration::from_secs(300);
+/// Removal is retried until this timeout, because agents may create containers while they stop.
+const REMOVAL_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// The kinds of objects in the order of their removal: each may use or recreate the later ones.
+/// The object kinds in removal order: each kind may use or recreate the later ones.
 const KINDS: [&str; 5] = ["service", "container", "volume", "config", "secret"];
 
 /// A product whose objects are listed. Its hosts run Linux.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Product {
-    /// MKE, on a manager.
     Mke,
-    /// MSR, on the host of a replica.
     Msr,
 }
 
@@ -37,11 +35,7 @@ impl Product {
     }
 }
 
-/// Lists the objects on a host that are named like those of a product.
-///
-/// # Errors
-///
-/// Fails if the engine does not list all of them.
+/// Lists the objects on a host whose names match the product.
 pub(crate) async fn list(
     cx: &Context<MkeDomain>,
     id: HostId,
@@ -67,11 +61,8 @@ pub(crate) async fn list(
     Ok(output.stdout_text().lines().filter_map(object).collect())
 }
 
-/// Removes the objects of a product that `selects` chooses, and logs their names. Returns whether there were any.
-///
-/// # Errors
-///
-/// Fails if objects cannot be listed or removed.
+/// Removes the product's objects that match `selects`, and logs their names. Returns whether any
+/// object matched.
 pub(crate) async fn remove(
     cx: &Context<MkeDomain>,
     id: HostId,
@@ -86,7 +77,7 @@ pub(crate) async fn remove(
         return Ok(false);
     }
     let what = "containers and volumes to be removed";
-    let removed = cx.wait_until(id, what, Polling::until(REMOVAL), || async {
+    let removed = cx.wait_until(id, what, Polling::until(REMOVAL_TIMEOUT), || async {
         let left = selected().await?;
         let names = |kind: &str| -> BTreeSet<&str> {
             let of_kind = left.iter().filter(|object| object.kind == kind);
@@ -101,7 +92,7 @@ pub(crate) async fn remove(
             "container" => Command::change("docker").args(["rm", "--force"]),
             _ => Command::change("docker").args([kind, "rm"]),
         };
-        let command = command.args(names(kind)).timeout(REMOVAL).docker();
+        let command = command.args(names(kind)).timeout(REMOVAL_TIMEOUT).docker();
         Ok(Polled::NotYet(match cx.run.host(id)?.run(command).await {
             Ok(_) => format!("{kind}s were removed"),
             Err(error) => error.to_string(),

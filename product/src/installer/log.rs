@@ -1,35 +1,29 @@
-//! The log of the MKE bootstrapper: every form it has, no line lost.
+//! Parses installer logs without dropping any line.
 //!
-//! Forms seen: logrus text (`time="…" level=info msg="two words"`, also `msg=Done` unquoted, with
-//! further fields), logrus JSON (`--jsonlog`), and plain lines.
+//! The known formats are logrus text (`time="…" level=info msg="two words"`, or an unquoted
+//! `msg=Done`, possibly with more fields), logrus JSON (`--jsonlog`), and plain lines.
 
 use std::borrow::Cow;
 
-/// How a line of the bootstrapper was meant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Level {
-    /// `trace`, `debug`.
+    /// Includes `trace`.
     Debug,
-    /// `info`, and lines without a level.
+    /// Includes lines without a level.
     Info,
-    /// `warning`, `warn`.
     Warning,
-    /// `error`.
     Error,
-    /// `fatal`, `panic`: the step has failed, whatever its exit status says.
+    /// Includes `panic`. The step has failed, regardless of its exit status.
     Fatal,
 }
 
-/// One line of the bootstrapper.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogLine<'a> {
-    /// How it was meant.
     pub level: Level,
-    /// The message, unquoted; the whole line where it has no known form.
+    /// The unquoted message, or the whole line if its format is unknown.
     pub message: Cow<'a, str>,
 }
 
-/// Reads one line; never fails.
 pub fn parse_line(line: &str) -> LogLine<'_> {
     let line = line.trim_end_matches(['\r', '\n']);
     json(line).or_else(|| logrus(line)).unwrap_or(LogLine {
@@ -88,7 +82,7 @@ fn logrus(line: &str) -> Option<LogLine<'_>> {
     })
 }
 
-/// Takes one value off a logrus line: quoted as Go quotes strings, or bare up to a blank.
+/// Splits off one logrus value: a Go-quoted string, or a bare word up to the next space.
 fn value(text: &str) -> Option<(Cow<'_, str>, &str)> {
     let Some(quoted) = text.strip_prefix('"') else {
         let end = text.find(' ').unwrap_or(text.len());
@@ -156,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn keeps_lines_of_no_known_form_whole() {
+    fn keeps_lines_in_unknown_formats_unchanged() {
         for text in [
             "Unable to find image",
             "a = b",
@@ -169,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn a_message_that_speaks_of_fatal_is_not_fatal() {
+    fn ignores_a_level_inside_a_quoted_message() {
         let text = r#"time="t" level=info msg="level=fatal msg=\"no\"""#;
 
         assert_eq!(

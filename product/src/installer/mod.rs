@@ -1,13 +1,8 @@
-//! Runs the installers of vendors: detached, followed, joined again.
+//! Runs vendor installers in detached containers, follows their logs, and rejoins them.
 //!
-//! | module | holds |
-//! |---|---|
-//! | [`operation`] | one operation of an installer, its secrets, its labels |
-//! | [`log`] | the lines that installers print |
-//!
-//! A long operation runs in a container without `--rm`, with labels that say what it is and a hash
-//! of what was asked. Its log and its exit status are read to the end, then it is removed: by this
-//! run, or by the next one after a lost connection. Nothing here knows which installer it is.
+//! A long operation runs in a container without `--rm`. Its labels hold the operation and a hash of
+//! the request. The container is removed after its log and exit status are read: by this run, or by
+//! the next run after a lost connection. The code is the same for all installers.
 
 pub(crate) mod inventory;
 pub mod log;
@@ -32,29 +27,26 @@ use crate::run::retry::run_with_retry;
 use crate::run::{MkeDomain, Run};
 use crate::tool::{LABEL_OPERATION, LABEL_VERSION, Tool};
 
-/// How many lines of the log a failure shows.
+/// The number of log lines that a failure shows.
 const TAIL: usize = 20;
 
-/// Follows the log of the container $1 from its start. The engine closes it when the container has
-/// ended.
+/// Follows the log of container $1 from the beginning, until the container exits.
 const FOLLOW: &str = include_str!("follow.sh");
 
-/// Prints `running` or `exited <status>`, or `absent`, for the container $1.
+/// Prints `running`, `exited <status>` or `absent` for container $1.
 const STATUS: &str = include_str!("status.sh");
 
-/// Asks in the foreground. $1 image, $2.. options of `docker run`, image, operation and flags.
-/// Status 44: the image is not on the host; it is never pulled from here, as this only looks.
+/// Runs an installer in the foreground. $1 is the image; the rest are the arguments of
+/// `docker run`. Exits with 44 if the image is missing, because a read-only query must not pull it.
 const ASK: &str = include_str!("ask.sh");
 
-/// Runs an operation on a manager, or joins the one that is running, until it has ended.
+/// Starts an operation on a host, or joins it if it is already running, and waits for it to finish.
 ///
-/// The first Ctrl-C leaves the container running: the vendor would roll back otherwise. The next
-/// run joins it again.
+/// The first Ctrl-C leaves the container running, because the installer would otherwise roll back.
+/// The next run rejoins it.
 ///
-/// # Errors
-///
-/// Fails where the operation ends with a status other than 0 or says something fatal, where
-/// another operation is running, and where it takes longer than its deadline.
+/// Fails on a non-zero exit status, a fatal log line or a timeout, and if a different operation is
+/// running.
 pub async fn run(
     cx: &Context<MkeDomain>,
     host_id: HostId,
@@ -67,8 +59,8 @@ pub async fn run(
     if found == Found::Nothing {
         match start(host, operation, facts).await {
             Ok(()) => {}
-            // It was started, and the connection was lost before the answer came.
-            Err(failure) if says(&failure, "is already in use by container") => {
+            // An earlier attempt started the container, but its response was lost.
+            Err(failure) if stderr_contains(&failure, "is already in use by container") => {
                 facts.update(gather(&cx.run, host_id).await?);
                 found = operation.compare(facts.installers.get(name));
             }
@@ -96,12 +88,8 @@ pub async fn run(
     conclude(operation, status, &transcript)
 }
 
-/// Runs a short operation in the foreground and returns its output (`images --list`,
-/// `dump-certs`); `None` where the host does not have the image.
-///
-/// # Errors
-///
-/// Fails where the container ends with a status other than 0 or says something fatal.
+/// Runs a short operation in the foreground (`images --list`, `dump-certs`) and returns its output,
+/// or `None` if the host lacks the image. Fails on a non-zero exit status or a fatal log line.
 pub async fn ask(
     host: &Host,
     tool: &Tool,
@@ -148,12 +136,12 @@ pub async fn ask(
 #[derive(Default)]
 struct GeneratedPassword(OnceLock<SecretString>);
 
-/// Returns the administrator's password if an installer has generated it in this run.
+/// Returns the administrator password if an installer generated it in this run.
 pub fn generated_password(run: &Run) -> Option<SecretString> {
     run.cache::<GeneratedPassword>().0.get().cloned()
 }
 
-/// What the log of an operation said.
+/// A summary of an operation's log.
 #[derive(Debug, Default)]
 struct Transcript {
     fatal: Option<String>,
@@ -193,8 +181,7 @@ impl Transcript {
     }
 }
 
-/// Returns whether the docker command has said some words before it failed.
-fn says(failure: &Failure, words: &str) -> bool {
+fn stderr_contains(failure: &Failure, words: &str) -> bool {
     let mut lines = failure.command.iter().flat_map(|one| &one.stderr_tail);
     lines.any(|line| line.contains(words))
 }
@@ -243,7 +230,7 @@ async fn start(host: &Host, operation: &Operation, facts: &mut Facts) -> Result<
     Ok(())
 }
 
-/// Follows the log to its end; a broken connection is taken up again from the line it broke at.
+/// Follows the log to the end. After a lost connection, skips the lines that were already read.
 async fn follow(
     cx: &Context<MkeDomain>,
     host_id: HostId,
@@ -308,8 +295,8 @@ async fn read_status(
     }
 }
 
-/// Removes the container. Its status is known then, and nowhere else: a lost connection or an engine that
-/// restarts must not end that.
+/// Removes the container. Retries after a lost connection or an engine restart, because the exit
+/// status may exist only in this run by then.
 async fn remove(cx: &Context<MkeDomain>, host: HostId, tool: &Tool) -> Result<(), Failure> {
     let command = Command::change("docker")
         .args(["rm", "--force", tool.container])
@@ -317,8 +304,8 @@ async fn remove(cx: &Context<MkeDomain>, host: HostId, tool: &Tool) -> Result<()
         .docker();
     let failed = format!("cannot remove the container of {tool}");
     match run_with_retry(cx, host, &failed, command).await {
-        // Removed, and the answer was lost.
-        Err(failure) if says(&failure, "No such container") => Ok(()),
+        // An earlier attempt removed the container, but its response was lost.
+        Err(failure) if stderr_contains(&failure, "No such container") => Ok(()),
         removed => removed.map(drop),
     }
 }
@@ -329,7 +316,7 @@ mod tests {
     use crate::tool::MKE;
 
     #[test]
-    fn a_status_other_than_0_and_a_fatal_line_both_fail() {
+    fn fails_on_a_non_zero_status_or_a_fatal_line() {
         let operation = Operation {
             tool: &MKE,
             name: "install",

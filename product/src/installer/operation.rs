@@ -1,4 +1,4 @@
-//! One operation of an installer, and how a container that is already there relates to it. Pure.
+//! Describes an installer operation, and compares it with an existing container. Pure.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,60 +11,57 @@ use secrecy::{ExposeSecret, SecretString};
 use crate::facts::InstallerContainer;
 use crate::tool::{LABEL_OPERATION, LABEL_REQUEST, LABEL_VERSION, Tool};
 
-/// The flag by which an upgrade begins without a recent backup.
+/// Allows an upgrade without a recent backup.
 pub const FORCE_BACKUP: &str = "--force-recent-backup";
 
-/// Starts the container. $1 flags as shell text, $2.. what stands before them: options of
-/// `docker run`, image, operation. The environment of the container comes on stdin: it is in no
-/// environment and no argument list of the host's own processes.
+/// Starts the container. $1 is the flags as shell text. The rest precede the flags: the options of
+/// `docker run`, the image and the operation. The container's environment is read from stdin, so it
+/// does not appear in the environment or arguments of any host process.
 const START: &str = include_str!("start.sh");
 
-/// One operation of an installer.
 #[derive(Debug, Clone)]
 pub struct Operation {
-    /// The installer.
     pub tool: &'static Tool,
     /// `install`, `upgrade`, `uninstall-ucp`.
     pub name: &'static str,
-    /// The image, with its tag.
+    /// Includes the tag.
     pub image: String,
-    /// The version, for the label.
+    /// The value of the version label.
     pub version: String,
-    /// The user's flags and ours, as shell text: the seed's semantics, `$(…)` included.
+    /// All flags, as shell text. As in the Go Launchpad, `$(…)` is expanded.
     pub flags: Vec<String>,
-    /// Secrets, none of which is among the flags.
+    /// Passed separately from the flags.
     pub secrets: Vec<Secret>,
-    /// How long it may take.
     pub deadline: Duration,
 }
 
-/// A secret, and how it gets to the installer.
+/// A secret, and the method that passes it to the installer.
 #[derive(Debug, Clone)]
 pub enum Secret {
-    /// As a variable in the environment of the container; a single line.
+    /// A single-line environment variable of the container.
     Variable(&'static str, SecretString),
-    /// As a variable whose value has several lines, such as a key. The client of the engine has it in its own
-    /// environment for a moment, which only root can read.
+    /// A multi-line variable, such as a key. It is briefly in the environment of the docker CLI,
+    /// which only root can read.
     Text(&'static str, SecretString),
 }
 
 impl Secret {
-    /// Returns its name and its value, for [`phase::Phase::values`].
+    /// Returns the name and the plain value, for [`phase::Phase::values`].
     pub fn exposed(&self) -> (&'static str, String) {
         let (Self::Variable(name, value) | Self::Text(name, value)) = self;
         (name, value.expose_secret().to_owned())
     }
 }
 
-/// Flags of users that the installer of MKE also takes as variables (`--help` names them): arguments of a container
-/// can be seen on its host.
+/// Secret flags that the MKE installer also accepts as variables, according to its `--help`.
+/// Variables are used because a container's arguments are visible on its host.
 const VARIABLES: [(&str, &str); 3] = [
     ("--license", "UCP_LICENSE"),
     ("--registry-password", "REGISTRY_PASSWORD"),
     ("--unlock-key", "UNLOCK_KEY"),
 ];
 
-/// Takes the secrets out of flags for the installer of MKE, as far as they can be told here.
+/// Moves secrets from the MKE installer's flags into variables, if their values are literal.
 pub fn take_secrets(flags: &mut Flags) -> Vec<Secret> {
     let taken = VARIABLES.iter().filter_map(|(flag, variable)| {
         let value = flags.take_secret(flag)?;
@@ -73,27 +70,26 @@ pub fn take_secrets(flags: &mut Flags) -> Vec<Secret> {
     taken.collect()
 }
 
-/// How a container that is already there relates to an operation.
+/// How an existing container relates to an operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Found {
-    /// There is none: start one.
+    /// No container exists: start one.
     Nothing,
-    /// It is this very operation: read it to its end.
+    /// The container belongs to the same operation: follow it to the end.
     Same,
-    /// It has ended, and was another one: remove it, then start.
+    /// A different operation has finished: remove its container, then start.
     EndedOther,
-    /// It is running, and is not this operation: refuse.
+    /// A different operation is running: fail.
     RunningOther,
 }
 
 impl Operation {
-    /// Returns everything that the installer gets, for [`phase::Phase::values`].
+    /// Returns all inputs of the installer, for [`phase::Phase::values`].
     pub fn values(&self) -> serde_json::Value {
         let secrets: Vec<_> = self.secrets.iter().map(Secret::exposed).collect();
         serde_json::json!([self.name, self.image, self.flags, secrets])
     }
 
-    /// Compares the operation with the container that discovery has found.
     pub fn compare(&self, found: Option<&InstallerContainer>) -> Found {
         let Some(found) = found else {
             return Found::Nothing;
@@ -107,7 +103,7 @@ impl Operation {
         }
     }
 
-    /// Returns the container as discovery would find it once it has been started.
+    /// Returns the container as discovery would report it after the start.
     pub(super) fn started(&self) -> InstallerContainer {
         InstallerContainer {
             id: String::new(),
@@ -117,8 +113,8 @@ impl Operation {
         }
     }
 
-    /// Returns the hash of what is asked: operation, image and flags, no secret. How much the
-    /// installer says is not part of it, nor whether it looks for a backup first.
+    /// Hashes the operation, the image and the flags. Secrets, `--debug` and [`FORCE_BACKUP`] are
+    /// excluded.
     pub fn request_hash(&self) -> String {
         let flags = self.flags.iter().map(String::as_str);
         let flags = flags.filter(|flag| !["--debug", FORCE_BACKUP].contains(flag));
@@ -136,7 +132,6 @@ impl Operation {
         labels.map(|(name, value)| (name.to_owned(), value)).into()
     }
 
-    /// Returns the command that starts its container.
     pub(super) fn start_command(&self, selinux_enforcing: bool) -> Command {
         let mut environment = String::new();
         let (mut texts, mut variables) = (Vec::new(), Vec::new());
