@@ -1,6 +1,7 @@
-//! Logs in to the registries where something has to be pulled from them.
+//! Logs in to registries on the hosts that pull images.
 //!
-//! The login is this run's own, and is removed at its end: that of the administrator stays what it is.
+//! The login is private to this run and is removed at its end. The administrator's login is not
+//! changed.
 
 use std::fmt;
 
@@ -15,13 +16,10 @@ use crate::images::needs_images;
 use crate::run::failure::explain_or;
 use crate::run::{Hosts, MkeDomain, RegistryLogin};
 
-/// Logs in to registries.
 pub struct AuthenticateDocker;
 
-/// Log in to registries.
 #[derive(Debug, Serialize)]
 pub struct LogIn {
-    /// The registries.
     pub registries: Vec<String>,
 }
 
@@ -31,7 +29,7 @@ impl fmt::Display for LogIn {
     }
 }
 
-/// Returns the name of a registry; `docker login` has none for Docker Hub.
+/// Returns the registry name for display. The server is empty for Docker Hub.
 fn name(login: &RegistryLogin) -> &str {
     match login.server.as_str() {
         "" => "docker.io",
@@ -58,7 +56,7 @@ impl Phase<MkeDomain> for AuthenticateDocker {
         }
         let of_mke = hosts.run.config.mke.registry().unwrap_or_default();
         Plan::for_each(hosts, "nothing has to be pulled", |id, _| {
-            // Only hosts of MSR have to reach its registry.
+            // Only MSR hosts need access to the registry of the MSR images.
             let is_of_msr = hosts.run.role(id) == Role::Msr;
             let logins = logins.iter();
             let logins = logins.filter(|login| is_of_msr || login.server == of_mke);
@@ -70,7 +68,7 @@ impl Phase<MkeDomain> for AuthenticateDocker {
         })
     }
 
-    /// Noted before the first login: whatever comes of it, the directory has to go at the end.
+    /// Recorded before the first login, so that cleanup removes the login even after a failure.
     fn predict(&self, step: &Step<&LogIn>, hosts: &mut Hosts) {
         hosts[step.host].notes.logged_in = true;
     }
@@ -93,7 +91,7 @@ impl Phase<MkeDomain> for AuthenticateDocker {
     }
 }
 
-/// Logs a host in to registries for one run.
+/// Logs a host in to registries for the duration of one run.
 pub(crate) async fn log_in(
     host: &Host,
     platform: &dyn Platform,

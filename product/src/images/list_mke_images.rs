@@ -1,4 +1,4 @@
-//! Asks the installer on the leader which images MKE needs.
+//! Runs the installer on the leader to list the images that MKE needs.
 
 use std::fmt;
 use std::time::Duration;
@@ -14,20 +14,18 @@ use crate::run::cluster::Mke;
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
 use crate::tool::MKE;
 
-/// How long the installer's own image may take to come.
-const PULL: Duration = Duration::from_secs(30 * 60);
+/// Timeout for pulling the installer image.
+const PULL_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 
-/// Lists the images of MKE.
 pub struct ListMkeImages;
 
-/// Pull the installer and ask it for the list.
 #[derive(Debug, Serialize)]
-pub struct AskInstaller {
-    /// The image of the installer.
+pub struct ListImages {
+    /// The installer image.
     pub image: String,
 }
 
-impl fmt::Display for AskInstaller {
+impl fmt::Display for ListImages {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "pull `{}` and list the images of MKE", self.image)
     }
@@ -35,7 +33,7 @@ impl fmt::Display for AskInstaller {
 
 #[async_trait]
 impl Phase<MkeDomain> for ListMkeImages {
-    type Change = AskInstaller;
+    type Change = ListImages;
 
     fn id(&self) -> &'static str {
         "list-mke-images"
@@ -49,7 +47,7 @@ impl Phase<MkeDomain> for ListMkeImages {
         Scope::Together(cluster.leader.into_iter().collect())
     }
 
-    fn plan(&self, hosts: &Hosts) -> Plan<AskInstaller> {
+    fn plan(&self, hosts: &Hosts) -> Plan<ListImages> {
         let cluster = &hosts.cluster;
         let install = cluster.mke == Mke::Absent && cluster.install_under_way.is_none();
         let join = matches!(cluster.mke, Mke::Installed(_)) && cluster.hosts_to_join;
@@ -62,13 +60,13 @@ impl Phase<MkeDomain> for ListMkeImages {
         };
         Plan::for_each(hosts, "there is no manager", |leader, _| {
             let image = hosts.run.mke_installer();
-            let change = AskInstaller { image };
+            let change = ListImages { image };
             Some(Step::new(leader, change, why, Disruption::Live).for_cluster())
         })
     }
 
-    /// What the list will hold, only the run can tell.
-    fn predict(&self, _: &Step<&AskInstaller>, _: &mut Hosts) {}
+    /// The list is not known until the step runs.
+    fn predict(&self, _: &Step<&ListImages>, _: &mut Hosts) {}
 
     fn serves_others(&self) -> bool {
         true
@@ -77,7 +75,7 @@ impl Phase<MkeDomain> for ListMkeImages {
     async fn run(
         &self,
         cx: &Context<MkeDomain>,
-        step: &Step<&AskInstaller>,
+        step: &Step<&ListImages>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
         let host = cx.run.host(step.host)?;
@@ -89,7 +87,7 @@ impl Phase<MkeDomain> for ListMkeImages {
             &MKE,
             leader.notes.logged_in,
             std::slice::from_ref(&step.change.image),
-            PULL,
+            PULL_TIMEOUT,
         )
         .await?;
         let mut arguments = vec!["images", "--list"];

@@ -1,4 +1,5 @@
-//! Which hosts need the images of MKE, and under which names.
+//! Gets images onto hosts: registry logins, pulls, uploads from this machine, and copies between
+//! hosts. This file decides which hosts need images, and maps image names between repositories.
 
 pub mod authenticate_docker;
 pub mod list_mke_images;
@@ -17,8 +18,8 @@ use crate::facts::Facts;
 use crate::run::cluster::Mke;
 use crate::run::{Hosts, Run};
 
-/// Returns which of the images of MKE a host gets. A worker runs few of them: with the vendor's repositories, it gets
-/// those that it has in another release.
+/// Returns the MKE images that a host needs. A Linux worker runs only a few: with the vendor's
+/// repositories, it gets only the images that it already has in another release.
 pub fn needed<'i>(run: &Run, id: HostId, facts: &Facts, images: &'i [String]) -> Vec<&'i str> {
     let repository = |image: &str| image.rsplit_once(':').map(|(name, _)| name.to_owned());
     let known: BTreeSet<_> = facts
@@ -34,32 +35,32 @@ pub fn needed<'i>(run: &Run, id: HostId, facts: &Facts, images: &'i [String]) ->
         .collect()
 }
 
-/// Returns whether a host has to have the images of MKE before MKE or the host can join.
+/// Returns whether a host must pull the MKE images before an install, an upgrade or its join.
 pub fn needs_images(hosts: &Hosts, id: HostId) -> bool {
     let (run, cluster, host) = (&hosts.run, &hosts.cluster, &hosts[id]);
-    let comes = match &cluster.mke {
+    let is_due = match &cluster.mke {
         Mke::Absent => cluster.install_under_way.is_none(),
         Mke::Installed(_) => !host.facts.swarm.is_member() || cluster.outdated_mke(run).is_some(),
         Mke::Unknown | Mke::Partial => false,
     };
-    // A node whose engine has just started does not run MKE yet, and cannot report its release.
+    // A node whose engine has just started does not run MKE yet, so its release is unknown.
     let is_upgraded = host.facts.swarm.is_member() && cluster.outdated_mke(run).is_some();
-    !host.notes.images_pulled && (is_upgraded || run.needs_pulled_images(id, &host.facts)) && comes
+    !host.notes.images_pulled && (is_upgraded || run.needs_pulled_images(id, &host.facts)) && is_due
 }
 
-/// Returns whether a host will run a release that it does not run now.
+/// Returns whether a host will run a release of MKE or MSR that it does not run now.
 pub fn needs_new_images(run: &Run, id: HostId, facts: &Facts) -> bool {
     !facts.swarm.is_member() || run.has_other_release(facts) || needs_msr_images(run, id, facts)
 }
 
 /// Returns whether a host will run a version of MSR that it does not run now.
 pub fn needs_msr_images(run: &Run, id: HostId, facts: &Facts) -> bool {
-    let is_one = run.role(id) == Role::Msr && run.msr().is_some();
-    is_one && (!facts.has_replica() || run.is_msr_outdated(facts.msr.as_ref()))
+    let is_msr_host = run.role(id) == Role::Msr && run.msr().is_some();
+    is_msr_host && (!facts.has_replica() || run.is_msr_outdated(facts.msr.as_ref()))
 }
 
-/// Returns whether a host has the images of the release that is wanted, or gets them from this machine: then it needs
-/// no registry. The image of the agents stands for all of them.
+/// Returns whether a host has the images of the configured release, or will get them from this
+/// machine, and so needs no registry. Only the agent image is checked.
 pub fn has_release(run: &Run, facts: &Facts) -> bool {
     let system = if facts.is_windows() { "-win" } else { "" };
     let agent = format!("/ucp-agent{system}:{}", run.config.mke.version);
@@ -74,7 +75,7 @@ pub fn has_release(run: &Run, facts: &Facts) -> bool {
     names.any(|name| name.ends_with(&agent))
 }
 
-/// Returns the image names in a listing of the installer; other lines are ignored.
+/// Extracts the image names from the installer's output, ignoring other lines.
 pub fn parse_listing(text: &str) -> Vec<String> {
     let mut images: Vec<String> = Vec::new();
     for line in text.lines().map(str::trim) {
@@ -85,8 +86,8 @@ pub fn parse_listing(text: &str) -> Vec<String> {
     images
 }
 
-/// Whether a text is `repository/name:tag`, after the grammar of the OCI distribution
-/// specification, as far as the installer uses it.
+/// Returns whether `text` has the form `repository/name:tag`. Covers the subset of the OCI
+/// distribution grammar that the installer uses.
 fn is_image(text: &str) -> bool {
     let Some((repository, last)) = text.rsplit_once('/') else {
         return false;
@@ -110,13 +111,13 @@ fn is_image(text: &str) -> bool {
         && part(tag)
 }
 
-/// Returns the name by which an image is pulled from a custom repository.
+/// Returns the name of an image in a custom repository.
 pub fn in_repository(repository: &str, image: &str) -> String {
     let name = image.rsplit('/').next().unwrap_or(image);
     format!("{repository}/{name}")
 }
 
-/// Returns the name by which MKE knows an image that its installer has listed. Before 3.3.2 some are in `docker/`.
+/// Returns the name that MKE expects for a listed image. Before 3.3.2, some are in `docker/`.
 pub fn vendor_name(listed: &str) -> String {
     let name = listed.rsplit('/').next().unwrap_or(listed);
     match listed
@@ -133,7 +134,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn old_releases_know_their_images_by_another_name() {
+    fn vendor_name_keeps_the_docker_namespace_of_old_releases() {
         for (listed, name) in [
             ("docker/ucp-agent:3.2.7", "docker/ucp-agent:3.2.7"),
             ("mirantis/ucp-agent:3.8.8", "mirantis/ucp-agent:3.8.8"),
@@ -147,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn reads_a_listing_between_other_lines() {
+    fn parse_listing_skips_duplicates_and_other_lines() {
         let text = "Unable to find image locally\nmirantis/ucp:3.8.8\n\
                     registry.lab:5000/a/b/ucp-agent:3.8.8\nmirantis/ucp:3.8.8\nlevel=info\n";
 

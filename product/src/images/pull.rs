@@ -1,4 +1,4 @@
-//! Pulls images of a product from a registry.
+//! Pulls MKE or MSR images from a registry.
 
 use std::time::Duration;
 
@@ -10,14 +10,10 @@ use crate::run::Run;
 use crate::run::failure::explain_or;
 use crate::tool::Tool;
 
-/// What engines say of a registry that limits the rate.
-const LIMITED: &str = "toomanyrequests";
+/// The error code that an engine reports if a registry limits the request rate.
+const RATE_LIMIT_ERROR: &str = "toomanyrequests";
 
-/// Pulls images of a product that are not there to a host with Linux, with this run's login if it has one.
-///
-/// # Errors
-///
-/// Fails if an image cannot be pulled, naming it and what the registry said.
+/// Pulls missing images to a Linux host, using this run's login if `logged_in` is set.
 pub(crate) async fn pull(
     run: &Run,
     host: &Host,
@@ -30,16 +26,12 @@ pub(crate) async fn pull(
     run_command(host, tool, docker::pull(login_of, images).timeout(limit)).await
 }
 
-/// Runs a command that pulls images of a product.
-///
-/// # Errors
-///
-/// Fails as [`pull`] does.
+/// Runs a pull command. A failure names the image and includes the registry's error.
 pub(crate) async fn run_command(host: &Host, tool: &Tool, pull: Command) -> Result<(), Failure> {
     let (product, key) = (tool.product, tool.product.to_lowercase());
     host.run(pull).await.map(drop).map_err(|error| {
-        let said = error.exited().map_or("", |(_, _, stderr)| stderr);
-        let otherwise = match said.contains(LIMITED) {
+        let stderr = error.exited().map_or("", |(_, _, stderr)| stderr);
+        let hint = match stderr.contains(RATE_LIMIT_ERROR) {
             true => format!(
                 "log in (`REGISTRY_USERNAME`, `REGISTRY_PASSWORD`), pull from a registry of your own \
                  (`spec.{key}.imageRepo`), or run again later"
@@ -48,6 +40,6 @@ pub(crate) async fn run_command(host: &Host, tool: &Tool, pull: Command) -> Resu
                 "check `spec.{key}.version` and `spec.{key}.imageRepo`, and the registry's credentials"
             ),
         };
-        explain_or(&format!("cannot pull the images of {product}"), &error, otherwise)
+        explain_or(&format!("cannot pull the images of {product}"), &error, hint)
     })
 }

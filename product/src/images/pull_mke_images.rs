@@ -1,4 +1,4 @@
-//! Pulls the images of MKE to the hosts that need them.
+//! Pulls the MKE images to the hosts that need them.
 
 use std::fmt;
 use std::time::Duration;
@@ -13,18 +13,14 @@ use crate::run::failure::explain;
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
 use crate::tool::MKE;
 
-/// How long all images of one host may take.
-const LIMIT: Duration = Duration::from_secs(2 * 60 * 60);
+/// Timeout for pulling all images of one host.
+const PULL_TIMEOUT: Duration = Duration::from_secs(2 * 60 * 60);
 
-/// Pulls images.
 pub struct PullMkeImages;
 
-/// Pull the images of MKE.
 #[derive(Debug, Serialize)]
 pub struct PullImages {
-    /// The version of MKE.
     pub version: String,
-    /// The repository they come from.
     pub repository: String,
 }
 
@@ -105,7 +101,7 @@ impl Phase<MkeDomain> for PullMkeImages {
         }
         let platform = facts.platform()?;
         let login_of = notes.logged_in.then_some(cx.run.run_id.as_str());
-        let pull = platform.pull(login_of, &images).timeout(LIMIT);
+        let pull = platform.pull(login_of, &images).timeout(PULL_TIMEOUT);
         pull::run_command(host, &MKE, pull).await?;
         if custom {
             let listed = listed.iter().map(|image| vendor_name(image));

@@ -1,4 +1,4 @@
-//! Looks which images a host that needs some has, and which it may get from this machine.
+//! Lists the images that a host already has, and the local archives that it can receive.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -15,7 +15,6 @@ use crate::images::needs_new_images;
 use crate::run::failure::explain;
 use crate::run::{MkeDomain, Run};
 
-/// Reads which images there are.
 pub struct ReadImages;
 
 #[async_trait]
@@ -33,7 +32,7 @@ impl Observe<MkeDomain> for ReadImages {
             facts.engine.state == EngineState::Running && run.needs_pulled_images(id, facts);
         match needs_new_images(run, id, facts) {
             true => has_files(run, id) || may_have_some,
-            // A node that has just joined does not run MKE yet, and cannot tell the release.
+            // A node that has just joined does not run MKE yet, so its release is unknown.
             false => has_files(run, id) && facts.mke.proxy_version.is_none(),
         }
     }
@@ -71,7 +70,7 @@ impl Observe<MkeDomain> for ReadImages {
     }
 }
 
-/// Returns whether there may be images for a host on this machine.
+/// Returns whether this machine may have image archives for a host.
 fn has_files(run: &Run, id: HostId) -> bool {
     run.host_config(id).image_dir.is_some() || run.inputs.bundle.is_some()
 }
@@ -79,7 +78,7 @@ fn has_files(run: &Run, id: HostId) -> bool {
 #[derive(Default)]
 struct Directories(Mutex<BTreeMap<PathBuf, ImageFiles>>);
 
-/// Opens the archives of a directory, once for all hosts.
+/// Reads the archives in a directory. The result is cached for all hosts.
 async fn files(run: &Run, directory: &Path) -> Result<Arc<Vec<ImageFile>>, Failure> {
     let cell = {
         let opened = run.cache::<Directories>();
@@ -88,7 +87,7 @@ async fn files(run: &Run, directory: &Path) -> Result<Arc<Vec<ImageFile>>, Failu
     };
     let read = || async {
         let path = directory.to_owned();
-        // Compressed archives are read to their end.
+        // Compressed archives must be read in full.
         let read = tokio::task::spawn_blocking(move || archive::images::read(&path)).await;
         let what = "cannot use the images in `imageDir`";
         let read = read.map_err(|error| Failure::new(what).caused_by(&error))?;

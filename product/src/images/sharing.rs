@@ -1,11 +1,12 @@
-//! Hosts copy images from each other, so that an archive leaves this machine once.
+//! Copies images between hosts, so that each archive is uploaded from this machine only once.
 //!
-//! The first host that needs an archive gets an upload. Each host that has loaded it is a source for the others. A copy
-//! is one connection between two hosts, with a server and keys of its own; nothing is left of them.
+//! The archive is uploaded to the first host that needs it. Every host that has loaded it becomes a
+//! source for the others. Each copy uses one connection between two hosts, with a temporary server
+//! and one-time keys that are removed afterwards.
 //!
 //! | module | holds |
 //! |---|---|
-//! | `turns` | which host gets an archive from where, and which one waits: pure |
+//! | `turns` | pure scheduling: the source of each host, and which hosts wait |
 //! | `copy` | copies the images of an archive from one host to another |
 
 mod copy;
@@ -24,14 +25,14 @@ use crate::archive::images::ImageFile;
 pub(crate) use crate::images::sharing::turns::Route;
 use crate::images::sharing::turns::Turns;
 
-/// Where a host can serve images.
+/// The address and candidate ports on which a host can serve images.
 #[derive(Debug, Clone)]
 pub(crate) struct Source {
     pub(crate) address: String,
     pub(crate) ports: Vec<u16>,
 }
 
-/// Who has which archive in this run, and who copies from whom.
+/// Coordinates the uploads and copies of a run.
 #[derive(Default)]
 pub(crate) struct Sharing {
     turns: Mutex<Turns>,
@@ -48,7 +49,7 @@ impl Sharing {
         self.sources.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Waits until a host can get an archive, and returns from where; nothing if it has loaded it in this run.
+    /// Waits for a host's turn to get an archive. Returns `None` if the host has already loaded it.
     pub(crate) async fn turn(
         &self,
         host: HostId,
@@ -78,7 +79,7 @@ impl Sharing {
         }
     }
 
-    /// Takes a host off the sources, and waits until no host copies from it: what comes next needs its ports.
+    /// Stops using a host as a source, and waits for its copies to end: the swarm needs the ports.
     pub(crate) async fn leave(&self, host: HostId) {
         loop {
             let changed = self.changed.notified();
@@ -89,11 +90,11 @@ impl Sharing {
         }
     }
 
-    /// Copies the images of an archive from another host, and returns which ones the host has then, with their ids.
+    /// Copies the images of an archive from `server` to `client`. Returns the client's image ids.
     ///
     /// # Errors
     ///
-    /// Fails if the hosts do not reach each other, if one of them lacks OpenSSH, and if the stream is cut off.
+    /// Fails if the hosts cannot connect, either host lacks OpenSSH, or the stream is interrupted.
     pub(crate) async fn copy(
         &self,
         from: HostId,
@@ -107,18 +108,18 @@ impl Sharing {
     }
 }
 
-/// A host's turn to get an archive. Dropped before the archive is loaded, it is the next one's.
+/// A host's turn to get an archive. Dropping it before the archive is loaded records a failure and
+/// lets the next host proceed.
 pub(crate) struct Turn<'s> {
     sharing: &'s Sharing,
     host: HostId,
     file: Part,
-    /// From where.
     pub(crate) route: Route,
     is_loaded: bool,
 }
 
 impl Turn<'_> {
-    /// Notes that the host has the images.
+    /// Ends the turn successfully.
     pub(crate) fn loaded(mut self) {
         self.is_loaded = true;
     }
@@ -133,7 +134,7 @@ impl Drop for Turn<'_> {
     }
 }
 
-/// Returns whether hosts can copy the images of an archive: they ask for them by name.
+/// Returns whether hosts can copy the images of an archive. Copies request images by name.
 pub(crate) fn is_shareable(file: &ImageFile) -> bool {
     let mut images = file.images.iter();
     images.all(|image| !image.names.is_empty() && image.names.iter().all(|name| is_plain(name)))

@@ -1,5 +1,5 @@
-//! Loads images from archives of this machine into the engines of hosts that lack them. The first host gets an upload, and
-//! the others copy from it where they can.
+//! Loads local image archives into the engines that lack the images. An archive is uploaded to the
+//! first host, and the other hosts copy it from each other if they can.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -20,19 +20,15 @@ use crate::ports::free_between_hosts;
 use crate::run::upload::{Sent, megabytes, upload};
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
 
-/// Uploads images.
 pub struct UploadImages;
 
-/// Load archives of images.
 #[derive(Debug, Serialize)]
 pub struct LoadImages {
-    /// The archives.
     files: Vec<PathBuf>,
-    /// How many images they hold.
+    /// The number of images in all archives.
     images: usize,
-    /// How many bytes they have.
     bytes: u64,
-    /// Where each of them is.
+    /// The location of each archive within its file.
     #[serde(skip)]
     parts: Vec<Part>,
 }
@@ -57,26 +53,25 @@ impl fmt::Display for LoadImages {
     }
 }
 
-/// Returns whether the engine of a host has an image.
-fn has(facts: &Facts, image: &SavedImage) -> bool {
-    // Engines that leave images to containerd know them by another id.
+fn has_image(facts: &Facts, image: &SavedImage) -> bool {
+    // Engines that use the containerd image store report different image ids.
     let knows_ids = facts.engine.storage_driver.as_deref() != Some("overlayfs");
-    let is_there = |name: &String| {
+    let is_present = |name: &String| {
         let id = facts.probed.images.get(name);
         id.is_some_and(|id| !knows_ids || *id == image.id)
     };
-    !image.names.is_empty() && image.names.iter().all(is_there)
+    !image.names.is_empty() && image.names.iter().all(is_present)
 }
 
 fn change(hosts: &Hosts, id: HostId, facts: &Facts) -> Option<LoadImages> {
     let (run, cluster) = (&hosts.run, &hosts.cluster);
-    // An engine that has just started does not run MKE yet, and cannot tell the release.
+    // A node whose engine has just started does not run MKE yet, so its release is unknown.
     let is_upgraded = facts.mke.proxy_version.is_none()
         && (cluster.holds_workers || cluster.outdated_mke(run).is_some());
     if !is_upgraded && !needs_new_images(run, id, facts) {
         return None;
     }
-    let lacks_some = |file: &&ImageFile| file.images.iter().any(|image| !has(facts, image));
+    let lacks_some = |file: &&ImageFile| file.images.iter().any(|image| !has_image(facts, image));
     let files: Vec<&ImageFile> = facts.probed.image_files.iter().filter(lacks_some).collect();
     (!files.is_empty()).then(|| LoadImages {
         images: files.iter().map(|file| file.images.len()).sum(),
@@ -99,7 +94,7 @@ impl Phase<MkeDomain> for UploadImages {
     }
 
     fn scope(&self, _: &Run, _: &Cluster) -> Scope {
-        // Uploads wait for their turn themselves: hosts that copy do not count.
+        // Uploads enforce their own concurrency limit, so that hosts that copy do not count.
         Scope::EachHost(Rollout::default())
     }
 
@@ -145,7 +140,7 @@ impl Phase<MkeDomain> for UploadImages {
     }
 }
 
-/// Loads an archive from this machine, or copies its images from a host that has them.
+/// Uploads an archive from this machine, or copies its images from a host that has them.
 async fn get(
     cx: &Context<MkeDomain>,
     id: HostId,
@@ -189,7 +184,6 @@ async fn get(
     }
 }
 
-/// Copies the images of an archive from another host.
 async fn copy(
     cx: &Context<MkeDomain>,
     from: HostId,
@@ -208,7 +202,7 @@ async fn copy(
         .await?;
     let mut facts = facts.clone();
     facts.probed.images = images;
-    if let Some(image) = file.images.iter().find(|image| !has(&facts, image)) {
+    if let Some(image) = file.images.iter().find(|image| !has_image(&facts, image)) {
         let names = image.names.join("`, `");
         return Err(Failure::new(format!("`{names}` has not arrived")));
     }
@@ -240,7 +234,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_image_is_there_by_its_name_and_id() {
+    fn images_match_by_id_except_in_the_containerd_store() {
         let image = SavedImage {
             names: vec!["mirantis/ucp:3.8.8".to_owned()],
             id: "abc".to_owned(),
@@ -248,10 +242,10 @@ mod tests {
         let mut facts = Facts::default();
         let name = "mirantis/ucp:3.8.8".to_owned();
 
-        assert!(!has(&facts, &image));
+        assert!(!has_image(&facts, &image));
         facts.probed.images.insert(name, "other".to_owned());
-        assert!(!has(&facts, &image));
+        assert!(!has_image(&facts, &image));
         facts.engine.storage_driver = Some("overlayfs".to_owned());
-        assert!(has(&facts, &image));
+        assert!(has_image(&facts, &image));
     }
 }

@@ -20,12 +20,12 @@ use crate::archive::images::{ImageFile, LOAD_LIMIT, names_and_ids};
 use crate::images::sharing::Source;
 use crate::run::failure::{explain_briefly, last_lines};
 
-/// How long a host may take to listen, and to stop.
-const PROMPT: Duration = Duration::from_secs(20);
-/// How much is read of what a server says.
-const WORDS: u64 = 64 << 10;
+/// Timeout for the server to start, and to stop.
+const SERVER_TIMEOUT: Duration = Duration::from_secs(20);
+/// Maximum number of bytes read from each output stream of the server.
+const MAX_OUTPUT: u64 = 64 << 10;
 
-/// Copies images, and returns which ones the host has then, by their names with their ids.
+/// Copies images, and returns the image ids of the receiving host by name.
 pub(super) async fn copy(
     from: &Host,
     source: &Source,
@@ -36,7 +36,7 @@ pub(super) async fn copy(
     let (server, copier) = (new_key()?, new_key()?);
     let names = file.images.iter().flat_map(|image| &image.names);
     let names: Vec<String> = names.cloned().collect();
-    let mut serving = Serving::begin(from, serve(&source.address, &names)).await?;
+    let mut serving = ImageServer::begin(from, serve(&source.address, &names)).await?;
     let keys = served_by(&server, &copier);
     let port = serving.listen(keys.expose_secret(), &source.ports).await?;
     let command = copy_images(&source.address, port, &server, &copier);
@@ -60,18 +60,18 @@ pub(super) async fn copy(
     Ok(names_and_ids(&listed.stdout_text()))
 }
 
-/// A host that serves images. Dropped, it ends.
-struct Serving {
+/// An image server on a host. It stops when dropped.
+struct ImageServer {
     stdin: Box<dyn AsyncWrite + Send + Unpin>,
     said: Lines<BufReader<Take<Box<dyn AsyncRead + Send + Unpin>>>>,
     stderr: Take<Box<dyn AsyncRead + Send + Unpin>>,
     ending: AttachedEnding,
 }
 
-impl Serving {
+impl ImageServer {
     async fn begin(host: &Host, command: rig::Command) -> Result<Self, Failure> {
         let what = "the other host cannot serve images";
-        let attached = timeout(PROMPT, host.attach(command, true)).await;
+        let attached = timeout(SERVER_TIMEOUT, host.attach(command, true)).await;
         let attached =
             attached.map_err(|_elapsed| Failure::new("the other host does not answer"))?;
         let attached = attached.map_err(|error| explain_briefly(what, &error))?;
@@ -83,13 +83,13 @@ impl Serving {
         } = attached;
         Ok(Self {
             stdin,
-            said: BufReader::new(stdout.take(WORDS)).lines(),
-            stderr: stderr.take(WORDS),
+            said: BufReader::new(stdout.take(MAX_OUTPUT)).lines(),
+            stderr: stderr.take(MAX_OUTPUT),
             ending,
         })
     }
 
-    /// Lets the host listen on the first port that is free, and returns it.
+    /// Makes the server listen on the first free port, and returns that port.
     async fn listen(&mut self, keys: &str, ports: &[u16]) -> Result<u16, Failure> {
         let mut last = String::new();
         let listen = async {
@@ -109,14 +109,14 @@ impl Serving {
             }
             None
         };
-        if let Ok(Some(port)) = timeout(PROMPT, listen).await {
+        if let Ok(Some(port)) = timeout(SERVER_TIMEOUT, listen).await {
             return Ok(port);
         }
         let mut stderr = String::new();
         if last.is_empty() {
-            // It has ended, or does so now.
+            // The server has exited, or exits when its input is closed.
             let _ = self.stdin.shutdown().await;
-            let _ = timeout(PROMPT, self.stderr.read_to_string(&mut stderr)).await;
+            let _ = timeout(SERVER_TIMEOUT, self.stderr.read_to_string(&mut stderr)).await;
             last = last_lines(&stderr).pop().unwrap_or_default();
         }
         let failure = Failure::new("the other host cannot serve images");
@@ -126,7 +126,7 @@ impl Serving {
         })
     }
 
-    /// Lets the host close its port and remove its keys.
+    /// Stops the server, which closes its port and removes its keys.
     async fn end(mut self) {
         let end = async {
             let _ = self.stdin.shutdown().await;
@@ -134,7 +134,7 @@ impl Serving {
             let _ = self.stderr.read_to_string(&mut String::new()).await;
             self.ending.wait().await
         };
-        if timeout(PROMPT, end).await.is_err() {
+        if timeout(SERVER_TIMEOUT, end).await.is_err() {
             self.ending.end().await;
         }
     }

@@ -1,40 +1,39 @@
-//! Decides from where each host gets each archive.
+//! Chooses the source from which each host gets each archive.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use phase::HostId;
 use rig::transfer::Part;
 
-/// How many hosts copy from one at the same time. With that, each round serves five times as many as the one before it.
-const MOST: usize = 4;
-/// From how many hosts one tries to copy an archive before it gets an upload.
-const TRIES: usize = 2;
-/// After so many copies that have failed, and none that has not, hosts get uploads: they do not reach each other.
-const HOPELESS: usize = 4;
+/// Concurrent copies from one source. The number of sources grows fivefold with each round.
+const MAX_COPIES_PER_SOURCE: usize = 4;
+/// Number of sources that a host tries before it falls back to an upload.
+const MAX_COPY_ATTEMPTS: usize = 2;
+/// After this many failed copies without any success, hosts are assumed to be unable to reach each
+/// other, and all of them get uploads.
+const MAX_INITIAL_FAILURES: usize = 4;
 
-/// From where a host gets an archive.
+/// How a host gets an archive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Route {
-    /// It has loaded it.
+    /// The host has already loaded it.
     Done,
-    /// From this machine.
     Upload,
-    /// From another host.
     Copy(HostId),
-    /// From a host that is still to have it, or to have time.
+    /// All sources are busy, or still loading the archive.
     Wait,
 }
 
-/// Who has which archive, and who copies from whom.
+/// Tracks which hosts have each archive, and the transfers in progress.
 #[derive(Debug, Default)]
 pub(super) struct Turns {
     archives: BTreeMap<Part, Archive>,
-    /// How many hosts copy from each.
+    /// The number of copies in progress from each source.
     serving: BTreeMap<HostId, usize>,
     /// Hosts that can serve others.
-    able: BTreeSet<HostId>,
-    /// Hosts that serve no more.
-    gone: BTreeSet<HostId>,
+    servers: BTreeSet<HostId>,
+    /// Hosts that no longer serve others.
+    retired: BTreeSet<HostId>,
     copied: usize,
     failed: usize,
 }
@@ -43,36 +42,36 @@ pub(super) struct Turns {
 struct Archive {
     loaded: BTreeSet<HostId>,
     uploading: BTreeSet<HostId>,
-    /// Hosts that have failed to copy from others.
+    /// For each host, the sources from which it failed to copy.
     failed: BTreeMap<HostId, BTreeSet<HostId>>,
 }
 
 impl Turns {
-    /// Decides from where a host gets an archive; `is_able` says whether it can serve others then.
+    /// Chooses a route for a host. `can_serve` is whether the host can then act as a source.
     ///
-    /// An upload or a copy has begun with that, until [`Self::end`] is told.
-    pub(super) fn next(&mut self, host: HostId, file: &Part, is_able: bool) -> Route {
-        if is_able {
-            self.able.insert(host);
+    /// An upload or a copy counts as in progress until [`Self::end`] is called.
+    pub(super) fn next(&mut self, host: HostId, file: &Part, can_serve: bool) -> Route {
+        if can_serve {
+            self.servers.insert(host);
         }
         let archive = self.archives.entry(file.to_owned()).or_default();
         if archive.loaded.contains(&host) {
             return Route::Done;
         }
-        let nobody = BTreeSet::new();
-        let failed = archive.failed.get(&host).unwrap_or(&nobody);
-        let serves = |one: &&HostId| self.able.contains(one) && !self.gone.contains(one);
-        let is_hopeless = self.copied == 0 && self.failed >= HOPELESS;
-        if failed.len() < TRIES && !is_hopeless {
+        let empty = BTreeSet::new();
+        let failed = archive.failed.get(&host).unwrap_or(&empty);
+        let serves = |one: &&HostId| self.servers.contains(one) && !self.retired.contains(one);
+        let copies_disabled = self.copied == 0 && self.failed >= MAX_INITIAL_FAILURES;
+        if failed.len() < MAX_COPY_ATTEMPTS && !copies_disabled {
             let sources = archive.loaded.difference(failed).filter(serves);
             let busy = sources.map(|one| (self.serving.get(one).copied().unwrap_or(0), *one));
             match busy.min() {
-                Some((serving, source)) if serving < MOST => {
+                Some((serving, source)) if serving < MAX_COPIES_PER_SOURCE => {
                     self.serving.insert(source, serving + 1);
                     return Route::Copy(source);
                 }
                 Some(_) => return Route::Wait,
-                // A host that has failed does not wait for one that it may not reach, either.
+                // After a failed copy, do not wait for another source: it may be unreachable, too.
                 None if failed.is_empty() && archive.uploading.iter().any(|one| serves(&one)) => {
                     return Route::Wait;
                 }
@@ -83,7 +82,7 @@ impl Turns {
         Route::Upload
     }
 
-    /// Notes that an upload or a copy has ended.
+    /// Records the end of an upload or a copy.
     pub(super) fn end(&mut self, host: HostId, file: &Part, route: Route, is_loaded: bool) {
         let archive = self.archives.entry(file.to_owned()).or_default();
         if is_loaded {
@@ -108,9 +107,9 @@ impl Turns {
         }
     }
 
-    /// Takes a host off the sources; returns whether others still copy from it.
+    /// Stops using a host as a source. Returns whether copies from it are still in progress.
     pub(super) fn leave(&mut self, host: HostId) -> bool {
-        self.gone.insert(host);
+        self.retired.insert(host);
         self.serving.get(&host).is_some_and(|serving| *serving > 0)
     }
 }
@@ -137,7 +136,7 @@ mod tests {
         turns.end(HostId(host), &archive(), route, is_loaded);
     }
 
-    /// Returns the turns of a run in which one host has the archive.
+    /// Returns a state in which host 0 has the archive.
     fn with_a_source() -> Turns {
         let mut turns = Turns::default();
         let route = next(&mut turns, 0);
@@ -172,12 +171,12 @@ mod tests {
     fn a_source_serves_four_hosts_at_a_time() {
         let mut turns = with_a_source();
 
-        let ways: Vec<Route> = (1..=5).map(|host| next(&mut turns, host)).collect();
-        end(&mut turns, 1, ways[0], true);
+        let routes: Vec<Route> = (1..=5).map(|host| next(&mut turns, host)).collect();
+        end(&mut turns, 1, routes[0], true);
 
-        assert_eq!(ways[..4], [Route::Copy(HostId(0)); 4]);
-        assert_eq!(ways[4], Route::Wait);
-        // The one that has just copied has nothing to do.
+        assert_eq!(routes[..4], [Route::Copy(HostId(0)); 4]);
+        assert_eq!(routes[4], Route::Wait);
+        // Host 1 has just finished its copy and is idle.
         assert_eq!(next(&mut turns, 5), Route::Copy(HostId(1)));
     }
 
@@ -200,30 +199,30 @@ mod tests {
     }
 
     #[test]
-    fn hosts_that_do_not_reach_each_other_get_uploads_at_the_same_time() {
+    fn falls_back_to_parallel_uploads_if_all_copies_fail() {
         let mut turns = with_a_source();
-        let ways: Vec<Route> = (1..=4).map(|host| next(&mut turns, host)).collect();
+        let routes: Vec<Route> = (1..=4).map(|host| next(&mut turns, host)).collect();
 
-        for (host, route) in (1..).zip(ways) {
+        for (host, route) in (1..).zip(routes) {
             end(&mut turns, host, route, false);
         }
 
-        let ways: Vec<Route> = (1..=20).map(|host| next(&mut turns, host)).collect();
-        assert_eq!(ways, [Route::Upload; 20]);
+        let routes: Vec<Route> = (1..=20).map(|host| next(&mut turns, host)).collect();
+        assert_eq!(routes, [Route::Upload; 20]);
     }
 
     #[test]
-    fn nobody_waits_for_a_host_that_cannot_serve() {
+    fn hosts_do_not_wait_for_a_host_that_cannot_serve() {
         let mut turns = Turns::default();
         let file = &archive();
 
-        let ways = [0, 1].map(|host| turns.next(HostId(host), file, false));
+        let routes = [0, 1].map(|host| turns.next(HostId(host), file, false));
 
-        assert_eq!(ways, [Route::Upload; 2]);
+        assert_eq!(routes, [Route::Upload; 2]);
     }
 
     #[test]
-    fn a_host_that_joins_is_no_source_any_more() {
+    fn a_host_stops_serving_before_it_joins_the_swarm() {
         let mut turns = with_a_source();
         let route = next(&mut turns, 1);
 
@@ -236,35 +235,35 @@ mod tests {
 
     proptest! {
         #[test]
-        fn every_host_is_served_whatever_fails(
+        fn every_host_gets_the_archive_despite_failures(
             hosts in 1..40_usize,
             unable in proptest::collection::btree_set(0..40_usize, 0..20),
-            fates in proptest::collection::vec((any::<proptest::sample::Index>(), any::<bool>()), 400),
+            outcomes in proptest::collection::vec((any::<proptest::sample::Index>(), any::<bool>()), 400),
         ) {
             let mut turns = Turns::default();
             let file = &archive();
             let mut waiting: BTreeSet<usize> = (0..hosts).collect();
-            let mut under_way: Vec<(usize, Route)> = Vec::new();
-            // When chance is used up, everything succeeds.
-            let mut fates = fates.into_iter();
+            let mut in_progress: Vec<(usize, Route)> = Vec::new();
+            // After the random outcomes run out, every transfer succeeds.
+            let mut outcomes = outcomes.into_iter();
 
-            while !waiting.is_empty() || !under_way.is_empty() {
+            while !waiting.is_empty() || !in_progress.is_empty() {
                 for host in waiting.clone() {
                     match turns.next(HostId(host), file, !unable.contains(&host)) {
                         Route::Wait => {}
                         route => {
                             waiting.remove(&host);
-                            under_way.push((host, route));
+                            in_progress.push((host, route));
                         }
                     }
                 }
-                prop_assert!(turns.serving.values().all(|serving| *serving <= MOST));
-                prop_assert!(!under_way.is_empty(), "{waiting:?} wait for ever");
-                let (place, succeeds) = match fates.next() {
-                    Some((index, succeeds)) => (index.index(under_way.len()), succeeds),
+                prop_assert!(turns.serving.values().all(|serving| *serving <= MAX_COPIES_PER_SOURCE));
+                prop_assert!(!in_progress.is_empty(), "{waiting:?} wait for ever");
+                let (place, succeeds) = match outcomes.next() {
+                    Some((index, succeeds)) => (index.index(in_progress.len()), succeeds),
                     None => (0, true),
                 };
-                let (host, route) = under_way.swap_remove(place);
+                let (host, route) = in_progress.swap_remove(place);
                 turns.end(HostId(host), file, route, succeeds);
                 if !succeeds {
                     waiting.insert(host);
