@@ -1,4 +1,4 @@
-//! Judges whether the engines of the hosts can become those of the channel.
+//! Checks that the engine can be installed or upgraded from the configured channel.
 
 use std::cmp::Ordering;
 
@@ -11,11 +11,11 @@ use crate::engine::versions::{has_newer, is_upgraded, outdated};
 use crate::facts::{EngineState, Facts};
 use crate::run::{Hosts, Run};
 
-/// Storage drivers with the first major version of the engine that does not start on them. Images are lost
-/// where the driver changes (deprecated features of moby).
-const GONE_DRIVERS: &[(&str, u64)] = &[("aufs", 24), ("overlay", 24), ("devicemapper", 23)];
+/// Storage drivers, each with the first major engine version that no longer starts with it (see
+/// moby's deprecated features). Changing the driver discards the images.
+const REMOVED_DRIVERS: &[(&str, u64)] = &[("aufs", 24), ("overlay", 24), ("devicemapper", 23)];
 
-/// Returns every problem.
+/// Checks the installed engines against the channel.
 pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     let run = &hosts.run;
     if run.config.mcr.keeps_engine {
@@ -37,8 +37,8 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     found
 }
 
-/// Engines that the installed release of MKE was never tried with, where the release that is wanted was: MKE goes
-/// first then.
+/// Reports a new engine that is tested with the configured MKE release but not with the installed
+/// one. MKE must then be upgraded first.
 fn too_new(hosts: &Hosts) -> Option<Finding> {
     let run = &hosts.run;
     let compatibility = &run.inputs.compatibility;
@@ -66,7 +66,7 @@ fn too_new(hosts: &Hosts) -> Option<Finding> {
     })
 }
 
-/// Newer engines of the channel that nobody has asked for, and channels that do not tell which they have.
+/// Warns if the channel has newer engines that were not requested, or its versions cannot be read.
 fn newer(hosts: &Hosts) -> Option<Finding> {
     let run = &hosts.run;
     let all = hosts
@@ -106,7 +106,8 @@ fn newer(hosts: &Hosts) -> Option<Finding> {
     })
 }
 
-/// Packages for FIPS have the same versions as others: no package manager replaces one by the other.
+/// Reports a switch to or from FIPS. Both variants have the same version numbers, so package
+/// managers do not replace one with the other.
 fn other_flavour(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
     let wanted = &run.config.mcr;
     let on_host = configurer::repository::channel_of(facts.files.texts.repository.as_deref()?)?;
@@ -123,7 +124,7 @@ fn other_flavour(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
     })
 }
 
-/// An engine that is newer than those of the channel, or is left as it is.
+/// Reports an engine that is newer than the channel, or whose upgrade is skipped.
 fn version(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
     let mcr = &run.config.mcr;
     let (channel, installed) = (&mcr.channel, facts.engine_version()?);
@@ -149,7 +150,7 @@ fn storage_driver(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
     let major = run.config.mcr.major()?;
     let driver = facts.engine.storage_driver.as_deref()?;
     let is_gone = |(name, since): &&(&str, u64)| *name == driver && major >= *since;
-    GONE_DRIVERS.iter().find(is_gone).map(|_| {
+    REMOVED_DRIVERS.iter().find(is_gone).map(|_| {
         Finding::error(
             id,
             format!(
@@ -164,13 +165,13 @@ fn storage_driver(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
     })
 }
 
-/// Settings of the administrator; those of the configuration were judged when it was read.
+/// Checks the administrator's own settings. Those in `mcrConfig` were validated at load time.
 fn settings(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
     let text = facts.files.texts.daemon_json.as_deref().unwrap_or_default();
     let Ok(mut settings) = serde_json::from_str::<Map<String, Value>>(text) else {
         return Vec::new();
     };
-    // These are about to be replaced.
+    // launchpad's own settings are about to be replaced.
     settings.retain(|key, _| !facts.files.owned.daemon_json.contains_key(key));
     let unknown = run.config.mcr.unknown_settings(&settings).into_iter();
     let finding = |(message, hint): (String, String)| {
@@ -180,7 +181,7 @@ fn settings(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
     unknown.map(finding).collect()
 }
 
-/// Returns the problem of an installer that comes neither by HTTPS nor from this machine: hosts run it as administrator.
+/// Rejects an installer URL without HTTPS, because hosts run the installer as administrator.
 pub(crate) fn installer(run: &Run) -> Option<Finding> {
     let source = run.engine_source();
     let url = source.installer.url.as_deref()?;
@@ -195,7 +196,6 @@ pub(crate) fn installer(run: &Run) -> Option<Finding> {
     })
 }
 
-/// Packages of engines that are not MCR.
 const FOREIGN_ENGINES: &[&str] = &[
     "docker.io",
     "docker-ce",
@@ -204,7 +204,7 @@ const FOREIGN_ENGINES: &[&str] = &[
     "podman-docker",
 ];
 
-/// An engine of somebody else is not taken for MCR, nor replaced unasked.
+/// Reports engines other than MCR. They are never treated as MCR, or replaced automatically.
 pub(crate) fn foreign_engine(hosts: &Hosts) -> Vec<Finding> {
     hosts
         .facts()
@@ -227,7 +227,8 @@ pub(crate) fn foreign_engine(hosts: &Hosts) -> Vec<Finding> {
         .collect()
 }
 
-/// A channel without packages for a host: the package manager would find out after the host was changed.
+/// Reports a channel that has no packages for a host. The package manager would fail only after the
+/// host was changed.
 pub(crate) fn missing_channel(hosts: &Hosts) -> Vec<Finding> {
     let channel = &hosts.run.config.mcr.channel;
     let compatibility = &hosts.run.inputs.compatibility;
@@ -255,7 +256,8 @@ pub(crate) fn missing_channel(hosts: &Hosts) -> Vec<Finding> {
         .collect()
 }
 
-/// The engine needs packages of the system, which come from nowhere on a host of RHEL without a subscription.
+/// Reports hosts without system repositories, such as RHEL without a subscription. The engine
+/// depends on system packages.
 pub(crate) fn without_repositories(hosts: &Hosts) -> Vec<Finding> {
     hosts
         .facts()
@@ -273,7 +275,7 @@ pub(crate) fn without_repositories(hosts: &Hosts) -> Vec<Finding> {
         .collect()
 }
 
-/// Packages for which the package manager refuses to install the engine.
+/// Reports installed packages that conflict with the engine.
 pub(crate) fn packages_in_the_way(hosts: &Hosts) -> Vec<Finding> {
     hosts
         .facts()
@@ -301,21 +303,20 @@ pub(crate) fn sources(id: HostId, facts: &Facts) -> Vec<Finding> {
         .probed
         .unreachable_sources
         .iter()
-        .map(|(source, said)| {
+        .map(|(source, error)| {
             Finding::error(
                 id,
-                format!("the host does not reach `{source}`: {said}"),
-                way_to(source, said),
+                format!("the host does not reach `{source}`: {error}"),
+                unreachable_hint(source, error),
             )
         })
         .collect()
 }
 
-/// Returns what helps where a source is not reached: a repository by its URL, or a registry by its
-/// name.
-fn way_to(source: &str, said: &str) -> String {
-    // 60 is the status of curl for a certificate that nobody it knows has signed.
-    let is_distrusted = said.starts_with("curl: (60)");
+/// Returns a hint for an unreachable source, which is a repository URL or a registry name.
+fn unreachable_hint(source: &str, error: &str) -> String {
+    // curl exits with 60 if a certificate is not signed by a trusted CA.
+    let is_distrusted = error.starts_with("curl: (60)");
     match (is_distrusted, source.contains("://")) {
         (true, true) => "add its CA to the trusted ones of the host (`update-ca-certificates`, \
                          `update-ca-trust`), then run again"
@@ -337,13 +338,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_ca_that_is_not_trusted_is_put_where_it_belongs() {
+    fn hint_for_an_untrusted_ca_depends_on_the_source() {
         // Printed by curl 7.88.
-        let said = "curl: (60) SSL certificate problem: unable to get local issuer certificate";
+        let error = "curl: (60) SSL certificate problem: unable to get local issuer certificate";
 
-        let registry = way_to("private.lab:5000", said);
-        let repository = way_to("https://repos.mirantis.com/ubuntu/gpg", said);
-        let other = way_to(
+        let registry = unreachable_hint("private.lab:5000", error);
+        let repository = unreachable_hint("https://repos.mirantis.com/ubuntu/gpg", error);
+        let other = unreachable_hint(
             "private.lab",
             "curl: (6) Could not resolve host: private.lab",
         );

@@ -1,4 +1,4 @@
-//! Writes the engine's configuration file where it differs from what is wanted.
+//! Updates the engine's `daemon.json` if it differs from the configuration.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -17,26 +17,24 @@ use crate::host::actions::execute;
 use crate::run::failure::explain_or;
 use crate::run::{Aspect, Hosts, MkeDomain, Run};
 
-/// Configures the engine.
 pub struct ConfigureMcr;
 
-/// Write the engine's configuration file; values may be secret and are not shown.
+/// An edit of `daemon.json`. Values may be secret, so only keys are shown.
 #[derive(Debug, Serialize)]
 pub struct WriteDaemonJson {
-    /// Keys that are set.
+    /// The keys to set.
     pub set: Vec<String>,
-    /// Keys that are removed.
+    /// The keys to remove.
     pub unset: Vec<String>,
-    /// The new text of the file.
     #[serde(skip)]
     text: SecretString,
-    /// What is ours afterwards.
+    /// The ownership record after the edit.
     #[serde(skip)]
     owned: Owned,
 }
 
 impl WriteDaemonJson {
-    /// Returns the new text of the file, which may have secrets.
+    /// Returns the new file content, which may contain secrets.
     pub(crate) fn text(&self) -> &str {
         self.text.expose_secret()
     }
@@ -57,8 +55,8 @@ impl fmt::Display for WriteDaemonJson {
     }
 }
 
-/// Decides; pure. A file that is not JSON is refused by the validation, before any change.
-fn decide(
+/// Computes the edit. Fails if the file is not JSON, which validation reports before any change.
+fn plan_edit(
     run: &Run,
     id: HostId,
     facts: &Facts,
@@ -76,23 +74,23 @@ fn decide(
     }))
 }
 
-/// Returns what has to change in the file of a host, if it can be changed.
+/// Returns the edit that a host needs, or `None` if there is none or the file is invalid.
 pub(crate) fn change(run: &Run, id: HostId, facts: &Facts) -> Option<WriteDaemonJson> {
-    decide(run, id, facts).ok().flatten()
+    plan_edit(run, id, facts).ok().flatten()
 }
 
-/// Returns why the file of a host cannot be changed, where it has to be, or cannot stay as it is.
-/// What to do about it comes second.
+/// Returns a message and a hint if `daemon.json` needs an edit but is invalid, or if it would have
+/// an unusable setting.
 pub fn problem(run: &Run, id: HostId, facts: &Facts) -> Option<(String, &'static str)> {
-    const MEND: &str = "correct the file. Do not delete it: without a `data-root` that it may set, the engine does not find its data";
-    let error = match decide(run, id, facts) {
+    const FIX_HINT: &str = "correct the file. Do not delete it: without a `data-root` that it may set, the engine does not find its data";
+    let error = match plan_edit(run, id, facts) {
         Ok(change) => {
             let text = change.map(|change| change.text);
             let text = text.as_ref().map(ExposeSecret::expose_secret);
             let text = text.or(facts.files.texts.daemon_json.as_deref())?;
             return match swarm_conflict_hint(facts, text) {
-                Some(message) => Some((message, MEND)),
-                None => unfit_for_service(facts, text),
+                Some(message) => Some((message, FIX_HINT)),
+                None => service_flag_conflict(facts, text),
             };
         }
         Err(error) => error,
@@ -103,11 +101,11 @@ pub fn problem(run: &Run, id: HostId, facts: &Facts) -> Option<(String, &'static
     }
     let needed =
         !run.daemon_json(id, facts).is_empty() || !facts.files.owned.daemon_json.is_empty();
-    needed.then_some((text, MEND))
+    needed.then_some((text, FIX_HINT))
 }
 
-/// A setting of an administrator that `docker swarm init` and `join` refuse. The configuration cannot
-/// have it.
+/// Reports an administrator's setting that makes `docker swarm init` and `join` fail. `mcrConfig`
+/// cannot contain such a setting.
 fn swarm_conflict_hint(facts: &Facts, text: &str) -> Option<String> {
     let settings: BTreeMap<String, Value> = serde_json::from_str(text).ok()?;
     let mut settings = settings.iter();
@@ -121,8 +119,9 @@ fn swarm_conflict_hint(facts: &Facts, text: &str) -> Option<String> {
     })
 }
 
-/// A setting that the service of a new engine has as a flag, too: the engine starts with one of both.
-fn unfit_for_service(facts: &Facts, text: &str) -> Option<(String, &'static str)> {
+/// Reports a setting that a new engine's service also passes as a flag. The engine does not start
+/// if both are set.
+fn service_flag_conflict(facts: &Facts, text: &str) -> Option<(String, &'static str)> {
     let is_new = facts.engine.state == EngineState::Absent && !facts.files.has_drop_ins;
     if !is_new || facts.system.init != Init::Systemd {
         return None;
@@ -138,7 +137,7 @@ fn unfit_for_service(facts: &Facts, text: &str) -> Option<(String, &'static str)
     Some((message, hint))
 }
 
-/// Lets the engine of a host check its new settings, if there is one that can.
+/// Validates the new settings with the host's engine, if it supports that.
 async fn check(
     cx: &Context<MkeDomain>,
     id: HostId,
@@ -148,13 +147,13 @@ async fn check(
     let command = platform.check_settings(change.text.clone());
     let checked = cx.run.host(id)?.run(command).await;
     checked.map(drop).map_err(|error| {
-        let said = error.exited().map_or("", |(_, _, stderr)| stderr);
+        let stderr = error.exited().map_or("", |(_, _, stderr)| stderr);
         let configured = &cx.run.host_config(id).mcr_config;
         let hint = refused_setting::next_move(
             change.text.expose_secret(),
             platform.paths().daemon_json,
             configured,
-            said,
+            stderr,
         );
         explain_or(
             "the engine refuses its new settings, and keeps the old ones",
@@ -164,7 +163,6 @@ async fn check(
     })
 }
 
-/// Writes the former settings of an engine again.
 pub(crate) async fn restore_settings(
     cx: &Context<MkeDomain>,
     id: HostId,

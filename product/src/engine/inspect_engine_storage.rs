@@ -1,4 +1,4 @@
-//! Reads where an engine keeps its data, if this run restarts it with settings that may point elsewhere.
+//! Inspects an engine's data directories before a restart with settings that could hide its data.
 
 use async_trait::async_trait;
 use configurer::storage::{Layout, Settings};
@@ -11,10 +11,9 @@ use crate::host::prepare_hosts;
 use crate::run::failure::explain;
 use crate::run::{Hosts, MkeDomain, Run};
 
-/// Inspects the storage of engines.
 pub struct InspectEngineStorage;
 
-/// Returns the settings that this run starts an existing engine with, if it does.
+/// Returns the settings that an existing engine will start with, if this run starts or restarts it.
 fn next_settings(run: &Run, id: HostId, facts: &Facts) -> Option<Settings> {
     if facts.engine.state == EngineState::Absent || !run.may_change(id) || !facts.has_root() {
         return None;
@@ -30,12 +29,12 @@ fn next_settings(run: &Run, id: HostId, facts: &Facts) -> Option<Settings> {
     restarts.then(|| Settings::of_file(facts.files.texts.daemon_json.as_deref()))?
 }
 
-/// Refuses settings with which a node would lose its data.
+/// Rejects settings that would make a node lose its data.
 pub(crate) fn findings(hosts: &Hosts, id: HostId, facts: &Facts) -> Vec<Finding> {
     let Some(next) = next_settings(&hosts.run, id, facts) else {
         return Vec::new();
     };
-    // If neither the engine nor its disk tells whether it is a node, the managers do.
+    // If neither the engine nor its disk shows whether the host is a node, use the managers' list.
     if facts.is_silent() && facts.engine.layout.is_none() {
         let mut nodes = hosts.cluster.nodes.values();
         if !nodes.any(|node| node.hostname.eq_ignore_ascii_case(&facts.system.hostname)) {
@@ -71,12 +70,12 @@ impl Observe<MkeDomain> for InspectEngineStorage {
         id: HostId,
         facts: &mut Facts,
     ) -> Result<(), Failure> {
-        // A host without a platform is refused by the validation.
+        // Validation rejects hosts without a supported platform.
         let (Some(next), Ok(platform)) = (next_settings(&cx.run, id, facts), facts.platform())
         else {
             return Ok(());
         };
-        // The flags in the first answer may name another directory.
+        // The first pass may find flags that point to another directory.
         for _ in 0..2 {
             let roots = storage::roots(facts, &next);
             let Some(command) = platform.read_storage(&roots) else {

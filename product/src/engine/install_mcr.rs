@@ -1,4 +1,4 @@
-//! Installs the engine where there is none, or where an installation was cut off.
+//! Installs the engine if it is missing, or completes an interrupted installation.
 
 use std::fmt;
 use std::sync::Arc;
@@ -17,20 +17,17 @@ use crate::host::actions::carry_out_with_progress;
 use crate::run::upload::{Sent, upload};
 use crate::run::{Aspect, Hosts, MkeDomain, Run};
 
-/// Installs the engine.
 pub struct InstallMcr;
 
-/// Install the engine.
 #[derive(Debug, Serialize)]
 pub struct InstallEngine {
-    /// The channel that it comes from; it decides the version.
+    /// Determines the version.
     pub channel: String,
-    /// The repository that it comes from.
     pub repository: String,
-    /// Packages of the distribution that come along, because it or MKE needs them.
+    /// Distribution packages that are also installed, because the engine or MKE needs them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub packages: Vec<String>,
-    /// Packages of the distribution that it takes the place of.
+    /// Distribution packages that the engine replaces.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub replaces: Vec<String>,
 }
@@ -53,7 +50,6 @@ impl fmt::Display for InstallEngine {
     }
 }
 
-/// Returns why the engine has to be installed, if it has to.
 fn why_install(facts: &Facts) -> Option<String> {
     if !facts.packages.broken.is_empty() {
         return Some(format!(
@@ -64,9 +60,9 @@ fn why_install(facts: &Facts) -> Option<String> {
     (facts.engine.state == EngineState::Absent).then(|| "there is no engine".to_owned())
 }
 
-/// Returns packages of the distribution that are needed and not there.
+/// Returns the required distribution packages that are missing.
 fn needed(run: &Run, facts: &Facts) -> Vec<String> {
-    // Hosts without a platform are refused before anything is changed.
+    // Validation rejects hosts without a supported platform.
     let Ok(platform) = facts.platform() else {
         return Vec::new();
     };
@@ -77,7 +73,7 @@ fn needed(run: &Run, facts: &Facts) -> Vec<String> {
     missing.into_iter().map(str::to_owned).collect()
 }
 
-/// Returns packages of the distribution that the package manager removes without a question.
+/// Returns the distribution packages that the package manager will remove without confirmation.
 fn replaced(facts: &Facts) -> Vec<String> {
     let names = mcr::REPLACED.iter().map(|name| (*name).to_owned());
     names
@@ -85,7 +81,7 @@ fn replaced(facts: &Facts) -> Vec<String> {
         .collect()
 }
 
-/// Returns the install of the engine, and why, if a host needs one.
+/// Returns the change and its reason, if a host needs the engine installed.
 pub(crate) fn change(run: &Run, facts: &Facts) -> Option<(InstallEngine, String)> {
     let why = why_install(facts)?;
     let mcr = &run.config.mcr;
@@ -101,7 +97,7 @@ pub(crate) fn change(run: &Run, facts: &Facts) -> Option<(InstallEngine, String)
     Some((change, why))
 }
 
-/// Returns the values that decide which engine a host gets.
+/// Returns the configuration values that determine which engine a host gets.
 pub(crate) fn source(run: &Run) -> Value {
     let mcr = &run.config.mcr;
     let installer = (&mcr.install_url_windows, &mcr.installer_sha256);
@@ -111,12 +107,12 @@ pub(crate) fn source(run: &Run) -> Value {
     }
 }
 
-/// Writes down that the host knows the repository of the channel.
+/// Predicts the repository file for the configured channel.
 pub(crate) fn predict_repository(run: &Run, facts: &mut Facts) {
     if run.inputs.bundle.is_some() {
         return;
     }
-    // Hosts without a platform are refused before anything is changed.
+    // Validation rejects hosts without a supported platform.
     if let Ok(platform) = facts.platform() {
         let repository = platform.repository(&run.engine_source());
         facts.files.hashes.repository = Some(text_hash(&repository.text));
@@ -124,11 +120,7 @@ pub(crate) fn predict_repository(run: &Run, facts: &mut Facts) {
     }
 }
 
-/// Installs the engine of the channel, or brings an older one to it.
-///
-/// # Errors
-///
-/// Fails where the package manager does, or the engine does not start.
+/// Installs the engine from the channel, or upgrades an older engine.
 pub(crate) async fn install(
     cx: &Context<MkeDomain>,
     id: HostId,
@@ -160,15 +152,15 @@ pub(crate) async fn install(
     let text = facts.files.texts.daemon_json.as_deref().unwrap_or_default();
     let configured = &cx.run.host_config(id).mcr_config;
     let installed = carry_out_with_progress(cx, id, &actions).await;
-    let place = facts.paths().daemon_json;
-    installed.map_err(|failure| refused_setting::hinted(failure, text, place, configured))
+    let path = facts.paths().daemon_json;
+    installed.map_err(|failure| refused_setting::with_hint(failure, text, path, configured))
 }
 
-/// Returns the repository of the engine, with the installer if the host needs one.
+/// Returns the engine repository, with the installer if the host needs one.
 ///
 /// # Errors
 ///
-/// Fails if the installer is a file of this machine that cannot be read.
+/// Fails if the installer is a local file that cannot be read.
 pub(crate) async fn repository(run: &Run, facts: &Facts) -> Result<Repository, Failure> {
     let mut source = run.engine_source();
     let installer;
@@ -196,7 +188,7 @@ impl Phase<MkeDomain> for InstallMcr {
             let (change, why) = change(&hosts.run, &host.facts)?;
             let disruption = match host.facts.capabilities().install_reboots {
                 true => Disruption::Reboot,
-                // Completing an installation restarts the engine that runs.
+                // Completing an installation restarts the running engine.
                 false if host.facts.swarm.is_member() => Disruption::Restart,
                 false => Disruption::Live,
             };

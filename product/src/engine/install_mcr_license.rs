@@ -1,4 +1,4 @@
-//! Puts the license of the engine into the directory of its data. The engine reads it when it starts.
+//! Writes the MCR license to the engine's data directory. The engine reads it at startup.
 
 use std::fmt;
 
@@ -12,13 +12,10 @@ use crate::facts::Facts;
 use crate::host::actions::execute;
 use crate::run::{Aspect, Hosts, MkeDomain, Run};
 
-/// Installs the license.
 pub struct InstallMcrLicense;
 
-/// Write the license.
 #[derive(Debug, Serialize)]
 pub struct WriteLicense {
-    /// The file.
     pub path: String,
 }
 
@@ -28,10 +25,10 @@ impl fmt::Display for WriteLicense {
     }
 }
 
-/// Returns the file that a host shall have, if a license is given.
+/// Returns the desired license file, if a license is configured.
 fn wanted(run: &Run, facts: &Facts) -> Option<SecretFile> {
     let license = run.config.mcr.license.clone()?;
-    // Hosts without a platform are refused before anything is changed.
+    // Validation rejects hosts without a supported platform.
     let platform = facts.platform().ok()?;
     Some(platform.license(&facts.engine_data(), license))
 }

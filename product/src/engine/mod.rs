@@ -1,4 +1,6 @@
-//! Mirantis Container Runtime on one host. Restarts and upgrades of nodes are in [`crate::maintenance`].
+//! Mirantis Container Runtime (MCR), the engine on each host: its installation, configuration,
+//! license and removal, and the checks of its version, sources and storage. The phases that restart
+//! or upgrade engines are in [`crate::maintenance`].
 
 pub(crate) mod checks;
 pub mod configure_mcr;

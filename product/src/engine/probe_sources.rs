@@ -1,5 +1,5 @@
-//! Looks whether a host that has something to install reaches the places it comes from, and which engines
-//! there are, before anything is changed anywhere.
+//! Checks, before any change, that hosts can reach the repositories and registries that they need,
+//! and reads the available engine versions.
 
 use std::collections::BTreeMap;
 
@@ -16,15 +16,13 @@ use crate::images::has_release;
 use crate::run::failure::explain;
 use crate::run::{MkeDomain, Run};
 
-/// The host of the registry of Docker Hub.
 const DOCKER_HUB: &str = "registry-1.docker.io";
 
-/// Probes repositories and registries.
 pub struct ProbeSources;
 
-/// Returns what a host has to reach, and the name by which a finding speaks of each place.
+/// Returns the URLs that a host must reach, and the display name of each.
 fn sources(run: &Run, id: HostId, facts: &Facts) -> (Sources, BTreeMap<String, String>) {
-    // A host without a platform is refused, whatever it reaches.
+    // Validation rejects hosts without a supported platform.
     let Ok(platform) = facts.platform() else {
         return Default::default();
     };
@@ -40,13 +38,13 @@ fn sources(run: &Run, id: HostId, facts: &Facts) -> (Sources, BTreeMap<String, S
     let pulls = (!facts.swarm.is_member() || is_outdated)
         && run.needs_pulled_images(id, facts)
         && !has_release(run, facts);
-    // An engine that is told to use a mirror or a proxy of its own goes another way than curl.
-    let goes_another_way = ["registry-mirrors", "proxies", "insecure-registries"]
+    // An engine with its own mirror or proxy settings connects differently from curl.
+    let has_own_route = ["registry-mirrors", "proxies", "insecure-registries"]
         .iter()
         .any(|key| run.host_config(id).mcr_config.contains_key(*key));
-    // What a bundle lacks is told by its own check; a registry of the site may have it.
+    // Images missing from a bundle have their own check. Only a custom registry may supply them.
     let is_outside = bundle.is_some() && !mke.has_custom_repo();
-    if pulls && !goes_another_way && !is_outside {
+    if pulls && !has_own_route && !is_outside {
         let registry = mke.registry().unwrap_or(DOCKER_HUB);
         names.insert(format!("https://{registry}/v2/"), registry.to_owned());
     }
@@ -54,7 +52,7 @@ fn sources(run: &Run, id: HostId, facts: &Facts) -> (Sources, BTreeMap<String, S
     (Sources { places }, names)
 }
 
-/// Returns why it matters what the channel has for a host, if it does.
+/// Returns the reason to read the channel for a host, if any.
 fn interest(run: &Run, id: HostId, facts: &Facts) -> Option<Interest> {
     facts.platform().ok()?;
     if needs_engine(run, id, facts) {
@@ -65,11 +63,14 @@ fn interest(run: &Run, id: HostId, facts: &Facts) -> Option<Interest> {
     }
     match run.wants_newest_engines() {
         true => Some(Interest::Needed),
-        false => run.inputs.names_newer_engines.then_some(Interest::News),
+        false => run
+            .inputs
+            .names_newer_engines
+            .then_some(Interest::Informational),
     }
 }
 
-/// Asks which of the sources the host reaches, if there are any.
+/// Tests which sources the host can reach.
 async fn probe(
     cx: &Context<MkeDomain>,
     id: HostId,
@@ -110,7 +111,7 @@ impl Observe<MkeDomain> for ProbeSources {
         let (sources, names) = sources(&cx.run, id, facts);
         let is_bundled = cx.run.inputs.bundle.is_some();
         if facts.capabilities().uses_installer && !is_bundled && needs_engine(&cx.run, id, facts) {
-            // A file that is not there is told before anything is changed.
+            // Report a missing installer file before anything is changed.
             cx.run.installer().await?;
         }
         let known = &*facts;
@@ -133,9 +134,9 @@ impl Observe<MkeDomain> for ProbeSources {
             }
         };
         let (offer, seen) = try_join(offer, probe(cx, id, known, &sources)).await?;
-        for (url, trouble) in seen.unreachable {
+        for (url, problem) in seen.unreachable {
             let name = names.get(&url).cloned().unwrap_or(url);
-            facts.probed.unreachable_sources.insert(name, trouble);
+            facts.probed.unreachable_sources.insert(name, problem);
         }
         facts.probed.missing_channel = offer.missing;
         facts.probed.newest_engine = offer.newest;

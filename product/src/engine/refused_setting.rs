@@ -1,4 +1,4 @@
-//! Which setting an engine complains of, and what to do about it.
+//! Identifies the setting that an engine rejected, and suggests a fix.
 
 use std::collections::BTreeMap;
 
@@ -6,66 +6,65 @@ use configurer::paths::LINUX;
 use phase::Failure;
 use serde_json::{Map, Value};
 
-/// Returns the next move where an engine refuses its settings: the key to change, and where it stands.
+/// Returns a hint for rejected settings: which key to change, and where.
 ///
-/// `text` is that of `daemon.json`, which is at `place`; `configured` is what `mcrConfig` of the host has, and
-/// `said` what the engine has printed.
+/// `text` is the content of `daemon.json`, and `path` its location. `configured` is the host's
+/// `mcrConfig`, and `output` is the engine's error output.
 pub(crate) fn next_move(
     text: &str,
-    place: &str,
+    path: &str,
     configured: &BTreeMap<String, Value>,
-    said: &str,
+    output: &str,
 ) -> String {
     let settings: Map<String, Value> = serde_json::from_str(text).unwrap_or_default();
-    match named(&settings, said) {
+    match mentioned_key(&settings, output) {
         Some(key) if configured.contains_key(key) => {
             format!("change `{key}` in `mcrConfig` of this host, then run again")
         }
         Some(key) => format!(
-            "change `{key}` in {place} on the host, or set it in `mcrConfig`, then run again"
+            "change `{key}` in {path} on the host, or set it in `mcrConfig`, then run again"
         ),
         None => "check `mcrConfig` of this host against what the engine says above".to_owned(),
     }
 }
 
-/// Adds the next move to the failure of a command that has started an engine, if the engine has refused its
-/// settings.
-pub(crate) fn hinted(
+/// Adds a hint to the failure of an engine start, if the engine rejected its settings.
+pub(crate) fn with_hint(
     failure: Failure,
     text: &str,
-    place: &str,
+    path: &str,
     configured: &BTreeMap<String, Value>,
 ) -> Failure {
     let lines = failure.command.iter().flat_map(|one| &one.stderr_tail);
-    let said: Vec<&str> = lines.map(String::as_str).collect();
-    let said = said.join("\n");
-    match error_message(&said) {
-        Some(_) => failure.hint(next_move(text, place, configured, &said)),
+    let output: Vec<&str> = lines.map(String::as_str).collect();
+    let output = output.join("\n");
+    match error_message(&output) {
+        Some(_) => failure.hint(next_move(text, path, configured, &output)),
         None => failure,
     }
 }
 
-/// Returns the last line in which an engine says why it does not start; a journal has others, too.
-fn error_message(said: &str) -> Option<&str> {
-    let mut lines = said.lines().filter(|line| {
+/// Returns the last line of a journal that explains why the engine did not start.
+fn error_message(output: &str) -> Option<&str> {
+    let mut lines = output.lines().filter(|line| {
         line.contains("unable to configure") || line.contains("failed to start daemon")
     });
     lines.next_back()
 }
 
-/// Returns the setting that an engine speaks of: by its name, by its value, or by its name in words
+/// Returns the setting that the error mentions: by key, by value, or by key with spaces
 /// (`invalid max concurrent downloads: -1`).
-fn named<'s>(settings: &'s Map<String, Value>, said: &str) -> Option<&'s str> {
-    let said = error_message(said)?;
-    // The path of the file has words of its own.
-    let said = said.replace(LINUX.daemon_json, "");
-    let said = said.replace(configurer::paths::WINDOWS.daemon_json, "");
-    let words: Vec<&str> = said
+fn mentioned_key<'s>(settings: &'s Map<String, Value>, output: &str) -> Option<&'s str> {
+    let output = error_message(output)?;
+    // Words in the file path must not match a setting.
+    let output = output.replace(LINUX.daemon_json, "");
+    let output = output.replace(configurer::paths::WINDOWS.daemon_json, "");
+    let words: Vec<&str> = output
         .split(|c: char| !c.is_ascii_alphanumeric() && c != '-')
         .collect();
-    let lowered = said.to_lowercase();
+    let lowered = output.to_lowercase();
     let by_name = |(key, _): &(&String, &Value)| words.contains(&key.as_str());
-    let by_value = |(_, value): &(&String, &Value)| has_text(value, &said);
+    let by_value = |(_, value): &(&String, &Value)| has_text(value, &output);
     let in_words = |(key, _): &(&String, &Value)| lowered.contains(&key.replace('-', " "));
     let longest = |found: Vec<(&'s String, &'s Value)>| {
         let keys = found.into_iter().map(|(key, _)| key.as_str());
@@ -76,14 +75,14 @@ fn named<'s>(settings: &'s Map<String, Value>, said: &str) -> Option<&'s str> {
         .or_else(|| longest(settings.iter().filter(in_words).collect()))
 }
 
-/// Returns whether a text of a value, or a key in it, is repeated.
-fn has_text(value: &Value, said: &str) -> bool {
+/// Returns whether `output` contains any string or key of `value`.
+fn has_text(value: &Value, output: &str) -> bool {
     match value {
-        Value::String(text) => text.len() > 2 && said.contains(text.as_str()),
-        Value::Array(values) => values.iter().any(|value| has_text(value, said)),
+        Value::String(text) => text.len() > 2 && output.contains(text.as_str()),
+        Value::Array(values) => values.iter().any(|value| has_text(value, output)),
         Value::Object(values) => values
             .iter()
-            .any(|(key, value)| (key.len() > 2 && said.contains(key)) || has_text(value, said)),
+            .any(|(key, value)| (key.len() > 2 && output.contains(key)) || has_text(value, output)),
         Value::Null | Value::Bool(_) | Value::Number(_) => false,
     }
 }
@@ -95,7 +94,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_key_to_change_follows_from_what_the_engine_says() {
+    fn hint_names_the_key_that_the_engine_rejected() {
         let text = json!({
             "debug": "yes", "log-level": "loud", "max-concurrent-downloads": -1, "dns": ["ns.lab"],
             "log-opts": {"max-file": 3}, "default-address-pools": {"base": "172.30.0.0/16"}, "mine": 1
@@ -104,8 +103,8 @@ mod tests {
             ("debug".to_owned(), json!("yes")),
             ("log-level".to_owned(), json!("loud")),
         ]);
-        // Said by dockerd 20.10 to 29.
-        for (said, key) in [
+        // Printed by dockerd 20.10 to 29.
+        for (output, key) in [
             (
                 "json: cannot unmarshal string into Go struct field Config.debug of type bool",
                 "`debug` in `mcrConfig`",
@@ -134,14 +133,14 @@ mod tests {
             ),
             ("EOF", "check `mcrConfig`"),
         ] {
-            let said = format!(
+            let output = format!(
                 "level=info msg=\"debug\"\nunable to configure the Docker daemon with file \
-                 /etc/docker/daemon.json: {said}\nsystemd[1]: docker.service: Failed\n"
+                 /etc/docker/daemon.json: {output}\nsystemd[1]: docker.service: Failed\n"
             );
 
-            let hint = next_move(&text.to_string(), LINUX.daemon_json, &configured, &said);
+            let hint = next_move(&text.to_string(), LINUX.daemon_json, &configured, &output);
 
-            assert!(hint.contains(key), "{said}: {hint}");
+            assert!(hint.contains(key), "{output}: {hint}");
         }
     }
 }

@@ -1,5 +1,5 @@
-//! What phases that stop engines have in common: how they go through the hosts, and the wait until an engine
-//! is back.
+//! Helpers for the phases that restart engines: the rollout scope, and waiting for an engine to
+//! recover.
 
 use std::cmp::Ordering;
 use std::time::Duration;
@@ -15,16 +15,16 @@ use crate::host::actions::follow;
 use crate::run::failure::explain;
 use crate::run::{Cluster, MkeDomain, Run};
 
-/// How long an engine may take to answer, and its node to be back in the swarm.
-const START: Duration = Duration::from_secs(300);
+/// Timeout for an engine to respond and for its node to rejoin the swarm.
+const START_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// Returns how a phase goes through the engines of one role that it stops for a while: managers one after
-/// the other, and hosts of MSR; workers a few at a time.
+/// Returns the scope of a phase that restarts the engines of one role. Managers and MSR hosts
+/// restart one at a time, and workers a few at a time.
 pub(crate) fn disturbed(run: &Run, cluster: &Cluster, role: Role) -> Scope {
     let with_replica = &cluster.workers_with_replica;
     match role {
         Role::Manager => Scope::Together(run.managers()),
-        // Most replicas have to answer at any time: one host after the other, whatever the window.
+        // A majority of replicas must stay available, so the rollout window does not apply.
         Role::Msr => {
             let registries = run.msr_hosts().into_iter();
             Scope::Together(registries.chain(with_replica.iter().copied()).collect())
@@ -37,12 +37,12 @@ pub(crate) fn disturbed(run: &Run, cluster: &Cluster, role: Role) -> Scope {
     }
 }
 
-/// Restarts an engine that is still the former one: packages do so themselves, but not those of every system.
-/// Waits until it is back in its swarm; returns its membership. `expected` is the version that it should have.
+/// Restarts the engine if the old version is still running: not every system's packages do so.
+/// Waits for the node to rejoin the swarm, and returns its membership.
 ///
 /// # Errors
 ///
-/// Fails where the engine does not start, or is still older than expected, or than those of the channel.
+/// Fails if the engine does not start, or is still older than `expected` or the channel.
 pub(crate) async fn renew(
     cx: &Context<MkeDomain>,
     id: HostId,
@@ -74,12 +74,8 @@ pub(crate) async fn renew(
     come_back(cx, id, platform, true).await
 }
 
-/// Waits until the engine of a host answers, and until it is back in its swarm if `has_quorum`; returns its
+/// Waits for the engine to respond and, if `has_quorum`, to rejoin the swarm. Returns its
 /// membership.
-///
-/// # Errors
-///
-/// Fails where that takes longer than engines need.
 pub(crate) async fn come_back(
     cx: &Context<MkeDomain>,
     id: HostId,
@@ -88,7 +84,7 @@ pub(crate) async fn come_back(
 ) -> Result<Swarm, Failure> {
     let host = cx.run.host(id)?;
     let what = "the engine to answer";
-    cx.wait_until(id, what, Polling::until(START), || async {
+    cx.wait_until(id, what, Polling::until(START_TIMEOUT), || async {
         let mut facts = Facts::default();
         Ok(match read_membership(host, platform, &mut facts).await {
             Ok(()) if facts.swarm.state == SwarmState::Pending && has_quorum => {
@@ -101,7 +97,7 @@ pub(crate) async fn come_back(
     .await
 }
 
-/// Returns the version of the engine that is installed, and of the one that runs.
+/// Returns the installed and the running version of the engine.
 async fn versions(
     host: &Host,
     platform: &dyn Platform,

@@ -1,11 +1,10 @@
-//! Finds settings with which an engine would no longer find its data after a restart. Pure.
+//! Pure functions that detect settings with which a restarted engine would not find its data.
 
 use config::Version;
 use configurer::storage::{Layout, Settings};
 
 use crate::facts::{Facts, Init, SwarmState};
 
-/// The storage drivers that engines choose by default.
 const DEFAULT_DRIVERS: [&str; 3] = ["overlay2", "overlayfs", "windowsfilter"];
 
 /// The first major version that uses the containerd image store by default.
@@ -32,7 +31,7 @@ struct Storage {
     has_containerd_store: bool,
 }
 
-/// Returns the data directories that matter: with the current daemon.json, with the next one, and by default.
+/// Returns the data directory for the current daemon.json, for the next one, and the default.
 pub(crate) fn roots(facts: &Facts, next: &Settings) -> Vec<String> {
     let default = facts.paths().data_root;
     let roots = [current(facts), with_flags(facts, next.clone())].map(|one| one.data_root);
@@ -42,7 +41,7 @@ pub(crate) fn roots(facts: &Facts, next: &Settings) -> Vec<String> {
         .collect()
 }
 
-/// Returns the settings that would change if the engine of a swarm node were started with the `next` daemon.json.
+/// Returns the settings that would change if a swarm node restarted with the `next` daemon.json.
 pub(crate) fn changes(facts: &Facts, next: &Settings) -> Vec<Change> {
     let (current, next) = (current(facts), with_flags(facts, next.clone()));
     let now = match facts.engine_runs() {
@@ -59,13 +58,13 @@ pub(crate) fn changes(facts: &Facts, next: &Settings) -> Vec<Change> {
         containerd_store(facts, &now, &current, &next)
             .or_else(|| driver(facts, &now, &current, &next)),
     ];
-    // Only the service manager knows the value of a variable.
+    // Skip values with variables, which only the service manager can expand.
     let changes = changes.into_iter().flatten();
     changes.filter(|one| !one.to.contains('$')).collect()
 }
 
 fn current(facts: &Facts) -> Settings {
-    // An engine with a broken file has stopped, and its data shows how it ran.
+    // An engine with an invalid file is stopped, so its settings are inferred from its data.
     let file = Settings::of_file(facts.files.texts.daemon_json.as_deref());
     with_flags(facts, file.unwrap_or_default())
 }
@@ -77,7 +76,7 @@ fn with_flags(facts: &Facts, file: Settings) -> Settings {
     }
 }
 
-/// Returns what a running engine reports, if it is a node.
+/// Returns the storage that a running engine reports, if it is a swarm node.
 fn reported(facts: &Facts) -> Option<Storage> {
     let engine = &facts.engine;
     let root = engine.root_dir.as_deref()?;
@@ -95,7 +94,8 @@ fn reported(facts: &Facts) -> Option<Storage> {
     })
 }
 
-/// Returns how a stopped engine has stored its data, if it is a node. Without a layout, its settings are trusted.
+/// Infers the storage of a stopped engine from its disk, if it is a swarm node. Falls back to its
+/// settings if the layout is unknown.
 fn on_disk(facts: &Facts, current: &Settings, next: &Settings) -> Option<Storage> {
     let roots = roots(facts, next);
     let is_remapped = current.userns_remap.is_some();
@@ -181,7 +181,7 @@ fn driver(facts: &Facts, now: &Storage, current: &Settings, next: &Settings) -> 
     if let Some(to) = &next.driver {
         return (to != from).then(|| change(DRIVER, from, to));
     }
-    // An engine that has chosen its driver itself does so again.
+    // An engine that selected its driver automatically selects the same one again.
     let is_removed = current.driver.is_some() || facts.engine.has_edited_settings;
     (is_removed && !DEFAULT_DRIVERS.contains(&from)).then(|| change(DRIVER, from, "overlay2"))
 }
@@ -195,7 +195,6 @@ fn change(key: &'static str, from: &str, to: &str) -> Change {
 }
 
 impl Change {
-    /// Returns what would happen.
     pub(crate) fn message(&self) -> String {
         let Self { key, from, to } = self;
         let lost = match *key {
@@ -208,7 +207,7 @@ impl Change {
         )
     }
 
-    /// Returns how to keep the setting, and how to change it.
+    /// Explains how to keep the setting, and how to change it safely.
     pub(crate) fn hint(&self, facts: &Facts) -> String {
         let Self { key, from, to } = self;
         let setting = match key.split_once('.') {
@@ -239,9 +238,9 @@ impl Change {
 const REPLACE: &str =
     "replace the host: add a new one with the new setting, and then remove this one";
 
-/// Returns how to change the storage driver or the image store of a node.
+/// Explains how to change the storage driver or the image store of a node.
 pub(crate) fn switch_image_store(facts: &Facts, key: &str, value: &str) -> String {
-    // Nothing would recreate the containers of a replica.
+    // The containers of an MSR replica would not be recreated.
     if facts.has_replica() {
         return REPLACE.to_owned();
     }
@@ -283,7 +282,7 @@ mod tests {
     }
 
     #[test]
-    fn remapped_users_must_stay_the_same() {
+    fn detects_changes_of_userns_remap() {
         let mut facts = node("25.0.14", "overlay2", REMAP);
         facts.engine.remaps_users = true;
         facts.engine.root_dir = Some("/var/lib/docker/100000.100000".to_owned());
@@ -295,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn the_image_store_must_stay_the_same() {
+    fn detects_changes_of_the_image_store() {
         let driver = r#"{"storage-driver": "overlay2"}"#;
         for (version, file, next, expected) in [
             ("25.0.14", STORE, STORE, &[][..]),
@@ -312,7 +311,7 @@ mod tests {
     }
 
     #[test]
-    fn a_driver_that_the_engine_chose_is_kept_unless_the_file_was_edited() {
+    fn auto_selected_driver_is_kept_unless_the_file_was_edited() {
         let mut facts = node("25.0.14", "btrfs", "{}");
         assert!(changed(&facts, "{}").is_empty());
 
@@ -321,7 +320,7 @@ mod tests {
     }
 
     #[test]
-    fn an_engine_outside_a_swarm_may_change() {
+    fn ignores_engines_outside_a_swarm() {
         let mut facts = node("25.0.14", "overlay2", "{}");
         facts.forget_swarm();
 

@@ -1,4 +1,4 @@
-//! Removes the engine from a host; its data goes only with `mcr.prune`.
+//! Removes the engine from a host. Its data is removed only with `mcr.prune`.
 
 use std::fmt;
 
@@ -14,21 +14,19 @@ use crate::host::actions::carry_out_with_progress;
 use crate::run::failure::explain;
 use crate::run::{Aspect, Hosts, MkeDomain};
 
-/// Removes the engine.
 pub struct UninstallMcr;
 
-/// Remove the engine.
 #[derive(Debug, Serialize)]
 pub struct RemoveEngine {
-    /// Whether its data and configuration go, too.
+    /// Whether its data and configuration are removed, too.
     pub prune: bool,
-    /// Whether containerd goes, too.
+    /// Whether containerd is removed, too.
     #[serde(skip)]
     containerd: bool,
 }
 
-/// containerd goes where we have installed it, and with `mcr.prune`, but never from below the
-/// containers of others.
+/// containerd is removed if launchpad installed it or `mcr.prune` is set, but never while other
+/// software has containers in it.
 fn removes_containerd(facts: &Facts, prune: bool) -> bool {
     let is_ours = facts.files.owned.packages.contains(CONTAINERD);
     facts.system.containerd_users.is_empty() && (prune || is_ours)
@@ -63,14 +61,14 @@ impl Phase<MkeDomain> for UninstallMcr {
             let has_data = prune
                 && (facts.has_engine_data == Known::Is(true)
                     || facts.files.hashes.daemon_json.is_some());
-            // A record of our packages without the packages: an earlier reset has stopped half way.
-            let is_half_way = !facts.files.owned.packages.is_empty();
+            // Recorded packages that are no longer installed indicate an interrupted reset.
+            let was_interrupted = !facts.files.owned.packages.is_empty();
             let packages = removal::packages(false, &facts.files.owned);
             let has_packages = packages
                 .iter()
                 .any(|name| facts.packages.installed.contains_key(*name))
                 || !facts.packages.broken.is_empty();
-            let is_there = facts.engine.state != EngineState::Absent || has_packages;
+            let is_installed = facts.engine.state != EngineState::Absent || has_packages;
             let why = "the cluster is reset";
             let change = RemoveEngine {
                 prune,
@@ -86,14 +84,15 @@ impl Phase<MkeDomain> for UninstallMcr {
                     "the container engines, but not their data",
                 ),
             };
-            (is_there || has_data || is_half_way)
+            (is_installed || has_data || was_interrupted)
                 .then(|| Step::new(id, change, why, Disruption::Destroy).losing(kind, loss))
         })
     }
 
     fn predict(&self, step: &Step<&RemoveEngine>, hosts: &mut Hosts) {
         let host = &mut hosts[step.host];
-        // Containers and volumes of MKE and MSR are removed through the engine: one that does not answer keeps them.
+        // MKE and MSR containers and volumes are removed through the engine, so they remain if it
+        // does not respond.
         host.notes.unseen_data = !step.change.prune && host.facts.is_silent();
         let facts = &mut host.facts;
         facts.engine = Engine::default();
@@ -104,7 +103,7 @@ impl Phase<MkeDomain> for UninstallMcr {
         }
         facts.files.owned.forget_engine();
         if step.change.prune {
-            // A file system of its own stays, and so does what others have there.
+            // The directory remains if it is a mount point or contains files of other software.
             facts.has_engine_data = Known::AfterApply;
             facts.files.hashes.daemon_json = None;
             facts.files.texts.daemon_json = None;
@@ -129,7 +128,7 @@ impl Phase<MkeDomain> for UninstallMcr {
             prune: change.prune,
             containerd: change.containerd,
             data: facts.engine_data(),
-            // A Windows host has kept it where launchpad has installed the engine.
+            // A Windows host has a copy of the installer if launchpad installed the engine.
             installer: match facts.capabilities().uses_installer {
                 true => cx.run.installer().await.unwrap_or_default(),
                 false => Installer::default(),

@@ -8,13 +8,13 @@ use phase::HostId;
 use crate::facts::{EngineState, Facts};
 use crate::run::Run;
 
-/// Returns whether a host takes part in upgrades of engines.
+/// Returns whether engine upgrades are enabled for a host.
 pub(crate) fn is_upgraded(run: &Run, id: HostId) -> bool {
     !run.config.mcr.keeps_engine && !run.host_config(id).mcrupgradeskip
 }
 
-/// Returns the version of an engine that is to be replaced: it is older than all of the channel, or than the
-/// newest of it where that is wanted.
+/// Returns the engine's version if it must be upgraded: it is older than every version in the
+/// channel, or the newest version is requested and the engine is older.
 pub(crate) fn outdated(run: &Run, id: HostId, facts: &Facts) -> Option<String> {
     let version = facts.engine_version().filter(|_| is_upgraded(run, id))?;
     let is_outdated = match run.config.mcr.compare(version) {
@@ -25,7 +25,6 @@ pub(crate) fn outdated(run: &Run, id: HostId, facts: &Facts) -> Option<String> {
     is_outdated.then(|| version.to_owned())
 }
 
-/// Returns whether the channel has a newer engine than the host.
 pub(crate) fn has_newer(facts: &Facts) -> bool {
     let version = |text: Option<&str>| Version::parse(text?).ok();
     let newest = version(facts.probed.newest_engine.as_deref());
@@ -33,7 +32,7 @@ pub(crate) fn has_newer(facts: &Facts) -> bool {
     newest.is_some_and(|newest| installed.is_some_and(|installed| installed < newest))
 }
 
-/// Returns whether an engine will be installed on a host, or replaced.
+/// Returns whether the run installs or upgrades the engine of a host.
 pub(crate) fn needs_engine(run: &Run, id: HostId, facts: &Facts) -> bool {
     facts.engine.state == EngineState::Absent || outdated(run, id, facts).is_some()
 }
