@@ -1,4 +1,4 @@
-//! The files of the user's server certificate, on a volume where MKE's controllers look for them.
+//! Writes the user's server certificate to the volume from which MKE's controllers read it.
 
 use std::time::Duration;
 
@@ -9,14 +9,13 @@ use secrecy::SecretString;
 use crate::run::failure::explain;
 use crate::run::linux_host::LinuxHost;
 
-/// Makes the volume if it is not there and writes one of its files atomically; the content comes
-/// on stdin. $1 name of the file. Prints its hash as it is on the disk.
+/// Creates the volume if necessary, and atomically writes stdin to the file named `$1`. Prints the
+/// hash of the written file.
 const WRITE: &str = include_str!("scripts/write_certificate.sh");
 
-/// Lets MKE read its certificate again.
 const RELOAD: &str = include_str!("scripts/reload_certificate.sh");
 
-/// Writes one file; returns its hash as it is on the disk.
+/// Writes one file, and returns the hash of its content on disk.
 pub(crate) async fn write(
     manager: &LinuxHost,
     name: &str,
@@ -38,7 +37,7 @@ pub(crate) async fn write(
         .to_owned())
 }
 
-/// Restarts the controller of MKE, which reads its certificate then.
+/// Restarts the MKE controller, so that it reads the new certificate.
 pub(crate) async fn reload(manager: &LinuxHost) -> Result<(), Failure> {
     let command = Command::script(RELOAD, Effect::Change)
         .title("let MKE read its certificate again")

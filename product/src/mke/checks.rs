@@ -27,20 +27,20 @@ pub(crate) fn mke_state(hosts: &Hosts) -> Vec<Finding> {
                 run.config.command_line("reset")
             ),
         )],
-        // An engine that was stopped is started by the restart phase where systemd knows it; what
-        // is on it can be judged only then. Until then nothing about MKE is decided.
+        // The restart phase starts stopped engines that systemd manages. The state of MKE is
+        // unknown until then, so no decision about MKE is made.
         Mke::Unknown
             if run
                 .managers()
                 .iter()
                 .all(|id| is_silent(hosts.facts_of(*id)))
-                && !is_mended(hosts) =>
+                && !may_fix_engine(hosts) =>
         {
             vec![Finding::error(
                 None,
                 format!(
                     "no manager's engine answers, so it is unknown whether MKE is installed: {}",
-                    silences(hosts)
+                    engine_errors(hosts)
                 ),
                 if hosts.facts().any(|(_, facts)| facts.is_hanging()) {
                     format!(
@@ -60,9 +60,9 @@ pub(crate) fn mke_state(hosts: &Hosts) -> Vec<Finding> {
     }
 }
 
-/// Returns whether this run changes what may keep the engine of a manager from starting: its settings, or
-/// an installation that was cut off.
-fn is_mended(hosts: &Hosts) -> bool {
+/// Returns whether this run may fix a manager's engine that does not start, by changing its
+/// settings or completing an interrupted installation.
+fn may_fix_engine(hosts: &Hosts) -> bool {
     let run = &hosts.run;
     hosts.facts().any(|(id, facts)| {
         let changes = || configure_mcr::change(run, id, facts).is_some();
@@ -70,7 +70,7 @@ fn is_mended(hosts: &Hosts) -> bool {
     })
 }
 
-/// What is typed on a manager; all are taken to be like the first.
+/// Returns the command that starts or restarts the engine. Assumes all managers are like the first.
 fn engine_command(hosts: &Hosts, verb: &str) -> String {
     let managers = hosts.run.managers();
     let first = managers.first().and_then(|id| hosts.facts_of(*id));
@@ -80,8 +80,8 @@ fn engine_command(hosts: &Hosts, verb: &str) -> String {
     )
 }
 
-/// What the engine of each manager says in place of an answer.
-fn silences(hosts: &Hosts) -> String {
+/// Lists the error from each manager's engine.
+fn engine_errors(hosts: &Hosts) -> String {
     let run = &hosts.run;
     let managers = run.managers().into_iter();
     let said: Vec<String> = managers
@@ -95,7 +95,7 @@ fn silences(hosts: &Hosts) -> String {
     said.join("; ")
 }
 
-/// The release that is installed against the one that is wanted: one upgrade has to lead there.
+/// Checks that a single upgrade leads from the installed release to the configured one.
 pub(crate) fn mke_version(hosts: &Hosts) -> Vec<Finding> {
     let (run, cluster) = (&hosts.run, &hosts.cluster);
     let wanted = &run.config.mke.version;
@@ -114,7 +114,7 @@ pub(crate) fn mke_version(hosts: &Hosts) -> Vec<Finding> {
         Err(error) => return vec![Finding::error(None, error.to_string(), error.hint())],
     };
     match hops.as_slice() {
-        // What is under way has been judged by the run that started it.
+        // An upgrade in progress was checked by the run that started it.
         [_] if cluster.has_upgrade_under_way => Vec::new(),
         [] => Vec::new(),
         [_] => upgrade(hosts),
@@ -135,7 +135,7 @@ pub(crate) fn mke_version(hosts: &Hosts) -> Vec<Finding> {
     }
 }
 
-/// What keeps the vendor's tool from upgrading MKE: it would find out after hosts were changed.
+/// Checks the upgrade requirements. The installer would check them only after hosts were changed.
 fn upgrade(hosts: &Hosts) -> Vec<Finding> {
     let run = &hosts.run;
     let mke = &run.config.mke;
@@ -180,7 +180,7 @@ fn upgrade(hosts: &Hosts) -> Vec<Finding> {
     found
 }
 
-/// Says how a host gets an engine that is new enough.
+/// Returns a hint for upgrading a host's engine to version `least` or newer.
 fn newer_engine(hosts: &Hosts, id: HostId, least: &Version) -> String {
     if hosts.run.host_config(id).mcrupgradeskip {
         return "remove `mcrupgradeskip` from this host to upgrade its engine, too".to_owned();
@@ -197,19 +197,19 @@ fn newer_engine(hosts: &Hosts, id: HostId, least: &Version) -> String {
     }
 }
 
-/// Workers that wait for the user.
+/// Warns about workers that are waiting for a manual upgrade.
 pub(crate) fn held_back(hosts: &Hosts) -> Option<Finding> {
     let is_upgraded = hosts.cluster.outdated_mke(&hosts.run).is_none();
     let (message, hint) = upgrade_mke::held_back(hosts).filter(|_| is_upgraded)?;
     Some(Finding::warning(None, message, hint))
 }
 
-/// Flags that only an install reads: a change of theirs cannot have an effect any more.
+/// Warns if the install flags have changed, because they have no effect after the installation.
 pub(crate) fn install_only_flags(hosts: &Hosts) -> Vec<Finding> {
     let Some(version) = hosts.cluster.mke_version() else {
         return Vec::new();
     };
-    // The manager that MKE was installed on keeps the hash; it need not lead any more.
+    // The hash is on the manager that ran the installer, which may no longer be the leader.
     let recorded = hosts
         .facts()
         .find_map(|(_, facts)| facts.files.owned.mke_install_flags.as_ref());
@@ -232,8 +232,8 @@ pub(crate) fn install_only_flags(hosts: &Hosts) -> Vec<Finding> {
     )]
 }
 
-/// A vendor step that is still going on and is not the one that this run would start: another
-/// operation, or one that was asked for otherwise.
+/// Reports a running installer that this run cannot join, because its operation or its arguments
+/// differ.
 pub(crate) fn vendor_step(hosts: &Hosts) -> Vec<Finding> {
     let ours = [
         install_mke::operation(&hosts.run),
@@ -261,7 +261,7 @@ pub(crate) fn vendor_step(hosts: &Hosts) -> Vec<Finding> {
         .collect()
 }
 
-/// What needs the administrator's password, and does not have it.
+/// Reports missing admin credentials if `nodesHealthRetry` needs them.
 pub(crate) fn credentials(run: &Run) -> Vec<Finding> {
     let mke = &run.config.mke;
     if mke.nodes_health_retry == 0 || (mke.admin_username.is_some() && mke.admin_password.is_some())
@@ -275,7 +275,8 @@ pub(crate) fn credentials(run: &Run) -> Vec<Finding> {
     )]
 }
 
-/// An engine that the installer of MKE refuses: it would find out after all hosts were changed.
+/// Reports an engine that is too old for MKE. The installer would reject it only after all hosts
+/// were changed.
 pub(crate) fn old_engine(hosts: &Hosts) -> Option<Finding> {
     let run = &hosts.run;
     let incompatibility = run.config.incompatibility(&run.inputs.compatibility)?;
@@ -284,7 +285,7 @@ pub(crate) fn old_engine(hosts: &Hosts) -> Option<Finding> {
         .then(|| Finding::error(None, incompatibility.message, incompatibility.hint))
 }
 
-/// Without any `--san` the managers' addresses are used, as the seed does.
+/// Warns that the managers' addresses are used if no `--san` is given, as in the Go Launchpad.
 pub(crate) fn default_sans(run: &Run) -> Vec<Finding> {
     if run.config.mke.install_flags.has("--san") {
         return Vec::new();

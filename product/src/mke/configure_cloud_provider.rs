@@ -1,5 +1,5 @@
-//! Gives hosts the file by which Kubernetes reaches the cloud. Its kubelet does not start without it, so each host
-//! has it before MKE comes there.
+//! Writes the Kubernetes cloud provider configuration. The kubelet does not start without it, so
+//! each host gets the file before MKE is deployed there.
 
 use std::fmt;
 
@@ -13,15 +13,11 @@ use crate::facts::Facts;
 use crate::host::actions::execute;
 use crate::run::{Aspect, Hosts, MkeDomain, Run};
 
-/// Configures the cloud provider.
 pub struct ConfigureCloudProvider;
 
-/// Write the configuration of the provider.
 #[derive(Debug, Serialize)]
 pub struct WriteCloudConfig {
-    /// The provider.
     pub provider: String,
-    /// The file.
     pub path: String,
 }
 
@@ -31,10 +27,10 @@ impl fmt::Display for WriteCloudConfig {
     }
 }
 
-/// Returns the file that a host shall have, if there is one.
+/// Returns the desired configuration file, if any.
 fn wanted(run: &Run, facts: &Facts) -> Option<SecretFile> {
     let cloud = run.config.mke.cloud.as_ref()?;
-    // Hosts without a platform are refused before anything is changed.
+    // Validation rejects hosts without a supported platform.
     let platform = facts.platform().ok()?;
     platform.cloud_config(&cloud.provider, cloud.config_data.clone()?)
 }

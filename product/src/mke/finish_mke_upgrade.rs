@@ -1,4 +1,4 @@
-//! Joins an upgrade of MKE that an earlier run has left, before anything else is changed.
+//! Joins an MKE upgrade that an earlier run left unfinished, before any other change.
 
 use async_trait::async_trait;
 use phase::{Context, Disruption, Failure, Phase, Plan, Scope, Step, StepKind};
@@ -9,7 +9,6 @@ use crate::mke::upgrade_mke::{self, Upgrade};
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::tool::MKE;
 
-/// Finishes an upgrade of MKE.
 pub struct FinishMkeUpgrade;
 
 #[async_trait]

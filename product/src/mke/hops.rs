@@ -1,4 +1,4 @@
-//! The upgrades that lead a cluster to another release of MKE, and the hosts whose engines are too old for each.
+//! Computes the upgrade path to an MKE release, and the engines that are too old for each hop.
 
 use config::{Fit, Version};
 use phase::{Finding, HostId};
@@ -7,22 +7,22 @@ use serde::Serialize;
 use crate::run::Hosts;
 use crate::run::cluster::Mke;
 
-/// One upgrade on the way.
+/// One upgrade in the path.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct HopRow {
-    /// The release that it leads to.
+    /// The target release.
     pub version: String,
-    /// The oldest engine that this release runs on, if that is known.
+    /// The minimum engine version for this release, if known.
     pub engine: Option<String>,
-    /// The hosts that have an older one today.
+    /// The hosts that currently have an older engine.
     pub outdated_hosts: Vec<String>,
 }
 
-/// Returns the upgrades that lead from the release that is installed to another one; pure.
+/// Returns the upgrade path from the installed release to `to`.
 ///
 /// # Errors
 ///
-/// Fails if MKE is not installed, and if no upgrade leads there.
+/// Fails if MKE is not installed, or no such path exists.
 pub fn hops(hosts: &Hosts, to: &Version) -> Result<Vec<HopRow>, Finding> {
     let Mke::Installed(installed) = &hosts.cluster.mke else {
         let message = "there is nothing to upgrade: MKE is not installed, or no manager answers";
@@ -47,8 +47,8 @@ pub fn hops(hosts: &Hosts, to: &Version) -> Result<Vec<HopRow>, Finding> {
     Ok(hops.into_iter().map(row).collect())
 }
 
-/// Returns the hosts whose engines the installer of a release refuses, each with its engine and the oldest one that is
-/// accepted.
+/// Returns the hosts whose engines are too old for an MKE release, each with its engine version and
+/// the minimum version.
 pub(crate) fn outdated<'h>(
     hosts: &'h Hosts,
     mke: &'h Version,

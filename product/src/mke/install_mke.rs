@@ -21,24 +21,20 @@ use crate::run::cluster::Mke;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::tool::MKE;
 
-/// How long the installer may take.
-const INSTALL: Duration = Duration::from_secs(60 * 60);
-/// How long the proxy may take to appear once the installer has ended.
-const SETTLE: Duration = Duration::from_secs(300);
+const INSTALL_TIMEOUT: Duration = Duration::from_secs(60 * 60);
+/// Timeout for `ucp-proxy` to appear after the installer has exited.
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// Installs MKE.
 pub struct InstallMke;
 
-/// Install MKE, or join the install that is under way.
+/// Install MKE, or join an installation in progress.
 #[derive(Debug, Serialize)]
 pub struct Install {
-    /// The version.
     pub version: String,
-    /// The image of the installer.
+    /// The installer image.
     pub image: String,
     /// The flags, without secrets.
     pub flags: Vec<String>,
-    /// Whether it is under way already.
     pub is_under_way: bool,
 }
 
@@ -56,7 +52,6 @@ impl fmt::Display for Install {
     }
 }
 
-/// Returns the operation, without starting it; pure.
 pub fn operation(run: &Run) -> Operation {
     let mke = &run.config.mke;
     let mut given = run.install_flags();
@@ -95,11 +90,11 @@ pub fn operation(run: &Run) -> Operation {
         version: mke.version.to_string(),
         flags,
         secrets,
-        deadline: INSTALL,
+        deadline: INSTALL_TIMEOUT,
     }
 }
 
-/// An environment file has a line for each variable. A license is JSON, which needs no line breaks.
+/// Removes line breaks, which an environment file cannot hold. A license is JSON and needs none.
 fn in_one_line(license: &SecretString) -> SecretString {
     let lines = license.expose_secret().lines().map(str::trim);
     SecretString::from(lines.collect::<String>())
@@ -134,7 +129,7 @@ impl Phase<MkeDomain> for InstallMke {
                 Mke::Installed(version) => {
                     return Plan::skip(format!("MKE {version} is already installed"));
                 }
-                // Both are refused by the validation, before anything is changed.
+                // Validation rejects both states before any change.
                 Mke::Unknown => return Plan::skip("cannot determine whether MKE is installed"),
                 Mke::Partial => return Plan::skip("MKE is partially installed"),
             }
@@ -197,7 +192,7 @@ impl Phase<MkeDomain> for InstallMke {
             installer_config::create(&manager, data).await?;
         }
         let facts = &mut hosts[step.host].facts;
-        // Before the installer, as every record: afterwards nobody would write it any more.
+        // Write the record first: if the run is interrupted, no later run would write it.
         facts.files.owned.mke_install_flags = Some(cx.run.install_flags_digest());
         execute(cx, step.host, &[facts.files.owned.record()]).await?;
         let facts = &mut hosts[step.host].facts;
@@ -213,8 +208,8 @@ impl Phase<MkeDomain> for InstallMke {
         }
         result?;
         hosts[step.host].notes.mke_install = Attempt::Succeeded;
-        // The health check will want the CA, when the hosts are busy with joining; it says what is wrong
-        // where there is none.
+        // Prefetch the CA, because the health check needs it while the hosts are busy joining. The
+        // health check also reports any failure to read it.
         let (settled, _ca) = tokio::join!(settle(cx, step), cluster_ca(cx, step.host, hosts));
         hosts[step.host].facts.update(settled?);
         Ok(())
@@ -227,14 +222,14 @@ impl Phase<MkeDomain> for InstallMke {
         hosts: &mut Hosts,
     ) -> Result<bool, Failure> {
         let leader = &hosts[step.host];
-        // An installer that is still running or has succeeded may yet lead to a working MKE.
+        // An installer that is still running or has succeeded may still produce a working MKE.
         let Attempt::Started(before) = &leader.notes.mke_install else {
             return Ok(false);
         };
         if leader.facts.installers.contains_key(MKE.container) || hosts.cluster.mke != Mke::Absent {
             return Ok(false);
         }
-        // The answer to its start may have been lost.
+        // The installer may have started even though the response was lost.
         let now = inventory::list(cx, step.host, Product::Mke).await?;
         if now.iter().any(|object| object.name == MKE.container) {
             return Ok(false);
@@ -245,11 +240,11 @@ impl Phase<MkeDomain> for InstallMke {
     }
 }
 
-/// Waits until the leader runs MKE's proxy in the wanted version; returns what was read then.
+/// Waits until the leader runs the configured version of `ucp-proxy`, and returns its facts.
 async fn settle(cx: &Context<MkeDomain>, step: &Step<&Install>) -> Result<Facts, Failure> {
     let wanted = &step.change.version;
     let what = format!("MKE {wanted} to run on the leader");
-    cx.wait_until(step.host, &what, Polling::until(SETTLE), || async {
+    cx.wait_until(step.host, &what, Polling::until(SETTLE_TIMEOUT), || async {
         let facts = gather(&cx.run, step.host).await?;
         Ok(match &facts.mke.proxy_version {
             Some(version) if version == wanted && !facts.mke.services.is_empty() => {

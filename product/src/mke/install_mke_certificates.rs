@@ -1,5 +1,5 @@
-//! Puts the user's server certificate where MKE's controllers look for it. Where MKE runs already
-//! it reads the new one, one manager after the other.
+//! Installs the user's server certificate on the managers. If MKE is already running, its
+//! controllers are restarted one at a time.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -17,10 +17,8 @@ use crate::run::cluster::Mke;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::health;
 
-/// Writes the server certificate.
 pub struct InstallMkeCertificates;
 
-/// Write the server certificate.
 #[derive(Debug, Serialize)]
 pub struct WriteCertificates {
     /// The files that are missing or differ, with their hashes.
@@ -38,7 +36,7 @@ fn hash(text: &SecretString) -> String {
     sha256(text.expose_secret())
 }
 
-/// Returns the three files, where all of them are given.
+/// Returns the three certificate files, if all are configured.
 fn wanted(run: &Run) -> Option<BTreeMap<&'static str, SecretString>> {
     let certificates = run.config.mke.certificates.as_ref()?;
     Some(BTreeMap::from([
@@ -48,7 +46,7 @@ fn wanted(run: &Run) -> Option<BTreeMap<&'static str, SecretString>> {
     ]))
 }
 
-/// Returns the files of a manager that are missing or differ, with the hashes they shall have.
+/// Returns the files that are missing or differ on a manager, with their desired hashes.
 fn missing(run: &Run, facts: &Facts) -> BTreeMap<String, String> {
     wanted(run)
         .unwrap_or_default()
@@ -58,7 +56,7 @@ fn missing(run: &Run, facts: &Facts) -> BTreeMap<String, String> {
         .collect()
 }
 
-/// Returns whether a manager gets the certificate of another CA.
+/// Returns whether the run changes a manager's CA certificate.
 pub(crate) fn replaces_ca(run: &Run, facts: &Facts) -> bool {
     missing(run, facts).contains_key("ca.pem")
 }

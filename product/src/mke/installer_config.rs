@@ -1,4 +1,4 @@
-//! The configuration by which the user sets MKE up, handed to its installer as a config of the swarm.
+//! Passes the user's MKE configuration to the installer as a swarm config.
 
 use std::time::Duration;
 
@@ -9,17 +9,17 @@ use secrecy::SecretString;
 use crate::run::failure::explain_or;
 use crate::run::linux_host::LinuxHost;
 
-/// The name that the installer looks for.
+/// The name that the installer expects.
 pub(crate) const NAME: &str = "com.docker.ucp.config";
 
-/// $1 name; the content comes on stdin.
+/// Creates the config named `$1` from stdin.
 const CREATE: &str = include_str!("scripts/create_config.sh");
 
-/// Hands the configuration over, in place of what a run that was killed has left.
+/// Creates the config, replacing one that an interrupted run left behind.
 ///
 /// # Errors
 ///
-/// Fails where somebody else has made a config of that name: it would be lost.
+/// Fails if a config with this name exists that launchpad did not create, so that it is not lost.
 pub(crate) async fn create(manager: &LinuxHost, data: SecretString) -> Result<(), Failure> {
     let command = Command::script(CREATE, Effect::Change)
         .arg(NAME)
@@ -28,14 +28,14 @@ pub(crate) async fn create(manager: &LinuxHost, data: SecretString) -> Result<()
         .timeout(Duration::from_secs(60))
         .docker();
     let created = manager.run(command).await.map(drop);
-    let otherwise = format!(
+    let hint = format!(
         "keep its text (`docker config inspect --pretty {NAME}`) and remove it (`docker config rm {NAME}`), then \
          run again"
     );
-    created.map_err(|error| explain_or("cannot hand the configuration to MKE", &error, otherwise))
+    created.map_err(|error| explain_or("cannot hand the configuration to MKE", &error, hint))
 }
 
-/// Removes the configuration again: it may hold secrets.
+/// Removes the config, because it may contain secrets.
 pub(crate) async fn remove(manager: &LinuxHost) -> Result<(), CommandError> {
     let command = Command::change("docker")
         .args(["config", "rm", NAME])

@@ -1,4 +1,5 @@
-//! Mirantis Kubernetes Engine: its API, its certificates, and its install, upgrade and removal.
+//! Mirantis Kubernetes Engine (MKE): its installation, upgrade and removal, its certificates and
+//! cloud configuration, the checks before and after a change, and a client for its API.
 
 pub mod api;
 pub(crate) mod certificates;

@@ -1,4 +1,4 @@
-//! Removes what is left of MKE: services first, then what they had made, on all hosts at once.
+//! Removes MKE's leftovers: first its services, then its containers on all hosts in parallel.
 
 use std::time::Duration;
 
@@ -10,14 +10,14 @@ use crate::run::failure::explain;
 use crate::run::linux_host::LinuxHost;
 use crate::run::{Hosts, MkeDomain};
 
-/// Removes the services of MKE and its uninstaller, or swarm would make their containers again.
+/// Removes the services of MKE and its uninstaller, so that the swarm does not recreate containers.
 const REMOVE_SERVICES: &str = include_str!("scripts/remove_mke_services.sh");
 
-/// Removes MKE from all hosts whose engines run.
+/// Removes MKE from all hosts with a running engine.
 ///
 /// # Errors
 ///
-/// Fails where the containers of a host cannot be removed. Services that stay are a warning.
+/// Fails if a host's containers cannot be removed. Failure to remove the services is a warning.
 pub(crate) async fn remove(
     cx: &Context<MkeDomain>,
     leader: HostId,

@@ -1,5 +1,5 @@
-//! Server certificates of the configuration: whether each private key belongs to its certificate. Found out before
-//! anything is changed, because the vendor's installers fail with such a key after minutes.
+//! Checks that each configured private key matches its server certificate. The check runs before
+//! any change, because the vendor's installers take minutes to fail on a mismatch.
 
 use config::{CertificatePart, CertificateParts, Config};
 use rustls::pki_types::pem::PemObject;
@@ -7,22 +7,21 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;
 use secrecy::ExposeSecret;
 
-/// A private key that cannot be used.
+/// An unusable private key or certificate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WrongKey {
-    /// Where it stands (`spec.mke.keyPath`).
+    /// The configuration key, such as `spec.mke.keyPath`.
     pub path: String,
-    /// What is wrong, as a sentence without its end.
+    /// The problem, without final punctuation.
     pub message: String,
 }
 
-/// Returns the private keys of the configuration that do not belong to their certificates; pure.
 pub fn wrong_keys(config: &Config) -> Vec<WrongKey> {
     let msr = config.msr.as_ref().map(|msr| ("msr", &msr.certificates));
     let blocks = std::iter::once(("mke", &config.mke.certificate_parts)).chain(msr);
     let wrong = |(block, parts): (&str, &CertificateParts)| {
         let text = |part: &CertificatePart| Some(part.data.as_ref()?.expose_secret().to_owned());
-        let (part, why) = trouble(&text(&parts.cert)?, &text(&parts.key)?)?;
+        let (part, why) = problem(&text(&parts.cert)?, &text(&parts.key)?)?;
         let key = match part {
             Part::Certificate => name(&parts.cert, "certPath", "certData"),
             Part::Key => name(&parts.key, "keyPath", "keyData"),
@@ -35,7 +34,7 @@ pub fn wrong_keys(config: &Config) -> Vec<WrongKey> {
     blocks.filter_map(wrong).collect()
 }
 
-/// Returns the key of the configuration that a part comes from: a file wins.
+/// Returns the configuration key that a part comes from. The path takes precedence over the data.
 fn name(part: &CertificatePart, path: &'static str, data: &'static str) -> &'static str {
     match part.path {
         Some(_) => path,
@@ -43,15 +42,15 @@ fn name(part: &CertificatePart, path: &'static str, data: &'static str) -> &'sta
     }
 }
 
-/// Which of the two is to blame.
+/// The part that causes a problem.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Part {
     Certificate,
     Key,
 }
 
-/// Returns what is certainly wrong. Kinds of keys that cannot be judged here are left to the installer.
-fn trouble(certificates: &str, key: &str) -> Option<(Part, &'static str)> {
+/// Returns only definite problems. Unsupported key types are left for the installer to check.
+fn problem(certificates: &str, key: &str) -> Option<(Part, &'static str)> {
     let chain = CertificateDer::pem_slice_iter(certificates.as_bytes());
     let chain: Result<Vec<_>, _> = chain.collect();
     let Some(chain) = chain.ok().filter(|chain| !chain.is_empty()) else {
@@ -88,7 +87,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_belongs_to_its_own_certificate_only() {
+    fn detects_mismatched_and_unreadable_keys_and_certificates() {
         let ((certificate, key), (other, other_key)) = (pair(), pair());
         let chain = format!("{certificate}{other}");
         let encrypted = key.replace("PRIVATE", "ENCRYPTED PRIVATE");
@@ -102,7 +101,7 @@ mod tests {
             (&certificate, &certificate, Some(Part::Key)),
             (&key, &key, Some(Part::Certificate)),
         ] {
-            let found = trouble(certificate, key);
+            let found = problem(certificate, key);
 
             assert_eq!(found.map(|(part, _)| part), wrong, "{found:?}");
         }

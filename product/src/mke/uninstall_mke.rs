@@ -1,5 +1,5 @@
-//! Removes MKE: with the vendor's uninstaller where MKE is whole, by hand where it is not, or
-//! where the uninstaller fails.
+//! Removes MKE with the vendor's uninstaller. If MKE is only partly installed or the uninstaller
+//! fails, removes the services and containers directly.
 
 use std::fmt;
 use std::time::Duration;
@@ -15,18 +15,15 @@ use crate::mke::remains;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::tool::MKE;
 
-/// How long the vendor's uninstaller may take.
-const UNINSTALL: Duration = Duration::from_secs(20 * 60);
+const UNINSTALL_TIMEOUT: Duration = Duration::from_secs(20 * 60);
 
-/// Removes MKE.
 pub struct UninstallMke;
 
-/// Remove MKE from all hosts.
 #[derive(Debug, Serialize)]
 pub struct Uninstall {
-    /// The version that is installed; none where only parts of one are there.
+    /// The installed version, or `None` for a partial installation.
     pub version: Option<String>,
-    /// Id of the swarm, which the uninstaller wants to be told.
+    /// The swarm id, which the uninstaller requires.
     pub cluster_id: Option<String>,
 }
 
@@ -117,7 +114,7 @@ impl Phase<MkeDomain> for UninstallMke {
             let operation = operation(&cx.run, version, id);
             match installer::run(cx, step.host, &operation, facts).await {
                 Ok(()) => {}
-                // Somebody wants to stop: the uninstaller goes on and is joined by the next run.
+                // The run was interrupted. The uninstaller continues, and the next run joins it.
                 Err(failure) if is_running(facts) => return Err(failure),
                 Err(failure) => cx.warn(
                     Some(step.host),
@@ -132,7 +129,7 @@ impl Phase<MkeDomain> for UninstallMke {
 
 fn operation(run: &Run, version: &str, cluster_id: &str) -> Operation {
     let mut flags = vec![format!("--id {cluster_id}"), "--purge-config".to_owned()];
-    // The network plugin is the user's own then, and so are its files.
+    // With this flag, the network plugin and its files belong to the user.
     if run.config.mke.install_flags.has("--unmanaged-cni") {
         flags.push("--unmanaged-cni".to_owned());
     }
@@ -143,6 +140,6 @@ fn operation(run: &Run, version: &str, cluster_id: &str) -> Operation {
         version: version.to_owned(),
         flags,
         secrets: Vec::new(),
-        deadline: UNINSTALL,
+        deadline: UNINSTALL_TIMEOUT,
     }
 }

@@ -1,6 +1,6 @@
 //! Upgrades MKE with the vendor's installer, on the leader.
 //!
-//! All hosts take part, so that no label, setting or certificate of MKE changes while it is upgraded.
+//! All hosts are in scope, so that no MKE label, setting or certificate changes during the upgrade.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -27,24 +27,20 @@ use crate::swarm::unlisted_nodes::{about, unlisted};
 use crate::swarm::{health, nodes};
 use crate::tool::{MKE, UPGRADE_OPERATION};
 
-/// How long the upgrade of all nodes may take.
-const UPGRADE: Duration = Duration::from_secs(6 * 60 * 60);
-/// How long the managers may take to run the new release once the installer has ended.
-const SETTLE: Duration = Duration::from_secs(300);
-/// The flag by which workers keep their release until the user releases them.
+/// Timeout for the upgrade of all nodes.
+const UPGRADE_TIMEOUT: Duration = Duration::from_secs(6 * 60 * 60);
+/// Timeout for the managers to run the expected release after the installer has exited.
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(300);
+/// With this flag, workers keep their MKE version until their hold label is removed.
 const MANUAL: &str = "--manual-worker-upgrade";
 
-/// Upgrades MKE.
 pub struct UpgradeMke;
 
-/// Upgrade MKE.
 #[derive(Debug, Serialize)]
 pub struct Upgrade {
-    /// The release that is installed.
     pub from: String,
-    /// The release that it is upgraded to.
     pub to: String,
-    /// The image of the installer.
+    /// The installer image.
     pub image: String,
     /// The flags, without secrets.
     pub flags: Vec<String>,
@@ -53,19 +49,19 @@ pub struct Upgrade {
 impl fmt::Display for Upgrade {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.from == self.to {
-            // The managers are there already, and the vendor's tool has not ended.
+            // The managers are already upgraded, but the installer has not finished.
             true => write!(f, "finish the upgrade to MKE {}", self.to),
             false => write!(f, "upgrade MKE {} → {}", self.from, self.to),
         }
     }
 }
 
-/// Returns whether launchpad lets workers be upgraded, a few at a time. With the flag, that is up to the user.
+/// Returns whether launchpad upgrades the workers, a few at a time. With
+/// `--manual-worker-upgrade`, the user does.
 pub(crate) fn releases_workers(run: &Run) -> bool {
     !run.config.mke.upgrade_flags.has(MANUAL)
 }
 
-/// Returns the operation, without starting it; pure.
 pub(crate) fn operation(run: &Run, cluster: &Cluster) -> Operation {
     let mke = &run.config.mke;
     let given = &mke.upgrade_flags;
@@ -103,11 +99,10 @@ pub(crate) fn operation(run: &Run, cluster: &Cluster) -> Operation {
             .chain(username)
             .chain(password)
             .collect(),
-        deadline: UPGRADE,
+        deadline: UPGRADE_TIMEOUT,
     }
 }
 
-/// Returns what upgrades MKE from a release to the one that is wanted.
 pub(crate) fn change(hosts: &Hosts, from: &str) -> Upgrade {
     let operation = operation(&hosts.run, &hosts.cluster);
     Upgrade {
@@ -172,7 +167,7 @@ impl Phase<MkeDomain> for UpgradeMke {
     }
 }
 
-/// Writes what an upgrade leads to on the managers. Workers can be held back.
+/// Predicts the managers' facts after an upgrade. Workers may be held back.
 pub(crate) fn predict(step: &Step<&Upgrade>, hosts: &mut Hosts) {
     let holds_workers = !hosts.run.workers().is_empty();
     hosts[step.host].notes.mke_disturbed = true;
@@ -183,7 +178,7 @@ pub(crate) fn predict(step: &Step<&Upgrade>, hosts: &mut Hosts) {
     }
 }
 
-/// Runs the installer or joins it, and makes sure that every manager runs the new release.
+/// Runs or joins the installer, and verifies that every manager runs the new release.
 pub(crate) async fn run(
     cx: &Context<MkeDomain>,
     step: &Step<&Upgrade>,
@@ -200,7 +195,7 @@ pub(crate) async fn run(
         .installers
         .contains_key(MKE.container)
     {
-        // It continues without us, and the next run joins it.
+        // The installer is still running, and the next run will join it.
         return ended;
     }
     if let Err(failure) = ended {
@@ -208,19 +203,19 @@ pub(crate) async fn run(
             return Err(failure);
         }
         let has_changed = proxy.is_some() && health::proxy_id(cx, step.host).await != proxy;
-        return Err(explained(cx, step, hosts, has_changed, failure).await);
+        return Err(explain_failure(cx, step, hosts, has_changed, failure).await);
     }
     settle(cx, step, hosts).await?;
-    // From here on, the labels tell.
+    // From now on, the node labels show which workers are held.
     hosts[step.host].notes.holds_workers = false;
     if let Some((message, hint)) = held_back(hosts) {
         cx.warn(None, message, Some(&hint));
     }
-    release_strangers(cx, step.host, hosts).await
+    release_unlisted_workers(cx, step.host, hosts).await
 }
 
-/// Lets MKE upgrade workers that are not in the configuration: nobody else would.
-async fn release_strangers(
+/// Removes the hold from workers that are not in the configuration, because no later phase does.
+async fn release_unlisted_workers(
     cx: &Context<MkeDomain>,
     leader: HostId,
     hosts: &Hosts,
@@ -230,8 +225,8 @@ async fn release_strangers(
     }
     let manager = cx.run.manager(leader)?;
     let nodes = &hosts[leader].facts.nodes;
-    let is_stranger = |id: &str| unlisted(hosts).iter().any(|(other, _)| *other == id);
-    for (id, node) in nodes.iter().filter(|(id, _)| is_stranger(id)) {
+    let is_unlisted = |id: &str| unlisted(hosts).iter().any(|(other, _)| *other == id);
+    for (id, node) in nodes.iter().filter(|(id, _)| is_unlisted(id)) {
         if node.labels.contains_key(LABEL_HELD) {
             let message = format!("{}: MKE upgrades it at once", about(node));
             cx.warn(None, message, None);
@@ -241,25 +236,27 @@ async fn release_strangers(
     Ok(())
 }
 
-/// Returns the managers of the swarm: the installer restarts MKE on all of them.
+/// Returns the swarm managers. The installer restarts MKE on all of them.
 pub(crate) fn managers(hosts: &Hosts) -> Vec<HostId> {
     let managers = hosts.facts().filter(|(_, facts)| facts.swarm.is_manager);
     managers.map(|(id, _)| id).collect()
 }
 
-/// Reads the facts of all managers again.
-async fn look(cx: &Context<MkeDomain>, hosts: &Hosts) -> Result<Vec<(HostId, Facts)>, Failure> {
-    let looks = managers(hosts).into_iter().map(|id| {
+async fn read_managers(
+    cx: &Context<MkeDomain>,
+    hosts: &Hosts,
+) -> Result<Vec<(HostId, Facts)>, Failure> {
+    let reads = managers(hosts).into_iter().map(|id| {
         let mut facts = hosts[id].facts.clone();
         async move {
             MkeDomain::observe(cx, id, Aspect::Everything, &mut facts).await?;
             Ok((id, facts))
         }
     });
-    futures_util::future::try_join_all(looks).await
+    futures_util::future::try_join_all(reads).await
 }
 
-/// Waits until every manager runs the new release, and keeps what was read then.
+/// Waits until every manager runs the new release, and stores the updated facts.
 async fn settle(
     cx: &Context<MkeDomain>,
     step: &Step<&Upgrade>,
@@ -268,9 +265,9 @@ async fn settle(
     let Upgrade { from, to, .. } = step.change;
     let known = &*hosts;
     let what = format!("MKE {to} to run on every manager");
-    let polling = Polling::until(SETTLE);
+    let polling = Polling::until(SETTLE_TIMEOUT);
     let seen = cx.wait_until(step.host, &what, polling, || async {
-        let seen = match look(cx, known).await {
+        let seen = match read_managers(cx, known).await {
             Ok(seen) => seen,
             Err(failure) if failure.unreachable => return Ok(Polled::NotYet(failure.to_string())),
             Err(failure) => return Err(failure),
@@ -299,8 +296,8 @@ async fn settle(
     Ok(())
 }
 
-/// Waits until every manager runs a release again: the agents continue a rollback after the installer has ended.
-/// Returns the last facts of the managers that answered.
+/// Waits until every manager runs `release` again: the agents continue a rollback after the
+/// installer has exited. Returns the latest facts of the managers that responded.
 async fn wait_for_rollback(
     cx: &Context<MkeDomain>,
     leader: HostId,
@@ -309,23 +306,23 @@ async fn wait_for_rollback(
 ) -> BTreeMap<HostId, Facts> {
     let last = Mutex::new(BTreeMap::new());
     let what = format!("the rollback to MKE {release}");
-    let rolled_back = cx.wait_until(leader, &what, Polling::until(SETTLE), || async {
+    let rolled_back = cx.wait_until(leader, &what, Polling::until(SETTLE_TIMEOUT), || async {
         let read = |id| async move { Some((id, gather(&cx.run, id).await.ok()?)) };
         let seen = futures_util::future::join_all(managers(hosts).into_iter().map(read)).await;
         let seen: BTreeMap<HostId, Facts> = seen.into_iter().flatten().collect();
-        let look = match all_run(hosts, &seen, release) {
+        let polled = match all_run(hosts, &seen, release) {
             true => Polled::Done(()),
             false => Polled::NotYet(releases(hosts, &seen)),
         };
         *last.lock().unwrap_or_else(PoisonError::into_inner) = seen;
-        Ok(look)
+        Ok(polled)
     });
     // After a timeout, the last facts are the result.
     let _ = rolled_back.await;
     last.into_inner().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Returns whether every manager runs a release, and the swarm is not about to replace it.
+/// Returns whether every manager runs `release`, and the swarm is not about to replace it.
 fn all_run(hosts: &Hosts, seen: &BTreeMap<HostId, Facts>, release: &str) -> bool {
     let runs_it = |facts: &Facts| {
         let deployed = facts.mke.deployed_version.as_deref();
@@ -350,8 +347,8 @@ fn releases(hosts: &Hosts, seen: &BTreeMap<HostId, Facts>) -> String {
     all.join(", ")
 }
 
-/// Adds to a failure of the installer which release each manager runs after the rollback.
-async fn explained(
+/// Waits for the rollback, and adds each manager's release to the installer's failure.
+async fn explain_failure(
     cx: &Context<MkeDomain>,
     step: &Step<&Upgrade>,
     hosts: &Hosts,
@@ -369,7 +366,7 @@ async fn explained(
         (true, false) => format!("did not begin: MKE {from} runs as before"),
         (false, _) => format!(
             "failed, and was not rolled back within {} s",
-            SETTLE.as_secs()
+            SETTLE_TIMEOUT.as_secs()
         ),
     };
     let releases = releases(hosts, &seen);
@@ -385,9 +382,10 @@ async fn explained(
     }
 }
 
-/// Returns the workers that an upgrade has left out so far. One that was rolled back leaves labels, too.
+/// Returns the workers that are held and not yet upgraded. The label alone is not enough, because
+/// it also remains after a rollback.
 pub(crate) fn held(hosts: &Hosts) -> Vec<&str> {
-    // A leader that was asked again knows labels that the cluster does not yet.
+    // The leader's facts may have newer labels than the cluster's facts.
     let leader = hosts.cluster.leader.and_then(|id| hosts.facts_of(id));
     let nodes = leader.map_or(&hosts.cluster.nodes, |facts| &facts.nodes);
     let installed = leader.and_then(|facts| facts.mke.proxy_version.as_ref());
@@ -403,7 +401,7 @@ pub(crate) fn held(hosts: &Hosts) -> Vec<&str> {
     held.map(|(_, node)| node.hostname.as_str()).collect()
 }
 
-/// Returns which workers wait for the user to upgrade them, and how that is done. Nothing where launchpad does it.
+/// Returns a message and a hint if workers are waiting for a manual upgrade.
 pub(crate) fn held_back(hosts: &Hosts) -> Option<(String, String)> {
     if releases_workers(&hosts.run) {
         return None;

@@ -1,4 +1,4 @@
-//! Makes sure that MKE answers on every manager, verified with the CA of the cluster.
+//! Checks that MKE responds on every manager, with a certificate signed by a trusted CA.
 
 use std::fmt;
 use std::time::Duration;
@@ -15,27 +15,24 @@ use crate::mke::api::login::{Credentials, LoginError, log_in};
 use crate::mke::api::{Api, ca};
 use crate::run::cluster::Mke;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
-use crate::swarm::health::tell;
+use crate::swarm::health::report;
 use crate::swarm::prune;
 
-/// How long every manager may take to answer after something has changed or was restarted.
-const ANSWER: Duration = Duration::from_secs(600);
-/// How long it may take where nothing has: what does not answer then will not by itself.
-const SETTLED: Duration = Duration::from_secs(30);
-/// How often to look at last: one request to each manager, while everybody waits.
-const EVERY: Duration = Duration::from_secs(1);
-/// How long one request may take.
-const REQUEST: Duration = Duration::from_secs(10);
+/// Timeout for all managers to respond after a change or a restart.
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(600);
+/// Timeout if nothing has changed. A manager that is down then is unlikely to recover by itself.
+const STEADY_TIMEOUT: Duration = Duration::from_secs(30);
+/// Maximum poll interval. A poll is only one request per manager, and all hosts are waiting.
+const MAX_POLL_INTERVAL: Duration = Duration::from_secs(1);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Validates the health of MKE.
 pub struct ValidateMkeHealth;
 
-/// Wait until MKE answers on every manager.
 #[derive(Debug, Serialize)]
 pub struct WaitForMke {
-    /// How many rounds `nodesHealthRetry` asks for; 0 leaves the nodes out.
+    /// The value of `nodesHealthRetry`. 0 skips the node check.
     pub node_rounds: u32,
-    /// How long every manager may take to answer.
+    /// Timeout for all managers to respond.
     #[serde(skip)]
     pub limit: Duration,
     /// The ids of the nodes that the run removes later. They need not be ready.
@@ -82,13 +79,14 @@ impl Phase<MkeDomain> for ValidateMkeHealth {
         let restarts = managers(hosts).any(|id| {
             let facts = &hosts[id].facts;
             let age = facts.engine.age_seconds;
-            facts.mke.ping != Some(200) && age.is_none_or(|age| age < ANSWER.as_secs_f64())
+            facts.mke.ping != Some(200)
+                && age.is_none_or(|age| age < RECOVERY_TIMEOUT.as_secs_f64())
         });
         let change = WaitForMke {
             node_rounds: hosts.run.config.mke.nodes_health_retry,
             limit: match cluster.is_disturbed || restarts {
-                true => ANSWER,
-                false => SETTLED,
+                true => RECOVERY_TIMEOUT,
+                false => STEADY_TIMEOUT,
             },
             removed: prune::removed(hosts),
         };
@@ -102,7 +100,7 @@ impl Phase<MkeDomain> for ValidateMkeHealth {
     }
 
     fn predict(&self, _: &Step<&WaitForMke>, hosts: &mut Hosts) {
-        answer_well(hosts);
+        mark_healthy(hosts);
     }
 
     fn serves_others(&self) -> bool {
@@ -123,21 +121,21 @@ impl Phase<MkeDomain> for ValidateMkeHealth {
         let managers: Vec<HostId> = managers(hosts).collect();
         let what = "MKE to answer on every manager";
         let polling = Polling {
-            longest: EVERY,
+            longest: MAX_POLL_INTERVAL,
             ..Polling::until(step.change.limit)
         };
         cx.wait_until(step.host, what, polling, || async {
             Ok(match ping_all(cx, &api, &managers).await? {
                 None => Polled::Done(()),
-                Some(trouble) => Polled::NotYet(trouble),
+                Some(problem) => Polled::NotYet(problem),
             })
         })
         .await
         .map_err(|failure| {
             failure.hint("see `docker ps -a` and `docker logs ucp-controller` on that manager")
         })?;
-        managers.iter().for_each(|id| tell(cx, *id, "well"));
-        answer_well(hosts);
+        managers.iter().for_each(|id| report(cx, *id, "well"));
+        mark_healthy(hosts);
         if step.change.node_rounds > 0 {
             nodes_ready(cx, step, &api).await?;
         }
@@ -149,15 +147,15 @@ fn managers(hosts: &Hosts) -> impl Iterator<Item = HostId> {
     hosts.ids().filter(|id| hosts.run.is_manager(*id))
 }
 
-/// Writes down that MKE answers on every manager.
-fn answer_well(hosts: &mut Hosts) {
+/// Records that MKE responds on every manager.
+fn mark_healthy(hosts: &mut Hosts) {
     let managers: Vec<HostId> = managers(hosts).collect();
     for id in managers {
         hosts[id].facts.mke.ping = Some(200);
     }
 }
 
-/// Asks every manager once; returns what is wrong with the first that is not well.
+/// Pings every manager once, and returns the problem of the first unhealthy one.
 async fn ping_all(
     cx: &Context<MkeDomain>,
     api: &Api,
@@ -165,16 +163,16 @@ async fn ping_all(
 ) -> Result<Option<String>, Failure> {
     let answers = futures_util::future::join_all(managers.iter().map(|&id| async move {
         let host = cx.run.host(id)?;
-        Ok::<_, Failure>(api.get(host, "/_ping", None, REQUEST).await)
+        Ok::<_, Failure>(api.get(host, "/_ping", None, REQUEST_TIMEOUT).await)
     }))
     .await;
     for (id, answer) in managers.iter().zip(answers) {
-        let trouble = match answer? {
+        let problem = match answer? {
             Ok(answer) if answer.status.as_u16() == 200 => continue,
             Ok(answer) => format!("status {}", answer.status.as_u16()),
             Err(error) => chain(&error),
         };
-        return Ok(Some(format!("{}: {trouble}", cx.roster.name(*id))));
+        return Ok(Some(format!("{}: {problem}", cx.roster.name(*id))));
     }
     Ok(None)
 }
@@ -200,9 +198,9 @@ struct Status {
     state: Option<String>,
 }
 
-/// Waits until MKE itself calls every node ready (`nodesHealthRetry`).
+/// Waits until MKE reports every node as ready (`nodesHealthRetry`).
 ///
-/// Each round stands for 10 s, with a first look at once and frequent ones after it.
+/// The timeout is 10 s per round, and at least 30 s. Polling is frequent and starts immediately.
 async fn nodes_ready(
     cx: &Context<MkeDomain>,
     step: &Step<&WaitForMke>,
@@ -219,13 +217,18 @@ async fn nodes_ready(
         "every node to be ready",
         Polling::until(deadline),
         || async {
-            let token = match log_in(api, host, credentials, REQUEST).await {
+            let token = match log_in(api, host, credentials, REQUEST_TIMEOUT).await {
                 Ok(token) => token,
                 Err(error) if error.is_final() => return Err(refused(error)),
                 Err(error) => return Ok(Polled::NotYet(chain(&error))),
             };
             let nodes = match api
-                .get(host, "/nodes", Some(token.expose_secret()), REQUEST * 3)
+                .get(
+                    host,
+                    "/nodes",
+                    Some(token.expose_secret()),
+                    REQUEST_TIMEOUT * 3,
+                )
                 .await
             {
                 Ok(answer) => serde_json::from_slice::<Vec<ApiNode>>(&answer.body).ok(),
@@ -235,7 +238,7 @@ async fn nodes_ready(
                 match nodes.map(|nodes| not_ready(&nodes, &step.change.removed)) {
                     None => Polled::NotYet("the list of nodes cannot be read".to_owned()),
                     Some(None) => Polled::Done(()),
-                    Some(Some(trouble)) => Polled::NotYet(trouble),
+                    Some(Some(problem)) => Polled::NotYet(problem),
                 },
             )
         },

@@ -10,16 +10,15 @@ use crate::run::Hosts;
 use crate::run::cluster::Mke;
 use crate::swarm;
 
-/// What the swarm is looked at for.
+/// The command for which the swarm is checked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Purpose {
-    /// It is to become what the configuration says.
     Apply,
-    /// It is to be dissolved: what an earlier reset has left of it is no stranger.
+    /// Tolerates nodes that an earlier reset left without managers.
     Reset,
 }
 
-/// Two swarms are an error before any change; so is a node that belongs to another one.
+/// Reports managers in different swarms, nodes of another swarm, and nodes with the wrong role.
 pub(crate) fn one_swarm(hosts: &Hosts, purpose: Purpose) -> Vec<Finding> {
     let (run, cluster) = (&hosts.run, &hosts.cluster);
     let mut found = Vec::new();
@@ -47,17 +46,17 @@ pub(crate) fn one_swarm(hosts: &Hosts, purpose: Purpose) -> Vec<Finding> {
     if purpose == Purpose::Reset && !cluster.has_swarm() {
         return found;
     }
-    // Managers without a quorum do not know their nodes, and a manager that is silent may well be of
-    // the swarm that the others are nodes of: no node is told to leave it then.
-    let may_be_of_it = |id: &HostId| {
+    // Managers without a quorum cannot list their nodes, and an unresponsive manager may belong to
+    // the same swarm as the other hosts. In both cases, do not advise any node to leave.
+    let may_be_member = |id: &HostId| {
         let facts = hosts.facts_of(*id);
         is_silent(facts) || facts.is_some_and(Facts::is_returning)
     };
     let is_known = match cluster.has_swarm() {
         true => !cluster.nodes.is_empty(),
-        false => !managers.iter().any(may_be_of_it),
+        false => !managers.iter().any(may_be_member),
     };
-    let mut strangers = BTreeSet::new();
+    let mut foreign = BTreeSet::new();
     for (id, facts) in hosts.facts().filter(|_| is_known) {
         let Some(node) = facts.node_id().filter(|_| facts.swarm.is_member()) else {
             continue;
@@ -65,7 +64,7 @@ pub(crate) fn one_swarm(hosts: &Hosts, purpose: Purpose) -> Vec<Finding> {
         if cluster.nodes.contains_key(node) {
             continue;
         }
-        strangers.insert(id);
+        foreign.insert(id);
         let hint = if facts.swarm.is_manager {
             "check the address of this host in the configuration: it is a manager of another cluster. Only \
              if it has to move, run `docker swarm leave --force` on it: that cluster may lose its quorum, and \
@@ -83,8 +82,8 @@ pub(crate) fn one_swarm(hosts: &Hosts, purpose: Purpose) -> Vec<Finding> {
             found.push(Finding::error(id, message, hint));
         }
     }
-    // What a stranger is in its own swarm says nothing about this one.
-    for (id, facts) in hosts.facts().filter(|(id, _)| !strangers.contains(id)) {
+    // A node's role in another swarm is irrelevant.
+    for (id, facts) in hosts.facts().filter(|(id, _)| !foreign.contains(id)) {
         let is = if facts.swarm.is_manager {
             "manager"
         } else {
@@ -105,25 +104,25 @@ pub(crate) fn one_swarm(hosts: &Hosts, purpose: Purpose) -> Vec<Finding> {
     found
 }
 
-/// A node that is in a swarm and cannot take part in it.
+/// Reports nodes whose swarm is locked, has an error, or cannot be listed.
 pub(crate) fn swarm_state(hosts: &Hosts) -> Vec<Finding> {
     hosts
         .facts()
         .filter_map(|(id, facts)| {
-            let said = facts.swarm.error.as_deref().unwrap_or("no reason given");
+            let reason = facts.swarm.error.as_deref().unwrap_or("no reason given");
             let (message, hint) = match facts.swarm.state {
                 SwarmState::Locked => (
                     "the swarm of this node is locked".to_owned(),
                     "unlock it with `docker swarm unlock`, then run again",
                 ),
                 SwarmState::Error => (
-                    format!("the swarm of this node has an error: {said}"),
+                    format!("the swarm of this node has an error: {reason}"),
                     "see `docker info` on the host, check its clock and disk, and restart its engine. Only if \
                      the error stays, run `docker swarm leave --force` on it: this deletes the node's \
                      state, and on the last manager the whole swarm",
                 ),
                 _ if facts.cannot_list_swarm() => (
-                    said.to_owned(),
+                    reason.to_owned(),
                     "check that `docker node ls` and `docker service ls` work on the host, then run again",
                 ),
                 _ => return None,
@@ -133,7 +132,8 @@ pub(crate) fn swarm_state(hosts: &Hosts) -> Vec<Finding> {
         .collect()
 }
 
-/// Managers that all answer and elect nobody do not reach each other: nothing that this run does helps.
+/// Reports a missing leader if all managers respond. They probably cannot reach each other, which
+/// this run cannot fix.
 pub(crate) fn leader(hosts: &Hosts) -> Option<Finding> {
     let managers = hosts.run.managers();
     let is_any_silent = managers.iter().any(|id| is_silent(hosts.facts_of(*id)));
@@ -145,13 +145,13 @@ pub(crate) fn is_silent(facts: Option<&Facts>) -> bool {
     facts.is_none_or(Facts::is_silent)
 }
 
-/// Reports a swarm without a leader, or whose managers do not answer at all.
+/// Reports a swarm that has no leader, or in which no manager responds.
 pub(crate) fn without_leader(hosts: &Hosts) -> Option<Finding> {
     let managers = hosts.run.managers();
     let known = || managers.iter().filter_map(|id| hosts.facts_of(*id));
     let answering = known().filter(|facts| facts.engine_runs()).count();
     let is_electing = known().any(Facts::is_without_leader);
-    // Without root nobody was asked, and an engine that is not there has no swarm.
+    // Without root, the engine was not queried. A host without an engine has no swarm.
     let are_silent = answering == 0 && known().any(|facts| facts.is_silent() && facts.has_root());
     if !is_electing && !are_silent {
         return None;
@@ -171,7 +171,7 @@ pub(crate) fn without_leader(hosts: &Hosts) -> Option<Finding> {
     Some(Finding::error(None, message, hint))
 }
 
-/// The network of pods against the address pools of the swarm, which are fixed when it is created.
+/// Reports a pod network that overlaps with the swarm's address pools, which are fixed at creation.
 pub(crate) fn pod_network(hosts: &Hosts) -> Option<Finding> {
     let (config, cluster) = (&hosts.run.config, &hosts.cluster);
     if !cluster.has_swarm() {

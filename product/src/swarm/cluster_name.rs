@@ -1,5 +1,5 @@
-//! The name of the cluster, recorded as a label on its managers. It detects a configuration that is meant for another
-//! cluster.
+//! The cluster name, recorded as a label on the managers to detect a configuration that is meant
+//! for another cluster.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,6 @@ use phase::Finding;
 
 use crate::run::{Cluster, Hosts};
 
-/// The label of manager nodes that holds the name.
 pub(crate) const LABEL: &str = "com.mirantis.launchpad.cluster";
 
 /// Returns the recorded names. There are two after an interrupted rename.
@@ -17,20 +16,20 @@ fn recorded(cluster: &Cluster) -> BTreeSet<&str> {
     names.map(String::as_str).collect()
 }
 
-/// Returns the recorded name if it is not the configured one.
+/// Returns the recorded name if it differs from the configured one.
 fn other(hosts: &Hosts) -> Option<&str> {
     let recorded = recorded(&hosts.cluster);
     let is_ours = recorded.contains(hosts.run.config.name.as_str());
     recorded.first().copied().filter(|_| !is_ours)
 }
 
-/// Returns the name to record: the configured one, unless the cluster has another and is not being renamed.
+/// Returns the name to record. A different recorded name is kept, unless `--rename` is given.
 pub(crate) fn wanted(hosts: &Hosts) -> &str {
     let kept = other(hosts).filter(|_| !hosts.run.inputs.renames);
     kept.unwrap_or(&hosts.run.config.name)
 }
 
-/// Returns a message and a hint if the cluster has another name than the configuration.
+/// Returns a message and a hint if the recorded and configured names differ.
 pub(crate) fn mismatch(hosts: &Hosts) -> Option<(String, String)> {
     let (recorded, name) = (other(hosts)?, &hosts.run.config.name);
     Some((
@@ -44,7 +43,7 @@ pub(crate) fn mismatch(hosts: &Hosts) -> Option<(String, String)> {
     ))
 }
 
-/// Warns if the cluster keeps another name.
+/// Warns about a name mismatch, unless the run renames the cluster.
 pub(crate) fn finding(hosts: &Hosts) -> Option<Finding> {
     let (message, hint) = mismatch(hosts).filter(|_| !hosts.run.inputs.renames)?;
     Some(Finding::warning(None, message, hint))

@@ -1,8 +1,8 @@
-//! Health gates: several good answers in a row from every manager.
+//! Health gates: wait until every manager passes several consecutive probes.
 //!
-//! Restarting one manager disturbs the others too while the raft elects a leader (two managers
-//! down together for 10 s were seen in a health-gated rolling restart), so that a gate asks all of
-//! them, and more than once.
+//! Restarting one manager also affects the others during the leader election. In a health-gated
+//! rolling restart, two managers were observed down together for 10 s. A gate therefore probes all
+//! managers, and more than once.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -15,45 +15,39 @@ use rig::command::{Command, Effect};
 use crate::run::cluster::Mke;
 use crate::run::{Hosts, MkeDomain};
 
-/// How many rounds in which every manager is well make a gate pass.
-const GOOD_ROUNDS: u32 = 3;
+/// Number of consecutive rounds in which all managers must be healthy.
+const HEALTHY_ROUNDS: u32 = 3;
 
-/// How many it takes while the disturbance may still be to come: some 13 seconds.
-const PATIENT_ROUNDS: u32 = 12;
+/// Number of rounds required while the disruption may not have started yet: about 13 s.
+const DELAYED_ROUNDS: u32 = 12;
 
-/// Prints `well`, or what is wrong. $1 port of the controller, or nothing without MKE.
+/// Prints `well`, or the problem. `$1` is the controller port, or empty without MKE.
 const PROBE: &str = include_str!("scripts/probe_manager.sh");
 
-/// How often managers are asked while something else is waited for.
-const WATCH: Duration = Duration::from_secs(5);
+/// Interval between probes while [`observed`] waits for an operation.
+const WATCH_INTERVAL: Duration = Duration::from_secs(5);
 
-/// For how long they are asked: longer than any work takes.
-const WATCH_LIMIT: Duration = Duration::from_secs(24 * 60 * 60);
+/// Deadline for these probes, longer than any operation.
+const WATCH_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// How long all managers may take to be well again.
-const GATE: Duration = Duration::from_secs(600);
+/// Timeout for all managers to become healthy.
+const GATE_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// Waits until every manager of the swarm, and MKE on it where it is installed, has been well
-/// several times in a row, after `disturbed` was.
+/// Waits until all managers, and MKE if it is installed, are healthy after a change of `disturbed`.
 ///
 /// # Errors
 ///
-/// Fails at the deadline, naming the manager that was not well and what it said last.
+/// Fails on timeout, with the name and the last response of an unhealthy manager.
 pub async fn gate(
     cx: &Context<MkeDomain>,
     disturbed: HostId,
     hosts: &Hosts,
 ) -> Result<(), Failure> {
-    pass(cx, disturbed, hosts, mke_port(cx, hosts), GOOD_ROUNDS).await
+    pass(cx, disturbed, hosts, mke_port(cx, hosts), HEALTHY_ROUNDS).await
 }
 
-/// Waits until the swarm answers on every manager after `joined` has joined. Nothing was restarted, so one
-/// good answer is enough, and MKE is waited for once, when all managers have joined
-/// (`validate-mke-health`).
-///
-/// # Errors
-///
-/// As [`gate`].
+/// Waits until the swarm responds on every manager after a join. Nothing was restarted, so one
+/// successful round is enough. `validate-mke-health` waits for MKE after all managers have joined.
 pub async fn gate_after_join(
     cx: &Context<MkeDomain>,
     joined: HostId,
@@ -62,42 +56,38 @@ pub async fn gate_after_join(
     pass(cx, joined, hosts, None, 1).await
 }
 
-/// Does the same where MKE itself disturbs a manager, some seconds after it was told to: it is well
-/// until then, and the next manager must not have its turn yet.
-///
-/// # Errors
-///
-/// As [`gate`].
+/// Like [`gate`], for changes that MKE applies a few seconds later. The manager stays healthy until
+/// then, and the next manager must not be changed yet.
 pub async fn gate_with_delay(
     cx: &Context<MkeDomain>,
     disturbed: HostId,
     hosts: &Hosts,
 ) -> Result<(), Failure> {
-    pass(cx, disturbed, hosts, mke_port(cx, hosts), PATIENT_ROUNDS).await
+    pass(cx, disturbed, hosts, mke_port(cx, hosts), DELAYED_ROUNDS).await
 }
 
-/// Returns the port of the controllers, if MKE is installed.
+/// Returns the controller port, if MKE is installed.
 fn mke_port(cx: &Context<MkeDomain>, hosts: &Hosts) -> Option<u16> {
     let is_installed = matches!(hosts.cluster.mke, Mke::Installed(_));
     is_installed.then(|| cx.run.config.mke.controller_port())
 }
 
-/// Does something that takes MKE away from managers for a while, and tells when it does not answer there.
+/// Runs an operation that interrupts MKE, and meanwhile reports the health of each manager.
 pub(crate) async fn observed<T>(
     cx: &Context<MkeDomain>,
     managers: &[HostId],
     work: impl Future<Output = T>,
 ) -> T {
     let port = Some(cx.run.config.mke.controller_port());
-    let told = Told::default();
+    let reports = HealthReports::default();
     let polling = Polling {
-        first: WATCH,
-        longest: WATCH,
-        deadline: WATCH_LIMIT,
+        first: WATCH_INTERVAL,
+        longest: WATCH_INTERVAL,
+        deadline: WATCH_TIMEOUT,
     };
     let watch = phase::wait_until("the end of the work", polling, || async {
-        // Whoever does the work judges it: here, a manager that cannot be asked is only not asked.
-        let _ = round(cx, managers, port, &told).await;
+        // These probes are informational: only the operation decides the result.
+        let _ = round(cx, managers, port, &reports).await;
         Ok(Polled::<()>::NotYet(String::new()))
     });
     let mut work = std::pin::pin!(work);
@@ -108,23 +98,23 @@ pub(crate) async fn observed<T>(
     }
 }
 
-/// What managers with MKE have said of themselves: each tells it once, until it says something else.
+/// The last reported health of each manager, so that only changes are reported.
 #[derive(Default)]
-struct Told(Mutex<BTreeMap<HostId, String>>);
+struct HealthReports(Mutex<BTreeMap<HostId, String>>);
 
-impl Told {
-    fn tell(&self, cx: &Context<MkeDomain>, manager: HostId, answer: &str) {
+impl HealthReports {
+    fn report(&self, cx: &Context<MkeDomain>, manager: HostId, answer: &str) {
         let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if known.get(&manager).is_some_and(|known| known == answer) {
             return;
         }
         known.insert(manager, answer.to_owned());
-        tell(cx, manager, answer);
+        report(cx, manager, answer);
     }
 }
 
-/// Tells how a manager with MKE is: `well`, or what is wrong.
-pub(crate) fn tell(cx: &Context<MkeDomain>, manager: HostId, answer: &str) {
+/// Emits the health of a manager with MKE: `well`, or the problem.
+pub(crate) fn report(cx: &Context<MkeDomain>, manager: HostId, answer: &str) {
     cx.emit(Event::FactGathered {
         host: Some(cx.roster.name(manager).to_owned()),
         fact: "manager".to_owned(),
@@ -137,7 +127,7 @@ async fn pass(
     disturbed: HostId,
     hosts: &Hosts,
     mke_port: Option<u16>,
-    good_rounds: u32,
+    healthy_rounds: u32,
 ) -> Result<(), Failure> {
     let managers: Vec<HostId> = hosts
         .facts()
@@ -145,7 +135,7 @@ async fn pass(
         .map(|(id, _)| id)
         .collect();
     cx.progress(disturbed, "waiting until all managers are healthy");
-    wait(cx, disturbed, &managers, mke_port, good_rounds).await
+    wait(cx, disturbed, &managers, mke_port, healthy_rounds).await
 }
 
 async fn wait(
@@ -153,17 +143,17 @@ async fn wait(
     disturbed: HostId,
     managers: &[HostId],
     mke_port: Option<u16>,
-    good_rounds: u32,
+    healthy_rounds: u32,
 ) -> Result<(), Failure> {
-    let (good, wanted) = (AtomicU32::new(0), AtomicU32::new(good_rounds));
+    let (good, wanted) = (AtomicU32::new(0), AtomicU32::new(healthy_rounds));
     let polling = Polling {
         first: Duration::from_millis(250),
         longest: Duration::from_secs(2),
-        deadline: GATE,
+        deadline: GATE_TIMEOUT,
     };
-    let told = Told::default();
+    let reports = HealthReports::default();
     cx.wait_until(disturbed, "healthy managers", polling, || async {
-        match round(cx, managers, mke_port, &told).await? {
+        match round(cx, managers, mke_port, &reports).await? {
             None => {
                 let times = good.fetch_add(1, Ordering::Relaxed) + 1;
                 let wanted = wanted.load(Ordering::Relaxed);
@@ -172,23 +162,23 @@ async fn wait(
                 }
                 Ok(Polled::NotYet(format!("healthy {times} of {wanted} times")))
             }
-            Some(trouble) => {
+            Some(problem) => {
                 good.store(0, Ordering::Relaxed);
-                // The disturbance has come.
-                wanted.fetch_min(GOOD_ROUNDS, Ordering::Relaxed);
-                Ok(Polled::NotYet(trouble))
+                // The disruption has started, so the extra rounds are no longer needed.
+                wanted.fetch_min(HEALTHY_ROUNDS, Ordering::Relaxed);
+                Ok(Polled::NotYet(problem))
             }
         }
     })
     .await
 }
 
-/// Asks every manager once; returns what is wrong with the first that is not well.
+/// Probes every manager once, and returns the problem of the first unhealthy one.
 async fn round(
     cx: &Context<MkeDomain>,
     managers: &[HostId],
     mke_port: Option<u16>,
-    told: &Told,
+    reports: &HealthReports,
 ) -> Result<Option<String>, Failure> {
     let port = mke_port.map(|port| port.to_string()).unwrap_or_default();
     let answers = futures_util::future::join_all(managers.iter().map(|&id| {
@@ -203,7 +193,7 @@ async fn round(
                 Ok(output) => {
                     let answer = output.stdout_text().trim().to_owned();
                     if mke_port.is_some() {
-                        told.tell(cx, id, &answer);
+                        reports.report(cx, id, &answer);
                     }
                     answer
                 }
@@ -221,7 +211,7 @@ async fn round(
     Ok(None)
 }
 
-/// Returns the id of MKE's proxy on a host: it is another one after each change of the release.
+/// Returns the container id of `ucp-proxy` on a host. It changes with every upgrade and rollback.
 pub(crate) async fn proxy_id(cx: &Context<MkeDomain>, host: HostId) -> Option<String> {
     let command = Command::read("docker")
         .args([
@@ -235,7 +225,7 @@ pub(crate) async fn proxy_id(cx: &Context<MkeDomain>, host: HostId) -> Option<St
         .title("docker inspect ucp-proxy")
         .timeout(Duration::from_secs(30))
         .docker();
-    // Without an answer, a rollback is not told from an upgrade that did not begin.
+    // Without the id, a rollback looks like an upgrade that never started.
     let output = cx.run.manager(host).ok()?.run(command).await.ok()?;
     Some(output.stdout_text().trim().to_owned())
 }

@@ -1,4 +1,4 @@
-//! Makes the swarm on the first manager, where there is none.
+//! Creates the swarm on the first manager, if no swarm exists.
 
 use std::fmt;
 
@@ -11,20 +11,18 @@ use crate::images::sharing::Sharing;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::swarm;
 
-/// Makes the swarm.
 pub struct InitSwarm;
 
-/// Make a swarm, led by this host.
 #[derive(Debug, Serialize)]
 pub struct InitSwarmOnLeader {
-    /// The address by which the host is known in the swarm, with its port.
+    /// The advertised address, including the port.
     pub advertise: String,
-    /// The user's flags.
+    /// `mcr.swarmInstallFlags`, as shell words.
     pub flags: Vec<String>,
-    /// The address pool of its networks, where the default one has the addresses of pods.
+    /// The address pool to use if the default pool overlaps with the pod network.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pool: Option<String>,
-    /// The user's commands that follow; each is what comes after `docker`.
+    /// User commands to run afterwards, without the leading `docker`.
     pub then: Vec<String>,
 }
 
@@ -63,7 +61,7 @@ impl Phase<MkeDomain> for InitSwarm {
         }
         let reason = "there is no manager that can say whether there is a swarm";
         Plan::for_each(hosts, reason, |leader, host| {
-            // Its engine was down, and is asked when it has been started.
+            // The engine was down. Its swarm state is read after it has been started.
             if host.facts.swarm.state == SwarmState::Unknown {
                 return None;
             }
@@ -101,7 +99,7 @@ impl Phase<MkeDomain> for InitSwarm {
     ) -> Result<(), Failure> {
         let manager = cx.run.manager(step.host)?;
         let change = step.change;
-        // There is one already where the connection was lost after it was made.
+        // The swarm already exists if an earlier attempt lost its connection after creating it.
         if !hosts[step.host].facts.swarm.is_member() {
             let pool = change.pool.iter();
             let pool = pool.map(|pool| format!("--default-addr-pool={pool}"));
@@ -110,13 +108,13 @@ impl Phase<MkeDomain> for InitSwarm {
             swarm::init(&manager, &change.advertise, &flags).await?;
         }
         for text in &change.then {
-            swarm::run_users(&manager, text).await?;
+            swarm::run_user_command(&manager, text).await?;
         }
         Ok(())
     }
 
-    /// Takes the swarm back where the user's commands failed: the next run would find one, and
-    /// never run the rest of them.
+    /// Dissolves the new swarm if a user command failed. Otherwise, the next run would find the
+    /// swarm and skip the remaining commands.
     async fn clean_up(
         &self,
         cx: &Context<MkeDomain>,
@@ -126,7 +124,7 @@ impl Phase<MkeDomain> for InitSwarm {
         let facts = &mut hosts[step.host].facts;
         let platform = facts.platform()?;
         MkeDomain::observe(cx, step.host, Aspect::Everything, facts).await?;
-        // A host that someone has joined to a swarm since the plan is not its only node.
+        // Keep the swarm if it has other nodes: the host may have been joined to it after the plan.
         if facts.nodes.len() != 1 {
             return Ok(false);
         }

@@ -1,5 +1,5 @@
-//! Joins hosts to the swarm: managers strictly one at a time, each followed by a health gate;
-//! workers many at a time.
+//! Joins hosts to the swarm. Managers join one at a time, each followed by a health gate. Workers
+//! join in parallel.
 
 use std::fmt;
 
@@ -13,20 +13,17 @@ use serde::Serialize;
 use crate::facts::{Facts, SwarmState};
 use crate::images::sharing::Sharing;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
-use crate::swarm::{Invitation, health, join, join_tokens, leave};
+use crate::swarm::{JoinRequest, health, join, join_tokens, leave};
 
-/// Joins the hosts with one role.
 pub struct JoinSwarm(pub Role);
 
-/// Join the swarm.
 #[derive(Debug, Serialize)]
 pub struct Join {
-    /// The address by which the host is known in the swarm, with its port.
+    /// The advertised address, including the port.
     pub advertise: String,
-    /// Whether it joins as a manager.
     #[serde(skip)]
     pub as_manager: bool,
-    /// Whether an earlier attempt has to be given up first.
+    /// Whether a pending join must be aborted first.
     #[serde(skip)]
     pub gives_up: bool,
 }
@@ -36,15 +33,15 @@ impl fmt::Display for Join {
         if self.as_manager {
             return write!(f, "join the swarm as a manager, at {}", self.advertise);
         }
-        // Nothing listens on the port of a worker.
+        // Workers do not listen on the port, so omit it.
         let address = self.advertise.rsplit_once(':');
         let address = address.map_or(self.advertise.as_str(), |(address, _port)| address);
         write!(f, "join the swarm as a worker, with the address {address}")
     }
 }
 
-/// Returns whether the engine of a host tries to join a swarm since an earlier run, and has not come
-/// to be a node. A node that comes back to its swarm has an id.
+/// Returns whether a join from an earlier run is still pending. A node that is reconnecting to its
+/// swarm is also pending, but has an id.
 fn is_stuck(facts: &Facts) -> bool {
     facts.swarm.state == SwarmState::Pending && facts.swarm.node_id.is_none()
 }
@@ -94,7 +91,7 @@ impl Phase<MkeDomain> for JoinSwarm {
                 true => "an earlier attempt to join has not ended",
                 false => "the host is not in the swarm",
             };
-            // An engine that was down is asked when it has been started.
+            // If the engine was down, its swarm state is read after it has been started.
             let is_known = host.facts.swarm.state != SwarmState::Unknown;
             let joins = is_stuck || (is_known && !host.facts.swarm.is_member());
             joins.then(|| Step::new(id, change, why, Disruption::Live))
@@ -133,7 +130,7 @@ impl Phase<MkeDomain> for JoinSwarm {
             gives_up,
         } = step.change;
         let platform = hosts[step.host].facts.platform()?;
-        // Read again after a lost connection: what is active by now has joined in this run.
+        // Check again: after a lost connection, an earlier attempt of this step may have succeeded.
         if *gives_up && is_stuck(&hosts[step.host].facts) {
             leave(cx, step.host, &*platform).await?;
         }
@@ -141,13 +138,13 @@ impl Phase<MkeDomain> for JoinSwarm {
             true => &tokens.manager,
             false => &tokens.worker,
         };
-        let invitation = Invitation {
+        let request = JoinRequest {
             token,
             advertise,
             leader,
         };
         cx.run.cache::<Sharing>().leave(step.host).await;
-        join(cx, step.host, &*platform, invitation).await?;
+        join(cx, step.host, &*platform, request).await?;
         match as_manager {
             true => health::gate_after_join(cx, step.host, hosts).await,
             false => Ok(()),
@@ -160,7 +157,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_managers_are_joined_at_a_port() {
+    fn shows_the_port_only_for_managers() {
         for (advertise, as_manager, text) in [
             (
                 "10.0.0.11:2377",

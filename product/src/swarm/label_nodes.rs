@@ -1,4 +1,4 @@
-//! Labels the nodes that launchpad takes care of.
+//! Labels the nodes that launchpad manages.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -16,18 +16,16 @@ use crate::run::{Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::node_changes::Change;
 use crate::swarm::{LABEL_MANAGED, LABEL_MSR, LABEL_SANS, health, nodes};
 
-/// Labels nodes.
 pub struct LabelNodes;
 
-/// Set labels of the node.
 #[derive(Debug, Serialize)]
 pub struct SetLabels {
     /// The labels that are missing or differ.
     pub labels: BTreeMap<String, String>,
-    /// The labels that the node has.
+    /// The node's current labels.
     #[serde(skip)]
     pub present: BTreeMap<String, String>,
-    /// Whether MKE makes a new certificate for the node then.
+    /// Whether the change makes MKE issue a new certificate for the node.
     #[serde(skip)]
     pub renews_certificate: bool,
 }
@@ -42,7 +40,7 @@ impl fmt::Display for SetLabels {
     }
 }
 
-/// Returns the labels that a node lacks.
+/// Returns the labels that are missing or differ.
 fn missing(run: &Run, id: HostId, present: &BTreeMap<String, String>) -> BTreeMap<String, String> {
     let mut labels = BTreeMap::new();
     let of_msr = (run.role(id) == Role::Msr).then_some(LABEL_MSR);
@@ -60,9 +58,9 @@ fn missing(run: &Run, id: HostId, present: &BTreeMap<String, String>) -> BTreeMa
     labels
 }
 
-/// Returns a list of names with those that it lacks; nothing where it has them all.
+/// Appends missing names to a comma-separated list. Returns `None` if the list is complete.
 ///
-/// MKE adds the name of the node, and administrators add names of theirs: what is there stays.
+/// Existing names are kept, because MKE adds the node name and administrators add their own.
 fn with_names(present: &str, wanted: &[String]) -> Option<String> {
     let mut names: Vec<&str> = present.split(',').map(str::trim).collect();
     names.retain(|name| !name.is_empty());
@@ -114,12 +112,12 @@ impl Phase<MkeDomain> for LabelNodes {
         })
     }
 
-    /// All labels: MKE sets some of them itself when a node joins.
+    /// Covers all desired labels, because MKE sets some of them itself when a node joins.
     fn values(&self, step: &Step<&SetLabels>, hosts: &Hosts) -> Value {
         json!(missing(&hosts.run, step.host, &BTreeMap::new()))
     }
 
-    /// Only the managers know the labels of a node.
+    /// Labels are not part of a worker's facts: only managers can read them.
     fn predict(&self, _: &Step<&SetLabels>, _: &mut Hosts) {}
 
     fn shows(&self, change: &SetLabels) -> Vec<Prediction> {
@@ -147,7 +145,7 @@ impl Phase<MkeDomain> for LabelNodes {
             .node_id()
             .ok_or_else(|| Failure::new("the host has no node id"))?
             .to_owned();
-        // MKE reloads the controller of such a manager some seconds later: one after the other.
+        // MKE reloads the controller a few seconds after a renewal, so renew one manager at a time.
         let renewal = cx.run.cache::<CertificateRenewal>();
         let _turn = match step.change.renews_certificate {
             true => Some(renewal.0.lock().await),
@@ -171,7 +169,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_that_others_have_added_stay() {
+    fn keeps_existing_sans() {
         let wanted = ["mke.lab".to_owned(), "10.0.0.1".to_owned()];
 
         assert_eq!(with_names("", &wanted).unwrap(), "mke.lab,10.0.0.1");

@@ -1,4 +1,4 @@
-//! Takes every host out of the swarm: workers first, then managers one by one, the leader last.
+//! Removes every host from the swarm: workers first, then managers one at a time, the leader last.
 
 use std::fmt;
 
@@ -14,10 +14,8 @@ use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::unlisted_nodes::strangers;
 use crate::swarm::{LABEL_MSR, leave};
 
-/// Takes the hosts with one role out of the swarm; managers once the workers have left.
 pub struct LeaveSwarm(pub Role);
 
-/// Leave the swarm.
 #[derive(Debug, Serialize)]
 pub struct Leave;
 
@@ -27,8 +25,8 @@ impl fmt::Display for Leave {
     }
 }
 
-/// Whether a node has to leave: also where its swarm is locked or has an error.
-fn is_in(facts: &Facts) -> bool {
+/// Returns whether a host is in a swarm, even one that is locked or has an error.
+fn is_in_swarm(facts: &Facts) -> bool {
     facts.engine.state == EngineState::Running
         && !matches!(
             facts.swarm.state,
@@ -80,7 +78,7 @@ impl Phase<MkeDomain> for LeaveSwarm {
 
     fn scope(&self, run: &Run, _: &Cluster) -> Scope {
         match self.0 {
-            // Everybody: the workers come when they have left.
+            // Include the workers, so that the managers wait until they have left.
             Role::Manager => Scope::Together(run.ids().collect()),
             Role::Worker | Role::Msr => Scope::EachHost(Rollout {
                 hosts: Some(run.workers()),
@@ -92,8 +90,8 @@ impl Phase<MkeDomain> for LeaveSwarm {
 
     fn plan(&self, hosts: &Hosts) -> Plan<Leave> {
         let leaves = |facts: &Facts| {
-            // What manages the swarm leaves last, whatever its role is in the configuration.
-            is_in(facts) && (self.0 == Role::Manager || !facts.swarm.is_manager)
+            // Swarm managers leave last, regardless of their configured role.
+            is_in_swarm(facts) && (self.0 == Role::Manager || !facts.swarm.is_manager)
         };
         let unlisted = (self.0 == Role::Manager)
             .then(|| unlisted_loss(hosts))
@@ -118,7 +116,7 @@ impl Phase<MkeDomain> for LeaveSwarm {
     }
 
     fn predict(&self, step: &Step<&Leave>, hosts: &mut Hosts) {
-        // Without its swarm nothing tells of them any more.
+        // Record the unlisted nodes now: they cannot be listed once the swarm is gone.
         let lost = strangers(hosts).into_iter();
         let lost = lost.filter(|node| node.state != NodeState::Down);
         let lost = lost.map(|node| format!("`{}` ({})", node.hostname, node.address));

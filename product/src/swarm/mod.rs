@@ -1,4 +1,5 @@
-//! Commands of the swarm, and what their answers mean.
+//! The Docker swarm: creating, joining and leaving it, labelling and removing nodes, health gates,
+//! and checks of membership. This file has the init, join and leave commands.
 
 pub(crate) mod checks;
 pub(crate) mod cluster_name;
@@ -28,69 +29,56 @@ use crate::run::linux_host::LinuxHost;
 use crate::run::retry::run_with_retry;
 use crate::run::{Hosts, MkeDomain};
 
-/// How long a node may take to join. Where 30 hosts join at the same time, some need a minute.
-const JOIN: Duration = Duration::from_secs(300);
+/// Timeout for a node to join. If 30 hosts join at the same time, some take a minute.
+const JOIN_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// Label of the nodes that launchpad takes care of.
+/// Label of nodes that launchpad manages.
 pub const LABEL_MANAGED: &str = "com.mirantis.launchpad.managed";
-/// Label of nodes with a replica of MSR.
+/// Label of nodes with an MSR replica.
 pub const LABEL_MSR: &str = "com.mirantis.launchpad.managed.dtr";
-/// Label by which MKE learns the names of its certificates; managers only.
+/// Label from which MKE reads the names (SANs) for a manager's certificate.
 pub const LABEL_SANS: &str = "com.docker.ucp.SANs";
 
-/// $1 address to advertise, $2 the user's flags as shell text (the seed's semantics).
+/// `$1` is the address to advertise. `$2` has the user's flags, which the shell interprets as in
+/// the Go Launchpad.
 const INIT: &str = include_str!("scripts/init_swarm.sh");
 
-/// How long the engine may take to make the swarm, or to run a command of the user.
-const INIT_LIMIT: Duration = Duration::from_secs(120);
+/// Timeout for `docker swarm init`, and for each user command that follows it.
+const INIT_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Prints both join tokens, managers' first.
+/// Prints the manager join token, then the worker join token.
 const TOKENS: &str = include_str!("scripts/read_join_tokens.sh");
 
-/// Returns the address pool to give to a new swarm, where the default one overlaps with the network of pods.
+/// Returns an address pool for a new swarm, if the default pool overlaps with the pod network.
 pub fn non_overlapping_pool(hosts: &Hosts) -> Option<String> {
     let addresses = &hosts.cluster.addresses;
     hosts.run.config.non_overlapping_pool(addresses)
 }
 
-/// Makes a swarm on a manager. `advertise` is the address by which the others will reach it, `flags` are the
-/// user's, as shell text.
-///
-/// # Errors
-///
-/// Fails where the engine refuses.
+/// Creates a swarm on a manager. `flags` are the user's flags, as shell text.
 pub async fn init(manager: &LinuxHost, advertise: &str, flags: &[String]) -> Result<(), Failure> {
     let command = Command::script(INIT, Effect::Change)
         .args([advertise, &flags.join(" ")])
         .title("docker swarm init")
-        .timeout(INIT_LIMIT)
+        .timeout(INIT_TIMEOUT)
         .sensitive_output()
         .docker();
     manager.run(command).await.map(drop).map_err(|error| {
-        let otherwise =
-            "check that `privateInterface` or `swarmAddress` names an address of this host";
-        explain_or("cannot create the swarm", &error, otherwise)
+        let hint = "check that `privateInterface` or `swarmAddress` names an address of this host";
+        explain_or("cannot create the swarm", &error, hint)
     })
 }
 
-/// Runs a command of the user on a manager: `text` is what comes after `docker`.
-///
-/// # Errors
-///
-/// Fails where the command does.
-pub async fn run_users(manager: &LinuxHost, text: &str) -> Result<(), Failure> {
+/// Runs `docker {text}` on a manager.
+pub async fn run_user_command(manager: &LinuxHost, text: &str) -> Result<(), Failure> {
     let command = Command::raw(format!("docker {text}"), Effect::Change)
-        .timeout(INIT_LIMIT)
+        .timeout(INIT_TIMEOUT)
         .docker();
     let ended = manager.run(command).await.map(drop);
     ended.map_err(|error| explain(&format!("cannot run `docker {text}`"), &error))
 }
 
-/// Reads the join tokens from the leader, once a run.
-///
-/// # Errors
-///
-/// Fails where the leader does not hand them out.
+/// Reads the join tokens from the leader, and caches them for the run.
 pub async fn join_tokens(cx: &Context<MkeDomain>, leader: HostId) -> Result<JoinTokens, Failure> {
     let host = cx.run.manager(leader)?;
     cx.run
@@ -125,34 +113,29 @@ pub async fn join_tokens(cx: &Context<MkeDomain>, leader: HostId) -> Result<Join
         .cloned()
 }
 
-/// How a host joins a swarm.
 #[derive(Debug, Clone, Copy)]
-pub struct Invitation<'a> {
-    /// The token of its role.
+pub struct JoinRequest<'a> {
+    /// The join token for the host's role.
     pub token: &'a SecretString,
-    /// The address by which the others will reach it.
+    /// The address at which other nodes reach the host.
     pub advertise: &'a str,
     /// The address of a manager.
     pub leader: &'a str,
 }
 
 /// Joins a host to the swarm, and waits until it is a member.
-///
-/// # Errors
-///
-/// Fails where the engine refuses or the leader does not answer.
 pub async fn join(
     cx: &Context<MkeDomain>,
     id: HostId,
     platform: &dyn Platform,
-    invitation: Invitation<'_>,
+    join_request: JoinRequest<'_>,
 ) -> Result<(), Failure> {
     let host = cx.run.host(id)?;
-    let Invitation {
+    let JoinRequest {
         token,
         advertise,
         leader,
-    } = invitation;
+    } = join_request;
     let request = serde_json::json!({
         "ListenAddr": "0.0.0.0:2377",
         "AdvertiseAddr": advertise,
@@ -164,14 +147,14 @@ pub async fn join(
         format!("check that `{leader}` can be reached from this host, and that port 2377 is open");
     match host.run(command).await {
         Ok(_) => return Ok(()),
-        Err(error) if is_under_way(&error) => {}
+        Err(error) if is_join_in_progress(&error) => {}
         Err(error) => return Err(explain_or("cannot join the swarm", &error, hint)),
     }
     let joined =
         cx.wait_until(
             id,
             "the node to join the swarm",
-            Polling::until(JOIN),
+            Polling::until(JOIN_TIMEOUT),
             || async {
                 let mut facts = Facts::default();
                 read_membership(host, platform, &mut facts).await?;
@@ -194,18 +177,18 @@ pub async fn join(
     })
 }
 
-/// Returns whether an engine goes on joining by itself: after 20 s it lets its client go. It says
-/// that it is in a swarm already where an earlier request is still under way.
-fn is_under_way(error: &CommandError) -> bool {
-    let said = error.exited().map_or("", |(_, _, stderr)| stderr);
-    said.contains("continue in the background") || said.contains("already part of a swarm")
+/// Returns whether the join continues in the background. The engine ends the request after 20 s,
+/// and reports "already part of a swarm" while an earlier request is still in progress.
+fn is_join_in_progress(error: &CommandError) -> bool {
+    let stderr = error.exited().map_or("", |(_, _, stderr)| stderr);
+    stderr.contains("continue in the background") || stderr.contains("already part of a swarm")
 }
 
-/// Takes a node out of its swarm; one that has left already is well.
+/// Makes a node leave its swarm. Succeeds if it has already left.
 ///
 /// # Errors
 ///
-/// Fails where the engine refuses, or does not answer for a minute.
+/// Fails if the engine refuses, or does not respond for a minute.
 pub async fn leave(
     cx: &Context<MkeDomain>,
     id: HostId,
@@ -215,11 +198,8 @@ pub async fn leave(
     left.map(drop)
 }
 
-/// The secrets by which nodes join.
 #[derive(Debug, Clone)]
 pub struct JoinTokens {
-    /// For managers.
     pub manager: SecretString,
-    /// For workers.
     pub worker: SecretString,
 }

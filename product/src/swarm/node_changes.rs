@@ -1,5 +1,5 @@
-//! Changes of nodes. Those that are made at the same time go to the leader in one command: where 30
-//! nodes are labelled, 30 starts of the docker command cost a busy manager half a minute.
+//! Updates swarm nodes. Concurrent updates are sent to the leader in one batch, because starting
+//! `docker` for each of 30 nodes takes half a minute on a busy manager.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -16,41 +16,39 @@ use tokio::sync::oneshot;
 use crate::run::failure::explain;
 use crate::run::linux_host::LinuxHost;
 
-/// $1.. ids of nodes. Prints an object for each.
+/// Prints a JSON object for each node id in its arguments.
 const READ: &str = include_str!("scripts/read_nodes.sh");
 
-/// Changes the nodes of stdin, and prints how that went.
+/// Applies the node updates from stdin, and prints the result of each.
 const UPDATE: &str = include_str!("scripts/update_nodes.sh");
 
 const FAILED: &str = "cannot change the node";
 
-/// Label of a node that launchpad has taken out of service, and lets come back.
+/// Label of a node that launchpad has drained and will reactivate.
 pub(crate) const LABEL_DRAINED: &str = "com.mirantis.launchpad.drained";
 
-/// Label of workers that keep their release of MKE while the managers are upgraded.
+/// Label of workers that keep their MKE release while the managers are upgraded.
 pub(crate) const LABEL_HELD: &str = "com.docker.ucp.upgrade-hold";
 
-/// A change of what the swarm knows of a node. Everything else stays as it is.
+/// A change to a node's spec. All other fields are preserved.
 #[derive(Debug, Clone)]
 pub(crate) enum Change {
-    /// Sets labels.
     Label(BTreeMap<String, String>),
-    /// Takes the node out of service and marks it, at once. One that an administrator has drained
-    /// gets no mark.
+    /// Drains the node and sets [`LABEL_DRAINED`] in one update. Skips nodes that an administrator
+    /// has drained or paused.
     Drain,
-    /// Marks a node that is to lose its pods only, unless an administrator has taken it out of service.
+    /// Sets only [`LABEL_DRAINED`], before pods are evicted. Skips the same nodes as `Drain`.
     Mark,
-    /// Lets a marked node take work again, and takes the mark away.
+    /// Reactivates a node that has [`LABEL_DRAINED`], and removes the label.
     Return,
-    /// Lets MKE upgrade a worker that was held back.
+    /// Removes [`LABEL_HELD`], so that MKE upgrades the worker.
     Release,
-    /// Makes a worker of a manager.
     Demote,
 }
 
 impl Change {
-    /// Makes the change in what a manager has told of a node; returns whether there was one to make.
-    fn make(&self, spec: &mut Map<String, Value>) -> bool {
+    /// Applies the change to a node's spec, and returns whether the spec has changed.
+    fn apply(&self, spec: &mut Map<String, Value>) -> bool {
         let before = spec.clone();
         let labels = spec.entry("Labels").or_insert(Value::Null);
         if !labels.is_object() {
@@ -90,7 +88,7 @@ impl Change {
     }
 }
 
-/// Nodes that are to be changed.
+/// Pending node updates.
 #[derive(Default)]
 pub(crate) struct NodeQueue {
     jobs: Mutex<Vec<Job>>,
@@ -104,14 +102,14 @@ struct Job {
     answer: oneshot::Sender<Result<(), Failure>>,
 }
 
-/// A node, as `GET /nodes/{id}` tells of it.
+/// The response of `GET /nodes/{id}`.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct Node {
     #[serde(rename = "ID")]
     id: String,
     version: Version,
-    /// All that can be set; sent back whole.
+    /// All writable fields. An update must send the whole spec.
     spec: Map<String, Value>,
 }
 
@@ -145,7 +143,7 @@ impl NodeQueue {
                     answered.await
                 }
             };
-            // There is none where another host had sent this node, and was interrupted.
+            // No result arrives if another host was interrupted while sending this job. Retry then.
             if let Ok(answer) = answer {
                 return answer;
             }
@@ -157,7 +155,7 @@ impl NodeQueue {
     }
 }
 
-/// Changes nodes, and sends each job its result.
+/// Applies a batch, and sends each job its result.
 async fn send(leader: &LinuxHost, jobs: Vec<Job>) {
     if jobs.is_empty() {
         return;
@@ -175,7 +173,7 @@ async fn send(leader: &LinuxHost, jobs: Vec<Job>) {
     }
 }
 
-/// Returns the command that prints a JSON object for each of the nodes.
+/// Returns a command that prints a JSON object for each node.
 pub(crate) fn read_nodes<'a>(nodes: impl IntoIterator<Item = &'a str>, limit: Duration) -> Command {
     Command::script(READ, Effect::Read)
         .args(nodes)
@@ -186,11 +184,11 @@ pub(crate) fn read_nodes<'a>(nodes: impl IntoIterator<Item = &'a str>, limit: Du
 
 type Results = BTreeMap<String, Result<(), Failure>>;
 
-/// Reads nodes, and writes them back as they are to be: a manager refuses those that have
-/// changed in between.
+/// Reads the nodes and writes their updated specs. The manager rejects the update of a node that
+/// has changed in between.
 async fn update(leader: &LinuxHost, jobs: &[Job]) -> Result<Results, Failure> {
     let nodes = jobs.iter().map(|job| job.node.as_str());
-    // Some 20 ms each; seconds where many nodes join at the same time and disks are busy.
+    // About 20 ms per node, but seconds if many nodes join at once and the disks are busy.
     let limit = Duration::from_secs(60 + 5 * jobs.len() as u64);
     let read = leader.run(read_nodes(nodes, limit)).await;
     let read = read.map_err(|error| explain(FAILED, &error))?;
@@ -216,8 +214,8 @@ async fn update(leader: &LinuxHost, jobs: &[Job]) -> Result<Results, Failure> {
     Ok(results)
 }
 
-/// Returns what the leader is asked for, a line for each node that changes, and how it went for the others:
-/// those that are well already, and those that it did not tell of.
+/// Returns the update request, with one line per changed node, and the results for nodes that are
+/// already up to date or could not be read.
 fn requests(jobs: &[Job], read: &str) -> (String, Results) {
     let mut request = String::new();
     let mut results = Results::new();
@@ -226,7 +224,7 @@ fn requests(jobs: &[Job], read: &str) -> (String, Results) {
             results.insert(job.node.clone(), Err(refused(line)));
             continue;
         };
-        if !job.change.make(&mut node.spec) {
+        if !job.change.apply(&mut node.spec) {
             results.insert(job.node.clone(), Ok(()));
             continue;
         }
@@ -236,13 +234,15 @@ fn requests(jobs: &[Job], read: &str) -> (String, Results) {
     (request, results)
 }
 
-/// Explains an answer that is not the one hoped for: `{"message":"…"} 500`.
+/// Converts an error response, such as `{"message":"…"} 500`, to a failure.
 fn refused(answer: &str) -> Failure {
     let mut objects = serde_json::Deserializer::from_str(answer).into_iter::<Value>();
     let object = objects.next().and_then(Result::ok).unwrap_or_default();
-    let said = object["message"].as_str().unwrap_or(answer.trim());
+    let message = object["message"].as_str().unwrap_or(answer.trim());
     let mut failure = Failure::new(FAILED);
-    failure.causes.push(format!("the leader answered: {said}"));
+    failure
+        .causes
+        .push(format!("the leader answered: {message}"));
     failure
 }
 
@@ -259,7 +259,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_keeps_what_is_not_changed() {
+    fn updates_preserve_other_fields() {
         let read = r#"{"ID":"x1","Version":{"Index":7},"Spec":{"Name":"n","Labels":{"z":"1"},"Role":"worker"}}
 {"message":"node x2 not found"}
 {"ID":"x3","Version":{"Index":8},"Spec":{"Labels":null,"Availability":"drain"}}
@@ -279,20 +279,20 @@ x3 8 {"Availability":"drain","Labels":{"a":"b c"}}
     }
 
     #[test]
-    fn only_nodes_that_launchpad_has_drained_come_back() {
-        let made = |change: Change, spec: &str| {
+    fn reactivates_only_nodes_that_launchpad_drained() {
+        let applied = |change: Change, spec: &str| {
             let mut spec: Map<String, Value> = serde_json::from_str(spec).unwrap();
-            let is_changed = change.make(&mut spec);
+            let is_changed = change.apply(&mut spec);
             is_changed.then(|| Value::Object(spec).to_string())
         };
         let marked = r#"{"Availability":"drain","Labels":{"a":"b","com.mirantis.launchpad.drained":"true"}}"#;
         let active = r#"{"Availability":"active","Labels":{"a":"b"}}"#;
 
-        assert_eq!(made(Change::Drain, active).unwrap(), marked);
-        assert_eq!(made(Change::Return, marked).unwrap(), active);
+        assert_eq!(applied(Change::Drain, active).unwrap(), marked);
+        assert_eq!(applied(Change::Return, marked).unwrap(), active);
         let without_pods = marked.replace("drain\"", "active\"");
-        assert_eq!(made(Change::Mark, active).unwrap(), without_pods);
-        assert_eq!(made(Change::Return, &without_pods).unwrap(), active);
+        assert_eq!(applied(Change::Mark, active).unwrap(), without_pods);
+        assert_eq!(applied(Change::Return, &without_pods).unwrap(), active);
         for (change, spec) in [
             (Change::Drain, r#"{"Availability":"drain","Labels":{}}"#),
             (Change::Drain, r#"{"Availability":"pause","Labels":{}}"#),
@@ -301,7 +301,7 @@ x3 8 {"Availability":"drain","Labels":{"a":"b c"}}
             (Change::Return, r#"{"Availability":"drain","Labels":{}}"#),
             (Change::Return, active),
         ] {
-            assert_eq!(made(change.clone(), spec), None, "{change:?} {spec}");
+            assert_eq!(applied(change.clone(), spec), None, "{change:?} {spec}");
         }
     }
 }

@@ -13,14 +13,10 @@ use crate::swarm::node_changes::{Change, NodeQueue, read_nodes};
 
 const REMOVE: &str = include_str!("scripts/remove_node.sh");
 
-/// How long a manager may take to give up its place: the leader tries every 5 s.
-const DEMOTION: Duration = Duration::from_secs(120);
+/// Timeout for a demoted manager to leave the raft group. The leader retries every 5 s.
+const DEMOTION_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Changes the node of a host.
-///
-/// # Errors
-///
-/// Fails where the leader refuses, or does not answer.
+/// Applies a change to a node through the leader.
 pub(crate) async fn change(
     cx: &Context<MkeDomain>,
     id: HostId,
@@ -33,19 +29,15 @@ pub(crate) async fn change(
     retry(cx, id, "change the node", attempt).await
 }
 
-/// Waits until a node that was demoted is no manager any more: its place in the raft is given up later than
-/// the leader says so.
-///
-/// # Errors
-///
-/// Fails where that takes longer than a few rounds of the managers.
+/// Waits until a demoted node has left the raft group, which happens some time after the leader
+/// confirms the demotion.
 pub(crate) async fn wait_for_demotion(
     cx: &Context<MkeDomain>,
     leader: HostId,
     node: &str,
 ) -> Result<(), Failure> {
     let what = "the demotion of the manager";
-    cx.wait_until(leader, what, Polling::until(DEMOTION), || async {
+    cx.wait_until(leader, what, Polling::until(DEMOTION_TIMEOUT), || async {
         let command = read_nodes([node], Duration::from_secs(60));
         let read = run_with_retry(cx, leader, "cannot read the node", command).await?;
         Ok(demotion(&read.stdout_text()))
@@ -53,7 +45,7 @@ pub(crate) async fn wait_for_demotion(
     .await
 }
 
-/// Reads from the answer of a manager whether a node has left the raft.
+/// Determines from a manager's response whether a node has left the raft group.
 fn demotion(answer: &str) -> Polled<()> {
     match serde_json::from_str::<Value>(answer) {
         Ok(node) if node.get("ManagerStatus").is_some() => {
@@ -64,11 +56,7 @@ fn demotion(answer: &str) -> Polled<()> {
     }
 }
 
-/// Removes a node from the swarm; one that is gone already is well.
-///
-/// # Errors
-///
-/// Fails where the managers refuse, or do not answer.
+/// Removes a node from the swarm. Succeeds if it was already removed.
 pub(crate) async fn remove(
     cx: &Context<MkeDomain>,
     leader: HostId,

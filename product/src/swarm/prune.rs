@@ -8,14 +8,15 @@ use crate::run::Hosts;
 use crate::swarm::unlisted_nodes::{about, orphans};
 use crate::swarm::{LABEL_MANAGED, LABEL_MSR};
 
-/// Returns whether launchpad has added a node, and may remove it.
+/// Returns whether launchpad added a node, and may therefore remove it.
 pub(crate) fn is_ours(node: &Node) -> bool {
     node.labels
         .get(LABEL_MANAGED)
         .is_some_and(|value| value == "true")
 }
 
-/// Returns the nodes to remove, in their order: workers, managers that are down, other managers, the leader.
+/// Returns the nodes to remove, in order: workers, managers that are down, other managers, and the
+/// leader.
 pub(crate) fn wanted(hosts: &Hosts) -> Vec<(&str, &Node)> {
     if !hosts.run.prunes() {
         return Vec::new();
@@ -32,7 +33,7 @@ pub(crate) fn removed(hosts: &Hosts) -> Vec<String> {
     nodes.map(|(id, _)| id.to_owned()).collect()
 }
 
-/// Returns the host that has the address of a node which it no longer is: the host was wiped, or has left the swarm.
+/// Returns the host at the address of an orphaned node. That host was wiped, or has left the swarm.
 pub(crate) fn wiped_host(hosts: &Hosts, node: &Node) -> Option<HostId> {
     let mut all = hosts.facts();
     let found = all.find(|(id, facts)| hosts.run.advertise_address(*id, facts) == node.address);
@@ -45,7 +46,7 @@ fn is_in_another_swarm(hosts: &Hosts, host: HostId) -> bool {
     node.is_some_and(|node| !hosts.cluster.nodes.contains_key(node))
 }
 
-/// Returns whether a node is down, even if the managers have not noticed it yet.
+/// Returns whether a node is down, even if the managers have not detected that yet.
 pub(crate) fn is_gone(hosts: &Hosts, node: &Node) -> bool {
     node.is_down() || wiped_host(hosts, node).is_some()
 }
@@ -62,16 +63,16 @@ pub(crate) fn removes_lost_node(hosts: &Hosts) -> bool {
 /// Reports what happens to nodes that are not in the configuration.
 pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     let prunes = hosts.run.config.cluster.prune;
-    // With a replica that is left, those of other hosts are removed before their nodes.
+    // If an MSR host remains, the replicas of other hosts are removed before their nodes.
     let has_no_replica = hosts.run.msr_hosts().is_empty();
     let finding = |(_, node): (&str, &Node)| {
         let is_removed = prunes && is_ours(node);
         match wiped_host(hosts, node) {
-            // A node of another swarm is reported as such.
+            // `checks::one_swarm` reports nodes of other swarms.
             Some(host) if is_in_another_swarm(hosts, host) => None,
             // `--only` suspends the removal, but not the join.
             Some(host) if !is_removed || !hosts.run.prunes() => Some(old_node(hosts, host, node)),
-            None if !is_removed => Some(stays(hosts, node)),
+            None if !is_removed => Some(kept_node(hosts, node)),
             _ => (has_no_replica && node.labels.contains_key(LABEL_MSR)).then(|| {
                 Finding::error(
                     None,
@@ -84,8 +85,9 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     orphans(hosts).into_iter().filter_map(finding).collect()
 }
 
-/// Reports the old node of a wiped host. A manager must not join beside it: both would count against the majority.
-/// Nor must a replica: the vendor's tool chooses its node by name.
+/// Reports the old node of a wiped host. It blocks a manager from joining, because both nodes would
+/// count towards the quorum size. It also blocks a new MSR replica, because the vendor's tool
+/// selects the node by name.
 fn old_node(hosts: &Hosts, host: HostId, node: &Node) -> Finding {
     let facts = &hosts[host].facts;
     let is_member = facts.swarm.is_member();
@@ -109,15 +111,14 @@ fn old_node(hosts: &Hosts, host: HostId, node: &Node) -> Finding {
     };
     let joins_as_manager = node.is_manager() && !is_member;
     let gets_replica = hosts.run.role(host) == Role::Msr && !facts.has_replica();
-    let is_in_the_way =
-        joins_as_manager || (gets_replica && facts.system.hostname == node.hostname);
-    match is_in_the_way && hosts.run.may_change(host) {
+    let is_blocking = joins_as_manager || (gets_replica && facts.system.hostname == node.hostname);
+    match is_blocking && hosts.run.may_change(host) {
         true => Finding::error(host, message, hint),
         false => Finding::warning(host, message, hint),
     }
 }
 
-fn stays(hosts: &Hosts, node: &Node) -> Finding {
+fn kept_node(hosts: &Hosts, node: &Node) -> Finding {
     let is_ours = is_ours(node);
     let fate = match hosts.run.config.cluster.prune && !is_ours {
         true => "launchpad did not add it, and leaves it unchanged",

@@ -1,4 +1,4 @@
-//! Records the name of the cluster on its managers.
+//! Records the cluster name as a label on the managers.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -13,17 +13,14 @@ use crate::swarm::cluster_name::LABEL;
 use crate::swarm::node_changes::Change;
 use crate::swarm::{cluster_name, nodes};
 
-/// Records the name of the cluster.
 pub struct RecordClusterName;
 
-/// Label the managers with the name of the cluster.
 #[derive(Debug, Serialize)]
 pub struct RecordName {
-    /// The name.
     pub name: String,
-    /// Whether it replaces another name.
+    /// Whether the name replaces a recorded one.
     pub renames: bool,
-    /// The managers that get the label.
+    /// The managers to label.
     #[serde(skip)]
     managers: Vec<HostId>,
 }
@@ -74,7 +71,7 @@ impl Phase<MkeDomain> for RecordClusterName {
             managers,
         };
         let mut step = Step::new(leader, change, why, Disruption::Live).for_cluster();
-        // A missing name alone is no reason to change a cluster.
+        // A missing name alone does not justify changing a cluster.
         step.is_incidental = !renames;
         step.into()
     }

@@ -1,4 +1,4 @@
-//! Nodes that are in the cluster and not in the configuration.
+//! Finds nodes that are in the cluster but not in the configuration.
 
 use std::collections::BTreeSet;
 
@@ -7,13 +7,13 @@ use phase::{Finding, Known};
 use crate::facts::{Facts, Node, SwarmState};
 use crate::run::Hosts;
 
-/// Returns the nodes that no host of the configuration is; none where a host was not reached, as
-/// any of them may be that one.
+/// Returns the nodes that match no configured host. Returns none if a host is unreachable, because
+/// any node could belong to that host.
 pub fn strangers(hosts: &Hosts) -> Vec<&Node> {
     unlisted(hosts).into_iter().map(|(_, node)| node).collect()
 }
 
-/// Returns the same nodes with their ids.
+/// Like [`strangers`], but includes the node ids.
 pub(crate) fn unlisted(hosts: &Hosts) -> Vec<(&str, &Node)> {
     if hosts.run.ids().any(|id| hosts.facts_of(id).is_none()) {
         return Vec::new();
@@ -25,8 +25,8 @@ pub(crate) fn unlisted(hosts: &Hosts) -> Vec<(&str, &Node)> {
         .collect()
 }
 
-/// Returns whether a node is a host. One whose engine does not answer does not know its node: its names
-/// tell.
+/// Returns whether a node belongs to a host. If the host reports no node id, for example because
+/// its engine is down, matches by hostname or address.
 pub(crate) fn is_of(facts: &Facts, id: &str, node: &Node) -> bool {
     match facts.node_id() {
         Some(own) => own == id,
@@ -36,7 +36,7 @@ pub(crate) fn is_of(facts: &Facts, id: &str, node: &Node) -> bool {
     }
 }
 
-/// Returns the node that a host may turn out to be once its engine runs and reads its swarm state.
+/// Returns the node that a host will probably resume once its engine loads its swarm state.
 pub(crate) fn presumed_node<'h>(hosts: &'h Hosts, facts: &Facts) -> Option<&'h Node> {
     let has_data = facts.has_engine_data == Known::Is(true);
     let may_return = match facts.swarm.state {
@@ -53,8 +53,8 @@ pub(crate) fn presumed_node<'h>(hosts: &'h Hosts, facts: &Facts) -> Option<&'h N
         .map(|(_, node)| node)
 }
 
-/// Returns the nodes that no host of the configuration is or can become again. Unlike [`unlisted`], this includes the
-/// old node of a host that was wiped.
+/// Returns the nodes that no configured host uses or can resume. Unlike [`unlisted`], this includes
+/// the old node of a wiped host.
 pub(crate) fn orphans(hosts: &Hosts) -> Vec<(&str, &Node)> {
     if hosts.run.ids().any(|id| hosts.facts_of(id).is_none()) {
         return Vec::new();
@@ -74,13 +74,13 @@ pub(crate) fn orphans(hosts: &Hosts) -> Vec<(&str, &Node)> {
         .collect()
 }
 
-/// Warns of each of them: what becomes of the node, and what to do about it.
+/// Returns a warning for each unlisted node. `fate` describes what happens to the node.
 pub(crate) fn warnings(hosts: &Hosts, fate: &str, hint: &str) -> Vec<Finding> {
     let warning = |node| Finding::warning(None, format!("{}: {fate}", about(node)), hint);
     strangers(hosts).into_iter().map(warning).collect()
 }
 
-/// Says which node it is.
+/// Describes an unlisted node, for use in messages.
 pub fn about(node: &Node) -> String {
     format!(
         "the node `{}` ({}) is in the cluster but not in the configuration",

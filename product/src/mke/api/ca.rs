@@ -1,4 +1,4 @@
-//! The CA that the certificates of MKE's controllers are verified with.
+//! Obtains the CA for verifying the certificates of MKE's controllers.
 
 use std::time::Duration;
 
@@ -11,18 +11,13 @@ use crate::mke::api::Api;
 use crate::run::{Hosts, MkeDomain};
 use crate::tool::MKE;
 
-/// How long the installer's own image may take to come.
-const PULL: Duration = Duration::from_secs(30 * 60);
+/// Timeout for pulling the installer image.
+const PULL_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 
 #[derive(Default)]
 struct ClusterCa(tokio::sync::OnceCell<String>);
 
-/// Returns the CA that MKE's certificates are to be verified with: that of the cluster, and the
-/// user's own where there is one.
-///
-/// # Errors
-///
-/// Fails where the installer does not print it.
+/// Returns the trusted CA certificates: the cluster CA, and the user's CA if one is configured.
 pub(crate) async fn cluster_ca(
     cx: &Context<MkeDomain>,
     leader: HostId,
@@ -40,11 +35,7 @@ pub(crate) async fn cluster_ca(
     })
 }
 
-/// Returns a client of MKE's API that accepts every name of the cluster's managers.
-///
-/// # Errors
-///
-/// As [`cluster_ca`].
+/// Returns an API client that accepts a certificate for any name or address in the cluster.
 pub(crate) async fn client(
     cx: &Context<MkeDomain>,
     leader: HostId,
@@ -67,8 +58,8 @@ pub(crate) async fn client(
         .map_err(|error| Failure::new("cannot talk to MKE").caused_by(&error))
 }
 
-/// Asks the installer for the CA: that of the wanted release, then that of the running one, as images are only
-/// where somebody has pulled or loaded them. Where nobody has one, it is pulled to the leader.
+/// Reads the CA with the installer of the configured release, or else of the running release: a
+/// manager may have either image. If no manager has one, pulls the installer on the leader.
 async fn dump_ca(
     cx: &Context<MkeDomain>,
     leader: HostId,
@@ -90,12 +81,12 @@ async fn dump_ca(
     let logged_in = hosts.get(leader).is_some_and(|known| known.notes.logged_in);
     let host = cx.run.host(leader)?;
     let image = std::slice::from_ref(&wanted);
-    pull(&cx.run, host, &MKE, logged_in, image, PULL).await?;
+    pull(&cx.run, host, &MKE, logged_in, image, PULL_TIMEOUT).await?;
     let ca = ask(cx, leader, hosts, &wanted).await?;
     ca.ok_or_else(|| Failure::new("no manager has the image of the MKE installer"))
 }
 
-/// Asks an installer on a manager for the CA; nothing where its image is not there.
+/// Reads the CA with an installer on a manager. Returns `None` if the manager lacks the image.
 async fn ask(
     cx: &Context<MkeDomain>,
     id: HostId,

@@ -1,4 +1,4 @@
-//! Logs in to MKE as the administrator of the configuration.
+//! Logs in to MKE as the configured administrator.
 
 use std::time::Duration;
 
@@ -11,43 +11,27 @@ use serde::Deserialize;
 
 use crate::mke::api::{Answer, Api, ApiError};
 
-/// How much of what MKE says about an error is shown, in characters.
-const SAID: usize = 200;
+/// Maximum displayed length of an MKE error message, in characters.
+const MAX_MESSAGE_LENGTH: usize = 200;
 
-/// Why there is no session.
 #[derive(Debug, thiserror::Error)]
 pub enum LoginError {
-    /// The configuration does not say who logs in, or with which password.
     #[error("`spec.mke.{key}` is not set")]
-    NoCredentials {
-        /// The key that is missing.
-        key: &'static str,
-    },
-    /// MKE does not take the password; asking again does not help.
+    NoCredentials { key: &'static str },
     #[error("MKE does not accept the password of `{username}`")]
-    Refused {
-        /// Who was to log in.
-        username: String,
-    },
-    /// MKE knows the user and does not let them in; asking again does not help.
+    Refused { username: String },
     #[error("MKE does not let `{username}` log in")]
-    Forbidden {
-        /// Who was to log in.
-        username: String,
-    },
-    /// MKE answered with an error.
+    Forbidden { username: String },
     #[error("MKE answered the login with {0}")]
     Status(Finding),
-    /// MKE answered with something else than a token.
     #[error("MKE answered the login without a token")]
     NoToken(#[source] serde_json::Error),
-    /// There was no answer.
     #[error("cannot log in to MKE")]
     Api(#[source] ApiError),
 }
 
 impl LoginError {
-    /// Returns whether every manager would say the same.
+    /// Returns whether the error is permanent, so that retrying on any manager would fail, too.
     pub fn is_final(&self) -> bool {
         match self {
             Self::NoCredentials { .. } | Self::Refused { .. } | Self::Forbidden { .. } => true,
@@ -55,13 +39,12 @@ impl LoginError {
         }
     }
 
-    /// Returns the failure of what needs the login, with the next step.
+    /// Converts the error to a failure with the message `what` and a hint.
     pub(crate) fn explain(&self, what: &str) -> Failure {
         let failure = Failure::new(what).caused_by(self);
         self.hint().into_iter().fold(failure, Failure::hint)
     }
 
-    /// Returns one step that the user can take.
     pub fn hint(&self) -> Option<String> {
         match self {
             Self::NoCredentials { key } => Some(format!("set `spec.mke.{key}`")),
@@ -78,12 +61,11 @@ impl LoginError {
     }
 }
 
-/// An answer with a status that says that something is wrong.
+/// An error response from MKE.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Finding {
-    /// The status.
     pub status: StatusCode,
-    /// What MKE says about it.
+    /// MKE's error message.
     pub said: Option<String>,
 }
 
@@ -99,17 +81,16 @@ impl std::fmt::Display for Finding {
 
 #[derive(Deserialize)]
 struct Errors {
-    errors: Vec<OneError>,
+    errors: Vec<ErrorEntry>,
 }
 
 #[derive(Deserialize)]
-struct OneError {
+struct ErrorEntry {
     message: String,
 }
 
 impl Finding {
-    /// Takes the status of an answer, and what it says: the messages of MKE's JSON, or the first
-    /// line of another text.
+    /// Extracts the status and the message: the errors in a JSON body, or else its first line.
     pub fn of(answer: &Answer) -> Self {
         let said = match serde_json::from_slice::<Errors>(&answer.body) {
             Ok(errors) => {
@@ -117,7 +98,7 @@ impl Finding {
                     errors.errors.into_iter().map(|one| one.message).collect();
                 messages.join("; ")
             }
-            // A proxy in between answers in HTML, which nobody wants to read here.
+            // Omit HTML error pages, which come from proxies.
             Err(_) if answer.body.trim_ascii_start().starts_with(b"<") => String::new(),
             Err(_) => {
                 let text = String::from_utf8_lossy(&answer.body);
@@ -127,7 +108,7 @@ impl Finding {
         let said: String = said
             .chars()
             .filter(|char| !char.is_control())
-            .take(SAID)
+            .take(MAX_MESSAGE_LENGTH)
             .collect();
         Self {
             status: answer.status,
@@ -136,21 +117,14 @@ impl Finding {
     }
 }
 
-/// Who logs in, and with what.
 #[derive(Debug, Clone, Copy)]
 pub struct Credentials<'a> {
-    /// The name.
     pub username: &'a str,
-    /// The password.
     pub password: &'a SecretString,
 }
 
 impl<'a> Credentials<'a> {
-    /// Takes those of a configuration.
-    ///
-    /// # Errors
-    ///
-    /// Fails where one of them is not set.
+    /// Returns the configured admin credentials, or an error if either is not set.
     pub fn of(mke: &'a Mke) -> Result<Self, LoginError> {
         let missing = |key| LoginError::NoCredentials { key };
         let username = mke.admin_username.as_deref();
@@ -167,11 +141,7 @@ struct Token {
     auth_token: String,
 }
 
-/// Logs in through the controller on `host`, and returns the token of the session.
-///
-/// # Errors
-///
-/// Fails where no verified answer comes within `limit`, or one without a token.
+/// Logs in through the controller on `host`, and returns the session token.
 pub async fn log_in(
     api: &Api,
     host: &Host,
@@ -208,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn what_mke_says_about_an_error_is_told() {
+    fn extracts_the_message_from_an_error_response() {
         let json = r#"{"errors":[{"code":"X","message":"no quorum"},{"message":"wait"}]}"#;
 
         assert_eq!(finding(500, json), "status 500: no quorum; wait");

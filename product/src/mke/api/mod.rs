@@ -1,7 +1,8 @@
-//! The HTTPS API of MKE, reached through a host: it works wherever the host can be reached.
+//! A client for MKE's HTTPS API, with CA lookup and login. Requests are tunnelled through a host's
+//! connection, so the API is reachable whenever the host is.
 //!
-//! Every answer is verified with the cluster CA, or with the CA of the external server
-//! certificate; there is no way to skip that.
+//! The server is always verified with the cluster CA, or with the CA of the external server
+//! certificate. Verification cannot be disabled.
 
 pub(crate) mod ca;
 pub mod login;
@@ -20,67 +21,52 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
 
-/// The largest answer that is read, in bytes: a listing of 1000 nodes has a few MB.
-const LARGEST_ANSWER: usize = 64 << 20;
+/// Maximum size of a response body, in bytes. A list of 1000 nodes takes a few MB.
+const MAX_RESPONSE_SIZE: usize = 64 << 20;
 
-/// Why a request to MKE failed.
 #[derive(Debug, thiserror::Error)]
 pub enum ApiError {
-    /// The CA is not PEM.
     #[error("cannot read the CA certificates")]
     Ca(#[source] rustls::pki_types::pem::Error),
-    /// The CA cannot be used to verify anything.
     #[error("cannot verify with the CA certificates")]
     Verifier(#[source] rustls::client::VerifierBuilderError),
-    /// TLS could not be set up.
     #[error("cannot set up TLS")]
     Setup(#[source] rustls::Error),
-    /// The host could not open a connection to the port.
     #[error("cannot reach port {port} on the host")]
     Dial {
-        /// The port of the controller.
         port: u16,
-        /// The cause.
         #[source]
         source: rig::ConnectionError,
     },
-    /// The TLS handshake failed; a wrong certificate is among the causes.
+    /// Includes certificate verification failures.
     #[error("the TLS handshake with MKE failed")]
     Handshake(#[source] std::io::Error),
-    /// The HTTP exchange failed.
     #[error("the HTTP exchange with MKE failed")]
     Exchange(#[source] hyper::Error),
-    /// The answer could not be read to its end.
     #[error("the answer of MKE could not be read")]
     Body(#[source] Box<dyn std::error::Error + Send + Sync>),
-    /// The request could not be written.
     #[error("the request cannot be made")]
     Request(#[source] hyper::http::Error),
-    /// Nothing came back in time.
     #[error("MKE did not answer within {} s", .0.as_secs())]
     TimedOut(Duration),
 }
 
-/// An answer of MKE.
 #[derive(Debug)]
 pub struct Answer {
-    /// HTTP status.
     pub status: StatusCode,
-    /// The body.
     pub body: Bytes,
 }
 
-/// A client of MKE's API.
 #[derive(Debug, Clone)]
 pub struct Api {
     tls: Arc<ClientConfig>,
     port: u16,
-    /// What requests say that they are sent to.
+    /// The value of the `Host` header.
     authority: String,
 }
 
 impl ApiError {
-    /// Returns whether the controller has shown a certificate that cannot be trusted.
+    /// Returns whether the controller presented an untrusted certificate.
     pub fn is_untrusted(&self) -> bool {
         let Self::Handshake(error) = self else {
             return false;
@@ -91,12 +77,12 @@ impl ApiError {
 }
 
 impl Api {
-    /// Makes a client that trusts `ca` (PEM), for a controller on `port` whose certificate is made
-    /// out to one of `names`.
+    /// Creates a client for a controller on `port`. Its certificate must be signed by `ca` (PEM),
+    /// and valid for one of `names`.
     ///
     /// # Errors
     ///
-    /// Fails where `ca` holds no usable certificate.
+    /// Fails if `ca` contains no usable certificate.
     pub fn try_new(ca: &str, names: &[String], port: u16) -> Result<Self, ApiError> {
         let certificates = CertificateDer::pem_slice_iter(ca.as_bytes())
             .collect::<Result<Vec<_>, _>>()
@@ -130,20 +116,16 @@ impl Api {
         })
     }
 
-    /// Lets requests say that they are sent to `authority` (`mke.example.com:8443`): MKE writes
-    /// that into client bundles as the address of the cluster. A bundle that somebody had fetched
-    /// through a tunnel sent `docker` to `tcp://127.0.0.1:8443`.
+    /// Sets the `Host` header, such as `mke.example.com:8443`. MKE writes it into client bundles as
+    /// the cluster address. Without it, a bundle fetched through a tunnel points `docker` at
+    /// `tcp://127.0.0.1:8443`.
     #[must_use]
     pub fn addressed_as(mut self, authority: String) -> Self {
         self.authority = authority;
         self
     }
 
-    /// Sends a GET to the controller on `host`.
-    ///
-    /// # Errors
-    ///
-    /// Fails where no verified answer comes within `limit`.
+    /// Sends a GET request to the controller on `host`.
     pub async fn get(
         &self,
         host: &Host,
@@ -158,11 +140,7 @@ impl Api {
         self.send(host, request, Bytes::new(), limit).await
     }
 
-    /// Sends a POST with a JSON body to the controller on `host`.
-    ///
-    /// # Errors
-    ///
-    /// Fails where no verified answer comes within `limit`.
+    /// Sends a POST request with a JSON body to the controller on `host`.
     pub async fn post_json(
         &self,
         host: &Host,
@@ -177,11 +155,7 @@ impl Api {
         self.send(host, request, body, limit).await
     }
 
-    /// Sends any request of a session to the controller on `host`; a body comes with its type.
-    ///
-    /// # Errors
-    ///
-    /// Fails where no verified answer comes within `limit`.
+    /// Sends an authenticated request to the controller. `body` is (content type, data).
     pub async fn call(
         &self,
         host: &Host,
@@ -244,7 +218,7 @@ impl Api {
                 .await
                 .map_err(ApiError::Exchange)?;
             let status = answer.status();
-            let body = Limited::new(answer.into_body(), LARGEST_ANSWER);
+            let body = Limited::new(answer.into_body(), MAX_RESPONSE_SIZE);
             let body = body.collect().await.map_err(ApiError::Body)?.to_bytes();
             Ok(Answer { status, body })
         };
@@ -252,8 +226,8 @@ impl Api {
         tokio::select! {
             biased;
             answer = &mut answer => answer,
-            // The connection ends by itself after the whole answer, or by an error. An error behind
-            // the whole answer is none: a server that closes first has nobody to say goodbye to.
+            // The connection ends after the response, or with an error. Ignore an error after a
+            // complete response: the TLS shutdown can fail if the server closes first.
             ended = connection => match (answer.await, ended) {
                 (Ok(answer), _) => Ok(answer),
                 (Err(error), Ok(())) => Err(error),
@@ -263,10 +237,10 @@ impl Api {
     }
 }
 
-/// Accepts a certificate that the CA has signed for any of some names.
+/// Accepts a certificate that the CA has signed for any of the given names.
 ///
-/// A controller is reached through its own host, under an address that no certificate needs to
-/// know; what has to be certain is that it is a controller of this cluster.
+/// A controller is reached through the loopback address of its host, which the certificate need not
+/// list. It is enough to verify that the controller belongs to this cluster.
 #[derive(Debug)]
 struct AnyName {
     inner: Arc<WebPkiServerVerifier>,
@@ -283,8 +257,8 @@ impl ServerCertVerifier for AnyName {
         ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
-        // A self-signed server certificate that is trusted as its own root: what
-        // `openssl req -x509` makes. webpki refuses it (CaUsedAsEndEntity); it is trusted by value.
+        // webpki rejects a self-signed certificate that is its own root (CaUsedAsEndEntity), as
+        // created by `openssl req -x509`. Accept it if it equals a trusted certificate.
         if self.trusted.iter().any(|trusted| trusted == end_entity) {
             return Ok(ServerCertVerified::assertion());
         }
@@ -370,8 +344,8 @@ mod tests {
         TlsAcceptor::from(Arc::new(config))
     }
 
-    /// Shakes hands as a request does.
-    async fn shake(api: &Api, server: TlsAcceptor) -> Result<(), ApiError> {
+    /// Performs the same TLS handshake as a request.
+    async fn try_handshake(api: &Api, server: TlsAcceptor) -> Result<(), ApiError> {
         let (near, far) = tokio::io::duplex(64 << 10);
         let connector = TlsConnector::from(Arc::clone(&api.tls));
         let name = ServerName::IpAddress(std::net::IpAddr::from([127, 0, 0, 1]).into());
@@ -380,16 +354,19 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn only_a_name_of_the_cluster_signed_by_its_ca_is_trusted() {
+    async fn trusts_only_cluster_names_signed_by_the_cluster_ca() {
         let (ours, theirs) = (authority(), authority());
         let names = ["10.0.0.1".to_owned(), "mke.lab".to_owned()];
         let api = Api::try_new(&ours.pem, &names, 443).unwrap();
 
         for name in ["mke.lab", "10.0.0.1", "127.0.0.1"] {
-            assert!(shake(&api, server(&ours, name)).await.is_ok(), "{name}");
+            assert!(
+                try_handshake(&api, server(&ours, name)).await.is_ok(),
+                "{name}"
+            );
         }
-        for stranger in [server(&ours, "other.lab"), server(&theirs, "mke.lab")] {
-            let error = shake(&api, stranger).await.unwrap_err();
+        for untrusted in [server(&ours, "other.lab"), server(&theirs, "mke.lab")] {
+            let error = try_handshake(&api, untrusted).await.unwrap_err();
             assert!(error.is_untrusted(), "{error:?}");
         }
         let silent = ApiError::Handshake(std::io::ErrorKind::UnexpectedEof.into());
@@ -397,7 +374,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_ca_there_is_no_client() {
+    fn creating_a_client_requires_a_ca() {
         let nothing = Api::try_new("no certificate", &[], 443);
 
         assert!(matches!(nothing, Err(ApiError::Verifier(_))), "{nothing:?}");
