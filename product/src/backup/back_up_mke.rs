@@ -1,4 +1,4 @@
-//! Backs MKE up, before its managers change or because the user asks for it.
+//! Backs up MKE, before an upgrade or on request.
 
 use std::fmt;
 
@@ -12,7 +12,6 @@ use crate::backup::store::{Backups, ExistingBackup};
 use crate::backup::stream::take;
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
 
-/// Backs MKE up.
 #[derive(Clone)]
 pub struct BackUpMke {
     pub occasion: Occasion,
@@ -20,21 +19,20 @@ pub struct BackUpMke {
     pub backups: Option<Backups>,
 }
 
-/// Why a backup is made.
+/// The reason for a backup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Occasion {
-    /// The user asks for one.
+    /// The user ran `launchpad backup`.
     Request,
-    /// MKE will be upgraded; a fresh backup is as good.
+    /// MKE will be upgraded. An existing fresh backup is sufficient.
     Upgrade,
 }
 
-/// Back MKE up.
 #[derive(Debug, Serialize)]
 pub struct BackUp {
-    /// The release that is installed: only this one can restore the backup.
+    /// The installed release. Only the same release can restore the backup.
     pub version: String,
-    /// The image of the vendor's tool.
+    /// The installer image.
     pub image: String,
 }
 
@@ -44,13 +42,13 @@ impl fmt::Display for BackUp {
     }
 }
 
-/// Returns the id of the swarm, which tells clusters of the same name apart.
+/// Returns the swarm id, which distinguishes clusters with the same name.
 fn id_of(cluster: &Cluster) -> &str {
     let id = cluster.swarm_id.as_ref().and_then(Known::get);
     id.map_or("unknown", String::as_str)
 }
 
-/// Returns the files that are named like fresh backups of an MKE that is to be upgraded.
+/// Returns the fresh backup files whose names match this cluster and the release being upgraded.
 fn candidates<'a>(
     backups: &'a Backups,
     run: &'a Run,
@@ -71,7 +69,7 @@ fn usable<'a>(
     candidates(backups, run, cluster).find(|found| found.problem.is_none())
 }
 
-/// Names the existing backup that an upgrade relies on, or else the files that are ignored.
+/// Reports the existing backup that an upgrade relies on, or else the files that are ignored.
 fn existing(backups: &Backups, run: &Run, cluster: &Cluster) -> Vec<Finding> {
     if let Some(ExistingBackup { file, .. }) = usable(backups, run, cluster) {
         let message = format!("the upgrade relies on the backup `{file}`, and makes no new one");
@@ -89,7 +87,7 @@ fn existing(backups: &Backups, run: &Run, cluster: &Cluster) -> Vec<Finding> {
 }
 
 impl BackUpMke {
-    /// Returns the release to back up and where the backup goes, if one is due.
+    /// Returns the release to back up and the destination, if a backup is needed.
     fn due<'a>(&'a self, run: &'a Run, cluster: &'a Cluster) -> Option<(&'a str, &'a Backups)> {
         let backups = self.backups.as_ref()?;
         let version = match self.occasion {
@@ -159,7 +157,7 @@ impl Phase<MkeDomain> for BackUpMke {
     }
 }
 
-/// Makes sure that a backup can be made and kept.
+/// Checks that a backup can be created and stored.
 impl Check<MkeDomain> for BackUpMke {
     fn id(&self) -> &'static str {
         "validate-backup"

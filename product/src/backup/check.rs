@@ -5,13 +5,13 @@ use std::io;
 const BEGIN: &[u8] = b"-----BEGIN PGP MESSAGE-----";
 const END: &[u8] = b"-----END PGP MESSAGE-----";
 
-/// How many bytes at each end are kept: more than the first and the last line of the text form.
-const ENDS: usize = 64;
+/// Number of bytes kept from each end: enough for the first and last lines of the ASCII armor.
+const EDGE_BYTES: usize = 64;
 
-/// A message with a passphrase begins with packet 3, in the old or in the new format.
+/// A passphrase-encrypted message starts with packet tag 3, in the old or the new format.
 const PASSPHRASE_PACKETS: [u8; 2] = [0x8c, 0xc3];
 
-/// Checks a backup piece by piece, while it is received or read.
+/// Checks a backup incrementally, while it is received or read.
 #[derive(Debug, Default)]
 pub struct BackupCheck {
     first: Vec<u8>,
@@ -21,17 +21,18 @@ pub struct BackupCheck {
 }
 
 impl BackupCheck {
-    /// Takes the next bytes.
     pub fn update(&mut self, piece: &[u8]) {
-        let missing = ENDS.saturating_sub(self.first.len());
+        let missing = EDGE_BYTES.saturating_sub(self.first.len());
         self.first.extend(piece.iter().take(missing));
-        self.last.extend(&piece[piece.len().saturating_sub(ENDS)..]);
-        self.last.drain(..self.last.len().saturating_sub(ENDS));
+        self.last
+            .extend(&piece[piece.len().saturating_sub(EDGE_BYTES)..]);
+        self.last
+            .drain(..self.last.len().saturating_sub(EDGE_BYTES));
         self.has_nul |= piece.contains(&0);
         self.packets.update(piece);
     }
 
-    /// Returns why the bytes so far are not a backup.
+    /// Returns why the bytes so far are not a valid backup.
     pub fn problem(&self) -> Option<&'static str> {
         let Some(first) = self.first.first() else {
             return Some("it is empty");
@@ -59,17 +60,17 @@ impl io::Write for BackupCheck {
     }
 }
 
-/// Follows the lengths of the packets of a binary message (section 4.2).
+/// Tracks the packet lengths of a binary message (section 4.2).
 #[derive(Debug, Default)]
 struct Packets {
     count: usize,
-    /// The start of the next header.
+    /// The bytes of the next header that have been read so far.
     header: Vec<u8>,
-    /// The bytes that remain of the current body.
+    /// The number of bytes left in the current body.
     remaining: usize,
     /// Whether another part of the same packet follows the current body.
     is_partial: bool,
-    /// Set once the rest does not matter: whether the message is valid.
+    /// Whether the message is valid, once the remaining bytes cannot affect the result.
     verdict: Option<bool>,
 }
 
@@ -118,7 +119,7 @@ impl Packets {
         }
     }
 
-    /// Returns whether the key packet and the data packet have ended.
+    /// Returns whether both the key packet and the data packet are complete.
     fn is_complete(&self) -> bool {
         let is_at_end = self.remaining == 0 && self.header.is_empty() && !self.is_partial;
         self.verdict.unwrap_or(is_at_end && self.count >= 2)
@@ -136,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn a_text_message_needs_its_last_line() {
+    fn an_armored_message_requires_its_end_line() {
         let message = [BEGIN, b"\n\n", &[b'x'; 1000], b"\n", END, b"\n"].concat();
         let mut with_hole = message.clone();
         with_hole[500] = 0;
@@ -149,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn a_binary_message_is_incomplete_wherever_it_is_cut() {
+    fn detects_any_truncation_of_a_binary_message() {
         let body = |length| vec![7; length];
         for data in [
             [vec![0xd2, 100], body(100)].concat(),

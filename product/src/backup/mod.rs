@@ -1,4 +1,5 @@
-//! Backups of MKE.
+//! Backups of MKE: the phase that creates one, streaming from a manager, the completeness check,
+//! and the storage interface.
 
 pub mod back_up_mke;
 pub mod check;

@@ -1,4 +1,4 @@
-//! Where backups of MKE are kept. The command line implements it with files.
+//! The storage interface for MKE backups. The `cli` crate implements it with files.
 
 use std::fmt;
 use std::io;
@@ -7,73 +7,55 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use secrecy::SecretString;
 
-/// Where backups are kept.
 #[async_trait]
 pub trait BackupStore: Send + Sync {
-    /// Returns the passphrase of the backups of this run.
+    /// Returns the passphrase for this run's backups.
     fn passphrase(&self) -> SecretString;
 
-    /// Begins a backup of a release of MKE on a cluster, by the id of its swarm.
-    ///
-    /// # Errors
-    ///
-    /// Fails if it cannot be written.
+    /// Starts writing a backup. `cluster` is the swarm id, and `version` the MKE release.
     async fn open(&self, cluster: &str, version: &str) -> io::Result<Box<dyn BackupWriter>>;
 
-    /// Returns the backups that were kept in this run.
+    /// Returns the backups that this run has saved.
     fn kept(&self) -> Vec<SavedBackup>;
 }
 
-/// A backup that is being written. Dropped before it is kept, it leaves nothing behind.
+/// A backup in progress. Dropping it without calling `keep` discards the data.
 #[async_trait]
 pub trait BackupWriter: Send {
-    /// Appends bytes.
-    ///
-    /// # Errors
-    ///
-    /// Fails if they cannot be written.
     async fn write(&mut self, piece: &[u8]) -> io::Result<()>;
 
-    /// Puts the whole backup in its place.
-    ///
-    /// # Errors
-    ///
-    /// Fails if that is not possible.
+    /// Moves the completed backup to its final location.
     async fn keep(self: Box<Self>) -> io::Result<SavedBackup>;
 }
 
-/// A backup in its place.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SavedBackup {
-    /// The release of MKE.
+    /// The MKE release.
     pub version: String,
-    /// Its file.
     pub file: String,
-    /// The file with its passphrase, if that was generated.
+    /// The file that holds the passphrase, if the passphrase was generated.
     pub key_file: Option<String>,
 }
 
-/// A file that is named like a fresh backup.
+/// A file whose name marks it as a fresh backup.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ExistingBackup {
-    /// The id of the swarm.
+    /// The swarm id.
     pub cluster: String,
-    /// The release of MKE.
+    /// The MKE release.
     pub version: String,
-    /// Its path.
     pub file: String,
-    /// Why it does not count as a backup.
+    /// Why the file is not a usable backup.
     pub problem: Option<String>,
 }
 
-/// What a run knows of backups.
+/// The backup store of a run, and its state at the start of the run.
 #[derive(Clone)]
 pub struct Backups {
-    /// Where they are kept.
     pub store: Arc<dyn BackupStore>,
-    /// The files that are named like fresh backups, the newest first.
+    /// The files whose names mark them as fresh backups, newest first.
     pub fresh: Vec<ExistingBackup>,
-    /// Why none can be kept, with what to do about it.
+    /// A message and a hint if no backup can be stored.
     pub obstacle: Option<(String, String)>,
 }
 

@@ -1,4 +1,4 @@
-//! Backups of MKE: streamed from a manager to the machine of the operator, never onto the disk of a host.
+//! Streams an MKE backup from a manager to this machine, without writing it to the host's disk.
 
 use std::io;
 use std::time::Duration;
@@ -12,12 +12,11 @@ use crate::backup::store::{BackupStore, BackupWriter, SavedBackup};
 use crate::run::MkeDomain;
 use crate::run::receive::{ChunkSink, Transfer, receive};
 
-/// $1 image, $2 SELinux option or nothing; the passphrase comes in the environment.
+/// `$1` is the image, and `$2` the SELinux option or empty. The passphrase is in the environment.
 const BACK_UP: &str = include_str!("scripts/back_up_mke.sh");
-/// How long the vendor's tool may print nothing: it copies databases first.
-const SILENCE: Duration = Duration::from_secs(20 * 60);
+/// Idle timeout. The vendor's tool copies databases before it produces any output.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(20 * 60);
 
-/// Streams a backup of MKE from a manager to its shelf.
 pub(crate) async fn take(
     cx: &Context<MkeDomain>,
     host: HostId,
@@ -27,7 +26,7 @@ pub(crate) async fn take(
     store: &dyn BackupStore,
 ) -> Result<SavedBackup, Failure> {
     let draft = store.open(cluster, version).await.map_err(cannot_write)?;
-    // It works through the engine's socket.
+    // The tool needs access to the engine's socket, which SELinux would deny.
     let option = if selinux {
         "--security-opt=label=disable"
     } else {
@@ -41,10 +40,10 @@ pub(crate) async fn take(
     let transfer = Transfer {
         name: "backup",
         failed: "cannot back up MKE",
-        silence: SILENCE,
+        silence: IDLE_TIMEOUT,
     };
     let check = BackupCheck::default();
-    let mut copy = Copy { draft, check };
+    let mut copy = CheckedWriter { draft, check };
     let ended = receive(cx, host, command, &transfer, &mut copy).await?;
     let problem = match ended.status.success() {
         true => copy.check.problem(),
@@ -67,14 +66,14 @@ fn cannot_write(error: io::Error) -> Failure {
         .hint("name another directory with `--backup-dir`")
 }
 
-/// A backup on its way to its shelf.
-struct Copy {
+/// Checks and writes a backup as it arrives.
+struct CheckedWriter {
     draft: Box<dyn BackupWriter>,
     check: BackupCheck,
 }
 
 #[async_trait]
-impl ChunkSink for Copy {
+impl ChunkSink for CheckedWriter {
     async fn take(&mut self, piece: &[u8]) -> Result<(), Failure> {
         self.check.update(piece);
         self.draft.write(piece).await.map_err(cannot_write)
