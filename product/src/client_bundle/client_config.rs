@@ -1,4 +1,4 @@
-//! Fetches a client bundle.
+//! The phase that downloads a client bundle.
 
 use std::sync::Arc;
 
@@ -11,7 +11,6 @@ use crate::facts::Facts;
 use crate::run::MkeDomain;
 use crate::run::connect::Connecting;
 
-/// Fetches a client bundle.
 pub struct ClientConfig {
     pub connecting: Connecting,
     pub download: Arc<Download>,
@@ -27,8 +26,8 @@ impl Observe<MkeDomain> for ClientConfig {
         "Download client bundle"
     }
 
-    /// One bundle is enough: the first host asks all managers for it, the others wait for what comes
-    /// of that.
+    /// Only one bundle is needed: the first host to get here tries all managers, and the other
+    /// hosts wait for the result.
     async fn observe(
         &self,
         cx: &Context<MkeDomain>,

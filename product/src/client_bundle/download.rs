@@ -1,8 +1,7 @@
-//! Fetches a client bundle: from the first manager through which the administrator can log in.
+//! Downloads a client bundle from the first manager that accepts the administrator's login.
 //!
-//! All managers are tried at the same time, and those that answer wait for each other before they
-//! log in: a wrong password is tried once, not once for each manager. It prints nothing, and what
-//! it fetches is for the caller to write.
+//! Managers are contacted concurrently, but logins are serialised, so that a wrong password is
+//! tried only once. This module prints nothing, and the caller writes the bundle to disk.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -28,28 +27,24 @@ use crate::run::Run;
 use crate::run::connect::Connecting;
 use crate::tool::MKE;
 
-/// How many managers are tried at the same time.
-const AT_ONCE: usize = 8;
-/// How long a controller may take to answer at all.
-const PING: Duration = Duration::from_secs(10);
-/// How long a login may take.
-const LOGIN: Duration = Duration::from_secs(30);
-/// How long MKE may take to make a bundle.
-const BUNDLE: Duration = Duration::from_secs(60);
-/// How long the image of the installer may take to come.
-const PULL: Duration = Duration::from_secs(30 * 60);
+/// Maximum number of managers to contact concurrently.
+const MAX_CONCURRENT: usize = 8;
+const PING_TIMEOUT: Duration = Duration::from_secs(10);
+const LOGIN_TIMEOUT: Duration = Duration::from_secs(30);
+const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(60);
+/// Timeout for pulling the installer image.
+const PULL_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 
-/// Why a manager gave no bundle.
-enum Trouble {
-    /// Another manager may give it.
+enum AttemptError {
+    /// Only this manager has failed; another one may succeed.
     Manager(Failure),
-    /// It has everything but the image that knows the CA.
+    /// The manager lacks only the installer image, which prints the CA.
     NoImage(Failure),
-    /// No manager will give it.
+    /// The request would fail on every manager.
     Cluster(Failure),
 }
 
-impl Trouble {
+impl AttemptError {
     fn into_failure(self) -> Failure {
         match self {
             Self::Manager(failure) | Self::NoImage(failure) | Self::Cluster(failure) => failure,
@@ -57,69 +52,73 @@ impl Trouble {
     }
 }
 
-/// Fetches a client bundle of the administrator; a new key is made for it at every call.
+/// Downloads the administrator's client bundle. MKE creates a new key on every call.
 pub(crate) async fn fetch(run: &Run, connecting: &Connecting) -> Fetched {
     let for_all = |id, failure| Err(BTreeMap::from([(id, failure)]));
     let credentials = match Credentials::of(&run.config.mke) {
         Ok(credentials) => credentials,
         Err(error) => return for_all(HostId(0), refused(&error)),
     };
-    let asking = Asking {
+    let downloader = Downloader {
         run,
         connecting,
         credentials,
-        turn: Mutex::new(()),
+        login_lock: Mutex::new(()),
     };
-    let mut troubles = BTreeMap::new();
+    let mut errors = BTreeMap::new();
     let mut attempts = futures_util::stream::iter(run.managers())
         .map(|id| {
-            let asking = &asking;
-            async move { (id, asking.manager(id).await) }
+            let downloader = &downloader;
+            async move { (id, downloader.manager(id).await) }
         })
-        .buffer_unordered(AT_ONCE);
+        .buffer_unordered(MAX_CONCURRENT);
     while let Some((id, result)) = attempts.next().await {
         match result {
             Ok(bundle) => return Ok(bundle),
-            Err(Trouble::Cluster(failure)) => return for_all(id, asking.told(id, failure)),
+            Err(AttemptError::Cluster(failure)) => {
+                return for_all(id, downloader.annotate(id, failure));
+            }
             Err(trouble) => {
-                troubles.insert(id, trouble);
+                errors.insert(id, trouble);
             }
         }
     }
     drop(attempts);
-    // Nobody is left. The image can be pulled where only that is missing, to one after the other.
-    let without_image: Vec<HostId> = troubles
+    // All managers have failed. Retry those that lack only the image, one at a time.
+    let without_image: Vec<HostId> = errors
         .iter()
-        .filter(|(_, trouble)| matches!(trouble, Trouble::NoImage(_)))
+        .filter(|(_, trouble)| matches!(trouble, AttemptError::NoImage(_)))
         .map(|(id, _)| *id)
         .collect();
     for id in without_image {
-        match asking.with_image(id).await {
+        match downloader.with_image(id).await {
             Ok(bundle) => return Ok(bundle),
-            Err(Trouble::Cluster(failure)) => return for_all(id, asking.told(id, failure)),
+            Err(AttemptError::Cluster(failure)) => {
+                return for_all(id, downloader.annotate(id, failure));
+            }
             Err(trouble) => {
-                troubles.insert(id, trouble);
+                errors.insert(id, trouble);
             }
         }
     }
-    Err(troubles
+    Err(errors
         .into_iter()
-        .map(|(id, trouble)| (id, asking.told(id, trouble.into_failure())))
+        .map(|(id, trouble)| (id, downloader.annotate(id, trouble.into_failure())))
         .collect())
 }
 
-/// What every attempt shares.
-struct Asking<'a> {
+/// State shared by the attempts on all managers.
+struct Downloader<'a> {
     run: &'a Run,
     connecting: &'a Connecting,
     credentials: Credentials<'a>,
-    /// Held by who logs in.
-    turn: Mutex<()>,
+    /// Serialises logins.
+    login_lock: Mutex<()>,
 }
 
-impl Asking<'_> {
-    /// Names the manager of a failure, and takes secrets out that the other side has repeated.
-    fn told(&self, id: HostId, mut failure: Failure) -> Failure {
+impl Downloader<'_> {
+    /// Adds the manager's name to a failure, and redacts secrets that the server has echoed.
+    fn annotate(&self, id: HostId, mut failure: Failure) -> Failure {
         let redactor = &self.connecting.redactor;
         failure.message = redactor.apply(&failure.message).into_owned();
         for cause in &mut failure.causes {
@@ -128,45 +127,45 @@ impl Asking<'_> {
         failure.on_host(self.run.name(id))
     }
 
-    async fn manager(&self, id: HostId) -> Result<ClientBundle, Trouble> {
+    async fn manager(&self, id: HostId) -> Result<ClientBundle, AttemptError> {
         let (run, name) = (self.run, self.run.name(id));
         let host = self
             .connecting
             .open(id, name, run.host_config(id))
             .await
-            .map_err(Trouble::Manager)?;
+            .map_err(AttemptError::Manager)?;
         run.connected(id, host);
         self.connected(id).await
     }
 
-    async fn connected(&self, id: HostId) -> Result<ClientBundle, Trouble> {
-        let host = self.run.host(id).map_err(Trouble::Manager)?;
-        let facts = gather(self.run, id).await.map_err(Trouble::Manager)?;
-        let version = installed(&facts, &self.run.config).map_err(Trouble::Manager)?;
+    async fn connected(&self, id: HostId) -> Result<ClientBundle, AttemptError> {
+        let host = self.run.host(id).map_err(AttemptError::Manager)?;
+        let facts = gather(self.run, id).await.map_err(AttemptError::Manager)?;
+        let version = installed(&facts, &self.run.config).map_err(AttemptError::Manager)?;
         let ca = self.ca(host, &facts, version).await?;
-        let api = self.api(id, &facts, &ca).map_err(Trouble::Manager)?;
-        // Who does not answer at all shall not keep the others from their turn.
-        api.get(host, "/_ping", None, PING)
+        let api = self.api(id, &facts, &ca).map_err(AttemptError::Manager)?;
+        // Ping before taking the lock, so that an unresponsive manager does not block the others.
+        api.get(host, "/_ping", None, PING_TIMEOUT)
             .await
-            .map_err(|error| Trouble::Manager(unanswered(&error)))?;
-        let _turn = self.turn.lock().await;
+            .map_err(|error| AttemptError::Manager(api_failure(&error)))?;
+        let _guard = self.login_lock.lock().await;
         let token = self.log_in(&api, host).await?;
         let archive = download(&api, host, &token).await?;
-        self.read(id, &archive).map_err(Trouble::Manager)
+        self.read(id, &archive).map_err(AttemptError::Manager)
     }
 
-    /// Pulls the image of the installer to a manager, and tries it again.
-    async fn with_image(&self, id: HostId) -> Result<ClientBundle, Trouble> {
-        let host = self.run.host(id).map_err(Trouble::Manager)?;
+    /// Pulls the installer image on a manager, and retries the download.
+    async fn with_image(&self, id: HostId) -> Result<ClientBundle, AttemptError> {
+        let host = self.run.host(id).map_err(AttemptError::Manager)?;
         let image = self.run.mke_installer();
-        pull(self.run, host, &MKE, false, &[image], PULL)
+        pull(self.run, host, &MKE, false, &[image], PULL_TIMEOUT)
             .await
-            .map_err(Trouble::Manager)?;
+            .map_err(AttemptError::Manager)?;
         self.connected(id).await
     }
 
-    /// Returns the CA to verify with: that of the cluster, and the user's own where there is one.
-    async fn ca(&self, host: &Host, facts: &Facts, version: &str) -> Result<String, Trouble> {
+    /// Returns the trusted CAs: the cluster's CA, plus the user's CA if one is configured.
+    async fn ca(&self, host: &Host, facts: &Facts, version: &str) -> Result<String, AttemptError> {
         let mke = &self.run.config.mke;
         let wanted = self.run.mke_installer();
         let running = MKE.image(&mke.image_repo, version);
@@ -180,20 +179,20 @@ impl Asking<'_> {
             let flags = ["dump-certs", "--ca"];
             let answer = installer::ask(host, &MKE, image, facts.system.selinux_enforcing, &flags)
                 .await
-                .map_err(Trouble::Manager)?;
+                .map_err(AttemptError::Manager)?;
             let Some(text) = answer else {
                 continue;
             };
             let Some(start) = text.find("-----BEGIN CERTIFICATE-----") else {
                 let failure = Failure::new("the MKE installer printed no CA certificate");
-                return Err(Trouble::Manager(failure));
+                return Err(AttemptError::Manager(failure));
             };
             let ca = text[start..].trim_end();
             return Ok(format!("{ca}\n{}", own.unwrap_or_default()));
         }
         match own {
             Some(own) => Ok(own.to_owned()),
-            None => Err(Trouble::NoImage(
+            None => Err(AttemptError::NoImage(
                 Failure::new("the CA of the cluster cannot be read")
                     .caused_by(&NoImage(wanted.clone()))
                     .hint(format!("run `docker pull {wanted}` on a manager")),
@@ -201,7 +200,7 @@ impl Asking<'_> {
         }
     }
 
-    /// Returns a client that accepts every name of the manager and of the cluster.
+    /// Returns a client that accepts a certificate for any name of the manager or the cluster.
     fn api(&self, id: HostId, facts: &Facts, ca: &str) -> Result<Api, Failure> {
         let config = &self.run.config;
         let mut names = self.run.sans();
@@ -215,21 +214,21 @@ impl Asking<'_> {
             .map_err(|error| Failure::new("cannot talk to MKE").caused_by(&error))
     }
 
-    async fn log_in(&self, api: &Api, host: &Host) -> Result<SecretString, Trouble> {
-        match log_in(api, host, self.credentials, LOGIN).await {
+    async fn log_in(&self, api: &Api, host: &Host) -> Result<SecretString, AttemptError> {
+        match log_in(api, host, self.credentials, LOGIN_TIMEOUT).await {
             Ok(token) => {
                 self.connecting.redactor.add(&token);
                 Ok(token)
             }
-            Err(LoginError::Api(error)) => Err(Trouble::Manager(unanswered(&error))),
-            Err(error) if error.is_final() => Err(Trouble::Cluster(refused(&error))),
-            Err(error) => Err(Trouble::Manager(unwell(
+            Err(LoginError::Api(error)) => Err(AttemptError::Manager(api_failure(&error))),
+            Err(error) if error.is_final() => Err(AttemptError::Cluster(refused(&error))),
+            Err(error) => Err(AttemptError::Manager(with_controller_hint(
                 Failure::new("cannot log in to MKE").caused_by(&error),
             ))),
         }
     }
 
-    /// Reads an archive; the names in its `kube.yml` become those of the cluster.
+    /// Unpacks an archive, and renames the entries of its `kube.yml` after the cluster.
     fn read(&self, id: HostId, archive: &[u8]) -> Result<ClientBundle, Failure> {
         let odd = |error: &(dyn std::error::Error + '_)| {
             Failure::new("the client bundle of MKE cannot be used; nothing of it is kept")
@@ -258,12 +257,10 @@ impl Asking<'_> {
     }
 }
 
-/// The image that prints the CA is not there.
 #[derive(Debug, thiserror::Error)]
 #[error("the image `{0}` is not on the host")]
 struct NoImage(String);
 
-/// Returns the version of MKE that a manager runs.
 fn installed<'f>(facts: &'f Facts, config: &Config) -> Result<&'f str, Failure> {
     if let Some(version) = &facts.mke.proxy_version {
         return Ok(version);
@@ -283,25 +280,25 @@ fn installed<'f>(facts: &'f Facts, config: &Config) -> Result<&'f str, Failure> 
     Err(Failure::new("MKE is only partly installed").hint(hint))
 }
 
-async fn download(api: &Api, host: &Host, token: &SecretString) -> Result<Vec<u8>, Trouble> {
+async fn download(api: &Api, host: &Host, token: &SecretString) -> Result<Vec<u8>, AttemptError> {
     let token = Some(token.expose_secret());
     let answer = api
-        .get(host, "/api/clientbundle", token, BUNDLE)
+        .get(host, "/api/clientbundle", token, DOWNLOAD_TIMEOUT)
         .await
-        .map_err(|error| Trouble::Manager(unanswered(&error)))?;
+        .map_err(|error| AttemptError::Manager(api_failure(&error)))?;
     match answer.status {
         StatusCode::OK => Ok(answer.body.to_vec()),
-        StatusCode::FORBIDDEN => Err(Trouble::Cluster({
+        StatusCode::FORBIDDEN => Err(AttemptError::Cluster({
             let mut failure =
                 Failure::new("MKE does not allow this user to download a client bundle")
                     .hint("check the user's permissions in MKE");
             failure.causes.push(Finding::of(&answer).to_string());
             failure
         })),
-        _ => Err(Trouble::Manager({
+        _ => Err(AttemptError::Manager({
             let mut failure = Failure::new("MKE returned no client bundle");
             failure.causes.push(Finding::of(&answer).to_string());
-            unwell(failure)
+            with_controller_hint(failure)
         })),
     }
 }
@@ -310,7 +307,7 @@ fn refused(error: &LoginError) -> Failure {
     error.explain("cannot log in to MKE")
 }
 
-fn unanswered(error: &ApiError) -> Failure {
+fn api_failure(error: &ApiError) -> Failure {
     if error.is_untrusted() {
         return Failure::new("MKE shows a certificate that cannot be trusted")
             .caused_by(error)
@@ -319,9 +316,9 @@ fn unanswered(error: &ApiError) -> Failure {
                  with `certData` and `keyData`",
             );
     }
-    unwell(Failure::new("MKE does not answer").caused_by(error))
+    with_controller_hint(Failure::new("MKE does not answer").caused_by(error))
 }
 
-fn unwell(failure: Failure) -> Failure {
+fn with_controller_hint(failure: Failure) -> Failure {
     failure.hint("see `docker ps -a` and `docker logs ucp-controller` on that manager")
 }

@@ -1,4 +1,7 @@
-//! A client bundle: the certificates and settings of MKE for `kubectl` and `docker`.
+//! Client bundles: MKE's certificates and settings for `kubectl` and `docker`.
+//!
+//! The [`client_config`] phase downloads a bundle from a manager, [`unpack`] validates and extracts
+//! the archive, and [`kubeconfig`] merges its credentials into the user's kubeconfig.
 
 pub mod client_config;
 pub(crate) mod download;
@@ -16,22 +19,22 @@ use crate::client_bundle::kubeconfig::Access;
 use crate::client_bundle::unpack::File;
 use crate::facts::Certificate;
 
-/// The file of a bundle that `kubectl` reads.
+/// The name of the kubeconfig file in a bundle.
 pub const KUBE_YML: &str = "kube.yml";
 
-/// A client bundle.
 #[derive(Debug)]
 pub struct ClientBundle {
-    /// The manager that it came from.
+    /// The manager that served the bundle.
     pub manager: String,
-    /// Its files; the names in `kube.yml` are those of `access`.
+    /// The entries in `kube.yml` are renamed to match `access`.
     pub files: Vec<File>,
-    /// What its `kube.yml` says; none where the cluster has no Kubernetes.
+    /// The parsed `kube.yml`, or `None` if the cluster has no Kubernetes.
     pub access: Option<Access>,
 }
 
 impl ClientBundle {
-    /// Returns until when MKE takes its certificate, in seconds since the epoch; nothing where it cannot be read.
+    /// Returns the expiry time of the client certificate in seconds since the epoch, or `None` if
+    /// the certificate is unreadable.
     pub fn valid_until(&self) -> Option<i64> {
         let file = self.files.iter().find(|file| file.name() == "cert.pem")?;
         let certificate = CertificateDer::from_pem_slice(file.content.expose_secret()).ok()?;
@@ -40,8 +43,8 @@ impl ClientBundle {
     }
 }
 
-/// What came of the request for a client bundle: if there is none, what each manager said, or only one
-/// of them where that speaks for all.
+/// The bundle, or the failure of each manager. A failure that applies to the whole cluster is
+/// reported for one manager only.
 pub(crate) type Fetched = Result<ClientBundle, BTreeMap<HostId, Failure>>;
 
 /// The result of `client-config`, set once by its phase.

@@ -1,10 +1,9 @@
-//! Reads a client bundle: a zip archive in, files out.
+//! Unpacks the zip archive of a client bundle in memory.
 //!
-//! Pure: bytes in, files or a refusal out. The archive comes from a server, so that nothing in it
-//! is believed: names are checked part by part, sizes are counted as bytes come out, and what is
-//! neither a plain file nor a directory is refused. MKE packs the files of the user at the top and
-//! those of docker contexts below `tls/docker` and `tls/kubernetes`, without entries for
-//! directories; older versions had such entries.
+//! The archive comes from a server and is untrusted: every path component is validated, sizes are
+//! measured during decompression, and only regular files and directories are accepted. MKE puts the
+//! user's files at the top level and the files of Docker contexts in `tls/docker` and
+//! `tls/kubernetes`. Only older versions of MKE add entries for directories.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -15,22 +14,21 @@ use zip::read::ZipFileEntry;
 use zip::result::ZipError;
 use zip::{CompressionMethod, ZipArchive, ZipReadOptions};
 
-/// How many entries a bundle may have; MKE's have 15.
-pub const MOST_ENTRIES: usize = 256;
-/// How large a file may be, in bytes; the largest of MKE has some 20 KiB.
+/// MKE's bundles have 15 entries.
+pub const MAX_ENTRIES: usize = 256;
+/// In bytes. The largest file in MKE's bundles is about 20 KiB.
 pub const MAX_FILE_SIZE: u64 = 1 << 20;
-/// How large all files may be together, in bytes.
-pub const LARGEST_BUNDLE: u64 = 8 << 20;
-/// How many parts a path may have; MKE's have three.
-pub const DEEPEST: usize = 4;
-/// How long a part of a path may be, in bytes: more is no file name anywhere.
-const LONGEST_PART: usize = 255;
+/// Maximum total size of all files, in bytes.
+pub const MAX_BUNDLE_SIZE: u64 = 8 << 20;
+/// Maximum number of path components. MKE's paths have up to three.
+pub const MAX_DEPTH: usize = 4;
+/// In bytes. File systems do not accept longer names.
+const MAX_COMPONENT_LENGTH: usize = 255;
 
-/// A file of a bundle.
 pub struct File {
-    /// Its path, part by part; each is a plain file name.
+    /// The path components, each a plain file name.
     pub path: Vec<String>,
-    /// Its content, which may be a key.
+    /// May contain a private key.
     pub content: SecretSlice<u8>,
 }
 
@@ -41,127 +39,106 @@ impl fmt::Debug for File {
 }
 
 impl File {
-    /// Makes a file of a path whose parts are plain names.
+    /// Every component of `path` must be a plain file name.
     pub fn new(path: Vec<String>, content: Vec<u8>) -> Self {
         let content = content.into();
         Self { path, content }
     }
 
-    /// Returns its path with `/` between the parts.
+    /// Returns the path, joined with `/`.
     pub fn name(&self) -> String {
         self.path.join("/")
     }
 
-    /// Returns its content as text, where it is one.
+    /// Returns the content if it is valid UTF-8.
     pub fn text(&self) -> Option<&str> {
         std::str::from_utf8(self.content.expose_secret()).ok()
     }
 }
 
-/// Why an archive is no client bundle.
 #[derive(Debug, thiserror::Error)]
 pub enum BundleError {
-    /// It is not an archive.
     #[error("the bundle is no zip archive")]
     NotAnArchive(#[source] ZipError),
-    /// It has nothing in it.
     #[error("the bundle has no files")]
     Empty,
-    /// It has more entries than any bundle.
-    #[error("the bundle has {count} entries, more than {MOST_ENTRIES}")]
+    #[error("the bundle has {count} entries, more than {MAX_ENTRIES}")]
     TooMany {
-        /// How many it says that it has.
+        /// The number of entries that the archive declares.
         count: usize,
     },
-    /// All files together are larger than any bundle.
-    #[error("the bundle unpacks to more than {} MiB", LARGEST_BUNDLE >> 20)]
+    #[error("the bundle unpacks to more than {} MiB", MAX_BUNDLE_SIZE >> 20)]
     TooLarge,
-    /// Two entries have the same name.
     #[error("the bundle has two entries of one name")]
     Twice,
-    /// An entry cannot be taken.
     #[error("the bundle has an entry `{name}` that {refusal}")]
     Entry {
-        /// Its name, made printable.
+        /// Escaped for display.
         name: String,
-        /// Why.
         #[source]
         refusal: Refusal,
     },
 }
 
-/// Why an entry is refused.
+/// The reason why an entry is rejected.
 #[derive(Debug, thiserror::Error)]
 pub enum Refusal {
-    /// Its name is no text.
     #[error("has a name that is not UTF-8")]
     NotText,
-    /// Its name is empty, or has an empty part.
     #[error("has a name with an empty part")]
     EmptyPart,
-    /// Its name begins at the root.
     #[error("has an absolute path")]
     Absolute,
-    /// Its name leads somewhere else.
     #[error("leads out of its directory")]
     Outside,
-    /// Its name has a character with which other systems separate paths, drives or streams, or one
-    /// that cannot be printed.
+    /// The name contains a control character, or a character that separates paths, drives or
+    /// streams on other systems.
     #[error("has {0:?} in its name")]
     Character(char),
-    /// A part of its name is none on every system.
+    /// A path component is not a valid file name on Windows.
     #[error("has a name that is reserved")]
     Reserved,
-    /// Its name is too long.
     #[error("has a name that is too long")]
     TooLong,
-    /// It is in too many directories.
-    #[error("is deeper than {DEEPEST} levels")]
+    #[error("is deeper than {MAX_DEPTH} levels")]
     TooDeep,
-    /// Another entry has a name that some systems take for the same.
+    /// Another entry has the same name, ignoring case.
     #[error("is there twice")]
     Twice,
-    /// It is a file, and a directory for others.
+    /// The same path is a file in one entry and a directory in another.
     #[error("is a file and a directory")]
     FileAndDirectory,
-    /// It is a symbolic link.
     #[error("is a symbolic link")]
     Link,
-    /// It is a device, a pipe or a socket.
+    /// The entry is a device, a pipe or a socket.
     #[error("is no plain file")]
     NotPlain,
-    /// It is encrypted.
     #[error("is encrypted")]
     Encrypted,
-    /// It is packed in a way that bundles are not.
+    /// The compression method is unsupported.
     #[error("is packed by method {0}")]
     Method(String),
-    /// It is too large.
     #[error("is larger than {} MiB", MAX_FILE_SIZE >> 20)]
     TooLarge,
-    /// Its data is broken.
     #[error("cannot be unpacked")]
     Broken(#[source] ZipError),
-    /// Its data is broken, or its checksum is.
+    /// The data is corrupt, or the checksum does not match.
     #[error("cannot be read")]
     Unreadable(#[source] io::Error),
 }
 
-/// Reads a bundle.
-///
-/// # Errors
-///
-/// Fails at the first thing that no bundle of MKE has; nothing of it is to be trusted then.
+/// Returns the files in the archive. A single invalid entry makes the whole archive untrusted, and
+/// is an error.
 pub fn unpack(archive: &[u8]) -> Result<Vec<File>, BundleError> {
-    if archive.len() as u64 > LARGEST_BUNDLE {
+    if archive.len() as u64 > MAX_BUNDLE_SIZE {
         return Err(BundleError::TooLarge);
     }
     let mut archive = ZipArchive::new(Cursor::new(archive)).map_err(BundleError::NotAnArchive)?;
-    if archive.len() > MOST_ENTRIES {
+    if archive.len() > MAX_ENTRIES {
         let count = archive.len();
         return Err(BundleError::TooMany { count });
     }
-    // The library keeps one entry of each name, and counts them all.
+    // The `zip` crate keeps only one entry per name, so `Names` cannot detect exact duplicates.
     if archive.has_duplicate_names() {
         return Err(BundleError::Twice);
     }
@@ -183,7 +160,7 @@ pub fn unpack(archive: &[u8]) -> Result<Vec<File>, BundleError> {
         if is_directory {
             continue;
         }
-        let left = LARGEST_BUNDLE - total;
+        let left = MAX_BUNDLE_SIZE - total;
         let content = content(&mut archive, index, left.min(MAX_FILE_SIZE)).map_err(|refusal| {
             if matches!(refusal, Refusal::TooLarge) && left < MAX_FILE_SIZE {
                 return BundleError::TooLarge;
@@ -199,14 +176,14 @@ pub fn unpack(archive: &[u8]) -> Result<Vec<File>, BundleError> {
     Ok(files)
 }
 
-/// Types of a file in its mode (`S_IFMT` and what it may say).
+/// The file type mask of a Unix mode (`S_IFMT`), followed by its values.
 const TYPE: u32 = 0o170_000;
 const DIRECTORY: u32 = 0o040_000;
 const PLAIN: u32 = 0o100_000;
 const LINK: u32 = 0o120_000;
 
-/// Returns whether an entry is a directory; what is neither a directory nor a plain file is
-/// refused, and what is packed as no bundle is.
+/// Returns whether an entry is a directory. Rejects special files, encryption and unsupported
+/// compression methods.
 fn check(entry: &ZipFileEntry<'_>) -> Result<bool, Refusal> {
     if entry.encrypted() {
         return Err(Refusal::Encrypted);
@@ -219,8 +196,8 @@ fn check(entry: &ZipFileEntry<'_>) -> Result<bool, Refusal> {
         return Err(Refusal::Method(method.to_string()));
     }
     let is_named_directory = entry.name_raw().ends_with(b"/");
-    // The upper half is the mode where a Unix has packed it; others leave it empty, and one that
-    // claims to be from elsewhere is not believed.
+    // Unix archivers store the mode in the upper 16 bits, and others leave them zero. The system
+    // that an entry declares as its origin is untrusted, so the bits are always checked.
     match (entry.external_attributes() >> 16) & TYPE {
         0 | PLAIN if is_named_directory => Ok(true),
         0 | PLAIN => Ok(false),
@@ -230,7 +207,7 @@ fn check(entry: &ZipFileEntry<'_>) -> Result<bool, Refusal> {
     }
 }
 
-/// Returns the parts of a name, each a plain file name on every system.
+/// Splits a name into components, each of which must be a valid file name on every system.
 fn path(name: &[u8]) -> Result<Vec<String>, Refusal> {
     let Ok(name) = std::str::from_utf8(name) else {
         return Err(Refusal::NotText);
@@ -243,7 +220,7 @@ fn path(name: &[u8]) -> Result<Vec<String>, Refusal> {
         return Err(Refusal::Character(char));
     }
     let parts: Vec<&str> = name.strip_suffix('/').unwrap_or(name).split('/').collect();
-    if parts.len() > DEEPEST {
+    if parts.len() > MAX_DEPTH {
         return Err(Refusal::TooDeep);
     }
     for part in &parts {
@@ -256,14 +233,14 @@ fn check_part(part: &str) -> Result<(), Refusal> {
     match part {
         "" => Err(Refusal::EmptyPart),
         "." | ".." => Err(Refusal::Outside),
-        _ if part.len() > LONGEST_PART => Err(Refusal::TooLong),
-        // Windows drops these ends, so that the name would be another one there.
+        _ if part.len() > MAX_COMPONENT_LENGTH => Err(Refusal::TooLong),
+        // Windows strips trailing dots and spaces, which would change the name.
         _ if part.ends_with(['.', ' ']) || is_device(part) => Err(Refusal::Reserved),
         _ => Ok(()),
     }
 }
 
-/// Whether Windows takes a name for that of a device, in any directory and with any ending.
+/// Returns whether Windows treats a name as a device, regardless of directory and extension.
 fn is_device(part: &str) -> bool {
     let stem = part.split('.').next().unwrap_or_default().trim_end();
     let stem = stem.to_ascii_lowercase();
@@ -276,7 +253,7 @@ fn is_device(part: &str) -> bool {
         || is_numbered("lpt")
 }
 
-/// The names that an archive has had so far, as a system that ignores case sees them.
+/// The paths seen so far, in lowercase to detect collisions on case-insensitive file systems.
 #[derive(Default)]
 struct Names {
     entries: BTreeSet<String>,
@@ -305,7 +282,8 @@ impl Names {
     }
 }
 
-/// Unpacks a file, as far as `limit`: what comes out is counted, not what the archive says.
+/// Decompresses a file of at most `limit` bytes. The limit applies to the actual output, not to
+/// the declared size.
 fn content(
     archive: &mut ZipArchive<Cursor<&[u8]>>,
     index: usize,
@@ -326,7 +304,7 @@ fn content(
     Ok(content)
 }
 
-/// Returns a name that can be shown: it may be anything.
+/// Escapes and truncates an untrusted name for display.
 fn printable(name: &[u8]) -> String {
     const SHOWN: usize = 80;
     let text = String::from_utf8_lossy(name);

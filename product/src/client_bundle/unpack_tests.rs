@@ -1,4 +1,4 @@
-//! Bundles as MKE packs them, and archives that are none.
+//! Tests unpacking of valid MKE bundles and of malformed archives.
 
 use std::io::Write as _;
 
@@ -7,7 +7,7 @@ use zip::{CompressionMethod, ZipWriter};
 
 use super::*;
 
-/// The names of a bundle as `unzip` printed them for MKE 3.2 and 3.3.
+/// The file names in a bundle, as listed by `unzip` for MKE 3.2 and 3.3.
 const NAMES: [&str; 15] = [
     "ca.pem",
     "cert.pem",
@@ -47,7 +47,7 @@ fn one(name: &str) -> Vec<u8> {
     pack(&[(name, b"x")], options())
 }
 
-/// Replaces every occurrence of some bytes by as many others.
+/// Replaces every occurrence of `from` with `to`, which must have the same length.
 fn patch(mut archive: Vec<u8>, from: &[u8], to: &[u8]) -> Vec<u8> {
     assert_eq!(from.len(), to.len());
     let mut patched = 0;
@@ -61,7 +61,7 @@ fn patch(mut archive: Vec<u8>, from: &[u8], to: &[u8]) -> Vec<u8> {
     archive
 }
 
-/// Sets bytes of the first header of the central directory.
+/// Overwrites bytes in the first header of the central directory.
 fn patch_central(mut archive: Vec<u8>, offset: usize, bytes: &[u8]) -> Vec<u8> {
     let header = b"PK\x01\x02";
     let start = archive.windows(4).position(|four| four == header).unwrap();
@@ -77,7 +77,7 @@ fn refusal(archive: &[u8]) -> Refusal {
 }
 
 #[test]
-fn a_bundle_of_mke_is_read_stored_or_deflated() {
+fn unpacks_stored_and_deflated_bundles() {
     for method in [CompressionMethod::Stored, CompressionMethod::Deflated] {
         let entries: Vec<(&str, &[u8])> = NAMES.map(|name| (name, name.as_bytes())).to_vec();
         let archive = pack(&entries, options().compression_method(method));
@@ -92,7 +92,7 @@ fn a_bundle_of_mke_is_read_stored_or_deflated() {
 }
 
 #[test]
-fn entries_of_directories_are_no_files() {
+fn skips_directory_entries() {
     let archive = pack(
         &[
             ("tls/", b""),
@@ -109,19 +109,18 @@ fn entries_of_directories_are_no_files() {
 }
 
 #[test]
-fn keys_are_not_printed() {
+fn debug_output_omits_file_content() {
     let files = unpack(&pack(&[("key.pem", b"BEGIN")], options())).unwrap();
 
     assert_eq!(format!("{files:?}"), "[File(key.pem)]");
 }
 
-/// Whether a refusal is the right one.
-type IsIt = fn(&Refusal) -> bool;
+type RefusalMatcher = fn(&Refusal) -> bool;
 
 #[test]
-fn names_that_lead_elsewhere_are_refused() {
+fn rejects_unsafe_paths() {
     let long = "x".repeat(256);
-    let cases: [(&str, IsIt); 20] = [
+    let cases: [(&str, RefusalMatcher); 20] = [
         ("/etc/passwd", |it| matches!(it, Refusal::Absolute)),
         ("../admin2/x", |it| matches!(it, Refusal::Outside)),
         ("tls/../../x", |it| matches!(it, Refusal::Outside)),
@@ -145,17 +144,17 @@ fn names_that_lead_elsewhere_are_refused() {
         ("a/b/c/d/e", |it| matches!(it, Refusal::TooDeep)),
         (long.as_str(), |it| matches!(it, Refusal::TooLong)),
     ];
-    for (name, is_it) in cases {
+    for (name, is_expected) in cases {
         let found = refusal(&one(name));
 
-        assert!(is_it(&found), "{name:?}: {found:?}");
+        assert!(is_expected(&found), "{name:?}: {found:?}");
     }
     let latin1 = patch(one("a?b"), b"a?b", b"a\xffb");
     assert!(matches!(refusal(&latin1), Refusal::NotText));
 }
 
 #[test]
-fn names_that_are_there_twice_are_refused() {
+fn rejects_duplicate_names() {
     let twice = patch(
         pack(&[("one", b"x"), ("two", b"y")], options()),
         b"two",
@@ -172,7 +171,7 @@ fn names_that_are_there_twice_are_refused() {
 }
 
 #[test]
-fn only_plain_files_are_taken() {
+fn rejects_symlinks_and_special_files() {
     for (mode, is_link) in [
         (0o120_777_u32, true),
         (0o060_600, false),
@@ -193,7 +192,7 @@ fn only_plain_files_are_taken() {
 }
 
 #[test]
-fn encrypted_and_strange_entries_are_refused() {
+fn rejects_encryption_and_unsupported_compression() {
     let mut encrypted = patch_central(one("x"), 8, &[1, 0]);
     encrypted[6] = 1;
     let mut strange = patch_central(one("x"), 10, &[14, 0]);
@@ -204,12 +203,12 @@ fn encrypted_and_strange_entries_are_refused() {
 }
 
 #[test]
-fn a_bomb_is_measured_by_what_comes_out() {
+fn rejects_a_zip_bomb_regardless_of_its_declared_size() {
     let zeros = vec![0; 4 << 20];
     let packed = options().compression_method(CompressionMethod::Deflated);
     let bomb = pack(&[("key.pem", &zeros)], packed);
     assert!(bomb.len() < 32 << 10);
-    // The same, saying that a single byte comes out.
+    // The same archive, with a declared uncompressed size of one byte.
     let mut lying = patch_central(bomb.clone(), 24, &1_u32.to_le_bytes());
     lying[22..26].copy_from_slice(&1_u32.to_le_bytes());
 
@@ -222,7 +221,7 @@ fn a_bomb_is_measured_by_what_comes_out() {
 }
 
 #[test]
-fn all_files_together_are_bounded() {
+fn limits_the_total_size() {
     let zeros = vec![0; 1 << 20];
     let names: Vec<String> = (0..9).map(|number| format!("file{number}")).collect();
     let entries: Vec<(&str, &[u8])> = names
@@ -239,8 +238,8 @@ fn all_files_together_are_bounded() {
 }
 
 #[test]
-fn entries_are_counted() {
-    let names: Vec<String> = (0..=MOST_ENTRIES)
+fn limits_the_number_of_entries() {
+    let names: Vec<String> = (0..=MAX_ENTRIES)
         .map(|number| format!("f{number}"))
         .collect();
     let entries: Vec<(&str, &[u8])> = names
@@ -257,7 +256,7 @@ fn entries_are_counted() {
 }
 
 #[test]
-fn what_is_no_archive_or_has_nothing_in_it_is_refused() {
+fn rejects_invalid_and_empty_archives() {
     let empty = pack(&[], options());
     let only_directories = pack(&[("tls/", b"")], options());
 
@@ -269,7 +268,7 @@ fn what_is_no_archive_or_has_nothing_in_it_is_refused() {
 }
 
 #[test]
-fn a_cut_or_a_changed_byte_never_passes_as_a_file() {
+fn truncation_and_corruption_never_yield_wrong_content() {
     let packed = options().compression_method(CompressionMethod::Deflated);
     let text = b"-----BEGIN CERTIFICATE-----".repeat(20);
     let archive = pack(&[("ca.pem", &text)], packed);
@@ -288,7 +287,7 @@ fn a_cut_or_a_changed_byte_never_passes_as_a_file() {
 }
 
 #[test]
-fn a_name_is_shown_without_what_steers_a_terminal() {
+fn errors_escape_control_characters_in_names() {
     let found = unpack(&one("x\u{1b}]0;hi\u{7}`\u{202e}/../y"))
         .unwrap_err()
         .to_string();

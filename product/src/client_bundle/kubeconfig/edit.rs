@@ -1,20 +1,21 @@
-//! Changes the text of a kubeconfig where its tree shall be another one, and nowhere else, so that
-//! comments, order and quotes stay. Who calls it parses what comes out and compares: here a text
-//! that is written in an unusual way may be changed wrongly, and `None` is always a good answer.
+//! Edits only the changed parts of a kubeconfig, which preserves comments, order and quoting.
+//!
+//! Unusually formatted text may be edited incorrectly, so the caller must parse the result and
+//! compare it with the intended tree. Returning `None` is always safe.
 
 use std::ops::Range;
 
 use crate::client_bundle::kubeconfig::tree;
 use crate::client_bundle::kubeconfig::tree::{Key, Kind, Node};
 
-/// A piece of text in the place of another.
+/// Replaces `range` with `text`.
 struct Edit {
     range: Range<usize>,
     text: String,
 }
 
-/// Returns the text with the differences between two trees worked in; `None` where it is not
-/// written line by line.
+/// Applies the differences between `root` and `wanted` to `text`. Returns `None` if the affected
+/// parts are not in block style.
 pub(super) fn splice(text: &str, root: &Node, wanted: &Node) -> Option<String> {
     let (Kind::Map(old), Kind::Map(new)) = (&root.kind, &wanted.kind) else {
         return None;
@@ -27,10 +28,10 @@ pub(super) fn splice(text: &str, root: &Node, wanted: &Node) -> Option<String> {
     let mut appended = String::new();
     for (key, value) in new {
         match old.iter().find(|(found, _)| found.name == key.name) {
-            Some((_, same)) if same.is_like(value) => {}
+            Some((_, same)) if same.has_same_value(value) => {}
             Some((found, old)) => edits.extend(change(text, found, old, value)?),
             None => {
-                let entry = Node::made(Kind::Map(vec![(key.clone(), value.clone())]));
+                let entry = Node::synthetic(Kind::Map(vec![(key.clone(), value.clone())]));
                 tree::block(&entry, 0, &mut appended);
             }
         }
@@ -38,8 +39,8 @@ pub(super) fn splice(text: &str, root: &Node, wanted: &Node) -> Option<String> {
     if !appended.is_empty() {
         edits.push(append(text, root.end, appended.trim_end()));
     }
-    // From the end: the places before stay where they are. Of two at one place the later comes
-    // first.
+    // Apply the edits back to front, so that the remaining offsets stay valid. Of two edits at the
+    // same offset, the later one is applied first.
     edits.sort_by_key(|edit| edit.range.start);
     let mut edited = text.to_owned();
     for edit in edits.into_iter().rev() {
@@ -51,7 +52,7 @@ pub(super) fn splice(text: &str, root: &Node, wanted: &Node) -> Option<String> {
     Some(edited)
 }
 
-/// Returns the edits that make a value of the document another one.
+/// Returns the edits that change the value of `key` from `old` to `new`.
 fn change(text: &str, key: &Key, old: &Node, new: &Node) -> Option<Vec<Edit>> {
     match (&old.kind, &new.kind) {
         (Kind::List(items), Kind::List(wanted)) if !items.is_empty() => {
@@ -66,7 +67,7 @@ fn change(text: &str, key: &Key, old: &Node, new: &Node) -> Option<Vec<Edit>> {
                 lines.push_str("\n- ");
                 lines.push_str(&tree::item(one, 2));
             }
-            let range = behind_key(text, key, old)?;
+            let range = value_range(text, key, old)?;
             Some(vec![Edit { range, text: lines }])
         }
         (
@@ -76,7 +77,7 @@ fn change(text: &str, key: &Key, old: &Node, new: &Node) -> Option<Vec<Edit>> {
                 is_plain,
             },
         ) => {
-            let range = behind_key(text, key, old)?;
+            let range = value_range(text, key, old)?;
             let text = format!(" {}", tree::scalar(word, *is_plain));
             Some(vec![Edit { range, text }])
         }
@@ -87,7 +88,7 @@ fn change(text: &str, key: &Key, old: &Node, new: &Node) -> Option<Vec<Edit>> {
 fn change_list(text: &str, list: &Node, items: &[Node], wanted: &[Node]) -> Option<Vec<Edit>> {
     let mut edits = Vec::new();
     for (old, new) in items.iter().zip(wanted) {
-        if old.is_like(new) {
+        if old.has_same_value(new) {
             continue;
         }
         let indent = column(text, old.start)?;
@@ -109,7 +110,7 @@ fn change_list(text: &str, list: &Node, items: &[Node], wanted: &[Node]) -> Opti
     Some(edits)
 }
 
-/// Puts lines behind the line in which something ends.
+/// Inserts lines below the last non-blank text before the offset `after`.
 fn append(text: &str, after: usize, lines: &str) -> Edit {
     let after = text[..after].trim_end().len();
     let end = text[after..].find('\n').map_or(text.len(), |at| after + at);
@@ -119,25 +120,25 @@ fn append(text: &str, after: usize, lines: &str) -> Edit {
     }
 }
 
-/// Returns the place of a value on the line of its key, from the colon on.
-fn behind_key(text: &str, key: &Key, value: &Node) -> Option<Range<usize>> {
+/// Returns the range from just after the key's colon to the end of the value.
+fn value_range(text: &str, key: &Key, value: &Node) -> Option<Range<usize>> {
     let colon = key.end + text[key.end..].find(|char: char| !char.is_whitespace())?;
     if !text[colon..].starts_with(':') {
         return None;
     }
     let start = colon + 1;
-    // What is left out may stand anywhere behind its key.
+    // The parser may place an omitted value anywhere after its key.
     let is_left_out = text[value.start..value.end].trim().is_empty();
     let end = if is_left_out { start } else { end(text, value) };
     (end >= start).then_some(start..end)
 }
 
-/// Returns where a value ends, without the line ends behind it.
+/// Returns the end offset of a value, excluding trailing whitespace.
 fn end(text: &str, value: &Node) -> usize {
     value.start + text[value.start..value.end].trim_end().len()
 }
 
-/// Returns how many spaces and dashes stand before a place in its line.
+/// Returns the column of an offset, if only spaces and dashes precede it on its line.
 fn column(text: &str, place: usize) -> Option<usize> {
     let start = text[..place].rfind('\n').map_or(0, |end| end + 1);
     let before = &text[start..place];

@@ -1,31 +1,28 @@
-//! Merges the access to a cluster into a kubeconfig, and leaves everything else in it as it is.
+//! Merges a cluster's entries into an existing kubeconfig, and preserves everything else.
 
 use secrecy::SecretString;
 
 use crate::client_bundle::kubeconfig::tree::{Kind, Node};
 use crate::client_bundle::kubeconfig::{Access, KubeconfigError, edit, tree};
 
-/// The lists of a kubeconfig, with what each entry holds beside its name.
+/// The top-level lists of named entries in a kubeconfig.
 const LISTS: [&str; 3] = ["clusters", "contexts", "users"];
 
-/// What became of the current context.
+/// The effect of a merge on `current-context`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CurrentContext {
-    /// There was none; it is that of the cluster now.
+    /// No context was selected; the merge selected this cluster's context.
     Set,
-    /// It is that of the cluster already.
+    /// This cluster's context was already selected.
     Already,
-    /// It is another one, and stays.
+    /// Another context remains selected.
     Kept(String),
 }
 
-/// A kubeconfig that has the access in it.
 pub struct Merged {
-    /// Its text.
     pub text: SecretString,
-    /// What became of the current context.
     pub current: CurrentContext,
-    /// Whether it had to be written anew: values and order are as before, comments are gone.
+    /// Whether the file had to be regenerated, which preserves values and order but not comments.
     pub is_rewritten: bool,
 }
 
@@ -38,17 +35,17 @@ impl std::fmt::Debug for Merged {
     }
 }
 
-/// Merges: entries of an earlier merge are replaced, the current context is set where there is
-/// none, and everything else stays, comments included.
+/// Merges `access` into a kubeconfig. Replaces the entries of an earlier merge, sets the current
+/// context if it is unset, and preserves everything else, including comments.
 ///
 /// # Errors
 ///
-/// Fails where the text is no kubeconfig, where it has a context or cluster of the same name that
-/// is somebody else's, and where it has YAML that could not be written again as it was.
+/// Fails if the text is not a kubeconfig, has a context or cluster of the same name that launchpad
+/// did not create, or uses YAML features that cannot be round-tripped.
 pub fn merge(existing: &str, access: &Access) -> Result<Merged, KubeconfigError> {
     let Some(root) = tree::parse(existing)? else {
         use secrecy::ExposeSecret as _;
-        // Comments may stand in an empty file.
+        // A file without a document may still contain comments.
         let mut text = existing.trim_end().to_owned();
         if !text.is_empty() {
             text.push('\n');
@@ -61,15 +58,14 @@ pub fn merge(existing: &str, access: &Access) -> Result<Merged, KubeconfigError>
         });
     };
     check_tree(existing, &root)?;
-    refuse_others(existing, &root, access)?;
+    reject_foreign_entries(existing, &root, access)?;
     let current = match root.text_at("current-context") {
         None | Some("") => CurrentContext::Set,
         Some(name) if name == access.name => CurrentContext::Already,
         Some(name) => CurrentContext::Kept(name.to_owned()),
     };
     let wanted = wanted(&root, access, &current);
-    let is_as_wanted =
-        |text: &String| matches!(tree::parse(text), Ok(Some(found)) if found.is_like(&wanted));
+    let is_as_wanted = |text: &String| matches!(tree::parse(text), Ok(Some(found)) if found.has_same_value(&wanted));
     let edited = edit::splice(existing, &root, &wanted).filter(is_as_wanted);
     Ok(Merged {
         is_rewritten: edited.is_none(),
@@ -78,11 +74,7 @@ pub fn merge(existing: &str, access: &Access) -> Result<Merged, KubeconfigError>
     })
 }
 
-/// Checks that a text is a kubeconfig that can be merged into.
-///
-/// # Errors
-///
-/// Fails where it is none, with the place.
+/// Checks that `text` is a kubeconfig that [`merge()`] supports. The error includes the position.
 pub fn check(text: &str) -> Result<(), KubeconfigError> {
     match tree::parse(text)? {
         Some(root) => check_tree(text, &root),
@@ -90,7 +82,7 @@ pub fn check(text: &str) -> Result<(), KubeconfigError> {
     }
 }
 
-/// Checks that a document is a kubeconfig.
+/// Checks that a parsed document has the structure of a kubeconfig.
 pub(super) fn check_tree(text: &str, root: &Node) -> Result<(), KubeconfigError> {
     let wrong = |node: &Node, what: String| Err(KubeconfigError::at(text, node.start, what));
     let no_kubeconfig = |node| wrong(node, "this is no kubeconfig".to_owned());
@@ -127,7 +119,7 @@ pub(super) fn check_tree(text: &str, root: &Node) -> Result<(), KubeconfigError>
     Ok(())
 }
 
-/// Returns the entry of a list that has a name.
+/// Finds an entry of a top-level list by name.
 pub(super) fn named<'n>(root: &'n Node, list: &str, name: &str) -> Option<&'n Node> {
     entries(root, list)
         .iter()
@@ -141,9 +133,9 @@ fn entries<'n>(root: &'n Node, list: &str) -> &'n [Node] {
     }
 }
 
-/// Refuses to take over what an earlier merge has not made. That is known by its form: the context
-/// leads to the cluster of its own name, and to a user `…@<cluster>`.
-fn refuse_others(text: &str, root: &Node, access: &Access) -> Result<(), KubeconfigError> {
+/// Refuses to overwrite entries that launchpad did not create. A context from an earlier merge
+/// refers to the cluster of the same name and to a user `…@<cluster>`.
+fn reject_foreign_entries(text: &str, root: &Node, access: &Access) -> Result<(), KubeconfigError> {
     let name = access.name.as_str();
     let suffix = format!("@{name}");
     let is_ours = |user: Option<&str>| user.is_some_and(|user| user.ends_with(&suffix));
@@ -175,7 +167,7 @@ fn refuse_others(text: &str, root: &Node, access: &Access) -> Result<(), Kubecon
     Err(KubeconfigError::at(text, entry.start, what))
 }
 
-/// Returns the tree as it shall be.
+/// Returns the merged tree.
 fn wanted(root: &Node, access: &Access, current: &CurrentContext) -> Node {
     let mut wanted = root.clone();
     put(&mut wanted, "clusters", access.cluster_entry());
@@ -187,7 +179,7 @@ fn wanted(root: &Node, access: &Access, current: &CurrentContext) -> Node {
     wanted
 }
 
-/// Returns the entry of the context; a namespace that the user has set in it stays.
+/// Returns the context entry, preserving a namespace that the user has set.
 fn context(root: &Node, access: &Access) -> Node {
     let old = named(root, "contexts", &access.name).and_then(|entry| entry.at("context"));
     match old.map(|context| &context.kind) {
@@ -196,7 +188,7 @@ fn context(root: &Node, access: &Access) -> Node {
     }
 }
 
-/// Puts an entry into a list: in the place of that of its name, or at the end.
+/// Replaces the list entry of the same name, or appends `entry` if there is none.
 fn put(root: &mut Node, list: &str, entry: Node) {
     let name = entry.text_at("name").map(str::to_owned);
     let mut all = entries(root, list).to_vec();
@@ -204,7 +196,7 @@ fn put(root: &mut Node, list: &str, entry: Node) {
         .iter_mut()
         .find(|old| old.text_at("name") == name.as_deref())
     {
-        Some(old) if old.is_like(&entry) => {}
+        Some(old) if old.has_same_value(&entry) => {}
         Some(old) => *old = entry,
         None => all.push(entry),
     }

@@ -1,8 +1,11 @@
-//! Kubeconfig files: that of a client bundle named after its cluster, and merged into another one.
+//! Parses the kubeconfig of a client bundle, and merges it into another kubeconfig without I/O.
 //!
-//! Pure: texts in, texts out. MKE names everything in its `kube.yml` after the address of a
-//! manager and the user (`ucp_10.0.0.1:6443_admin`); here the context and the cluster are called as
-//! the cluster is, and the user `<user>@<cluster>`. Nothing that has a key in it can be printed.
+//! MKE names every entry in `kube.yml` after a manager's address and the user
+//! (`ucp_10.0.0.1:6443_admin`). This module names the context and the cluster entry after the
+//! cluster, and the user `<user>@<cluster>`. Types that hold a private key never print it.
+//!
+//! `tree` parses and writes the YAML, `merge` computes the merged tree, and `edit` applies the
+//! differences to the original text.
 
 mod edit;
 mod merge;
@@ -15,15 +18,13 @@ use secrecy::SecretString;
 pub use merge::{CurrentContext, Merged, check, merge};
 use tree::{Kind, Node};
 
-/// Why a text is no kubeconfig, or cannot be merged into.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}, column {column}: {what}")]
 pub struct KubeconfigError {
-    /// The line, from 1.
+    /// Starts at 1.
     pub line: usize,
-    /// The column, from 1.
+    /// Starts at 1.
     pub column: usize,
-    /// What is wrong there.
     pub what: String,
 }
 
@@ -39,11 +40,11 @@ impl KubeconfigError {
     }
 }
 
-/// Access to a cluster: what a kubeconfig has to hold for it.
+/// The kubeconfig entries for one cluster: its server, user and context.
 pub struct Access {
-    /// What the context and the cluster are called.
+    /// The name of both the context and the cluster entry.
     pub name: String,
-    /// What the user is called.
+    /// The name of the user entry.
     pub user: String,
     /// The address of the Kubernetes API.
     pub server: String,
@@ -58,11 +59,11 @@ impl fmt::Debug for Access {
 }
 
 impl Access {
-    /// Takes the access of a user from the `kube.yml` of a client bundle.
+    /// Extracts the current context from the `kube.yml` of a client bundle.
     ///
     /// # Errors
     ///
-    /// Fails where the text is no kubeconfig, or its current context leads nowhere.
+    /// Fails if the text is not a kubeconfig, or its current context refers to missing entries.
     pub fn parse(kube_yml: &str, cluster: &str, user: &str) -> Result<Self, KubeconfigError> {
         let wrong = |place: usize, what: String| KubeconfigError::at(kube_yml, place, what);
         let Some(root) = tree::parse(kube_yml)? else {
@@ -101,7 +102,7 @@ impl Access {
         })
     }
 
-    /// Returns a kubeconfig with this access alone.
+    /// Returns a standalone kubeconfig with only these entries.
     pub fn document(&self) -> SecretString {
         let root = Node::map([
             ("apiVersion", Node::word("v1")),
@@ -125,9 +126,9 @@ impl Access {
         Node::map([("name", name), ("user", self.credentials.clone())])
     }
 
-    /// Returns the entry of the context, with further keys that it had before.
+    /// Returns the context entry, including the additional keys in `kept`.
     fn context_entry(&self, kept: &[(tree::Key, Node)]) -> Node {
-        let mut context = Node::made(Kind::Map(kept.to_vec()));
+        let mut context = Node::synthetic(Kind::Map(kept.to_vec()));
         context.set("cluster", Node::text(&self.name));
         context.set("user", Node::text(&self.user));
         let name = Node::text(&self.name);
@@ -136,7 +137,7 @@ impl Access {
 }
 
 fn list(entry: Node) -> Node {
-    Node::made(Kind::List(vec![entry]))
+    Node::synthetic(Kind::List(vec![entry]))
 }
 
 #[cfg(test)]

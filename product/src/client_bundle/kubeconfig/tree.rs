@@ -1,18 +1,17 @@
-//! Kubeconfig files as trees: parsed with the place of each value, and written.
+//! Parses kubeconfig files into trees with source positions, and writes trees as YAML.
 //!
-//! Only what such files have is understood: one document of mappings, lists and texts. Everything
-//! else is refused with its place, as it could not be written again as it was.
+//! Only the YAML that kubeconfig files use is supported: one document of mappings, lists and
+//! scalars. Other features cannot be round-tripped, and are rejected with their position.
 
 use granit_parser::{Event, Parser, ScalarStyle};
 
 use crate::client_bundle::kubeconfig::KubeconfigError;
 
-/// How deep lists and mappings may be nested.
-const DEEPEST: usize = 32;
-/// How many values a file may have.
-const MOST_NODES: usize = 200_000;
+/// Maximum nesting depth of lists and mappings.
+const MAX_DEPTH: usize = 32;
+const MAX_NODES: usize = 200_000;
 
-/// A value, with the bytes of the text that it takes.
+/// A value and its byte range in the source text.
 #[derive(Clone)]
 pub(super) struct Node {
     pub(super) start: usize,
@@ -20,7 +19,6 @@ pub(super) struct Node {
     pub(super) kind: Kind,
 }
 
-/// What a value is.
 #[derive(Clone)]
 pub(super) enum Kind {
     Scalar { text: String, is_plain: bool },
@@ -28,7 +26,6 @@ pub(super) enum Kind {
     Map(Vec<(Key, Node)>),
 }
 
-/// A key of a mapping.
 #[derive(Clone)]
 pub(super) struct Key {
     pub(super) name: String,
@@ -37,38 +34,37 @@ pub(super) struct Key {
 }
 
 impl Node {
-    /// Makes a value that stands in no text.
-    pub(super) fn made(kind: Kind) -> Self {
+    /// Creates a node that has no position in the source text.
+    pub(super) fn synthetic(kind: Kind) -> Self {
         let (start, end) = (0, 0);
         Self { start, end, kind }
     }
 
-    /// Makes a text.
+    /// Creates a string, which is quoted on output if necessary.
     pub(super) fn text(text: &str) -> Self {
-        Self::made(Kind::Scalar {
+        Self::synthetic(Kind::Scalar {
             text: text.to_owned(),
             is_plain: false,
         })
     }
 
-    /// Makes a word that is written without quotes.
+    /// Creates a scalar that is written without quotes.
     pub(super) fn word(text: &str) -> Self {
-        Self::made(Kind::Scalar {
+        Self::synthetic(Kind::Scalar {
             text: text.to_owned(),
             is_plain: true,
         })
     }
 
-    /// Makes a mapping.
     pub(super) fn map<const N: usize>(entries: [(&str, Node); N]) -> Self {
-        let mut map = Self::made(Kind::Map(Vec::new()));
+        let mut map = Self::synthetic(Kind::Map(Vec::new()));
         for (key, value) in entries {
             map.set(key, value);
         }
         map
     }
 
-    /// Returns the text, where it is one that says something.
+    /// Returns the text of a non-null scalar.
     pub(super) fn as_text(&self) -> Option<&str> {
         match &self.kind {
             Kind::Scalar { text, .. } if !self.is_null() => Some(text),
@@ -76,7 +72,6 @@ impl Node {
         }
     }
 
-    /// Whether it is left out.
     pub(super) fn is_null(&self) -> bool {
         match &self.kind {
             Kind::Scalar { text, is_plain } => {
@@ -86,7 +81,7 @@ impl Node {
         }
     }
 
-    /// Returns the value of a key.
+    /// Looks up a key in a mapping.
     pub(super) fn at(&self, key: &str) -> Option<&Node> {
         match &self.kind {
             Kind::Map(entries) => entries
@@ -97,12 +92,11 @@ impl Node {
         }
     }
 
-    /// Returns the text of a key.
     pub(super) fn text_at(&self, key: &str) -> Option<&str> {
         self.at(key).and_then(Self::as_text)
     }
 
-    /// Sets the value of a key, where it stands or at the end.
+    /// Replaces the value of a key in place, or appends the key if it is new.
     pub(super) fn set(&mut self, key: &str, value: Node) {
         let Kind::Map(entries) = &mut self.kind else {
             return;
@@ -117,27 +111,28 @@ impl Node {
         }
     }
 
-    /// Whether two values say the same, wherever they stand.
-    pub(super) fn is_like(&self, other: &Node) -> bool {
+    /// Compares two values, ignoring their positions.
+    pub(super) fn has_same_value(&self, other: &Node) -> bool {
         match (&self.kind, &other.kind) {
             (Kind::Scalar { text, .. }, Kind::Scalar { text: theirs, .. }) => {
                 text == theirs && self.is_null() == other.is_null()
             }
             (Kind::List(ours), Kind::List(theirs)) => {
                 let mut pairs = ours.iter().zip(theirs);
-                ours.len() == theirs.len() && pairs.all(|(one, two)| one.is_like(two))
+                ours.len() == theirs.len() && pairs.all(|(one, two)| one.has_same_value(two))
             }
             (Kind::Map(ours), Kind::Map(theirs)) => {
                 let mut pairs = ours.iter().zip(theirs);
                 ours.len() == theirs.len()
-                    && pairs.all(|(one, two)| one.0.name == two.0.name && one.1.is_like(&two.1))
+                    && pairs
+                        .all(|(one, two)| one.0.name == two.0.name && one.1.has_same_value(&two.1))
             }
             _ => false,
         }
     }
 }
 
-/// Reads a file; nothing where it is empty.
+/// Returns `None` if the file is empty.
 pub(super) fn parse(text: &str) -> Result<Option<Node>, KubeconfigError> {
     let mut reader = Reader {
         text,
@@ -163,7 +158,7 @@ pub(super) fn parse(text: &str) -> Result<Option<Node>, KubeconfigError> {
     Ok(root.filter(|root| !root.is_null()))
 }
 
-/// An event, and the bytes of the text that it takes.
+/// A parser event and its byte range.
 type Next<'t> = (Event<'t>, usize, usize);
 
 struct Reader<'t> {
@@ -183,7 +178,7 @@ impl<'t> Reader<'t> {
                 None => return Ok(None),
                 Some(Err(error)) => {
                     let at = error.marker().byte_offset().unwrap_or(0);
-                    // What the parser found may be a part of a key: only the kind is told.
+                    // The offending text may be part of a private key, so report only the kind.
                     return Err(self.wrong(at, format!("not valid YAML: {}", error.kind())));
                 }
                 Some(Ok((Event::Comment(..) | Event::StreamStart, _))) => {}
@@ -205,7 +200,7 @@ impl<'t> Reader<'t> {
     fn node(&mut self, next: Next<'t>, depth: usize) -> Result<Node, KubeconfigError> {
         let (event, start, end) = next;
         self.nodes += 1;
-        if depth > DEEPEST || self.nodes > MOST_NODES {
+        if depth > MAX_DEPTH || self.nodes > MAX_NODES {
             return Err(self.wrong(start, "the file is too deep or too large for a kubeconfig"));
         }
         match event {
@@ -227,8 +222,8 @@ impl<'t> Reader<'t> {
         }
     }
 
-    /// The end of what is in brackets is its bracket; that of anything else stands somewhere behind
-    /// it.
+    /// Returns the end offset of a collection. A flow collection ends at its closing bracket. A
+    /// block collection ends with its last value, because its end event can come much later.
     fn end(&self, start: usize, last: usize, end: usize) -> usize {
         let is_in_brackets = self.text[start..].starts_with(['[', '{']);
         if is_in_brackets { end } else { last }
@@ -274,7 +269,7 @@ impl<'t> Reader<'t> {
             }
             let value = self.expect()?;
             let mut value = self.node(value, depth + 1)?;
-            // What is left out has no place of its own.
+            // An omitted value has no position of its own.
             value.start = value.start.max(end);
             value.end = value.end.max(end);
             entries.push((Key { name, start, end }, value));
@@ -282,28 +277,28 @@ impl<'t> Reader<'t> {
     }
 }
 
-/// Returns as much of a name as fits into a message, without what steers a terminal.
+/// Truncates a name for use in a message, and escapes control characters.
 pub(super) fn shown(name: &str) -> String {
     let escaped = name.escape_debug().to_string();
     escaped.chars().take(80).collect()
 }
 
-/// Writes a mapping as a document.
+/// Writes a mapping as a YAML document.
 pub(super) fn document(root: &Node) -> String {
     let mut text = String::new();
     block(root, 0, &mut text);
     text
 }
 
-/// Writes an item of a list: its first line stands behind its dash, the others at `indent`; no
-/// line end is behind it.
+/// Writes a list item without its dash or a trailing newline. All lines but the first are indented
+/// by `indent`.
 pub(super) fn item(node: &Node, indent: usize) -> String {
     let mut text = String::new();
     block(node, indent, &mut text);
     text.trim().to_owned()
 }
 
-/// Writes what stands on lines of its own.
+/// Writes a node in block style.
 pub(super) fn block(node: &Node, indent: usize, out: &mut String) {
     let pad = " ".repeat(indent);
     match &node.kind {
@@ -312,7 +307,7 @@ pub(super) fn block(node: &Node, indent: usize, out: &mut String) {
                 out.push_str(&pad);
                 out.push_str(&scalar(&key.name, false));
                 out.push(':');
-                behind(value, indent, out);
+                mapping_value(value, indent, out);
             }
         }
         Kind::List(items) if !items.is_empty() => {
@@ -331,13 +326,13 @@ pub(super) fn block(node: &Node, indent: usize, out: &mut String) {
     }
 }
 
-fn behind(value: &Node, indent: usize, out: &mut String) {
+fn mapping_value(value: &Node, indent: usize, out: &mut String) {
     match &value.kind {
         Kind::Map(entries) if !entries.is_empty() => {
             out.push('\n');
             block(value, indent + 2, out);
         }
-        // As `kubectl` writes them: the dashes stand below the key.
+        // Like `kubectl`, align the dashes with the key.
         Kind::List(items) if !items.is_empty() => {
             out.push('\n');
             block(value, indent, out);
@@ -352,17 +347,17 @@ fn behind(value: &Node, indent: usize, out: &mut String) {
     }
 }
 
-/// Writes a scalar on one line; a plain one was read as such.
+/// Writes a scalar on one line. `is_plain` means that the scalar was unquoted in the source.
 pub(super) fn scalar(text: &str, is_plain: bool) -> String {
-    if (is_plain && !text.contains('\n')) || is_harmless(text) {
+    if (is_plain && !text.contains('\n')) || is_safe_unquoted(text) {
         return text.to_owned();
     }
-    // A text of JSON is one of YAML. It always has one.
+    // A JSON string is also a valid YAML string, and serialising a string cannot fail.
     serde_json::to_string(text).unwrap_or_default()
 }
 
-/// Whether every reader takes a text for itself, without quotes.
-fn is_harmless(text: &str) -> bool {
+/// Returns whether every YAML parser reads the unquoted text as the same string.
+fn is_safe_unquoted(text: &str) -> bool {
     let is_word = |char: char| char.is_ascii_alphanumeric() || "-_./@+=:".contains(char);
     let is_other = matches!(
         text.to_ascii_lowercase().as_str(),
