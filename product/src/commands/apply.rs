@@ -62,7 +62,7 @@ use crate::swarm::unlisted_nodes::presumed_node;
 
 type List = Vec<Box<dyn AnyPhase<MkeDomain>>>;
 
-/// Returns the phases that look at hosts.
+/// Returns the phases that connect to the hosts and gather their facts.
 pub(crate) fn observe(connecting: Connecting, facts_for: Use) -> Vec<Box<dyn Observe<MkeDomain>>> {
     vec![
         Box::new(Connect(Arc::new(connecting))),
@@ -70,12 +70,11 @@ pub(crate) fn observe(connecting: Connecting, facts_for: Use) -> Vec<Box<dyn Obs
     ]
 }
 
-/// Returns the phases that tidy up at the end of every run.
+/// Returns the phases that clean up at the end of every run.
 pub(crate) fn closing() -> Vec<Box<dyn Closing<MkeDomain>>> {
     vec![Box::new(CloseConnection)]
 }
 
-/// Returns the phases of `apply`.
 pub fn apply(connecting: Connecting, backups: Option<Backups>) -> Manager<MkeDomain> {
     let back_up = BackUpMke {
         occasion: Occasion::Upgrade,
@@ -101,14 +100,15 @@ pub fn apply(connecting: Connecting, backups: Option<Backups>) -> Manager<MkeDom
     }
 }
 
-/// What a cluster has lost, as far as it changes the order of the phases.
+/// The kinds of damage to a cluster that affect the order of the phases.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 struct Damage {
-    /// A lost manager, or the old node of a wiped host, is removed before any other change of the swarm.
+    /// Removes a lost manager, or the old node of a wiped host, before any other swarm change.
     has_lost_node: bool,
-    /// The same for a lost replica of MSR.
+    /// Removes a lost MSR replica equally early.
     has_lost_replica: bool,
-    /// Engines restart after the replacements have joined. An upgrade of MKE needs the new engines first.
+    /// Restarts engines only after the replacements have joined. Not set during an MKE upgrade,
+    /// which needs the new engines first.
     restarts_last: bool,
 }
 
@@ -127,7 +127,7 @@ fn repair(back_up: &BackUpMke, hosts: &Hosts) -> Option<Repair<MkeDomain>> {
         return Some(Repair { list, first });
     }
     let has_lost_node = prune::removes_lost_node(hosts);
-    let replicas = remove_msr_replicas::strangers(hosts);
+    let replicas = remove_msr_replicas::unlisted_replicas(hosts);
     let has_lost_replica = replicas.iter().any(|(_, answers)| !answers);
     (has_lost_node || has_lost_replica).then(|| Repair {
         list: list(
@@ -142,8 +142,8 @@ fn repair(back_up: &BackUpMke, hosts: &Hosts) -> Option<Repair<MkeDomain>> {
     })
 }
 
-/// Returns the hosts whose engines have to run before the rest can be planned: until then, their version and their
-/// membership are unknown.
+/// Returns the hosts whose engines must run before the rest can be planned, because their version
+/// and membership are unknown until then.
 fn first_plan(hosts: &Hosts) -> Option<FirstPlan> {
     let run = &hosts.run;
     let is_unknown = |facts: &Facts| facts.is_silent() || presumed_node(hosts, facts).is_some();
@@ -151,7 +151,7 @@ fn first_plan(hosts: &Hosts) -> Option<FirstPlan> {
         .facts()
         .filter(|(id, facts)| run.may_change(*id) && is_unknown(facts));
     let (hanging, stopped): (Vec<_>, Vec<_>) = unknown.partition(|(_, facts)| facts.is_hanging());
-    // A member whose engine hangs may be needed for the majority until the stopped ones are back.
+    // The quorum may depend on a member with a hanging engine until the stopped members are back.
     let is_needed = |id: HostId| {
         let role = run.role(id);
         role != Role::Worker && stopped.iter().any(|(other, _)| run.role(*other) == role)
@@ -207,7 +207,7 @@ fn list(back_up: &BackUpMke, damage: Damage) -> List {
         Box::new(UpgradeMsr),
     ]);
     if !damage.has_lost_replica {
-        // Healthy replicas count towards the majority until the others have been restarted and upgraded.
+        // Keep healthy replicas for the quorum until the others have been restarted and upgraded.
         list.push(Box::new(RemoveMsrReplicas));
     }
     list.extend::<List>(vec![
@@ -237,12 +237,10 @@ fn engines() -> List {
     ]
 }
 
-/// Returns whether a plan installs MKE.
 pub fn installs_mke(plan: &PlanReport) -> bool {
     has_steps(plan, &InstallMke)
 }
 
-/// Returns whether a plan upgrades MKE without making a backup first.
 pub fn upgrades_without_backup(plan: &PlanReport) -> bool {
     let backs_up = plan.steps.iter().any(|step| step.kind == StepKind::Backup);
     has_steps(plan, &UpgradeMke) && !backs_up

@@ -1,4 +1,4 @@
-//! The certificate that replicas of MSR serve, and the one that the configuration has for them.
+//! Reads the certificate that MSR replicas serve, and compares it with the configured certificate.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,13 +13,12 @@ use crate::facts::Certificate;
 use crate::msr;
 use crate::run::{Hosts, MkeDomain, Run};
 
-/// How long a replica may take to show its certificate.
-const LIMIT: Duration = Duration::from_secs(15);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// How long all replicas may take to serve a new one.
-const CHANGED: Duration = Duration::from_secs(120);
+/// Timeout for all replicas to serve a new certificate.
+const RENEWAL_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Returns the certificate that the configuration has for MSR, if it comes with its key.
+/// Returns the configured MSR certificate, if its key is configured too.
 pub(crate) fn configured(run: &Run) -> Option<Certificate> {
     let parts = &run.msr()?.certificates;
     let text = parts
@@ -31,8 +30,8 @@ pub(crate) fn configured(run: &Run) -> Option<Certificate> {
     Certificate::read(&first.ok()?)
 }
 
-/// Returns the certificate that replicas are to serve instead of theirs, and one that they serve; `None` if there is
-/// nothing to change, or the configuration has an earlier one.
+/// Returns the configured certificate and a served certificate that it should replace. Returns
+/// `None` if all replicas already serve the configured certificate, or if it is the older one.
 pub(crate) fn renewal(hosts: &Hosts) -> Option<(Certificate, &Certificate)> {
     let configured = configured(&hosts.run)?;
     let mut others = served_by_hosts(hosts).filter(|served| **served != configured);
@@ -46,7 +45,7 @@ fn served_by_hosts(hosts: &Hosts) -> impl Iterator<Item = &Certificate> {
         .filter_map(|(_, facts)| facts.probed.msr_certificate.as_ref())
 }
 
-/// Judges the configured certificate, if MSR does not serve it yet.
+/// Reports a configured certificate that is not served yet, and is outdated or expired.
 pub(crate) fn finding(hosts: &Hosts) -> Option<Finding> {
     let configured = configured(&hosts.run)?;
     let newer = served_by_hosts(hosts).find(|served| configured.precedes(served));
@@ -71,11 +70,11 @@ pub(crate) fn finding(hosts: &Hosts) -> Option<Finding> {
     })
 }
 
-/// Waits until all replicas serve a certificate, and takes note of it.
+/// Waits until all replicas serve `wanted`, and records the certificate in the facts.
 ///
 /// # Errors
 ///
-/// Fails at the deadline, naming the host that serves another one.
+/// Fails on timeout, and names the host that serves a different certificate.
 pub(crate) async fn wait(
     cx: &Context<MkeDomain>,
     id: HostId,
@@ -84,7 +83,7 @@ pub(crate) async fn wait(
 ) -> Result<(), Failure> {
     let all = with_replica(hosts);
     let what = "MSR to serve the new certificate";
-    cx.wait_until(id, what, Polling::until(CHANGED), || async {
+    cx.wait_until(id, what, Polling::until(RENEWAL_TIMEOUT), || async {
         let trouble = trouble(cx, &all, wanted).await?;
         Ok(trouble.map_or(Polled::Done(()), Polled::NotYet))
     })
@@ -95,11 +94,8 @@ pub(crate) async fn wait(
     Ok(())
 }
 
-/// Returns whether all replicas serve a certificate; false if there is none to look for.
-///
-/// # Errors
-///
-/// Fails if a host is not connected.
+/// Returns whether all replicas serve `wanted`, or `false` if it is `None`. Fails if a host is not
+/// connected.
 pub(crate) async fn is_served(
     cx: &Context<MkeDomain>,
     hosts: &Hosts,
@@ -112,7 +108,7 @@ pub(crate) async fn is_served(
     Ok(trouble.is_none())
 }
 
-/// Returns the first host that does not serve a certificate, with what it does.
+/// Describes the first host that does not serve `wanted`.
 async fn trouble(
     cx: &Context<MkeDomain>,
     all: &[(HostId, u16)],
@@ -129,27 +125,28 @@ async fn trouble(
     Ok(None)
 }
 
-/// Returns the hosts that have a replica, with its port.
+/// Returns the hosts that have a replica, and the port of each replica.
 pub(crate) fn with_replica(hosts: &Hosts) -> Vec<(HostId, u16)> {
     let all = msr::hosts_of_msr(hosts).filter(|(_, msr)| msr::replica(hosts, *msr).is_some());
     all.map(|(id, msr)| (id, msr::port(&hosts.run, msr)))
         .collect()
 }
 
-/// Returns the certificate that the replica on a host serves.
-///
-/// # Errors
-///
-/// Returns the reason if it shows none.
+/// Returns the certificate that a host's replica serves, or the reason why it cannot be read.
 pub(crate) async fn served(host: &Host, port: u16) -> Result<Certificate, String> {
-    let shown = tokio::time::timeout(LIMIT, show(host, port)).await;
-    shown.unwrap_or_else(|_| Err(format!("no answer within {} s", LIMIT.as_secs())))
+    let shown = tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake(host, port)).await;
+    shown.unwrap_or_else(|_| {
+        Err(format!(
+            "no answer within {} s",
+            HANDSHAKE_TIMEOUT.as_secs()
+        ))
+    })
 }
 
-async fn show(host: &Host, port: u16) -> Result<Certificate, String> {
+async fn handshake(host: &Host, port: u16) -> Result<Certificate, String> {
     let stream = host.dial("127.0.0.1", port).await;
     let stream = stream.map_err(|error| error.to_string())?;
-    // The connection is closed after the handshake, and nothing is sent over it.
+    // Verification is unnecessary: the connection is closed after the handshake, and sends no data.
     let tls = rig::tls::unverified().map_err(|error| error.to_string())?;
     let name = ServerName::IpAddress(std::net::IpAddr::from([127, 0, 0, 1]).into());
     let connector = tokio_rustls::TlsConnector::from(Arc::new(tls));

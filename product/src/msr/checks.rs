@@ -1,4 +1,4 @@
-//! Judges what is known of MSR: whether it can become what the configuration says.
+//! Checks that MSR can be brought from its observed state to the configured state.
 
 use std::cmp::Ordering;
 
@@ -9,7 +9,6 @@ use crate::facts::{Facts, MsrTrouble};
 use crate::msr::{self, certificate, reconfigure_msr, remove_msr_replicas};
 use crate::run::Hosts;
 
-/// Returns every problem.
 pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     if hosts.run.msr().is_none() {
         return unmanaged(hosts);
@@ -18,19 +17,19 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     found.extend(version(hosts));
     found.extend(password(hosts));
     found.extend(health(hosts));
-    found.extend(change_of_all(hosts));
+    found.extend(unresponsive_replica(hosts));
     found.extend(without_images(hosts));
     found.extend(certificate::finding(hosts));
     found.extend(reconfigure_msr::finding(hosts));
     found.extend(parity(hosts));
     found.extend(ports(hosts));
-    found.extend(elsewhere(hosts));
+    found.extend(only_on_unlisted_nodes(hosts));
     found.extend(earlier_data(hosts));
     found.extend(remove_msr_replicas::findings(hosts));
     found
 }
 
-/// Whether the version runs on the MKE and the engines that the hosts will have.
+/// Checks that the MSR version is compatible with the configured MKE and engine versions.
 fn fit(hosts: &Hosts) -> Vec<Finding> {
     let run = &hosts.run;
     let compatibility = &run.inputs.compatibility;
@@ -42,7 +41,7 @@ fn fit(hosts: &Hosts) -> Vec<Finding> {
         true => Finding::error(None, incompatibility.message, incompatibility.hint),
         false => Finding::warning(None, incompatibility.message, incompatibility.hint),
     });
-    // Replicas that are there are upgraded after the engines: their version has to run on the new ones, too.
+    // Engines are upgraded before replicas, so the installed MSR must also run on the new engines.
     let installed = msr::hosts_of_msr(hosts).filter_map(|(_, msr)| msr?.version.as_deref());
     let installed = installed.filter_map(|version| Version::parse(version).ok());
     let too_old = installed
@@ -78,7 +77,7 @@ fn fit(hosts: &Hosts) -> Vec<Finding> {
     incompatibility.into_iter().chain(order).collect()
 }
 
-/// Whether one upgrade leads from the version that is installed to the one that is wanted.
+/// Checks that the configured version can be reached in a single upgrade.
 fn version(hosts: &Hosts) -> Vec<Finding> {
     let Some(msr) = hosts.run.msr() else {
         return Vec::new();
@@ -118,13 +117,13 @@ fn version(hosts: &Hosts) -> Vec<Finding> {
     installed.filter_map(judge).take(1).collect()
 }
 
-/// The vendor's tool gets into the cluster as its administrator.
+/// The MSR installer needs the password of MKE's administrator to log in.
 fn password(hosts: &Hosts) -> Option<Finding> {
     let run = &hosts.run;
     let lacks_one = |(_, msr): (_, Option<&crate::facts::MsrOnHost>)| {
         msr.is_none_or(|found| found.replica.is_none()) || run.is_msr_outdated(msr)
     };
-    // An install of MKE can make one up.
+    // A new installation of MKE can generate the password.
     let will_be_known = hosts.cluster.mke_version().is_none();
     let is_missing = msr::login(run).is_none() && !will_be_known;
     let is_needed = msr::hosts_of_msr(hosts).any(lacks_one) || reconfigure_msr::is_needed(hosts);
@@ -137,7 +136,7 @@ fn password(hosts: &Hosts) -> Option<Finding> {
     })
 }
 
-/// Replicas that do not serve: nothing may be done to the others then.
+/// Reports unhealthy replicas, because changing the other replicas would be unsafe.
 fn health(hosts: &Hosts) -> Vec<Finding> {
     let run = &hosts.run;
     let is_started = |id| run.may_change(id) && hosts.facts_of(id).is_some_and(Facts::is_silent);
@@ -180,7 +179,7 @@ fn health(hosts: &Hosts) -> Vec<Finding> {
     msr::troubled(hosts).map(finding).collect()
 }
 
-/// A new, empty registry must not take the place of one that can be rebuilt from its volumes.
+/// Prevents a new, empty registry from replacing a registry that can be rebuilt from its volumes.
 fn earlier_data(hosts: &Hosts) -> Vec<Finding> {
     if msr::existing(hosts).is_some() {
         return Vec::new();
@@ -200,7 +199,7 @@ fn earlier_data(hosts: &Hosts) -> Vec<Finding> {
     hosts.facts().filter_map(finding).collect()
 }
 
-/// More than half of the replicas have to answer.
+/// Warns about an even number of replicas, because a quorum requires more than half of them.
 fn parity(hosts: &Hosts) -> Option<Finding> {
     let count = hosts.run.msr_hosts().len();
     (count > 0 && count.is_multiple_of(2)).then(|| {
@@ -215,12 +214,13 @@ fn parity(hosts: &Hosts) -> Option<Finding> {
     })
 }
 
-/// A replica that is to be removed is upgraded with the others first, but only listed hosts get images from a bundle.
+/// Rejects an upgrade from a bundle if a healthy replica is unlisted. The replica would be upgraded
+/// before its removal, but only listed hosts receive the bundle's images.
 fn without_images(hosts: &Hosts) -> Option<Finding> {
     let run = &hosts.run;
     run.inputs.bundle.as_ref()?;
     msr::hosts_of_msr(hosts).find(|(_, msr)| run.is_msr_outdated(*msr))?;
-    let mut unlisted = remove_msr_replicas::strangers(hosts).into_iter();
+    let mut unlisted = remove_msr_replicas::unlisted_replicas(hosts).into_iter();
     let (id, _) = unlisted.find(|(_, answers)| *answers)?;
     Some(Finding::error(
         None,
@@ -231,15 +231,15 @@ fn without_images(hosts: &Hosts) -> Option<Finding> {
     ))
 }
 
-/// The vendor's tool upgrades and reconfigures all replicas or none.
-fn change_of_all(hosts: &Hosts) -> Option<Finding> {
+/// The MSR installer upgrades or reconfigures either all replicas or none, so all must respond.
+fn unresponsive_replica(hosts: &Hosts) -> Option<Finding> {
     let is_outdated = |(_, msr)| hosts.run.is_msr_outdated(msr);
     let change = match msr::hosts_of_msr(hosts).any(is_outdated) {
         true => "upgraded",
         false if reconfigure_msr::is_needed(hosts) => "reconfigured",
         false => return None,
     };
-    let removed = remove_msr_replicas::strangers(hosts);
+    let removed = remove_msr_replicas::unlisted_replicas(hosts);
     let mut members = msr::members(hosts).into_iter();
     let (id, _) = members.find(|one| !one.1 && !removed.iter().any(|(id, _)| *id == one.0))?;
     Some(Finding::error(
@@ -250,7 +250,7 @@ fn change_of_all(hosts: &Hosts) -> Option<Finding> {
     ))
 }
 
-/// Ports of replicas that are not those of the configuration.
+/// Warns about replicas whose port differs from the configured port.
 fn ports(hosts: &Hosts) -> Vec<Finding> {
     let wanted = hosts.run.replica_port();
     let warning = |(id, msr): (phase::HostId, Option<&crate::facts::MsrOnHost>)| {
@@ -264,7 +264,7 @@ fn ports(hosts: &Hosts) -> Vec<Finding> {
     msr::hosts_of_msr(hosts).filter_map(warning).collect()
 }
 
-/// Replicas that this configuration says nothing of.
+/// Warns about replicas in a cluster whose configuration has no MSR hosts.
 fn unmanaged(hosts: &Hosts) -> Vec<Finding> {
     if !hosts.run.msr_hosts().is_empty() {
         return Vec::new();
@@ -284,8 +284,8 @@ fn unmanaged(hosts: &Hosts) -> Vec<Finding> {
         .collect()
 }
 
-/// MSR is there, and none of the hosts that the configuration has for it has a replica.
-fn elsewhere(hosts: &Hosts) -> Option<Finding> {
+/// Reports an MSR installation that has no replica on any configured MSR host.
+fn only_on_unlisted_nodes(hosts: &Hosts) -> Option<Finding> {
     let has_label = |node: &&crate::facts::Node| node.labels.contains_key(crate::swarm::LABEL_MSR);
     let here = |id: &String| {
         let mut all = hosts.facts();

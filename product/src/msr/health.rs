@@ -1,4 +1,4 @@
-//! Asks a replica of MSR for the health of all replicas.
+//! Queries one MSR replica for the health of all replicas.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,16 +14,16 @@ use crate::installer::generated_password;
 use crate::run::Run;
 use crate::run::linux_host::LinuxHost;
 
-/// The administrator whom MKE has if none is named.
+/// MKE's default administrator name.
 const ADMIN: &str = "admin";
 
-/// Returns the port of a replica: that which it has, else that of the configuration.
+/// Returns the observed port of a replica, or the configured port if it is unknown.
 pub(crate) fn port(run: &Run, msr: Option<&MsrOnHost>) -> u16 {
     let port = msr.and_then(|msr| msr.port);
     port.unwrap_or_else(|| run.replica_port())
 }
 
-/// Returns the name and the password of the administrator, by which MSR reaches MKE.
+/// Returns the administrator's username and password, which MSR uses to log in to MKE.
 pub(crate) fn login(run: &Run) -> Option<(String, SecretString)> {
     let (mke, flags) = (&run.config.mke, &run.msr()?.install_flags);
     let username = flags.value("--ucp-username").map(str::to_owned);
@@ -34,30 +34,30 @@ pub(crate) fn login(run: &Run) -> Option<(String, SecretString)> {
     Some((username.unwrap_or_else(|| ADMIN.to_owned()), password?))
 }
 
-/// Returns whether a host has a replica that can be asked for the health of all of them.
+/// Returns whether a host is an MSR host with a replica, and the credentials for a query are known.
 pub(crate) fn can_ask(run: &Run, id: HostId, facts: &Facts) -> bool {
     facts.has_replica() && run.role(id) == Role::Msr && login(run).is_some()
 }
 
-/// Says that the administrator's password is missing.
 pub(crate) fn no_password() -> Failure {
     Failure::new("MSR needs the password of MKE's administrator")
         .hint("set `spec.mke.adminPassword`")
 }
 
-/// What a replica knows of the others.
+/// One replica's view of the MSR cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Health {
-    /// The replicas, and whether each is well.
+    /// The id of each replica, and whether it is healthy.
     Known(BTreeMap<String, bool>),
-    /// It does not tell, for this reason.
+    /// The replica did not report the members.
     Trouble(MsrTrouble),
 }
 
 #[derive(Deserialize)]
 struct Status {
     replica_health: BTreeMap<String, String>,
-    /// The vendor's documentation shows the issues here; clients of the API read them from the system tables.
+    /// The vendor's documentation shows the issues here, but API clients read them from the system
+    /// tables.
     current_issues: Option<Vec<Issue>>,
     rethink_system_tables: Option<SystemTables>,
 }
@@ -67,7 +67,7 @@ struct SystemTables {
     current_issues: Option<Vec<Issue>>,
 }
 
-/// A problem that the database of MSR reports.
+/// A problem reported by MSR's database.
 #[derive(Deserialize)]
 struct Issue {
     #[serde(default, rename = "type")]
@@ -77,7 +77,8 @@ struct Issue {
 }
 
 impl Status {
-    /// Returns the replicas, and whether each is healthy. One that the database cannot reach may still be `OK`.
+    /// Returns the replicas, and whether each is healthy. Issues are checked too, because a replica
+    /// that the database cannot reach may still be listed as `OK`.
     fn members(self) -> BTreeMap<String, bool> {
         let nested = self.rethink_system_tables;
         let nested = nested.and_then(|tables| tables.current_issues);
@@ -92,11 +93,11 @@ impl Status {
     }
 }
 
-/// Asks the replica on a host how all of them are.
+/// Queries the replica on a host for the health of all replicas.
 ///
 /// # Errors
 ///
-/// Fails where the host does not answer, or the password is not known.
+/// Fails if the connection to the host is lost, or the password is unknown.
 pub(crate) async fn ask(
     cx: &Context<impl Domain<Run = Run>>,
     id: HostId,
@@ -110,7 +111,7 @@ pub(crate) async fn ask(
         escaped(&username),
         escaped(password.expose_secret())
     );
-    // The certificate need not name the host itself, and nothing leaves it.
+    // Skip verification: the certificate may not name the host, and the request never leaves it.
     let command = Command::read("curl")
         .args(["-ksS", "--noproxy", "*", "-m", "15", "--config", "-"])
         .args(["-w", "\n%{http_code}"])
@@ -125,17 +126,17 @@ pub(crate) async fn ask(
         Err(error) if error.is_connection_lost() => {
             return Err(crate::run::failure::explain("cannot ask MSR", &error));
         }
-        Err(error) => Health::Trouble(MsrTrouble::Silent(last_words(&error))),
+        Err(error) => Health::Trouble(MsrTrouble::Silent(last_error_line(&error))),
     })
 }
 
-pub(crate) fn last_words(error: &rig::CommandError) -> String {
+pub(crate) fn last_error_line(error: &rig::CommandError) -> String {
     let said = error.exited().map(|(_, _, stderr)| stderr.trim());
     let said = said.and_then(|said| said.lines().last());
     said.map_or_else(|| error.to_string(), str::to_owned)
 }
 
-/// Reads an answer, and its status behind it.
+/// Parses curl's output: the response body, followed by a line with the HTTP status.
 fn read(text: &str) -> Health {
     let (body, status) = text.rsplit_once('\n').unwrap_or((text, ""));
     let known = serde_json::from_str::<Status>(body);
@@ -161,11 +162,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_health_of_replicas_is_read() {
-        let well = r#"{"current_issues":[],"replica_health":{"a":"OK","b":"UNREACHABLE"}}"#;
+    fn parses_replica_health() {
+        let body = r#"{"current_issues":[],"replica_health":{"a":"OK","b":"UNREACHABLE"}}"#;
 
         let members = [("a".to_owned(), true), ("b".to_owned(), false)];
-        assert_eq!(read(&format!("{well}\n200")), Health::Known(members.into()));
+        assert_eq!(read(&format!("{body}\n200")), Health::Known(members.into()));
         assert_eq!(
             read("{\"errors\":[]}\n500"),
             Health::Trouble(MsrTrouble::CannotServe(
@@ -176,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn a_replica_that_an_issue_names_is_unhealthy() {
+    fn a_replica_named_in_an_issue_is_unhealthy() {
         let issues = r#""current_issues": [
             {"critical": false, "description": "The following servers are not reachable: dtr_rethinkdb_f2277ad178f7"},
             {"type": "memory_error", "description": "dtr_rethinkdb_f3712d9c419a uses swap memory"}]"#;

@@ -1,5 +1,5 @@
-//! Asks the replicas of MSR which others they know, and for their certificate if the configuration has one. On
-//! hosts that are to get a replica, looks for the data of an earlier one.
+//! Queries MSR replicas for the member list, and for their certificate if one is configured. On MSR
+//! hosts without a replica, searches for the data of an earlier replica.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -15,13 +15,12 @@ use crate::installer::inventory::{self, Product};
 use crate::msr::{self, Health, certificate};
 use crate::run::{MkeDomain, Run};
 
-/// How long a replica may take that has just been started.
-const START: Duration = Duration::from_secs(60);
+/// Timeout for a newly started replica to respond.
+const STARTUP_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The start of the name of the volume with the database of a replica.
+/// The name prefix of a replica's database volume.
 const DATABASE: &str = "dtr-rethink-";
 
-/// Asks replicas.
 pub struct InspectMsr;
 
 #[async_trait]
@@ -54,11 +53,11 @@ impl Observe<MkeDomain> for InspectMsr {
         }
         let last = Mutex::new(None);
         let port = msr::port(&cx.run, facts.msr.as_ref());
-        let mut known = members(cx, id, port, START, &last).await;
-        // An interrupted run leaves the vendor's tool running, which restarts one replica after the other.
+        let mut known = members(cx, id, port, STARTUP_TIMEOUT, &last).await;
+        // An interrupted run leaves the installer running, which restarts one replica at a time.
         let has_failed = matches!(&known, Err(failure) if !failure.unreachable);
         if has_failed && is_msr_changing(&cx.run) {
-            known = members(cx, id, port, msr::GATE, &last).await;
+            known = members(cx, id, port, msr::HEALTH_TIMEOUT, &last).await;
         }
         match known {
             Ok(members) => {
@@ -74,7 +73,8 @@ impl Observe<MkeDomain> for InspectMsr {
     }
 }
 
-/// Waits until a replica tells which others it knows, and until all are well if they are being changed.
+/// Waits until a replica returns the member list. While an installer is restarting the replicas,
+/// also waits until all members are healthy.
 async fn members(
     cx: &Context<MkeDomain>,
     id: HostId,
@@ -98,7 +98,7 @@ async fn members(
     known.await
 }
 
-/// Returns the certificate that a replica serves, if there is one to compare it with.
+/// Returns the certificate that a replica serves, if there is a configured one to compare it with.
 async fn served_certificate(
     cx: &Context<MkeDomain>,
     id: HostId,

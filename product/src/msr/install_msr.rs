@@ -1,4 +1,4 @@
-//! Installs the first replica of MSR with the vendor's installer.
+//! Installs the first MSR replica with the MSR installer.
 
 use std::fmt;
 
@@ -8,26 +8,23 @@ use serde::Serialize;
 use serde_json::Value;
 
 use crate::installer::operation::{Found, Operation};
-use crate::msr::{self, Numbers, new_replica};
+use crate::msr::{self, ReplicaIdSequence, new_replica};
 use crate::run::cluster::Mke;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::tool::MSR;
 
-/// Installs MSR.
 pub struct InstallMsr;
 
-/// Install MSR, or join the install that is under way.
+/// Installs MSR, or joins an installation that is in progress.
 #[derive(Debug, Serialize)]
 pub struct Install {
-    /// The version.
     pub version: String,
-    /// The image of the installer.
+    /// The installer image.
     pub image: String,
-    /// The flags, without secrets.
+    /// The installer's flags, without secrets.
     pub flags: Vec<String>,
-    /// The id of the replica, if it is chosen here.
+    /// The id of the new replica, or `None` if the installer chooses it.
     pub replica: Option<String>,
-    /// Whether it is under way already.
     pub is_under_way: bool,
 }
 
@@ -40,7 +37,7 @@ impl fmt::Display for Install {
     }
 }
 
-/// Returns the operation, without what only the run knows; pure.
+/// Builds the install operation without its secrets. Performs no I/O.
 fn operation(hosts: &Hosts, node: &str, replica: Option<&str>) -> Option<Operation> {
     let msr = hosts.run.msr()?;
     let given = msr::install_flags(msr);
@@ -85,7 +82,7 @@ impl Phase<MkeDomain> for InstallMsr {
             return Plan::skip("cannot determine whether MKE is installed");
         }
         let facts = &hosts[first].facts;
-        let replica = Numbers::after(hosts).next();
+        let replica = ReplicaIdSequence::after(hosts).next();
         let Some(operation) = operation(hosts, &facts.system.hostname, replica.as_deref()) else {
             return Plan::skip("no host has the role `msr`");
         };

@@ -1,4 +1,4 @@
-//! Adds replicas of MSR, one at a time, each after all others are well.
+//! Adds MSR replicas one at a time, each only after all existing replicas are healthy.
 
 use std::fmt;
 
@@ -10,20 +10,17 @@ use serde_json::{Value, json};
 use crate::facts::{Attempt, Object};
 use crate::installer::inventory;
 use crate::installer::inventory::Product;
-use crate::msr::{self, Numbers, new_replica};
+use crate::msr::{self, ReplicaIdSequence, new_replica};
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 
-/// Adds replicas.
 pub struct JoinMsrReplicas;
 
-/// Add a replica.
 #[derive(Debug, Serialize)]
 pub struct Join {
-    /// The version.
     pub version: String,
-    /// Its id, if it is chosen here.
+    /// The id of the new replica, or `None` if the installer chooses it.
     pub replica: Option<String>,
-    /// The replica that the host had, and that the others have forgotten.
+    /// The host's previous replica, which is no longer a member of MSR.
     pub former: Option<String>,
 }
 
@@ -63,7 +60,7 @@ impl Phase<MkeDomain> for JoinMsrReplicas {
         if msr::existing(hosts).is_none() {
             return Plan::skip("there is no replica to join");
         }
-        let mut numbers = Numbers::after(hosts);
+        let mut numbers = ReplicaIdSequence::after(hosts);
         let new = msr::hosts_of_msr(hosts).filter_map(|(id, msr)| Some((id, msr?)));
         let new = new.filter(|(_, msr)| msr::replica(hosts, Some(msr)).is_none());
         let steps = new.map(|(id, found)| {
@@ -114,9 +111,9 @@ impl Phase<MkeDomain> for JoinMsrReplicas {
         step: &Step<&Join>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
-        // The host itself has none that the others know.
+        // This host has no member replica, so the result is always another host.
         let (other, existing) = msr::known(hosts)?;
-        // The vendor's tool refuses others that are not well, and must not be told otherwise.
+        // The installer refuses to join unhealthy replicas, and that check must not be disabled.
         msr::gate(cx, other, hosts).await?;
         // If the step is retried, the new replica may have the same id.
         let is_first_attempt = hosts[step.host].notes.msr_install == Attempt::NotStarted;
@@ -138,7 +135,7 @@ impl Phase<MkeDomain> for JoinMsrReplicas {
         new_replica::create(cx, step.host, hosts, operation).await
     }
 
-    /// The remains of a failed join would block the next attempt.
+    /// Leftovers of a failed join would block the next attempt.
     async fn clean_up(
         &self,
         cx: &Context<MkeDomain>,
@@ -150,7 +147,7 @@ impl Phase<MkeDomain> for JoinMsrReplicas {
     }
 }
 
-/// Removes the containers and volumes of a replica that the healthy others do not know.
+/// Removes the containers and volumes of a replica that is no longer a member of MSR.
 async fn remove_former(
     cx: &Context<MkeDomain>,
     id: HostId,

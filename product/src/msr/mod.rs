@@ -1,4 +1,9 @@
-//! MSR: where its replicas are, how its installer is called, and waiting until the replicas are healthy.
+//! MSR: the checks and phases that inspect, install, join, upgrade, reconfigure, repair and remove
+//! its replicas.
+//!
+//! Each phase has its own file. `checks` validates the facts, `health` and [`certificate`] query
+//! running replicas, and `new_replica` has the code that install and join share. This file locates
+//! replicas, runs the MSR installer, and waits for replicas to become healthy.
 
 pub mod certificate;
 pub(crate) mod checks;
@@ -29,28 +34,27 @@ use crate::installer;
 use crate::installer::operation::{Operation, Secret};
 use crate::mke::api::ca::{self, cluster_ca};
 use crate::mke::api::login::{Credentials, LoginError, log_in};
-use crate::msr::health::{last_words, no_password};
+use crate::msr::health::{last_error_line, no_password};
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::LABEL_MSR;
 use crate::tool::MSR;
 
 pub(crate) use crate::msr::health::{Health, ask, can_ask, login, port};
 
-/// How long an operation may take: the vendor's tool goes through the replicas one after the other.
-const OPERATION: Duration = Duration::from_secs(4 * 60 * 60);
+/// The timeout is long because the installer processes one replica at a time.
+const OPERATION_TIMEOUT: Duration = Duration::from_secs(4 * 60 * 60);
 
-/// How long all replicas may take to be well again.
-pub(crate) const GATE: Duration = Duration::from_secs(600);
+/// Timeout for all replicas to become healthy.
+pub(crate) const HEALTH_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// How long MKE may take to answer a login.
-const LOGIN: Duration = Duration::from_secs(10);
+const LOGIN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The cleanup of a step that creates a replica.
 pub(crate) const CLEANUP: Cleanup =
     Cleanup::Remove("remove the containers and volumes that the installer has created");
 
-/// Flags of `installFlags` that say how the cluster is reached. They go to every operation.
-const REACH: [&str; 5] = [
+/// The flags in `installFlags` that configure the connection to MKE. They apply to every operation.
+const CONNECTION_FLAGS: [&str; 5] = [
     "--ucp-url",
     "--ucp-username",
     "--ucp-password",
@@ -58,8 +62,8 @@ const REACH: [&str; 5] = [
     "--ucp-insecure-tls",
 ];
 
-/// Flags of `installFlags` that a replica that joins gets, too.
-const OF_REPLICAS: [&str; 5] = [
+/// The flags in `installFlags` that also apply to joining replicas.
+const JOIN_FLAGS: [&str; 5] = [
     "--debug",
     "--skip-network-test",
     "--replica-http-port",
@@ -67,8 +71,8 @@ const OF_REPLICAS: [&str; 5] = [
     "--replica-rethinkdb-cache-mb",
 ];
 
-/// Returns who takes part in what the vendor's tool does: the hosts of MSR, and the manager that knows the CA of
-/// the cluster.
+/// Returns the hosts involved in an installer operation: the MSR hosts, and the leader, which
+/// provides the cluster's CA.
 pub(crate) fn participants(run: &Run, cluster: &Cluster) -> Vec<HostId> {
     let registries = run.msr_hosts();
     let leader = cluster.leader.filter(|_| !registries.is_empty());
@@ -77,14 +81,15 @@ pub(crate) fn participants(run: &Run, cluster: &Cluster) -> Vec<HostId> {
     all
 }
 
-/// Returns the hosts of MSR, with what is known of it there.
+/// Returns the hosts with the role `msr`, and their MSR facts.
 pub(crate) fn hosts_of_msr(hosts: &Hosts) -> impl Iterator<Item = (HostId, Option<&MsrOnHost>)> {
     let all = hosts.facts();
     let all = all.filter(|(id, _)| hosts.run.role(*id) == Role::Msr);
     all.map(|(id, facts)| (id, facts.msr.as_ref()))
 }
 
-/// Returns the replica of a host, if the others know it. One that they have forgotten has nothing that counts.
+/// Returns the id of a host's replica, unless MSR no longer lists it as a member. The data of such
+/// a replica is obsolete.
 pub(crate) fn replica<'h>(
     hosts: &'h Hosts,
     msr: Option<&'h MsrOnHost>,
@@ -95,34 +100,30 @@ pub(crate) fn replica<'h>(
     Some(replica).filter(|replica| replica.get().is_none_or(is_member))
 }
 
-/// Returns the first host that has a replica, with its id.
+/// Returns the first host that has a replica, and the replica's id, which may not be known yet.
 pub(crate) fn existing(hosts: &Hosts) -> Option<(HostId, &Known<String>)> {
     hosts_of_msr(hosts).find_map(|(id, msr)| Some((id, replica(hosts, msr)?)))
 }
 
-/// Returns the first host whose replica tells its id, with the id.
-///
-/// # Errors
-///
-/// Fails if there is none.
+/// Returns the first host that has a replica with a known id, and that id.
 pub(crate) fn known(hosts: &Hosts) -> Result<(HostId, String), Failure> {
     let id = |msr| replica(hosts, msr)?.get().cloned();
     let found = hosts_of_msr(hosts).find_map(|(host, msr)| Some((host, id(msr)?)));
     found.ok_or_else(|| Failure::new("no replica reports its id"))
 }
 
-/// Returns the hosts whose replicas do not serve, with the reason.
+/// Returns the hosts whose replicas are unhealthy, with the reason.
 pub(crate) fn troubled(hosts: &Hosts) -> impl Iterator<Item = (HostId, &MsrTrouble)> {
     let with_replica = hosts_of_msr(hosts).filter(|(_, msr)| replica(hosts, *msr).is_some());
     with_replica.filter_map(|(id, _)| Some((id, hosts.facts_of(id)?.msr_trouble.as_ref()?)))
 }
 
-/// Returns whether at least half of the replicas are gone, so that the others cannot serve.
+/// Returns whether at least half of the replicas are gone, which leaves the rest without a quorum.
 pub(crate) fn has_lost_most(hosts: &Hosts) -> bool {
     if !is_without_quorum(hosts) {
         return false;
     }
-    // A stopped engine may have a replica, which comes back with it.
+    // A stopped engine may have a replica that starts again with the engine.
     let may_have_one = |(id, facts): &(HostId, &Facts)| {
         facts.has_replica() || facts.is_silent() && hosts.run.role(*id) == Role::Msr
     };
@@ -140,11 +141,12 @@ pub(crate) fn has_lost_most(hosts: &Hosts) -> bool {
             None => remaining += 1,
         }
     }
-    // The nodes of lost replicas may have been removed. A repair from the only replica discards no other.
+    // The nodes of lost replicas may already have been removed. If only one replica remains, a
+    // repair discards no live replica.
     remaining == 1 || gone >= remaining
 }
 
-/// Returns whether all replicas that answer say that they cannot serve.
+/// Returns whether every responding replica reports that it cannot serve requests.
 pub(crate) fn is_without_quorum(hosts: &Hosts) -> bool {
     let mut troubled = troubled(hosts).peekable();
     members(hosts).is_empty()
@@ -152,13 +154,13 @@ pub(crate) fn is_without_quorum(hosts: &Hosts) -> bool {
         && troubled.all(|(_, trouble)| matches!(trouble, MsrTrouble::CannotServe(_)))
 }
 
-/// Returns the ids of the replicas that are known to be on hosts of the configuration.
+/// Returns the known ids of the replicas on configured MSR hosts.
 pub(crate) fn on_hosts(hosts: &Hosts) -> impl Iterator<Item = &str> {
     let replicas = hosts_of_msr(hosts).filter_map(|(_, msr)| replica(hosts, msr)?.get());
     replicas.map(String::as_str)
 }
 
-/// Returns the replicas that know each other, and whether all hosts report each as healthy.
+/// Returns the members of MSR, and whether all hosts report each member as healthy.
 pub(crate) fn members(hosts: &Hosts) -> BTreeMap<&str, bool> {
     let all = hosts
         .facts()
@@ -170,7 +172,7 @@ pub(crate) fn members(hosts: &Hosts) -> BTreeMap<&str, bool> {
     members
 }
 
-/// Writes down that a host has a new replica. Its id is not known before the vendor's tool has chosen one.
+/// Predicts a new replica on a host. If `id` is `None`, the installer will choose the id.
 pub(crate) fn predict_replica(facts: &mut Facts, id: Option<&String>, version: &str) {
     facts.installers.remove(MSR.container);
     facts
@@ -184,11 +186,11 @@ pub(crate) fn predict_replica(facts: &mut Facts, id: Option<&String>, version: &
     });
 }
 
-/// Gives new replicas their ids, where the configuration wants them numbered.
-pub(crate) struct Numbers(Option<u64>);
+/// Generates ids for new replicas, if the configuration specifies sequential ids.
+pub(crate) struct ReplicaIdSequence(Option<u64>);
 
-impl Numbers {
-    /// Continues after the replicas that there are.
+impl ReplicaIdSequence {
+    /// Starts after the highest existing id.
     pub(crate) fn after(hosts: &Hosts) -> Self {
         let msr = hosts.run.msr();
         if msr.is_none_or(|msr| msr.replica_ids == ReplicaIds::Random) {
@@ -200,7 +202,7 @@ impl Numbers {
         Self(Some(numbers.max().unwrap_or(0)))
     }
 
-    /// Returns the next id: 12 hexadecimal digits. The vendor's tool chooses one if there is none.
+    /// Returns the next id as 12 hexadecimal digits, or `None` if the installer should choose it.
     pub(crate) fn next(&mut self) -> Option<String> {
         let number = self.0.as_mut()?;
         *number = number.checked_add(1).filter(|next| *next < 1 << 48)?;
@@ -208,24 +210,24 @@ impl Numbers {
     }
 }
 
-/// Returns the flags of the user that a first replica gets.
+/// Returns the user's flags for the first replica.
 pub(crate) fn install_flags(msr: &Msr) -> Flags {
-    msr.install_flags.without(&REACH)
+    msr.install_flags.without(&CONNECTION_FLAGS)
 }
 
-/// Returns the flags of the user that a replica gets that joins.
+/// Returns the user's flags for a joining replica.
 pub(crate) fn join_flags(msr: &Msr) -> Vec<String> {
-    msr.install_flags.only(&OF_REPLICAS).shell_words()
+    msr.install_flags.only(&JOIN_FLAGS).shell_words()
 }
 
-/// Returns a flag with its value, as a shell reads it.
+/// Formats `name=value`, with the value quoted for the shell.
 pub(crate) fn flag(name: &str, value: &str) -> String {
-    // Names of hosts and ids have no NUL.
+    // Quoting fails only on NUL, which host names and ids never contain.
     let value = quote(value).unwrap_or_default();
     format!("{name}={}", value.as_str())
 }
 
-/// Returns an operation of the vendor's tool, without its secrets; pure.
+/// Builds an installer operation without its secrets. Performs no I/O.
 pub(crate) fn operation(
     hosts: &Hosts,
     name: &'static str,
@@ -235,7 +237,7 @@ pub(crate) fn operation(
     let run = &hosts.run;
     let msr = run.msr()?;
     flags.push(flag("--ucp-url", &mke_address(hosts)));
-    // The host's shell reads the CA, as it does other flags: it may be `$(curl …)`.
+    // The host's shell expands the CA like any other flag, because it may be `$(curl …)`.
     let trust = match msr.install_flags.has("--ucp-insecure-tls") {
         true => "--ucp-insecure-tls",
         false => "--ucp-ca",
@@ -251,11 +253,11 @@ pub(crate) fn operation(
         version: version.to_owned(),
         flags,
         secrets: Vec::new(),
-        deadline: OPERATION,
+        deadline: OPERATION_TIMEOUT,
     })
 }
 
-/// Returns the certificates of MSR, as the installer takes them.
+/// Returns MSR's configured certificates and key as secrets for the installer.
 pub(crate) fn certificates(run: &Run) -> impl Iterator<Item = Secret> {
     let parts = run.msr().map(|msr| &msr.certificates);
     let text = |data: Option<&SecretString>| data.cloned();
@@ -270,7 +272,7 @@ pub(crate) fn certificates(run: &Run) -> impl Iterator<Item = Secret> {
     parts.filter_map(|(name, text)| Some(Secret::Text(name, text?)))
 }
 
-/// Returns the configured values that the vendor's tool gets, for [`phase::Phase::values`].
+/// Returns the configured values that are passed to the installer, for [`phase::Phase::values`].
 pub(crate) fn values(run: &Run) -> serde_json::Value {
     let certificates: Vec<_> = certificates(run).map(|secret| secret.exposed()).collect();
     let values = run.msr().map(|msr| {
@@ -280,7 +282,7 @@ pub(crate) fn values(run: &Run) -> serde_json::Value {
     serde_json::json!(values)
 }
 
-/// Returns where hosts of MSR reach MKE: a name and, if it is not 443, a port.
+/// Returns the address at which MSR hosts reach MKE: a host name, plus the port unless it is 443.
 fn mke_address(hosts: &Hosts) -> String {
     let url = hosts.run.config.mke_url();
     let place = url.split_once("://").map_or(url.as_str(), |(_, rest)| rest);
@@ -292,7 +294,7 @@ fn mke_address(hosts: &Hosts) -> String {
     let address = name.trim_matches(['[', ']']).parse::<IpAddr>();
     let leader = hosts.cluster.leader.and_then(|id| hosts.facts_of(id));
     match (address, leader) {
-        // A manager that is reached over this machine, as simulated ones are, is somewhere else for other hosts.
+        // Other hosts cannot use a loopback address, such as that of a simulated manager.
         (Ok(address), Some(leader)) if address.is_loopback() => match port {
             Some(port) => format!("{}:{port}", leader.network.internal_address),
             None => leader.network.internal_address.clone(),
@@ -301,11 +303,11 @@ fn mke_address(hosts: &Hosts) -> String {
     }
 }
 
-/// Carries an operation out on a host, with what gets it into the cluster: the administrator, and the CA.
+/// Runs an installer operation on a host, adding the administrator's credentials and MKE's CA.
 ///
 /// # Errors
 ///
-/// Fails if the password or the CA is not known, and if the vendor's tool does.
+/// Fails if the password or the CA is unknown, or if the installer fails.
 pub(crate) async fn operate(
     cx: &Context<MkeDomain>,
     id: HostId,
@@ -333,7 +335,7 @@ pub(crate) async fn operate(
     if failure.unreachable || cx.stop.is_stopping() {
         return Err(failure);
     }
-    // The vendor's tool does not say which setting is wrong.
+    // The installer does not report which setting is wrong, so test the credentials.
     Err(match rejected_login(cx, hosts).await {
         Some(error) => Failure {
             hint: error.hint(),
@@ -343,22 +345,22 @@ pub(crate) async fn operate(
     })
 }
 
-/// Returns the error with which MKE rejects the credentials that the vendor's tool gets, if it does.
+/// Logs in to MKE with the installer's credentials, and returns the error if MKE rejects them.
 async fn rejected_login(cx: &Context<MkeDomain>, hosts: &Hosts) -> Option<LoginError> {
     let (username, password) = &login(&cx.run)?;
     let leader = hosts.cluster.leader?;
     let api = ca::client(cx, leader, hosts).await.ok()?;
     let credentials = Credentials { username, password };
-    let result = log_in(&api, cx.run.host(leader).ok()?, credentials, LOGIN).await;
+    let result = log_in(&api, cx.run.host(leader).ok()?, credentials, LOGIN_TIMEOUT).await;
     result.err().filter(LoginError::is_final)
 }
 
-/// Waits until all replicas serve, that on a host among them, and each finds the others well. Takes note of who they
-/// are.
+/// Waits until all replicas, including a new replica on host `id`, report every member as healthy.
+/// Records the members in the facts.
 ///
 /// # Errors
 ///
-/// Fails at the deadline, naming the replica that is not well.
+/// Fails on timeout, and names the unhealthy replica.
 pub(crate) async fn gate(
     cx: &Context<MkeDomain>,
     id: HostId,
@@ -370,30 +372,30 @@ pub(crate) async fn gate(
         .map(|(id, msr)| (id, port(&cx.run, msr)))
         .collect();
     let members = wait(cx, id, &all).await?;
-    keep(hosts, &members);
+    record_members(hosts, &members);
     Ok(())
 }
 
-/// Writes down which replicas know each other.
-pub(crate) fn keep(hosts: &mut Hosts, members: &BTreeMap<String, bool>) {
+/// Stores the member list in the facts of every MSR host.
+pub(crate) fn record_members(hosts: &mut Hosts, members: &BTreeMap<String, bool>) {
     let all: Vec<HostId> = hosts_of_msr(hosts).map(|(id, _)| id).collect();
     for id in all {
         hosts[id].facts.probed.msr_members.clone_from(members);
     }
 }
 
-/// Waits until the replicas on some hosts serve, and find all others well; returns who these are.
+/// Waits until the replicas on the given hosts report every member as healthy. Returns the members.
 ///
 /// # Errors
 ///
-/// Fails at the deadline, naming the replica that is not well.
+/// Fails on timeout, and names the unhealthy replica.
 pub(crate) async fn wait(
     cx: &Context<MkeDomain>,
     id: HostId,
     all: &[(HostId, u16)],
 ) -> Result<BTreeMap<String, bool>, Failure> {
     cx.progress(id, "waiting until all replicas of MSR are healthy");
-    let polling = Polling::until(GATE);
+    let polling = Polling::until(HEALTH_TIMEOUT);
     let gate = cx.wait_until(id, "healthy replicas of MSR", polling, || async {
         let answers = all
             .iter()
@@ -421,20 +423,17 @@ pub(crate) async fn wait(
     })
 }
 
-/// Returns what is not well among the replicas that one knows.
+/// Describes the problem if a member list is empty or contains an unhealthy replica.
 pub(crate) fn trouble(members: &BTreeMap<String, bool>) -> Option<String> {
     if members.is_empty() {
         return Some("it names no replica".to_owned());
     }
-    let lost = members.iter().find(|(_, is_well)| !**is_well);
+    let lost = members.iter().find(|(_, is_healthy)| !**is_healthy);
     lost.map(|(id, _)| format!("the replica {id} does not answer"))
 }
 
-/// Does the same after the engine of a host was stopped, if there is a replica on it.
-///
-/// # Errors
-///
-/// As [`gate`].
+/// Like [`gate`], for a host whose engine was restarted. Does nothing if the host has no replica.
+/// Without credentials or the role `msr`, waits only until the host's replica responds to a ping.
 pub(crate) async fn gate_after_restart(
     cx: &Context<MkeDomain>,
     id: HostId,
@@ -449,7 +448,7 @@ pub(crate) async fn gate_after_restart(
     }
     let port = port(&cx.run, msr);
     let host = cx.run.host(id)?;
-    let polling = Polling::until(GATE);
+    let polling = Polling::until(HEALTH_TIMEOUT);
     let what = "the replica of MSR to serve";
     cx.wait_until(id, what, polling, || async {
         let ping = Command::read("curl")
@@ -458,7 +457,7 @@ pub(crate) async fn gate_after_restart(
             .timeout(Duration::from_secs(30));
         Ok(match host.run(ping).await {
             Ok(_) => Polled::Done(()),
-            Err(error) => Polled::NotYet(last_words(&error)),
+            Err(error) => Polled::NotYet(last_error_line(&error)),
         })
     })
     .await

@@ -1,4 +1,4 @@
-//! Creates a replica of MSR, and cleans up after an attempt that did not lead to one.
+//! Creates an MSR replica, and cleans up after a failed attempt.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -14,13 +14,9 @@ use crate::run::{Hosts, MkeDomain};
 use crate::tool::MSR;
 
 /// Timeout for a replica to list the members of MSR after a failed attempt.
-const MEMBERS: Duration = Duration::from_secs(120);
+const MEMBERS_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Runs `install` or `join` on a host, and waits until all replicas are healthy.
-///
-/// # Errors
-///
-/// Fails if the installer fails, or a replica is not healthy in time.
 pub(crate) async fn create(
     cx: &Context<MkeDomain>,
     id: HostId,
@@ -38,12 +34,9 @@ pub(crate) async fn create(
     msr::gate(cx, id, hosts).await
 }
 
-/// Removes what a failed installer created, unless the replica is or may be a member of MSR. Returns whether it
-/// removed anything. `existing` is the host of the replica that it was to join.
-///
-/// # Errors
-///
-/// Fails if the objects cannot be listed or removed.
+/// Removes the objects that a failed installer created, unless the new replica is or may be a
+/// member of MSR. Returns whether anything was removed. For a join, `existing` is the host of the
+/// existing replica.
 pub(crate) async fn clean_up(
     cx: &Context<MkeDomain>,
     id: HostId,
@@ -57,7 +50,7 @@ pub(crate) async fn clean_up(
         return Ok(false);
     }
     let now = inventory::list(cx, id, Product::Msr).await?;
-    // The answer to the start of the installer may have been lost.
+    // The installer may have started even though the response to the start command was lost.
     if now.iter().any(|object| object.name == MSR.container) {
         return Ok(false);
     }
@@ -67,7 +60,7 @@ pub(crate) async fn clean_up(
             |members: &BTreeSet<String>| replicas.iter().any(|id| members.contains(*id));
         let why = match members(cx, existing.unwrap_or(id), hosts).await {
             Ok(members) if is_member(&members) => Some("it is a member of MSR".to_owned()),
-            // Removing one of two members would cost the other one its majority.
+            // Removing one of two members would leave the other without a quorum.
             Err(failure) if existing.is_some() || failure.unreachable => {
                 Some(format!("it may be a member of MSR: {failure}"))
             }
@@ -83,13 +76,13 @@ pub(crate) async fn clean_up(
     inventory::remove(cx, id, Product::Msr, |object| !before.contains(object)).await
 }
 
-/// Returns the id of the replica that a container or a volume belongs to: its name ends with it.
+/// Returns the replica id at the end of a container or volume name.
 pub(crate) fn replica_of(object: &Object) -> Option<&str> {
     let (_, id) = object.name.rsplit_once('-')?;
     (id.len() == 12 && id.bytes().all(|byte| byte.is_ascii_hexdigit())).then_some(id)
 }
 
-/// Asks the replica on a host for the members of MSR.
+/// Queries the replica on a host for the members of MSR.
 async fn members(
     cx: &Context<MkeDomain>,
     id: HostId,
@@ -97,7 +90,7 @@ async fn members(
 ) -> Result<BTreeSet<String>, Failure> {
     let port = msr::port(&cx.run, hosts[id].facts.msr.as_ref());
     let what = "MSR to list its replicas";
-    let members = cx.wait_until(id, what, Polling::until(MEMBERS), || async {
+    let members = cx.wait_until(id, what, Polling::until(MEMBERS_TIMEOUT), || async {
         Ok(match msr::ask(cx, id, port).await? {
             Health::Known(members) => Polled::Done(members.into_keys().collect()),
             Health::Trouble(trouble) => Polled::NotYet(trouble.to_string()),

@@ -1,4 +1,4 @@
-//! Pulls the images of MSR to the hosts that need them.
+//! Pulls the MSR images on the hosts that need them.
 
 use std::fmt;
 use std::time::Duration;
@@ -15,18 +15,14 @@ use crate::run::failure::explain;
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
 use crate::tool::MSR;
 
-/// How long all images of one host may take.
-const LIMIT: Duration = Duration::from_secs(2 * 60 * 60);
+/// Timeout for pulling all images on one host.
+const PULL_TIMEOUT: Duration = Duration::from_secs(2 * 60 * 60);
 
-/// Pulls images.
 pub struct PullMsrImages;
 
-/// Pull the images of MSR.
 #[derive(Debug, Serialize)]
 pub struct PullImages {
-    /// The version of MSR.
     pub version: String,
-    /// The repository that they come from.
     pub repository: String,
 }
 
@@ -108,7 +104,7 @@ impl Phase<MkeDomain> for PullMsrImages {
         let sources = names.iter().map(|name| in_repository(repository, name));
         let sources: Vec<String> = sources.collect();
         pull(cx, step.host, hosts, &sources).await?;
-        // The vendor's tool knows them by the names that it has told.
+        // The installer expects the images under the names that it listed.
         let pairs = sources.into_iter().zip(names);
         let renamed = pairs.filter(|(source, name)| plain_name(source) != plain_name(name));
         let renamed: Vec<(String, String)> = renamed.collect();
@@ -121,7 +117,7 @@ impl Phase<MkeDomain> for PullMsrImages {
     }
 }
 
-/// Pulls the vendor's tool for an operation, unless it is there.
+/// Pulls the installer image for an operation, if the image is missing.
 pub(crate) async fn pull_tool(
     cx: &Context<MkeDomain>,
     id: HostId,
@@ -132,7 +128,7 @@ pub(crate) async fn pull_tool(
     pull(cx, id, hosts, image.unwrap_or_default()).await
 }
 
-/// Pulls images that are not there.
+/// Pulls only the images that the host does not have.
 async fn pull(
     cx: &Context<MkeDomain>,
     id: HostId,
@@ -145,6 +141,6 @@ async fn pull(
         .facts
         .platform()?
         .pull(login_of, images)
-        .timeout(LIMIT);
+        .timeout(PULL_TIMEOUT);
     pull::run_command(cx.run.host(id)?, &MSR, command).await
 }

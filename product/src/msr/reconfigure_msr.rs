@@ -1,7 +1,7 @@
-//! Gives MSR its new certificate, and the CA of MKE's new one, with the vendor's tool.
+//! Runs the MSR installer to give MSR a new certificate, or the CA of MKE's new certificate.
 //!
-//! MSR verifies MKE at every login. It therefore learns the new CA before MKE serves a certificate of it, and trusts
-//! both until it is reconfigured again.
+//! MSR verifies MKE's certificate at every login, so it must receive the new CA before MKE switches
+//! certificates. MSR then trusts both CAs until the next reconfiguration.
 
 use std::fmt;
 
@@ -18,17 +18,14 @@ use crate::run::cluster::Mke;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::tool::MSR;
 
-/// Reconfigures MSR.
 pub struct ReconfigureMsr;
 
-/// Reconfigure all replicas.
 #[derive(Debug, Serialize)]
 pub struct Reconfigure {
-    /// The version that is installed.
+    /// The installed version of MSR.
     pub version: String,
-    /// The certificate that the replicas are to serve, if it is a new one.
+    /// The new certificate for the replicas, or `None` if it is unchanged.
     pub certificate: Option<Certificate>,
-    /// Whether the certificate of MKE gets another CA.
     pub has_new_mke_ca: bool,
 }
 
@@ -43,7 +40,7 @@ impl fmt::Display for Reconfigure {
     }
 }
 
-/// Returns whether MKE is about to serve a certificate of another CA.
+/// Returns whether MKE is about to serve a certificate from a different CA.
 fn gets_new_mke_ca(hosts: &Hosts) -> bool {
     let mut managers = hosts
         .facts()
@@ -53,13 +50,12 @@ fn gets_new_mke_ca(hosts: &Hosts) -> bool {
         && managers.any(|(_, facts)| install_mke_certificates::replaces_ca(&hosts.run, facts))
 }
 
-/// Returns whether MSR verifies MKE with the CA that launchpad gives it.
+/// Returns whether MSR verifies MKE with the CA that launchpad provides.
 fn trusts_cluster_ca(run: &Run) -> bool {
     let flags = run.msr().map(|msr| &msr.install_flags);
     flags.is_some_and(|flags| !flags.has("--ucp-ca") && !flags.has("--ucp-insecure-tls"))
 }
 
-/// Returns whether the replicas have to be reconfigured.
 pub(crate) fn is_needed(hosts: &Hosts) -> bool {
     let has_new_mke_ca = || trusts_cluster_ca(&hosts.run) && gets_new_mke_ca(hosts);
     msr::existing(hosts).is_some() && (certificate::renewal(hosts).is_some() || has_new_mke_ca())
@@ -150,7 +146,7 @@ impl Phase<MkeDomain> for ReconfigureMsr {
     ) -> Result<(), Failure> {
         let certificate = step.change.certificate.as_ref();
         let found = reconfigure(cx, step, hosts).await?;
-        // An earlier run may have started it with another certificate.
+        // An earlier run may have started the installer with a different certificate.
         if found == Found::Same && !certificate::is_served(cx, hosts, certificate).await? {
             reconfigure(cx, step, hosts).await?;
         }
@@ -161,8 +157,8 @@ impl Phase<MkeDomain> for ReconfigureMsr {
     }
 }
 
-/// Runs the vendor's tool, or joins it if it is running, and waits until all replicas are healthy. Returns what there
-/// was of it before.
+/// Starts or joins the installer, and waits until all replicas are healthy. Returns whether an
+/// installer from an earlier run was found.
 async fn reconfigure(
     cx: &Context<MkeDomain>,
     step: &Step<&Reconfigure>,

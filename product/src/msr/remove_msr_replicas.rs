@@ -1,5 +1,5 @@
-//! Takes replicas out of MSR that no host of the configuration has: lost ones, and those of hosts that are to be
-//! removed. That comes before new replicas join.
+//! Removes MSR replicas that are not on any configured MSR host: lost replicas, and replicas on
+//! hosts that are being removed. Runs before new replicas join.
 
 use std::fmt;
 
@@ -14,17 +14,13 @@ use crate::facts::Facts;
 use crate::msr::{self, Health, pull_msr_images};
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 
-/// Removes replicas.
 pub struct RemoveMsrReplicas;
 
-/// Remove a replica.
 #[derive(Debug, Serialize)]
 pub struct RemoveReplica {
-    /// Its id.
     pub replica: String,
-    /// The version that is installed.
+    /// The installed version of MSR.
     pub version: String,
-    /// Whether it does not answer.
     pub is_lost: bool,
 }
 
@@ -35,9 +31,9 @@ impl fmt::Display for RemoveReplica {
     }
 }
 
-/// Returns the replicas that no host of the configuration has, and whether each answers. None where a host of MSR does
-/// not say whether it has one: it may be any of them.
-pub(crate) fn strangers(hosts: &Hosts) -> Vec<(&str, bool)> {
+/// Returns the replicas that are not on any configured MSR host, and whether each is healthy. The
+/// list is empty if the MSR facts of any such host are missing: it could run any of the replicas.
+pub(crate) fn unlisted_replicas(hosts: &Hosts) -> Vec<(&str, bool)> {
     let known = msr::hosts_of_msr(hosts).filter(|(_, msr)| msr.is_some());
     if known.count() < hosts.run.msr_hosts().len() {
         return Vec::new();
@@ -47,12 +43,14 @@ pub(crate) fn strangers(hosts: &Hosts) -> Vec<(&str, bool)> {
     members.filter(|(id, _)| !is_here(id)).collect()
 }
 
-/// Warns of replicas that stay although no host of the configuration has them.
+/// Warns about healthy unlisted replicas, which are kept because pruning is disabled.
 pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     if hosts.run.config.cluster.prune {
         return Vec::new();
     }
-    let healthy = strangers(hosts).into_iter().filter(|(_, answers)| *answers);
+    let healthy = unlisted_replicas(hosts)
+        .into_iter()
+        .filter(|(_, answers)| *answers);
     let warning = |(id, _): (&str, bool)| {
         let message = format!("no host with the role `msr` has the replica {id} of MSR: it stays");
         let has_it = |facts: &Facts| facts.replica_id().is_some_and(|replica| replica == id);
@@ -93,7 +91,7 @@ impl Phase<MkeDomain> for RemoveMsrReplicas {
         let msr = hosts[leader].facts.msr.as_ref();
         let version = msr.and_then(|msr| msr.version.clone()).unwrap_or_default();
         let prunes = hosts.run.prunes();
-        let unwanted = strangers(hosts).into_iter();
+        let unwanted = unlisted_replicas(hosts).into_iter();
         let unwanted = unwanted.filter(|(_, answers)| !answers || prunes);
         let steps = unwanted.map(|(id, answers)| {
             let change = RemoveReplica {
@@ -153,17 +151,22 @@ impl Phase<MkeDomain> for RemoveMsrReplicas {
             msr::port(&cx.run, hosts[asked].facts.msr.as_ref()),
         );
         let what = format!("MSR to forget the replica {replica}");
-        cx.wait_until(asked, &what, Polling::until(msr::GATE), || async {
-            Ok(match msr::ask(cx, asked, port).await? {
-                Health::Known(members) if !members.contains_key(replica) => Polled::Done(()),
-                Health::Known(_) => Polled::NotYet("it is still listed".to_owned()),
-                Health::Trouble(trouble) => Polled::NotYet(trouble.to_string()),
-            })
-        })
+        cx.wait_until(
+            asked,
+            &what,
+            Polling::until(msr::HEALTH_TIMEOUT),
+            || async {
+                Ok(match msr::ask(cx, asked, port).await? {
+                    Health::Known(members) if !members.contains_key(replica) => Polled::Done(()),
+                    Health::Known(_) => Polled::NotYet("it is still listed".to_owned()),
+                    Health::Trouble(trouble) => Polled::NotYet(trouble.to_string()),
+                })
+            },
+        )
         .await?;
         let mut left = hosts[step.host].facts.probed.msr_members.clone();
         left.remove(replica);
-        msr::keep(hosts, &left);
+        msr::record_members(hosts, &left);
         Ok(())
     }
 }

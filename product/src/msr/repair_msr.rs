@@ -1,4 +1,4 @@
-//! Makes a cluster of the one replica of MSR that is left, where most of them are lost: only if the user asks for it.
+//! Rebuilds MSR from one remaining replica after most replicas are lost. Requires `--repair-msr`.
 
 use std::fmt;
 
@@ -9,15 +9,13 @@ use serde::Serialize;
 use crate::msr::{self, pull_msr_images};
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 
-/// Repairs MSR.
 pub struct RepairMsr;
 
-/// Forget the other replicas.
 #[derive(Debug, Serialize)]
 pub struct Repair {
-    /// The replica that is kept.
+    /// The only replica that is kept.
     pub replica: String,
-    /// The version that is installed.
+    /// The installed version of MSR.
     pub version: String,
 }
 
@@ -95,7 +93,7 @@ impl Phase<MkeDomain> for RepairMsr {
         msr::operate(cx, step.host, hosts, operation).await?;
         let port = msr::port(&cx.run, hosts[step.host].facts.msr.as_ref());
         let members = msr::wait(cx, step.host, &[(step.host, port)]).await?;
-        msr::keep(hosts, &members);
+        msr::record_members(hosts, &members);
         Ok(())
     }
 }

@@ -1,4 +1,4 @@
-//! Removes the replicas of MSR with their data. That needs neither MKE nor the other replicas.
+//! Removes MSR replicas and their data. Works without MKE and without the other replicas.
 
 use std::fmt;
 
@@ -11,13 +11,11 @@ use crate::run::failure::explain;
 use crate::run::{Aspect, Hosts, MkeDomain};
 use crate::tool::MSR;
 
-/// Removes MSR.
 pub struct UninstallMsr;
 
-/// Remove what there is of MSR on a host.
 #[derive(Debug, Serialize)]
 pub struct Uninstall {
-    /// The version of its replica, if there is one.
+    /// The version of the host's replica, or `None` if only leftovers remain.
     pub version: Option<String>,
 }
 

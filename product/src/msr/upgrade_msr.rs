@@ -1,4 +1,4 @@
-//! Upgrades MSR with the vendor's tool, which goes through the replicas one after the other.
+//! Upgrades MSR with its installer, which upgrades one replica at a time.
 
 use std::fmt;
 
@@ -12,15 +12,12 @@ use crate::msr;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::tool::MSR;
 
-/// Upgrades MSR.
 pub struct UpgradeMsr;
 
-/// Upgrade all replicas.
 #[derive(Debug, Serialize)]
 pub struct Upgrade {
-    /// The oldest version that is installed.
+    /// The oldest installed version.
     pub from: String,
-    /// The version that all replicas get.
     pub to: String,
 }
 
