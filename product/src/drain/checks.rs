@@ -11,7 +11,7 @@ use crate::run::Hosts;
 use crate::run::cluster::Mke;
 use crate::swarm::node_changes::LABEL_DRAINED;
 
-/// Only the administrator can let pods go to other nodes.
+/// Warns if workers will be upgraded without the administrator's login, which evicting pods needs.
 pub(crate) fn pods(hosts: &Hosts) -> Option<Finding> {
     let run = &hosts.run;
     if run.config.mcr.keeps_engine {
@@ -34,7 +34,7 @@ pub(crate) fn pods(hosts: &Hosts) -> Option<Finding> {
     })
 }
 
-/// Names the nodes that an earlier run has drained and that cannot return to service yet.
+/// Warns about nodes that an earlier run drained and that cannot return to service yet.
 pub(crate) fn left_drained(hosts: &Hosts) -> Vec<Finding> {
     let nodes = hosts.cluster.nodes.values();
     let drained = nodes.filter(|node| node.labels.contains_key(LABEL_DRAINED));

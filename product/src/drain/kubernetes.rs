@@ -1,4 +1,4 @@
-//! What draining a node needs of Kubernetes, through the API of MKE.
+//! Cordons nodes and evicts pods through MKE's Kubernetes API.
 
 use std::time::Duration;
 
@@ -14,16 +14,15 @@ use crate::run::cluster::Mke;
 use crate::run::linux_host::LinuxHost;
 use crate::run::{Hosts, MkeDomain};
 
-/// How long one request may take.
-const REQUEST: Duration = Duration::from_secs(30);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How long MKE may take to answer: an engine that was restarted a moment ago brings it back in minutes.
-const ANSWER: Duration = Duration::from_secs(300);
+/// Total timeout for logging in. MKE can take minutes to recover after an engine restart.
+const LOGIN_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// Annotation of a node that launchpad has cordoned, and lets come back.
+/// The annotation on nodes that launchpad has cordoned, and must uncordon later.
 const CORDONED: &str = "com.mirantis.launchpad.cordoned";
 
-/// A session of the administrator.
+/// An API session, authenticated as the administrator.
 pub(crate) struct Kubernetes {
     api: Api,
     manager: LinuxHost,
@@ -31,12 +30,12 @@ pub(crate) struct Kubernetes {
 }
 
 impl Kubernetes {
-    /// Logs in through a manager. Nothing where MKE is not installed, or nobody can log in: a warning of
-    /// the validation says what that means.
+    /// Logs in through a manager. Returns `None` if MKE is not installed or no credentials are
+    /// configured; validation warns about the consequences.
     ///
     /// # Errors
     ///
-    /// Fails where MKE does not answer, or refuses the administrator.
+    /// Fails if MKE does not respond, or rejects the credentials.
     pub(crate) async fn connect(
         cx: &Context<MkeDomain>,
         leader: HostId,
@@ -45,15 +44,18 @@ impl Kubernetes {
         let Ok(credentials) = Credentials::of(&cx.run.config.mke) else {
             return Ok(None);
         };
-        // Managers without a leader cannot tell whether MKE is installed: the node may have pods.
+        // Without a raft leader the state of MKE is unknown, and the node may still have pods.
         if matches!(hosts.cluster.mke, Mke::Absent | Mke::Partial) {
             return Ok(None);
         }
         let manager = cx.run.manager(leader)?;
         let api = ca::client(cx, leader, hosts).await?;
-        let (polling, what) = (Polling::until(ANSWER), "MKE's administrator to log in");
+        let (polling, what) = (
+            Polling::until(LOGIN_TIMEOUT),
+            "MKE's administrator to log in",
+        );
         let token = cx.wait_until(leader, what, polling, || async {
-            match log_in(&api, &manager, credentials, REQUEST).await {
+            match log_in(&api, &manager, credentials, REQUEST_TIMEOUT).await {
                 Ok(token) => Ok(Polled::Done(token)),
                 Err(error) if error.is_final() => Err(error.explain("cannot log in to Kubernetes")),
                 Err(error) => Ok(Polled::NotYet(chain(&error))),
@@ -67,15 +69,11 @@ impl Kubernetes {
         }))
     }
 
-    /// Keeps new pods away from a node and evicts those that have to go; can be repeated. Returns what is
-    /// left, each with the reason. One that an administrator has cordoned stays his: it gets no mark.
-    ///
-    /// # Errors
-    ///
-    /// Fails where the API does not answer as it should.
+    /// Cordons a node, evicts its pods, and returns the status of each remaining pod. Safe to
+    /// repeat. A node that an administrator has cordoned is not annotated, so it stays cordoned.
     pub(crate) async fn drain(&self, node: &str) -> Result<Vec<String>, KubernetesError> {
         let Some(seen) = self.node(node).await? else {
-            // MKE without Kubernetes, or a node that it does not know.
+            // MKE runs without Kubernetes, or the node is not registered there.
             return Ok(Vec::new());
         };
         if seen["spec"]["unschedulable"] != true {
@@ -91,7 +89,7 @@ impl Kubernetes {
         let pods = pods.get("items").ok_or(KubernetesError::Unreadable)?;
         let mut left = Vec::new();
         for pod in pods.as_array().into_iter().flatten() {
-            if !has_to_go(pod) {
+            if !needs_eviction(pod) {
                 continue;
             }
             let text = |key: &str| pod["metadata"][key].as_str().unwrap_or_default();
@@ -109,12 +107,7 @@ impl Kubernetes {
         Ok(left)
     }
 
-    /// Lets a node take pods again, if it was launchpad that has cordoned it. Returns whether it is ready
-    /// for them.
-    ///
-    /// # Errors
-    ///
-    /// Fails where the API does not answer as it should.
+    /// Uncordons a node if launchpad cordoned it. Returns whether the node is ready.
     pub(crate) async fn return_to_service(&self, node: &str) -> Result<bool, KubernetesError> {
         let Some(seen) = self.node(node).await? else {
             return Ok(true);
@@ -150,8 +143,7 @@ impl Kubernetes {
         self.call(Method::PATCH, &path, body).await
     }
 
-    /// Returns the version of the group `policy` in which evictions are asked for: `v1` came with Kubernetes
-    /// 1.22.
+    /// Returns the version of the `policy` API group for evictions. Kubernetes 1.22 added `v1`.
     async fn eviction_version(&self) -> Result<&'static str, KubernetesError> {
         let resources = self.call(Method::GET, "/api/v1", None).await?;
         let mut all = resources["resources"].as_array().into_iter().flatten();
@@ -162,7 +154,7 @@ impl Kubernetes {
         })
     }
 
-    /// Asks for the eviction of a pod; returns why it is refused, if it is.
+    /// Requests the eviction of a pod. Returns the reason if the request is refused.
     async fn evict(
         &self,
         space: &str,
@@ -177,9 +169,9 @@ impl Kubernetes {
         });
         let body = Some(("application/json", &eviction));
         match self.call(Method::POST, &path, body).await {
-            // It has gone by itself.
+            // 404: the pod is already gone.
             Ok(_) | Err(KubernetesError::Refused { status: 404, .. }) => Ok(None),
-            // 429: a disruption budget. 500: several of them, which Kubernetes cannot weigh.
+            // 429: a disruption budget blocks the eviction. 500: several budgets match the pod.
             Err(KubernetesError::Refused {
                 status: 429 | 500,
                 said,
@@ -198,33 +190,29 @@ impl Kubernetes {
         let body = body.map(|(kind, value)| (kind, value.to_string().into()));
         let answer = self
             .api
-            .call(&self.manager, method, path, token, body, REQUEST)
+            .call(&self.manager, method, path, token, body, REQUEST_TIMEOUT)
             .await?;
         read(&answer)
     }
 }
 
-/// Why Kubernetes has not done what it was asked for.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum KubernetesError {
-    /// MKE has not answered.
     #[error("Kubernetes does not answer")]
     Api(#[from] ApiError),
-    /// The answer is not what was asked for, for example the page of a proxy.
+    /// The response is not a JSON object of the expected form, such as a proxy's error page.
     #[error("Kubernetes sent an unexpected answer")]
     Unreadable,
-    /// It has refused.
     #[error("Kubernetes refuses with status {status}: {said}")]
     Refused {
-        /// HTTP status, or the one in the body.
+        /// The status code in the body, or else the HTTP status.
         status: u16,
-        /// What it has said.
         said: String,
     },
 }
 
-/// Reads an answer. A refusal may stand below a good HTTP status: that of an eviction with several budgets
-/// does.
+/// Parses a response. The body can report a failure despite a successful HTTP status, for example
+/// if several disruption budgets match an evicted pod.
 fn read(answer: &Answer) -> Result<Value, KubernetesError> {
     let body: Value = serde_json::from_slice(&answer.body).unwrap_or_default();
     let is_refused = body["kind"] == "Status" && body["status"] == "Failure";
@@ -245,9 +233,10 @@ fn read(answer: &Answer) -> Result<Value, KubernetesError> {
     })
 }
 
-/// Returns whether a pod has to leave a node before its engine is replaced. Pods of daemon sets and of files
-/// belong to the node, and one that nobody would make again is restarted with the engine.
-fn has_to_go(pod: &Value) -> bool {
+/// Returns whether a pod must be evicted before the engine is replaced. DaemonSet pods and static
+/// pods belong to the node. Pods without a controller would not be recreated, so they stay and
+/// restart with the engine.
+fn needs_eviction(pod: &Value) -> bool {
     let metadata = &pod["metadata"];
     let is_over = ["Succeeded", "Failed"]
         .iter()
@@ -265,7 +254,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pods_that_belong_to_the_node_stay() {
+    fn evicts_only_pods_that_can_be_rescheduled() {
         let owned =
             |kind: &str| json!({ "ownerReferences": [{ "kind": kind, "controller": true }] });
         let mirror = json!({
@@ -282,12 +271,12 @@ mod tests {
         ] {
             let pod = json!({ "metadata": metadata, "status": { "phase": phase } });
 
-            assert_eq!(has_to_go(&pod), goes, "{pod}");
+            assert_eq!(needs_eviction(&pod), goes, "{pod}");
         }
     }
 
     #[test]
-    fn a_refusal_may_stand_below_a_good_status() {
+    fn detects_a_failure_in_the_body_of_a_2xx_response() {
         let answer = Answer {
             status: StatusCode::CREATED,
             body: r#"{"kind":"Status","status":"Failure","code":500,"message":"more than one budget"}"#

@@ -1,4 +1,8 @@
-//! Takes nodes out of service, in the swarm and in Kubernetes, and lets them come back.
+//! Drains nodes in the swarm and in Kubernetes, and returns them to service.
+//!
+//! This file coordinates both orchestrators, and `kubernetes` makes the Kubernetes API calls. The
+//! [`return_nodes`] phase recovers nodes that an interrupted run left drained. `checks` warns about
+//! drains that are incomplete or cannot evict pods.
 
 pub(crate) mod checks;
 pub(crate) mod kubernetes;
@@ -19,12 +23,12 @@ use crate::swarm::nodes;
 /// Prints the tasks that still run on a node.
 const TASKS: &str = include_str!("scripts/read_running_tasks.sh");
 
-/// How many tasks and pods a message names.
-const NAMED: usize = 3;
+/// Maximum number of tasks and pods to list in a message.
+const MAX_LISTED: usize = 3;
 
-/// How long Kubernetes may take to find a node ready after its engine has started: it looks every 10 s, and
-/// networks come up first.
-const READY: Duration = Duration::from_secs(300);
+/// Timeout for Kubernetes to report a node as ready after its engine starts. The status is updated
+/// every 10 s, and the networks must come up first.
+const READY_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// The cleanup of a step that drains a node.
 pub(crate) const RETURN: Cleanup = Cleanup::Restore("return the node to service");
@@ -32,31 +36,25 @@ pub(crate) const RETURN: Cleanup = Cleanup::Restore("return the node to service"
 pub(crate) const RETURN_HINT: &str =
     "correct the cause, then run `apply` again: it returns the node to service once it is ready";
 
-/// From what a node is taken out of service.
+/// The workloads that a drain moves off a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DrainScope {
-    /// From the swarm and Kubernetes: its engine stops.
+    /// Swarm tasks and pods, because the engine will stop.
     Everything,
-    /// From Kubernetes only. Services of the swarm run on, those of MKE among them.
+    /// Pods only. Swarm services, including MKE's own, keep running.
     Pods,
 }
 
-/// A node, as its managers know it.
 pub(crate) struct Node {
-    /// Who is asked.
+    /// The manager that runs the commands for this node.
     pub(crate) leader: HostId,
-    /// Its id in the swarm.
+    /// The swarm node id.
     pub(crate) id: String,
-    /// Its host name; in Kubernetes it has small letters.
     pub(crate) hostname: String,
 }
 
 impl Node {
-    /// Returns the node of a host.
-    ///
-    /// # Errors
-    ///
-    /// Fails where there is no swarm, or the host is not in it.
+    /// Returns the node of a host. Fails if there is no swarm, or the host is not a member.
     pub(crate) fn of(
         cx: &Context<MkeDomain>,
         host: HostId,
@@ -90,12 +88,12 @@ impl Node {
         nodes::change(cx, host, &self.id, &manager, &change).await
     }
 
-    /// Moves what runs on the node to others. The events name `host`.
+    /// Moves the node's workloads to other nodes. Events are attributed to `host`.
     ///
     /// # Errors
     ///
-    /// Fails where something still runs there when the time is over, naming some of it, unless that was
-    /// allowed.
+    /// Fails if workloads remain after the timeout, unless the drain is forced. The error lists
+    /// some of the workloads.
     pub(crate) async fn drain(
         &self,
         cx: &Context<MkeDomain>,
@@ -114,14 +112,14 @@ impl Node {
                 },
                 DrainScope::Pods => Some(Vec::new()),
             };
-            // Nothing can end on a node that is down: it is started elsewhere.
+            // Tasks on a node that is down cannot be stopped; they are rescheduled elsewhere.
             let Some(tasks) = tasks else {
                 return Ok(Polled::Done(()));
             };
             let mut left = match kubernetes {
                 Some(kubernetes) => match kubernetes.drain(&self.name()).await {
                     Ok(left) => left,
-                    Err(error) => return Ok(Polled::NotYet(said(&error))),
+                    Err(error) => return Ok(Polled::NotYet(describe_error(&error))),
                 },
                 None => Vec::new(),
             };
@@ -129,7 +127,7 @@ impl Node {
             left.extend(tasks.map(|task| format!("the task {task} still runs")));
             Ok(match left.as_slice() {
                 [] => Polled::Done(()),
-                left => Polled::NotYet(some_of(left)),
+                left => Polled::NotYet(summarise(left)),
             })
         });
         let emptied = tokio::select! {
@@ -157,12 +155,11 @@ impl Node {
         }
     }
 
-    /// Lets the node take work again, if it was launchpad that has drained it. Waits until Kubernetes finds
-    /// it ready.
+    /// Undoes a drain by launchpad, and waits until Kubernetes reports the node as ready.
     ///
     /// # Errors
     ///
-    /// Fails where the managers refuse or do not answer, and where the node does not become ready.
+    /// Fails if the managers reject the update or do not respond, or if the wait times out.
     pub(crate) async fn return_to_service(
         &self,
         cx: &Context<MkeDomain>,
@@ -181,18 +178,19 @@ impl Node {
             return Ok(());
         };
         let what = format!("the node `{}` to be ready in Kubernetes", self.hostname);
-        cx.wait_until(host, &what, Polling::until(READY), || async {
+        cx.wait_until(host, &what, Polling::until(READY_TIMEOUT), || async {
             Ok(match kubernetes.return_to_service(&self.name()).await {
                 Ok(true) => Polled::Done(()),
                 Ok(false) => Polled::NotYet("its kubelet has not reported it yet".to_owned()),
-                Err(error) => Polled::NotYet(said(&error)),
+                Err(error) => Polled::NotYet(describe_error(&error)),
             })
         })
         .await
     }
 
-    /// Undoes the drain, and returns the session with Kubernetes. The marker goes last, in the same update that
-    /// activates the node: the next run finds an unfinished node only by that label.
+    /// Undoes the drain, and returns the Kubernetes session. The marker label is removed last, in
+    /// the update that activates the node, because the next run finds unfinished nodes by that
+    /// label.
     async fn uncordon_and_activate(
         &self,
         cx: &Context<MkeDomain>,
@@ -202,10 +200,10 @@ impl Node {
         let kubernetes = Kubernetes::connect(cx, self.leader, hosts).await?;
         if let Some(kubernetes) = &kubernetes {
             let what = "Kubernetes to uncordon the node";
-            let uncordoned = cx.wait_until(host, what, Polling::until(READY), || async {
+            let uncordoned = cx.wait_until(host, what, Polling::until(READY_TIMEOUT), || async {
                 Ok(match kubernetes.return_to_service(&self.name()).await {
                     Ok(_) => Polled::Done(()),
-                    Err(error) => Polled::NotYet(said(&error)),
+                    Err(error) => Polled::NotYet(describe_error(&error)),
                 })
             });
             uncordoned.await?;
@@ -215,12 +213,12 @@ impl Node {
         Ok(kubernetes)
     }
 
-    /// Returns its name in Kubernetes.
+    /// Returns the node's name in Kubernetes.
     fn name(&self) -> String {
         self.hostname.to_lowercase()
     }
 
-    /// Returns the tasks that run on the node; nothing if it is down.
+    /// Returns the tasks running on the node, or `None` if the node is down.
     async fn running_tasks(&self, cx: &Context<MkeDomain>) -> Result<Option<Vec<String>>, Failure> {
         let command = Command::script(TASKS, Effect::Read)
             .arg(&self.id)
@@ -235,17 +233,17 @@ impl Node {
     }
 }
 
-fn said(error: &KubernetesError) -> String {
+fn describe_error(error: &KubernetesError) -> String {
     Failure::new(error.to_string())
         .caused_by(error)
         .causes
         .join(": ")
 }
 
-fn some_of(left: &[String]) -> String {
-    let mut text = left[..left.len().min(NAMED)].join("; ");
-    if left.len() > NAMED {
-        text.push_str(&format!("; and {} more", left.len() - NAMED));
+fn summarise(left: &[String]) -> String {
+    let mut text = left[..left.len().min(MAX_LISTED)].join("; ");
+    if left.len() > MAX_LISTED {
+        text.push_str(&format!("; and {} more", left.len() - MAX_LISTED));
     }
     text
 }
@@ -255,10 +253,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_few_of_many_are_named() {
+    fn truncates_a_long_list_of_workloads() {
         let left = ["a runs", "b runs", "c runs", "d runs", "e runs"].map(str::to_owned);
 
-        assert_eq!(some_of(&left[..1]), "a runs");
-        assert_eq!(some_of(&left), "a runs; b runs; c runs; and 2 more");
+        assert_eq!(summarise(&left[..1]), "a runs");
+        assert_eq!(summarise(&left), "a runs; b runs; c runs; and 2 more");
     }
 }

@@ -1,5 +1,5 @@
-//! Lets nodes take work again that a run has taken out of service and left so, because it was cut off. All of them come
-//! back before any node is drained: what runs on that one needs a place.
+//! Returns nodes to service that an interrupted run left drained. This happens before any other
+//! node is drained, so that evicted workloads can be rescheduled.
 
 use std::fmt;
 
@@ -13,17 +13,15 @@ use crate::facts::{Availability, NodeState};
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::node_changes::LABEL_DRAINED;
 
-/// Returns nodes.
 pub struct ReturnNodes;
 
-/// Let nodes take work again.
 #[derive(Debug, Serialize)]
-pub struct LetWork {
-    /// Their ids, with their host names.
+pub struct ReturnToService {
+    /// The id and host name of each node.
     nodes: Vec<(String, String)>,
 }
 
-impl fmt::Display for LetWork {
+impl fmt::Display for ReturnToService {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let names: Vec<&str> = self.nodes.iter().map(|(_, name)| name.as_str()).collect();
         write!(f, "return nodes to service: {}", names.join(", "))
@@ -32,7 +30,7 @@ impl fmt::Display for LetWork {
 
 #[async_trait]
 impl Phase<MkeDomain> for ReturnNodes {
-    type Change = LetWork;
+    type Change = ReturnToService;
 
     fn id(&self) -> &'static str {
         "return-nodes"
@@ -46,8 +44,8 @@ impl Phase<MkeDomain> for ReturnNodes {
         Scope::Together(cluster.leader.into_iter().collect())
     }
 
-    fn plan(&self, hosts: &Hosts) -> Plan<LetWork> {
-        // One that is down comes back when its engine is upgraded or restarted.
+    fn plan(&self, hosts: &Hosts) -> Plan<ReturnToService> {
+        // A node that is down is returned to service when its engine is upgraded or restarted.
         let marked = hosts.cluster.nodes.iter().filter(|(_, node)| {
             node.labels.contains_key(LABEL_DRAINED) && node.state == NodeState::Ready
         });
@@ -60,16 +58,16 @@ impl Phase<MkeDomain> for ReturnNodes {
             return Plan::skip("no run has left a node out of service");
         };
         let why = "an earlier run was cut off";
-        let step = Step::new(leader, LetWork { nodes }, why, Disruption::Live);
+        let step = Step::new(leader, ReturnToService { nodes }, why, Disruption::Live);
         step.for_cluster().of_kind(StepKind::Recovery).into()
     }
 
-    /// More nodes may have become ready since the plan.
-    fn values(&self, _: &Step<&LetWork>, _: &Hosts) -> Value {
+    /// The node list is omitted, because more nodes may have become ready since the plan was made.
+    fn values(&self, _: &Step<&ReturnToService>, _: &Hosts) -> Value {
         Value::Null
     }
 
-    fn predict(&self, step: &Step<&LetWork>, hosts: &mut Hosts) {
+    fn predict(&self, step: &Step<&ReturnToService>, hosts: &mut Hosts) {
         let nodes = &mut hosts[step.host].facts.nodes;
         for (id, _) in &step.change.nodes {
             if let Some(node) = nodes.get_mut(id) {
@@ -90,7 +88,7 @@ impl Phase<MkeDomain> for ReturnNodes {
     async fn run(
         &self,
         cx: &Context<MkeDomain>,
-        step: &Step<&LetWork>,
+        step: &Step<&ReturnToService>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
         for (id, hostname) in &step.change.nodes {

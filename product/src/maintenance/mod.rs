@@ -1,4 +1,7 @@
 //! Phases that take nodes of a running cluster out of service, temporarily or permanently.
+//!
+//! They test new engine settings on one host, restart engines, upgrade MCR, upgrade MKE on workers,
+//! and remove nodes. Both upgrades use the sequence in [`rolling_upgrade`].
 
 pub mod prove_settings;
 pub mod remove_nodes;

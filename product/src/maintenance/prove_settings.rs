@@ -1,4 +1,5 @@
-//! Lets one engine start with changed settings before others get them, where engines cannot check them.
+//! Tests changed engine settings by starting one engine with them before other hosts receive them.
+//! This is needed only if the engines cannot validate the settings.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -16,21 +17,16 @@ use crate::facts::{EngineState, Facts};
 use crate::maintenance::restart_mcr::{RestartEngine, RestartMcr};
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 
-/// The first major version that checks its settings without being started (`dockerd --validate`).
-const CHECKS_ITSELF: u64 = 23;
+/// The first major version of the engine that supports `dockerd --validate`.
+const FIRST_VALIDATING_MAJOR: u64 = 23;
 
-/// Proves settings.
 pub struct ProveSettings;
 
-/// Write the settings, or restart the engine with them.
 #[derive(Debug, Serialize)]
 #[serde(untagged)]
 pub enum Prove {
-    /// Write the engine's configuration file.
     Write(WriteDaemonJson),
-    /// Restart the engine.
     Restart(RestartEngine),
-    /// Install the engine.
     Install(InstallEngine),
 }
 
@@ -44,23 +40,25 @@ impl fmt::Display for Prove {
     }
 }
 
-/// Returns the settings that only a start of the engine can prove, if a host has to: one that runs cannot
-/// check them, or there is none yet.
-fn to_prove(run: &Run, id: HostId, facts: &Facts) -> Option<String> {
+/// Returns the settings that can be tested only by starting the engine, because the host's engine
+/// cannot validate them or is not installed yet.
+fn untested_settings(run: &Run, id: HostId, facts: &Facts) -> Option<String> {
     let version = facts.engine_version().map(Version::parse);
-    let cannot_check =
-        version.is_some_and(|version| version.is_ok_and(|version| version.major() < CHECKS_ITSELF));
+    let cannot_check = version.is_some_and(|version| {
+        version.is_ok_and(|version| version.major() < FIRST_VALIDATING_MAJOR)
+    });
     let settings = run.daemon_json(id, facts).into_iter().collect();
     let doubtful = config::settings_to_validate(&settings);
     let is_needed = cannot_check || facts.engine.state == EngineState::Absent;
     (is_needed && !doubtful.is_empty()).then(|| format!("{doubtful:?}"))
 }
 
-/// Returns one host for each doubt that several hosts share: a worker if there is one, else no leader.
-fn chosen(hosts: &Hosts) -> Vec<(HostId, WriteDaemonJson)> {
+/// Picks one test host for each set of untested settings that several hosts share. Prefers workers,
+/// then managers other than the leader.
+fn test_hosts(hosts: &Hosts) -> Vec<(HostId, WriteDaemonJson)> {
     let mut groups: BTreeMap<String, Vec<(HostId, WriteDaemonJson)>> = BTreeMap::new();
     for (id, facts) in hosts.facts() {
-        if let Some(doubtful) = to_prove(&hosts.run, id, facts)
+        if let Some(doubtful) = untested_settings(&hosts.run, id, facts)
             && let Some(change) = configure_mcr::change(&hosts.run, id, facts)
         {
             groups.entry(doubtful).or_default().push((id, change));
@@ -93,7 +91,7 @@ impl Phase<MkeDomain> for ProveSettings {
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<Prove> {
-        let steps = chosen(hosts).into_iter().flat_map(|(id, change)| {
+        let steps = test_hosts(hosts).into_iter().flat_map(|(id, change)| {
             let why = "other hosts get these settings only if this engine starts with them";
             let start = match install_mcr::change(&hosts.run, &hosts[id].facts) {
                 Some((install, _)) => Step::new(id, Prove::Install(install), why, Disruption::Live),

@@ -1,5 +1,5 @@
-//! Removes nodes from the cluster that are no longer in the configuration, where `spec.cluster.prune` asks for
-//! it: only those that launchpad has added.
+//! Removes nodes that are no longer in the configuration, if `spec.cluster.prune` is set. Only
+//! nodes that launchpad added are removed.
 
 use std::fmt;
 
@@ -15,27 +15,23 @@ use crate::swarm::node_changes::Change;
 use crate::swarm::prune::{is_gone, is_lost, wanted, wiped_host};
 use crate::swarm::{health, nodes};
 
-/// Removes nodes.
 pub enum RemoveNodes {
-    /// Only managers that are down, which count against the majority, and the old nodes of wiped hosts, whose names
-    /// the new nodes get.
+    /// Only managers that are down, because they count against the quorum, and the old nodes of
+    /// wiped hosts, because the new nodes reuse their names.
     Lost,
-    /// All nodes that are to be removed.
+    /// Every node that is due for removal.
     All,
 }
 
-/// Remove a node from the cluster.
 #[derive(Debug, Serialize)]
 pub struct RemoveNode {
-    /// Its id.
+    /// The swarm node id.
     pub node: String,
-    /// Its host name.
     pub hostname: String,
-    /// Its address.
     pub address: String,
-    /// Whether it is a manager, and has to be demoted before.
+    /// A manager must be demoted first.
     pub is_manager: bool,
-    /// Whether it is down: then nothing can be moved away from it.
+    /// A node that is down cannot be drained.
     pub is_down: bool,
 }
 
@@ -122,7 +118,7 @@ impl Phase<MkeDomain> for RemoveNodes {
     }
 
     fn predict(&self, step: &Step<&RemoveNode>, hosts: &mut Hosts) {
-        // Any manager may lead the next steps.
+        // Update all managers, because any of them may be the leader for the next steps.
         for id in hosts.run.managers() {
             if hosts
                 .facts_of(id)
@@ -172,7 +168,7 @@ impl Phase<MkeDomain> for RemoveNodes {
         }
     }
 
-    /// A node that could not be drained serves on.
+    /// Returns the node to service if the drain failed.
     async fn clean_up(
         &self,
         cx: &Context<MkeDomain>,

@@ -1,5 +1,7 @@
-//! Restarts engines whose configuration has changed: those of managers one at a time, the leader
-//! last, each followed by a health gate; those of workers a few at a time.
+//! Restarts engines that do not respond, or whose configuration has changed.
+//!
+//! Managers are restarted one at a time, the leader last, with a health check after each. Workers
+//! are restarted a few at a time.
 
 use std::fmt;
 
@@ -21,7 +23,6 @@ use crate::swarm::health;
 /// Restarts the engines of the hosts with one role.
 pub struct RestartMcr(pub Role);
 
-/// Restart the engine.
 #[derive(Debug, Serialize)]
 pub struct RestartEngine;
 
@@ -31,7 +32,7 @@ impl fmt::Display for RestartEngine {
     }
 }
 
-/// Returns why the engine of a host has to be restarted, if it has to.
+/// Returns the reason why a host's engine needs a restart, if any.
 fn why_restart(facts: &Facts) -> Option<String> {
     match &facts.engine.state {
         EngineState::Running if facts.engine.needs_restart => {
@@ -72,8 +73,8 @@ impl Phase<MkeDomain> for RestartMcr {
             .filter_map(|(host, facts)| Some((host, why_restart(facts)?)))
             .map(|(host, why)| Step::new(host, RestartEngine, why, Disruption::Restart))
             .collect();
-        // Managers that are down come first, as others may lack their quorum without them; the raft
-        // leader is always the last manager to be disturbed.
+        // Restart managers that are down first, because the quorum may depend on them. The raft
+        // leader is always restarted last.
         steps.sort_by_key(|step| {
             let facts = &hosts[step.host].facts;
             (!facts.is_silent(), facts.swarm.is_leader)
@@ -102,13 +103,13 @@ impl Phase<MkeDomain> for RestartMcr {
         step: &Step<&RestartEngine>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
-        // Without the others that are down there may be no quorum: the last of them waits for it.
+        // There may be no quorum while other managers are down, so only the last one waits for it.
         let is_down = |(id, facts): (HostId, &Facts)| {
             id != step.host && cx.run.is_manager(id) && facts.is_silent()
         };
         let is_last = !hosts.facts().any(is_down);
         let swarm = restart(cx, step.host, hosts, is_last).await?;
-        // If a started engine turns out to have another role, the checks of the second plan report that.
+        // If a started engine has an unexpected role, the checks of the second plan report it.
         match swarm.is_manager && cx.run.is_manager(step.host) {
             true if is_last => health::gate(cx, step.host, hosts).await,
             true => Ok(()),
@@ -117,8 +118,8 @@ impl Phase<MkeDomain> for RestartMcr {
     }
 }
 
-/// Restarts the engine of a host and waits until it answers, and until it is back in its swarm if
-/// `has_quorum`; returns its membership.
+/// Restarts a host's engine and waits until it responds. If `has_quorum` is set, also waits until
+/// the node has rejoined the swarm. Returns the host's swarm membership.
 async fn restart(
     cx: &Context<MkeDomain>,
     id: HostId,
@@ -128,7 +129,7 @@ async fn restart(
     let host = cx.run.host(id)?;
     let platform = hosts[id].facts.platform()?;
     let platform = &*platform;
-    // It was restarted already where the connection was lost over it.
+    // If the step is retried after a lost connection, the engine may have been restarted already.
     if why_restart(&hosts[id].facts).is_some() {
         match configurer::run(host, &platform.restart_engine()).await {
             Ok(next) => follow(cx, id, next).await?,
@@ -138,8 +139,8 @@ async fn restart(
     engine::restart::come_back(cx, id, platform, has_quorum).await
 }
 
-/// Explains why an engine does not start. If this run has changed its settings, it gets the former ones
-/// back, and is started with them.
+/// Explains why an engine failed to start. If this run changed its settings, restores the previous
+/// settings and restarts the engine.
 async fn does_not_start(
     cx: &Context<MkeDomain>,
     id: HostId,

@@ -22,7 +22,6 @@ const REPORT: Cleanup = Cleanup::Restore("report that the node stays drained");
 /// Upgrades the hosts with one role, within the limit on unavailable hosts.
 pub struct Rolling<U>(pub U, pub Role);
 
-/// One step of the upgrade of a node.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum NodeStep<C> {

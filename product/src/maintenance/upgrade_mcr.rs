@@ -1,5 +1,7 @@
-//! Replaces engines that are older than those of the channel: on managers one at a time, the leader last,
-//! each followed by a health gate; on workers a few at a time, each drained before; on hosts of MSR one at a time.
+//! Upgrades engines that are older than the version in the configured channel.
+//!
+//! Managers are upgraded one at a time, the leader last, with a health check after each. Workers
+//! are drained and upgraded a few at a time. MSR hosts are upgraded one at a time.
 
 use std::fmt;
 use std::sync::Arc;
@@ -22,14 +24,11 @@ use crate::swarm::node_changes::LABEL_DRAINED;
 
 pub struct UpgradeMcr;
 
-/// Replace an engine by a newer one.
 #[derive(Debug, Serialize)]
 pub struct ReplaceEngine {
-    /// The version that the host has.
     from: String,
-    /// The version that the channel has, if its server tells it.
+    /// The newest version in the channel, if the repository reports it.
     to: Option<String>,
-    /// The channel that the new one comes from.
     channel: String,
 }
 
@@ -58,7 +57,7 @@ fn steps(hosts: &Hosts, id: HostId, facts: &Facts) -> Vec<Step<NodeStep<ReplaceE
         to: facts.probed.newest_engine.clone(),
         channel: run.config.mcr.channel.clone(),
     };
-    // A manager that is drained would lose the containers of MKE.
+    // Managers are not drained, because that would stop MKE's containers.
     if !run.is_manager(id) && facts.swarm.is_member() {
         return NodeStep::around(id, change, why);
     }
@@ -86,7 +85,7 @@ impl Upgrade for UpgradeMcr {
         let mut steps: Vec<Step<NodeStep<ReplaceEngine>>> = all
             .flat_map(|(id, facts)| steps(hosts, id, facts))
             .collect();
-        // The raft leader is the last manager to be disturbed: one election is enough.
+        // Upgrade the raft leader last, so that only one election is needed.
         steps.sort_by_key(|step| hosts[step.host].facts.swarm.is_leader);
         Plan::steps_or_skip(steps, "no engine is to be upgraded")
     }

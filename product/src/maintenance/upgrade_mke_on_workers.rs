@@ -1,5 +1,5 @@
-//! Lets MKE upgrade workers that were held back, a few at a time, each without pods that can go elsewhere: its
-//! new kubelet may restart all of them.
+//! Releases held-back workers for the MKE upgrade, a few at a time. Pods are evicted first, because
+//! the new kubelet may restart all pods on the worker.
 
 use std::fmt;
 use std::time::Duration;
@@ -19,17 +19,16 @@ use crate::run::{Aspect, Hosts, MkeDomain};
 use crate::swarm::node_changes::{Change, LABEL_HELD};
 use crate::swarm::nodes;
 
-/// How long MKE may take to upgrade a worker: it pulls images there.
-const UPGRADE: Duration = Duration::from_secs(20 * 60);
+/// Timeout for MKE to upgrade one worker, including its image pulls.
+const UPGRADE_TIMEOUT: Duration = Duration::from_secs(20 * 60);
 
 pub struct UpgradeMkeOnWorkers;
 
-/// Let MKE upgrade a worker.
+/// Allows MKE to upgrade a worker.
 #[derive(Debug, Serialize)]
 pub struct ReleaseWorker {
-    /// The release that the worker has, if it tells one.
+    /// The worker's current version, if known.
     from: Option<String>,
-    /// The release that it is upgraded to.
     to: String,
 }
 
@@ -42,11 +41,11 @@ impl fmt::Display for ReleaseWorker {
     }
 }
 
-/// Returns whether a worker waits to be upgraded, or will wait once the managers are upgraded.
+/// Returns whether a worker is held back, or will be once the managers are upgraded.
 fn is_held(hosts: &Hosts, facts: &Facts) -> bool {
     let node = facts.node_id().and_then(|id| hosts.cluster.nodes.get(id));
     let is_worker = facts.swarm.is_member() && !facts.swarm.is_manager;
-    // An upgrade that was rolled back leaves labels on workers that have the same release as the managers.
+    // After a rollback, the label remains on workers that run the same version as the managers.
     let wanted = hosts.run.config.mke.version.as_str();
     let is_old = facts.mke.proxy_version.as_deref() != Some(wanted);
     let has_label = is_old && node.is_some_and(|node| node.labels.contains_key(LABEL_HELD));
@@ -106,7 +105,7 @@ impl Upgrade for UpgradeMkeOnWorkers {
     ) -> Result<(), Failure> {
         let facts = &hosts[id].facts;
         let what = format!("MKE {} to run on the worker", change.to);
-        let upgraded = cx.wait_until(id, &what, Polling::until(UPGRADE), || async {
+        let upgraded = cx.wait_until(id, &what, Polling::until(UPGRADE_TIMEOUT), || async {
             let mut seen = facts.clone();
             let looked = MkeDomain::observe(cx, id, Aspect::Everything, &mut seen).await;
             Ok(match looked {
@@ -121,8 +120,8 @@ impl Upgrade for UpgradeMkeOnWorkers {
     }
 }
 
-/// Judges whether a worker runs a release for good: its old agent ends a moment after the new one has begun, and may put
-/// the old containers back until then.
+/// Checks whether a worker's upgrade is complete. The old agent stops shortly after the new agent
+/// starts, and may restore the old containers until then.
 fn is_upgraded(seen: &MkeOnHost, to: &str) -> Polled<()> {
     match seen.proxy_version.as_deref() {
         Some(version) if version != to => Polled::NotYet(format!("it runs MKE {version}")),
