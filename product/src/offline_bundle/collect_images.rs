@@ -1,4 +1,4 @@
-//! Lets connected hosts with an engine pull the images of MKE and MSR, and takes them from there.
+//! Pulls the MKE and MSR images on hosts with internet access, and adds them to the offline bundle.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -23,16 +23,14 @@ use crate::run::failure::explain;
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
 use crate::tool::{MKE, MSR, Tool};
 
-/// How long all images of a product may take.
-const LIMIT: Duration = Duration::from_secs(2 * 60 * 60);
+/// Timeout for pulling all images of one product.
+const PULL_TIMEOUT: Duration = Duration::from_secs(2 * 60 * 60);
 
-/// Collects images.
 pub struct CollectImages(pub Arc<Mutex<BundleWriter>>);
 
-/// Pull images, and take them to this machine.
 #[derive(Debug, Serialize)]
 pub struct Collect {
-    /// The products and their versions.
+    /// The name and version of each product.
     pub products: Vec<String>,
 }
 
@@ -42,8 +40,8 @@ impl fmt::Display for Collect {
     }
 }
 
-/// Returns the hosts that pull, one for each machine that images are made for: first the one with Linux, which lists the
-/// images for all of them.
+/// Returns the hosts that pull images: one Linux host, then one Windows host per image platform.
+/// The Linux host comes first because it lists the images for all platforms.
 fn collectors(hosts: &Hosts) -> Vec<HostId> {
     let runs = hosts
         .facts()
@@ -60,9 +58,9 @@ fn collectors(hosts: &Hosts) -> Vec<HostId> {
     std::iter::once(*lister).chain(on_windows).collect()
 }
 
-/// Returns what the images of a host are made for.
+/// Returns the image platform of a host.
 fn machine(facts: &Facts) -> Option<String> {
-    // Hosts without a platform are refused elsewhere.
+    // Another check rejects hosts with an unsupported platform.
     let platform = facts.platform().ok()?;
     Some(platform.support().machine)
 }
@@ -97,7 +95,7 @@ impl Phase<MkeDomain> for CollectImages {
         Plan::steps_or_skip(steps, "no host has an engine")
     }
 
-    /// Noted before the first login: whatever comes of it, its directory has to go at the end.
+    /// Records the login in advance, so that its directory is removed even if the login fails.
     fn predict(&self, step: &Step<&Collect>, hosts: &mut Hosts) {
         hosts[step.host].notes.logged_in = !hosts.run.inputs.logins.is_empty();
     }
@@ -118,7 +116,7 @@ impl Phase<MkeDomain> for CollectImages {
             true => collect_for_windows(cx, &self.0, step.host, hosts).await,
             false => collect(cx, &self.0, step.host, hosts).await,
         };
-        // What was there before stays.
+        // Remove only the images that this step added.
         let pulled = names(host).await?;
         let pulled: Vec<String> = pulled.difference(&before).cloned().collect();
         if !pulled.is_empty()
@@ -140,7 +138,7 @@ async fn names(host: &Host) -> Result<BTreeSet<String>, Failure> {
     Ok(names.map(str::to_owned).collect())
 }
 
-/// Collects the images for Linux, and lists those for Windows if there are hosts that can pull them.
+/// Collects the Linux images. Also lists the Windows images if any host can pull them.
 async fn collect(
     cx: &Context<MkeDomain>,
     draft: &Mutex<BundleWriter>,
@@ -179,7 +177,7 @@ async fn collect(
     Ok(())
 }
 
-/// Collects the images for Windows that the host with Linux has listed.
+/// Collects the Windows images that the Linux host has listed.
 async fn collect_for_windows(
     cx: &Context<MkeDomain>,
     draft: &Mutex<BundleWriter>,
@@ -195,7 +193,8 @@ async fn collect_for_windows(
     take(cx, draft, id, &hosts[id].facts, pairs, (&MKE, version)).await
 }
 
-/// Returns images of MKE by the names of the repository, which hosts ask for, and by those of the vendor, which MKE knows.
+/// Returns two names for each MKE image: the repository's name, which hosts pull, and the vendor's
+/// name, which MKE expects.
 fn mke_pairs(run: &Run, listed: &[String]) -> Vec<(String, String)> {
     let mke = &run.config.mke;
     let pairs = listed.iter().map(|name| match mke.has_custom_repo() {
@@ -209,7 +208,7 @@ fn has_login(run: &Run) -> bool {
     !run.inputs.logins.is_empty()
 }
 
-/// Asks the installer of a product which images it needs.
+/// Runs a product's installer to list the required images.
 async fn list(
     cx: &Context<MkeDomain>,
     id: HostId,
@@ -220,7 +219,7 @@ async fn list(
     let host = cx.run.host(id)?;
     let login = has_login(&cx.run);
     let images = std::slice::from_ref(image);
-    pull(&cx.run, host, tool, login, images, LIMIT).await?;
+    pull(&cx.run, host, tool, login, images, PULL_TIMEOUT).await?;
     let listed =
         installer::ask(host, tool, image, facts.system.selinux_enforcing, question).await?;
     let names = parse_listing(&listed.unwrap_or_default());
@@ -230,7 +229,7 @@ async fn list(
     }
 }
 
-/// Pulls images, names them as the product knows them, and adds them to the bundle.
+/// Pulls images, tags them with the names that the product expects, and adds them to the bundle.
 async fn take(
     cx: &Context<MkeDomain>,
     draft: &Mutex<BundleWriter>,
@@ -244,7 +243,7 @@ async fn take(
     let images: Vec<String> = pairs.iter().map(|(image, _)| image.clone()).collect();
     cx.progress(id, format!("pulling {} images", images.len()));
     let login_of = has_login(&cx.run).then_some(cx.run.run_id.as_str());
-    let pull = platform.pull(login_of, &images).timeout(LIMIT);
+    let pull = platform.pull(login_of, &images).timeout(PULL_TIMEOUT);
     pull::run_command(host, tool, pull).await?;
     let renamed = pairs.iter().filter(|(image, name)| image != name);
     let renamed: Vec<(String, String)> = renamed.cloned().collect();
@@ -263,7 +262,7 @@ async fn take(
     add(cx, draft, id, docker::save_images(&all), supply).await
 }
 
-/// Makes sure that a host can pull images.
+/// Checks that there are hosts that can pull the images.
 impl Check<MkeDomain> for CollectImages {
     fn id(&self) -> &'static str {
         "validate-image-collector"

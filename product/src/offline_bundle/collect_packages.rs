@@ -1,4 +1,5 @@
-//! Lets a connected host collect the packages of the engine for hosts with the same system.
+//! Downloads the engine's packages on a host with internet access, for offline hosts that run the
+//! same operating system.
 
 use std::fmt;
 use std::sync::Arc;
@@ -18,15 +19,12 @@ use crate::offline_bundle::member::add;
 use crate::run::failure::explain;
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
 
-/// Collects packages.
 pub struct CollectPackages(pub Arc<Mutex<BundleWriter>>);
 
-/// Collect the packages of the engine.
 #[derive(Debug, Serialize)]
 pub struct Collect {
-    /// The channel of the engine.
     pub channel: String,
-    /// The name of the system.
+    /// The name of the operating system.
     pub system: String,
 }
 
@@ -68,7 +66,7 @@ impl Phase<MkeDomain> for CollectPackages {
         })
     }
 
-    /// Everything goes to this machine.
+    /// No facts change, because the packages are transferred to the local machine.
     fn predict(&self, _: &Step<&Collect>, _: &mut Hosts) {}
 
     async fn run(
@@ -101,7 +99,7 @@ impl Phase<MkeDomain> for CollectPackages {
         add(cx, &self.0, step.host, command, supply).await
     }
 
-    /// Scripts remove what they have downloaded, unless they are killed.
+    /// The scripts remove their own downloads, unless they are killed.
     async fn clean_up(
         &self,
         cx: &Context<MkeDomain>,

@@ -1,4 +1,4 @@
-//! Adds an archive that a host sends to the offline bundle.
+//! Streams an archive from a host into the offline bundle.
 
 use std::time::Duration;
 
@@ -11,14 +11,11 @@ use crate::archive::offline_bundle::{BundleWriter, Supply};
 use crate::run::MkeDomain;
 use crate::run::receive::{ChunkSink, Transfer, receive};
 
-/// How long a host may send nothing: it downloads everything first.
-const SILENCE: Duration = Duration::from_secs(45 * 60);
+/// The timeout is long because a host sends nothing until it has downloaded everything.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(45 * 60);
 
-/// Adds to the bundle what a command prints.
-///
-/// # Errors
-///
-/// Fails if the command does, or if the bundle cannot be written; then the archive is not part of it.
+/// Adds the output of a command to the bundle. If the command or a write fails, the output is not
+/// included in the bundle.
 pub(crate) async fn add(
     cx: &Context<MkeDomain>,
     draft: &Mutex<BundleWriter>,
@@ -30,7 +27,7 @@ pub(crate) async fn add(
     let transfer = Transfer {
         name: "collection",
         failed: &failed,
-        silence: SILENCE,
+        silence: IDLE_TIMEOUT,
     };
     let mut member = Member { draft, taken: None };
     let ended = receive(cx, id, command, &transfer, &mut member).await?;
@@ -47,7 +44,8 @@ fn cannot_write(error: std::io::Error) -> Failure {
         .hint("name a file on a larger disk with `--out`")
 }
 
-/// An archive on its way into the bundle. That is taken when something comes: until then, others write theirs.
+/// An archive being written to the bundle. The writer is locked only when the first chunk arrives,
+/// so that other hosts can write until then.
 struct Member<'d> {
     draft: &'d Mutex<BundleWriter>,
     taken: Option<MutexGuard<'d, BundleWriter>>,

@@ -1,4 +1,5 @@
-//! Collects an offline bundle from the hosts, and validates one before it is used.
+//! Offline bundles: collects packages and images from hosts with internet access, and checks that
+//! a bundle is complete before it is used.
 //!
 //! The file format is in [`crate::archive::offline_bundle`].
 

@@ -1,4 +1,4 @@
-//! Makes sure that the bundle of `--bundle` has all that the hosts will need, before anything is changed.
+//! Checks before any change that the `--bundle` file contains everything that the hosts need.
 
 use phase::{Check, Finding, HostId};
 
@@ -8,7 +8,6 @@ use crate::facts::Facts;
 use crate::images::{has_release, needs_msr_images, needs_new_images};
 use crate::run::{Hosts, MkeDomain, Run};
 
-/// Checks the bundle.
 pub struct ValidateBundle;
 
 impl Check<MkeDomain> for ValidateBundle {
@@ -42,9 +41,9 @@ fn lacks(id: HostId, bundle: &OfflineBundle, what: &str, from: &str) -> Finding 
     Finding::error(id, message, hint)
 }
 
-/// Packages for a host that needs an engine.
+/// Reports missing packages for a host that needs an engine.
 fn packages(run: &Run, bundle: &OfflineBundle, id: HostId, facts: &Facts) -> Option<Finding> {
-    // Hosts without a platform are refused elsewhere.
+    // Another check rejects hosts with an unsupported platform.
     let support = facts.platform().ok()?.support();
     let channel = &run.config.mcr.channel;
     if !needs_engine(run, id, facts) || bundle.packages(&support.system, channel).is_some() {
@@ -55,7 +54,7 @@ fn packages(run: &Run, bundle: &OfflineBundle, id: HostId, facts: &Facts) -> Opt
     Some(lacks(id, bundle, &what, name))
 }
 
-/// Images for a host that will run other ones.
+/// Reports missing images for a host that needs new images.
 fn images(run: &Run, bundle: &OfflineBundle, id: HostId, facts: &Facts) -> Vec<Finding> {
     let Ok(platform) = facts.platform() else {
         return Vec::new();
@@ -63,7 +62,7 @@ fn images(run: &Run, bundle: &OfflineBundle, id: HostId, facts: &Facts) -> Vec<F
     let machine = platform.support().machine;
     let mke = &run.config.mke;
     let mut wanted = Vec::new();
-    // A registry of the site may have them.
+    // With a custom repository, the site's own registry may provide the images.
     let comes_from_outside = !mke.has_custom_repo() && !has_release(run, facts);
     if comes_from_outside && run.needs_pulled_images(id, facts) && needs_new_images(run, id, facts)
     {

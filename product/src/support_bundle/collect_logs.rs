@@ -1,4 +1,4 @@
-//! Collects what hosts show of themselves, for a support bundle.
+//! Collects logs and diagnostics from each host for a support bundle.
 
 use std::sync::Arc;
 
@@ -11,7 +11,6 @@ use crate::facts::Facts;
 use crate::run::MkeDomain;
 use crate::support_bundle::{SupportBundle, directory_of};
 
-/// Collects logs.
 pub struct CollectLogs(pub Arc<SupportBundle>);
 
 #[async_trait]
@@ -53,7 +52,7 @@ impl Observe<MkeDomain> for CollectLogs {
         let mut take = |line: &str| keep(parts.take(&mark, line));
         let ended = cx.run.host(id)?.stream(command, &mut take).await;
         keep(parts.end());
-        // What is missing here is no reason to leave out what the others have.
+        // A failure on this host must not prevent collection from the other hosts.
         match ended {
             Ok(ended) if ended.status.success() => {}
             Ok(ended) => bundle.lacks(&directory, &format!("cut off: {}", ended.status)),

@@ -1,6 +1,7 @@
-//! The file of `launchpad support-bundle`: what is asked for when something is wrong.
+//! Support bundles: the diagnostics archive that `launchpad support-bundle` creates.
 //!
-//! A compressed tar with a list of its contents as the last member. What could not be had is on that list, too.
+//! The [`collect_logs`] phase gathers the files, and [`SupportBundle`] writes them to a compressed
+//! tar archive. The last entry is an index, which also lists the items that could not be collected.
 
 pub mod collect_logs;
 
@@ -12,22 +13,21 @@ use std::sync::{Mutex, PoisonError};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 
-/// The name of the list.
+/// The file name of the index.
 const CONTENTS: &str = "contents.txt";
 
-/// How much is taken in, before compression: logs become about a tenth of that.
-const MOST: u64 = 2 << 30;
+/// In bytes, before compression. Logs compress to about a tenth of their size.
+const MAX_SIZE: u64 = 2 << 30;
 
-/// Returns the directory of a host in the bundle. Not every system has names with a colon.
+/// Returns a host's directory in the bundle. Some systems do not allow colons in file names.
 pub fn directory_of(host: &str) -> String {
     format!("hosts/{}", host.replace(['/', '\\', ':'], "_"))
 }
 
-/// A support bundle that is being written.
 pub struct SupportBundle {
-    /// The directory that everything in it is in.
+    /// The top-level directory in the archive.
     directory: String,
-    /// How many lines of each log hosts are asked for.
+    /// The number of lines to collect from each log.
     pub lines: u32,
     state: Mutex<State>,
 }
@@ -50,7 +50,7 @@ struct State {
 }
 
 impl SupportBundle {
-    /// Begins a bundle. `made` is the time of its files, in seconds since 1970.
+    /// `made` is the modification time of the files, in seconds since the epoch.
     pub fn new(file: File, directory: &str, lines: u32, made: u64) -> Self {
         let encoder = GzEncoder::new(file, Compression::default());
         Self {
@@ -67,12 +67,13 @@ impl SupportBundle {
         }
     }
 
-    /// Adds a file. After an error of the disk nothing more is written; [`finish`](Self::finish) returns it.
+    /// Adds a file. After an I/O error, further files are ignored, and [`finish`](Self::finish)
+    /// returns the error.
     pub fn add(&self, name: &str, content: &[u8]) {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let size = content.len() as u64;
-        if state.size + size > MOST {
-            let reason = format!("the bundle is full ({} MB)", MOST >> 20);
+        if state.size + size > MAX_SIZE {
+            let reason = format!("the bundle is full ({} MB)", MAX_SIZE >> 20);
             state.missing.push((name.to_owned(), reason));
             return;
         }
@@ -88,17 +89,14 @@ impl SupportBundle {
         }
     }
 
-    /// Notes what is not in the bundle, and why.
+    /// Records that an item is missing from the bundle, and why.
     pub fn lacks(&self, name: &str, reason: &str) {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         state.missing.push((name.to_owned(), reason.to_owned()));
     }
 
-    /// Adds the list of contents, and ends the file. Returns how many files are in it, and what is missing.
-    ///
-    /// # Errors
-    ///
-    /// Fails if anything could not be written.
+    /// Appends the index and finishes the archive. Returns the number of files and the missing
+    /// items. Fails if this or any earlier write failed.
     pub fn finish(&self) -> io::Result<(usize, Vec<(String, String)>)> {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(error) = state.error.take() {
@@ -150,7 +148,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_bundle_lists_what_it_holds_and_what_it_lacks() {
+    fn the_index_lists_included_and_missing_files() {
         let file = tempfile::NamedTempFile::new().unwrap();
         let bundle = SupportBundle::new(file.reopen().unwrap(), "prod", 10, 7);
 
