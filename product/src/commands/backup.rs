@@ -9,7 +9,6 @@ use crate::discovery::gather_facts::Use;
 use crate::run::MkeDomain;
 use crate::run::connect::Connecting;
 
-/// Returns the phases of `backup`.
 pub fn backup(connecting: Connecting, backups: Backups) -> Manager<MkeDomain> {
     let back_up = BackUpMke {
         occasion: Occasion::Request,

@@ -13,7 +13,6 @@ use crate::offline_bundle::collect_packages::CollectPackages;
 use crate::run::MkeDomain;
 use crate::run::connect::Connecting;
 
-/// Returns the phases of `bundle`.
 pub fn collect(connecting: Connecting, draft: &Arc<Mutex<BundleWriter>>) -> Manager<MkeDomain> {
     let packages = || Box::new(CollectPackages(Arc::clone(draft)));
     let images = || Box::new(CollectImages(Arc::clone(draft)));

@@ -9,9 +9,10 @@ use crate::client_bundle::client_config::ClientConfig;
 use crate::run::MkeDomain;
 use crate::run::connect::Connecting;
 
-/// Returns the phases of `client-config`. They store the bundle in `download`.
+/// The returned phases store the bundle in `download`.
 pub fn client_config(connecting: Connecting, download: Arc<Download>) -> Manager<MkeDomain> {
-    // It changes nothing but the images of a manager, if no manager has the one that knows the CA.
+    // The only possible change is a pull of the installer image, which prints the CA, if no manager
+    // has that image.
     let connecting = Connecting {
         dry_run: false,
         ..connecting

@@ -1,4 +1,4 @@
-//! What `describe` tells, worked out from facts: rows of values, `None` where a host is silent.
+//! Derives the output of `describe` from the facts. A value that a host did not report is `None`.
 
 use config::Version;
 use phase::{Failure, Finding, Manager};
@@ -14,7 +14,7 @@ use crate::run::connect::Connecting;
 use crate::run::{Hosts, MkeDomain};
 use crate::swarm;
 
-/// Returns the phases of `describe`: they only look.
+/// Returns the phases of `describe`, which are read-only.
 pub fn describe(connecting: Connecting) -> Manager<MkeDomain> {
     Manager {
         observe: observe(connecting, Use::Report),
@@ -25,68 +25,56 @@ pub fn describe(connecting: Connecting) -> Manager<MkeDomain> {
     }
 }
 
-/// What is told of one host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct HostRow {
-    /// Its name in the configuration, if it has one.
+    /// The name in the configuration, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// Its address in the configuration.
+    /// The address in the configuration.
     pub address: String,
-    /// Its internal address.
     pub internal_address: Option<String>,
-    /// Its host name.
     pub hostname: Option<String>,
-    /// Its role.
     pub role: String,
-    /// Its operating system.
     pub os: Option<String>,
-    /// The version of its engine; `-` where there is none, `no sudo` where only root may ask it, and commands
-    /// cannot become root.
+    /// The engine's version, `-` if no engine is installed, `not answering`, or `no sudo` if the
+    /// query needs root privileges that are unavailable.
     pub engine: Option<String>,
-    /// Its state in the swarm, as the managers see it (`ready`, `down`).
+    /// The node's state as reported by the managers (`ready`, `down`).
     pub node: Option<String>,
 }
 
-/// What is told of MKE.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct MkeStatus {
-    /// Whether it is installed: `installed`, `not installed`, `partly installed`, `unknown`.
+    /// One of `installed`, `not installed`, `partly installed` and `unknown`.
     pub state: String,
-    /// The version that is installed.
+    /// The installed version.
     pub version: Option<String>,
-    /// The version that the configuration wants.
+    /// The configured version.
     pub wanted_version: String,
-    /// Where it is reached.
     pub url: String,
-    /// How many managers answered `/_ping` with 200.
+    /// The number of managers that responded to `/_ping` with 200.
     pub managers_healthy: usize,
-    /// How many managers the configuration has.
+    /// The number of managers in the configuration.
     pub managers: usize,
-    /// How many nodes are ready.
     pub nodes_ready: usize,
-    /// How many nodes there are.
     pub nodes: usize,
 }
 
-/// What is told of MSR.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct MsrStatus {
-    /// Whether it is installed: `installed`, `not installed`, `unknown`.
+    /// One of `installed`, `not installed` and `unknown`.
     pub state: String,
-    /// The version that is installed: the oldest, while replicas differ.
+    /// The installed version, or the oldest one if the replicas differ.
     pub version: Option<String>,
-    /// The version that the configuration wants.
+    /// The configured version.
     pub wanted_version: Option<String>,
-    /// Where it is reached.
     pub url: Option<String>,
-    /// How many replicas answered `/_ping` with 200.
+    /// The number of replicas that responded to `/_ping` with 200.
     pub replicas_healthy: usize,
-    /// How many replicas the hosts have.
+    /// The number of replicas on the configured MSR hosts.
     pub replicas: usize,
 }
 
-/// Returns what is told of MSR.
 pub fn msr_status(hosts: &Hosts) -> MsrStatus {
     let all = || msr::hosts_of_msr(hosts).filter_map(|(_, msr)| msr);
     let replicas = || all().filter(|msr| msr.replica.is_some());
@@ -113,7 +101,7 @@ pub fn msr_status(hosts: &Hosts) -> MsrStatus {
     }
 }
 
-/// Returns a row for every host of the configuration.
+/// Returns one row for each configured host.
 pub fn host_rows(hosts: &Hosts) -> Vec<HostRow> {
     let (run, cluster) = (&hosts.run, &hosts.cluster);
     let addresses = run.config.host_addresses();
@@ -147,7 +135,6 @@ pub fn host_rows(hosts: &Hosts) -> Vec<HostRow> {
         .collect()
 }
 
-/// Returns what is told of MKE.
 pub fn mke_status(hosts: &Hosts) -> MkeStatus {
     let (run, cluster) = (&hosts.run, &hosts.cluster);
     let state = match &cluster.mke {
@@ -176,7 +163,7 @@ pub fn mke_status(hosts: &Hosts) -> MkeStatus {
     }
 }
 
-/// Returns why rows do not tell how the cluster is, and what to do about each.
+/// Returns the reasons why the report is incomplete, each with a hint.
 pub fn gaps(hosts: &Hosts) -> Vec<Failure> {
     let run = &hosts.run;
     let unasked = hosts
@@ -198,7 +185,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_not_known_is_not_made_up() {
+    fn unknown_values_are_serialised_as_null() {
         let row = serde_json::to_value(HostRow {
             name: None,
             address: "10.0.0.1".into(),

@@ -1,4 +1,4 @@
-//! Gives the phase manager the facts and the safety rules of the product.
+//! Implements [`Domain`], which provides the product's facts and safety rules to the phase manager.
 
 use async_trait::async_trait;
 use config::Role;
@@ -37,7 +37,7 @@ impl Domain for MkeDomain {
         run.may_change(host)
     }
 
-    /// A node that its managers do not reach, or whose engine does not answer.
+    /// A host is down if its engine does not respond, or the managers cannot reach its node.
     fn is_down(cluster: &Cluster, facts: &Facts) -> bool {
         let node = facts.node_id().and_then(|id| cluster.nodes.get(id));
         facts.is_silent() || node.is_some_and(|node| node.state == NodeState::Down)

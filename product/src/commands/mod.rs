@@ -1,4 +1,7 @@
-//! The phases of each command, and the checks that combine several subjects.
+//! The phases of each command, in order, and the checks that combine several subjects.
+//!
+//! The folder also has the data that [`describe`] reports, the final phase of `reset`
+//! ([`report_leftovers`]), and the product's implementation of [`phase::Domain`] (`domain`).
 
 pub mod apply;
 pub mod backup;

@@ -1,4 +1,4 @@
-//! Names what a reset had to leave on the hosts, and ends it with an error: somebody has to know.
+//! Reports anything that a reset could not remove, and fails the run so that the operator notices.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -14,13 +14,11 @@ use crate::run::{Cluster, Hosts, MkeDomain, Run};
 
 type HostState = phase::HostState<MkeDomain>;
 
-/// Reports what is left.
 pub struct ReportLeftovers;
 
-/// Name what is left.
 #[derive(Debug, Serialize)]
 pub struct Leftovers {
-    /// What is left, with the names of the hosts.
+    /// Maps each leftover to the names of the hosts that have it.
     pub left: BTreeMap<String, Vec<String>>,
 }
 
@@ -34,7 +32,7 @@ impl fmt::Display for Leftovers {
     }
 }
 
-/// Returns what a reset does not remove from a host, although the configuration asks for it.
+/// Returns the items that a reset should remove from a host but cannot.
 fn left(prune: bool, host: &HostState) -> Vec<String> {
     let facts = &host.facts;
     let mut left = Vec::new();
@@ -79,7 +77,7 @@ fn left(prune: bool, host: &HostState) -> Vec<String> {
     left
 }
 
-/// Returns what a reset leaves because the configuration does not ask for more, with the hosts.
+/// Describes the engine data that a reset keeps if `spec.mcr.prune` is off, and on which hosts.
 pub(crate) fn kept(hosts: &Hosts) -> Option<String> {
     if hosts.run.config.mcr.prune {
         return None;
@@ -116,7 +114,7 @@ impl Phase<MkeDomain> for ReportLeftovers {
         "Report leftovers"
     }
 
-    /// All hosts: the error comes when each has been reset.
+    /// Includes all hosts, so that the error is raised only after every host has been reset.
     fn scope(&self, run: &Run, _: &Cluster) -> Scope {
         Scope::Together(run.ids().collect())
     }
@@ -131,7 +129,7 @@ impl Phase<MkeDomain> for ReportLeftovers {
                 let names = all.entry(what).or_default();
                 names.push(hosts.run.name(id).to_owned());
             }
-            // Only the removal of the engine's data shows what others keep beside it.
+            // Data of other programs is detected only when the engine's data is removed.
             if host.facts.has_engine_data == Known::AfterApply {
                 first.get_or_insert(id);
             }

@@ -1,7 +1,7 @@
 //! The phases of `reset`.
 //!
-//! It works on hosts that are only half installed, without internet, and twice: every phase does
-//! what is left to do, and nothing is needed from outside.
+//! A reset works on partly installed hosts, needs no internet access, and can be repeated: each
+//! phase does only the remaining work.
 
 use config::Role;
 use phase::{Check, Finding, Manager};
@@ -21,7 +21,6 @@ use crate::swarm;
 use crate::swarm::checks::{Purpose, one_swarm};
 use crate::swarm::leave_swarm::LeaveSwarm;
 
-/// Returns the phases of `reset`.
 pub fn reset(connecting: Connecting) -> Manager<MkeDomain> {
     Manager {
         observe: observe(connecting, Use::Run),
@@ -42,12 +41,12 @@ pub fn reset(connecting: Connecting) -> Manager<MkeDomain> {
     }
 }
 
-/// Returns what a reset has left on the hosts on purpose, as a phrase; nothing if it has taken all.
+/// Describes the data that a reset has deliberately kept, or returns `None` if it kept nothing.
 pub fn kept(hosts: &Hosts) -> Option<String> {
     report_leftovers::kept(hosts)
 }
 
-/// Judges whether the hosts can be reset: what would go wrong half way is refused before.
+/// Rejects a reset in advance if it would fail halfway.
 struct ValidateReset;
 
 impl Check<MkeDomain> for ValidateReset {
@@ -65,7 +64,7 @@ impl Check<MkeDomain> for ValidateReset {
             found.extend(system(id, facts));
             found.extend(privilege(id, facts));
             found.extend(package_database(id, facts));
-            // A full one gets room by the reset itself.
+            // A full file system is acceptable, because the reset frees space.
             let closed = facts
                 .system
                 .places
@@ -84,7 +83,8 @@ impl Check<MkeDomain> for ValidateReset {
     }
 }
 
-/// Reports live managers that the configuration lacks: it is probably incomplete, or meant for another cluster.
+/// Reports running managers that are missing from the configuration, which is then probably
+/// incomplete or meant for another cluster.
 fn unlisted_managers(hosts: &Hosts) -> Vec<Finding> {
     let nodes = hosts.cluster.nodes.iter();
     let managers = nodes.filter(|(_, node)| node.is_manager() && !node.is_down());
@@ -106,7 +106,8 @@ fn unlisted_managers(hosts: &Hosts) -> Vec<Finding> {
     unlisted.map(finding).collect()
 }
 
-/// Warns that neither the name nor the managers of the cluster can be checked. A cluster without a quorum can still be reset.
+/// Warns if the cluster's name and managers cannot be checked. This is not an error, because a
+/// cluster without a quorum can still be reset.
 fn unknown_nodes(hosts: &Hosts) -> Option<Finding> {
     (hosts.cluster.has_swarm() && hosts.cluster.nodes.is_empty()).then(|| {
         Finding::warning(

@@ -1,11 +1,11 @@
-//! `--only`: a run that changes some hosts, and looks at all of them.
+//! Checks for `--only`, which inspects all hosts but changes only the selected ones.
 
 use phase::Finding;
 
 use crate::run::Hosts;
 use crate::run::cluster::Mke;
 
-/// Returns why hosts cannot be changed alone: what is to be done first concerns the whole cluster.
+/// Rejects `--only` if a cluster-wide change is required first.
 pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     let (run, cluster) = (&hosts.run, &hosts.cluster);
     if run.inputs.only.is_none() {

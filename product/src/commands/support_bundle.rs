@@ -11,7 +11,7 @@ use crate::run::connect::Connecting;
 use crate::support_bundle::SupportBundle;
 use crate::support_bundle::collect_logs::CollectLogs;
 
-/// Returns the phases of `support-bundle`: they only look.
+/// Returns the phases of `support-bundle`, which are read-only.
 pub fn support(connecting: Connecting, bundle: Arc<SupportBundle>) -> Manager<MkeDomain> {
     let mut phases = observe(connecting, Use::Report);
     phases.push(Box::new(CollectLogs(bundle)));

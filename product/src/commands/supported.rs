@@ -1,22 +1,20 @@
-//! What a configuration asks for that has no phase yet: an error before any change, never skipped.
+//! Detects settings that no phase supports yet. They fail the run before any change, and are never
+//! skipped.
 
 use config::Config;
 
-/// Something in the configuration that cannot be done yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NotYet {
-    /// Where it stands (`spec.msr.version`).
+    /// The path of the setting, such as `spec.msr.version`.
     pub path: String,
-    /// What cannot be done, as a phrase.
     pub message: String,
 }
 
-/// What the hosts are to be worked on for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Purpose {
-    /// `apply` and `plan`: the cluster becomes what the configuration says.
+    /// `apply` and `plan`.
     Install,
-    /// `reset`: it is removed. What can only not be installed does not matter then.
+    /// `reset`, which ignores settings that only prevent an installation.
     Removal,
 }
 
@@ -27,10 +25,9 @@ fn not_yet(path: impl Into<String>, what: &str) -> NotYet {
     }
 }
 
-/// Returns everything that cannot be done yet; pure.
 pub fn not_yet_supported(config: &Config, purpose: Purpose) -> Vec<NotYet> {
     let mut found = Vec::new();
-    // What is there is removed, whatever installs it.
+    // Removal does not depend on how the software was installed.
     if purpose == Purpose::Removal {
         return found;
     }

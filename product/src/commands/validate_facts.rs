@@ -1,5 +1,5 @@
-//! Judges the facts against the configuration: versions, swarms, address pools, and everything
-//! that has to change but has no phase yet.
+//! Checks the facts against the configuration: versions, swarms, address pools, and required
+//! changes that no phase supports yet.
 
 use phase::{Check, Finding};
 
@@ -12,7 +12,6 @@ use crate::run::{Hosts, MkeDomain};
 use crate::swarm::checks::Purpose;
 use crate::swarm::{self, cluster_name, prune};
 
-/// Validates facts.
 pub struct ValidateFacts;
 
 impl Check<MkeDomain> for ValidateFacts {

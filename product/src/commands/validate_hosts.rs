@@ -1,4 +1,4 @@
-//! Finds every problem of every host before anything is changed, each with its fix.
+//! Checks all hosts before any change, and reports every problem with a suggested fix.
 
 use phase::{Check, Finding};
 
@@ -10,7 +10,6 @@ use crate::run::cluster::Mke;
 use crate::run::{Hosts, MkeDomain};
 use crate::swarm;
 
-/// Validates hosts.
 pub struct ValidateHosts;
 
 impl Check<MkeDomain> for ValidateHosts {
@@ -28,7 +27,7 @@ impl Check<MkeDomain> for ValidateHosts {
         for (id, facts) in hosts.facts() {
             found.extend(checks::system(id, facts));
             let refused = checks::privilege(id, facts);
-            // Without root, half of the facts are missing: whatever they seem to say is not it.
+            // Without root, many facts are missing, and the remaining checks would be misleading.
             let is_seen = refused.is_empty();
             found.extend(refused);
             if !is_seen {

@@ -1,4 +1,4 @@
-//! Judges whether the cluster can have the workers with Windows that it gets.
+//! Checks that the cluster can support its Windows hosts.
 
 use config::Role;
 use phase::{Finding, HostId};
@@ -9,7 +9,6 @@ use crate::facts::Facts;
 use crate::run::Hosts;
 use crate::run::cluster::Mke;
 
-/// Returns every problem.
 pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     let windows = hosts.facts().filter(|(_, facts)| facts.is_windows());
     let windows: Vec<(HostId, &Facts)> = windows.collect();
@@ -34,7 +33,7 @@ fn role(hosts: &Hosts, id: HostId) -> Option<Finding> {
     Some(Finding::error(id, message, hint))
 }
 
-/// Pods on Windows need VXLAN, which only the install of MKE can choose.
+/// Pods on Windows need VXLAN, which can be enabled only when MKE is installed.
 fn data_plane(hosts: &Hosts, windows: &[(HostId, &Facts)]) -> Option<Finding> {
     let flags = &hosts.run.config.mke.install_flags;
     let has_calico = !flags.has("--swarm-only") && !flags.has("--unmanaged-cni");

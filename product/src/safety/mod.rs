@@ -1,4 +1,5 @@
-//! The safety rules of an MKE cluster. The phase manager applies them to every step.
+//! The safety rules of an MKE cluster. The phase manager applies them to every step. `quorum`
+//! computes the two majorities, and this file implements the other rules.
 //!
 //! | rule | meaning |
 //! |---|---|
@@ -6,7 +7,7 @@
 //! | swarm majority | A majority of the swarm's managers remains without the target of a step. |
 //! | MSR majority | The same for the replicas of MSR. |
 //! | data | Only a step that declares a loss removes a replica or the engine's data. |
-//! | consent to losses | A protected cluster, and one with another name, loses nothing. |
+//! | consent to losses | No loss is allowed if the cluster is protected or has a different name. |
 
 mod quorum;
 
@@ -19,7 +20,7 @@ use crate::safety::quorum::Quorum;
 use crate::swarm::cluster_name;
 use crate::swarm::unlisted_nodes::presumed_node;
 
-/// Returns the hosts that know whether the groups which a step disturbs keep their majority.
+/// Returns the hosts whose facts show whether the groups affected by a step keep their quorum.
 pub(crate) fn witnesses(step: &AnyStep, hosts: &Hosts) -> Vec<HostId> {
     if step.disruption < Disruption::Restart || step.loses(LossKind::Cluster) {
         return Vec::new();
@@ -55,8 +56,8 @@ pub(crate) fn witnesses(step: &AnyStep, hosts: &Hosts) -> Vec<HostId> {
     witnesses
 }
 
-/// Returns whether a host may count towards the majority. Starting a stopped engine takes nothing away, but one that
-/// hangs can still vote.
+/// Returns whether a host may count towards the managers' quorum. Starting a stopped engine removes
+/// no vote, but a hanging engine can still vote.
 fn may_run_manager(hosts: &Hosts, facts: &Facts) -> bool {
     match facts.is_hanging() {
         true => presumed_node(hosts, facts).is_some_and(|node| node.is_manager()),
@@ -64,8 +65,8 @@ fn may_run_manager(hosts: &Hosts, facts: &Facts) -> bool {
     }
 }
 
-/// Returns whether a step only follows the vendor's tool, which an interrupted run has left running. The tool is already
-/// restarting the members, so waiting until all are up would protect nothing.
+/// Returns whether a step only joins an installer that an interrupted run left running. The
+/// installer is already restarting the members, so waiting until all are up would protect nothing.
 fn joins_installer(step: &AnyStep, hosts: &Hosts) -> bool {
     let installer = || hosts.facts_of(step.host)?.installers.get(step.joins?);
     installer().is_some_and(|installer| installer.running)
@@ -75,7 +76,7 @@ fn disturbed(step: &AnyStep) -> impl Iterator<Item = HostId> {
     step.also.iter().copied().chain([step.host])
 }
 
-/// Judges whether a step may run now; see [`phase::Domain::hazard`].
+/// Checks whether a step is safe to run now; see [`phase::Domain::hazard`].
 pub(crate) fn hazard(step: &AnyStep, start: &Hosts, witnesses: &Hosts) -> Verdict {
     check_losses(step, start)?;
     if witnesses.is_empty() {
@@ -113,7 +114,7 @@ pub(crate) fn sizes(hosts: &Hosts) -> Vec<(&'static str, usize)> {
     ]
 }
 
-/// Refuses every loss in a cluster that is protected, or that the configuration may not be meant for.
+/// Rejects every loss if the cluster is protected, or the configuration may be for another cluster.
 fn check_losses(step: &AnyStep, start: &Hosts) -> Result<(), Hazard> {
     let Some(loss) = step.losses.first() else {
         return Ok(());
@@ -133,7 +134,7 @@ fn check_losses(step: &AnyStep, start: &Hosts) -> Result<(), Hazard> {
     }
 }
 
-/// Returns what a host loses without a step that declares it; see [`phase::Domain::check_transition`].
+/// Rejects losses that the step does not declare; see [`phase::Domain::check_transition`].
 pub(crate) fn check_transition(
     step: Option<&AnyStep>,
     start: &Hosts,
@@ -149,7 +150,7 @@ pub(crate) fn check_transition(
     }
     check_earlier_registry(start, before, after)?;
     let lost_replica = before.replica_id().filter(|id| {
-        // An engine that does not answer says nothing about its containers.
+        // The containers of an unresponsive engine are unknown, which does not mean they are gone.
         after.msr.is_some() && after.replica_id() != Some(id)
     });
     if let Some(id) = lost_replica
@@ -165,7 +166,8 @@ pub(crate) fn check_transition(
     Ok(())
 }
 
-/// Checks that a new engine has not started a replica that was left in its data: it would pass for the planned registry.
+/// Checks that a new engine has not started a replica from leftover data. Such a replica would be
+/// mistaken for the planned registry.
 fn check_earlier_registry(start: &Hosts, before: &Facts, after: &Facts) -> Result<(), Hazard> {
     let is_new = before.engine.state == EngineState::Absent && !after.swarm.is_member();
     let Some(id) = after.replica_id().filter(|_| is_new) else {
@@ -188,7 +190,8 @@ fn undeclared(what: String) -> Hazard {
     )
 }
 
-/// Judges a step that is predicted to restart the running engine of a node.
+/// Checks that a step that restarts a node's running engine declares the restart, and that autolock
+/// would not leave a manager locked.
 fn check_restart(
     step: &AnyStep,
     start: &Hosts,
@@ -218,7 +221,7 @@ fn check_restart(
     Ok(())
 }
 
-/// Checks that a node keeps its id, and that a manager belongs to the swarm that the run has found.
+/// Checks that a node keeps its id, and that a manager stays in the swarm found at the start.
 fn check_identity(start: &Hosts, before: &Facts, after: &Facts) -> Result<(), Hazard> {
     const HINT: &str = "do not run `launchpad apply` again yet: check with `docker info` that the engine uses the \
                         same data directory and storage settings as before, and restore them";

@@ -1,4 +1,4 @@
-//! Groups that work only while most of their members do: the managers of the swarm, and the replicas of MSR.
+//! Quorum checks for the groups that need a majority: swarm managers and MSR replicas.
 
 use std::collections::BTreeMap;
 
@@ -11,18 +11,18 @@ use crate::swarm::unlisted_nodes::is_of;
 /// The largest group that cannot keep a majority while one member restarts.
 const TOO_SMALL: usize = 2;
 
-/// The members of a group, by id: those of the cluster, whether or not the configuration lists their hosts.
+/// The members of a group by id, including members whose hosts are not in the configuration.
 pub(super) struct Quorum {
     kind: &'static Kind,
     members: BTreeMap<String, Member>,
 }
 
-/// The words for a group.
+/// The terms that messages use for a group.
 struct Kind {
     member: &'static str,
     members: &'static str,
     service: &'static str,
-    /// How a member that is lost permanently is removed.
+    /// Instructions for removing a permanently lost member.
     removal: &'static str,
 }
 
@@ -48,7 +48,8 @@ struct Member {
 }
 
 impl Quorum {
-    /// Returns the managers as the hosts in `now` know them. A host of `start` that `now` lacks is down.
+    /// Returns the managers as reported by the hosts in `now`. A host that is in `start` but not in
+    /// `now` counts as down.
     pub(super) fn of_swarm(start: &Hosts, now: &Hosts) -> Self {
         let run = &start.run;
         let views = now.facts().filter(|(_, facts)| !facts.nodes.is_empty());
@@ -80,7 +81,7 @@ impl Quorum {
             };
             let name = run.name(host).to_owned();
             let node = known.node_id().and_then(|id| view?.1.nodes.get(id));
-            // The raft may not have noticed yet that an engine has stopped. The state of a node lags even more.
+            // Raft may not have detected a stopped engine yet, and the node state lags even more.
             let is_reachable =
                 node.is_some_and(|node| node.reachability == Some(Reachability::Reachable));
             let is_active = answer.is_some_and(|facts| {
@@ -99,7 +100,8 @@ impl Quorum {
         Self { kind, members }
     }
 
-    /// Returns the replicas as the hosts in `now` know them. A replica is up only if nothing reports it as down.
+    /// Returns the replicas as reported by the hosts in `now`. A replica counts as up only if no
+    /// source reports it as down.
     pub(super) fn of_msr(start: &Hosts, now: &Hosts) -> Self {
         let run = &start.run;
         let mut members: BTreeMap<String, Member> = BTreeMap::new();
@@ -111,7 +113,7 @@ impl Quorum {
             });
             member.is_up &= is_up;
         }
-        // Without a login, replicas do not list each other: then the hosts are counted.
+        // The member list is unavailable without credentials, so count the hosts instead.
         let is_listed = !members.is_empty();
         let workers = start.cluster.workers_with_replica.iter().copied();
         for host in run.msr_hosts().into_iter().chain(workers) {
@@ -137,7 +139,7 @@ impl Quorum {
                 members.insert(name, member);
             }
         }
-        // An engine that hangs does not name its replica: assume that it has one of those that are up.
+        // A hanging engine cannot report its replica, so assume that it runs one that is up.
         for host in run.msr_hosts() {
             let is_mapped = members.values().any(|member| member.host == Some(host));
             if is_mapped || !start.facts_of(host).is_some_and(Facts::is_hanging) {
@@ -152,12 +154,12 @@ impl Quorum {
         Self { kind, members }
     }
 
-    /// Returns the number of members.
     pub(super) fn size(&self) -> usize {
         self.members.len()
     }
 
-    /// Judges the removal of a member. It counts against the membership after it.
+    /// Checks that the group keeps its quorum if a member is removed. The quorum is based on the
+    /// size after the removal.
     pub(super) fn without_member(&self, id: &str) -> Result<(), Hazard> {
         if !self.members.contains_key(id) {
             return Ok(());
@@ -169,7 +171,8 @@ impl Quorum {
         }
     }
 
-    /// Judges the restart of a host in a group that had `size_at_start` members when the run began.
+    /// Checks that the group keeps its quorum while a host restarts. `size_at_start` is the size of
+    /// the group when the run began. If the group was too small for that, returns an outage notice.
     pub(super) fn during_restart(&self, host: HostId, size_at_start: usize) -> Verdict {
         let mut members = self.members.iter();
         let Some((id, _)) = members.find(|(_, member)| member.host == Some(host)) else {
