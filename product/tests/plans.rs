@@ -1,7 +1,7 @@
-//! What `apply` and `reset` plan over facts as real hosts have printed them.
+//! Tests the plans of `apply` and `reset` against facts recorded on real hosts.
 //!
-//! The recordings are the output of the discovery script on hosts of the lab (Ubuntu 22.04, engine
-//! 20.10.24, fake MKE 3.8.8), taken as the login user over SSH.
+//! The recordings are the output of the discovery script on lab hosts (Ubuntu 22.04, engine
+//! 20.10.24, fake MKE 3.8.8), run as the login user over SSH.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "tests")]
 
@@ -26,9 +26,9 @@ use proptest::prelude::*;
 const BARE: &str = include_str!("recorded/bare.txt");
 const MANAGER: &str = include_str!("recorded/manager.txt");
 const WORKER: &str = include_str!("recorded/worker.txt");
-/// The mark with which the recordings were made.
+/// The section marker in the recordings.
 const MARK: &str = "launchpad-recorded";
-/// The label with the name of the cluster.
+/// The node label that stores the cluster name.
 const NAME: &str = "com.mirantis.launchpad.cluster";
 
 struct Nowhere;
@@ -43,7 +43,7 @@ impl rig::Connector for Nowhere {
     }
 }
 
-/// An environment with nothing in it.
+/// An environment without variables or files.
 struct Empty;
 
 impl config::World for Empty {
@@ -65,7 +65,7 @@ fn connecting() -> Connecting {
     Connecting::new(Arc::new(Nowhere), Emitter::new(Vec::new()))
 }
 
-/// The hosts of the recordings: two managers, of which the first leads, and a worker.
+/// The recorded hosts: two managers (the first is the leader) and a worker.
 const HOSTS: [(&str, &str); 3] = [
     ("manager", "10.77.1.1"),
     ("manager", "10.77.1.2"),
@@ -80,7 +80,7 @@ struct Case {
 }
 
 impl Case {
-    /// All hosts bare.
+    /// Hosts with nothing installed.
     fn bare() -> Self {
         let facts = HOSTS.iter().enumerate().map(|(index, (_, address))| {
             let text = BARE
@@ -91,7 +91,7 @@ impl Case {
         Self::of(facts.collect())
     }
 
-    /// The cluster as the first `apply` leaves it.
+    /// The cluster after the first `apply`.
     fn installed() -> Self {
         let second = MANAGER
             .replace("10.77.1.1/", "10.77.1.2/")
@@ -110,7 +110,7 @@ impl Case {
         Self::of(facts)
     }
 
-    /// The same with another release of MKE on the managers.
+    /// Sets the MKE version that runs on the managers.
     fn with_mke(mut self, version: &str) -> Self {
         for facts in &mut self.facts[..2] {
             facts.mke.proxy_version = Some(version.to_owned());
@@ -188,7 +188,7 @@ impl Case {
         checks.flat_map(|check| check.check(&hosts)).collect()
     }
 
-    /// What the checks of `apply` call an error.
+    /// Returns the error messages from the checks of `apply`.
     fn errors(&self) -> Vec<String> {
         let findings = self.findings(&product::commands::apply::apply(connecting(), None));
         assert!(
@@ -216,12 +216,12 @@ fn question(address: &str) -> Question<'_> {
 
 fn read(text: &str, address: &str) -> Facts {
     let mut facts = parse(text, &question(address)).unwrap();
-    // The hosts were recorded one after the other.
+    // The hosts were recorded at different times.
     facts.system.clock_skew_seconds = 0.0;
     facts
 }
 
-/// The steps as `phase host`, in their order.
+/// Formats each step as `phase host`.
 fn steps(plan: &PlanReport) -> Vec<String> {
     plan.steps
         .iter()
@@ -230,7 +230,7 @@ fn steps(plan: &PlanReport) -> Vec<String> {
 }
 
 #[test]
-fn bare_hosts_get_everything_in_order() {
+fn plans_a_full_installation_in_order_on_bare_hosts() {
     let plan = Case::bare().plan();
 
     assert_eq!(
@@ -256,14 +256,14 @@ fn bare_hosts_get_everything_in_order() {
     );
     let worst = plan.steps.iter().map(|step| step.disruption).max();
     assert_eq!(worst, Some(Disruption::Live));
-    // The engines of the lab are older than those that MKE takes.
+    // The lab's engines are too old for this version of MKE.
     let told =
         "MKE 3.8.8 needs MCR 23.0.1 or newer, and the channel `stable-20.10` has an older one";
     assert_eq!(Case::bare().errors(), [told]);
 }
 
 #[test]
-fn a_host_for_msr_gets_what_a_worker_gets() {
+fn an_msr_host_gets_the_same_steps_as_a_worker() {
     let manager = product::commands::apply::apply(connecting(), None);
     let found = |role| {
         let case = Case::bare();
@@ -275,7 +275,7 @@ fn a_host_for_msr_gets_what_a_worker_gets() {
         let findings: Vec<Finding> = checks.flat_map(|check| check.check(&hosts)).collect();
         let may_be_excluded = MkeDomain::may_be_excluded(&hosts.run, HostId(2));
         let plan = fold(&manager.course(&hosts), &roster, &hosts).plan;
-        // A host of MSR has a label more.
+        // Compare only phases and hosts, because an MSR host has one more label.
         let steps = plan.steps.into_iter().map(|step| (step.phase, step.host));
         let steps: Vec<_> = steps.collect();
         (steps, findings, may_be_excluded)
@@ -285,7 +285,7 @@ fn a_host_for_msr_gets_what_a_worker_gets() {
 }
 
 #[test]
-fn an_installed_cluster_needs_nothing() {
+fn an_installed_cluster_needs_no_changes() {
     let plan = Case::installed().plan();
 
     assert_eq!(steps(&plan), Vec::<String>::new());
@@ -294,7 +294,7 @@ fn an_installed_cluster_needs_nothing() {
 }
 
 #[test]
-fn a_setting_of_one_engine_restarts_that_engine_only() {
+fn changing_the_settings_of_one_engine_restarts_only_that_engine() {
     let mut case = Case::installed();
     case.hosts[2] = "    mcrConfig: {debug: true}\n".to_owned();
 
@@ -311,7 +311,7 @@ fn a_setting_of_one_engine_restarts_that_engine_only() {
 }
 
 #[test]
-fn the_leader_is_the_last_manager_to_be_disturbed() {
+fn restarts_the_leader_last() {
     let mut case = Case::installed();
     for host in &mut case.hosts[..2] {
         *host = "    mcrConfig: {debug: true}\n".to_owned();
@@ -329,7 +329,7 @@ fn the_leader_is_the_last_manager_to_be_disturbed() {
 }
 
 #[test]
-fn a_variable_that_is_ours_is_removed_when_it_is_no_longer_wanted() {
+fn removes_a_managed_variable_that_is_no_longer_configured() {
     let mut case = Case::installed();
     let facts = &mut case.facts[2];
     facts.files.texts.environment = Some("LANG=C\nNOTE=x\n".to_owned());
@@ -346,7 +346,7 @@ fn a_variable_that_is_ours_is_removed_when_it_is_no_longer_wanted() {
 }
 
 #[test]
-fn a_new_worker_joins_and_nobody_else_is_touched() {
+fn adding_a_worker_changes_no_other_host() {
     let mut case = Case::installed();
     let node = case.facts[2].node_id().unwrap().to_owned();
     for facts in &mut case.facts {
@@ -368,7 +368,7 @@ fn a_new_worker_joins_and_nobody_else_is_touched() {
 }
 
 #[test]
-fn a_label_that_was_taken_off_is_put_back_with_one_step() {
+fn restores_a_removed_label_in_one_step() {
     let mut case = Case::installed();
     for facts in &mut case.facts {
         for node in facts.nodes.values_mut() {
@@ -384,7 +384,7 @@ fn a_label_that_was_taken_off_is_put_back_with_one_step() {
 }
 
 #[test]
-fn an_engine_that_does_not_answer_is_restarted_and_mke_is_not_installed_again() {
+fn restarts_an_unresponsive_engine_without_reinstalling_mke() {
     let text = without_engine(MANAGER);
     let mut case = Case::installed();
     case.facts[0] = read(&text, HOSTS[0].1);
@@ -407,7 +407,7 @@ fn an_engine_that_does_not_answer_is_restarted_and_mke_is_not_installed_again() 
 }
 
 #[test]
-fn an_engine_that_hangs_is_restarted_and_nobody_is_told_to_stop_it() {
+fn restarts_a_hanging_engine_without_reporting_a_port_conflict() {
     let mut case = Case::installed();
     case.facts[2] = read(&without_engine(WORKER), HOSTS[2].1);
     assert!(
@@ -424,7 +424,7 @@ fn an_engine_that_hangs_is_restarted_and_nobody_is_told_to_stop_it() {
 }
 
 #[test]
-fn managers_that_are_all_silent_stop_the_run() {
+fn fails_if_no_manager_responds() {
     let mut case = Case::installed();
     for (facts, (_, address)) in case.facts[..2].iter_mut().zip(HOSTS) {
         *facts = read(&without_engine(MANAGER), address);
@@ -440,14 +440,14 @@ fn managers_that_are_all_silent_stop_the_run() {
                 && error.contains("10.77.1.2: ")),
         "{errors:?}"
     );
-    // They did not refuse, they ran into the limit: as in an election, which passes.
+    // The queries timed out, which also happens temporarily during an election.
     let findings = case.findings(&product::commands::apply::apply(connecting(), None));
     let mut hints = findings.iter().filter_map(|one| one.hint.as_deref());
     assert!(
         hints.any(|hint| hint.contains("electing a leader")),
         "{findings:?}"
     );
-    // The worker is a node of their swarm, whatever they say: it must not be told to leave it.
+    // The worker belongs to the managers' swarm, so no error may suggest that it leave.
     assert!(
         !errors
             .iter()
@@ -456,7 +456,7 @@ fn managers_that_are_all_silent_stop_the_run() {
     );
 }
 
-/// The answer of a host whose engine hangs: the question was ended at its limit.
+/// Simulates a hanging engine: in the returned discovery output, the engine query has timed out.
 fn without_engine(text: &str) -> String {
     let engine = format!("{MARK} engine 0\n");
     let (before, after) = text.split_once(&engine).unwrap();
@@ -466,7 +466,7 @@ fn without_engine(text: &str) -> String {
 }
 
 #[test]
-fn parts_of_mke_are_no_mke() {
+fn partial_mke_installation_is_an_error() {
     let mut case = Case::installed();
     for facts in &mut case.facts {
         facts.mke.proxy_version = None;
@@ -483,7 +483,7 @@ fn parts_of_mke_are_no_mke() {
 }
 
 #[test]
-fn a_worker_that_manages_a_swarm_of_its_own_is_first_suspected_of_a_wrong_address() {
+fn suggests_checking_the_address_if_a_worker_manages_another_swarm() {
     let mut case = Case::installed();
     let swarm = &mut case.facts[2].swarm;
     swarm.cluster_id = Some(phase::Known::Is("other".to_owned()));
@@ -521,7 +521,7 @@ fn two_swarms_are_an_error_before_any_change() {
 }
 
 #[test]
-fn an_engine_of_somebody_else_is_not_taken_for_mcr() {
+fn docker_ce_is_not_mistaken_for_mcr() {
     let mut case = Case::installed();
     let packages = &mut case.facts[2].packages.installed;
     packages.remove("docker-ee");
@@ -536,7 +536,7 @@ fn an_engine_of_somebody_else_is_not_taken_for_mcr() {
 }
 
 #[test]
-fn what_cannot_be_done_yet_is_refused() {
+fn rejects_mke_and_engine_downgrades() {
     let newer = Case::installed().with_mke("3.9.0");
     let mut engine = Case::installed();
     engine.facts[2].engine.version = Some(phase::Known::Is("25.0.14".to_owned()));
@@ -556,7 +556,7 @@ fn what_cannot_be_done_yet_is_refused() {
 }
 
 #[test]
-fn the_flags_of_the_user_count_where_an_upgrade_has_its_own() {
+fn user_upgrade_flags_override_the_defaults() {
     let mut case = Case::installed().with_mke("3.8.1");
     case.mke = "    upgradeFlags: [--id x]\n";
 
@@ -612,7 +612,7 @@ fn an_upgrade_needs_engines_that_are_new_enough() {
 }
 
 #[test]
-fn an_upgrade_under_way_is_finished_before_anything_else() {
+fn finishes_a_running_upgrade_first() {
     let mut case = Case::installed().with_mke("3.8.1");
     case.hosts[2] = "    mcrConfig: {debug: true}\n".to_owned();
     let plan = case.plan();
@@ -628,7 +628,7 @@ fn an_upgrade_under_way_is_finished_before_anything_else() {
         secrets: Vec::new(),
         deadline: std::time::Duration::ZERO,
     };
-    // Leadership can change while the upgrade goes on.
+    // Leadership can change during the upgrade.
     let container = InstallerContainer {
         id: "ucp".to_owned(),
         running: true,
@@ -649,8 +649,8 @@ fn an_upgrade_under_way_is_finished_before_anything_else() {
     assert_eq!(case.errors(), Vec::<String>::new());
 }
 
-/// The answer of a host on which nothing makes the login user root: what bookworm's sudo and doas
-/// said there.
+/// Simulates a login user who cannot become root. `said` is the output of sudo or doas, as recorded
+/// on Debian bookworm.
 fn without_privilege(text: &str, said: &str) -> String {
     let privilege = format!("{MARK} privilege 0\nsudo\n");
     assert!(text.contains(&privilege));
@@ -658,7 +658,7 @@ fn without_privilege(text: &str, said: &str) -> String {
 }
 
 #[test]
-fn a_refusal_says_what_sudo_and_doas_said_and_how_to_mend_it() {
+fn a_privilege_error_quotes_sudo_or_doas_and_suggests_a_fix() {
     for (said, hint) in [
         (
             "sudo> sudo: sorry, you must have a tty to run sudo\n",
@@ -683,7 +683,7 @@ fn a_refusal_says_what_sudo_and_doas_said_and_how_to_mend_it() {
 
         let findings = case.findings(&product::commands::apply::apply(connecting(), None));
 
-        // One problem, not all that is not seen without root.
+        // Expect a single error, not one for each fact that is missing without root.
         let errors = findings.iter();
         let errors: Vec<_> = errors
             .filter(|one| one.severity == Severity::Error)
@@ -700,8 +700,8 @@ fn a_refusal_says_what_sudo_and_doas_said_and_how_to_mend_it() {
 }
 
 #[test]
-fn a_host_that_was_long_in_answering_has_no_wrong_clock() {
-    // Two managers waited 14 s for an election; their clocks were read as it began.
+fn a_slow_response_is_not_reported_as_clock_skew() {
+    // Two managers waited 14 s for an election; their clocks were read at its start.
     let mut case = Case::installed();
     for facts in &mut case.facts[..2] {
         (
@@ -722,7 +722,7 @@ fn a_host_that_was_long_in_answering_has_no_wrong_clock() {
 }
 
 #[test]
-fn all_problems_of_all_hosts_are_told_at_once() {
+fn reports_all_problems_of_all_hosts_at_once() {
     let mut case = Case::bare();
     case.facts[0].system.privilege = "none".to_owned();
     case.facts[1].system.hostname = "h2".to_owned();
@@ -749,7 +749,7 @@ fn all_problems_of_all_hosts_are_told_at_once() {
 }
 
 #[test]
-fn a_changed_install_flag_is_a_warning_that_says_so() {
+fn warns_about_changed_install_flags() {
     let mut case = Case::installed();
     case.facts[0].files.owned.mke_install_flags = Some("another".to_owned());
 
@@ -763,7 +763,7 @@ fn a_changed_install_flag_is_a_warning_that_says_so() {
 }
 
 #[test]
-fn a_reset_takes_the_leader_out_last_and_removes_everything() {
+fn reset_removes_everything_and_the_leader_leaves_last() {
     let plan = Case::installed().plan_reset();
 
     assert_eq!(
@@ -800,7 +800,7 @@ fn a_host_with_an_unsupported_system_is_refused_without_a_probe() {
 }
 
 #[test]
-fn a_node_whose_engine_is_dead_is_no_stranger_to_a_reset() {
+fn reset_does_not_report_an_unresponsive_node_as_unlisted() {
     let reset = product::commands::reset::reset(connecting());
     let mut silent = Case::installed();
     silent.facts[2] = read(&without_engine(WORKER), HOSTS[2].1);
@@ -838,7 +838,7 @@ fn a_plan_shows_no_secret() {
 }
 
 #[test]
-fn facts_are_read_as_they_were_printed() {
+fn parses_the_recorded_facts() {
     let facts = read(MANAGER, "10.77.1.1");
 
     assert_eq!(
@@ -869,7 +869,7 @@ fn facts_are_read_as_they_were_printed() {
 
 proptest! {
     #[test]
-    fn an_answer_that_was_cut_off_is_never_taken_for_whole(at in 0..MANAGER.len()) {
+    fn rejects_truncated_discovery_output(at in 0..MANAGER.len()) {
         let at = (0..=at).rev().find(|at| MANAGER.is_char_boundary(*at)).unwrap_or(0);
         let whole = MANAGER.trim_end().len();
 
@@ -881,7 +881,7 @@ proptest! {
     }
 
     #[test]
-    fn any_answer_is_read_without_a_panic(
+    fn parsing_corrupted_output_never_panics(
         at in 0..MANAGER.len(),
         length in 0_usize..200,
         noise in "[ -~\n]{0,60}",

@@ -1,5 +1,5 @@
-//! Single phases on simulated hosts: one that drains workers, a few at a time, as one file and one
-//! line in the list; careless ones; the one that removes MKE; and one that runs a second installer.
+//! Tests individual phases on simulated hosts: a custom rolling restart of workers (one file, and
+//! one line in the phase list), unsafe phases, and the removal of MKE.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "tests")]
 
@@ -29,7 +29,7 @@ use renew_engines::RenewEngines;
 
 const WORKERS: u8 = 6;
 
-/// An environment with nothing in it.
+/// An environment without variables or files.
 struct Empty;
 
 impl config::World for Empty {
@@ -56,14 +56,14 @@ impl Sink for Recorder {
     }
 }
 
-/// Simulated hosts, and their configuration.
+/// Simulated hosts and their configuration.
 struct Cluster {
     fleet: Fleet,
     config: String,
 }
 
 impl Cluster {
-    /// One manager, and workers.
+    /// Creates one manager and `WORKERS` workers, with nothing installed.
     fn bare() -> Self {
         let workers = ["worker"; WORKERS as usize];
         Self::of(&[&["manager"][..], &workers].concat())
@@ -91,7 +91,7 @@ impl Cluster {
         Self { fleet, config }
     }
 
-    /// Runs the phases of `apply` with changes to their list; returns the events, too.
+    /// Runs `apply` after `change` has modified its phases. Returns the report and the events.
     async fn apply(
         &self,
         change: impl FnOnce(&mut Manager<MkeDomain>),
@@ -103,7 +103,7 @@ impl Cluster {
         .await
     }
 
-    /// Does the same with the phases of any command.
+    /// Like `apply`, for the phases of any command.
     async fn run(
         &self,
         phases: fn(Connecting) -> Manager<MkeDomain>,
@@ -152,7 +152,7 @@ impl Cluster {
     }
 }
 
-/// Returns how many hosts were between their first and their last step of a phase at the same time.
+/// Returns the peak number of hosts that were between their first and last step of a phase.
 fn most_at_once(events: &[Event], phase: &str) -> usize {
     let mut to_come: BTreeMap<&str, usize> = BTreeMap::new();
     for event in events {
@@ -188,7 +188,7 @@ fn most_at_once(events: &[Event], phase: &str) -> usize {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_drained_phase_takes_one_file_and_one_line() {
+async fn a_custom_rolling_phase_respects_max_unavailable_and_converges() {
     let cluster = Cluster::bare();
     let (installed, _) = cluster.apply(|_| {}).await;
     assert_eq!(installed.ending, Ending::Done, "{:?}", installed.failures);

@@ -1,4 +1,4 @@
-//! Phases that take no care. The phase manager stops each of them, by the rule that it breaks.
+//! Tests that the phase manager stops unsafe phases, and reports the rule that each one breaks.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -15,7 +15,7 @@ use crate::Cluster;
 
 const STOP: &str = "systemctl stop docker.socket docker.service";
 
-/// Runs a script on some hosts, one after the other, and waits for nothing.
+/// Runs a script on the given hosts in sequence, without waiting for them to recover.
 struct Careless {
     hosts: &'static [usize],
     script: &'static str,
@@ -99,7 +99,7 @@ async fn installed(roles: &[&str]) -> Cluster {
     cluster
 }
 
-/// Runs a phase that must be stopped for `reason`; returns how many of its steps have started.
+/// Runs a phase and asserts that it is stopped for `reason`. Returns the number of started steps.
 async fn stopped(cluster: &Cluster, phase: Careless, reason: &str) -> usize {
     let applied = cluster.apply(|manager| {
         manager.list = vec![Box::new(phase)];
@@ -127,7 +127,7 @@ async fn a_second_swarm_is_refused_in_the_plan() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_comes_back_without_its_id_stops_the_run() {
+async fn a_node_that_loses_its_id_stops_the_run() {
     let cluster = installed(&["manager", "worker", "worker"]).await;
     let phase = Careless {
         predict: |facts| facts.engine.started = Some(Known::AfterApply),
@@ -138,7 +138,7 @@ async fn a_node_that_comes_back_without_its_id_stops_the_run() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_second_of_three_managers_is_not_stopped() {
+async fn refuses_to_stop_two_of_three_managers() {
     let cluster = installed(&["manager"; 3]).await;
 
     let started = stopped(&cluster, careless(&[2, 1], STOP), "only 1 of 3 managers").await;
@@ -163,7 +163,7 @@ async fn a_running_installer_does_not_exempt_other_steps() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_second_of_three_replicas_is_not_stopped() {
+async fn refuses_to_stop_two_of_three_replicas() {
     let cluster = installed(&["manager", "msr", "msr", "msr"]).await;
 
     let reason = "only 1 of 3 MSR replicas";
@@ -192,9 +192,9 @@ async fn data_is_removed_only_by_a_step_that_declares_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_step_with_other_values_than_in_the_plan_does_not_run() {
+async fn a_step_whose_values_differ_from_the_plan_does_not_run() {
     let cluster = installed(&["manager"]).await;
-    // A check that was announced is not left out silently either.
+    // The rule also applies to a planned step without disruption: it is not silently skipped.
     for disruption in [Disruption::Live, Disruption::None] {
         let phase = Careless {
             disruption,

@@ -1,4 +1,4 @@
-//! Restarts the engines of workers. Containers are moved to other nodes before.
+//! An example phase that drains workers and restarts their engines.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -13,15 +13,13 @@ use product::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use rig::Command;
 use serde::Serialize;
 
-/// Restarts the engines of workers that have not been restarted since.
 pub(crate) struct RenewEngines {
-    /// When the engines were started that are to be restarted.
+    /// The original start time of each engine. An engine that still has this time is restarted.
     pub(crate) old: BTreeMap<HostId, Known<u64>>,
-    /// How many workers may be drained at the same time.
+    /// Maximum number of workers to drain at the same time.
     pub(crate) max_unavailable: Bound,
 }
 
-/// One step on the way of a worker.
 #[derive(Debug, Serialize)]
 pub(crate) enum Renew {
     Drain,
@@ -104,7 +102,7 @@ impl Phase<MkeDomain> for RenewEngines {
     }
 }
 
-/// Only managers run this: in the product, it would be in a module beside the phases.
+/// Runs only on managers. In the product, this function would be in a module next to the phases.
 fn set_availability(node: &str, availability: &str) -> Command {
     Command::change("docker")
         .args(["node", "update", "--availability", availability, node])

@@ -1,4 +1,4 @@
-//! The removal of MKE, without what `reset` does after it.
+//! Tests the removal of MKE in isolation from the later phases of `reset`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,12 +9,11 @@ use product::run::MkeDomain;
 
 use crate::{Cluster, WORKERS};
 
-/// Leaves only the phase that removes MKE.
 fn only_uninstall(manager: &mut Manager<MkeDomain>) {
     manager.list.retain(|phase| phase.id() == "uninstall-mke");
 }
 
-/// Returns on how many hosts a script succeeds.
+/// Returns the number of hosts on which a script succeeds.
 async fn count(cluster: &Cluster, script: &str) -> usize {
     let mut count = 0;
     for host in 0..=usize::from(WORKERS) {
@@ -28,7 +27,7 @@ async fn count(cluster: &Cluster, script: &str) -> usize {
 async fn a_failed_uninstaller_leaves_no_container_of_mke_or_kubernetes() {
     let cluster = Cluster::bare();
     cluster.apply(|_| {}).await;
-    // MKE goes on to its last container when the command has ended.
+    // MKE is still starting containers when `apply` returns.
     tokio::time::sleep(Duration::from_secs(120)).await;
     let runs = "docker ps -q --filter name=^/k8s_ | grep -q . && docker ps -q --filter name=^/ucp | grep -q .";
     assert_eq!(count(&cluster, runs).await, usize::from(WORKERS) + 1);
@@ -47,8 +46,8 @@ async fn a_failed_uninstaller_leaves_no_container_of_mke_or_kubernetes() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_uninstaller_is_told_that_the_network_plugin_is_the_users_own() {
-    // The container is removed when it has ended: it is looked at while it runs.
+async fn passes_unmanaged_cni_to_the_uninstaller() {
+    // The container is removed when it exits, so inspect it while it runs.
     let is_told = "for second in $(seq 600); do
             arguments=$(docker inspect --format '{{.Config.Cmd}}' ucp 2>/dev/null) && break
             sleep 1
