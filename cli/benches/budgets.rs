@@ -23,7 +23,7 @@ use config::{Config, MAX_DOCUMENT_SIZE, Source};
 use phase::fold::fold;
 use phase::{Emitter, HostId, Roster};
 use product::facts::parse::parse;
-use product::facts::{Facts, Question};
+use product::facts::{Facts, ParseContext};
 use product::run::connect::Connecting;
 use product::run::{Clock, Hosts, Run, RunInputs};
 
@@ -332,13 +332,13 @@ fn new_run(config: Config) -> Arc<Run> {
 }
 
 fn read(text: &str, address: &str) -> Facts {
-    let question = Question {
+    let question = ParseContext {
         mark: "launchpad-recorded",
         private_interface: None,
         address,
         variables: &[],
         now: 0.0,
-        doubt: 0.0,
+        clock_margin: 0.0,
     };
     parse(text, &question).unwrap()
 }

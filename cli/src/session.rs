@@ -131,7 +131,7 @@ pub(crate) async fn run(
         max_unavailable: request.run.and_then(|flags| flags.concurrency),
         drain_timeout: request.run.and_then(|flags| flags.drain_timeout),
         forces_drain: request.run.is_some_and(|flags| flags.force_drain),
-        names_newer_engines: request.mode == Mode::Plan,
+        reports_newer_engines: request.mode == Mode::Plan,
         debug,
         stores_backups: request.backups.is_some(),
         logins,

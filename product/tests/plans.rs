@@ -16,7 +16,7 @@ use phase::phases::Severity;
 use phase::{Disruption, Domain, Emitter, Finding, HostId, Manager, Observe, PlanReport, Roster};
 use product::engine::probe_sources::ProbeSources;
 use product::facts::parse::{ParseError, parse};
-use product::facts::{Facts, InstallerContainer, Question};
+use product::facts::{Facts, InstallerContainer, ParseContext};
 use product::installer::operation::Operation;
 use product::run::connect::Connecting;
 use product::run::{Clock, Hosts, MkeDomain, Run, RunInputs};
@@ -203,14 +203,14 @@ impl Case {
     }
 }
 
-fn question(address: &str) -> Question<'_> {
-    Question {
+fn question(address: &str) -> ParseContext<'_> {
+    ParseContext {
         variables: &[],
         mark: MARK,
         private_interface: None,
         address,
         now: 0.0,
-        doubt: 0.0,
+        clock_margin: 0.0,
     }
 }
 
@@ -706,7 +706,7 @@ fn a_slow_response_is_not_reported_as_clock_skew() {
     for facts in &mut case.facts[..2] {
         (
             facts.system.clock_skew_seconds,
-            facts.system.clock_doubt_seconds,
+            facts.system.clock_margin_seconds,
         ) = (-7.0, 7.0);
     }
     let slow = case.errors();

@@ -4,7 +4,7 @@ use config::{Reads, Secrets};
 use product::commands::describe::{
     HostRow, MkeStatus, MsrStatus, describe, gaps, host_rows, mke_status, msr_status,
 };
-use product::swarm::unlisted_nodes::{about, strangers};
+use product::swarm::unlisted_nodes::{about, unlisted_nodes};
 use report::Table;
 use report::errors;
 
@@ -74,7 +74,7 @@ pub(crate) async fn run(world: &mut World, arguments: &DescribeArguments) -> Res
         }
     };
     world.print(&text)?;
-    for node in strangers(&report.hosts) {
+    for node in unlisted_nodes(&report.hosts) {
         world.say(&format!("warning: {}", about(node)));
     }
     let gaps = gaps(&report.hosts);

@@ -84,7 +84,7 @@ fn add_configuration(bundle: &SupportBundle, config: &Config) {
 /// Adds the most recent runs of the cluster, each with its report.
 fn add_runs(bundle: &SupportBundle, world: &World, cluster: &str, redactor: &Redactor) {
     let Ok(all) = runs::all(world) else {
-        bundle.lacks("runs", "there is no home directory");
+        bundle.record_missing("runs", "there is no home directory");
         return;
     };
     let is_wanted = |run: &&StoredRun| run.cluster == cluster && !run.reads_only();
@@ -98,11 +98,14 @@ fn add_runs(bundle: &SupportBundle, world: &World, cluster: &str, redactor: &Red
             let member = format!("runs/{name}/{file}");
             match limited::read_file(&run.directory.join(file), MAX_FILE_SIZE) {
                 Ok(text) if text.len() > MAX_FILE_SIZE => {
-                    bundle.lacks(&member, &format!("larger than {} MB", MAX_FILE_SIZE >> 20));
+                    bundle.record_missing(
+                        &member,
+                        &format!("larger than {} MB", MAX_FILE_SIZE >> 20),
+                    );
                 }
                 Ok(text) => bundle.add(&member, redacted(&text, redactor).as_bytes()),
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-                Err(error) => bundle.lacks(&member, &error.to_string()),
+                Err(error) => bundle.record_missing(&member, &error.to_string()),
             }
         }
         if let Ok(page) = reports::page(&run.events()) {
@@ -123,7 +126,7 @@ fn add_hosts(bundle: &SupportBundle, finished: &Finished) {
     let report = &finished.report;
     for failure in &report.failures {
         let name = failure.host.as_deref().map(directory_of);
-        bundle.lacks(name.as_deref().unwrap_or("hosts"), &one_line(failure));
+        bundle.record_missing(name.as_deref().unwrap_or("hosts"), &one_line(failure));
     }
     // Facts contain only strings and numbers, so serialization cannot fail.
     let facts = serde_json::to_value(Snapshot::of(&report.hosts)).unwrap_or_default();

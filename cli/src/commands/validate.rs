@@ -1,7 +1,7 @@
 //! `launchpad validate`: checks configurations without connecting to any host.
 
 use config::{Code, Config, Diagnostic, Diagnostics, Endpoint, Severity};
-use product::commands::supported::{Purpose, not_yet_supported};
+use product::commands::supported::{Purpose, unsupported_settings};
 use serde_json::json;
 
 use crate::arguments::{OutputFormat, ValidateArguments};
@@ -67,7 +67,7 @@ async fn check(world: &mut World, path: Option<&str>) -> Result<Checked, CliErro
     let file = source.name.clone();
     let found = match config::load(source, world) {
         Ok(loaded) => {
-            let not_yet = not_yet_supported(&loaded.config, Purpose::Install)
+            let not_yet = unsupported_settings(&loaded.config, Purpose::Install)
                 .into_iter()
                 .map(|one| {
                     let message = format!("{}: `plan` and `apply` refuse it", one.message);

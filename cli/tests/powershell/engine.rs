@@ -161,7 +161,7 @@ pub(crate) async fn packages_are_collected_and_installed_offline(worker: &Worker
     worker.ok(platform.remove_packages("2")).await;
     let facts = worker.facts().await;
     assert!(
-        facts.is_silent() && facts.files.leftovers.is_empty(),
+        facts.is_unresponsive() && facts.files.leftovers.is_empty(),
         "{facts:?}"
     );
 }
@@ -202,7 +202,7 @@ pub(crate) async fn an_engine_that_does_not_start_is_reported(worker: &Worker) {
 
     worker.fails(platform.restart_engine(), 1, "nothing").await;
 
-    assert!(worker.facts().await.is_silent());
+    assert!(worker.facts().await.is_unresponsive());
     let versions = worker.ok(platform.engine_versions()).await;
     assert_eq!(versions.trim_end(), engine_of("stable-25.0"));
     for command in [platform.membership(), platform.leave_swarm()] {

@@ -8,7 +8,7 @@ use configurer::{Platform, System};
 use fleet::windows::Shell;
 use futures_util::future::LocalBoxFuture;
 use product::facts::parse::parse;
-use product::facts::{Discovery, Facts, Question};
+use product::facts::{Discovery, Facts, ParseContext};
 use rig::files::FileSpec;
 use rig::observer::Unobserved;
 use rig::{Command, Connector, Endpoint, Host, HostOptions};
@@ -207,18 +207,18 @@ impl Worker {
     pub(crate) async fn facts(&self) -> Facts {
         let discovery = Discovery {
             mark: "PART",
-            takes_sudo: false,
+            sudo_override: false,
             controller_port: 443,
             replica_port: 443,
             data_root: "/var/lib/docker",
         };
-        let question = Question {
+        let question = ParseContext {
             mark: "PART",
             private_interface: None,
             address: "203.0.113.1",
             variables: &["CASE_ONE".to_owned(), "CASE_TWO".to_owned()],
             now: 0.0,
-            doubt: 0.0,
+            clock_margin: 0.0,
         };
         parse(&self.ok(discovery.command()).await, &question).unwrap()
     }

@@ -16,7 +16,7 @@ use tokio::sync::OnceCell;
 pub(crate) type ImageFiles = Arc<OnceCell<Arc<Vec<ImageFile>>>>;
 
 /// Timeout for a host to receive and load one archive.
-pub(crate) const LOAD_LIMIT: Duration = Duration::from_secs(6 * 60 * 60);
+pub(crate) const LOAD_TIMEOUT: Duration = Duration::from_secs(6 * 60 * 60);
 
 const MANIFEST: &str = "manifest.json";
 

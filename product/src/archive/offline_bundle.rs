@@ -50,13 +50,13 @@ pub struct Content {
     /// Hex-encoded.
     pub sha256: String,
     #[serde(flatten)]
-    pub supply: Supply,
+    pub supply: ArchiveKind,
 }
 
 /// Describes the contents of an archive.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "lowercase")]
-pub enum Supply {
+pub enum ArchiveKind {
     /// The engine packages and all their dependencies.
     Packages {
         /// The system that the packages are built for (`ubuntu-jammy-amd64`).
@@ -77,7 +77,7 @@ pub enum Supply {
     },
 }
 
-impl Supply {
+impl ArchiveKind {
     fn file(&self) -> String {
         match self {
             Self::Packages { system, .. } => format!("packages/{system}.tar"),
@@ -93,7 +93,7 @@ impl Supply {
     }
 }
 
-impl fmt::Display for Supply {
+impl fmt::Display for ArchiveKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Packages {
@@ -138,7 +138,7 @@ pub struct BundleWriter {
 
 impl fmt::Debug for BundleWriter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Draft")
+        f.debug_struct("BundleWriter")
             .field("contents", &self.contents)
             .finish_non_exhaustive()
     }
@@ -171,7 +171,7 @@ impl BundleWriter {
     }
 
     /// Finishes the current archive, and adds it to the manifest.
-    pub async fn end(&mut self, supply: Supply) -> io::Result<()> {
+    pub async fn end(&mut self, supply: ArchiveKind) -> io::Result<()> {
         let file = supply.file();
         let sum = std::mem::take(&mut self.sum);
         self.close(&file).await?;
@@ -299,7 +299,7 @@ impl OfflineBundle {
         &self.path
     }
 
-    pub fn supplies(&self) -> impl Iterator<Item = &Supply> {
+    pub fn supplies(&self) -> impl Iterator<Item = &ArchiveKind> {
         self.contents.iter().map(|(content, ..)| &content.supply)
     }
 
@@ -308,35 +308,35 @@ impl OfflineBundle {
         self.contents
             .iter()
             .find_map(|(content, part, _)| match &content.supply {
-                Supply::Packages {
+                ArchiveKind::Packages {
                     system,
                     channel,
                     engine,
                     ..
                 } if system == of && channel == from => Some((part, engine.as_deref())),
-                Supply::Packages { .. } | Supply::Images { .. } => None,
+                ArchiveKind::Packages { .. } | ArchiveKind::Images { .. } => None,
             })
     }
 
     /// Returns whether the bundle has the images for a product, a version and a machine.
     pub fn has_images(&self, of: &str, wanted: &str, on: &str) -> bool {
         self.supplies().any(|supply| match supply {
-            Supply::Images {
+            ArchiveKind::Images {
                 product,
                 version,
                 machine,
             } => product == of && version == wanted && machine == on,
-            Supply::Packages { .. } => false,
+            ArchiveKind::Packages { .. } => false,
         })
     }
 
     /// Returns the image archives for a role and a machine. Only MSR hosts get the MSR images.
     pub fn images(&self, role: Role, on: &str) -> impl Iterator<Item = &ImageFile> {
-        let is_wanted = move |supply: &Supply| match supply {
-            Supply::Images {
+        let is_wanted = move |supply: &ArchiveKind| match supply {
+            ArchiveKind::Images {
                 product, machine, ..
             } => machine == on && (product == "mke" || role == Role::Msr),
-            Supply::Packages { .. } => false,
+            ArchiveKind::Packages { .. } => false,
         };
         let wanted =
             move |(content, ..): &&(Content, Part, Option<ImageFile>)| is_wanted(&content.supply);
@@ -412,8 +412,8 @@ impl<R: Read> Read for HashingReader<R> {
 mod tests {
     use super::*;
 
-    fn packages(system: &str) -> Supply {
-        Supply::Packages {
+    fn packages(system: &str) -> ArchiveKind {
+        ArchiveKind::Packages {
             system: system.to_owned(),
             name: "Ubuntu 22.04".to_owned(),
             channel: "stable-25.0".to_owned(),
@@ -450,8 +450,8 @@ mod tests {
         assert!(bundle.packages("rocky-9-x86_64", "stable-29.2").is_none());
     }
 
-    fn images(machine: &str) -> Supply {
-        Supply::Images {
+    fn images(machine: &str) -> ArchiveKind {
+        ArchiveKind::Images {
             product: "mke".to_owned(),
             version: "3.8.8".to_owned(),
             machine: machine.to_owned(),
@@ -506,7 +506,7 @@ mod tests {
 
         let manifest: Manifest = serde_json::from_value(released.clone()).unwrap();
 
-        let supplies: Vec<&Supply> = manifest.contents.iter().map(|one| &one.supply).collect();
+        let supplies: Vec<&ArchiveKind> = manifest.contents.iter().map(|one| &one.supply).collect();
         assert_eq!(
             supplies,
             [&packages("ubuntu-jammy-amd64"), &images("x86_64")]

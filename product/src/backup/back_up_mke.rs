@@ -14,14 +14,14 @@ use crate::run::{Cluster, Hosts, MkeDomain, Run};
 
 #[derive(Clone)]
 pub struct BackUpMke {
-    pub occasion: Occasion,
+    pub reason: BackupReason,
     /// `None` with `--no-backup`.
     pub backups: Option<Backups>,
 }
 
 /// The reason for a backup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Occasion {
+pub enum BackupReason {
     /// The user ran `launchpad backup`.
     Request,
     /// MKE will be upgraded. An existing fresh backup is sufficient.
@@ -90,10 +90,10 @@ impl BackUpMke {
     /// Returns the release to back up and the destination, if a backup is needed.
     fn due<'a>(&'a self, run: &'a Run, cluster: &'a Cluster) -> Option<(&'a str, &'a Backups)> {
         let backups = self.backups.as_ref()?;
-        let version = match self.occasion {
-            Occasion::Request => cluster.mke_version()?,
-            Occasion::Upgrade if usable(backups, run, cluster).is_some() => return None,
-            Occasion::Upgrade => cluster.outdated_mke(run)?,
+        let version = match self.reason {
+            BackupReason::Request => cluster.mke_version()?,
+            BackupReason::Upgrade if usable(backups, run, cluster).is_some() => return None,
+            BackupReason::Upgrade => cluster.outdated_mke(run)?,
         };
         Some((version, backups))
     }
@@ -128,9 +128,9 @@ impl Phase<MkeDomain> for BackUpMke {
             version: version.to_owned(),
             image: format!("{}/ucp:{version}", run.config.mke.image_repo),
         };
-        let why = match self.occasion {
-            Occasion::Request => "you asked for it",
-            Occasion::Upgrade => "MKE will be upgraded, and there is no fresh backup",
+        let why = match self.reason {
+            BackupReason::Request => "you asked for it",
+            BackupReason::Upgrade => "MKE will be upgraded, and there is no fresh backup",
         };
         let step = Step::new(leader, change, why, Disruption::Live);
         step.for_cluster().of_kind(StepKind::Backup).into()
@@ -171,12 +171,12 @@ impl Check<MkeDomain> for BackUpMke {
         let due = self.due(&hosts.run, &hosts.cluster);
         match due.map(|(_, backups)| &backups.obstacle) {
             Some(Some((message, hint))) => vec![Finding::error(None, message, hint)],
-            None if self.occasion == Occasion::Request => vec![Finding::error(
+            None if self.reason == BackupReason::Request => vec![Finding::error(
                 None,
                 "there is nothing to back up: MKE is not installed, or no manager answers",
                 "see `launchpad describe mke`",
             )],
-            Some(None) if self.occasion == Occasion::Request => Vec::new(),
+            Some(None) if self.reason == BackupReason::Request => Vec::new(),
             Some(None) | None => match &self.backups {
                 Some(backups) => existing(backups, &hosts.run, &hosts.cluster),
                 None => Vec::new(),

@@ -21,7 +21,7 @@ use crate::discovery::gather;
 use crate::facts::{EngineState, Facts};
 use crate::images::pull::pull;
 use crate::installer;
-use crate::mke::api::login::{Credentials, Finding, LoginError, log_in};
+use crate::mke::api::login::{Credentials, ErrorResponse, LoginError, log_in};
 use crate::mke::api::{Api, ApiError};
 use crate::run::Run;
 use crate::run::connect::Connecting;
@@ -292,12 +292,12 @@ async fn download(api: &Api, host: &Host, token: &SecretString) -> Result<Vec<u8
             let mut failure =
                 Failure::new("MKE does not allow this user to download a client bundle")
                     .hint("check the user's permissions in MKE");
-            failure.causes.push(Finding::of(&answer).to_string());
+            failure.causes.push(ErrorResponse::of(&answer).to_string());
             failure
         })),
         _ => Err(AttemptError::Manager({
             let mut failure = Failure::new("MKE returned no client bundle");
-            failure.causes.push(Finding::of(&answer).to_string());
+            failure.causes.push(ErrorResponse::of(&answer).to_string());
             with_controller_hint(failure)
         })),
     }

@@ -8,7 +8,7 @@ use phase::{
     AnyPhase, Check, Closing, FirstPlan, HostId, Manager, Observe, PlanReport, Repair, StepKind,
 };
 
-use crate::backup::back_up_mke::{BackUpMke, Occasion};
+use crate::backup::back_up_mke::{BackUpMke, BackupReason};
 use crate::backup::store::Backups;
 use crate::commands::validate_facts::ValidateFacts;
 use crate::commands::validate_hosts::ValidateHosts;
@@ -21,7 +21,7 @@ use crate::engine::install_mcr_license::InstallMcrLicense;
 use crate::engine::probe_sources::ProbeSources;
 use crate::facts::Facts;
 use crate::host::prepare_hosts::PrepareHosts;
-use crate::host::run_hooks::{Moment, RunHooks};
+use crate::host::run_hooks::{HookStage, RunHooks};
 use crate::images::authenticate_docker::AuthenticateDocker;
 use crate::images::list_mke_images::ListMkeImages;
 use crate::images::pull_mke_images::PullMkeImages;
@@ -77,7 +77,7 @@ pub(crate) fn closing() -> Vec<Box<dyn Closing<MkeDomain>>> {
 
 pub fn apply(connecting: Connecting, backups: Option<Backups>) -> Manager<MkeDomain> {
     let back_up = BackUpMke {
-        occasion: Occasion::Upgrade,
+        reason: BackupReason::Upgrade,
         backups,
     };
     let mut observe = observe(connecting, Use::Run);
@@ -115,7 +115,7 @@ struct Damage {
 fn repair(back_up: &BackUpMke, hosts: &Hosts) -> Option<Repair<MkeDomain>> {
     if let Some(first) = first_plan(hosts) {
         let list: List = vec![
-            Box::new(RunHooks(Moment::BeforeApply)),
+            Box::new(RunHooks(HookStage::BeforeApply)),
             Box::new(PrepareHosts),
             Box::new(ConfigureMcr),
             Box::new(InstallMcr),
@@ -146,7 +146,8 @@ fn repair(back_up: &BackUpMke, hosts: &Hosts) -> Option<Repair<MkeDomain>> {
 /// and membership are unknown until then.
 fn first_plan(hosts: &Hosts) -> Option<FirstPlan> {
     let run = &hosts.run;
-    let is_unknown = |facts: &Facts| facts.is_silent() || presumed_node(hosts, facts).is_some();
+    let is_unknown =
+        |facts: &Facts| facts.is_unresponsive() || presumed_node(hosts, facts).is_some();
     let unknown = hosts
         .facts()
         .filter(|(id, facts)| run.may_change(*id) && is_unknown(facts));
@@ -168,7 +169,7 @@ fn first_plan(hosts: &Hosts) -> Option<FirstPlan> {
 fn list(back_up: &BackUpMke, damage: Damage) -> List {
     let mut list: List = vec![
         Box::new(FinishMkeUpgrade),
-        Box::new(RunHooks(Moment::BeforeApply)),
+        Box::new(RunHooks(HookStage::BeforeApply)),
         Box::new(back_up.clone()),
         Box::new(PrepareHosts),
         Box::new(CheckPorts),
@@ -220,7 +221,7 @@ fn list(back_up: &BackUpMke, damage: Damage) -> List {
         list.extend(engines());
     }
     list.push(Box::new(RemoveNodes::All));
-    list.push(Box::new(RunHooks(Moment::AfterApply)));
+    list.push(Box::new(RunHooks(HookStage::AfterApply)));
     list
 }
 

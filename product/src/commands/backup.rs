@@ -2,7 +2,7 @@
 
 use phase::Manager;
 
-use crate::backup::back_up_mke::{BackUpMke, Occasion};
+use crate::backup::back_up_mke::{BackUpMke, BackupReason};
 use crate::backup::store::Backups;
 use crate::commands::apply::{closing, observe};
 use crate::discovery::gather_facts::Use;
@@ -11,7 +11,7 @@ use crate::run::connect::Connecting;
 
 pub fn backup(connecting: Connecting, backups: Backups) -> Manager<MkeDomain> {
     let back_up = BackUpMke {
-        occasion: Occasion::Request,
+        reason: BackupReason::Request,
         backups: Some(backups),
     };
     Manager {

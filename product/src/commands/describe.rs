@@ -127,7 +127,7 @@ pub fn host_rows(hosts: &Hosts) -> Vec<HostRow> {
                 node: known.and_then(|facts| {
                     let mut nodes = cluster.nodes.iter();
                     let own =
-                        nodes.find(|(id, node)| swarm::unlisted_nodes::is_of(facts, id, node));
+                        nodes.find(|(id, node)| swarm::unlisted_nodes::belongs_to(facts, id, node));
                     own.map(|(_, node)| node.state.to_string())
                 }),
             }
@@ -168,7 +168,7 @@ pub fn gaps(hosts: &Hosts) -> Vec<Failure> {
     let run = &hosts.run;
     let unasked = hosts
         .facts()
-        .filter(|(_, facts)| facts.is_silent() && !facts.has_root());
+        .filter(|(_, facts)| facts.is_unresponsive() && !facts.has_root());
     let findings = unasked.flat_map(|(id, facts)| privilege(id, facts));
     let findings = findings.chain(swarm::checks::without_leader(hosts));
     let failure = |finding: Finding| {

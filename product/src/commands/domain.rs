@@ -40,7 +40,7 @@ impl Domain for MkeDomain {
     /// A host is down if its engine does not respond, or the managers cannot reach its node.
     fn is_down(cluster: &Cluster, facts: &Facts) -> bool {
         let node = facts.node_id().and_then(|id| cluster.nodes.get(id));
-        facts.is_silent() || node.is_some_and(|node| node.state == NodeState::Down)
+        facts.is_unresponsive() || node.is_some_and(|node| node.state == NodeState::Down)
     }
 
     fn witnesses(step: &AnyStep, hosts: &Hosts) -> Vec<HostId> {
@@ -91,7 +91,7 @@ impl Domain for MkeDomain {
                     let port = msr::health::port(&cx.run, facts.msr.as_ref());
                     match msr::health::ask(cx, host, port).await? {
                         Health::Known(members) => facts.probed.msr_members = members,
-                        Health::Trouble(trouble) => facts.msr_trouble = Some(trouble),
+                        Health::Trouble(trouble) => facts.msr_problem = Some(trouble),
                     }
                 }
                 Ok(())

@@ -61,7 +61,7 @@ fn left(prune: bool, host: &HostState) -> Vec<String> {
         ));
     }
     let notes = &host.notes;
-    if notes.unseen_data {
+    if notes.has_leftover_objects {
         left.push(
             "containers and volumes of MKE and MSR, as the engine did not run (another `reset` with \
              `spec.mcr.prune: true` removes them with all other data of the engine)"

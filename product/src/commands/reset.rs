@@ -12,7 +12,7 @@ use crate::discovery::gather_facts::Use;
 use crate::engine::uninstall_mcr::UninstallMcr;
 use crate::host::checks::{file_systems, package_database, privilege, system};
 use crate::host::clean_up_hosts::CleanUpHosts;
-use crate::host::run_hooks::{Moment, RunHooks};
+use crate::host::run_hooks::{HookStage, RunHooks};
 use crate::mke::uninstall_mke::UninstallMke;
 use crate::msr::uninstall_msr::UninstallMsr;
 use crate::run::connect::Connecting;
@@ -26,14 +26,14 @@ pub fn reset(connecting: Connecting) -> Manager<MkeDomain> {
         observe: observe(connecting, Use::Run),
         checks: vec![Box::new(ValidateReset)],
         list: vec![
-            Box::new(RunHooks(Moment::BeforeReset)),
+            Box::new(RunHooks(HookStage::BeforeReset)),
             Box::new(UninstallMsr),
             Box::new(UninstallMke),
             Box::new(LeaveSwarm(Role::Worker)),
             Box::new(LeaveSwarm(Role::Manager)),
             Box::new(UninstallMcr),
             Box::new(CleanUpHosts),
-            Box::new(RunHooks(Moment::AfterReset)),
+            Box::new(RunHooks(HookStage::AfterReset)),
             Box::new(ReportLeftovers),
         ],
         repair: Box::new(|_| None),
@@ -91,7 +91,7 @@ fn unlisted_managers(hosts: &Hosts) -> Vec<Finding> {
     let unlisted = managers.filter(|(id, node)| {
         !hosts
             .facts()
-            .any(|(_, facts)| swarm::unlisted_nodes::is_of(facts, id, node))
+            .any(|(_, facts)| swarm::unlisted_nodes::belongs_to(facts, id, node))
     });
     let finding = |(_, node)| {
         Finding::error(

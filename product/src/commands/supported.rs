@@ -4,7 +4,7 @@
 use config::Config;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct NotYet {
+pub struct Unsupported {
     /// The path of the setting, such as `spec.msr.version`.
     pub path: String,
     pub message: String,
@@ -18,14 +18,14 @@ pub enum Purpose {
     Removal,
 }
 
-fn not_yet(path: impl Into<String>, what: &str) -> NotYet {
-    NotYet {
+fn not_yet(path: impl Into<String>, what: &str) -> Unsupported {
+    Unsupported {
         path: path.into(),
         message: format!("this version of launchpad cannot {what} yet"),
     }
 }
 
-pub fn not_yet_supported(config: &Config, purpose: Purpose) -> Vec<NotYet> {
+pub fn unsupported_settings(config: &Config, purpose: Purpose) -> Vec<Unsupported> {
     let mut found = Vec::new();
     // Removal does not depend on how the software was installed.
     if purpose == Purpose::Removal {

@@ -33,14 +33,14 @@ impl Check<MkeDomain> for ValidateFacts {
         found.extend(drain::checks::pods(hosts));
         found.extend(engine::checks::findings(hosts));
         found.extend(mke::checks::install_only_flags(hosts));
-        found.extend(mke::checks::vendor_step(hosts));
+        found.extend(mke::checks::running_installer(hosts));
         found.extend(mke::checks::default_sans(&hosts.run));
         found.extend(mke::checks::credentials(&hosts.run));
         found.extend(engine::checks::foreign_engine(hosts));
         found.extend(engine::checks::missing_channel(hosts));
         found.extend(mke::checks::old_engine(hosts));
         found.extend(engine::checks::without_repositories(hosts));
-        found.extend(engine::checks::packages_in_the_way(hosts));
+        found.extend(engine::checks::conflicting_packages(hosts));
         found.extend(swarm::checks::swarm_state(hosts));
         found.extend(swarm::checks::leader(hosts));
         found.extend(cluster_name::finding(hosts));

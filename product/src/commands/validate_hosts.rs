@@ -55,7 +55,7 @@ impl Check<MkeDomain> for ValidateHosts {
             found.extend(inspect_engine_storage::findings(hosts, id, facts));
         }
         found.extend(swarm::checks::pod_network(hosts));
-        found.extend(conflicts::clashes(hosts));
+        found.extend(conflicts::duplicates(hosts));
         found.extend(conflicts::clocks(hosts));
         found
     }

@@ -12,7 +12,7 @@ use rig::privilege::Privilege;
 use serde_json::json;
 
 use crate::facts::parse::{beginning, parse};
-use crate::facts::{Discovery, Facts, Question, SwarmState};
+use crate::facts::{Discovery, Facts, ParseContext, SwarmState};
 use crate::run::failure::explain;
 use crate::run::{Run, lock};
 use crate::tool::{LABEL_OPERATION, MSR};
@@ -24,7 +24,7 @@ pub async fn gather(run: &Run, id: HostId) -> Result<Facts, Failure> {
     let mark = format!("launchpad-{}", run.run_id);
     let discovery = Discovery {
         mark: &mark,
-        takes_sudo: config.sudooverride,
+        sudo_override: config.sudooverride,
         controller_port: run.config.mke.controller_port(),
         replica_port: run.replica_port(),
         data_root: run.data_root(id),
@@ -37,13 +37,13 @@ pub async fn gather(run: &Run, id: HostId) -> Result<Facts, Failure> {
     let answered_at = run.clock.now();
     let wanted = run.environment(id);
     let variables: Vec<String> = wanted.keys().cloned().collect();
-    let question = Question {
+    let question = ParseContext {
         mark: &mark,
         variables: &variables,
         private_interface: config.private_interface.as_deref(),
         address: config.address(),
         now: f64::midpoint(asked_at, answered_at),
-        doubt: (answered_at - asked_at).abs() / 2.0,
+        clock_margin: (answered_at - asked_at).abs() / 2.0,
     };
     let facts = parse(&output.stdout_text(), &question).map_err(|error| {
         Failure::new("cannot read the facts")
@@ -164,13 +164,13 @@ mod tests {
 
     #[test]
     fn invalid_discovery_output_is_quoted_in_the_error() {
-        let question = Question {
+        let question = ParseContext {
             mark: "M",
             private_interface: None,
             address: "10.0.0.1",
             variables: &[],
             now: 0.0,
-            doubt: 0.0,
+            clock_margin: 0.0,
         };
 
         let error = parse("#< CLIXML\r\n<Objs>", &question).unwrap_err();

@@ -97,7 +97,7 @@ fn newer(hosts: &Hosts) -> Option<Finding> {
         1 => "1 host has an older one".to_owned(),
         many => format!("{many} hosts have older ones"),
     };
-    run.inputs.names_newer_engines.then(|| {
+    run.inputs.reports_newer_engines.then(|| {
         Finding::warning(
             None,
             format!("the channel `{channel}` has MCR {newest}, and {hosts}"),
@@ -276,7 +276,7 @@ pub(crate) fn without_repositories(hosts: &Hosts) -> Vec<Finding> {
 }
 
 /// Reports installed packages that conflict with the engine.
-pub(crate) fn packages_in_the_way(hosts: &Hosts) -> Vec<Finding> {
+pub(crate) fn conflicting_packages(hosts: &Hosts) -> Vec<Finding> {
     hosts
         .facts()
         .filter(|(_, facts)| facts.engine.state == EngineState::Absent)

@@ -149,7 +149,7 @@ async fn check(
     checked.map(drop).map_err(|error| {
         let stderr = error.exited().map_or("", |(_, _, stderr)| stderr);
         let configured = &cx.run.host_config(id).mcr_config;
-        let hint = refused_setting::next_move(
+        let hint = refused_setting::hint_for(
             change.text.expose_secret(),
             platform.paths().daemon_json,
             configured,

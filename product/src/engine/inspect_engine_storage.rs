@@ -21,7 +21,7 @@ fn next_settings(run: &Run, id: HostId, facts: &Facts) -> Option<Settings> {
     if let Some(change) = configure_mcr::change(run, id, facts) {
         return Settings::of_file(Some(change.text()));
     }
-    let restarts = facts.is_silent()
+    let restarts = facts.is_unresponsive()
         || facts.engine.needs_restart
         || !facts.packages.broken.is_empty()
         || versions::outdated(run, id, facts).is_some()
@@ -35,7 +35,7 @@ pub(crate) fn findings(hosts: &Hosts, id: HostId, facts: &Facts) -> Vec<Finding>
         return Vec::new();
     };
     // If neither the engine nor its disk shows whether the host is a node, use the managers' list.
-    if facts.is_silent() && facts.engine.layout.is_none() {
+    if facts.is_unresponsive() && facts.engine.layout.is_none() {
         let mut nodes = hosts.cluster.nodes.values();
         if !nodes.any(|node| node.hostname.eq_ignore_ascii_case(&facts.system.hostname)) {
             return Vec::new();
@@ -58,7 +58,7 @@ impl Observe<MkeDomain> for InspectEngineStorage {
 
     fn is_needed(&self, run: &Run, id: HostId, facts: &Facts) -> bool {
         next_settings(run, id, facts).is_some_and(|next| {
-            facts.is_silent()
+            facts.is_unresponsive()
                 || facts.files.has_drop_ins
                 || !storage::changes(facts, &next).is_empty()
         })

@@ -13,8 +13,8 @@ use serde_json::{Value, json};
 
 use crate::engine::refused_setting;
 use crate::facts::{EngineState, Facts, SwarmState, text_hash};
-use crate::host::actions::carry_out_with_progress;
-use crate::run::upload::{Sent, upload};
+use crate::host::actions::execute_with_progress;
+use crate::run::upload::{UploadProgress, upload};
 use crate::run::{Aspect, Hosts, MkeDomain, Run};
 
 pub struct InstallMcr;
@@ -136,7 +136,7 @@ pub(crate) async fn install(
             found.ok_or_else(|| Failure::new("the bundle has no packages for this host"))?;
         let receive = platform.receive_packages(&cx.run.run_id);
         let failed = "cannot send the packages of the bundle";
-        let sent = Sent::new(packages.size);
+        let sent = UploadProgress::new(packages.size);
         upload(cx, id, receive, "receive packages", packages, &sent, failed).await?;
         let installer = cx.run.engine_source().installer;
         platform.install_received_engine(
@@ -151,7 +151,7 @@ pub(crate) async fn install(
     };
     let text = facts.files.texts.daemon_json.as_deref().unwrap_or_default();
     let configured = &cx.run.host_config(id).mcr_config;
-    let installed = carry_out_with_progress(cx, id, &actions).await;
+    let installed = execute_with_progress(cx, id, &actions).await;
     let path = facts.paths().daemon_json;
     installed.map_err(|failure| refused_setting::with_hint(failure, text, path, configured))
 }

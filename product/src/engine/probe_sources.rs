@@ -65,7 +65,7 @@ fn interest(run: &Run, id: HostId, facts: &Facts) -> Option<Interest> {
         true => Some(Interest::Needed),
         false => run
             .inputs
-            .names_newer_engines
+            .reports_newer_engines
             .then_some(Interest::Informational),
     }
 }

@@ -10,7 +10,7 @@ use serde_json::{Map, Value};
 ///
 /// `text` is the content of `daemon.json`, and `path` its location. `configured` is the host's
 /// `mcrConfig`, and `output` is the engine's error output.
-pub(crate) fn next_move(
+pub(crate) fn hint_for(
     text: &str,
     path: &str,
     configured: &BTreeMap<String, Value>,
@@ -39,7 +39,7 @@ pub(crate) fn with_hint(
     let output: Vec<&str> = lines.map(String::as_str).collect();
     let output = output.join("\n");
     match error_message(&output) {
-        Some(_) => failure.hint(next_move(text, path, configured, &output)),
+        Some(_) => failure.hint(hint_for(text, path, configured, &output)),
         None => failure,
     }
 }
@@ -138,7 +138,7 @@ mod tests {
                  /etc/docker/daemon.json: {output}\nsystemd[1]: docker.service: Failed\n"
             );
 
-            let hint = next_move(&text.to_string(), LINUX.daemon_json, &configured, &output);
+            let hint = hint_for(&text.to_string(), LINUX.daemon_json, &configured, &output);
 
             assert!(hint.contains(key), "{output}: {hint}");
         }

@@ -20,7 +20,7 @@ const START_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Returns the scope of a phase that restarts the engines of one role. Managers and MSR hosts
 /// restart one at a time, and workers a few at a time.
-pub(crate) fn disturbed(run: &Run, cluster: &Cluster, role: Role) -> Scope {
+pub(crate) fn scope(run: &Run, cluster: &Cluster, role: Role) -> Scope {
     let with_replica = &cluster.workers_with_replica;
     match role {
         Role::Manager => Scope::Together(run.managers()),
@@ -43,7 +43,7 @@ pub(crate) fn disturbed(run: &Run, cluster: &Cluster, role: Role) -> Scope {
 /// # Errors
 ///
 /// Fails if the engine does not start, or is still older than `expected` or the channel.
-pub(crate) async fn renew(
+pub(crate) async fn restart_if_outdated(
     cx: &Context<MkeDomain>,
     id: HostId,
     platform: &dyn Platform,
@@ -71,12 +71,12 @@ pub(crate) async fn renew(
             "see which repositories of the host have the package `docker-ee`, and whether it is held back",
         ));
     }
-    come_back(cx, id, platform, true).await
+    wait_until_ready(cx, id, platform, true).await
 }
 
 /// Waits for the engine to respond and, if `has_quorum`, to rejoin the swarm. Returns its
 /// membership.
-pub(crate) async fn come_back(
+pub(crate) async fn wait_until_ready(
     cx: &Context<MkeDomain>,
     id: HostId,
     platform: &dyn Platform,

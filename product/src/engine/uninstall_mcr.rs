@@ -10,7 +10,7 @@ use phase::{Context, Disruption, Failure, Known, LossKind, Phase, Plan, Step};
 use serde::Serialize;
 
 use crate::facts::{Engine, EngineState, Facts, Swarm};
-use crate::host::actions::carry_out_with_progress;
+use crate::host::actions::execute_with_progress;
 use crate::run::failure::explain;
 use crate::run::{Aspect, Hosts, MkeDomain};
 
@@ -93,7 +93,7 @@ impl Phase<MkeDomain> for UninstallMcr {
         let host = &mut hosts[step.host];
         // MKE and MSR containers and volumes are removed through the engine, so they remain if it
         // does not respond.
-        host.notes.unseen_data = !step.change.prune && host.facts.is_silent();
+        host.notes.has_leftover_objects = !step.change.prune && host.facts.is_unresponsive();
         let facts = &mut host.facts;
         facts.engine = Engine::default();
         facts.swarm = Swarm::default();
@@ -144,7 +144,7 @@ impl Phase<MkeDomain> for UninstallMcr {
         if owned != facts.files.owned {
             last.push(platform.record(&owned));
         }
-        carry_out_with_progress(cx, step.host, &actions).await?;
+        execute_with_progress(cx, step.host, &actions).await?;
         if change.prune {
             let command = platform.remove_engine_data(&removal);
             cx.progress(step.host, command.to_string());
@@ -154,6 +154,6 @@ impl Phase<MkeDomain> for UninstallMcr {
             let foreign = answer.stdout_text().lines().map(str::to_owned).collect();
             hosts[step.host].notes.foreign_data = foreign;
         }
-        carry_out_with_progress(cx, step.host, &last).await
+        execute_with_progress(cx, step.host, &last).await
     }
 }

@@ -25,9 +25,9 @@ use serde::Serialize;
 pub use certificate::Certificate;
 pub use engine::{Engine, EngineState};
 pub use notes::{Attempt, FormerSettings, Inventory, Notes, Object};
-pub use parse::part::{Question, text_hash};
+pub use parse::part::{ParseContext, text_hash};
 pub use probed::Probed;
-pub use products::{InstallerContainer, MkeOnHost, MsrOnHost, MsrTrouble};
+pub use products::{InstallerContainer, MkeOnHost, MsrOnHost, MsrProblem};
 pub use script::Discovery;
 pub use swarm::{Availability, Node, NodeRole, NodeState, Reachability, Swarm, SwarmState};
 pub use system::{
@@ -61,7 +61,7 @@ pub struct Facts {
     pub msr: Option<MsrOnHost>,
     /// Why the local replica cannot list the other replicas.
     #[serde(skip)]
-    pub msr_trouble: Option<MsrTrouble>,
+    pub msr_problem: Option<MsrProblem>,
     /// Installer containers that have not been removed yet, by name. For compatibility, plans show
     /// only the MKE installer, under its original key.
     #[serde(rename = "bootstrap", serialize_with = "products::installer_of_mke")]
@@ -150,13 +150,13 @@ impl Facts {
     }
 
     /// Returns whether the engine is installed but does not respond.
-    pub fn is_silent(&self) -> bool {
+    pub fn is_unresponsive(&self) -> bool {
         matches!(self.engine.state, EngineState::Silent(_))
     }
 
     /// Returns whether queries to the engine time out. Its node and containers may still work.
     pub fn is_hanging(&self) -> bool {
-        self.is_silent() && self.engine.has_timed_out
+        self.is_unresponsive() && self.engine.has_timed_out
     }
 
     /// Returns the command line to `start`, `restart` or show the `status` of the engine service.
@@ -175,7 +175,7 @@ impl Facts {
 
     /// Returns whether the engine has started but has not rejoined its swarm yet. In this state, it
     /// is unknown whether the node is a manager.
-    pub fn is_returning(&self) -> bool {
+    pub fn is_rejoining(&self) -> bool {
         self.swarm.state == SwarmState::Pending && self.node_id().is_some()
     }
 
@@ -184,7 +184,7 @@ impl Facts {
     pub fn is_without_leader(&self) -> bool {
         let error = self.swarm.error.as_deref().unwrap_or_default();
         let lacks_one = self.swarm.is_manager && error.contains("does not have a leader");
-        lacks_one || self.is_returning() || self.cannot_list_swarm()
+        lacks_one || self.is_rejoining() || self.cannot_list_swarm()
     }
 
     /// Returns whether a manager reports no error, but failed to list its nodes and services.

@@ -37,7 +37,7 @@ pub struct Notes {
     /// Whether an unresponsive engine was uninstalled without pruning, so that its containers and
     /// volumes remain.
     #[serde(skip)]
-    pub unseen_data: bool,
+    pub has_leftover_objects: bool,
     /// Paths that were kept when the engine's data was removed, because other software owns them.
     #[serde(skip)]
     pub foreign_data: Vec<String>,

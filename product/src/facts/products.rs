@@ -42,7 +42,7 @@ pub struct MsrOnHost {
 
 /// Why an MSR replica does not report the health of the other replicas.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum MsrTrouble {
+pub enum MsrProblem {
     /// The replica reports that it is unavailable, for example after losing its quorum.
     #[error("{0}")]
     CannotServe(String),

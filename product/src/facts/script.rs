@@ -18,7 +18,7 @@ pub struct Discovery<'a> {
     /// The marker that starts each header line of the output.
     pub mark: &'a str,
     /// Whether sudo is used without testing it first (`sudooverride`).
-    pub takes_sudo: bool,
+    pub sudo_override: bool,
     pub controller_port: u16,
     pub replica_port: u16,
     pub data_root: &'a str,
@@ -27,7 +27,7 @@ pub struct Discovery<'a> {
 impl Discovery<'_> {
     /// Returns the discovery command. [`parse`](crate::facts::parse::parse) reads its output.
     pub fn command(&self) -> Command {
-        let mode = if self.takes_sudo {
+        let mode = if self.sudo_override {
             "override"
         } else {
             "detect"

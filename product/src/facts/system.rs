@@ -36,7 +36,7 @@ pub struct System {
     pub clock_skew_seconds: f64,
     /// The margin of error of the skew, in both directions. It grows with the round-trip time.
     #[serde(skip)]
-    pub clock_doubt_seconds: f64,
+    pub clock_margin_seconds: f64,
     pub init: Init,
     pub selinux_enforcing: bool,
     pub is_container: bool,

@@ -36,7 +36,7 @@ pub async fn follow(cx: &Context<MkeDomain>, host: HostId, next: Next) -> Result
 }
 
 /// Like [`execute`], for slow actions: reports each action as progress.
-pub async fn carry_out_with_progress(
+pub async fn execute_with_progress(
     cx: &Context<MkeDomain>,
     host: HostId,
     actions: &[Action],

@@ -46,7 +46,7 @@ pub(crate) fn ports_in_use(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding>
     let is_taken_by_us =
         facts.swarm.is_member() || !facts.mke.containers.is_empty() || !facts.installers.is_empty();
     // An unresponsive engine may hold the swarm ports without reporting its membership.
-    if is_taken_by_us || facts.is_silent() {
+    if is_taken_by_us || facts.is_unresponsive() {
         return Vec::new();
     }
     let wanted = taken(&run.config, run.role(id));

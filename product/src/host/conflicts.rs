@@ -11,7 +11,7 @@ use crate::run::Hosts;
 const MAX_SKEW: f64 = 5.0;
 
 /// Reports duplicate host names and internal addresses.
-pub(crate) fn clashes(hosts: &Hosts) -> Vec<Finding> {
+pub(crate) fn duplicates(hosts: &Hosts) -> Vec<Finding> {
     let mut found = Vec::new();
     for (what, hint, value) in [
         (
@@ -62,8 +62,8 @@ pub(crate) fn clocks(hosts: &Hosts) -> Vec<Finding> {
     };
     let wrong = facts.iter().filter_map(|(id, facts)| {
         let apart = facts.system.clock_skew_seconds - of_right.system.clock_skew_seconds;
-        let doubt = facts.system.clock_doubt_seconds + of_right.system.clock_doubt_seconds;
-        let is_wrong = apart.abs() - doubt > MAX_SKEW;
+        let clock_margin = facts.system.clock_margin_seconds + of_right.system.clock_margin_seconds;
+        let is_wrong = apart.abs() - clock_margin > MAX_SKEW;
         is_wrong.then(|| {
             let way = if apart > 0.0 { "ahead of" } else { "behind" };
             let message = format!("the clock is {:.0} s {way} {whose}", apart.abs());

@@ -18,14 +18,14 @@ use crate::run::{Hosts, MkeDomain};
 const HOOK_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Moment {
+pub enum HookStage {
     BeforeApply,
     AfterApply,
     BeforeReset,
     AfterReset,
 }
 
-pub struct RunHooks(pub Moment);
+pub struct RunHooks(pub HookStage);
 
 #[derive(Debug, Serialize)]
 pub struct RunHooksOfHost {
@@ -45,10 +45,10 @@ impl fmt::Display for RunHooksOfHost {
 impl RunHooks {
     fn commands<'a>(&self, host: &'a config::Host) -> &'a [String] {
         match self.0 {
-            Moment::BeforeApply => &host.hooks.apply.before,
-            Moment::AfterApply => &host.hooks.apply.after,
-            Moment::BeforeReset => &host.hooks.reset.before,
-            Moment::AfterReset => &host.hooks.reset.after,
+            HookStage::BeforeApply => &host.hooks.apply.before,
+            HookStage::AfterApply => &host.hooks.apply.after,
+            HookStage::BeforeReset => &host.hooks.reset.before,
+            HookStage::AfterReset => &host.hooks.reset.after,
         }
     }
 }
@@ -59,19 +59,19 @@ impl Phase<MkeDomain> for RunHooks {
 
     fn id(&self) -> &'static str {
         match self.0 {
-            Moment::BeforeApply => "run-before-apply-hooks",
-            Moment::AfterApply => "run-after-apply-hooks",
-            Moment::BeforeReset => "run-before-reset-hooks",
-            Moment::AfterReset => "run-after-reset-hooks",
+            HookStage::BeforeApply => "run-before-apply-hooks",
+            HookStage::AfterApply => "run-after-apply-hooks",
+            HookStage::BeforeReset => "run-before-reset-hooks",
+            HookStage::AfterReset => "run-after-reset-hooks",
         }
     }
 
     fn title(&self) -> &'static str {
         match self.0 {
-            Moment::BeforeApply => "Run hooks before apply",
-            Moment::AfterApply => "Run hooks after apply",
-            Moment::BeforeReset => "Run hooks before reset",
-            Moment::AfterReset => "Run hooks after reset",
+            HookStage::BeforeApply => "Run hooks before apply",
+            HookStage::AfterApply => "Run hooks after apply",
+            HookStage::BeforeReset => "Run hooks before reset",
+            HookStage::AfterReset => "Run hooks after reset",
         }
     }
 

@@ -12,12 +12,12 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use crate::archive::images::{ImageFile, LOAD_LIMIT, SavedImage};
+use crate::archive::images::{ImageFile, LOAD_TIMEOUT, SavedImage};
 use crate::facts::Facts;
 use crate::images::needs_new_images;
 use crate::images::sharing::{Route, Sharing, Source, is_shareable};
 use crate::ports::free_between_hosts;
-use crate::run::upload::{Sent, megabytes, upload};
+use crate::run::upload::{UploadProgress, megabytes, upload};
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
 
 pub struct UploadImages;
@@ -127,7 +127,7 @@ impl Phase<MkeDomain> for UploadImages {
         step: &Step<&LoadImages>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
-        let sent = Sent::new(step.change.bytes);
+        let sent = UploadProgress::new(step.change.bytes);
         let facts = &hosts[step.host].facts;
         let is_wanted = |file: &&ImageFile| step.change.parts.contains(&file.part);
         for file in facts.probed.image_files.iter().filter(is_wanted) {
@@ -146,7 +146,7 @@ async fn get(
     id: HostId,
     facts: &Facts,
     file: &ImageFile,
-    sent: &Sent,
+    sent: &UploadProgress,
 ) -> Result<(), Failure> {
     let sharing = cx.run.cache::<Sharing>();
     let source = Source {
@@ -216,12 +216,12 @@ async fn load(
     cx: &Context<MkeDomain>,
     id: HostId,
     part: &Part,
-    sent: &Sent,
+    sent: &UploadProgress,
 ) -> Result<(), Failure> {
     let title = format!("docker load of `{}`", part.path.display());
     let failed = "cannot load images from this machine";
     let loading = upload(cx, id, docker::load_images(), &title, part, sent, failed);
-    let loaded = tokio::time::timeout(LOAD_LIMIT, loading).await;
+    let loaded = tokio::time::timeout(LOAD_TIMEOUT, loading).await;
     loaded.unwrap_or_else(|_| {
         Err(Failure::new(format!(
             "{title} did not finish within 6 hours"

@@ -64,7 +64,7 @@ impl Phase<MkeDomain> for RestartMcr {
     }
 
     fn scope(&self, run: &Run, cluster: &Cluster) -> Scope {
-        engine::restart::disturbed(run, cluster, self.0)
+        engine::restart::scope(run, cluster, self.0)
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<RestartEngine> {
@@ -77,7 +77,7 @@ impl Phase<MkeDomain> for RestartMcr {
         // leader is always restarted last.
         steps.sort_by_key(|step| {
             let facts = &hosts[step.host].facts;
-            (!facts.is_silent(), facts.swarm.is_leader)
+            (!facts.is_unresponsive(), facts.swarm.is_leader)
         });
         Plan::steps_or_skip(steps, "every engine runs with its configuration")
     }
@@ -105,7 +105,7 @@ impl Phase<MkeDomain> for RestartMcr {
     ) -> Result<(), Failure> {
         // There may be no quorum while other managers are down, so only the last one waits for it.
         let is_down = |(id, facts): (HostId, &Facts)| {
-            id != step.host && cx.run.is_manager(id) && facts.is_silent()
+            id != step.host && cx.run.is_manager(id) && facts.is_unresponsive()
         };
         let is_last = !hosts.facts().any(is_down);
         let swarm = restart(cx, step.host, hosts, is_last).await?;
@@ -136,7 +136,7 @@ async fn restart(
             Err(error) => return Err(does_not_start(cx, id, hosts, platform, &error).await),
         }
     }
-    engine::restart::come_back(cx, id, platform, has_quorum).await
+    engine::restart::wait_until_ready(cx, id, platform, has_quorum).await
 }
 
 /// Explains why an engine failed to start. If this run changed its settings, restores the previous
@@ -161,7 +161,7 @@ async fn does_not_start(
         .as_deref()
         .unwrap_or_default();
     let configured = &cx.run.host_config(id).mcr_config;
-    let hint = refused_setting::next_move(
+    let hint = refused_setting::hint_for(
         text,
         state.facts.paths().daemon_json,
         configured,

@@ -121,7 +121,7 @@ impl<U: Upgrade> Phase<MkeDomain> for Rolling<U> {
     }
 
     fn scope(&self, run: &Run, cluster: &Cluster) -> Scope {
-        restart::disturbed(run, cluster, self.1)
+        restart::scope(run, cluster, self.1)
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<Self::Change> {

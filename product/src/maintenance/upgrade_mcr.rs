@@ -115,7 +115,8 @@ impl Upgrade for UpgradeMcr {
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
         let platform = hosts[id].facts.platform()?;
-        let swarm = engine::restart::renew(cx, id, &*platform, change.to.as_deref()).await?;
+        let swarm =
+            engine::restart::restart_if_outdated(cx, id, &*platform, change.to.as_deref()).await?;
         match swarm.is_manager {
             true => health::gate(cx, id, hosts).await,
             false => msr::gate_after_restart(cx, id, hosts).await,

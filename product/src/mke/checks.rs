@@ -9,7 +9,7 @@ use crate::installer::operation::{Found, Operation};
 use crate::mke::{hops, install_mke, upgrade_mke};
 use crate::run::cluster::Mke;
 use crate::run::{Hosts, Run};
-use crate::swarm::checks::is_silent;
+use crate::swarm::checks::is_unresponsive;
 use crate::tool::{LABEL_OPERATION, LABEL_VERSION, MKE};
 
 pub(crate) fn mke_state(hosts: &Hosts) -> Vec<Finding> {
@@ -33,7 +33,7 @@ pub(crate) fn mke_state(hosts: &Hosts) -> Vec<Finding> {
             if run
                 .managers()
                 .iter()
-                .all(|id| is_silent(hosts.facts_of(*id)))
+                .all(|id| is_unresponsive(hosts.facts_of(*id)))
                 && !may_fix_engine(hosts) =>
         {
             vec![Finding::error(
@@ -234,7 +234,7 @@ pub(crate) fn install_only_flags(hosts: &Hosts) -> Vec<Finding> {
 
 /// Reports a running installer that this run cannot join, because its operation or its arguments
 /// differ.
-pub(crate) fn vendor_step(hosts: &Hosts) -> Vec<Finding> {
+pub(crate) fn running_installer(hosts: &Hosts) -> Vec<Finding> {
     let ours = [
         install_mke::operation(&hosts.run),
         upgrade_mke::operation(&hosts.run, &hosts.cluster),

@@ -5,7 +5,7 @@ use std::cmp::Ordering;
 use config::{MsrFit, Role, Version};
 use phase::Finding;
 
-use crate::facts::{Facts, MsrTrouble};
+use crate::facts::{Facts, MsrProblem};
 use crate::msr::{self, certificate, reconfigure_msr, remove_msr_replicas};
 use crate::run::Hosts;
 
@@ -139,7 +139,8 @@ fn password(hosts: &Hosts) -> Option<Finding> {
 /// Reports unhealthy replicas, because changing the other replicas would be unsafe.
 fn health(hosts: &Hosts) -> Vec<Finding> {
     let run = &hosts.run;
-    let is_started = |id| run.may_change(id) && hosts.facts_of(id).is_some_and(Facts::is_silent);
+    let is_started =
+        |id| run.may_change(id) && hosts.facts_of(id).is_some_and(Facts::is_unresponsive);
     // The first plan starts stopped engines, and their replicas may restore the quorum.
     if run.msr_hosts().into_iter().any(is_started) {
         return Vec::new();
@@ -149,26 +150,26 @@ fn health(hosts: &Hosts) -> Vec<Finding> {
         return Vec::new();
     }
     let is_without_quorum = msr::is_without_quorum(hosts);
-    let finding = |(id, trouble): (phase::HostId, &MsrTrouble)| {
+    let finding = |(id, trouble): (phase::HostId, &MsrProblem)| {
         let hint = match trouble {
-            MsrTrouble::CannotServe(_) if has_lost_most => {
+            MsrProblem::CannotServe(_) if has_lost_most => {
                 "start the hosts of the other replicas: more than half of them have to answer. If \
                  they are lost permanently, `--repair-msr` rebuilds the registry from one \
                  remaining replica, and deletes the data of all others"
             }
-            MsrTrouble::CannotServe(_) if is_without_quorum => {
+            MsrProblem::CannotServe(_) if is_without_quorum => {
                 "most replicas are not lost: their hosts or containers are still there, so \
                  `--repair-msr` does not apply. On each MSR host, start the engine and the containers \
                  that `docker ps -a --filter name=dtr-` lists, and check the network between the hosts"
             }
-            MsrTrouble::Login if hosts.run.config.mke.certificates.is_some() => {
+            MsrProblem::Login if hosts.run.config.mke.certificates.is_some() => {
                 "check `spec.mke.adminUsername` and `spec.mke.adminPassword`. If they are correct, MSR may not know the \
                  CA of MKE's certificate: run the vendor's `reconfigure` with `--ucp-ca`"
             }
-            MsrTrouble::Login => {
+            MsrProblem::Login => {
                 "set `spec.mke.adminUsername` and `spec.mke.adminPassword` to those that MKE has now"
             }
-            MsrTrouble::CannotServe(_) | MsrTrouble::Silent(_) => {
+            MsrProblem::CannotServe(_) | MsrProblem::Silent(_) => {
                 "see `docker ps -a --filter name=dtr-` on the host, and start the stopped \
                  containers"
             }

@@ -9,7 +9,7 @@ use rig::Command;
 use secrecy::{ExposeSecret as _, SecretString};
 use serde::Deserialize;
 
-use crate::facts::{Facts, MsrOnHost, MsrTrouble};
+use crate::facts::{Facts, MsrOnHost, MsrProblem};
 use crate::installer::generated_password;
 use crate::run::Run;
 use crate::run::linux_host::LinuxHost;
@@ -50,7 +50,7 @@ pub(crate) enum Health {
     /// The id of each replica, and whether it is healthy.
     Known(BTreeMap<String, bool>),
     /// The replica did not report the members.
-    Trouble(MsrTrouble),
+    Trouble(MsrProblem),
 }
 
 #[derive(Deserialize)]
@@ -126,7 +126,7 @@ pub(crate) async fn ask(
         Err(error) if error.is_connection_lost() => {
             return Err(crate::run::failure::explain("cannot ask MSR", &error));
         }
-        Err(error) => Health::Trouble(MsrTrouble::Silent(last_error_line(&error))),
+        Err(error) => Health::Trouble(MsrProblem::Silent(last_error_line(&error))),
     })
 }
 
@@ -142,12 +142,12 @@ fn read(text: &str) -> Health {
     let known = serde_json::from_str::<Status>(body);
     match (status.trim(), known) {
         ("200", Ok(known)) => Health::Known(known.members()),
-        ("401", _) => Health::Trouble(MsrTrouble::Login),
+        ("401", _) => Health::Trouble(MsrProblem::Login),
         (status, _) => {
             let said = format!("status {status}: {}", first_line(body));
             Health::Trouble(match status.starts_with('5') {
-                true => MsrTrouble::CannotServe(said),
-                false => MsrTrouble::Silent(said),
+                true => MsrProblem::CannotServe(said),
+                false => MsrProblem::Silent(said),
             })
         }
     }
@@ -169,11 +169,11 @@ mod tests {
         assert_eq!(read(&format!("{body}\n200")), Health::Known(members.into()));
         assert_eq!(
             read("{\"errors\":[]}\n500"),
-            Health::Trouble(MsrTrouble::CannotServe(
+            Health::Trouble(MsrProblem::CannotServe(
                 "status 500: {\"errors\":[]}".to_owned()
             ))
         );
-        assert_eq!(read("\n401"), Health::Trouble(MsrTrouble::Login));
+        assert_eq!(read("\n401"), Health::Trouble(MsrProblem::Login));
     }
 
     #[test]

@@ -10,7 +10,7 @@ use config::Role;
 use phase::{Context, Failure, HostId, Observe, Polled, Polling};
 
 use crate::discovery::is_msr_changing;
-use crate::facts::{Certificate, Facts, MsrTrouble};
+use crate::facts::{Certificate, Facts, MsrProblem};
 use crate::installer::inventory::{self, Product};
 use crate::msr::{self, Health, certificate};
 use crate::run::{MkeDomain, Run};
@@ -66,7 +66,7 @@ impl Observe<MkeDomain> for InspectMsr {
             }
             Err(failure) if failure.unreachable => return Err(failure),
             Err(_) => {
-                facts.msr_trouble = last.into_inner().unwrap_or_else(PoisonError::into_inner);
+                facts.msr_problem = last.into_inner().unwrap_or_else(PoisonError::into_inner);
             }
         }
         Ok(())
@@ -80,13 +80,13 @@ async fn members(
     id: HostId,
     port: u16,
     limit: Duration,
-    last: &Mutex<Option<MsrTrouble>>,
+    last: &Mutex<Option<MsrProblem>>,
 ) -> Result<BTreeMap<String, bool>, Failure> {
     let what = "MSR to answer";
     let known = cx.wait_until(id, what, Polling::until(limit), || async {
         let trouble = match msr::ask(cx, id, port).await? {
             Health::Known(members) => match msr::trouble(&members) {
-                Some(lost) if is_msr_changing(&cx.run) => MsrTrouble::Silent(lost),
+                Some(lost) if is_msr_changing(&cx.run) => MsrProblem::Silent(lost),
                 Some(_) | None => return Ok(Polled::Done(members)),
             },
             Health::Trouble(trouble) => trouble,

@@ -29,7 +29,7 @@ use rig::Command;
 use rig::shell::quote;
 use secrecy::SecretString;
 
-use crate::facts::{Facts, MsrOnHost, MsrTrouble, NodeState};
+use crate::facts::{Facts, MsrOnHost, MsrProblem, NodeState};
 use crate::installer;
 use crate::installer::operation::{Operation, Secret};
 use crate::mke::api::ca::{self, cluster_ca};
@@ -113,9 +113,9 @@ pub(crate) fn known(hosts: &Hosts) -> Result<(HostId, String), Failure> {
 }
 
 /// Returns the hosts whose replicas are unhealthy, with the reason.
-pub(crate) fn troubled(hosts: &Hosts) -> impl Iterator<Item = (HostId, &MsrTrouble)> {
+pub(crate) fn troubled(hosts: &Hosts) -> impl Iterator<Item = (HostId, &MsrProblem)> {
     let with_replica = hosts_of_msr(hosts).filter(|(_, msr)| replica(hosts, *msr).is_some());
-    with_replica.filter_map(|(id, _)| Some((id, hosts.facts_of(id)?.msr_trouble.as_ref()?)))
+    with_replica.filter_map(|(id, _)| Some((id, hosts.facts_of(id)?.msr_problem.as_ref()?)))
 }
 
 /// Returns whether at least half of the replicas are gone, which leaves the rest without a quorum.
@@ -125,7 +125,7 @@ pub(crate) fn has_lost_most(hosts: &Hosts) -> bool {
     }
     // A stopped engine may have a replica that starts again with the engine.
     let may_have_one = |(id, facts): &(HostId, &Facts)| {
-        facts.has_replica() || facts.is_silent() && hosts.run.role(*id) == Role::Msr
+        facts.has_replica() || facts.is_unresponsive() && hosts.run.role(*id) == Role::Msr
     };
     let mut remaining = hosts.facts().filter(may_have_one).count();
     let mut gone = 0;
@@ -151,7 +151,7 @@ pub(crate) fn is_without_quorum(hosts: &Hosts) -> bool {
     let mut troubled = troubled(hosts).peekable();
     members(hosts).is_empty()
         && troubled.peek().is_some()
-        && troubled.all(|(_, trouble)| matches!(trouble, MsrTrouble::CannotServe(_)))
+        && troubled.all(|(_, trouble)| matches!(trouble, MsrProblem::CannotServe(_)))
 }
 
 /// Returns the known ids of the replicas on configured MSR hosts.

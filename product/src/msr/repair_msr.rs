@@ -69,7 +69,7 @@ impl Phase<MkeDomain> for RepairMsr {
 
     fn predict(&self, step: &Step<&Repair>, hosts: &mut Hosts) {
         let facts = &mut hosts[step.host].facts;
-        facts.msr_trouble = None;
+        facts.msr_problem = None;
         facts.probed.msr_members = [(step.change.replica.clone(), true)].into();
     }
 

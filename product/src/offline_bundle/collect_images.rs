@@ -12,7 +12,7 @@ use rig::Host;
 use serde::Serialize;
 use tokio::sync::Mutex;
 
-use crate::archive::offline_bundle::{BundleWriter, Supply};
+use crate::archive::offline_bundle::{ArchiveKind, BundleWriter};
 use crate::facts::{EngineState, Facts};
 use crate::images::authenticate_docker::log_in;
 use crate::images::pull::{self, pull};
@@ -254,7 +254,7 @@ async fn take(
     let all = pairs.into_iter().flat_map(|(image, name)| [image, name]);
     let all: BTreeSet<String> = all.collect();
     let all: Vec<String> = all.into_iter().collect();
-    let supply = Supply::Images {
+    let supply = ArchiveKind::Images {
         product: tool.product.to_lowercase(),
         version,
         machine: platform.support().machine,

@@ -11,7 +11,7 @@ use phase::{
 use serde::Serialize;
 use tokio::sync::Mutex;
 
-use crate::archive::offline_bundle::{BundleWriter, Supply};
+use crate::archive::offline_bundle::{ArchiveKind, BundleWriter};
 use crate::engine::checks;
 use crate::engine::install_mcr::repository;
 use crate::engine::offers::{self, Interest};
@@ -90,7 +90,7 @@ impl Phase<MkeDomain> for CollectPackages {
         let repository = repository(&cx.run, facts).await?;
         let command = platform.collect_packages(&repository, &cx.run.run_id);
         let command = command.ok_or_else(|| Failure::new(not_yet(system)))?;
-        let supply = Supply::Packages {
+        let supply = ArchiveKind::Packages {
             system: platform.support().system,
             name: system.clone(),
             channel: channel.clone(),

@@ -7,7 +7,7 @@ use phase::{Context, Failure, HostId};
 use rig::Command;
 use tokio::sync::{Mutex, MutexGuard};
 
-use crate::archive::offline_bundle::{BundleWriter, Supply};
+use crate::archive::offline_bundle::{ArchiveKind, BundleWriter};
 use crate::run::MkeDomain;
 use crate::run::receive::{ChunkSink, Transfer, receive};
 
@@ -21,7 +21,7 @@ pub(crate) async fn add(
     draft: &Mutex<BundleWriter>,
     id: HostId,
     command: Command,
-    supply: Supply,
+    supply: ArchiveKind,
 ) -> Result<(), Failure> {
     let failed = format!("cannot collect {supply}");
     let transfer = Transfer {

@@ -14,7 +14,7 @@ use serde_json::Value;
 use tokio::time::Instant;
 
 use crate::facts::Facts;
-use crate::ports::{Closed, Party, test};
+use crate::ports::{Closed, Participant, test};
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
 
 /// Closed ports are retested for this period, so that a brief outage is not mistaken for a
@@ -49,7 +49,7 @@ impl fmt::Display for TestPorts {
 }
 
 fn is_new(facts: &Facts) -> bool {
-    !facts.swarm.is_member() && !facts.is_silent() && facts.capabilities().tests_ports
+    !facts.swarm.is_member() && !facts.is_unresponsive() && facts.capabilities().tests_ports
 }
 
 #[async_trait]
@@ -108,7 +108,7 @@ impl Phase<MkeDomain> for CheckPorts {
             cx.warn(Some(untested.host), message, hint.as_deref());
         }
         let (vital, others): (Vec<Closed>, Vec<Closed>) =
-            tested.closed.into_iter().partition(|it| it.is_vital);
+            tested.closed.into_iter().partition(|it| it.is_required);
         for closed in others {
             let Failure { message, hint, .. } = closed.failure;
             cx.warn(Some(closed.host), message, hint.as_deref());
@@ -133,15 +133,15 @@ fn parties(
     cx: &Context<MkeDomain>,
     hosts: &Hosts,
     tested: &BTreeSet<HostId>,
-) -> Result<Vec<Party>, Failure> {
+) -> Result<Vec<Participant>, Failure> {
     let parties = hosts.facts().map(|(id, facts)| {
-        let party = Party::new(&cx.run, id, facts)?;
+        let party = Participant::new(&cx.run, id, facts)?;
         Ok(match tested.contains(&id) {
             true => party,
-            false => party.map(Party::dialling_only),
+            false => party.map(Participant::dialling_only),
         })
     });
-    let parties: Result<Vec<Option<Party>>, Failure> = parties.collect();
+    let parties: Result<Vec<Option<Participant>>, Failure> = parties.collect();
     parties.map(|parties| parties.into_iter().flatten().collect())
 }
 
@@ -161,7 +161,11 @@ async fn stays_closed(
     let retest = || async {
         let tested: BTreeSet<HostId> = lock().iter().map(|closed| closed.host).collect();
         let found = test(&cx.run, parties(cx, hosts, &tested)?).await;
-        let closed: Vec<Closed> = found.closed.into_iter().filter(|it| it.is_vital).collect();
+        let closed: Vec<Closed> = found
+            .closed
+            .into_iter()
+            .filter(|it| it.is_required)
+            .collect();
         let first = closed.first().map(|closed| {
             let failure = closed.failure.clone();
             failure.on_host(cx.roster.name(closed.host)).to_string()

@@ -19,7 +19,7 @@ pub struct Closed {
     pub ports: Vec<Port>,
     pub from: Vec<HostId>,
     /// Whether the cluster requires any of the ports.
-    pub is_vital: bool,
+    pub is_required: bool,
     pub failure: Failure,
 }
 
@@ -44,7 +44,7 @@ struct Dialled {
     by: BTreeSet<usize>,
     closed_to: BTreeSet<usize>,
     blocked: Option<Blocked>,
-    is_vital: bool,
+    is_required: bool,
 }
 
 pub(super) fn judge(
@@ -55,13 +55,13 @@ pub(super) fn judge(
 ) -> crate::ports::Tested {
     let mut ports: Vec<BTreeMap<Port, Dialled>> = peers.iter().map(|_| BTreeMap::new()).collect();
     for route in routes {
-        for (port, is_vital) in &route.ports {
+        for (port, is_required) in &route.ports {
             let Some(blocked) = blocked(peers, route, *port, reports) else {
                 continue;
             };
             let dialled = ports[route.to].entry(*port).or_default();
             dialled.by.insert(route.from);
-            dialled.is_vital = *is_vital;
+            dialled.is_required = *is_required;
             if let Some(blocked) = blocked {
                 dialled.closed_to.insert(route.from);
                 dialled.blocked.get_or_insert(blocked);
@@ -144,7 +144,7 @@ fn closed(
         Closed {
             host: peer.id,
             from: from.iter().map(|place| peers[*place].id).collect(),
-            is_vital: of_group().any(|it| it.is_vital),
+            is_required: of_group().any(|it| it.is_required),
             failure: failure.hint(firewall_hint(peer.firewall, &closed)),
             ports: closed,
         }

@@ -87,7 +87,7 @@ struct Need {
     on: On,
     by: By,
     /// Whether the cluster cannot work without the port.
-    is_vital: bool,
+    is_required: bool,
 }
 
 fn needs(config: &Config) -> Vec<Need> {
@@ -113,7 +113,7 @@ fn needs(config: &Config) -> Vec<Need> {
             port,
             on,
             by,
-            is_vital: purpose != For::Optional,
+            is_required: purpose != For::Optional,
         }
     });
     needs.collect()
@@ -172,13 +172,13 @@ impl Peer {
 
 /// A host that participates in a test.
 #[derive(Debug)]
-pub struct Party {
+pub struct Participant {
     peer: Peer,
     host: Host,
     command: Command,
 }
 
-impl Party {
+impl Participant {
     /// Returns `None` if the platform does not support port tests. Fails if the host is not
     /// connected, or its operating system is unsupported.
     pub fn new(run: &Run, id: HostId, facts: &Facts) -> Result<Option<Self>, Failure> {
@@ -211,10 +211,10 @@ pub struct Tested {
 }
 
 /// Tests the ports between hosts. A host that cannot participate is reported as untested.
-pub async fn test(run: &Run, parties: Vec<Party>) -> Tested {
+pub async fn test(run: &Run, parties: Vec<Participant>) -> Tested {
     let mut peers = Vec::new();
     let mut lines = Vec::new();
-    for Party {
+    for Participant {
         peer,
         host,
         command,

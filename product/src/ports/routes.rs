@@ -50,7 +50,8 @@ pub(super) fn routes(peers: &[Peer], needs: &[Need]) -> Vec<Route> {
                 is_there && is_used
             };
             let ports = needs.iter().filter(is_needed);
-            let ports: Vec<(Port, bool)> = ports.map(|need| (need.port, need.is_vital)).collect();
+            let ports: Vec<(Port, bool)> =
+                ports.map(|need| (need.port, need.is_required)).collect();
             if !ports.is_empty() {
                 routes.push(Route { from, to, ports });
             }
@@ -95,7 +96,7 @@ mod tests {
             port,
             on,
             by,
-            is_vital: true,
+            is_required: true,
         }
     }
 

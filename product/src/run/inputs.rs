@@ -28,7 +28,7 @@ pub struct RunInputs {
     /// `--rename`: replace the recorded cluster name with the configured one.
     pub renames: bool,
     /// Whether to report newer engine versions even if no upgrade is requested.
-    pub names_newer_engines: bool,
+    pub reports_newer_engines: bool,
     /// `--only`: the hosts that may be changed. `None` means all hosts.
     pub only: Option<BTreeSet<HostId>>,
     /// `--debug`: pass `--debug` to the installer.
@@ -52,7 +52,7 @@ impl Default for RunInputs {
             forces_upgrade: false,
             repairs_msr: false,
             renames: false,
-            names_newer_engines: false,
+            reports_newer_engines: false,
             only: None,
             debug: false,
             logins: Vec::new(),

@@ -35,12 +35,12 @@ pub(crate) struct Transfer<'s> {
 
 /// The exit status and standard error of a finished command.
 #[derive(Debug)]
-pub(crate) struct Ended {
+pub(crate) struct FinishedCommand {
     pub(crate) status: ExitStatus,
     stderr: String,
 }
 
-impl Ended {
+impl FinishedCommand {
     pub(crate) fn as_failed(&self, command: String) -> FailedCommand {
         FailedCommand {
             command,
@@ -60,7 +60,7 @@ pub(crate) async fn receive(
     command: Command,
     transfer: &Transfer<'_>,
     sink: &mut dyn ChunkSink,
-) -> Result<Ended, Failure> {
+) -> Result<FinishedCommand, Failure> {
     let attached = cx.run.host(id)?.attach(command, false).await;
     let Attached {
         mut stdout,
@@ -79,7 +79,7 @@ pub(crate) async fn receive(
     };
     let status = ending.wait().await;
     let status = status.map_err(|error| explain(transfer.failed, &error))?;
-    Ok(Ended { status, stderr })
+    Ok(FinishedCommand { status, stderr })
 }
 
 async fn copy(

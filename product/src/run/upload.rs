@@ -20,7 +20,7 @@ pub(crate) async fn upload(
     command: Command,
     title: &str,
     part: &Part,
-    sent: &Sent,
+    sent: &UploadProgress,
     failed: &str,
 ) -> Result<(), Failure> {
     let before = sent.bytes.load(Ordering::Relaxed);
@@ -38,7 +38,7 @@ pub(crate) async fn upload(
 }
 
 /// The progress of the uploads to one host.
-pub(crate) struct Sent {
+pub(crate) struct UploadProgress {
     total: AtomicU64,
     started: Instant,
     bytes: AtomicU64,
@@ -46,7 +46,7 @@ pub(crate) struct Sent {
     last_report: AtomicU64,
 }
 
-impl Sent {
+impl UploadProgress {
     pub(crate) fn new(total: u64) -> Self {
         Self {
             total: AtomicU64::new(total),

@@ -61,7 +61,7 @@ pub(crate) fn witnesses(step: &AnyStep, hosts: &Hosts) -> Vec<HostId> {
 fn may_run_manager(hosts: &Hosts, facts: &Facts) -> bool {
     match facts.is_hanging() {
         true => presumed_node(hosts, facts).is_some_and(|node| node.is_manager()),
-        false => facts.engine_runs() && (facts.swarm.is_manager || facts.is_returning()),
+        false => facts.engine_runs() && (facts.swarm.is_manager || facts.is_rejoining()),
     }
 }
 

@@ -6,7 +6,7 @@ use phase::{Hazard, HostId, Known, Verdict};
 
 use crate::facts::{Facts, Reachability, SwarmState};
 use crate::run::Hosts;
-use crate::swarm::unlisted_nodes::is_of;
+use crate::swarm::unlisted_nodes::belongs_to;
 
 /// The largest group that cannot keep a majority while one member restarts.
 const TOO_SMALL: usize = 2;
@@ -60,7 +60,9 @@ impl Quorum {
         let hanging: Vec<_> = hanging.collect();
         let mut members: BTreeMap<String, Member> = managers
             .map(|(id, node)| {
-                let host = hanging.iter().find(|(_, facts)| is_of(facts, id, node));
+                let host = hanging
+                    .iter()
+                    .find(|(_, facts)| belongs_to(facts, id, node));
                 let member = Member {
                     name: node.hostname.clone(),
                     host: host.map(|(host, _)| *host),
@@ -72,7 +74,7 @@ impl Quorum {
         for host in run.managers() {
             let answer = now.facts_of(host);
             let in_swarm = |facts: &&Facts| facts.swarm.node_id.is_some();
-            let known = match answer.filter(|facts| !facts.is_silent()) {
+            let known = match answer.filter(|facts| !facts.is_unresponsive()) {
                 Some(facts) => Some(facts).filter(in_swarm),
                 None => start.facts_of(host).filter(in_swarm),
             };
@@ -124,7 +126,7 @@ impl Quorum {
             let name = run.name(host).to_owned();
             let id = answer.or(start.facts_of(host)).and_then(Facts::replica_id);
             if let Some(member) = id.and_then(|id| members.get_mut(id)) {
-                member.is_up &= answer.is_some_and(|facts| facts.msr_trouble.is_none());
+                member.is_up &= answer.is_some_and(|facts| facts.msr_problem.is_none());
                 (member.name, member.host) = (name, Some(host));
                 continue;
             }

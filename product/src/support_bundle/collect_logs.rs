@@ -39,7 +39,7 @@ impl Observe<MkeDomain> for CollectLogs {
         let command = match facts.platform() {
             Ok(platform) => platform.show_state(&mark, bundle.lines),
             Err(failure) => {
-                bundle.lacks(&directory, &failure.to_string());
+                bundle.record_missing(&directory, &failure.to_string());
                 return Ok(());
             }
         };
@@ -55,8 +55,8 @@ impl Observe<MkeDomain> for CollectLogs {
         // A failure on this host must not prevent collection from the other hosts.
         match ended {
             Ok(ended) if ended.status.success() => {}
-            Ok(ended) => bundle.lacks(&directory, &format!("cut off: {}", ended.status)),
-            Err(error) => bundle.lacks(&directory, &format!("cut off: {}", chain(&error))),
+            Ok(ended) => bundle.record_missing(&directory, &format!("cut off: {}", ended.status)),
+            Err(error) => bundle.record_missing(&directory, &format!("cut off: {}", chain(&error))),
         }
         Ok(())
     }

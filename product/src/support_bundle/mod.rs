@@ -90,7 +90,7 @@ impl SupportBundle {
     }
 
     /// Records that an item is missing from the bundle, and why.
-    pub fn lacks(&self, name: &str, reason: &str) {
+    pub fn record_missing(&self, name: &str, reason: &str) {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         state.missing.push((name.to_owned(), reason.to_owned()));
     }
@@ -153,7 +153,7 @@ mod tests {
         let bundle = SupportBundle::new(file.reopen().unwrap(), "prod", 10, 7);
 
         bundle.add("hosts/a/engine.txt", b"running\n");
-        bundle.lacks("hosts/b", "no route to host");
+        bundle.record_missing("hosts/b", "no route to host");
         let (count, missing) = bundle.finish().unwrap();
 
         assert_eq!((count, missing.len()), (2, 1));

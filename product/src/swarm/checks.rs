@@ -50,7 +50,7 @@ pub(crate) fn one_swarm(hosts: &Hosts, purpose: Purpose) -> Vec<Finding> {
     // the same swarm as the other hosts. In both cases, do not advise any node to leave.
     let may_be_member = |id: &HostId| {
         let facts = hosts.facts_of(*id);
-        is_silent(facts) || facts.is_some_and(Facts::is_returning)
+        is_unresponsive(facts) || facts.is_some_and(Facts::is_rejoining)
     };
     let is_known = match cluster.has_swarm() {
         true => !cluster.nodes.is_empty(),
@@ -93,7 +93,7 @@ pub(crate) fn one_swarm(hosts: &Hosts, purpose: Purpose) -> Vec<Finding> {
             Role::Manager => "manager",
             Role::Worker | Role::Msr => "worker",
         };
-        if facts.swarm.is_member() && !facts.is_returning() && is != should {
+        if facts.swarm.is_member() && !facts.is_rejoining() && is != should {
             found.push(Finding::error(
                 id,
                 format!("the node is a {is} of the swarm, and a {should} in the configuration"),
@@ -136,13 +136,15 @@ pub(crate) fn swarm_state(hosts: &Hosts) -> Vec<Finding> {
 /// this run cannot fix.
 pub(crate) fn leader(hosts: &Hosts) -> Option<Finding> {
     let managers = hosts.run.managers();
-    let is_any_silent = managers.iter().any(|id| is_silent(hosts.facts_of(*id)));
+    let is_any_silent = managers
+        .iter()
+        .any(|id| is_unresponsive(hosts.facts_of(*id)));
     let is_named = hosts.facts().any(|(_, facts)| facts.cannot_list_swarm());
     without_leader(hosts).filter(|_| !is_any_silent && !is_named)
 }
 
-pub(crate) fn is_silent(facts: Option<&Facts>) -> bool {
-    facts.is_none_or(Facts::is_silent)
+pub(crate) fn is_unresponsive(facts: Option<&Facts>) -> bool {
+    facts.is_none_or(Facts::is_unresponsive)
 }
 
 /// Reports a swarm that has no leader, or in which no manager responds.
@@ -152,7 +154,8 @@ pub(crate) fn without_leader(hosts: &Hosts) -> Option<Finding> {
     let answering = known().filter(|facts| facts.engine_runs()).count();
     let is_electing = known().any(Facts::is_without_leader);
     // Without root, the engine was not queried. A host without an engine has no swarm.
-    let are_silent = answering == 0 && known().any(|facts| facts.is_silent() && facts.has_root());
+    let are_silent =
+        answering == 0 && known().any(|facts| facts.is_unresponsive() && facts.has_root());
     if !is_electing && !are_silent {
         return None;
     }

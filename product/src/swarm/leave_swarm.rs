@@ -11,7 +11,7 @@ use serde::Serialize;
 
 use crate::facts::{EngineState, Facts, NodeState, SwarmState};
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
-use crate::swarm::unlisted_nodes::strangers;
+use crate::swarm::unlisted_nodes::unlisted_nodes;
 use crate::swarm::{LABEL_MSR, leave};
 
 pub struct LeaveSwarm(pub Role);
@@ -36,7 +36,7 @@ fn is_in_swarm(facts: &Facts) -> bool {
 
 /// Describes the loss of the nodes that are not in the configuration, if there are any.
 fn unlisted_loss(hosts: &Hosts) -> Option<String> {
-    let unlisted = strangers(hosts);
+    let unlisted = unlisted_nodes(hosts);
     let mut names: Vec<&str> = unlisted.iter().map(|node| node.hostname.as_str()).collect();
     names.sort_unstable();
     let nodes = match names.len() {
@@ -117,7 +117,7 @@ impl Phase<MkeDomain> for LeaveSwarm {
 
     fn predict(&self, step: &Step<&Leave>, hosts: &mut Hosts) {
         // Record the unlisted nodes now: they cannot be listed once the swarm is gone.
-        let lost = strangers(hosts).into_iter();
+        let lost = unlisted_nodes(hosts).into_iter();
         let lost = lost.filter(|node| node.state != NodeState::Down);
         let lost = lost.map(|node| format!("`{}` ({})", node.hostname, node.address));
         hosts[step.host].notes.lost_nodes = lost.collect();

@@ -9,7 +9,7 @@ use crate::run::Hosts;
 
 /// Returns the nodes that match no configured host. Returns none if a host is unreachable, because
 /// any node could belong to that host.
-pub fn strangers(hosts: &Hosts) -> Vec<&Node> {
+pub fn unlisted_nodes(hosts: &Hosts) -> Vec<&Node> {
     unlisted(hosts).into_iter().map(|(_, node)| node).collect()
 }
 
@@ -20,14 +20,14 @@ pub(crate) fn unlisted(hosts: &Hosts) -> Vec<(&str, &Node)> {
     }
     let nodes = hosts.cluster.nodes.iter();
     nodes
-        .filter(|(id, node)| !hosts.facts().any(|(_, facts)| is_of(facts, id, node)))
+        .filter(|(id, node)| !hosts.facts().any(|(_, facts)| belongs_to(facts, id, node)))
         .map(|(id, node)| (id.as_str(), node))
         .collect()
 }
 
 /// Returns whether a node belongs to a host. If the host reports no node id, for example because
 /// its engine is down, matches by hostname or address.
-pub(crate) fn is_of(facts: &Facts, id: &str, node: &Node) -> bool {
+pub(crate) fn belongs_to(facts: &Facts, id: &str, node: &Node) -> bool {
     match facts.node_id() {
         Some(own) => own == id,
         None => {
@@ -40,7 +40,7 @@ pub(crate) fn is_of(facts: &Facts, id: &str, node: &Node) -> bool {
 pub(crate) fn presumed_node<'h>(hosts: &'h Hosts, facts: &Facts) -> Option<&'h Node> {
     let has_data = facts.has_engine_data == Known::Is(true);
     let may_return = match facts.swarm.state {
-        SwarmState::Unknown => facts.is_silent() || has_data,
+        SwarmState::Unknown => facts.is_unresponsive() || has_data,
         SwarmState::Locked | SwarmState::Error => true,
         _ => false,
     };
@@ -49,7 +49,7 @@ pub(crate) fn presumed_node<'h>(hosts: &'h Hosts, facts: &Facts) -> Option<&'h N
     }
     let mut nodes = hosts.cluster.nodes.iter();
     nodes
-        .find(|(id, node)| is_of(facts, id, node))
+        .find(|(id, node)| belongs_to(facts, id, node))
         .map(|(_, node)| node)
 }
 
@@ -77,7 +77,7 @@ pub(crate) fn orphans(hosts: &Hosts) -> Vec<(&str, &Node)> {
 /// Returns a warning for each unlisted node. `fate` describes what happens to the node.
 pub(crate) fn warnings(hosts: &Hosts, fate: &str, hint: &str) -> Vec<Finding> {
     let warning = |node| Finding::warning(None, format!("{}: {fate}", about(node)), hint);
-    strangers(hosts).into_iter().map(warning).collect()
+    unlisted_nodes(hosts).into_iter().map(warning).collect()
 }
 
 /// Describes an unlisted node, for use in messages.

@@ -9,7 +9,7 @@ use phase::{Failure, HostId};
 use product::discovery;
 use product::facts::Facts;
 use product::host;
-use product::ports::{self, Closed, Party, Tested, Untested};
+use product::ports::{self, Closed, Participant, Tested, Untested};
 use product::run::connect::unreachable;
 use product::run::{Clock, Run, RunInputs};
 use report::phrases::name_hosts;
@@ -152,7 +152,7 @@ async fn gather(
 fn prepare(
     run: &Run,
     seen: impl Iterator<Item = Option<Result<Facts, Finding>>>,
-) -> (Vec<Checked>, Vec<Party>) {
+) -> (Vec<Checked>, Vec<Participant>) {
     let (mut all, mut parties) = (Vec::new(), Vec::new());
     for (id, facts) in run.ids().zip(seen) {
         let mut checked = Checked {
@@ -174,7 +174,7 @@ fn prepare(
                 });
                 checked.found.extend(found);
                 if facts.has_root() {
-                    match Party::new(run, id, &facts) {
+                    match Participant::new(run, id, &facts) {
                         Ok(Some(party)) => parties.push(party),
                         Ok(None) => {
                             let failure = Failure::new("ports of hosts with Windows are not tested")
@@ -204,11 +204,11 @@ fn note(run: &Run, tested: Tested, checked: &mut [Checked]) {
         host,
         ports,
         from,
-        is_vital,
+        is_required,
         failure,
     } in tested.closed
     {
-        let finding = match is_vital {
+        let finding = match is_required {
             true => Finding::problem("closed-ports", failure),
             false => Finding::warning("closed-ports", failure),
         };

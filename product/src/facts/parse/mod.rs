@@ -16,7 +16,7 @@ use phase::lock::LockRecord;
 use rig::access::Place;
 use rig::privilege::Privilege;
 
-use crate::facts::parse::part::{Part, Question, hashes, os, text_hash, with_newline};
+use crate::facts::parse::part::{ParseContext, Part, hashes, os, text_hash, with_newline};
 use crate::facts::{
     Facts, FileHashes, Files, Machine, Network, ObservedLock, Packages, System, Texts,
 };
@@ -36,7 +36,7 @@ pub enum ParseError {
 }
 
 /// Parses the output of one host. Fails if it is truncated, or if a Windows host sent invalid JSON.
-pub fn parse(output: &str, question: &Question<'_>) -> Result<Facts, ParseError> {
+pub fn parse(output: &str, question: &ParseContext<'_>) -> Result<Facts, ParseError> {
     let parts = parts(output, question.mark)?;
     if let Some(part) = parts.get("windows") {
         return windows::parse(part.first(), question);
@@ -103,7 +103,7 @@ pub fn parse(output: &str, question: &Question<'_>) -> Result<Facts, ParseError>
     facts.system.os = os(&facts.files.texts.os_release);
     read_files(&mut facts, &part);
     network::internal(&mut facts, part("network").good(), question);
-    facts.system.clock_doubt_seconds = question.doubt;
+    facts.system.clock_margin_seconds = question.clock_margin;
     facts.system.clock_skew_seconds = skew(&part("clock"), question.now);
     engine::engine(&mut facts, &part);
     Ok(facts)

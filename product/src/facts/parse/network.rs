@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use crate::facts::parse::part::Question;
+use crate::facts::parse::part::ParseContext;
 use crate::facts::{Facts, InterfaceAddress};
 
 /// Parses `ip -o addr show`: `2: eth0    inet 10.0.0.1/24 brd ...`.
@@ -27,7 +27,7 @@ pub(super) fn addresses(lines: &[String]) -> Vec<InterfaceAddress> {
 /// then that of the first route to a private network, then that of the default route. The address
 /// is the interface's first IPv4 address other than the connection address, with the connection
 /// address as the fallback. Floating addresses are used only if there is no other address.
-pub(super) fn internal(facts: &mut Facts, lines: &[String], question: &Question<'_>) {
+pub(super) fn internal(facts: &mut Facts, lines: &[String], question: &ParseContext<'_>) {
     let interface = question
         .private_interface
         .map(str::to_owned)
@@ -169,13 +169,13 @@ mod tests {
             lines.push(route.to_owned());
             let mut facts = Facts::default();
             facts.network.addresses = addresses(&lines);
-            let question = Question {
+            let question = ParseContext {
                 mark: "",
                 private_interface: None,
                 variables: &[],
                 address: reached_at,
                 now: 0.0,
-                doubt: 0.0,
+                clock_margin: 0.0,
             };
 
             crate::facts::parse::network::internal(&mut facts, &lines, &question);

@@ -8,7 +8,7 @@ use crate::facts::Os;
 
 /// The context that the parser needs in addition to the output.
 #[derive(Debug, Clone)]
-pub struct Question<'a> {
+pub struct ParseContext<'a> {
     /// The marker that starts each header line.
     pub mark: &'a str,
     /// The configured private interface.
@@ -20,7 +20,7 @@ pub struct Question<'a> {
     /// The local time at the midpoint of the round trip, in seconds since the Unix epoch.
     pub now: f64,
     /// The margin of error of `now` in seconds: half the round-trip time.
-    pub doubt: f64,
+    pub clock_margin: f64,
 }
 
 /// One section of the script's output, with its exit status.

@@ -12,7 +12,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
 use crate::facts::parse::engine::engine;
-use crate::facts::parse::part::{Part, Question, os, text_hash};
+use crate::facts::parse::part::{ParseContext, Part, os, text_hash};
 use crate::facts::parse::{ParseError, beginning};
 use crate::facts::{
     Facts, FileHashes, Files, Init, InterfaceAddress, Machine, Network, System, Texts,
@@ -79,7 +79,7 @@ struct RawAddress {
     has_gateway: bool,
 }
 
-pub(super) fn parse(text: &str, question: &Question<'_>) -> Result<Facts, ParseError> {
+pub(super) fn parse(text: &str, question: &ParseContext<'_>) -> Result<Facts, ParseError> {
     let object = serde_json::from_str(text).map_err(|error| ParseError::NotJson {
         reason: error.to_string(),
         // The values in a malformed object may be secret.
@@ -121,7 +121,7 @@ pub(super) fn parse(text: &str, question: &Question<'_>) -> Result<Facts, ParseE
             },
             places,
             clock_skew_seconds: seen.now - question.now,
-            clock_doubt_seconds: question.doubt,
+            clock_margin_seconds: question.clock_margin,
             init: Init::Windows,
             ..System::default()
         },
@@ -188,7 +188,11 @@ fn place(seen: &RawPlace) -> Place {
 
 /// Formats the machine's environment variables that are configured or owned by launchpad. Other
 /// variables are left out, because they may be secret. Names are case-insensitive.
-fn variables(found: &BTreeMap<String, String>, question: &Question<'_>, owned: &Owned) -> String {
+fn variables(
+    found: &BTreeMap<String, String>,
+    question: &ParseContext<'_>,
+    owned: &Owned,
+) -> String {
     let mut known = BTreeSet::new();
     let names = question.variables.iter().chain(owned.environment.keys());
     known.extend(names.map(|name| name.to_ascii_uppercase()));
@@ -202,7 +206,7 @@ fn variables(found: &BTreeMap<String, String>, question: &Question<'_>, owned: &
 /// connection address. By default, that interface is the first one in a private network.
 ///
 /// In a swarm, the engine moves the addresses of an interface to `vEthernet (<interface>)`.
-fn network(facts: &mut Facts, seen: &[RawAddress], question: &Question<'_>) {
+fn network(facts: &mut Facts, seen: &[RawAddress], question: &ParseContext<'_>) {
     let plain = |name: &str| {
         let inner = name.strip_prefix("vEthernet (");
         let inner = inner.and_then(|rest| rest.strip_suffix(')'));
@@ -320,13 +324,13 @@ mod tests {
     }
 
     fn parse_text(text: &str, private_interface: Option<&str>) -> Result<Facts, ParseError> {
-        let question = Question {
+        let question = ParseContext {
             mark: "M",
             private_interface,
             address: "203.0.113.30",
             variables: &["HTTPS_PROXY".to_owned()],
             now: 1_795_000_100.0,
-            doubt: 0.1,
+            clock_margin: 0.1,
         };
         parse(text, &question)
     }
@@ -399,7 +403,7 @@ mod tests {
     fn distinguishes_a_stopped_engine_from_a_missing_one() {
         let mut seen = seen();
         seen["started"] = Value::Null;
-        assert!(read(&seen, None).is_silent());
+        assert!(read(&seen, None).is_unresponsive());
 
         seen["has_engine"] = json!(false);
         assert_eq!(read(&seen, None).engine.state, EngineState::Absent);

@@ -16,7 +16,7 @@ use tokio::io::{
 };
 use tokio::time::timeout;
 
-use crate::archive::images::{ImageFile, LOAD_LIMIT, names_and_ids};
+use crate::archive::images::{ImageFile, LOAD_TIMEOUT, names_and_ids};
 use crate::images::sharing::Source;
 use crate::run::failure::{explain_briefly, last_lines};
 
@@ -40,7 +40,7 @@ pub(super) async fn copy(
     let keys = served_by(&server, &copier);
     let port = serving.listen(keys.expose_secret(), &source.ports).await?;
     let command = copy_images(&source.address, port, &server, &copier);
-    let copied = timeout(LOAD_LIMIT, to.run(command)).await;
+    let copied = timeout(LOAD_TIMEOUT, to.run(command)).await;
     serving.end().await;
     match copied {
         Ok(Ok(_)) => {}

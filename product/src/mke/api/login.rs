@@ -23,7 +23,7 @@ pub enum LoginError {
     #[error("MKE does not let `{username}` log in")]
     Forbidden { username: String },
     #[error("MKE answered the login with {0}")]
-    Status(Finding),
+    Status(ErrorResponse),
     #[error("MKE answered the login without a token")]
     NoToken(#[source] serde_json::Error),
     #[error("cannot log in to MKE")]
@@ -63,13 +63,13 @@ impl LoginError {
 
 /// An error response from MKE.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Finding {
+pub struct ErrorResponse {
     pub status: StatusCode,
     /// MKE's error message.
     pub said: Option<String>,
 }
 
-impl std::fmt::Display for Finding {
+impl std::fmt::Display for ErrorResponse {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "status {}", self.status.as_u16())?;
         match &self.said {
@@ -89,7 +89,7 @@ struct ErrorEntry {
     message: String,
 }
 
-impl Finding {
+impl ErrorResponse {
     /// Extracts the status and the message: the errors in a JSON body, or else its first line.
     pub fn of(answer: &Answer) -> Self {
         let said = match serde_json::from_slice::<Errors>(&answer.body) {
@@ -161,7 +161,7 @@ pub async fn log_in(
             .map_err(LoginError::NoToken),
         StatusCode::UNAUTHORIZED => Err(LoginError::Refused { username }),
         StatusCode::FORBIDDEN => Err(LoginError::Forbidden { username }),
-        _ => Err(LoginError::Status(Finding::of(&answer))),
+        _ => Err(LoginError::Status(ErrorResponse::of(&answer))),
     }
 }
 
@@ -174,7 +174,7 @@ mod tests {
             status: StatusCode::from_u16(status).unwrap(),
             body: body.into(),
         };
-        Finding::of(&answer).to_string()
+        ErrorResponse::of(&answer).to_string()
     }
 
     #[test]
