@@ -749,6 +749,17 @@ fn reports_all_problems_of_all_hosts_at_once() {
 }
 
 #[test]
+fn low_disk_space_on_windows_names_a_windows_path() {
+    let mut case = Case::bare();
+    case.facts[2].system.os.id = "windows".to_owned();
+    case.facts[2].system.machine.free_disk_bytes = 1;
+
+    let errors = case.errors().join("\n");
+
+    assert!(errors.contains(r"under C:\ProgramData\docker,"), "{errors}");
+}
+
+#[test]
 fn warns_about_changed_install_flags() {
     let mut case = Case::installed();
     case.facts[0].files.owned.mke_install_flags = Some("another".to_owned());

@@ -254,12 +254,16 @@ pub(crate) fn resources(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
         .first()
         .is_some_and(|data| data.trouble().is_some());
     if disk > 0 && disk < min_disk && !is_reported {
+        let data_root = match run.host_config(id).mcr_config.contains_key("data-root") {
+            true => run.data_root(id).to_owned(),
+            false => facts.engine_data(),
+        };
         found.push(Finding::error(
             id,
             format!(
                 "a {role} needs {} of free disk under {}, and the host has {}",
                 gigabytes(min_disk),
-                run.data_root(id),
+                data_root,
                 gigabytes(disk)
             ),
             "free space there, or use a larger disk",
