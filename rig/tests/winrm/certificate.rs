@@ -1,4 +1,4 @@
-//! Certificates of hosts and clients.
+//! Generates server and client certificates for tests.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use rustls::{RootCertStore, SupportedProtocolVersion};
 use sha2::{Digest as _, Sha256};
 use tokio_rustls::TlsAcceptor;
 
-/// A certificate, its key, and who has signed it.
+/// A certificate with its key and its CA certificate.
 pub(crate) struct Certificate {
     own: rcgen::Certificate,
     key: KeyPair,
@@ -20,7 +20,7 @@ pub(crate) struct Certificate {
 }
 
 impl Certificate {
-    /// Makes one for names, signed by an authority of its own.
+    /// Creates a certificate for `names`, signed by a new CA.
     pub(crate) fn signed(names: &[&str]) -> Self {
         let mut params = CertificateParams::new(Vec::new()).unwrap();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -36,7 +36,7 @@ impl Certificate {
         }
     }
 
-    /// Makes one as `New-SelfSignedCertificate` can: it has signed itself, and says that it signs others.
+    /// Creates a self-signed certificate with the CA flag, as `New-SelfSignedCertificate` can.
     pub(crate) fn self_signed(names: &[&str]) -> Self {
         let key = KeyPair::generate().unwrap();
         let mut params = Self::params(names);
@@ -59,7 +59,7 @@ impl Certificate {
         Sha256::digest(self.own.der()).to_vec()
     }
 
-    /// Returns what TLS is served with.
+    /// Returns a TLS acceptor that serves this certificate.
     pub(crate) fn acceptor(&self) -> TlsAcceptor {
         self.acceptor_with(
             rustls::DEFAULT_VERSIONS,
@@ -67,7 +67,7 @@ impl Certificate {
         )
     }
 
-    /// Returns a verifier that requires a client certificate of the same authority.
+    /// Returns a verifier that requires a client certificate from the same CA.
     pub(crate) fn verifier(&self) -> Arc<dyn ClientCertVerifier> {
         let mut roots = RootCertStore::empty();
         let authority = CertificateDer::from_pem_slice(self.authority.as_bytes());
@@ -94,7 +94,8 @@ impl Certificate {
         TlsAcceptor::from(Arc::new(config))
     }
 
-    /// Writes the certificate of the authority; returns the directory, which ends with the test, and the path.
+    /// Writes the CA certificate to a temporary directory. Returns the directory guard and the
+    /// file's path.
     pub(crate) fn authority(&self) -> (tempfile::TempDir, PathBuf) {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("ca.pem");
@@ -107,7 +108,8 @@ impl Certificate {
         (self.own.pem(), self.key.serialize_pem())
     }
 
-    /// Writes certificate and key; the directory stays, because a host may read them later.
+    /// Writes the certificate and key to files. The directory is not removed, because a host may
+    /// read them later.
     pub(crate) fn files(&self) -> (PathBuf, PathBuf, PathBuf) {
         let directory = tempfile::tempdir().unwrap().keep();
         let (certificate, key) = (directory.join("host.pem"), directory.join("host.key"));

@@ -1,4 +1,4 @@
-//! Logins with a client certificate.
+//! Tests for client certificate authentication.
 
 use std::io;
 use std::sync::Arc;
@@ -17,11 +17,12 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::server::TlsStream;
 
 use crate::certificate::Certificate;
-use crate::peer::{PASSWORD, Peer, USER, Wants, connector, failure};
+use crate::peer::{PASSWORD, Peer, PeerSettings, USER, connector, failure};
 
 const MUTUAL: &str = "http://schemas.dmtf.org/wbem/wsman/1/wsman/secprofile/https/mutual";
 
-/// A TLS listener in front of a host. Like Windows, it maps client certificates to an account and its password.
+/// A TLS listener in front of a host. Like Windows, it maps client certificates to an account and
+/// its password.
 struct Listener {
     peer: Peer,
     port: u16,
@@ -34,10 +35,10 @@ impl Listener {
         clients: Arc<dyn ClientCertVerifier>,
         mapped_password: &'static str,
     ) -> Self {
-        let peer = Peer::with(Wants {
+        let peer = Peer::with(PeerSettings {
             has_basic: true,
             allows_unencrypted: true,
-            ..Wants::default()
+            ..PeerSettings::default()
         })
         .await;
         let own = Certificate::signed(&["127.0.0.1"]);
@@ -51,7 +52,8 @@ impl Listener {
                 tokio::spawn(async move {
                     match accepting.await {
                         Ok(stream) => forward(stream, behind, mapped_password).await,
-                        // Closing with unread input would reset the connection before the client has read the alert.
+                        // Closing with unread input would reset the connection before the client
+                        // has read the alert.
                         Err((_, mut stream)) => stream.read_to_end(&mut Vec::new()).await.map(drop),
                     }
                 });
@@ -64,7 +66,7 @@ impl Listener {
         }
     }
 
-    /// Returns an endpoint that has no password, but a certificate and a key with this content.
+    /// Returns an endpoint with the given certificate and key, and no password.
     fn endpoint(&self, (certificate, key): (String, String)) -> WinRmEndpoint {
         let path = |name: &str| self.directory.path().join(name);
         std::fs::write(path("client.pem"), certificate).unwrap();
@@ -85,7 +87,8 @@ impl Listener {
     }
 }
 
-/// Forwards requests. Only those that select the login with the certificate get the credentials of the account.
+/// Forwards requests, and adds the account's credentials to requests that select certificate
+/// authentication.
 async fn forward(client: TlsStream<TcpStream>, port: u16, password: &str) -> io::Result<()> {
     let login = STANDARD.encode(format!("{USER}:{password}"));
     let (requests, mut to_client) = tokio::io::split(client);
@@ -142,7 +145,7 @@ async fn logs_in_on_every_connection_if_the_handshake_requests_the_certificate()
 }
 
 #[tokio::test]
-async fn the_certificate_replaces_password_and_ntlm_also_with_insecure() {
+async fn the_certificate_overrides_password_and_ntlm_even_in_insecure_mode() {
     let client = client();
     let listener = Listener::start(&TLS13, client.verifier(), PASSWORD).await;
     let mut endpoint = listener.endpoint(client.pem());
@@ -155,7 +158,7 @@ async fn the_certificate_replaces_password_and_ntlm_also_with_insecure() {
 }
 
 #[tokio::test]
-async fn a_handshake_without_a_certificate_request_names_the_netsh_setting() {
+async fn suggests_netsh_if_the_handshake_requests_no_certificate() {
     for version in [&TLS12, &TLS13] {
         let clients = WebPkiClientVerifier::no_client_auth();
         let listener = Listener::start(version, clients, PASSWORD).await;
@@ -194,7 +197,7 @@ async fn a_rejected_certificate_is_not_retried() {
 }
 
 #[tokio::test]
-async fn unusable_files_are_named_before_anything_connects() {
+async fn reports_unusable_files_before_connecting() {
     let listener = Listener::start(&TLS13, client().verifier(), PASSWORD).await;
     let ((certificate, key), (_, other_key)) = (client().pem(), client().pem());
     let encrypted = key.replace("PRIVATE KEY", "ENCRYPTED PRIVATE KEY");

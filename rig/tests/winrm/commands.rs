@@ -1,4 +1,4 @@
-//! Commands: streams, exit codes, signals, limits.
+//! Tests for the streams, exit codes, signals and limits of commands.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,10 +10,10 @@ use sha2::{Digest as _, Sha256};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::sync::watch;
 
-use crate::peer::{Peer, Wants};
+use crate::peer::{Peer, PeerSettings};
 use crate::server::{DryRun, host_options};
 
-/// What a command has said, and how it has ended.
+/// The output and exit status of a command.
 struct Ended {
     stdout: Vec<u8>,
     stderr: String,
@@ -44,7 +44,7 @@ async fn run(connection: &Arc<dyn Connection>, line: &str, input: &[u8]) -> Ende
 }
 
 #[tokio::test]
-async fn input_and_output_arrive_as_they_are() {
+async fn transfers_input_and_output_unchanged() {
     let peer = Peer::start().await;
     let connection = peer.connect().await;
     let input: Vec<u8> = (0..1_000_000_u32).map(|one| (one % 251) as u8).collect();
@@ -63,7 +63,7 @@ async fn input_and_output_arrive_as_they_are() {
 }
 
 #[tokio::test]
-async fn a_failure_has_its_number_and_its_words() {
+async fn reports_the_exit_code_and_stderr_of_a_failed_command() {
     let peer = Peer::start().await;
     let connection = peer.connect().await;
 
@@ -80,7 +80,7 @@ async fn a_failure_has_its_number_and_its_words() {
 }
 
 #[tokio::test]
-async fn much_output_arrives_whole() {
+async fn receives_large_output_completely() {
     let peer = Peer::start().await;
     let connection = peer.connect().await;
 
@@ -90,7 +90,7 @@ async fn much_output_arrives_whole() {
 }
 
 #[tokio::test]
-async fn a_silent_command_outlives_the_time_of_a_request() {
+async fn a_silent_command_can_run_longer_than_the_operation_timeout() {
     let peer = Peer::start().await;
     let timeouts = WinRmTimeouts {
         output: Duration::from_secs(1),
@@ -104,13 +104,14 @@ async fn a_silent_command_outlives_the_time_of_a_request() {
 }
 
 #[tokio::test]
-async fn a_command_that_nobody_waits_for_is_interrupted_and_then_ended() {
+async fn a_dropped_command_is_interrupted_and_then_terminated() {
     let peer = Peer::start().await;
 
-    // `wait` exits when it is interrupted, so its limit must never expire. That of `stubborn` always does.
+    // `wait` exits when interrupted, so its grace period must never expire. `stubborn` ignores the
+    // interrupt, so its grace period always expires.
     for (line, seconds, outcome) in [("wait", 600, "freed"), ("stubborn", 1, "terminated")] {
         let timeouts = WinRmTimeouts {
-            patience: Duration::from_secs(seconds),
+            interrupt_grace: Duration::from_secs(seconds),
             ..WinRmTimeouts::default()
         };
         let connection = peer.connect_with(timeouts).await;
@@ -126,10 +127,10 @@ async fn a_command_that_nobody_waits_for_is_interrupted_and_then_ended() {
 }
 
 #[tokio::test]
-async fn lines_are_measured_as_windows_does() {
+async fn measures_command_line_length_in_utf16_units() {
     let peer = Peer::start().await;
     let connection = peer.connect().await;
-    // Four bytes in UTF-8, two units in UTF-16.
+    // Each emoji is four bytes in UTF-8, but two code units in UTF-16.
     let longest = format!("say {}x", "\u{1f600}".repeat(4093));
 
     let ended = run(&connection, &longest, b"").await;
@@ -142,10 +143,10 @@ async fn lines_are_measured_as_windows_does() {
 }
 
 #[tokio::test]
-async fn hosts_that_take_only_small_messages_get_small_ones() {
-    let peer = Peer::with(Wants {
+async fn sends_smaller_messages_if_the_host_has_a_lower_size_limit() {
+    let peer = Peer::with(PeerSettings {
         largest_message: Some(150_000),
-        ..Wants::default()
+        ..PeerSettings::default()
     })
     .await;
     let connection = peer.connect().await;
@@ -157,10 +158,10 @@ async fn hosts_that_take_only_small_messages_get_small_ones() {
 }
 
 #[tokio::test]
-async fn a_shell_that_has_had_its_commands_is_replaced() {
-    let peer = Peer::with(Wants {
+async fn replaces_a_shell_that_reached_its_command_limit() {
+    let peer = Peer::with(PeerSettings {
         most_commands: Some(2),
-        ..Wants::default()
+        ..PeerSettings::default()
     })
     .await;
     let connection = peer.connect().await;
@@ -175,10 +176,10 @@ async fn a_shell_that_has_had_its_commands_is_replaced() {
 }
 
 #[tokio::test]
-async fn a_quota_is_named_with_the_command_that_raises_it() {
-    let peer = Peer::with(Wants {
+async fn a_quota_error_suggests_raising_the_quota() {
+    let peer = Peer::with(PeerSettings {
         most_shells: Some(0),
-        ..Wants::default()
+        ..PeerSettings::default()
     })
     .await;
 
@@ -190,7 +191,7 @@ async fn a_quota_is_named_with_the_command_that_raises_it() {
 }
 
 #[tokio::test]
-async fn commands_run_at_the_same_time() {
+async fn runs_commands_concurrently() {
     let peer = Peer::start().await;
     let connection = peer.connect().await;
 
@@ -207,11 +208,12 @@ async fn commands_run_at_the_same_time() {
     assert_eq!(peer.count("shell made"), 1);
 }
 
-/// Advances a paused clock in steps of 1 ms, so that a stall of the test does not expire the client's short timeouts.
+/// Advances a paused clock in steps of 1 ms, so that a stalled test does not trigger the client's
+/// short timeouts.
 async fn tick() {
     let step = Duration::from_millis(1);
     loop {
-        // The clock does not advance by itself while a blocking task runs.
+        // The clock does not auto-advance while a blocking task runs.
         let sleep = tokio::task::spawn_blocking(move || std::thread::sleep(step));
         sleep.await.unwrap();
         tokio::time::advance(step).await;
@@ -221,7 +223,7 @@ async fn tick() {
 #[tokio::test(start_paused = true)]
 async fn a_command_takes_six_round_trips_after_the_login() {
     tokio::spawn(tick());
-    let peer = Peer::own(Wants::default()).await;
+    let peer = Peer::simulated(PeerSettings::default()).await;
     let connection = peer.connect().await;
 
     run(&connection, "digest", b"what a host is asked").await;
@@ -233,8 +235,8 @@ async fn a_command_takes_six_round_trips_after_the_login() {
 }
 
 #[tokio::test]
-async fn a_blocked_powershell_is_named_with_the_command_that_shows_the_rule() {
-    let peer = Peer::own(Wants::default()).await;
+async fn suggests_checking_applocker_if_powershell_is_blocked() {
+    let peer = Peer::simulated(PeerSettings::default()).await;
     let host = Host::new(
         Arc::new(crate::peer::connector()),
         Endpoint::WinRm(peer.endpoint()),
@@ -249,7 +251,7 @@ async fn a_blocked_powershell_is_named_with_the_command_that_shows_the_rule() {
 }
 
 #[tokio::test]
-async fn somebody_can_type_to_a_command() {
+async fn interactive_commands_support_line_editing_and_ctrl_c() {
     let peer = Peer::start().await;
     let connection = peer.connect().await;
     let (_size, size) = watch::channel(TerminalSize {

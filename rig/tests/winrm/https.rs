@@ -1,16 +1,16 @@
-//! HTTPS: certificates that are trusted, and others.
+//! Tests for server certificate verification.
 
 use rig::protocol::winrm::{WinRmEndpoint, WinRmTls};
 use rig::{Connector as _, Endpoint};
 
 use crate::certificate::Certificate;
-use crate::peer::{Peer, Wants, connector, failure};
+use crate::peer::{Peer, PeerSettings, connector, failure};
 
 async fn start(certificate: Certificate) -> Peer {
-    Peer::with(Wants {
+    Peer::with(PeerSettings {
         https: Some(certificate),
         has_basic: true,
-        ..Wants::default()
+        ..PeerSettings::default()
     })
     .await
 }
@@ -23,7 +23,7 @@ fn with_tls(peer: &Peer, tls: WinRmTls) -> WinRmEndpoint {
 }
 
 #[tokio::test]
-async fn private_authorities_are_trusted_for_both_kinds_of_logins() {
+async fn trusts_a_private_ca_with_basic_and_ntlm_authentication() {
     for certificate in [
         Certificate::signed(&["127.0.0.1"]),
         Certificate::self_signed(&["127.0.0.1"]),
@@ -40,7 +40,7 @@ async fn private_authorities_are_trusted_for_both_kinds_of_logins() {
                 ..with_tls(&peer, tls)
             };
 
-            // The host wants logins to be bound to their TLS connection.
+            // The host requires TLS channel binding.
             let connected = connector().connect(&Endpoint::WinRm(endpoint)).await;
 
             assert!(connected.is_ok(), "{:?}", connected.err());
@@ -49,7 +49,7 @@ async fn private_authorities_are_trusted_for_both_kinds_of_logins() {
 }
 
 #[tokio::test]
-async fn a_certificate_can_be_for_another_name() {
+async fn tls_server_name_overrides_the_address_for_verification() {
     let certificate = Certificate::signed(&["win-1.example"]);
     let (_directory, path) = certificate.authority();
     let peer = start(certificate).await;
@@ -69,7 +69,7 @@ async fn a_certificate_can_be_for_another_name() {
 }
 
 #[tokio::test]
-async fn strangers_are_trusted_only_where_the_configuration_says_so() {
+async fn accepts_an_untrusted_certificate_only_in_insecure_mode() {
     let peer = start(Certificate::signed(&["127.0.0.1"])).await;
     let (_directory, other) = Certificate::signed(&["127.0.0.1"]).authority();
     let tls = WinRmTls {
@@ -89,6 +89,6 @@ async fn strangers_are_trusted_only_where_the_configuration_says_so() {
     let hint = error.hint().unwrap_or_default();
     assert!(hint.contains("caCertPath"), "{hint}");
     assert!(connected.is_ok());
-    // No password was sent to the stranger.
+    // No password was sent to the untrusted server.
     assert_eq!(peer.count("login accepted"), 1);
 }

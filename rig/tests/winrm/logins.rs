@@ -1,13 +1,13 @@
-//! Logins: with the password, with NTLM, and refused ones, which must not lock an account.
+//! Tests for basic and NTLM authentication, and for the prevention of account lockout.
 
 use rig::protocol::winrm::WinRmError;
 use rig::{ConnectError, Connector as _, Endpoint};
 use secrecy::SecretString;
 
-use crate::peer::{Peer, Wants, connector, failure};
+use crate::peer::{Peer, PeerSettings, connector, failure};
 
 #[tokio::test]
-async fn a_fresh_windows_is_logged_in_to_with_ntlm() {
+async fn logs_in_with_ntlm_on_a_host_with_default_settings() {
     let peer = Peer::start().await;
 
     let connection = peer.connect().await;
@@ -20,15 +20,15 @@ async fn a_fresh_windows_is_logged_in_to_with_ntlm() {
 }
 
 #[tokio::test]
-async fn basic_logins_need_a_host_that_allows_them() {
-    let open = Wants {
+async fn basic_authentication_fails_unless_the_host_allows_it() {
+    let open = PeerSettings {
         has_basic: true,
         allows_unencrypted: true,
-        ..Wants::default()
+        ..PeerSettings::default()
     };
-    let strict = Wants {
+    let strict = PeerSettings {
         has_basic: true,
-        ..Wants::default()
+        ..PeerSettings::default()
     };
     let basic = |peer: &Peer| {
         let mut endpoint = peer.endpoint();
@@ -75,7 +75,7 @@ async fn a_wrong_password_is_sent_once_for_all_hosts() {
 }
 
 #[tokio::test]
-async fn a_host_without_a_listener_says_how_to_make_one() {
+async fn suggests_quickconfig_if_the_host_has_no_listener() {
     let peer = Peer::start().await;
     let mut endpoint = peer.endpoint();
     let closed = crate::port::ReservedPort::new();
@@ -89,8 +89,8 @@ async fn a_host_without_a_listener_says_how_to_make_one() {
 }
 
 #[tokio::test]
-async fn locked_accounts_and_missing_rights_have_their_commands() {
-    let peer = Peer::own(Wants::default()).await;
+async fn suggests_fixes_for_locked_accounts_and_missing_rights() {
+    let peer = Peer::simulated(PeerSettings::default()).await;
 
     for (user, class, command) in [
         ("locked", "login", "`net user locked /active:yes`"),

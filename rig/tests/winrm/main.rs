@@ -1,20 +1,20 @@
-//! WinRM against hosts that others have written.
+//! Tests the WinRM client against independent server implementations.
 //!
-//! The host is `sim/winrm-host`. With `WINRM_PYTHON`, an interpreter that has pyspnego, it is
-//! `lab/src/client/winrm_host.py`, whose logins and encryption are pyspnego's: `./dev clients winrm` does that. Neither
-//! shares code with the client.
+//! The default server is `sim/winrm-host`. If `WINRM_PYTHON` names an interpreter with pyspnego,
+//! the server is `lab/src/client/winrm_host.py`, which uses pyspnego for authentication and
+//! encryption. `./dev clients winrm` sets this up. Neither server shares code with the client.
 //!
-//! | module | holds |
+//! | module | contents |
 //! |---|---|
-//! | `peer` | a host, and a connector for it |
-//! | `program` | what runs on the host |
-//! | `certificate` | certificates of hosts and clients |
-//! | `logins` | basic, NTLM, accounts that must not be locked |
-//! | `https` | certificates that are trusted, and others |
-//! | `client_certificates` | logins with a client certificate |
+//! | `peer` | the test server, and a connector for it |
+//! | `program` | fake programs that run on the server |
+//! | `certificate` | server and client certificates |
+//! | `logins` | basic and NTLM authentication, account lockout |
+//! | `https` | server certificate verification |
+//! | `client_certificates` | client certificate authentication |
 //! | `commands` | streams, exit codes, signals, limits |
-//! | `ways` | bastion hosts, proxies, and hosts that restart |
-//! | `others` | clients of others on `sim/winrm-host` |
+//! | `routes` | bastion hosts, proxies and host restarts |
+//! | `other_clients` | third-party clients against `sim/winrm-host` |
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "tests")]
 
@@ -23,12 +23,12 @@ mod client_certificates;
 mod commands;
 mod https;
 mod logins;
-mod others;
+mod other_clients;
 mod peer;
 #[path = "../ssh/port.rs"]
 mod port;
 mod program;
+mod routes;
 #[path = "../ssh/server.rs"]
 #[allow(dead_code, reason = "the tests of SSH use more of it")]
 mod server;
-mod ways;

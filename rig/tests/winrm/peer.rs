@@ -1,4 +1,4 @@
-//! A host with Windows Remote Management, and a connector for it.
+//! A WinRM test server, and a connector for it.
 
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -25,17 +25,16 @@ use crate::program;
 pub(crate) const USER: &str = "Administrator";
 pub(crate) const PASSWORD: &str = "pass w\u{f6}rd&1";
 
-/// Names an interpreter that has pyspnego, pywinrm and pypsrp.
+/// The environment variable that names a Python interpreter with pyspnego, pywinrm and pypsrp.
 const PYTHON: &str = "WINRM_PYTHON";
 
-/// Returns the interpreter.
 pub(crate) fn python() -> std::ffi::OsString {
     std::env::var_os(PYTHON).unwrap_or_else(|| panic!("{PYTHON} is not set: see `./dev clients`"))
 }
 
-/// What a host is like, where it is not like a fresh Windows.
+/// Server settings that differ from the Windows defaults.
 #[derive(Default)]
-pub(crate) struct Wants {
+pub(crate) struct PeerSettings {
     pub(crate) https: Option<Certificate>,
     pub(crate) has_basic: bool,
     pub(crate) allows_unencrypted: bool,
@@ -44,45 +43,45 @@ pub(crate) struct Wants {
     pub(crate) largest_message: Option<usize>,
 }
 
-/// What has happened at the host, a line each.
-type Told = Arc<Mutex<Vec<String>>>;
+/// The server's event log, one line per event.
+type EventLog = Arc<Mutex<Vec<String>>>;
 
-/// A running host.
+/// A running test server.
 pub(crate) struct Peer {
     pub(crate) port: u16,
-    told: Told,
+    events: EventLog,
     is_https: bool,
-    /// Ends with it.
+    /// The Python server, which is killed on drop.
     _process: Option<Child>,
 }
 
 impl Peer {
-    /// Starts a host as a fresh Windows is.
+    /// Starts a server with the Windows default settings.
     pub(crate) async fn start() -> Self {
-        Self::with(Wants::default()).await
+        Self::with(PeerSettings::default()).await
     }
 
-    pub(crate) async fn with(wants: Wants) -> Self {
+    pub(crate) async fn with(config: PeerSettings) -> Self {
         let Some(python) = std::env::var_os(PYTHON) else {
-            return Self::own(wants).await;
+            return Self::simulated(config).await;
         };
-        let told = Told::default();
-        let (port, process) = start_other(Path::new(&python), &wants, &told).await;
+        let events = EventLog::default();
+        let (port, process) = start_python(Path::new(&python), &config, &events).await;
         Self {
             port,
-            told,
-            is_https: wants.https.is_some(),
+            events,
+            is_https: config.https.is_some(),
             _process: Some(process),
         }
     }
 
-    /// Starts `sim/winrm-host`, whatever the others are.
-    pub(crate) async fn own(wants: Wants) -> Self {
-        let told = Told::default();
-        let is_https = wants.https.is_some();
+    /// Starts `sim/winrm-host`, even if `WINRM_PYTHON` is set.
+    pub(crate) async fn simulated(config: PeerSettings) -> Self {
+        let events = EventLog::default();
+        let is_https = config.https.is_some();
         Self {
-            port: start_own(wants, &told).await,
-            told,
+            port: start_simulated(config, &events).await,
+            events,
             is_https,
             _process: None,
         }
@@ -93,33 +92,33 @@ impl Peer {
         format!("{scheme}://127.0.0.1:{}", self.port)
     }
 
-    /// Returns how often something has happened.
+    /// Returns how often an event occurred.
     pub(crate) fn count(&self, what: &str) -> usize {
-        let told = self.told.lock().unwrap();
-        told.iter().filter(|line| *line == what).count()
+        let events = self.events.lock().unwrap();
+        events.iter().filter(|line| *line == what).count()
     }
 
-    /// Returns everything that begins with a text.
+    /// Returns the events that start with `what`.
     pub(crate) fn happened(&self, what: &str) -> Vec<String> {
-        let told = self.told.lock().unwrap();
-        let found = told.iter().filter(|line| line.starts_with(what));
+        let events = self.events.lock().unwrap();
+        let found = events.iter().filter(|line| line.starts_with(what));
         found.cloned().collect()
     }
 
-    /// Waits until something has happened.
+    /// Waits until an event occurs.
     pub(crate) async fn expect(&self, what: &str) {
         let started = tokio::time::Instant::now();
         while self.count(what) == 0 {
-            let told = self.told.lock().unwrap().join("\n");
+            let events = self.events.lock().unwrap().join("\n");
             assert!(
                 started.elapsed() < Duration::from_secs(60),
-                "`{what}` did not happen, but\n{told}"
+                "`{what}` did not happen, but\n{events}"
             );
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     }
 
-    /// Returns where the host is, for a login with NTLM.
+    /// Returns the server's endpoint, configured for NTLM.
     pub(crate) fn endpoint(&self) -> WinRmEndpoint {
         WinRmEndpoint {
             address: "127.0.0.1".to_owned(),
@@ -178,14 +177,14 @@ pub(crate) async fn failure(connector: &WinRmConnector, endpoint: WinRmEndpoint)
     }
 }
 
-/// A host whose programs are functions of these tests.
-struct Own {
+/// A host whose programs are implemented in [`program`].
+struct TestMachine {
     settings: Settings,
-    told: Told,
+    events: EventLog,
 }
 
 #[async_trait]
-impl Machine for Own {
+impl Machine for TestMachine {
     fn settings(&self) -> Settings {
         self.settings.clone()
     }
@@ -234,25 +233,25 @@ impl Machine for Own {
             },
             Happening::Request { action } => format!("request {action}"),
         };
-        self.told.lock().unwrap().push(line);
+        self.events.lock().unwrap().push(line);
     }
 }
 
-async fn start_own(wants: Wants, told: &Told) -> u16 {
+async fn start_simulated(config: PeerSettings, events: &EventLog) -> u16 {
     let mut settings = Settings::stock("WIN-1");
-    settings.has_basic = wants.has_basic;
-    settings.allows_unencrypted = wants.allows_unencrypted;
+    settings.has_basic = config.has_basic;
+    settings.allows_unencrypted = config.allows_unencrypted;
     settings.binding = winrm_host::Binding::Strict;
-    settings.most_shells = wants.most_shells.unwrap_or(settings.most_shells);
-    settings.most_commands = wants.most_commands.unwrap_or(settings.most_commands);
-    settings.largest_message = wants.largest_message.unwrap_or(settings.largest_message);
-    let service = Service::new(Arc::new(Own {
+    settings.most_shells = config.most_shells.unwrap_or(settings.most_shells);
+    settings.most_commands = config.most_commands.unwrap_or(settings.most_commands);
+    settings.largest_message = config.largest_message.unwrap_or(settings.largest_message);
+    let service = Service::new(Arc::new(TestMachine {
         settings,
-        told: Arc::clone(told),
+        events: Arc::clone(events),
     }));
     let listener = TcpListener::bind(("127.0.0.1", 0)).await.unwrap();
     let port = listener.local_addr().unwrap().port();
-    let tls = wants
+    let tls = config
         .https
         .map(|certificate| (certificate.acceptor(), certificate.hash()));
     tokio::spawn(async move {
@@ -272,26 +271,26 @@ async fn start_own(wants: Wants, told: &Told) -> u16 {
     port
 }
 
-/// Starts the host that is written in Python.
-async fn start_other(python: &Path, wants: &Wants, told: &Told) -> (u16, Child) {
+/// Starts the Python server.
+async fn start_python(python: &Path, config: &PeerSettings, events: &EventLog) -> (u16, Child) {
     let script = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../lab/src/client/winrm_host.py");
     let mut command = Command::new(python);
     command.arg(script);
     for (flag, is_wanted) in [
-        ("--basic", wants.has_basic),
-        ("--allow-unencrypted", wants.allows_unencrypted),
+        ("--basic", config.has_basic),
+        ("--allow-unencrypted", config.allows_unencrypted),
     ] {
         command.args(is_wanted.then_some(flag));
     }
     for (flag, value) in [
-        ("--shells", wants.most_shells),
-        ("--operations", wants.most_commands),
-        ("--envelope", wants.largest_message),
+        ("--shells", config.most_shells),
+        ("--operations", config.most_commands),
+        ("--envelope", config.largest_message),
     ] {
         command.args(value.map(|value| format!("{flag}={value}")));
     }
-    // Read before it says its port.
-    let files = wants.https.as_ref().map(Certificate::files);
+    // The server reads these files before it prints its port.
+    let files = config.https.as_ref().map(Certificate::files);
     if let Some((_, certificate, key)) = &files {
         command.arg("--https").args([certificate, key]);
     }
@@ -304,10 +303,10 @@ async fn start_other(python: &Path, wants: &Wants, told: &Told) -> (u16, Child) 
     let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
     let first = lines.next_line().await.unwrap().unwrap();
     let port = first.strip_prefix("port ").unwrap().parse().unwrap();
-    let told = Arc::clone(told);
+    let events = Arc::clone(events);
     tokio::spawn(async move {
         while let Ok(Some(line)) = lines.next_line().await {
-            told.lock().unwrap().push(line);
+            events.lock().unwrap().push(line);
         }
     });
     (port, child)

@@ -1,4 +1,4 @@
-//! What runs on the host: the same programs as those of `winrm_host.py`.
+//! Fake programs for the test server. They match the programs in `winrm_host.py`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,7 +9,6 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream, duplex};
 use tokio::sync::watch;
 use winrm_host::{Running, Signal};
 
-/// The streams of a program.
 struct Streams {
     stdin: DuplexStream,
     stdout: DuplexStream,
@@ -17,7 +16,6 @@ struct Streams {
     signals: watch::Receiver<Option<Signal>>,
 }
 
-/// Starts a program.
 pub(crate) fn start(line: &str) -> Running {
     let (stdin, stdin_inside) = duplex(64 << 10);
     let (stdout_inside, stdout) = duplex(64 << 10);
@@ -58,7 +56,7 @@ async fn run(line: String, mut streams: Streams) -> u32 {
     } = &mut streams;
     match name {
         "copy" => {
-            // A client that is gone reads nothing.
+            // The client may have disconnected.
             let _ = tokio::io::copy(stdin, stdout).await;
         }
         "digest" => {
@@ -72,7 +70,7 @@ async fn run(line: String, mut streams: Streams) -> u32 {
         }
         "say" => say(stdout, rest).await,
         "fail" => {
-            // Windows sends the mark alone.
+            // Windows sends the CLIXML marker in a separate chunk.
             say(stderr, "#< CLIXML\r\n").await;
             tokio::time::sleep(Duration::from_millis(10)).await;
             say(
@@ -123,6 +121,6 @@ async fn run(line: String, mut streams: Streams) -> u32 {
 }
 
 async fn say(stream: &mut DuplexStream, text: &str) {
-    // A client that is gone reads nothing.
+    // The client may have disconnected.
     let _ = stream.write_all(text.as_bytes()).await;
 }

@@ -1,9 +1,9 @@
-//! Keeps accounts from being locked: Windows locks an account after a few wrong passwords, and a
-//! configuration can have the same password for many hosts.
+//! Prevents account lockout. Windows locks an account after a few failed logins, and a
+//! configuration can use the same password for many hosts.
 //!
-//! One host checks a password before it is sent to others with the same account. A rejected
-//! password is not sent again. A password that was accepted before is tried a few more times, with
-//! pauses: a host that has just booted rejects all logins for a while.
+//! A password is verified on one host before it is sent to other hosts with the same account. A
+//! rejected password is not sent again. A previously accepted password is retried a few times with
+//! a delay, because a host rejects all logins for a while after booting.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex as StdMutex, PoisonError};
@@ -15,139 +15,135 @@ use tokio::time::Instant;
 
 use super::WinRmError;
 
-/// The pause before a host is asked again that has refused what was accepted before.
-const PAUSE: Duration = Duration::from_secs(15);
+/// Delay before retrying a host that rejected a previously accepted password.
+const RETRY_DELAY: Duration = Duration::from_secs(15);
 
-/// How often in a row a password is refused, once it was accepted, before it counts as wrong. The
-/// strictest policies lock an account after three.
-const MOST_REFUSALS: u32 = 2;
+/// Number of consecutive rejections of a previously accepted password to tolerate. The strictest
+/// policies lock an account after three.
+const MAX_REJECTIONS: u32 = 2;
 
-/// What is known of the accounts of a run.
+/// The login state of all accounts in a run.
 #[derive(Default)]
 pub(super) struct Accounts {
-    known: StdMutex<Vec<Known>>,
+    known: StdMutex<Vec<Entry>>,
 }
 
-struct Known {
+struct Entry {
     user: String,
     password: SecretString,
-    verdict: Arc<Mutex<Verdict>>,
+    state: Arc<Mutex<PasswordState>>,
 }
 
 #[derive(Debug)]
-enum Verdict {
-    /// It has not been tried yet.
+enum PasswordState {
+    /// The password has not been tried yet.
     Unknown,
-    /// A host has accepted it.
+    /// A host has accepted the password.
     Accepted {
-        /// How often it was refused since.
+        /// Number of rejections since the password was last accepted.
         refusals: u32,
-        /// When the hosts that have refused it since may be asked again.
+        /// The earliest retry time for each host that has since rejected the password.
         pauses: HashMap<String, Instant>,
     },
-    /// This host has refused it.
+    /// The host `by` rejected the password.
     Refused { by: String },
 }
 
-/// Permission for one login.
-pub(super) struct Turn {
-    account: Arc<Mutex<Verdict>>,
-    /// Held while it is not known whether the password is correct, so that there is only one attempt.
-    alone: Option<OwnedMutexGuard<Verdict>>,
+/// Permission for one login attempt.
+pub(super) struct LoginPermit {
+    account: Arc<Mutex<PasswordState>>,
+    /// Held while the password is unverified, to prevent concurrent attempts.
+    exclusive: Option<OwnedMutexGuard<PasswordState>>,
     user: String,
     target: String,
 }
 
 impl Accounts {
-    /// Waits until a login may be tried.
-    ///
-    /// # Errors
-    ///
-    /// Fails where the password was refused before.
-    pub(super) async fn turn(
+    /// Waits until a login may be attempted. Fails if the password was already rejected.
+    pub(super) async fn permit(
         &self,
         user: &str,
         password: &SecretString,
         target: &str,
-    ) -> Result<Turn, WinRmError> {
+    ) -> Result<LoginPermit, WinRmError> {
         let account = self.account(user, password);
-        let verdict = Arc::clone(&account).lock_owned().await;
+        let state = Arc::clone(&account).lock_owned().await;
         let (user, target) = (user.to_owned(), target.to_owned());
-        let is_certain = match &*verdict {
-            Verdict::Unknown => false,
-            Verdict::Refused { by } if *by == target => {
+        let is_certain = match &*state {
+            PasswordState::Unknown => false,
+            PasswordState::Refused { by } if *by == target => {
                 return Err(WinRmError::Login { target, user });
             }
-            Verdict::Refused { by } => {
+            PasswordState::Refused { by } => {
                 let by = by.clone();
                 return Err(WinRmError::LoginNotTried { target, user, by });
             }
-            Verdict::Accepted { refusals, pauses } => {
+            PasswordState::Accepted { refusals, pauses } => {
                 if pauses.get(&target).is_some_and(|end| Instant::now() < *end) {
                     return Err(WinRmError::LoginNoLonger { target, user });
                 }
                 *refusals == 0
             }
         };
-        Ok(Turn {
+        Ok(LoginPermit {
             account,
-            alone: (!is_certain).then_some(verdict),
+            exclusive: (!is_certain).then_some(state),
             user,
             target,
         })
     }
 
-    fn account(&self, user: &str, password: &SecretString) -> Arc<Mutex<Verdict>> {
-        // Windows takes the names of users in any case.
+    fn account(&self, user: &str, password: &SecretString) -> Arc<Mutex<PasswordState>> {
+        // User names are case-insensitive on Windows.
         let user = user.to_lowercase();
         let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_same = |one: &&Known| {
+        let is_same = |one: &&Entry| {
             one.user == user && one.password.expose_secret() == password.expose_secret()
         };
         if let Some(one) = known.iter().find(is_same) {
-            return Arc::clone(&one.verdict);
+            return Arc::clone(&one.state);
         }
-        let verdict = Arc::new(Mutex::new(Verdict::Unknown));
-        known.push(Known {
+        let state = Arc::new(Mutex::new(PasswordState::Unknown));
+        known.push(Entry {
             user,
             password: password.clone(),
-            verdict: Arc::clone(&verdict),
+            state: Arc::clone(&state),
         });
-        verdict
+        state
     }
 }
 
-impl Turn {
-    /// The host has accepted the password.
+impl LoginPermit {
+    /// Records that the host accepted the password.
     pub(super) fn accepted(self) {
-        if let Some(mut verdict) = self.alone {
-            *verdict = Verdict::Accepted {
+        if let Some(mut state) = self.exclusive {
+            *state = PasswordState::Accepted {
                 refusals: 0,
                 pauses: HashMap::new(),
             };
         }
     }
 
-    /// The host has refused the password; returns what that means.
+    /// Records that the host rejected the password, and returns the error to report.
     pub(super) async fn refused(self) -> WinRmError {
         let Self {
             account,
-            alone,
+            exclusive,
             user,
             target,
         } = self;
-        let mut verdict = match alone {
-            Some(verdict) => verdict,
+        let mut state = match exclusive {
+            Some(state) => state,
             None => account.lock_owned().await,
         };
-        if let Verdict::Accepted { refusals, pauses } = &mut *verdict {
+        if let PasswordState::Accepted { refusals, pauses } = &mut *state {
             *refusals += 1;
-            pauses.insert(target.clone(), Instant::now() + PAUSE);
-            if *refusals <= MOST_REFUSALS {
+            pauses.insert(target.clone(), Instant::now() + RETRY_DELAY);
+            if *refusals <= MAX_REJECTIONS {
                 return WinRmError::LoginNoLonger { target, user };
             }
         }
-        *verdict = Verdict::Refused { by: target.clone() };
+        *state = PasswordState::Refused { by: target.clone() };
         WinRmError::Login { target, user }
     }
 }
@@ -162,17 +158,17 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn one_host_proves_a_password_before_the_others_try_it() {
+    async fn a_password_is_verified_on_one_host_first() {
         let accounts = Accounts::default();
         let secret = password("right");
-        let first = accounts.turn("Anna", &secret, "a").await.unwrap();
-        let mut second = Box::pin(accounts.turn("anna", &secret, "b"));
+        let first = accounts.permit("Anna", &secret, "a").await.unwrap();
+        let mut second = Box::pin(accounts.permit("anna", &secret, "b"));
         assert!(poll!(&mut second).is_pending());
 
         first.accepted();
 
         let second = second.await.unwrap();
-        let third = accounts.turn("anna", &secret, "c").await.unwrap();
+        let third = accounts.permit("anna", &secret, "c").await.unwrap();
         second.accepted();
         third.accepted();
     }
@@ -181,42 +177,51 @@ mod tests {
     async fn a_wrong_password_is_tried_once_for_all_hosts() {
         let accounts = Accounts::default();
         let secret = password("wrong");
-        let first = accounts.turn("anna", &secret, "a").await.unwrap();
+        let first = accounts.permit("anna", &secret, "a").await.unwrap();
 
         let refused = first.refused().await;
 
         assert!(matches!(refused, WinRmError::Login { .. }));
         for target in ["a", "b"] {
-            let again = accounts.turn("anna", &secret, target).await.err().unwrap();
+            let again = accounts
+                .permit("anna", &secret, target)
+                .await
+                .err()
+                .unwrap();
             assert!(!again.is_transient(), "{again}");
         }
-        assert!(accounts.turn("anna", &password("other"), "b").await.is_ok());
+        assert!(
+            accounts
+                .permit("anna", &password("other"), "b")
+                .await
+                .is_ok()
+        );
     }
 
     #[tokio::test]
-    async fn who_gives_up_leaves_the_proof_to_the_next() {
+    async fn a_cancelled_attempt_unblocks_the_next_host() {
         let accounts = Accounts::default();
-        drop(accounts.turn("anna", &password("x"), "a").await.unwrap());
+        drop(accounts.permit("anna", &password("x"), "a").await.unwrap());
 
-        assert!(accounts.turn("anna", &password("x"), "b").await.is_ok());
+        assert!(accounts.permit("anna", &password("x"), "b").await.is_ok());
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_host_that_boots_may_refuse_an_accepted_password_for_a_while() {
+    async fn a_previously_accepted_password_is_retried_with_delays() {
         let accounts = Accounts::default();
         let secret = password("right");
         accounts
-            .turn("anna", &secret, "a")
+            .permit("anna", &secret, "a")
             .await
             .unwrap()
             .accepted();
         let (started, mut tries) = (Instant::now(), 0);
 
         let last = loop {
-            let error = match accounts.turn("anna", &secret, "a").await {
-                Ok(turn) => {
+            let error = match accounts.permit("anna", &secret, "a").await {
+                Ok(permit) => {
                     tries += 1;
-                    turn.refused().await
+                    permit.refused().await
                 }
                 Err(error) => error,
             };
@@ -228,6 +233,6 @@ mod tests {
 
         assert!(matches!(last, WinRmError::Login { .. }));
         assert_eq!(tries, 3);
-        assert!(started.elapsed() >= PAUSE * 2);
+        assert!(started.elapsed() >= RETRY_DELAY * 2);
     }
 }

@@ -1,27 +1,26 @@
-//! An open connection: one shell, and as many commands in it as are wanted.
+//! A WinRM connection, which runs any number of commands in one remote shell.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
 use async_trait::async_trait;
 use tokio::sync::mpsc;
 
-use super::lane::Refusal;
-use super::lanes::Lanes;
+use super::http::RequestError;
+use super::line_editor;
+use super::pool::Pool;
 use super::process;
 use super::shell::Shell;
 use super::soap::{self, Request};
-use super::typing;
 use crate::connection::{
     ByteStream, Connection, ConnectionDetails, ConnectionError, Interactive, Process, Terminal,
 };
 use crate::protocol::target;
 
-/// The longest command line that Windows takes, in UTF-16 units.
-const LONGEST_LINE: usize = 8191;
+/// Maximum length of a Windows command line, in UTF-16 code units.
+const MAX_LINE: usize = 8191;
 
-/// An open connection.
 pub(super) struct WinRmConnection {
-    lanes: Arc<Lanes>,
+    pool: Arc<Pool>,
     shell: Mutex<Arc<Shell>>,
     /// Held while a shell is replaced, so that concurrent commands create only one.
     replacing: tokio::sync::Mutex<()>,
@@ -31,7 +30,7 @@ pub(super) struct WinRmConnection {
 impl WinRmConnection {
     pub(super) fn new(shell: Arc<Shell>, details: ConnectionDetails) -> Self {
         Self {
-            lanes: Arc::clone(&shell.lanes),
+            pool: Arc::clone(&shell.pool),
             shell: Mutex::new(shell),
             replacing: tokio::sync::Mutex::default(),
             details,
@@ -43,17 +42,18 @@ impl WinRmConnection {
     }
 
     /// Replaces a shell that accepts no more commands.
-    async fn replace(&self, old: &Arc<Shell>) -> Result<Arc<Shell>, Refusal> {
+    async fn replace(&self, old: &Arc<Shell>) -> Result<Arc<Shell>, RequestError> {
         let _replacing = self.replacing.lock().await;
         let current = self.shell();
         if !Arc::ptr_eq(&current, old) {
             return Ok(current);
         }
-        // Windows counts the commands of a shell until it is deleted. If it still runs one, it is deleted after that.
+        // A shell's commands count against the quota until the shell is deleted. A busy shell is
+        // deleted later, when its last command finishes.
         if old.is_idle() {
             old.delete().await;
         }
-        let shell = Shell::create(&self.lanes).await?;
+        let shell = Shell::create(&self.pool).await?;
         *self.shell.lock().unwrap_or_else(PoisonError::into_inner) = Arc::clone(&shell);
         Ok(shell)
     }
@@ -64,18 +64,18 @@ impl WinRmConnection {
         interrupts: mpsc::Receiver<()>,
     ) -> Result<Process, ConnectionError> {
         let length = line.encode_utf16().count();
-        if length > LONGEST_LINE {
+        if length > MAX_LINE {
             return Err(ConnectionError::LineTooLong {
                 length,
-                most: LONGEST_LINE,
+                most: MAX_LINE,
             });
         }
         let (shell, command) = self.command(line).await.map_err(process::explain)?;
-        Ok(process::attend(shell, command, interrupts))
+        Ok(process::spawn(shell, command, interrupts))
     }
 
-    /// Starts a command line; returns its shell and its id.
-    async fn command(&self, line: &str) -> Result<(Arc<Shell>, String), Refusal> {
+    /// Starts a command line, and returns the shell and the command id.
+    async fn command(&self, line: &str) -> Result<(Arc<Shell>, String), RequestError> {
         let mut shell = self.shell();
         let mut is_first = true;
         loop {
@@ -86,23 +86,23 @@ impl WinRmConnection {
                     line,
                 },
             );
-            let refusal = match self.lanes.ask(command).await {
+            let failure = match self.pool.send(command).await {
                 Ok(answer) => {
                     let command = soap::command_of(&answer)?;
                     return Ok((shell, command));
                 }
-                Err(refusal) => refusal,
+                Err(failure) => failure,
             };
-            // A rejected command did not run. Shells expire when they are idle, and accept a limited
-            // number of commands.
+            // A rejected command did not run, so it is safe to retry in a new shell. Shells expire
+            // when idle, and accept a limited number of commands.
             let is_over = matches!(
-                &refusal,
-                Refusal::Fault(fault) if fault.is_gone() || fault.is_operation_quota()
+                &failure,
+                RequestError::Fault(fault) if fault.is_gone() || fault.is_operation_quota()
             );
             if !is_over || !is_first {
-                return Err(refusal);
+                return Err(failure);
             }
-            tracing::debug!(target = %self.lanes.target, shell = %id, %refusal, "a new shell");
+            tracing::debug!(target = %self.pool.target, shell = %id, refusal = %failure, "a new shell");
             shell = self.replace(&shell).await?;
             is_first = false;
         }
@@ -112,7 +112,7 @@ impl WinRmConnection {
 #[async_trait]
 impl Connection for WinRmConnection {
     async fn exec(&self, line: &str) -> Result<Process, ConnectionError> {
-        // Such a command is interrupted only by dropping it.
+        // A non-interactive command is interrupted only by dropping it.
         let (_, interrupts) = mpsc::channel(1);
         self.start(line, interrupts).await
     }
@@ -124,7 +124,7 @@ impl Connection for WinRmConnection {
     ) -> Result<Interactive, ConnectionError> {
         let (interrupt, interrupts) = mpsc::channel(1);
         let process = self.start(line.unwrap_or("cmd.exe"), interrupts).await?;
-        Ok(Interactive::Streams(typing::attend(process, interrupt)))
+        Ok(Interactive::Streams(line_editor::spawn(process, interrupt)))
     }
 
     async fn dial(&self, host: &str, port: u16) -> Result<Box<dyn ByteStream>, ConnectionError> {
@@ -135,7 +135,7 @@ impl Connection for WinRmConnection {
     }
 
     fn is_open(&self) -> bool {
-        self.lanes.is_whole()
+        self.pool.is_healthy()
     }
 
     fn details(&self) -> ConnectionDetails {
@@ -144,6 +144,6 @@ impl Connection for WinRmConnection {
 
     async fn close(&self) {
         self.shell().delete().await;
-        self.lanes.close();
+        self.pool.close();
     }
 }

@@ -1,4 +1,4 @@
-//! A stream to a host: directly, through a proxy of the environment, or through a bastion host.
+//! Connects to a host directly, through an HTTP proxy, or through a bastion host.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -21,28 +21,25 @@ use crate::connection::{ByteStream, ConnectError};
 use crate::protocol::ssh::SshConnector;
 use crate::protocol::target;
 
-/// How long a connection may take, with the resolution of its name.
-const LIMIT: Duration = Duration::from_secs(15);
+/// Timeout for connecting, including name resolution.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Opens streams to hosts.
 #[async_trait]
 pub trait Dialer: Send + Sync {
-    /// Opens a stream to the listener of a host.
-    ///
-    /// # Errors
-    ///
-    /// Fails if nothing answers there, or on the way.
+    /// Opens a stream to the WinRM listener of a host.
     async fn dial(&self, to: &WinRmEndpoint) -> Result<Box<dyn ByteStream>, ConnectError>;
 }
 
-/// The network of this machine, with its proxies and bastion hosts.
+/// A dialer for the real network, with support for proxies and bastion hosts.
 pub struct Network {
     ssh: SshConnector,
     proxies: Matcher,
 }
 
 impl Network {
-    /// Reads the proxies of an environment (`HTTP_PROXY`, `HTTPS_PROXY`, `NO_PROXY`). `ssh` leads to bastion hosts.
+    /// Reads the proxy settings (`HTTP_PROXY`, `HTTPS_PROXY`, `NO_PROXY`) from `environment`. `ssh`
+    /// is used for bastion hosts.
     pub fn new(ssh: SshConnector, environment: &BTreeMap<String, String>) -> Self {
         let value = |lower: &str, upper: &str| {
             let found = environment.get(lower).or_else(|| environment.get(upper));
@@ -60,9 +57,10 @@ impl Network {
         let scheme = if is_https { "https" } else { "http" };
         let uri: Uri = format!("{scheme}://{target}/").parse().ok()?;
         let host = uri.host()?.trim_matches(['[', ']']);
-        let is_here = host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
-        // Proxies are not used for this machine.
-        if is_here {
+        let is_loopback =
+            host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
+        // Loopback addresses bypass the proxy.
+        if is_loopback {
             None
         } else {
             self.proxies.intercept(&uri)
@@ -87,7 +85,7 @@ impl Dialer for Network {
                 .authority()
                 .map(|one| one.as_str())
                 .unwrap_or_default();
-            // Without the password.
+            // Strip the credentials.
             let shown = shown.rsplit('@').next().unwrap_or_default().to_owned();
             let opened = through_proxy(&proxy, &target).await;
             opened.map_err(|reason| {
@@ -98,20 +96,20 @@ impl Dialer for Network {
                 })
             })
         };
-        let dialed = tokio::time::timeout(LIMIT, dialing).await;
+        let dialed = tokio::time::timeout(CONNECT_TIMEOUT, dialing).await;
         dialed.unwrap_or_else(|_elapsed| {
             let stage = "the TCP connection";
             Err(WinRmError::NoAnswer {
                 target: target.clone(),
                 stage,
-                limit: LIMIT,
+                limit: CONNECT_TIMEOUT,
             }
             .into())
         })
     }
 }
 
-/// Connects to the first address of a host that answers.
+/// Tries each resolved address in order, and returns the first successful connection.
 async fn connect(address: &str, port: u16, is_https: bool) -> Result<TcpStream, ConnectError> {
     let dns = |source| ConnectError::Dns {
         name: address.to_owned(),
@@ -124,15 +122,15 @@ async fn connect(address: &str, port: u16, is_https: bool) -> Result<TcpStream, 
     let mut last = io::Error::other("the name has no address");
     let started = Instant::now();
     for (index, one) in found.iter().enumerate() {
-        // An address that does not answer must not use up the time of the others.
+        // An unresponsive address must not use up the time for the remaining addresses.
         let share = match found.len() - index {
             1 => Duration::MAX,
             _ => Duration::from_secs(3),
         };
         match tokio::time::timeout(share, TcpStream::connect(one)).await {
             Ok(Ok(stream)) => {
-                // Requests are written in pieces, which must not wait for each other. A socket that
-                // cannot do that works all the same.
+                // Requests consist of several writes, which must not be delayed. The connection
+                // still works if this option cannot be set.
                 let _ = stream.set_nodelay(true);
                 return Ok(stream);
             }
@@ -157,7 +155,7 @@ async fn connect(address: &str, port: u16, is_https: bool) -> Result<TcpStream, 
     })
 }
 
-/// Opens a tunnel through a proxy; on failure, returns the reason.
+/// Opens a `CONNECT` tunnel through a proxy.
 async fn through_proxy(proxy: &Intercept, target: &str) -> Result<Box<dyn ByteStream>, String> {
     let uri = proxy.uri();
     if uri.scheme_str() != Some("http") {
@@ -171,7 +169,7 @@ async fn through_proxy(proxy: &Intercept, target: &str) -> Result<Box<dyn ByteSt
     let _ = stream.set_nodelay(true);
     let handshake = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await;
     let (mut sender, connection) = handshake.map_err(|error| error.to_string())?;
-    // The task ends with the tunnel, and errors appear in the stream.
+    // The task ends when the tunnel closes. Errors are reported through the stream.
     tokio::spawn(connection.with_upgrades());
     let mut request = Request::builder().method(Method::CONNECT).uri(target);
     if let Some(login) = proxy.basic_auth() {

@@ -1,85 +1,81 @@
-//! Why a host cannot be reached by Windows Remote Management, and what an administrator does then.
+//! WinRM connection errors, with hints for fixing them.
 //!
-//! Commands in hints are for an elevated PowerShell on the host.
+//! The commands in the hints must be run in an elevated PowerShell on the host.
 
 use std::path::PathBuf;
 use std::time::Duration;
 
 use super::ntlm::ChallengeError;
 
-/// Why a host cannot be reached by Windows Remote Management.
+/// An error in connecting to a host over WinRM.
 #[derive(Debug, thiserror::Error)]
 pub enum WinRmError {
-    /// Nothing listens on the port.
+    /// Nothing is listening on the port.
     #[error("`{target}` refused the connection: Windows Remote Management is not listening")]
     NoListener {
         /// `address:port`.
         target: String,
-        /// Whether HTTPS was wanted.
+        /// Whether the attempt used HTTPS.
         is_https: bool,
     },
-    /// The host, or a firewall, does not answer.
+    /// The host did not respond, possibly because of a firewall.
     #[error("`{target}` does not answer: {stage} took longer than {} s", limit.as_secs())]
     NoAnswer {
         /// `address:port`.
         target: String,
-        /// What took too long.
+        /// The stage that timed out.
         stage: &'static str,
-        /// The limit.
         limit: Duration,
     },
-    /// The connection broke before the login was over.
+    /// The connection closed before the login completed.
     #[error("`{target}` closed the connection: {reason}")]
     Closed {
         /// `address:port`.
         target: String,
-        /// What broke.
         reason: String,
     },
-    /// Something else answers.
+    /// The service on the port is not WinRM.
     #[error("the service at `{target}` is not Windows Remote Management: it returned {said}")]
     NotWinRm {
         /// `address:port`.
         target: String,
-        /// How it answers.
+        /// The HTTP status of the response.
         said: String,
     },
-    /// The host refuses the user or the password.
+    /// The host rejected the user name or password.
     #[error("`{target}` rejected the password of `{user}`, or the account is locked")]
     Login {
         /// `address:port`.
         target: String,
-        /// Login user.
         user: String,
     },
-    /// Another host has refused them: one more try could lock the account.
+    /// Another host rejected the same credentials, and another attempt could lock the account.
     #[error(
         "not connected to `{target}`: `{by}` rejected the same password of `{user}`, and another attempt could lock the account"
     )]
     LoginNotTried {
         /// `address:port`.
         target: String,
-        /// Login user.
         user: String,
-        /// The host that has refused it.
+        /// The host that rejected the credentials.
         by: String,
     },
-    /// The host has accepted them before. Services that log in may not be up yet after a boot.
+    /// The host rejected credentials that were valid earlier. After a boot, the authentication
+    /// services may not be running yet.
     #[error("`{target}` rejected the password of `{user}`, which was valid earlier in this run")]
     LoginNoLonger {
         /// `address:port`.
         target: String,
-        /// Login user.
         user: String,
     },
-    /// The host does not take logins of this kind.
+    /// The host does not allow this authentication method.
     #[error("`{target}` does not allow {kind} authentication; it allows {offers}")]
     LoginKind {
         /// `address:port`.
         target: String,
         /// `basic` or `NTLM`.
         kind: &'static str,
-        /// What it offers.
+        /// The alternative methods that the host allows.
         offers: String,
     },
     /// The configuration has no password.
@@ -87,7 +83,6 @@ pub enum WinRmError {
     NoPassword {
         /// `address:port`.
         target: String,
-        /// Login user.
         user: String,
     },
     /// The login succeeded, but the user lacks permissions.
@@ -95,12 +90,10 @@ pub enum WinRmError {
     AccessDenied {
         /// `address:port`.
         target: String,
-        /// Login user.
         user: String,
-        /// What the host said.
         reason: String,
     },
-    /// The host takes encrypted messages only.
+    /// The host accepts only encrypted messages.
     #[error(
         "`{target}` does not allow unencrypted messages, which basic authentication without HTTPS needs"
     )]
@@ -108,48 +101,42 @@ pub enum WinRmError {
         /// `address:port`.
         target: String,
     },
-    /// The host would agree only to an encryption that others can break.
+    /// The host's NTLM challenge is malformed, or offers only weak encryption.
     #[error("cannot log in to `{target}` with NTLM: {source}")]
     Challenge {
         /// `address:port`.
         target: String,
-        /// What is wrong.
         source: ChallengeError,
     },
-    /// The user has the maximum number of shells or commands.
+    /// The user has reached the limit on shells or commands.
     #[error("`{user}` has exceeded a quota on `{target}`: {reason}")]
     Quota {
         /// `address:port`.
         target: String,
-        /// Login user.
         user: String,
-        /// What the host said.
         reason: String,
     },
-    /// The certificate was signed by an authority that is not trusted.
+    /// The certificate was signed by an untrusted CA.
     #[error("the certificate of `{target}` is not trusted: {reason}")]
     CertificateUnknown {
         /// `address:port`.
         target: String,
-        /// What is wrong with it.
         reason: String,
     },
-    /// The certificate is for another name.
+    /// The certificate does not match the host name.
     #[error("the certificate of `{target}` is not valid for `{name}`: {reason}")]
     CertificateName {
         /// `address:port`.
         target: String,
-        /// The name that it was checked for.
+        /// The expected name.
         name: String,
-        /// What is wrong with it.
         reason: String,
     },
-    /// The certificate is not valid now.
+    /// The certificate has expired or is not valid yet.
     #[error("the certificate of `{target}` has expired, or is not valid yet: {reason}")]
     CertificateTime {
         /// `address:port`.
         target: String,
-        /// What is wrong with it.
         reason: String,
     },
     /// The TLS handshake failed for another reason.
@@ -157,25 +144,14 @@ pub enum WinRmError {
     Tls {
         /// `address:port`.
         target: String,
-        /// What is wrong.
         reason: String,
     },
-    /// The certificates to trust cannot be read.
+    /// The CA certificates cannot be read.
     #[error("cannot use the CA certificate `{}`: {reason}", path.display())]
-    CaFile {
-        /// The file.
-        path: PathBuf,
-        /// Why not.
-        reason: String,
-    },
+    CaFile { path: PathBuf, reason: String },
     /// The client certificate or its key cannot be read.
     #[error("cannot use `{}` for the login with a client certificate: {reason}", path.display())]
-    ClientCertificateFile {
-        /// The file.
-        path: PathBuf,
-        /// Why not.
-        reason: String,
-    },
+    ClientCertificateFile { path: PathBuf, reason: String },
     /// The listener requests client certificates after the handshake, or never.
     #[error(
         "`{target}` did not request the client certificate during the TLS handshake, and launchpad cannot send it later"
@@ -186,7 +162,7 @@ pub enum WinRmError {
         /// The port of the listener.
         port: u16,
     },
-    /// The host does not trust the client certificate, or maps it to no account.
+    /// The host does not trust the client certificate, or has no account mapping for it.
     #[error("`{target}` rejected the client certificate: {reason}")]
     ClientCertificateRejected {
         /// `address:port`.
@@ -194,28 +170,26 @@ pub enum WinRmError {
         /// The TLS alert, or the HTTP status.
         reason: String,
     },
-    /// The proxy of the environment does not lead to the host.
+    /// The HTTP proxy failed to connect to the host.
     #[error("the proxy `{proxy}` cannot connect to `{target}`: {reason}")]
     Proxy {
         /// `address:port`.
         target: String,
-        /// The proxy, without its password.
+        /// The proxy's address, without credentials.
         proxy: String,
-        /// What it said.
         reason: String,
     },
-    /// The host refuses what it is asked for.
+    /// The host refused to create a shell.
     #[error("`{target}` cannot create a shell: {reason}")]
     Refused {
         /// `address:port`.
         target: String,
-        /// What it said.
         reason: String,
     },
 }
 
 impl WinRmError {
-    /// Returns whether trying again may help. A password is never tried again.
+    /// Returns whether a retry may succeed. A wrong password is never retried.
     pub fn is_transient(&self) -> bool {
         matches!(
             self,
@@ -226,7 +200,7 @@ impl WinRmError {
         )
     }
 
-    /// Returns a word for what went wrong, for programs: it does not change.
+    /// Returns a stable, machine-readable error category.
     pub fn class(&self) -> &'static str {
         match self {
             Self::NoListener { .. } => "refused",
@@ -252,7 +226,7 @@ impl WinRmError {
         }
     }
 
-    /// Returns one step that the user can take.
+    /// Returns a suggested fix.
     pub fn hint(&self) -> String {
         match self {
             Self::NoListener { is_https: true, .. } => {
@@ -352,8 +326,8 @@ impl WinRmError {
     }
 }
 
-/// Returns the name of a user as a command takes it: without its domain, and only where nothing in
-/// it means something to a shell.
+/// Returns the user name without its domain, for use in a suggested command. Returns a placeholder
+/// if the name contains shell metacharacters.
 fn plain_name(user: &str) -> &str {
     let name = user.rsplit('\\').next().unwrap_or(user);
     let name = name.split('@').next().unwrap_or(name);

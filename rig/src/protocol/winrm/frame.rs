@@ -1,26 +1,26 @@
-//! How encrypted messages travel in HTTP (MS-WSMV 2.2.9.1).
+//! HTTP framing of encrypted messages (MS-WSMV 2.2.9.1).
 
 use super::ntlm::{Seal, SealError};
 
-/// The type of a plain message.
+/// Content type of an unencrypted message.
 pub(super) const PLAIN: &str = "application/soap+xml;charset=UTF-8";
-/// The type of an encrypted message.
+/// Content type of an encrypted message.
 pub(super) const SEALED: &str = "multipart/encrypted;protocol=\"application/HTTP-SPNEGO-session-encrypted\";boundary=\"Encrypted Boundary\"";
 
 const BOUNDARY: &str = "--Encrypted Boundary";
 
-/// Why an encrypted answer cannot be read.
+/// An error in decoding an encrypted response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(super) enum FrameError {
-    /// Its frame is not the one of encrypted messages.
+    /// The framing is malformed.
     #[error("an encrypted message is damaged")]
     Damaged,
-    /// Its signature is wrong.
+    /// The signature is invalid.
     #[error(transparent)]
     Seal(#[from] SealError),
 }
 
-/// Encrypts a message.
+/// Encrypts and frames a message.
 pub(super) fn seal(seal: &mut Seal, text: &str) -> Vec<u8> {
     let mut sealed = text.as_bytes().to_vec();
     let length = sealed.len();
@@ -35,12 +35,12 @@ pub(super) fn seal(seal: &mut Seal, text: &str) -> Vec<u8> {
     body.extend_from_slice(&u32::try_from(signature.len()).unwrap_or(0).to_le_bytes());
     body.extend_from_slice(&signature);
     body.append(&mut sealed);
-    // No line feed before it: hosts would take it for a part of the message.
+    // No newline precedes the boundary, because hosts would treat it as part of the message.
     body.extend_from_slice(format!("{BOUNDARY}--\r\n").as_bytes());
     body
 }
 
-/// Decrypts a message.
+/// Extracts and decrypts a framed message.
 pub(super) fn open(seal: &mut Seal, body: &[u8]) -> Result<String, FrameError> {
     let (signature, sealed) = parts(body).ok_or(FrameError::Damaged)?;
     let mut text = sealed.to_vec();
@@ -48,7 +48,7 @@ pub(super) fn open(seal: &mut Seal, body: &[u8]) -> Result<String, FrameError> {
     String::from_utf8(text).map_err(|_not_utf8| FrameError::Damaged)
 }
 
-/// Returns the signature and the encrypted text of a body.
+/// Returns the signature and the ciphertext of a body.
 fn parts(body: &[u8]) -> Option<(&[u8], &[u8])> {
     const DATA: &[u8] = b"application/octet-stream\r\n";
     let start = body.windows(DATA.len()).position(|part| part == DATA)?;
@@ -71,7 +71,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_frame_is_the_one_that_hosts_read() {
+    fn frames_messages_in_the_expected_format() {
         let mut keys = Seal::of_client(&[1; 16]);
 
         let body = seal(&mut keys, "<s/>");
@@ -90,7 +90,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_body_makes_it_panic(at in 0_usize..300, byte: u8, cut in 0_usize..300) {
+        fn malformed_bodies_do_not_panic(at in 0_usize..300, byte: u8, cut in 0_usize..300) {
             let mut keys = Seal::of_client(&[1; 16]);
             let mut body = seal(&mut keys, "<s:Envelope/>");
             if let Some(place) = body.get_mut(at) {

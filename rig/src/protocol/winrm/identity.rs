@@ -1,7 +1,8 @@
-//! The client certificate of a login.
+//! Client certificate authentication.
 //!
-//! By default, Windows requests the certificate after the handshake: by renegotiation in TLS 1.2, by post-handshake
-//! authentication in TLS 1.3. rustls implements neither, so the listener must request it during the handshake.
+//! By default, Windows requests the certificate after the handshake, using renegotiation in TLS 1.2
+//! and post-handshake authentication in TLS 1.3. rustls implements neither, so the listener must
+//! request the certificate during the handshake.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -18,11 +19,9 @@ use zeroize::Zeroizing;
 
 use super::WinRmError;
 
-/// Reads the client certificate and its key; `None` if the settings have no certificate.
+/// Reads the client certificate and its key. Returns `None` if no certificate is configured.
 ///
-/// # Errors
-///
-/// Fails if a file cannot be read or parsed, or if the key does not belong to the certificate.
+/// Fails if a file cannot be read or parsed, or if the key does not match the certificate.
 pub(super) fn load(tls: &WinRmTls) -> Result<Option<Arc<CertifiedKey>>, WinRmError> {
     let Some(certificate_path) = &tls.client_certificate else {
         return Ok(None);
@@ -37,7 +36,7 @@ pub(super) fn load(tls: &WinRmTls) -> Result<Option<Arc<CertifiedKey>>, WinRmErr
         let reason = "it contains no certificate in PEM format";
         return Err(unusable(certificate_path, reason));
     }
-    // Other errors of the parser can quote lines of the key.
+    // Do not show the parser's error, because it can quote lines of the key.
     let key = PrivateKeyDer::from_pem_slice(&read(key_path)?).map_err(|error| match error {
         pem::Error::NoItemsFound => unusable(key_path, "it contains no unencrypted private key"),
         _ => unusable(key_path, "it is encrypted, or its PEM format is damaged"),
@@ -73,7 +72,7 @@ pub(super) struct Offer {
 }
 
 impl Offer {
-    /// Adds an offer to the settings of one connection.
+    /// Installs the certificate resolver in the TLS settings of one connection.
     pub(super) fn add(identity: &Arc<CertifiedKey>, settings: &mut ClientConfig) -> Arc<Self> {
         let offer = Arc::new(Self {
             identity: Arc::clone(identity),

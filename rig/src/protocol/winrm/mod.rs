@@ -1,36 +1,36 @@
-//! Windows Remote Management: commands over HTTP (MS-WSMV), as a stock Windows host takes them.
+//! A Windows Remote Management client (MS-WSMV) that works with the default settings of Windows.
 //!
-//! Without TLS, messages are encrypted with the keys of an NTLM login; nothing ever falls back to
+//! Without TLS, messages are encrypted with the NTLM session keys; the client never falls back to
 //! plain text. A request that may have reached the host is never repeated.
 //!
-//! | module | holds |
+//! | module | contents |
 //! |---|---|
-//! | `error` | why it cannot be reached, and what an administrator does then |
-//! | `ntlm` | logins without sending the password, and their keys |
-//! | `frame` | encrypted messages in HTTP |
-//! | `soap` | the messages: what is asked, and what comes back |
-//! | `tls` | which certificates are trusted |
+//! | `error` | connection errors and hints |
+//! | `ntlm` | NTLM authentication and session keys |
+//! | `frame` | HTTP framing of encrypted messages |
+//! | `soap` | requests and responses |
+//! | `tls` | server certificate verification |
 //! | `identity` | the client certificate |
-//! | `dial` | streams to hosts, proxies, bastion hosts |
-//! | `accounts` | how a wrong password does not lock an account |
-//! | `lane`, `lanes` | HTTP connections |
+//! | `dial` | TCP connections, proxies, bastion hosts |
+//! | `accounts` | prevention of account lockout |
+//! | `http`, `pool` | HTTP connections |
 //! | `shell`, `process`, `connection` | commands |
-//! | `typing` | interactive commands |
+//! | `line_editor` | interactive commands |
 
 mod accounts;
 mod connection;
 mod dial;
 mod error;
 mod frame;
+mod http;
 mod identity;
-mod lane;
-mod lanes;
+mod line_editor;
 mod ntlm;
+mod pool;
 mod process;
 mod shell;
 mod soap;
 mod tls;
-mod typing;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -44,8 +44,8 @@ pub use ntlm::ChallengeError;
 
 use self::accounts::Accounts;
 use self::connection::WinRmConnection;
-use self::lane::Refusal;
-use self::lanes::{Lanes, Login};
+use self::http::RequestError;
+use self::pool::{Login, Pool};
 use self::shell::Shell;
 use self::tls::Trust;
 use super::handshakes::Handshakes;
@@ -55,24 +55,25 @@ use crate::connection::{
     ConnectError, Connection, ConnectionDetails, Connector, Endpoint, Unprepared,
 };
 
-/// What the server calls itself. Only Windows has it.
+/// The server identification to report. WinRM exists only on Windows, so it is constant.
 const SERVER: &str = "Microsoft-HTTPAPI/2.0";
 
-/// How long things may take.
+/// Timeouts for WinRM operations.
 #[derive(Debug, Clone, Copy)]
 pub struct WinRmTimeouts {
-    /// The TLS handshake, and the login.
+    /// Timeout for the TLS handshake, and for the login.
     pub login: Duration,
-    /// How long a host waits for output of a command before it reports that there is none.
+    /// Time that the host waits for command output before it reports that there is none.
     pub output: Duration,
-    /// How long a host may work on another request.
+    /// Operation timeout for creating a shell, starting a command and sending input.
     pub request: Duration,
-    /// How long a host may take to end something.
-    pub good_bye: Duration,
-    /// How much later than expected a response may arrive before the connection counts as lost.
+    /// Operation timeout for signalling a command and deleting a shell.
+    pub cleanup: Duration,
+    /// Extra time to wait for a response after the operation timeout, before the connection counts
+    /// as lost.
     pub slack: Duration,
-    /// How long an interrupted command has to end by itself.
-    pub patience: Duration,
+    /// Time for an interrupted command to exit before it is terminated.
+    pub interrupt_grace: Duration,
 }
 
 impl Default for WinRmTimeouts {
@@ -80,29 +81,27 @@ impl Default for WinRmTimeouts {
         Self {
             login: Duration::from_secs(30),
             output: Duration::from_secs(20),
-            // The longest that a stock host allows (`MaxTimeoutms`).
+            // The maximum that Windows allows by default (`MaxTimeoutms`).
             request: Duration::from_secs(60),
-            good_bye: Duration::from_secs(10),
+            cleanup: Duration::from_secs(10),
             slack: Duration::from_secs(10),
-            patience: Duration::from_secs(2),
+            interrupt_grace: Duration::from_secs(2),
         }
     }
 }
 
-/// What connections are made with.
+/// Settings for a [`WinRmConnector`].
 pub struct WinRmOptions {
-    /// Opens streams to hosts.
     pub dialer: Arc<dyn Dialer>,
-    /// Tells the time.
+    /// Provides the timestamps for NTLM.
     pub clock: WallClock,
-    /// How many connections may be made at the same time.
+    /// Maximum number of concurrent handshakes.
     pub handshakes: usize,
-    /// How long things may take.
     pub timeouts: WinRmTimeouts,
 }
 
 impl WinRmOptions {
-    /// Returns what is usual.
+    /// Creates options with the default limits and timeouts.
     pub fn new(dialer: Arc<dyn Dialer>, clock: WallClock) -> Self {
         Self {
             dialer,
@@ -113,7 +112,7 @@ impl WinRmOptions {
     }
 }
 
-/// What the connections to all hosts share.
+/// State shared by the connections to all hosts.
 struct Shared {
     dialer: Arc<dyn Dialer>,
     trust: Trust,
@@ -123,14 +122,13 @@ struct Shared {
     timeouts: WinRmTimeouts,
 }
 
-/// Connects to hosts by Windows Remote Management; cheap to clone.
+/// Connects to hosts over WinRM. Cheap to clone.
 #[derive(Clone)]
 pub struct WinRmConnector {
     shared: Arc<Shared>,
 }
 
 impl WinRmConnector {
-    /// Makes a connector.
     pub fn new(options: WinRmOptions) -> Self {
         let shared = Shared {
             dialer: options.dialer,
@@ -145,7 +143,7 @@ impl WinRmConnector {
         }
     }
 
-    /// Finds what is wrong with hosts before any of them is connected to.
+    /// Validates the settings of all endpoints without connecting.
     pub fn prepare(&self, endpoints: &[WinRmEndpoint]) -> Vec<Unprepared> {
         let checked = endpoints.iter().enumerate();
         let wrong = checked.filter_map(|(index, endpoint)| {
@@ -155,7 +153,7 @@ impl WinRmConnector {
         wrong.collect()
     }
 
-    /// Returns the login of a host, if it can be connected to as it is described.
+    /// Validates the settings of an endpoint, and returns its authentication method.
     fn check(&self, endpoint: &WinRmEndpoint) -> Result<Login, WinRmError> {
         if endpoint.use_https {
             self.shared.trust.settings(&endpoint.tls)?;
@@ -173,33 +171,32 @@ impl WinRmConnector {
 
     async fn open(&self, endpoint: &WinRmEndpoint) -> Result<WinRmConnection, ConnectError> {
         let login = self.check(endpoint)?;
-        let lanes = Arc::new(Lanes::new(
-            Arc::clone(&self.shared),
-            endpoint,
-            login.clone(),
-        ));
-        lanes.keep(lanes.open().await?);
-        // A basic login is proven by the first request; NTLM has its own messages.
-        let turn = match &login {
+        let pool = Arc::new(Pool::new(Arc::clone(&self.shared), endpoint, login.clone()));
+        pool.keep(pool.open().await?);
+        // With basic authentication, the first request verifies the password. NTLM has already
+        // verified it in its handshake.
+        let permit = match &login {
             Login::Basic(password) => {
                 let accounts = &self.shared.accounts;
                 Some(
                     accounts
-                        .turn(&endpoint.user, password, &lanes.target)
+                        .permit(&endpoint.user, password, &pool.target)
                         .await?,
                 )
             }
             Login::Ntlm(_) | Login::Certificate => None,
         };
-        let shell = match (Shell::create(&lanes).await, turn) {
-            (Ok(shell), turn) => {
-                if let Some(turn) = turn {
-                    turn.accepted();
+        let shell = match (Shell::create(&pool).await, permit) {
+            (Ok(shell), permit) => {
+                if let Some(permit) = permit {
+                    permit.accepted();
                 }
                 shell
             }
-            (Err(Refusal::Password), Some(turn)) => return Err(turn.refused().await.into()),
-            (Err(refusal), _) => return Err(lanes.explain(refusal).into()),
+            (Err(RequestError::Password), Some(permit)) => {
+                return Err(permit.refused().await.into());
+            }
+            (Err(failure), _) => return Err(pool.explain(failure).into()),
         };
         let kind = match login {
             Login::Basic(_) => "password",
@@ -208,7 +205,7 @@ impl WinRmConnector {
         };
         let details = ConnectionDetails {
             server: Some(SERVER.to_owned()),
-            target: Some(lanes.target.clone()),
+            target: Some(pool.target.clone()),
             user: Some(endpoint.user.clone()),
             through: endpoint
                 .bastion

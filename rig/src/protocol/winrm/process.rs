@@ -1,4 +1,4 @@
-//! A command on a host: its input goes there in pieces, its output is asked for until it ends.
+//! Drives a remote command: sends its input in chunks, and polls for output until it exits.
 
 use std::sync::Arc;
 use std::task::Poll;
@@ -9,58 +9,54 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream, duplex};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::timeout;
 
-use super::lane::Refusal;
+use super::http::RequestError;
 use super::shell::Shell;
 use super::soap::{self, Request, Signal};
 use crate::connection::{ConnectionError, ExitStatus, Process};
 
-/// How much input goes in one message: with what is around it, as much as a stock host takes
-/// (`MaxEnvelopeSizekb`, 500).
-const LARGEST_INPUT: usize = 360_000;
-/// The same for hosts that take less.
+/// Maximum input size per message. With encoding and envelope, this fits the default
+/// `MaxEnvelopeSizekb` of 500.
+const MAX_INPUT: usize = 360_000;
+/// Maximum input size per message for hosts with a lower limit.
 const SMALL_INPUT: usize = 100_000;
-/// How much output is buffered.
+/// Buffer size of each output stream.
 const OUTPUT: usize = 256 << 10;
 
-/// How long output is not asked for, in case there is input. Both at the same time take two connections, and each
-/// costs a login.
+/// Time to wait for input before polling for output. Doing both concurrently needs a second
+/// connection, and therefore a second login.
 const GRACE: Duration = Duration::from_millis(20);
-/// How long the first piece of input may take before output is asked for all the same: a command may take no more
-/// before its output is read.
+/// Maximum time that sending the first input chunk may delay polling for output. A command may stop
+/// reading input until its output is consumed.
 const FIRST_INPUT: Duration = Duration::from_secs(1);
 
-/// How far the input of a command is.
+/// Progress of the first input chunk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Input {
-    /// There was none.
+    /// No input has been written yet.
     Awaited,
-    /// The first piece is on its way.
+    /// The first chunk is being sent.
     Sent,
-    /// The host has the first piece.
+    /// The host has received the first chunk.
     Taken,
 }
 
-/// A command that runs on a host.
 struct Running {
     shell: Arc<Shell>,
     command: String,
 }
 
-/// Manages a command; returns its streams. Each message on `interrupts` interrupts it.
-pub(super) fn attend(
-    shell: Arc<Shell>,
-    command: String,
-    interrupts: mpsc::Receiver<()>,
-) -> Process {
-    let (stdin, input) = duplex(LARGEST_INPUT);
+/// Spawns a task that drives a command, and returns the command's streams. Each message on
+/// `interrupts` sends Ctrl-C.
+pub(super) fn spawn(shell: Arc<Shell>, command: String, interrupts: mpsc::Receiver<()>) -> Process {
+    let (stdin, input) = duplex(MAX_INPUT);
     let (output, stdout) = duplex(OUTPUT);
     let (errors, stderr) = duplex(OUTPUT);
-    let (tell, told) = oneshot::channel();
+    let (sender, receiver) = oneshot::channel();
     shell.begin();
     let running = Running { shell, command };
-    tokio::spawn(running.run((input, output, errors), interrupts, tell));
+    tokio::spawn(running.run((input, output, errors), interrupts, sender));
     let exit = async move {
-        told.await.unwrap_or_else(|_gone| {
+        receiver.await.unwrap_or_else(|_gone| {
             Err(ConnectionError::Lost {
                 reason: "it was closed here".to_owned(),
             })
@@ -74,11 +70,11 @@ pub(super) fn attend(
     }
 }
 
-/// Returns what a refusal means for a command.
-pub(super) fn explain(refusal: Refusal) -> ConnectionError {
-    let reason = refusal.to_string();
-    match refusal {
-        Refusal::Fault(fault) if fault.is_quota() => ConnectionError::Quota { reason },
+/// Converts a failed request into the error of a command.
+pub(super) fn explain(failure: RequestError) -> ConnectionError {
+    let reason = failure.to_string();
+    match failure {
+        RequestError::Fault(fault) if fault.is_quota() => ConnectionError::Quota { reason },
         _ => ConnectionError::Lost { reason },
     }
 }
@@ -88,48 +84,53 @@ impl Running {
         self,
         (input, stdout, stderr): (DuplexStream, DuplexStream, DuplexStream),
         mut interrupts: mpsc::Receiver<()>,
-        mut tell: oneshot::Sender<Result<ExitStatus, ConnectionError>>,
+        mut sender: oneshot::Sender<Result<ExitStatus, ConnectionError>>,
     ) {
-        let (tell_input, input_told) = watch::channel(Input::Awaited);
-        let feeding = self.feed(input, &tell_input);
-        let hearing = async {
-            let mut told = input_told;
-            let sent = told.wait_for(|input| *input != Input::Awaited);
+        let (progress_sender, progress_receiver) = watch::channel(Input::Awaited);
+        let feeding = self.feed(input, &progress_sender);
+        let receiving = async {
+            let mut receiver = progress_receiver;
+            let sent = receiver.wait_for(|input| *input != Input::Awaited);
             if timeout(GRACE, sent).await.is_ok() {
-                // Then request output, even if the input is still being sent.
-                let _ = timeout(FIRST_INPUT, told.wait_for(|input| *input == Input::Taken)).await;
+                // After the timeout, poll for output even if the input is still being sent.
+                let _ = timeout(
+                    FIRST_INPUT,
+                    receiver.wait_for(|input| *input == Input::Taken),
+                )
+                .await;
             }
-            self.hear(stdout, stderr).await
+            self.forward_output(stdout, stderr).await
         };
-        tokio::pin!(feeding, hearing);
+        tokio::pin!(feeding, receiving);
         let mut is_fed = false;
         let ended = loop {
             tokio::select! {
-                ended = &mut hearing => break Some(ended),
+                ended = &mut receiving => break Some(ended),
                 fed = &mut feeding, if !is_fed => match fed {
                     Ok(()) => is_fed = true,
-                    Err(refusal) => break Some(Err(refusal)),
+                    Err(failure) => break Some(Err(failure)),
                 },
                 Some(()) = interrupts.recv() => self.signal(Signal::Interrupt).await,
-                () = tell.closed() => break None,
+                () = sender.closed() => break None,
             }
         };
         let Some(ended) = ended else {
             // The caller has dropped the command: interrupt it, and give it time to exit.
             self.signal(Signal::Interrupt).await;
-            let patience = self.shell.lanes.patience();
-            // Whether it has ended or not, terminate it.
-            let _ = timeout(patience, &mut hearing).await;
+            let interrupt_grace = self.shell.pool.interrupt_grace();
+            // Send the terminate signal even if the command has exited.
+            let _ = timeout(interrupt_grace, &mut receiving).await;
             self.signal(Signal::Terminate).await;
             self.shell.end();
             return;
         };
         self.shell.end();
-        // The caller may have dropped it in the meantime.
-        let _ = tell.send(ended.map_err(explain));
-        // A command keeps its place until it is signalled, or its shell is deleted. The last one waits for that: most
-        // shells run only one.
-        if let Some(before) = self.shell.leave(&self.command) {
+        // The caller may have dropped the receiver in the meantime.
+        let _ = sender.send(ended.map_err(explain));
+        // A finished command counts against the quota until it is signalled or its shell is
+        // deleted. Release only the previous command: most shells run just one, and its release can
+        // wait for the deletion.
+        if let Some(before) = self.shell.defer_release(&self.command) {
             self.signal_to(&before, Signal::Terminate).await;
         }
     }
@@ -138,30 +139,30 @@ impl Running {
         self.signal_to(&self.command, signal).await;
     }
 
-    /// Best effort: the command may have ended, or the connection.
+    /// Ignores errors, because the command may have exited or the connection may be closed.
     async fn signal_to(&self, command: &str, signal: Signal) {
         let request = Request::Signal {
             shell: &self.shell.id,
             command,
             signal,
         };
-        let _ = self.shell.lanes.ask(request).await;
+        let _ = self.shell.pool.send(request).await;
     }
 
-    /// Forwards output until the command has ended; returns its status.
-    async fn hear(
+    /// Forwards output until the command exits, and returns its exit status.
+    async fn forward_output(
         &self,
         mut stdout: DuplexStream,
         mut stderr: DuplexStream,
-    ) -> Result<ExitStatus, Refusal> {
+    ) -> Result<ExitStatus, RequestError> {
         loop {
             let request = Request::Receive {
                 shell: &self.shell.id,
                 command: &self.command,
             };
-            let answer = match self.shell.lanes.ask(request).await {
+            let answer = match self.shell.pool.send(request).await {
                 // No output yet.
-                Err(Refusal::Fault(fault)) if fault.is_time_out() => continue,
+                Err(RequestError::Fault(fault)) if fault.is_timeout() => continue,
                 answer => answer?,
             };
             let output = soap::output_of(&answer)?;
@@ -176,19 +177,19 @@ impl Running {
         }
     }
 
-    /// Sends what is written to the command, and its end.
+    /// Forwards input to the command, followed by EOF.
     async fn feed(
         &self,
         mut input: DuplexStream,
-        tell: &watch::Sender<Input>,
-    ) -> Result<(), Refusal> {
-        let mut most = LARGEST_INPUT;
+        sender: &watch::Sender<Input>,
+    ) -> Result<(), RequestError> {
+        let mut most = MAX_INPUT;
         let mut held = Vec::new();
         let mut is_end = false;
         while !is_end {
             is_end = gather(&mut input, &mut held).await;
-            if *tell.borrow() == Input::Awaited {
-                tell.send_replace(Input::Sent);
+            if *sender.borrow() == Input::Awaited {
+                sender.send_replace(Input::Sent);
             }
             let mut left = held.as_slice();
             loop {
@@ -199,22 +200,24 @@ impl Running {
                     input: piece,
                     is_end: is_end && rest.is_empty(),
                 };
-                let answer = self.shell.lanes.ask(request).await;
-                tell.send_replace(Input::Taken);
+                let answer = self.shell.pool.send(request).await;
+                sender.send_replace(Input::Taken);
                 match answer {
                     Ok(_) => left = rest,
-                    Err(Refusal::Fault(fault)) if fault.is_size() && most > SMALL_INPUT => {
+                    Err(RequestError::Fault(fault))
+                        if fault.is_too_large() && most > SMALL_INPUT =>
+                    {
                         most = SMALL_INPUT;
                         continue;
                     }
-                    // Whether it was taken is not known: sending it again could double it.
-                    Err(Refusal::Fault(fault)) if fault.is_time_out() => {
+                    // The host may have accepted the chunk, so a retry could duplicate it.
+                    Err(RequestError::Fault(fault)) if fault.is_timeout() => {
                         let reason = "the command does not read its input".to_owned();
-                        return Err(Refusal::Lost(reason));
+                        return Err(RequestError::Lost(reason));
                     }
-                    // The command has ended, or has closed its input.
-                    Err(Refusal::Fault(_)) => return Ok(()),
-                    Err(refusal) => return Err(refusal),
+                    // The command has exited or closed its input.
+                    Err(RequestError::Fault(_)) => return Ok(()),
+                    Err(failure) => return Err(failure),
                 }
                 if left.is_empty() {
                     break;
@@ -226,16 +229,16 @@ impl Running {
     }
 }
 
-/// Waits for input and takes all that is there; returns whether that was the end.
+/// Waits for input, then reads all available bytes. Returns whether EOF was reached.
 async fn gather(input: &mut DuplexStream, held: &mut Vec<u8>) -> bool {
     held.reserve(64 << 10);
-    // A local pipe has no errors; it only ends.
+    // Reading from an in-memory pipe cannot fail.
     if input.read_buf(held).await.unwrap_or_default() == 0 {
         return true;
     }
-    // Callers often write several pieces in a row, or close the stream right after one. Sending them in one
-    // message saves a round trip.
-    while held.len() < LARGEST_INPUT {
+    // Callers often write several chunks in a row, or close the stream right after a write.
+    // Combining these into one message saves a round trip.
+    while held.len() < MAX_INPUT {
         tokio::task::yield_now().await;
         let mut reading = std::pin::pin!(input.read_buf(held));
         match futures_util::poll!(&mut reading) {

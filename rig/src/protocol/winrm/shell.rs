@@ -1,15 +1,15 @@
-//! A shell on a host: commands run in it, and end with it.
+//! A remote WinRM shell, which contains commands and terminates them when it is deleted.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use super::lane::Refusal;
-use super::lanes::Lanes;
-use super::soap::{self, Request, Unreadable};
+use super::http::RequestError;
+use super::pool::Pool;
+use super::soap::{self, InvalidResponse, Request};
 
-/// A shell on a host. Left behind, it would count against the quota of the user.
+/// A remote shell. It is deleted on drop, because it counts against the user's quota.
 pub(super) struct Shell {
-    pub(super) lanes: Arc<Lanes>,
+    pub(super) pool: Arc<Pool>,
     pub(super) id: String,
     is_deleted: AtomicBool,
     commands: Mutex<Commands>,
@@ -18,22 +18,21 @@ pub(super) struct Shell {
 #[derive(Default)]
 struct Commands {
     running: usize,
-    /// One that has ended, and that the host still counts.
+    /// A finished command that still counts against the quota.
     ended: Option<String>,
 }
 
-impl From<Unreadable> for Refusal {
-    fn from(error: Unreadable) -> Self {
+impl From<InvalidResponse> for RequestError {
+    fn from(error: InvalidResponse) -> Self {
         Self::Lost(error.to_string())
     }
 }
 
 impl Shell {
-    /// Makes a shell.
-    pub(super) async fn create(lanes: &Arc<Lanes>) -> Result<Arc<Self>, Refusal> {
-        let made = lanes.ask(Request::Create).await?;
+    pub(super) async fn create(pool: &Arc<Pool>) -> Result<Arc<Self>, RequestError> {
+        let made = pool.send(Request::Create).await?;
         Ok(Arc::new(Self {
-            lanes: Arc::clone(lanes),
+            pool: Arc::clone(pool),
             id: soap::shell_of(&made)?,
             is_deleted: AtomicBool::new(false),
             commands: Mutex::default(),
@@ -44,30 +43,30 @@ impl Shell {
         self.commands.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Takes note of a command that runs.
+    /// Records that a command has started.
     pub(super) fn begin(&self) {
         self.commands().running += 1;
     }
 
-    /// Takes note that one has ended.
+    /// Records that a command has finished.
     pub(super) fn end(&self) {
         self.commands().running -= 1;
     }
 
-    /// Leaves an ended command to the host; returns the one that was left before.
-    pub(super) fn leave(&self, command: &str) -> Option<String> {
+    /// Defers the release of a finished command, and returns the previously deferred command.
+    pub(super) fn defer_release(&self, command: &str) -> Option<String> {
         self.commands().ended.replace(command.to_owned())
     }
 
-    /// Returns whether no command runs in it.
+    /// Returns whether no commands are running.
     pub(super) fn is_idle(&self) -> bool {
         self.commands().running == 0
     }
 
-    /// Deletes it, with all that runs in it.
+    /// Deletes the shell, which terminates its commands.
     pub(super) async fn delete(&self) {
         if !self.is_deleted.swap(true, Ordering::Relaxed) {
-            delete(&self.lanes, &self.id).await;
+            delete(&self.pool, &self.id).await;
         }
     }
 }
@@ -77,14 +76,14 @@ impl Drop for Shell {
         if self.is_deleted.swap(true, Ordering::Relaxed) {
             return;
         }
-        let (lanes, id) = (Arc::clone(&self.lanes), std::mem::take(&mut self.id));
+        let (pool, id) = (Arc::clone(&self.pool), std::mem::take(&mut self.id));
         if let Ok(runtime) = tokio::runtime::Handle::try_current() {
-            runtime.spawn(async move { delete(&lanes, &id).await });
+            runtime.spawn(async move { delete(&pool, &id).await });
         }
     }
 }
 
-/// Best effort: a host that cannot be reached deletes it by itself, after a while.
-async fn delete(lanes: &Lanes, shell: &str) {
-    let _ = lanes.ask(Request::Delete { shell }).await;
+/// Ignores errors: an unreachable host deletes the shell itself after the idle timeout.
+async fn delete(pool: &Pool, shell: &str) {
+    let _ = pool.send(Request::Delete { shell }).await;
 }

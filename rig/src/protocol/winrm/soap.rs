@@ -1,4 +1,4 @@
-//! The messages of Windows Remote Management (MS-WSMV): what is asked, and what comes back.
+//! Encodes WinRM requests and decodes the responses (MS-WSMV).
 
 use std::borrow::Cow;
 use std::time::Duration;
@@ -10,54 +10,54 @@ use roxmltree::{Document, Node};
 const SHELL: &str = "http://schemas.microsoft.com/wbem/wsman/1/windows/shell";
 const TRANSFER: &str = "http://schemas.xmlsoap.org/ws/2004/09/transfer";
 
-/// How large an answer may be; the default of hosts and of other clients.
-const LARGEST_ANSWER: u32 = 153_600;
+/// Maximum response size. Matches the default of hosts and other clients.
+const MAX_RESPONSE: u32 = 153_600;
 
-/// How long an idle shell is kept. If launchpad is killed, its shells count against the quota of the
-/// user until then.
+/// Idle timeout of a shell. If launchpad is killed, its shells count against the user's quota until
+/// they expire.
 const SHELL_IDLE: Duration = Duration::from_secs(900);
 
-/// What a host is asked to do.
+/// A WinRM operation.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Request<'a> {
-    /// Make a shell, in which commands run.
+    /// Create a shell.
     Create,
     /// Run a command line.
     Command { shell: &'a str, line: &'a str },
-    /// Take input of a command.
+    /// Send input to a command.
     Send {
         shell: &'a str,
         command: &'a str,
         input: &'a [u8],
         is_end: bool,
     },
-    /// Give the output of a command, as soon as there is any.
+    /// Wait for output from a command.
     Receive { shell: &'a str, command: &'a str },
-    /// Interrupt a command, or end it for good.
+    /// Interrupt or terminate a command.
     Signal {
         shell: &'a str,
         command: &'a str,
         signal: Signal,
     },
-    /// Remove a shell, and end what runs in it.
+    /// Delete a shell and terminate its commands.
     Delete { shell: &'a str },
 }
 
-/// How a command is stopped.
+/// A signal that stops a command.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Signal {
-    /// As Ctrl-C would.
+    /// Equivalent to Ctrl-C.
     Interrupt,
-    /// For good; also what frees the place of a command that has ended.
+    /// Kills a running command, or releases the resources of a finished command.
     Terminate,
 }
 
-/// What is the same in all messages to a host.
+/// The header values shared by all messages to a host.
 #[derive(Debug, Clone)]
 pub(super) struct Envelopes {
-    /// The address that the host is asked at.
+    /// The URL of the host's WinRM service.
     to: String,
-    /// The session, which ties the messages of this program together.
+    /// The session id, which correlates this client's messages.
     session: String,
 }
 
@@ -69,7 +69,8 @@ impl Envelopes {
         }
     }
 
-    /// Writes a request that the host answers within a time, if only to say that it has nothing.
+    /// Serialises a request. The host must respond within `limit`, if necessary with a timeout
+    /// fault.
     pub(super) fn write(&self, request: Request<'_>, limit: Duration) -> String {
         let (to, session, id) = (escaped(&self.to), &self.session, new_id());
         let (action, shell) = request.action();
@@ -83,12 +84,12 @@ impl Envelopes {
         let body = request.body();
         let seconds = limit.as_secs();
         format!(
-            r#"<s:Envelope xmlns:s="http://www.w3.org/2003/05/soap-envelope" xmlns:a="http://schemas.xmlsoap.org/ws/2004/08/addressing" xmlns:w="http://schemas.dmtf.org/wbem/wsman/1/wsman.xsd" xmlns:p="http://schemas.microsoft.com/wbem/wsman/1/wsman.xsd" xmlns:rsp="{SHELL}"><s:Header><a:To>{to}</a:To><a:ReplyTo><a:Address s:mustUnderstand="true">http://schemas.xmlsoap.org/ws/2004/08/addressing/role/anonymous</a:Address></a:ReplyTo><a:Action s:mustUnderstand="true">{action}</a:Action><w:MaxEnvelopeSize s:mustUnderstand="true">{LARGEST_ANSWER}</w:MaxEnvelopeSize><a:MessageID>{id}</a:MessageID><w:Locale s:mustUnderstand="false" xml:lang="en-US"/><p:DataLocale s:mustUnderstand="false" xml:lang="en-US"/><p:SessionId s:mustUnderstand="false">{session}</p:SessionId><w:OperationTimeout>PT{seconds}S</w:OperationTimeout><w:ResourceURI s:mustUnderstand="true">{SHELL}/cmd</w:ResourceURI>{selector}{options}</s:Header><s:Body>{body}</s:Body></s:Envelope>"#
+            r#"<s:Envelope xmlns:s="http://www.w3.org/2003/05/soap-envelope" xmlns:a="http://schemas.xmlsoap.org/ws/2004/08/addressing" xmlns:w="http://schemas.dmtf.org/wbem/wsman/1/wsman.xsd" xmlns:p="http://schemas.microsoft.com/wbem/wsman/1/wsman.xsd" xmlns:rsp="{SHELL}"><s:Header><a:To>{to}</a:To><a:ReplyTo><a:Address s:mustUnderstand="true">http://schemas.xmlsoap.org/ws/2004/08/addressing/role/anonymous</a:Address></a:ReplyTo><a:Action s:mustUnderstand="true">{action}</a:Action><w:MaxEnvelopeSize s:mustUnderstand="true">{MAX_RESPONSE}</w:MaxEnvelopeSize><a:MessageID>{id}</a:MessageID><w:Locale s:mustUnderstand="false" xml:lang="en-US"/><p:DataLocale s:mustUnderstand="false" xml:lang="en-US"/><p:SessionId s:mustUnderstand="false">{session}</p:SessionId><w:OperationTimeout>PT{seconds}S</w:OperationTimeout><w:ResourceURI s:mustUnderstand="true">{SHELL}/cmd</w:ResourceURI>{selector}{options}</s:Header><s:Body>{body}</s:Body></s:Envelope>"#
         )
     }
 }
 
-/// Returns a new random UUID, as messages name things.
+/// Returns a random UUID for use as a message or session id.
 fn new_id() -> String {
     let bits = rand::random::<u128>() & !(0xf << 76) & !(0b11 << 62) | (4 << 76) | (0b10 << 62);
     let hex = format!("{bits:032X}");
@@ -103,7 +104,7 @@ fn new_id() -> String {
 }
 
 impl Request<'_> {
-    /// Returns the action, and the shell that it is about.
+    /// Returns the action URI, and the id of the shell that the request applies to.
     fn action(&self) -> (String, Option<&str>) {
         match self {
             Self::Create => (format!("{TRANSFER}/Create"), None),
@@ -160,12 +161,12 @@ impl Request<'_> {
     }
 }
 
-/// Returns the options of a request. They belong into the header: elsewhere hosts ignore them.
+/// Returns the option set of a request. It must be in the header, or hosts ignore it.
 fn options(request: Request<'_>) -> String {
     let options: &[(&str, &str)] = match request {
-        // Output in UTF-8. The profile has the PATH of the user.
+        // Request UTF-8 output, and load the profile to get the user's PATH.
         Request::Create => &[("WINRS_NOPROFILE", "FALSE"), ("WINRS_CODEPAGE", "65001")],
-        // Input comes through a pipe, which has an end; a console has none.
+        // Use a pipe for input, because a console has no EOF.
         Request::Command { .. } => &[
             ("WINRS_CONSOLEMODE_STDIN", "FALSE"),
             ("WINRS_SKIP_CMD_SHELL", "FALSE"),
@@ -178,7 +179,7 @@ fn options(request: Request<'_>) -> String {
     format!("<w:OptionSet>{}</w:OptionSet>", options.collect::<String>())
 }
 
-/// Writes text as XML. What XML has no place for is left out.
+/// Escapes text for XML. Control characters that XML cannot represent are dropped.
 fn escaped(text: &str) -> Cow<'_, str> {
     let is_special = |c: char| matches!(c, '&' | '<' | '>' | '"') || (c < ' ' && c != '\t');
     if !text.contains(is_special) {
@@ -200,62 +201,60 @@ fn escaped(text: &str) -> Cow<'_, str> {
     Cow::Owned(written)
 }
 
-/// An answer that cannot be read.
+/// A response that is malformed or lacks a required element.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("its answer has no {missing}")]
-pub(super) struct Unreadable {
+pub(super) struct InvalidResponse {
     missing: &'static str,
 }
 
-/// What a host says when it does not do what it was asked to.
+/// A SOAP fault returned by a host.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Fault {
-    /// The number that Windows gives it.
+    /// The Windows error code.
     pub(super) code: Option<u32>,
-    /// The kind, such as `TimedOut`.
+    /// The fault subcode, such as `TimedOut`.
     pub(super) kind: String,
-    /// The message.
     pub(super) text: String,
 }
 
 impl Fault {
-    /// There was no output within the limit.
-    pub(super) fn is_time_out(&self) -> bool {
+    /// Returns whether the operation timed out, for example because there was no output.
+    pub(super) fn is_timeout(&self) -> bool {
         self.code == Some(2_150_858_793) || (self.code.is_none() && self.kind == "TimedOut")
     }
 
-    /// The shell or the command is not there any more.
+    /// Returns whether the shell or command no longer exists.
     pub(super) fn is_gone(&self) -> bool {
         self.code == Some(2_150_858_843)
     }
 
-    /// The user has the maximum number of shells.
+    /// Returns whether the user has reached the limit on shells.
     pub(super) fn is_shell_quota(&self) -> bool {
         self.code == Some(2_150_859_173)
     }
 
-    /// The user has started the maximum number of commands. Windows counts those of a shell until the
-    /// shell is deleted.
+    /// Returns whether the user has reached the limit on commands. Windows counts a shell's
+    /// commands until the shell is deleted.
     pub(super) fn is_operation_quota(&self) -> bool {
         self.code == Some(2_150_859_174)
     }
 
-    /// Some quota is exceeded.
+    /// Returns whether any quota is exceeded.
     pub(super) fn is_quota(&self) -> bool {
         self.is_shell_quota() || self.is_operation_quota() || self.kind == "QuotaLimit"
     }
 
-    /// The message was larger than the host takes.
-    pub(super) fn is_size(&self) -> bool {
+    /// Returns whether the message exceeded the host's size limit.
+    pub(super) fn is_too_large(&self) -> bool {
         self.kind == "EncodingLimit"
     }
 
-    /// The user may not do that.
     pub(super) fn is_access_denied(&self) -> bool {
         self.code == Some(5) || self.kind == "AccessDenied"
     }
 
-    /// Reads a fault; nothing where the answer is none.
+    /// Parses a fault. Returns `None` if the response is not a fault.
     pub(super) fn read(answer: &str) -> Option<Self> {
         let document = Document::parse(answer).ok()?;
         let fault = find(document.root(), "Fault")?;
@@ -290,17 +289,17 @@ fn find<'a, 'i>(node: Node<'a, 'i>, name: &str) -> Option<Node<'a, 'i>> {
     all.find(|one| one.is_element() && one.tag_name().name() == name)
 }
 
-/// Returns the text of an element and of those in it, in one line.
+/// Returns the text of an element and its descendants, on one line.
 fn text_of(node: Node<'_, '_>) -> String {
     let texts = node.descendants().filter(Node::is_text);
     let words = texts.flat_map(|one| one.text().unwrap_or_default().split_whitespace());
     words.collect::<Vec<_>>().join(" ")
 }
 
-/// Reads the name of the shell that was made.
-pub(super) fn shell_of(answer: &str) -> Result<String, Unreadable> {
-    let unreadable = Unreadable { missing: "shell" };
-    let document = Document::parse(answer).map_err(|_damaged| unreadable.clone())?;
+/// Extracts the shell id from the response to `Create`.
+pub(super) fn shell_of(answer: &str) -> Result<String, InvalidResponse> {
+    let invalid = InvalidResponse { missing: "shell" };
+    let document = Document::parse(answer).map_err(|_damaged| invalid.clone())?;
     let mut selectors = document.root().descendants().filter(|node| {
         node.tag_name().name() == "Selector" && node.attribute("Name") == Some("ShellId")
     });
@@ -310,15 +309,15 @@ pub(super) fn shell_of(answer: &str) -> Result<String, Unreadable> {
     found
         .map(text_of)
         .filter(|id| !id.is_empty())
-        .ok_or(unreadable)
+        .ok_or(invalid)
 }
 
-/// Reads the name of the command that was started.
-pub(super) fn command_of(answer: &str) -> Result<String, Unreadable> {
-    let unreadable = Unreadable { missing: "command" };
-    let document = Document::parse(answer).map_err(|_damaged| unreadable.clone())?;
+/// Extracts the command id from the response to `Command`.
+pub(super) fn command_of(answer: &str) -> Result<String, InvalidResponse> {
+    let invalid = InvalidResponse { missing: "command" };
+    let document = Document::parse(answer).map_err(|_damaged| invalid.clone())?;
     let found = find(document.root(), "CommandId").map(text_of);
-    found.filter(|id| !id.is_empty()).ok_or(unreadable)
+    found.filter(|id| !id.is_empty()).ok_or(invalid)
 }
 
 /// Output of a command.
@@ -326,15 +325,15 @@ pub(super) fn command_of(answer: &str) -> Result<String, Unreadable> {
 pub(super) struct Output {
     pub(super) stdout: Vec<u8>,
     pub(super) stderr: Vec<u8>,
-    /// How it has ended; nothing while it runs.
+    /// The exit code, or `None` while the command is running.
     pub(super) status: Option<u32>,
 }
 
-/// Reads output of a command.
-pub(super) fn output_of(answer: &str) -> Result<Output, Unreadable> {
-    let unreadable = |missing| Unreadable { missing };
-    let document = Document::parse(answer).map_err(|_damaged| unreadable("output"))?;
-    let response = find(document.root(), "ReceiveResponse").ok_or(unreadable("output"))?;
+/// Extracts the output and exit code from the response to `Receive`.
+pub(super) fn output_of(answer: &str) -> Result<Output, InvalidResponse> {
+    let invalid = |missing| InvalidResponse { missing };
+    let document = Document::parse(answer).map_err(|_damaged| invalid("output"))?;
+    let response = find(document.root(), "ReceiveResponse").ok_or(invalid("output"))?;
     let mut output = Output::default();
     for stream in response.children().filter(Node::is_element) {
         let into = match (stream.tag_name().name(), stream.attribute("Name")) {
@@ -345,7 +344,7 @@ pub(super) fn output_of(answer: &str) -> Result<Output, Unreadable> {
         let mut text = text_of(stream);
         text.retain(|c| c != ' ');
         let piece = STANDARD.decode(text);
-        into.extend(piece.map_err(|_damaged| unreadable("readable output"))?);
+        into.extend(piece.map_err(|_damaged| invalid("readable output"))?);
     }
     let state = find(response, "CommandState");
     let is_done = state
@@ -353,11 +352,11 @@ pub(super) fn output_of(answer: &str) -> Result<Output, Unreadable> {
         .is_some_and(|state| state.ends_with("/Done"));
     if is_done {
         let code = state.and_then(|state| find(state, "ExitCode")).map(text_of);
-        // Unsigned as a rule; a program of .NET may have said -1.
+        // Exit codes are usually unsigned, but a .NET program may return -1.
         let code = code.and_then(|code| code.parse::<i64>().ok());
-        let code = code.ok_or(unreadable("exit code"))?;
+        let code = code.ok_or(invalid("exit code"))?;
         let low = code & i64::from(u32::MAX);
-        output.status = Some(u32::try_from(low).map_err(|_wide| unreadable("exit code"))?);
+        output.status = Some(u32::try_from(low).map_err(|_wide| invalid("exit code"))?);
     }
     Ok(output)
 }

@@ -1,4 +1,4 @@
-//! TLS to a host: which certificates are trusted, and what a login is bound to.
+//! TLS for WinRM: certificate verification and channel binding.
 
 use std::collections::HashMap;
 use std::io;
@@ -28,19 +28,19 @@ use super::WinRmError;
 use super::identity::{self, Offer};
 use crate::connection::ByteStream;
 
-/// The settings of TLS, read once for all hosts that have the same.
+/// A cache of TLS settings, shared by hosts with the same configuration.
 #[derive(Default)]
 pub(super) struct Trust {
     known: Mutex<HashMap<WinRmTls, Arc<Settings>>>,
 }
 
-/// The settings of TLS for a host.
+/// The loaded TLS settings for a host.
 pub(super) struct Settings {
     client: ClientConfig,
     identity: Option<Arc<CertifiedKey>>,
 }
 
-/// What a certificate is checked for.
+/// The endpoint that a certificate is verified against.
 pub(super) struct Expected<'a> {
     pub(super) target: &'a str,
     pub(super) address: &'a str,
@@ -49,13 +49,10 @@ pub(super) struct Expected<'a> {
 }
 
 impl Trust {
-    /// Returns the settings for a host.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the certificates to trust, or the client certificate, cannot be read.
+    /// Returns the settings for a host. Fails if the CA certificates or the client certificate
+    /// cannot be read.
     pub(super) fn settings(&self, tls: &WinRmTls) -> Result<Arc<Settings>, WinRmError> {
-        // The name is checked for each connection: hosts share the rest.
+        // The server name is verified per connection, so it is not part of the cache key.
         let key = WinRmTls {
             server_name: None,
             ..tls.clone()
@@ -97,9 +94,12 @@ fn verifying(tls: &WinRmTls) -> Result<ClientConfig, WinRmError> {
         ));
     }
     let provider = Arc::new(aws_lc_rs::default_provider());
-    let usual = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), Arc::clone(&provider));
-    let verifier = Trusted {
-        usual: usual.build().map_err(|error| unusable(error.to_string()))?,
+    let standard =
+        WebPkiServerVerifier::builder_with_provider(Arc::new(roots), Arc::clone(&provider));
+    let verifier = Verifier {
+        standard: standard
+            .build()
+            .map_err(|error| unusable(error.to_string()))?,
         named: if file.is_some() { trusted } else { Vec::new() },
     };
     let settings = ClientConfig::builder_with_provider(provider)
@@ -116,15 +116,16 @@ fn from_file(path: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
     certificates.map_err(|error| error.to_string())
 }
 
-/// Trusts what the named certificates have signed, and themselves: `New-SelfSignedCertificate` can
-/// make one that says of itself that it signs others, and such a one is refused for a host.
+/// Trusts certificates signed by the configured CAs, and the configured certificates themselves.
+/// `New-SelfSignedCertificate` can create a certificate with the CA flag, which the standard
+/// verifier rejects as a server certificate.
 #[derive(Debug)]
-struct Trusted {
-    usual: Arc<WebPkiServerVerifier>,
+struct Verifier {
+    standard: Arc<WebPkiServerVerifier>,
     named: Vec<CertificateDer<'static>>,
 }
 
-impl ServerCertVerifier for Trusted {
+impl ServerCertVerifier for Verifier {
     fn verify_server_cert(
         &self,
         certificate: &CertificateDer<'_>,
@@ -134,15 +135,16 @@ impl ServerCertVerifier for Trusted {
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
         let checked = self
-            .usual
+            .standard
             .verify_server_cert(certificate, others, name, ocsp, now);
-        // It is checked after the time and before the signature, which is its own.
-        let signs_others = matches!(
+        // The CA flag is checked after the validity period and before the signature. The signature
+        // does not matter here, because the certificate itself is trusted.
+        let is_ca = matches!(
             &checked,
             Err(Error::InvalidCertificate(CertificateError::Other(why)))
                 if why.to_string().contains("CaUsedAsEndEntity")
         );
-        if signs_others && self.named.contains(certificate) {
+        if is_ca && self.named.contains(certificate) {
             verify_server_name(&ParsedCertificate::try_from(certificate)?, name)?;
             return Ok(ServerCertVerified::assertion());
         }
@@ -155,7 +157,7 @@ impl ServerCertVerifier for Trusted {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.usual
+        self.standard
             .verify_tls12_signature(message, certificate, signed)
     }
 
@@ -165,21 +167,19 @@ impl ServerCertVerifier for Trusted {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.usual
+        self.standard
             .verify_tls13_signature(message, certificate, signed)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.usual.supported_verify_schemes()
+        self.standard.supported_verify_schemes()
     }
 }
 
-/// Puts TLS over a stream.
+/// Performs the TLS handshake on a stream.
 ///
-/// # Errors
-///
-/// Fails with what is wrong with the certificate, or with the handshake. Also fails if the listener does not request
-/// the client certificate of the settings.
+/// Fails if the certificate is invalid, the handshake fails, or the listener does not request the
+/// configured client certificate.
 pub(super) async fn encrypt(
     stream: Box<dyn ByteStream>,
     settings: &Settings,
@@ -212,7 +212,7 @@ pub(super) async fn encrypt(
     }
 }
 
-/// Returns the TLS alert among the causes of an error, if a listener rejects client certificates with it.
+/// Searches the causes of an error for a TLS alert that indicates a rejected client certificate.
 pub(super) fn rejection(error: &(dyn std::error::Error + 'static)) -> Option<String> {
     use AlertDescription as Alert;
     let mut causes = std::iter::successors(Some(error), |error| error.source());
@@ -266,8 +266,8 @@ fn classify(error: &io::Error, expected: &Expected<'_>, name: &str) -> WinRmErro
     }
 }
 
-/// Returns what binds a login to a connection with this certificate (RFC 5929,
-/// `tls-server-end-point`), as NTLM sends it.
+/// Returns the NTLM channel binding hash for a server certificate (RFC 5929,
+/// `tls-server-end-point`).
 pub(super) fn binding(certificate: &CertificateDer<'_>) -> [u8; 16] {
     let hash = match signed_with(certificate) {
         Some(Hash::Sha384) => Sha384::digest(certificate).to_vec(),
@@ -275,14 +275,14 @@ pub(super) fn binding(certificate: &CertificateDer<'_>) -> [u8; 16] {
         Some(Hash::Sha256) | None => Sha256::digest(certificate).to_vec(),
     };
     let data = [b"tls-server-end-point:", hash.as_slice()].concat();
-    // Addresses of both sides, which are not named, come before the data (RFC 2744, 3.11).
+    // The data is preceded by the initiator and acceptor addresses, both empty (RFC 2744, 3.11).
     let mut all = vec![0; 16];
     all.extend_from_slice(&u32::try_from(data.len()).unwrap_or(0).to_le_bytes());
     all.extend_from_slice(&data);
     Md5::digest(&all).into()
 }
 
-/// The hash of a signature. MD5 and SHA-1 are replaced by SHA-256.
+/// The hash algorithm of a signature. MD5 and SHA-1 are replaced by SHA-256.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Hash {
     Sha256,
@@ -290,11 +290,11 @@ enum Hash {
     Sha512,
 }
 
-/// Returns the hash that a certificate was signed with; nothing for one that names none.
+/// Returns the hash algorithm of a certificate's signature, or `None` if it is not recognised.
 fn signed_with(certificate: &[u8]) -> Option<Hash> {
     let whole = AnyRef::from_der(certificate).ok()?;
     let mut reader = SliceReader::new(whole.value()).ok()?;
-    // What is signed comes first.
+    // Skip `tbsCertificate`.
     let _: AnyRef<'_> = reader.decode().ok()?;
     let algorithm: AlgorithmIdentifierRef<'_> = reader.decode().ok()?;
     hash_of(algorithm)
@@ -315,7 +315,7 @@ fn hash_of(algorithm: AlgorithmIdentifierRef<'_>) -> Option<Hash> {
         };
     }
     match algorithm.oid.to_string().as_str() {
-        // With RSA, with ECDSA.
+        // Each pair lists the RSA and the ECDSA identifier.
         "1.2.840.113549.1.1.12" | "1.2.840.10045.4.3.3" => Some(Hash::Sha384),
         "1.2.840.113549.1.1.13" | "1.2.840.10045.4.3.4" => Some(Hash::Sha512),
         "1.2.840.113549.1.1.11" | "1.2.840.10045.4.3.2" => Some(Hash::Sha256),

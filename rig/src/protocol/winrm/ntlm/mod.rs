@@ -1,7 +1,7 @@
-//! NTLMv2 (MS-NLMP): the three messages of a login, and the keys that come out of it.
+//! NTLMv2 (MS-NLMP): the three authentication messages and the session keys.
 //!
-//! Only what a host of today offers is spoken: Unicode, extended session security, 128 bits. A host
-//! that wants less is refused, because everything below can be read by others.
+//! Only the options of current Windows versions are supported: Unicode, extended session security
+//! and 128-bit keys. Hosts that offer less are rejected, because weaker encryption can be broken.
 
 mod pairs;
 mod seal;
@@ -18,7 +18,7 @@ pub(super) use seal::{Seal, SealError};
 
 const SIGNATURE: &[u8; 8] = b"NTLMSSP\0";
 
-/// Flags of a negotiation (MS-NLMP 2.2.2.5).
+/// Negotiation flags (MS-NLMP 2.2.2.5).
 mod flags {
     pub(super) const UNICODE: u32 = 0x0000_0001;
     pub(super) const REQUEST_TARGET: u32 = 0x0000_0004;
@@ -33,7 +33,7 @@ mod flags {
     pub(super) const KEY_EXCHANGE: u32 = 0x4000_0000;
     pub(super) const KEY_56: u32 = 0x8000_0000;
 
-    /// What this side offers.
+    /// The flags that the client offers.
     pub(super) const OFFERED: u32 = UNICODE
         | REQUEST_TARGET
         | SIGN
@@ -45,26 +45,26 @@ mod flags {
         | KEY_128
         | KEY_EXCHANGE
         | KEY_56;
-    /// What the host has to agree to.
+    /// The flags that the host must accept.
     pub(super) const REQUIRED: u32 =
         UNICODE | SIGN | SEAL | EXTENDED_SECURITY | KEY_128 | KEY_EXCHANGE;
 }
 
-/// Windows 10.0, revision 15 of NTLM: hosts read only the last byte.
+/// Windows 10.0, NTLM revision 15. Hosts read only the last byte.
 const VERSION: [u8; 8] = [10, 0, 0, 0, 0, 0, 0, 15];
 
-/// Why the answer of a host is not accepted.
+/// The reason why a host's challenge is rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ChallengeError {
-    /// It is not an NTLM challenge.
+    /// The message is not a valid NTLM challenge.
     #[error("its NTLM challenge is damaged")]
     Damaged,
-    /// It would agree only to what others can break.
+    /// The host offers only weak encryption.
     #[error("it offers no NTLMv2 with 128-bit keys")]
     Weak,
 }
 
-/// Who logs in.
+/// The credentials for a login.
 #[derive(Debug, Clone)]
 pub(super) struct Account {
     pub(super) domain: String,
@@ -73,11 +73,11 @@ pub(super) struct Account {
 }
 
 impl Account {
-    /// Reads the name of a user: `DOMAIN\user`, `user@domain` or `user`.
+    /// Parses a user name of the form `DOMAIN\user`, `user@domain` or `user`.
     pub(super) fn parse(name: &str, password: SecretString) -> Self {
-        // `user@domain` is sent as it is: only the domain knows which account that is.
+        // `user@domain` is sent unchanged, because only the domain can resolve it to an account.
         let (domain, user) = name.split_once('\\').unwrap_or(("", name));
-        // `.\user` is one of the host itself, where it looks first without a domain.
+        // `.\user` is a local account. With an empty domain, the host checks local accounts first.
         let domain = if domain == "." { "" } else { domain };
         Self {
             domain: domain.to_owned(),
@@ -86,7 +86,7 @@ impl Account {
         }
     }
 
-    /// The key that the host keeps of a password (NTOWFv2).
+    /// Derives the response key from the password (NTOWFv2).
     fn key(&self) -> Zeroizing<[u8; 16]> {
         let password = Zeroizing::new(utf16(self.password.expose_secret()));
         let hash: Zeroizing<[u8; 16]> = Zeroizing::new(Md4::digest(&*password).into());
@@ -95,36 +95,36 @@ impl Account {
     }
 }
 
-/// What this side chooses for one login; all of it is random but the time.
+/// The client's values for one login. All except the time are random.
 pub(super) struct Nonces {
     pub(super) client_challenge: [u8; 8],
     pub(super) session_key: Zeroizing<[u8; 16]>,
-    /// For hosts that tell no time: since 1601, in steps of 100 ns.
+    /// Timestamp in 100 ns intervals since 1601. Used if the challenge has no timestamp.
     pub(super) time: u64,
 }
 
-/// What a login is bound to.
+/// The service and channel bindings of a login.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Binding<'a> {
-    /// The service, `HTTP/name`.
+    /// The service principal name, `HTTP/name`.
     pub(super) service: &'a str,
-    /// The hash of what the TLS connection is known by; nothing without TLS.
+    /// The TLS channel binding hash, or `None` without TLS.
     pub(super) channel: Option<[u8; 16]>,
 }
 
-/// Returns the first message.
+/// Returns the NEGOTIATE message.
 pub(super) fn negotiate() -> Vec<u8> {
     let mut message = Vec::with_capacity(40);
     message.extend_from_slice(SIGNATURE);
     message.extend_from_slice(&1_u32.to_le_bytes());
     message.extend_from_slice(&flags::OFFERED.to_le_bytes());
-    // Neither domain nor workstation.
+    // The domain and workstation fields are empty.
     message.extend_from_slice(&[0; 16]);
     message.extend_from_slice(&VERSION);
     message
 }
 
-/// The answer of the host.
+/// The host's CHALLENGE message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Challenge {
     flags: u32,
@@ -133,11 +133,7 @@ pub(super) struct Challenge {
 }
 
 impl Challenge {
-    /// Reads the second message.
-    ///
-    /// # Errors
-    ///
-    /// Fails where it is damaged, or the host wants less security than there has to be.
+    /// Parses a CHALLENGE message. Fails if it is malformed or lacks a required security flag.
     pub(super) fn parse(message: &[u8]) -> Result<Self, ChallengeError> {
         let damaged = ChallengeError::Damaged;
         let is_challenge = message.starts_with(SIGNATURE) && number(message, 8) == Some(2);
@@ -157,14 +153,14 @@ impl Challenge {
     }
 }
 
-/// The third message, and the keys that both sides have then.
+/// The AUTHENTICATE message and the resulting session keys.
 pub(super) struct Login {
     pub(super) message: Vec<u8>,
     pub(super) seal: Seal,
 }
 
-/// Answers a challenge. `first` and `second` are the messages before: the third one vouches for
-/// them.
+/// Responds to a challenge. `first` and `second` are the NEGOTIATE and CHALLENGE messages, which
+/// the message integrity code (MIC) covers.
 pub(super) fn authenticate(
     account: &Account,
     challenge: &Challenge,
@@ -184,10 +180,10 @@ pub(super) fn authenticate(
     );
     let mut sealed_key = nonces.session_key.clone();
     rc4(&response.session_key).apply_keystream(&mut *sealed_key);
-    // Hosts that tell the time want no answer of the old kind.
+    // If the challenge has a timestamp, the LMv2 response must be all zeros.
     let old = match time {
         Some(_) => vec![0; 24],
-        None => old_response(&key, challenge.server_challenge, nonces.client_challenge),
+        None => lm_response(&key, challenge.server_challenge, nonces.client_challenge),
     };
     let payload = [
         utf16(&account.domain),
@@ -198,22 +194,23 @@ pub(super) fn authenticate(
         sealed_key.to_vec(),
     ];
     let flags = challenge.flags & (flags::OFFERED | flags::TARGET_INFO);
-    let mut message = third_message(&payload, flags);
+    let mut message = authenticate_message(&payload, flags);
     let check = hmac_md5(&*nonces.session_key, &[first, second, &message]);
-    message[CHECK..CHECK + 16].copy_from_slice(&check);
+    message[MIC_OFFSET..MIC_OFFSET + 16].copy_from_slice(&check);
     Login {
         message,
         seal: Seal::of_client(&nonces.session_key),
     }
 }
 
-/// Where the third message has its check (MIC), and where its payload begins.
-const CHECK: usize = 72;
-const PAYLOAD: usize = 88;
+/// Offsets of the MIC and the payload in the AUTHENTICATE message.
+const MIC_OFFSET: usize = 72;
+const PAYLOAD_OFFSET: usize = 88;
 
-/// Lays the third message out: domain, user, workstation, old response, response, key.
-fn third_message(payload: &[Vec<u8>; 6], flags: u32) -> Vec<u8> {
-    let mut offset = PAYLOAD;
+/// Serialises the AUTHENTICATE message. The payload consists of domain, user, workstation, LMv2
+/// response, NTLMv2 response and encrypted session key.
+fn authenticate_message(payload: &[Vec<u8>; 6], flags: u32) -> Vec<u8> {
+    let mut offset = PAYLOAD_OFFSET;
     let mut fields = payload.iter().map(|part| {
         let length = u16::try_from(part.len()).unwrap_or(u16::MAX).to_le_bytes();
         let at = u32::try_from(offset).unwrap_or(u32::MAX).to_le_bytes();
@@ -240,7 +237,7 @@ fn third_message(payload: &[Vec<u8>; 6], flags: u32) -> Vec<u8> {
     message
 }
 
-/// What proves the password, and the key that comes of it.
+/// The NTLMv2 response and the session base key.
 struct Response {
     proof: Vec<u8>,
     session_key: Zeroizing<[u8; 16]>,
@@ -268,15 +265,15 @@ fn response(
     }
 }
 
-/// The response that old hosts read (LMv2).
-fn old_response(key: &[u8; 16], server: [u8; 8], client: [u8; 8]) -> Vec<u8> {
+/// Computes the LMv2 response, which only old hosts read.
+fn lm_response(key: &[u8; 16], server: [u8; 8], client: [u8; 8]) -> Vec<u8> {
     let mut response = hmac_md5(key, &[&server, &client]).to_vec();
     response.extend_from_slice(&client);
     response
 }
 
 fn hmac_md5(key: &[u8], parts: &[&[u8]]) -> [u8; 16] {
-    // A key of any length will do.
+    // HMAC accepts keys of any length, so this cannot fail.
     let Ok(mut mac) = Hmac::<Md5>::new_from_slice(key) else {
         return [0; 16];
     };
@@ -287,7 +284,7 @@ fn hmac_md5(key: &[u8], parts: &[&[u8]]) -> [u8; 16] {
 }
 
 fn rc4(key: &[u8; 16]) -> Rc4 {
-    // The cipher repeats its key up to 256 bytes: twice the key is the same key.
+    // The RC4 key schedule repeats the key up to 256 bytes, so doubling it gives the same cipher.
     let mut twice = Zeroizing::new([0; 32]);
     twice[..16].copy_from_slice(key);
     twice[16..].copy_from_slice(key);
@@ -303,7 +300,7 @@ fn number(message: &[u8], at: usize) -> Option<u32> {
     Some(u32::from_le_bytes(bytes.try_into().ok()?))
 }
 
-/// Returns what a field of a message (length, room, place) names.
+/// Returns the payload that a field descriptor (length, maximum length, offset) refers to.
 fn field(message: &[u8], at: usize) -> Option<&[u8]> {
     let length = message.get(at..at + 2)?.try_into().ok()?;
     let start = usize::try_from(number(message, at + 4)?).ok()?;

@@ -1,4 +1,4 @@
-//! What a host says of itself in its challenge: pairs of a kind and a value (MS-NLMP 2.2.2.1).
+//! The target information in a challenge: attribute-value pairs (MS-NLMP 2.2.2.1).
 
 use super::{Binding, utf16};
 
@@ -8,15 +8,15 @@ const TIME: u16 = 7;
 const SERVICE: u16 = 9;
 const CHANNEL: u16 = 10;
 
-/// The third message has a check of all three.
-const HAS_CHECK: u32 = 2;
+/// Indicates that the AUTHENTICATE message contains a MIC.
+const HAS_MIC: u32 = 2;
 
-/// Pairs of a kind and a value, without the one that ends them.
+/// Attribute-value pairs, without the terminator.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Pairs(Vec<(u16, Vec<u8>)>);
 
 impl Pairs {
-    /// Reads pairs; nothing where they do not end.
+    /// Parses a list of pairs. Returns `None` if it is not terminated.
     pub(super) fn parse(mut bytes: &[u8]) -> Option<Self> {
         let mut pairs = Vec::new();
         loop {
@@ -37,18 +37,18 @@ impl Pairs {
         found.next().map(|(_, value)| value.as_slice())
     }
 
-    /// Returns the time of the host.
+    /// Returns the host's timestamp.
     pub(super) fn time(&self) -> Option<u64> {
         let value = self.value(TIME)?.try_into().ok()?;
         Some(u64::from_le_bytes(value))
     }
 
-    /// Returns the pairs as they go back, with what the login is bound to.
+    /// Serialises the pairs for the response, and adds the service and channel bindings.
     pub(super) fn bound(&self, binding: Binding<'_>) -> Vec<u8> {
         let mut pairs = self.0.clone();
         if self.time().is_some() {
             let flags = self.value(FLAGS).and_then(|value| value.try_into().ok());
-            let flags = flags.map_or(0, u32::from_le_bytes) | HAS_CHECK;
+            let flags = flags.map_or(0, u32::from_le_bytes) | HAS_MIC;
             pairs.retain(|(kind, _)| *kind != FLAGS);
             pairs.push((FLAGS, flags.to_le_bytes().to_vec()));
         }

@@ -1,4 +1,4 @@
-//! Messages that only both sides can read (MS-NLMP 3.4).
+//! NTLM message encryption and signing (MS-NLMP 3.4).
 
 use md5::{Digest as _, Md5};
 use rc4::{Rc4, StreamCipher as _};
@@ -6,15 +6,16 @@ use zeroize::Zeroizing;
 
 use super::{hmac_md5, rc4};
 
-/// How long the signature of a message is.
+/// Length of a message signature.
 pub(crate) const SIGNATURE: usize = 16;
 
-/// Why a message of the host is not accepted.
+/// A message from the host has an invalid signature.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the signature of an encrypted message is wrong")]
 pub(crate) struct SealError;
 
-/// The keys of a connection. Each message moves them on: none may be left out or repeated.
+/// The session keys of a connection. Each message advances the cipher state, so messages must not
+/// be skipped or repeated.
 pub(crate) struct Seal {
     ours: Direction,
     theirs: Direction,
@@ -42,7 +43,7 @@ impl Direction {
         }
     }
 
-    /// Signs a text; the cipher moves on.
+    /// Signs a message and advances the cipher state.
     fn sign(&mut self, text: &[u8]) -> [u8; SIGNATURE] {
         let sequence = self.sequence.to_le_bytes();
         let hash = hmac_md5(&*self.signing, &[&sequence, text]);
@@ -59,7 +60,7 @@ impl Direction {
 }
 
 impl Seal {
-    /// Returns the keys of the side that has logged in.
+    /// Derives the client's keys from the session key.
     pub(crate) fn of_client(session: &[u8; 16]) -> Self {
         Self {
             ours: Direction::new(session, "client", "server"),
@@ -67,19 +68,15 @@ impl Seal {
         }
     }
 
-    /// Encrypts a text in place; returns its signature.
+    /// Encrypts a message in place, and returns its signature.
     pub(crate) fn seal(&mut self, text: &mut [u8]) -> [u8; SIGNATURE] {
-        // The text goes through the cipher first, its signature after it.
+        // The message must be encrypted before its signature, because they share one keystream.
         let plain = Zeroizing::new(text.to_vec());
         self.ours.cipher.apply_keystream(text);
         self.ours.sign(&plain)
     }
 
-    /// Decrypts a text in place.
-    ///
-    /// # Errors
-    ///
-    /// Fails where its signature is not the one that it has to have.
+    /// Decrypts a message in place, and verifies its signature.
     pub(crate) fn open(&mut self, signature: &[u8], text: &mut [u8]) -> Result<(), SealError> {
         self.theirs.cipher.apply_keystream(text);
         let expected = self.theirs.sign(text);

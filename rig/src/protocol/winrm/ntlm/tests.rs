@@ -1,10 +1,10 @@
-//! The examples of MS-NLMP 4.2.4, and damaged messages.
+//! Tests with the vectors of MS-NLMP 4.2.4, and with malformed messages.
 
 use proptest::prelude::*;
 
 use super::*;
 
-/// The challenge of the host in the examples, and their account.
+/// The server and client challenges of the test vectors.
 const SERVER: [u8; 8] = [0x01, 0x23, 0x45, 0x67, 0x89, 0xab, 0xcd, 0xef];
 const CLIENT: [u8; 8] = [0xaa; 8];
 
@@ -26,7 +26,7 @@ fn names() -> Vec<u8> {
     .concat()
 }
 
-/// A second message with these pairs.
+/// Builds a CHALLENGE message with the given target information.
 fn challenge(flags: u32, target: &[u8]) -> Vec<u8> {
     let mut message = b"NTLMSSP\0\x02\0\0\0".to_vec();
     message.extend_from_slice(&[0; 8]);
@@ -42,7 +42,7 @@ fn challenge(flags: u32, target: &[u8]) -> Vec<u8> {
 }
 
 #[test]
-fn keys_and_responses_are_those_of_the_specification() {
+fn keys_and_responses_match_the_test_vectors() {
     let key = account().key();
     let response = response(&key, SERVER, CLIENT, 0, &names());
     let mut sealed = [0x55; 16];
@@ -58,7 +58,7 @@ fn keys_and_responses_are_those_of_the_specification() {
         "8de40ccadbc14a82f15cb0ad0de95ca3"
     );
     assert_eq!(hex::encode(sealed), "c5dad2544fc9799094ce1ce90bc9d03e");
-    let old = old_response(&key, SERVER, CLIENT);
+    let old = lm_response(&key, SERVER, CLIENT);
     assert_eq!(
         hex::encode(&old),
         "86c35097ac9cec102554764a57cccc19aaaaaaaaaaaaaaaa"
@@ -66,7 +66,7 @@ fn keys_and_responses_are_those_of_the_specification() {
 }
 
 #[test]
-fn sealed_messages_are_those_of_the_specification() {
+fn sealed_messages_match_the_test_vectors() {
     let mut seal = Seal::of_client(&[0x55; 16]);
     let mut text = utf16("Plaintext");
 
@@ -77,7 +77,7 @@ fn sealed_messages_are_those_of_the_specification() {
 }
 
 #[test]
-fn a_text_with_a_wrong_signature_is_refused() {
+fn rejects_a_message_with_an_invalid_signature() {
     let mut seal = Seal::of_client(&[0x55; 16]);
 
     assert_eq!(seal.open(&[0; 16], &mut [1, 2, 3]), Err(SealError));
@@ -117,11 +117,11 @@ fn a_login_is_bound_to_its_service_and_channel() {
     assert!(has(&pair(6, &[2, 0, 0, 0])));
     assert_eq!(field(&message, 12), Some(&[0; 24][..]));
     assert_eq!(field(&message, 36), Some(&utf16("User")[..]));
-    assert_ne!(message[CHECK..CHECK + 16], [0; 16]);
+    assert_ne!(message[MIC_OFFSET..MIC_OFFSET + 16], [0; 16]);
 }
 
 #[test]
-fn hosts_that_want_less_security_are_refused() {
+fn rejects_a_challenge_without_the_required_security_flags() {
     for missing in [flags::KEY_128, flags::EXTENDED_SECURITY, flags::SEAL] {
         let message = challenge(flags::REQUIRED & !missing, &names());
 
@@ -130,7 +130,7 @@ fn hosts_that_want_less_security_are_refused() {
 }
 
 #[test]
-fn names_are_read_as_windows_reads_them() {
+fn parses_windows_user_name_formats() {
     let read = |name: &str| {
         let account = Account::parse(name, SecretString::from(""));
         (account.domain, account.user)
@@ -146,7 +146,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(2000))]
 
     #[test]
-    fn no_challenge_makes_it_panic(
+    fn malformed_challenges_do_not_panic(
         flags in prop_oneof![Just(flags::REQUIRED), any::<u32>()],
         target in prop::collection::vec(any::<u8>(), 0..64),
         cut in 0_usize..128,

@@ -1,4 +1,4 @@
-//! Requests as hosts take them; answers as they come, whole and damaged.
+//! Tests for encoding requests, and for decoding valid and malformed responses.
 
 use proptest::prelude::*;
 
@@ -36,13 +36,13 @@ fn options_and_selectors_are_in_the_header() {
 }
 
 #[test]
-fn output_comes_with_its_status() {
+fn parses_output_and_exit_code() {
     let output = output_of(RECEIVED).unwrap();
 
     let expected = Output {
         stdout: b"hello".to_vec(),
         stderr: b"oops".to_vec(),
-        // As Windows names a program that Ctrl-C has ended.
+        // The Windows exit code of a program terminated by Ctrl-C.
         status: Some(0xc000_013a),
     };
     assert_eq!(output, expected);
@@ -51,14 +51,14 @@ fn output_comes_with_its_status() {
 }
 
 #[test]
-fn a_command_that_goes_on_has_no_status() {
+fn a_running_command_has_no_exit_code() {
     let running = RECEIVED.replace("CommandState/Done", "CommandState/Running");
 
     assert_eq!(output_of(&running).unwrap().status, None);
 }
 
 #[test]
-fn a_command_that_ends_without_a_status_is_not_a_success() {
+fn a_finished_command_without_an_exit_code_is_an_error() {
     let (before, rest) = RECEIVED.split_once("<rsp:ExitCode>").unwrap();
     let (_, after) = rest.split_once("</rsp:ExitCode>").unwrap();
 
@@ -66,10 +66,10 @@ fn a_command_that_ends_without_a_status_is_not_a_success() {
 }
 
 #[test]
-fn faults_have_their_number_and_their_words() {
+fn parses_the_code_and_message_of_a_fault() {
     let fault = Fault::read(FAULT).unwrap();
 
-    assert!(fault.is_time_out() && !fault.is_quota() && !fault.is_gone());
+    assert!(fault.is_timeout() && !fault.is_quota() && !fault.is_gone());
     assert_eq!(
         fault.to_string(),
         "The WS-Management service cannot complete the operation. (code 2150858793)"
@@ -93,7 +93,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(500))]
 
     #[test]
-    fn no_answer_makes_it_panic(
+    fn malformed_responses_do_not_panic(
         text in prop_oneof![Just(RECEIVED), Just(FAULT)],
         from in 0_usize..1200,
         length in 0_usize..40,
@@ -107,7 +107,7 @@ proptest! {
     }
 
     #[test]
-    fn any_line_arrives_as_it_is(line in "\\PC{0,40}") {
+    fn command_lines_round_trip_through_xml(line in "\\PC{0,40}") {
         let request = Request::Command { shell: "S", line: &line };
         let text = Envelopes::new(String::new()).write(request, Duration::from_secs(1));
         let document = Document::parse(&text).unwrap();

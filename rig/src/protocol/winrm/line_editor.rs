@@ -1,4 +1,5 @@
-//! Interactive commands. WinRM has no terminals, so launchpad echoes and edits the input itself, and sends complete lines.
+//! Line editing for interactive commands. WinRM has no terminals, so launchpad echoes and edits the
+//! input locally, and sends complete lines.
 
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream, duplex, empty};
 use tokio::sync::mpsc;
@@ -6,19 +7,19 @@ use tokio::sync::mpsc;
 use crate::command::power_shell::plain_errors;
 use crate::connection::Process;
 
-/// How much is read at a time, and waits at most.
-const PIECE: usize = 16 << 10;
+/// Size of the read and pipe buffers.
+const BUFFER_SIZE: usize = 16 << 10;
 
-/// What follows from a key.
+/// The effect of a key press.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Typed {
-    /// This is shown.
-    Shown(Vec<u8>),
-    /// This line goes to the command.
+enum KeyAction {
+    /// Echo these bytes.
+    Echo(Vec<u8>),
+    /// Send this line to the command.
     Line(Vec<u8>),
-    /// The command is interrupted.
+    /// Interrupt the command.
     Interrupt,
-    /// The input is over.
+    /// Close the command's input.
     End,
 }
 
@@ -26,13 +27,13 @@ enum Typed {
 #[derive(Debug, Default)]
 struct Editor {
     line: Vec<u8>,
-    /// The number of bytes received of an escape sequence (arrow keys).
+    /// Number of bytes received so far in an escape sequence, such as an arrow key.
     escape: usize,
 }
 
 impl Editor {
-    /// Takes a byte from a terminal in raw mode.
-    fn take(&mut self, byte: u8) -> Vec<Typed> {
+    /// Processes one byte from a terminal in raw mode.
+    fn take(&mut self, byte: u8) -> Vec<KeyAction> {
         if self.escape > 0 {
             let is_over = self.escape > 1 && (0x40..0x7f).contains(&byte);
             self.escape = if is_over { 0 } else { self.escape + 1 };
@@ -42,17 +43,17 @@ impl Editor {
             b'\r' | b'\n' => {
                 let mut line = std::mem::take(&mut self.line);
                 line.extend_from_slice(b"\r\n");
-                vec![Typed::Shown(b"\r\n".to_vec()), Typed::Line(line)]
+                vec![KeyAction::Echo(b"\r\n".to_vec()), KeyAction::Line(line)]
             }
             // Ctrl-C.
             0x03 => {
                 self.line.clear();
-                vec![Typed::Shown(b"^C\r\n".to_vec()), Typed::Interrupt]
+                vec![KeyAction::Echo(b"^C\r\n".to_vec()), KeyAction::Interrupt]
             }
-            // Ctrl-D, and Ctrl-Z, which means the same on Windows.
-            0x04 | 0x1a if self.line.is_empty() => vec![Typed::End],
+            // Ctrl-D, or its Windows equivalent Ctrl-Z.
+            0x04 | 0x1a if self.line.is_empty() => vec![KeyAction::End],
             0x08 | 0x7f => match self.erase() {
-                true => vec![Typed::Shown(b"\x08 \x08".to_vec())],
+                true => vec![KeyAction::Echo(b"\x08 \x08".to_vec())],
                 false => Vec::new(),
             },
             0x1b => {
@@ -62,12 +63,12 @@ impl Editor {
             0..0x20 => Vec::new(),
             _ => {
                 self.line.push(byte);
-                vec![Typed::Shown(vec![byte])]
+                vec![KeyAction::Echo(vec![byte])]
             }
         }
     }
 
-    /// Removes the last character; returns whether there was one.
+    /// Removes the last character. Returns `false` if the line is empty.
     fn erase(&mut self) -> bool {
         let is_start = |byte: &u8| byte & 0xc0 != 0x80;
         let start = self.line.iter().rposition(is_start);
@@ -76,10 +77,10 @@ impl Editor {
     }
 }
 
-/// Gives a command a terminal; `interrupt` takes Ctrl-C to it.
-pub(super) fn attend(process: Process, interrupt: mpsc::Sender<()>) -> Process {
-    let (stdin, typed) = duplex(PIECE);
-    let (shown, stdout) = duplex(PIECE);
+/// Adds line editing to a process. Ctrl-C is sent to `interrupt`.
+pub(super) fn spawn(process: Process, interrupt: mpsc::Sender<()>) -> Process {
+    let (stdin, typed) = duplex(BUFFER_SIZE);
+    let (shown, stdout) = duplex(BUFFER_SIZE);
     let Process {
         stdin: input,
         stdout: output,
@@ -89,7 +90,7 @@ pub(super) fn attend(process: Process, interrupt: mpsc::Sender<()>) -> Process {
     let errors = plain_errors(errors);
     tokio::spawn(async move {
         // The terminal may have been closed.
-        let _ = converse(typed, shown, (input, output, errors), interrupt).await;
+        let _ = relay(typed, shown, (input, output, errors), interrupt).await;
     });
     Process {
         stdin: Box::new(stdin),
@@ -105,7 +106,7 @@ type Streams = (
     Box<dyn tokio::io::AsyncRead + Send + Unpin>,
 );
 
-async fn converse(
+async fn relay(
     mut typed: DuplexStream,
     mut shown: DuplexStream,
     (input, mut output, mut errors): Streams,
@@ -113,7 +114,7 @@ async fn converse(
 ) -> std::io::Result<()> {
     let mut input = Some(input);
     let mut editor = Editor::default();
-    let (mut keys, mut out, mut err) = ([0; 256], vec![0; PIECE], vec![0; PIECE]);
+    let (mut keys, mut out, mut err) = ([0; 256], vec![0; BUFFER_SIZE], vec![0; BUFFER_SIZE]);
     let (mut has_output, mut has_errors) = (true, true);
     while has_output || has_errors {
         tokio::select! {
@@ -125,12 +126,12 @@ async fn converse(
                 for byte in &keys[..length] {
                     for one in editor.take(*byte) {
                         match (one, &mut input) {
-                            (Typed::Shown(text), _) => shown.write_all(&text).await?,
-                            (Typed::Line(line), Some(input)) => input.write_all(&line).await?,
-                            // If one is already pending, it is enough.
-                            (Typed::Interrupt, _) => drop(interrupt.try_send(())),
-                            (Typed::End, _) => input = None,
-                            (Typed::Line(_), None) => {}
+                            (KeyAction::Echo(text), _) => shown.write_all(&text).await?,
+                            (KeyAction::Line(line), Some(input)) => input.write_all(&line).await?,
+                            // If the channel is full, an interrupt is already pending.
+                            (KeyAction::Interrupt, _) => drop(interrupt.try_send(())),
+                            (KeyAction::End, _) => input = None,
+                            (KeyAction::Line(_), None) => {}
                         }
                     }
                 }
@@ -138,12 +139,12 @@ async fn converse(
             length = output.read(&mut out), if has_output => {
                 let length = length?;
                 has_output = length > 0;
-                shown.write_all(&with_returns(&out[..length])).await?;
+                shown.write_all(&to_crlf(&out[..length])).await?;
             }
             length = errors.read(&mut err), if has_errors => {
                 let length = length?;
                 has_errors = length > 0;
-                shown.write_all(&with_returns(&err[..length])).await?;
+                shown.write_all(&to_crlf(&err[..length])).await?;
             }
         }
     }
@@ -151,7 +152,7 @@ async fn converse(
 }
 
 /// Converts `\n` to `\r\n`, which a terminal in raw mode needs.
-fn with_returns(text: &[u8]) -> Vec<u8> {
+fn to_crlf(text: &[u8]) -> Vec<u8> {
     let mut shown = Vec::with_capacity(text.len());
     for byte in text {
         if *byte == b'\n' && shown.last() != Some(&b'\r') {
@@ -166,12 +167,12 @@ fn with_returns(text: &[u8]) -> Vec<u8> {
 mod tests {
     use super::*;
 
-    fn type_in(keys: &str) -> (String, Vec<Typed>) {
+    fn type_in(keys: &str) -> (String, Vec<KeyAction>) {
         let mut editor = Editor::default();
         let (mut shown, mut others) = (Vec::new(), Vec::new());
         for typed in keys.bytes().flat_map(|byte| editor.take(byte)) {
             match typed {
-                Typed::Shown(text) => shown.extend(text),
+                KeyAction::Echo(text) => shown.extend(text),
                 other => others.push(other),
             }
         }
@@ -179,22 +180,22 @@ mod tests {
     }
 
     #[test]
-    fn lines_are_corrected_before_they_are_sent() {
+    fn edits_lines_before_sending_them() {
         let (shown, others) = type_in("d\u{e9}x\x7f\x7fir\x1b[A\x1b[1;5C\r");
 
         assert_eq!(shown, "d\u{e9}x\x08 \x08\x08 \x08ir\r\n");
-        assert_eq!(others, [Typed::Line(b"dir\r\n".to_vec())]);
+        assert_eq!(others, [KeyAction::Line(b"dir\r\n".to_vec())]);
     }
 
     #[test]
-    fn control_keys_interrupt_and_end() {
+    fn ctrl_c_interrupts_and_ctrl_d_closes_the_input() {
         let (_, others) = type_in("half\x03\x7f\x04");
 
-        assert_eq!(others, [Typed::Interrupt, Typed::End]);
+        assert_eq!(others, [KeyAction::Interrupt, KeyAction::End]);
     }
 
     #[test]
-    fn lines_of_other_systems_begin_at_the_left() {
-        assert_eq!(with_returns(b"a\nb\r\nc"), b"a\r\nb\r\nc");
+    fn converts_lf_to_crlf() {
+        assert_eq!(to_crlf(b"a\nb\r\nc"), b"a\r\nb\r\nc");
     }
 }

@@ -1,13 +1,13 @@
-//! Clients that others have written, on `sim/winrm-host`.
+//! Tests third-party WinRM clients against `sim/winrm-host`.
 
 use std::path::Path;
 
 use tokio::process::Command;
 
 use crate::certificate::Certificate;
-use crate::peer::{PASSWORD, Peer, Wants, python};
+use crate::peer::{PASSWORD, Peer, PeerSettings, python};
 
-/// The clients, and the logins that each of them has.
+/// The combinations of client and authentication method to test.
 const CLIENTS: &[(&str, &str)] = &[
     ("pywinrm", "basic"),
     ("pywinrm", "ntlm"),
@@ -16,7 +16,7 @@ const CLIENTS: &[(&str, &str)] = &[
     ("pypsrp", "negotiate"),
 ];
 
-/// Returns the exit status of a client, and what it said.
+/// Runs a client, and returns its exit status and standard error.
 async fn run(client: &str, login: &str, peer: &Peer, password: &str) -> (Option<i32>, String) {
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../lab/src/client/winrm_clients.py");
     let output = Command::new(python())
@@ -41,8 +41,8 @@ async fn succeed(peer: &Peer, clients: &[(&str, &str)]) {
 
 #[tokio::test]
 #[ignore = "needs Python with pywinrm and pypsrp: `./dev clients winrm`"]
-async fn other_clients_run_commands_on_a_fresh_windows() {
-    let peer = Peer::own(Wants::default()).await;
+async fn other_clients_run_commands_with_default_server_settings() {
+    let peer = Peer::simulated(PeerSettings::default()).await;
 
     let with_ntlm = CLIENTS.iter().filter(|(_, login)| *login != "basic");
     succeed(&peer, &with_ntlm.copied().collect::<Vec<_>>()).await;
@@ -51,11 +51,11 @@ async fn other_clients_run_commands_on_a_fresh_windows() {
 #[tokio::test]
 #[ignore = "needs Python with pywinrm and pypsrp: `./dev clients winrm`"]
 async fn other_clients_run_commands_over_https() {
-    // Logins with NTLM have to be bound to their TLS connection there.
-    let peer = Peer::own(Wants {
+    // Over HTTPS, the server requires channel binding for NTLM.
+    let peer = Peer::simulated(PeerSettings {
         https: Some(Certificate::signed(&["127.0.0.1"])),
         has_basic: true,
-        ..Wants::default()
+        ..PeerSettings::default()
     })
     .await;
 
@@ -64,11 +64,11 @@ async fn other_clients_run_commands_over_https() {
 
 #[tokio::test]
 #[ignore = "needs Python with pywinrm and pypsrp: `./dev clients winrm`"]
-async fn other_clients_understand_that_a_password_is_wrong() {
-    let peer = Peer::own(Wants {
+async fn other_clients_report_a_wrong_password() {
+    let peer = Peer::simulated(PeerSettings {
         has_basic: true,
         allows_unencrypted: true,
-        ..Wants::default()
+        ..PeerSettings::default()
     })
     .await;
 

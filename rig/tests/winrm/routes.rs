@@ -1,4 +1,4 @@
-//! Hosts behind bastion hosts and proxies, and hosts that restart.
+//! Tests for bastion hosts, proxies and host restarts.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -30,7 +30,7 @@ async fn hosts_are_reached_through_a_bastion_host() {
     assert_eq!(details.through, ["127.0.0.1"]);
 }
 
-/// Starts a proxy that leads everybody to one port; returns its own.
+/// Starts a proxy that forwards all connections to port `to`, and returns the proxy's port.
 async fn proxy(to: u16, answer: &'static str) -> u16 {
     let listener = TcpListener::bind(("127.0.0.1", 0)).await.unwrap();
     let port = listener.local_addr().unwrap().port();
@@ -41,7 +41,7 @@ async fn proxy(to: u16, answer: &'static str) -> u16 {
                 asked.push(stream.read_u8().await.unwrap());
             }
             let asked = String::from_utf8(asked).unwrap();
-            // The name is the proxy's to resolve.
+            // The client must leave name resolution to the proxy.
             assert!(asked.starts_with("CONNECT win-1.example:5985 "), "{asked}");
             assert!(asked.contains("Basic YW5uYTpzZWNyZXQ="), "{asked}");
             stream.write_all(answer.as_bytes()).await.unwrap();
@@ -63,7 +63,7 @@ fn through(port: u16) -> Network {
 }
 
 #[tokio::test]
-async fn proxies_of_the_environment_are_used() {
+async fn uses_the_proxy_from_the_environment() {
     let peer = Peer::start().await;
     let endpoint = WinRmEndpoint {
         address: "win-1.example".to_owned(),
@@ -86,8 +86,9 @@ async fn proxies_of_the_environment_are_used() {
     assert!(!refused.to_string().contains("secret"), "{refused}");
 }
 
-/// Leads connections to a port for as long as the host is up, and breaks all others; returns its own port.
-async fn way_to_restarting(to: u16, is_up: watch::Receiver<bool>) -> u16 {
+/// Starts a relay to port `to` that drops all connections while `is_up` is false. Returns the
+/// relay's port.
+async fn interruptible_relay(to: u16, is_up: watch::Receiver<bool>) -> u16 {
     let listener = TcpListener::bind(("127.0.0.1", 0)).await.unwrap();
     let port = listener.local_addr().unwrap().port();
     tokio::spawn(async move {
@@ -106,24 +107,24 @@ async fn way_to_restarting(to: u16, is_up: watch::Receiver<bool>) -> u16 {
 }
 
 #[tokio::test]
-async fn a_host_that_restarts_has_to_be_connected_to_again() {
+async fn a_host_restart_marks_the_connection_as_closed() {
     let peer = Peer::start().await;
     let (power, is_up) = watch::channel(true);
     let endpoint = WinRmEndpoint {
-        port: way_to_restarting(peer.port, is_up).await,
+        port: interruptible_relay(peer.port, is_up).await,
         ..peer.endpoint()
     };
     let connection = connector().connect(&Endpoint::WinRm(endpoint)).await;
     let connection = connection.unwrap_or_else(|error| panic!("{error}"));
 
     power.send_replace(false);
-    // Each open connection of the relay has a receiver, and so has its listener.
+    // Each open relay connection holds a receiver, and the listener holds one more.
     while power.receiver_count() > 1 {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
     let started = connection.exec("hostname").await;
 
-    // Otherwise the next command would use it as well, and fail without any patience.
+    // Otherwise the next command would reuse the connection, and fail without any retries.
     assert!(started.is_err());
     assert!(!connection.is_open());
 }

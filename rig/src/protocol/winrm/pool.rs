@@ -1,6 +1,6 @@
-//! The HTTP connections to one host: as many as there are requests at the same time.
+//! The pool of HTTP connections to one host, with one connection per concurrent request.
 //!
-//! A login belongs to its connection, so a request goes only over one that is logged in.
+//! Authentication is per connection, so each one must log in before it carries requests.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -11,7 +11,7 @@ use secrecy::SecretString;
 use tokio::time::Instant;
 use zeroize::Zeroizing;
 
-use super::lane::{Lane, Refusal};
+use super::http::{HttpConnection, RequestError};
 use super::ntlm::{Account, Binding, Nonces};
 use super::soap::{Envelopes, Request};
 use super::tls::{self, Expected};
@@ -19,10 +19,10 @@ use super::{Shared, WinRmError};
 use crate::connection::{ByteStream, ConnectError};
 use crate::protocol::target;
 
-/// How long an idle connection is kept. Hosts close idle connections after two minutes.
-const KEPT: Duration = Duration::from_secs(60);
+/// Idle timeout for pooled connections. Hosts close idle connections after two minutes.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// How the connections to a host log in.
+/// The authentication method for a host.
 #[derive(Clone)]
 pub(super) enum Login {
     Basic(SecretString),
@@ -30,19 +30,19 @@ pub(super) enum Login {
     Certificate,
 }
 
-/// The HTTP connections to one host.
-pub(super) struct Lanes {
+/// The pool of HTTP connections to one host.
+pub(super) struct Pool {
     shared: Arc<Shared>,
     pub(super) endpoint: WinRmEndpoint,
     login: Login,
     pub(super) target: String,
     envelopes: Envelopes,
-    idle: Mutex<Vec<(Lane, Instant)>>,
-    /// A request got no answer: the host has to be connected to again.
+    idle: Mutex<Vec<(HttpConnection, Instant)>>,
+    /// Set when a request gets no response. The caller must then reconnect.
     is_broken: AtomicBool,
 }
 
-impl Lanes {
+impl Pool {
     pub(super) fn new(shared: Arc<Shared>, endpoint: &WinRmEndpoint, login: Login) -> Self {
         let target = target(&endpoint.address, endpoint.port);
         let scheme = if endpoint.use_https { "https" } else { "http" };
@@ -57,14 +57,14 @@ impl Lanes {
         }
     }
 
-    /// Returns whether every request has got an answer so far.
-    pub(super) fn is_whole(&self) -> bool {
+    /// Returns whether all requests so far have received a response.
+    pub(super) fn is_healthy(&self) -> bool {
         !self.is_broken.load(Ordering::Relaxed)
     }
 
-    /// Returns how long an interrupted command has to end by itself.
-    pub(super) fn patience(&self) -> Duration {
-        self.shared.timeouts.patience
+    /// Returns the grace period for an interrupted command to exit.
+    pub(super) fn interrupt_grace(&self) -> Duration {
+        self.shared.timeouts.interrupt_grace
     }
 
     /// Closes the idle connections.
@@ -73,69 +73,65 @@ impl Lanes {
         self.kept().clear();
     }
 
-    fn kept(&self) -> std::sync::MutexGuard<'_, Vec<(Lane, Instant)>> {
+    fn kept(&self) -> std::sync::MutexGuard<'_, Vec<(HttpConnection, Instant)>> {
         self.idle.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Keeps a connection for the next request.
-    pub(super) fn keep(&self, lane: Lane) {
-        self.kept().push((lane, Instant::now()));
+    /// Returns a connection to the pool.
+    pub(super) fn keep(&self, connection: HttpConnection) {
+        self.kept().push((connection, Instant::now()));
     }
 
-    fn take(&self) -> Option<Lane> {
+    fn take(&self) -> Option<HttpConnection> {
         let mut idle = self.kept();
-        idle.retain(|(_, since)| since.elapsed() < KEPT);
-        idle.pop().map(|(lane, _)| lane)
+        idle.retain(|(_, since)| since.elapsed() < IDLE_TIMEOUT);
+        idle.pop().map(|(connection, _)| connection)
     }
 
-    /// Asks the host, over a connection that is free, or one more.
-    pub(super) async fn ask(&self, request: Request<'_>) -> Result<String, Refusal> {
+    /// Sends a request over an idle connection, or opens a new connection if none is idle.
+    pub(super) async fn send(&self, request: Request<'_>) -> Result<String, RequestError> {
         let times = &self.shared.timeouts;
         let limit = match request {
             Request::Receive { .. } => times.output,
-            Request::Signal { .. } | Request::Delete { .. } => times.good_bye,
+            Request::Signal { .. } | Request::Delete { .. } => times.cleanup,
             Request::Create | Request::Command { .. } | Request::Send { .. } => times.request,
         };
         let message = Zeroizing::new(self.envelopes.write(request, limit));
         loop {
             let kept = self.take();
             let is_new = kept.is_none();
-            let mut lane = match kept {
-                Some(lane) => lane,
+            let mut connection = match kept {
+                Some(connection) => connection,
                 None => match self.open().await {
-                    Ok(lane) => lane,
+                    Ok(connection) => connection,
                     Err(error) => {
                         self.is_broken.store(true, Ordering::Relaxed);
-                        return Err(Refusal::Lost(error.to_string()));
+                        return Err(RequestError::Lost(error.to_string()));
                     }
                 },
             };
-            // If there is no output, the host reports that within the limit.
+            // The host responds within the operation timeout, even if there is no output.
             let limit = limit + times.slack;
-            let asked = tokio::time::timeout(limit, lane.ask(&message)).await;
-            let asked = asked.unwrap_or_else(|_elapsed| {
-                Err(Refusal::Lost(format!(
+            let result = tokio::time::timeout(limit, connection.send(&message)).await;
+            let result = result.unwrap_or_else(|_elapsed| {
+                Err(RequestError::Lost(format!(
                     "no answer for {} s",
                     limit.as_secs()
                 )))
             });
-            match asked {
-                Ok(_) | Err(Refusal::Fault(_)) => self.keep(lane),
-                // The host has closed it in the meantime.
-                Err(Refusal::NotSent(_)) if !is_new => continue,
+            match result {
+                Ok(_) | Err(RequestError::Fault(_)) => self.keep(connection),
+                // The host closed the idle connection, so try another.
+                Err(RequestError::NotSent(_)) if !is_new => continue,
                 Err(_) => self.is_broken.store(true, Ordering::Relaxed),
             }
-            return asked;
+            return result;
         }
     }
 
-    /// Opens one more connection, and logs it in.
-    ///
-    /// # Errors
-    ///
-    /// Fails where the host cannot be reached, or refuses the login.
-    pub(super) async fn open(&self) -> Result<Lane, ConnectError> {
-        let _leave = self.shared.handshakes.anywhere().await;
+    /// Opens and authenticates a new connection.
+    pub(super) async fn open(&self) -> Result<HttpConnection, ConnectError> {
+        let _handshake = self.shared.handshakes.anywhere().await;
         let stream = self.shared.dialer.dial(&self.endpoint).await?;
         let limit = self.shared.timeouts.login;
         let late = |stage| WinRmError::NoAnswer {
@@ -144,23 +140,24 @@ impl Lanes {
             limit,
         };
         let securing = tokio::time::timeout(limit, self.secure(stream)).await;
-        let (mut lane, channel) = securing.map_err(|_elapsed| late("the TLS handshake"))??;
+        let (mut connection, channel) =
+            securing.map_err(|_elapsed| late("the TLS handshake"))??;
         let user = &self.endpoint.user;
         let password = match &self.login {
             Login::Ntlm(password) => password,
             Login::Basic(password) => {
-                lane.use_basic(user, password);
-                return Ok(lane);
+                connection.use_basic(user, password);
+                return Ok(connection);
             }
             Login::Certificate => {
-                lane.use_certificate();
-                return Ok(lane);
+                connection.use_certificate();
+                return Ok(connection);
             }
         };
-        let turn = self
+        let permit = self
             .shared
             .accounts
-            .turn(user, password, &self.target)
+            .permit(user, password, &self.target)
             .await?;
         let account = Account::parse(user, password.clone());
         let service = format!("HTTP/{}", self.endpoint.address);
@@ -169,25 +166,25 @@ impl Lanes {
             channel,
         };
         let nonces = self.nonces();
-        let login = lane.log_in(&account, binding, &nonces);
+        let login = connection.log_in(&account, binding, &nonces);
         match tokio::time::timeout(limit, login).await {
-            Ok(Ok(())) => turn.accepted(),
-            Ok(Err(Refusal::Password)) => return Err(turn.refused().await.into()),
-            Ok(Err(refusal)) => return Err(self.explain(refusal).into()),
+            Ok(Ok(())) => permit.accepted(),
+            Ok(Err(RequestError::Password)) => return Err(permit.refused().await.into()),
+            Ok(Err(failure)) => return Err(self.explain(failure).into()),
             Err(_elapsed) => return Err(late("the login").into()),
         }
-        Ok(lane)
+        Ok(connection)
     }
 
-    /// Puts TLS over a stream where it is wanted; returns also what a login is bound to.
+    /// Starts HTTP on a stream, over TLS if configured. Also returns the channel binding for NTLM.
     async fn secure(
         &self,
         stream: Box<dyn ByteStream>,
-    ) -> Result<(Lane, Option<[u8; 16]>), WinRmError> {
-        let broken = |refusal: Refusal| self.explain(refusal);
+    ) -> Result<(HttpConnection, Option<[u8; 16]>), WinRmError> {
+        let broken = |failure: RequestError| self.explain(failure);
         if !self.endpoint.use_https {
-            let lane = Lane::open(stream, &self.target, true).await;
-            return Ok((lane.map_err(broken)?, None));
+            let connection = HttpConnection::open(stream, &self.target, true).await;
+            return Ok((connection.map_err(broken)?, None));
         }
         let tls = &self.endpoint.tls;
         let expected = Expected {
@@ -200,12 +197,12 @@ impl Lanes {
         let stream = tls::encrypt(stream, &settings, &expected).await?;
         let certificates = stream.get_ref().1.peer_certificates();
         let channel = certificates.and_then(<[_]>::first).map(tls::binding);
-        let lane = Lane::open(Box::new(stream), &self.target, false).await;
-        Ok((lane.map_err(broken)?, channel))
+        let connection = HttpConnection::open(Box::new(stream), &self.target, false).await;
+        Ok((connection.map_err(broken)?, channel))
     }
 
     fn nonces(&self) -> Nonces {
-        // Windows counts from 1601, in steps of 100 ns.
+        // Windows time counts 100 ns intervals since 1601.
         const EPOCH: u128 = 116_444_736_000_000_000;
         let now = (self.shared.clock)()
             .duration_since(UNIX_EPOCH)
@@ -217,7 +214,8 @@ impl Lanes {
         }
     }
 
-    /// Returns the kinds of logins that launchpad can use in place of the one that was refused.
+    /// Lists the offered authentication schemes that launchpad can use instead of the rejected
+    /// scheme.
     fn usable(&self, mut offers: Vec<String>) -> String {
         let other = if self.endpoint.use_ntlm {
             "Basic"
@@ -231,14 +229,14 @@ impl Lanes {
         }
     }
 
-    /// Converts a refusal to the error of a connection attempt.
-    pub(super) fn explain(&self, refusal: Refusal) -> WinRmError {
+    /// Converts a failed request into a connection error.
+    pub(super) fn explain(&self, failure: RequestError) -> WinRmError {
         let (target, user) = (self.target.clone(), self.endpoint.user.clone());
-        match refusal {
-            Refusal::NotSent(reason) | Refusal::Lost(reason) => {
+        match failure {
+            RequestError::NotSent(reason) | RequestError::Lost(reason) => {
                 WinRmError::Closed { target, reason }
             }
-            Refusal::Login(offers) => WinRmError::LoginKind {
+            RequestError::Login(offers) => WinRmError::LoginKind {
                 target,
                 kind: if self.endpoint.use_ntlm {
                     "NTLM"
@@ -247,19 +245,19 @@ impl Lanes {
                 },
                 offers: self.usable(offers),
             },
-            Refusal::Password => WinRmError::Login { target, user },
-            Refusal::Certificate(reason) => {
+            RequestError::Password => WinRmError::Login { target, user },
+            RequestError::Certificate(reason) => {
                 WinRmError::ClientCertificateRejected { target, reason }
             }
-            Refusal::Forbidden => WinRmError::AccessDenied {
+            RequestError::Forbidden => WinRmError::AccessDenied {
                 target,
                 user,
                 reason: "it answers 403 Forbidden".to_owned(),
             },
-            Refusal::Unencrypted => WinRmError::Unencrypted { target },
-            Refusal::Challenge(source) => WinRmError::Challenge { target, source },
-            Refusal::Stranger(said) => WinRmError::NotWinRm { target, said },
-            Refusal::Fault(fault) => {
+            RequestError::Unencrypted => WinRmError::Unencrypted { target },
+            RequestError::Challenge(source) => WinRmError::Challenge { target, source },
+            RequestError::NotWinRm(said) => WinRmError::NotWinRm { target, said },
+            RequestError::Fault(fault) => {
                 let reason = fault.to_string();
                 if fault.is_quota() {
                     WinRmError::Quota {
