@@ -1,5 +1,6 @@
-//! What a login finds on a host: who it is, how it becomes root, where it may write. One script,
-//! one round trip, read by a pure function; nothing is changed.
+//! Inspects the login user of a host: identity, privilege escalation and writable directories.
+//!
+//! The check is one read-only script and takes one round trip. A pure function parses the output.
 
 use std::time::Duration;
 
@@ -10,48 +11,44 @@ use crate::observer::printable;
 use crate::privilege::{NoPrivilege, Privilege, TRY};
 use crate::windows;
 
-/// The script; it is described at its top.
+/// See the comment at the top of the script for its description.
 const SCRIPT: &str = include_str!("access.sh");
-/// How long it may take; what may hang in it has limits of its own.
-const LIMIT: Duration = Duration::from_secs(60);
-/// A file system with less room counts as full.
-const LEAST_KIB: u64 = 1024;
+/// Timeout for the script. Commands in it that can hang have their own timeouts.
+const TIMEOUT: Duration = Duration::from_secs(60);
+/// A file system with less free space counts as full.
+const MIN_FREE_KIB: u64 = 1024;
 
-/// What a login finds on a host.
+/// The identity and permissions of the login user on a host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Access {
-    /// Name of the login user.
     pub user: String,
-    /// Its number.
     pub uid: Option<u32>,
-    /// Its login shell, where the host says it.
+    /// The login shell, if the host reports it.
     pub shell: Option<String>,
-    /// Its home directory.
+    /// The user's home directory.
     pub home: String,
-    /// How a command becomes root, or why it may not.
+    /// The privilege escalation method, or the reason why none works.
     pub privilege: Result<Privilege, NoPrivilege>,
-    /// Its home directory, where it has one, and the places that were asked for.
+    /// The home directory, if there is one, and the requested directories.
     pub places: Vec<Place>,
-    /// What the login shell printed before anything was asked.
+    /// Output of the login shell before the script started.
     pub greeting: String,
 }
 
-/// A directory, and the file system it is on.
+/// A directory and its file system.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Place {
-    /// The directory.
     pub path: String,
-    /// Whether it is there.
     pub exists: bool,
-    /// Whether the login user may write to it.
+    /// Whether the login user can write to the directory.
     pub is_writable: bool,
-    /// Where the file system is mounted; empty where the host does not say it.
+    /// The mount point, or empty if the host does not report it.
     pub mount: String,
-    /// What is mounted there (`/dev/vda1`, `tmpfs`).
+    /// The mounted device (`/dev/vda1`, `tmpfs`).
     pub device: String,
-    /// How many KiB are free, for those who are not root.
+    /// Free space available to unprivileged users.
     pub free_kib: Option<u64>,
-    /// How many files can still be made; nothing where the file system does not count them.
+    /// `None` if the file system does not count inodes.
     pub free_inodes: Option<u64>,
     /// The mount options.
     pub options: Vec<String>,
@@ -63,17 +60,17 @@ impl Place {
         self.options.iter().any(|option| option == "ro")
     }
 
-    /// Returns whether programs on it cannot be started.
+    /// Returns whether the file system is mounted with `noexec`.
     pub fn forbids_programs(&self) -> bool {
         self.options.iter().any(|option| option == "noexec")
     }
 
-    /// Returns whether nothing more fits.
+    /// Returns whether the file system has run out of space or inodes.
     pub fn is_full(&self) -> bool {
-        self.free_kib.is_some_and(|kib| kib < LEAST_KIB) || self.free_inodes == Some(0)
+        self.free_kib.is_some_and(|kib| kib < MIN_FREE_KIB) || self.free_inodes == Some(0)
     }
 
-    /// Returns the name of the file system: where it is mounted, if that is known.
+    /// Returns the mount point, or the directory's path if the mount point is unknown.
     pub fn file_system(&self) -> &str {
         if self.mount.is_empty() {
             return &self.path;
@@ -81,7 +78,7 @@ impl Place {
         &self.mount
     }
 
-    /// Returns why nothing can be written there, if the file system is the reason.
+    /// Returns the problem if the file system is read-only or full.
     pub fn trouble(&self) -> Option<Trouble> {
         let mount = self.file_system();
         let (class, message, hint) = if self.is_read_only() {
@@ -96,7 +93,8 @@ impl Place {
         } else {
             return None;
         };
-        // One device may be mounted at several places, each with options of its own.
+        // A device can have several mount points. They share its free space, but not their mount
+        // options.
         let of_device = class == "full" && self.device.starts_with('/');
         Some(Trouble {
             class,
@@ -110,27 +108,27 @@ impl Place {
 const READ_ONLY: &str = "find out why (`findmnt -T`, `dmesg`) and `mount -o remount,rw` it";
 const FULL: &str = "free disk space: `df -h` and `df -i` show which file system is full";
 
-/// Why nothing can be written to a file system.
+/// A problem that prevents writing to a file system.
 #[derive(Debug, Clone)]
 pub struct Trouble {
-    /// A word for it: `read-only` or `full`.
+    /// `read-only` or `full`.
     pub class: &'static str,
-    /// The file system, and what is wrong with it.
+    /// Names the file system and describes the problem.
     pub message: String,
-    /// What to do about it.
+    /// A suggested fix.
     pub hint: &'static str,
-    /// What tells file systems apart.
+    /// Identifies the file system, for deduplication.
     file_system: String,
 }
 
 impl Trouble {
-    /// Returns whether both are one problem of one file system.
+    /// Returns whether both values describe the same problem on the same file system.
     pub fn is_same(&self, other: &Self) -> bool {
         (self.class, &self.file_system) == (other.class, &other.file_system)
     }
 }
 
-/// Returns what is wrong with the file systems of some places, each problem once.
+/// Returns the file system problems of `places`, without duplicates.
 pub fn troubles<'p>(places: impl IntoIterator<Item = &'p Place>) -> Vec<Trouble> {
     let mut found: Vec<Trouble> = Vec::new();
     for trouble in places.into_iter().filter_map(Place::trouble) {
@@ -141,40 +139,32 @@ pub fn troubles<'p>(places: impl IntoIterator<Item = &'p Place>) -> Vec<Trouble>
     found
 }
 
-/// The answer of a host does not make sense.
+/// An error from the access check.
 #[derive(Debug, thiserror::Error)]
 pub enum AccessError {
-    /// The script did not come to its end.
+    /// The output of the script is incomplete.
     #[error("the answer of the host ends early: {last}")]
     Truncated {
-        /// Its last line.
+        /// The last line of the output.
         last: String,
     },
-    /// It could not be asked.
+    /// The script could not be run.
     #[error(transparent)]
     Command(#[from] CommandError),
 }
 
-/// Asks a host; root has to be able to write to `places`.
-///
-/// # Errors
-///
-/// Fails where the host does not answer, or not as a host with a shell would.
+/// Runs the access check on a host. `places` are directories that root must be able to write to.
 pub async fn ask(host: &Host, places: &[&str]) -> Result<Access, AccessError> {
     let command = Command::script(format!("{TRY}{SCRIPT}"), Effect::Read)
         .on_windows(&windows::LOOK_AT_ACCESS)
         .args(places.iter().copied())
         .title("check the home directory")
-        .timeout(LIMIT);
+        .timeout(TIMEOUT);
     let output = host.run(command).await?;
     parse(&output.stdout_text(), &output.greeting)
 }
 
-/// Reads the answer of a host.
-///
-/// # Errors
-///
-/// Fails where it does not hold the whole answer.
+/// Parses the output of the script. Fails if the output is truncated.
 pub fn parse(text: &str, greeting: &str) -> Result<Access, AccessError> {
     let mut access = Access {
         user: String::new(),
@@ -185,7 +175,7 @@ pub fn parse(text: &str, greeting: &str) -> Result<Access, AccessError> {
         places: Vec::new(),
         greeting: greeting.to_owned(),
     };
-    let (mut is_whole, mut of_privilege) = (false, String::new());
+    let (mut is_complete, mut of_privilege) = (false, String::new());
     for line in text.lines() {
         let (key, value) = line.split_once(' ').unwrap_or((line, ""));
         let said = || Some(printable(value)).filter(|value| !value.is_empty());
@@ -200,15 +190,15 @@ pub fn parse(text: &str, greeting: &str) -> Result<Access, AccessError> {
                 path: printable(value),
                 ..Place::default()
             }),
-            "end" => is_whole = true,
+            "end" => is_complete = true,
             _ => {
                 if let Some(place) = access.places.last_mut() {
-                    take(place, key, value);
+                    set_field(place, key, value);
                 }
             }
         }
     }
-    if !is_whole {
+    if !is_complete {
         let last = printable(text.lines().last().unwrap_or_default());
         return Err(AccessError::Truncated { last });
     }
@@ -216,14 +206,14 @@ pub fn parse(text: &str, greeting: &str) -> Result<Access, AccessError> {
     Ok(access)
 }
 
-fn take(place: &mut Place, key: &str, value: &str) {
+fn set_field(place: &mut Place, key: &str, value: &str) {
     match key {
         "exists" => place.exists = true,
         "writable" => place.is_writable = true,
         "mount" => place.mount = printable(value),
         "device" => place.device = printable(value),
         "free_kib" => place.free_kib = value.parse().ok(),
-        // Some file systems make as many as are wanted, and say 0 of 0.
+        // File systems that allocate inodes dynamically report 0 free of 0.
         "inodes" => {
             place.free_inodes = value
                 .split_once(' ')
@@ -239,15 +229,15 @@ fn take(place: &mut Place, key: &str, value: &str) {
 mod tests {
     use super::*;
 
-    const ANSWER: &str = "user ops\nuid 1000\nhome /home/ops\nshell /bin/bash\nprivilege \
+    const OUTPUT: &str = "user ops\nuid 1000\nhome /home/ops\nshell /bin/bash\nprivilege \
                           none\nsudo> sudo: a password is required\nplace /home/ops\nexists \
                           yes\nfree_kib 5\nmount /home\noptions ro,relatime\ninodes 100 0\nplace \
                           /tmp\nexists yes\nwritable yes\nfree_kib 99999\noptions \
                           rw,noexec\ninodes 0 0\nend yes\n";
 
     #[test]
-    fn an_answer_is_read() {
-        let access = parse(ANSWER, "Welcome!").unwrap();
+    fn parses_the_script_output() {
+        let access = parse(OUTPUT, "Welcome!").unwrap();
 
         assert_eq!((access.user.as_str(), access.uid), ("ops", Some(1000)));
         assert_eq!(access.shell.as_deref(), Some("/bin/bash"));
@@ -267,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn each_file_system_has_a_problem_once() {
+    fn reports_each_file_system_problem_once() {
         let place = |path: &str, mount: &str, device: &str, free_kib, options: &str| Place {
             path: path.to_owned(),
             mount: mount.to_owned(),
@@ -300,14 +290,14 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_that_was_cut_off_is_not_taken_for_whole() {
-        for at in 0..ANSWER.len() - "end yes\n".len() {
-            assert!(parse(&ANSWER[..at], "").is_err(), "{at}");
+    fn rejects_truncated_output() {
+        for at in 0..OUTPUT.len() - "end yes\n".len() {
+            assert!(parse(&OUTPUT[..at], "").is_err(), "{at}");
         }
     }
 
     #[test]
-    fn this_machine_answers() {
+    fn the_script_runs_on_the_local_machine() {
         let ran = std::process::Command::new("/bin/sh")
             .args([
                 "-c",

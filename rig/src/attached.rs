@@ -1,4 +1,4 @@
-//! A command whose streams belong to whoever started it: bytes in, bytes out, as they are.
+//! Commands whose raw input and output streams are handed to the caller.
 
 use std::io::{self, Cursor};
 use std::sync::Arc;
@@ -12,43 +12,39 @@ use crate::command::Dialect;
 use crate::command::lines::Lines;
 use crate::connection::{Connection, ConnectionError, ExitStatus, Process};
 use crate::error::CommandError;
-use crate::exchange::{Before, READ_AT_ONCE, Remote, skip_to_mark};
+use crate::exchange::{Preamble, READ_BUFFER, RemoteProcess, skip_to_mark};
 use crate::observer::printable;
 use crate::privilege::Privilege;
 use crate::redact::Redactor;
 
-/// How much standard output is kept while the mark on standard error has not arrived: several windows of SSH.
+/// Maximum amount of standard output to buffer while waiting for the marker on standard error. This
+/// covers several SSH windows.
 const READ_AHEAD: usize = 16 << 20;
 
 /// A running command.
 ///
-/// Dropped before its end, it is ended on the host, together with what it has started.
+/// Dropping it before the command exits terminates the command and its child processes.
 pub struct Attached {
-    /// Its standard input; shut down, the command sees the end. Already at its end where the
-    /// command was started without one.
+    /// Shut this stream down to send EOF. It is already closed if the command was started without
+    /// input.
     pub stdin: Box<dyn AsyncWrite + Send + Unpin>,
-    /// Its standard output.
     pub stdout: Box<dyn AsyncRead + Send + Unpin>,
-    /// Its standard error.
     pub stderr: Box<dyn AsyncRead + Send + Unpin>,
-    /// How it ends.
     pub ending: AttachedEnding,
 }
 
-/// The end of a running command.
+/// A handle to wait for or terminate a running command.
 pub struct AttachedEnding {
     exit: futures_util::future::BoxFuture<'static, Result<ExitStatus, ConnectionError>>,
-    remote: Remote,
+    remote: RemoteProcess,
     shown: String,
     _session: Option<OwnedSemaphorePermit>,
 }
 
 impl AttachedEnding {
-    /// Waits for the end, once; both outputs have to be read to theirs.
+    /// Waits for the command to exit. Call this only once, and read both output streams to EOF.
     ///
-    /// # Errors
-    ///
-    /// Fails where the connection is lost before the host has told how the command ended.
+    /// Fails if the connection is lost before the host reports the exit status.
     pub async fn wait(&mut self) -> Result<ExitStatus, CommandError> {
         let ended = (&mut self.exit).await;
         self.remote.forget();
@@ -58,13 +54,13 @@ impl AttachedEnding {
         })
     }
 
-    /// Ends the command: TERM, and KILL where that does not help.
+    /// Terminates the command with SIGTERM, followed by SIGKILL if necessary.
     pub async fn end(&mut self) {
         self.remote.end().await;
     }
 }
 
-/// What is started, and where.
+/// A newly opened process, and the program to send to it.
 pub(crate) struct Start {
     pub(crate) process: Process,
     pub(crate) connection: Arc<dyn Connection>,
@@ -75,12 +71,12 @@ pub(crate) struct Start {
     pub(crate) shown: String,
     pub(crate) redactor: Redactor,
     pub(crate) session: Option<OwnedSemaphorePermit>,
-    /// Whether the input stays open behind the program.
+    /// Whether standard input stays open after the program is sent.
     pub(crate) has_input: bool,
 }
 
 impl Start {
-    /// Sends the program, and takes off both outputs what a login shell greets with.
+    /// Sends the program, and skips the login shell's greeting on both output streams.
     pub(crate) async fn begin(self) -> Result<Attached, CommandError> {
         let Process {
             mut stdin,
@@ -89,8 +85,8 @@ impl Start {
             exit,
         } = self.process;
         let exit = exit.shared();
-        let mut stderr = BufReader::with_capacity(READ_AT_ONCE / 2, stderr);
-        let mut remote = Remote::new(self.connection, self.dialect, self.privilege);
+        let mut stderr = BufReader::with_capacity(READ_BUFFER / 2, stderr);
+        let mut remote = RemoteProcess::new(self.connection, self.dialect, self.privilege);
         let program = self.program;
         let has_input = self.has_input;
         let mark = self.mark.as_str();
@@ -101,7 +97,7 @@ impl Start {
         };
         let begun = async {
             let write = async {
-                // The far end may be gone already: then its outputs end, and say why.
+                // Ignore write errors: if the process has already exited, its output shows why.
                 let _ = stdin.write_all(program.as_bytes()).await;
                 if has_input {
                     let _ = stdin.flush().await;
@@ -131,11 +127,11 @@ impl Start {
             .await
             .map_err(|error| lost(ConnectionError::Io(Arc::new(error))))?;
         let begun = (on_stdout, on_stderr);
-        if !matches!(begun, (Before::Mark(_), Before::Mark(_))) {
-            // A connection that broke is told as that, and not as a shell that says nothing.
+        if !matches!(begun, (Preamble::Mark(_), Preamble::Mark(_))) {
+            // Check for a lost connection first, so that it is not reported as a shell failure.
             let status = exit.await.map_err(lost)?;
-            let (Before::Mark(on_stdout) | Before::End(on_stdout)) = begun.0;
-            let (Before::Mark(on_stderr) | Before::End(on_stderr)) = begun.1;
+            let (Preamble::Mark(on_stdout) | Preamble::End(on_stdout)) = begun.0;
+            let (Preamble::Mark(on_stderr) | Preamble::End(on_stderr)) = begun.1;
             let printed = printable(&self.redactor.apply(&(on_stdout + &on_stderr)));
             return Err(CommandError::NoShell {
                 dialect: self.dialect,
@@ -163,8 +159,9 @@ impl Start {
 
 /// Reads standard output until the sender of `done` is dropped.
 ///
-/// A connection delivers both outputs in one sequence, and a server can send much output before the mark on standard
-/// error. That mark would never arrive behind output that is not read.
+/// A connection delivers both output streams in one sequence, and a server can send a lot of output
+/// before the marker on standard error. If that output were not read, the marker would never
+/// arrive.
 async fn read_ahead(
     stdout: &mut (impl AsyncRead + Unpin),
     mut done: oneshot::Receiver<()>,
@@ -190,11 +187,11 @@ mod tests {
     use crate::protocol::local::Local;
 
     #[tokio::test(start_paused = true)]
-    async fn output_that_overtakes_the_mark_on_standard_error_does_not_block() {
+    async fn large_output_before_the_stderr_marker_does_not_block() {
         let output = vec![b'x'; 1 << 20];
         let (stdout, mut to_stdout) = tokio::io::duplex(1024);
         let (stderr, mut to_stderr) = tokio::io::duplex(1024);
-        // Like a connection, it delivers both outputs in one sequence.
+        // Like a real connection, this task delivers both output streams in one sequence.
         let sent = [b"MARK\n", output.as_slice()].concat();
         tokio::spawn(async move {
             to_stdout.write_all(&sent).await.unwrap();

@@ -1,5 +1,5 @@
-//! Streams to addresses as a host reaches them. Where its SSH server forwards none, a program on the host
-//! copies between its own streams and a socket.
+//! Opens TCP connections from a host. If its SSH server forbids forwarding, a program on the host
+//! relays data between its standard streams and a socket.
 
 use std::io;
 use std::pin::Pin;
@@ -12,19 +12,17 @@ use crate::command::{Command, Effect};
 use crate::connection::{ByteStream, ConnectionError};
 use crate::host::Host;
 
-/// $1 address, $2 port. The first line says that the program is there.
+/// Arguments: $1 address, $2 port. The first output line confirms that the relay program exists.
 const SCRIPT: &str = include_str!("scripts/bridge.sh");
 
-/// What the script says before the stream begins.
+/// The line that the script prints before it starts relaying.
 const READY: &[u8] = b"bridge\n";
 
 impl Host {
-    /// Opens a stream to an address as the host itself would; through a program on the host where
-    /// its SSH server forwards nothing, as hardened ones do (`AllowTcpForwarding no`).
+    /// Opens a TCP connection from this host to `host:port`.
     ///
-    /// # Errors
-    ///
-    /// Fails where the host cannot be reached, or cannot reach the address.
+    /// Falls back to a relay program on the host if the SSH server forbids forwarding, as hardened
+    /// servers do (`AllowTcpForwarding no`).
     pub async fn dial(
         &self,
         host: &str,
@@ -45,7 +43,7 @@ impl Host {
     }
 }
 
-/// Opens a stream to an address; none where the host has no program for it.
+/// Connects to an address through a relay program. Returns `None` if the host has no such program.
 async fn open(host: &Host, address: &str, port: u16) -> Option<Box<dyn ByteStream>> {
     let command = Command::script(SCRIPT, Effect::Read)
         .args([address, &port.to_string()])
@@ -56,7 +54,7 @@ async fn open(host: &Host, address: &str, port: u16) -> Option<Box<dyn ByteStrea
     (said == READY).then(|| Box::new(Bridge(attached)) as Box<dyn ByteStream>)
 }
 
-/// The streams of the program as one.
+/// Combines the relay's standard input and output into one stream.
 struct Bridge(Attached);
 
 impl AsyncRead for Bridge {

@@ -1,5 +1,7 @@
-//! Commands as data: built from arguments, declared as reading or changing. `posix` and `power_shell` make the
-//! text that a host gets for them; `dialect` chooses between both.
+//! Commands as data: each is built from arguments, and declared as read-only or modifying.
+//!
+//! `posix` and `power_shell` generate the text that is sent to a host; `dialect` selects one of
+//! them.
 
 mod clixml;
 mod dialect;
@@ -19,14 +21,14 @@ use secrecy::SecretString;
 use crate::shell::{self, NulByte};
 use crate::windows::Script;
 pub use dialect::Dialect;
-pub(crate) use dialect::Sent;
+pub(crate) use dialect::Encoded;
 
 /// Whether a command changes its host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Effect {
-    /// It only looks.
+    /// The command is read-only.
     Read,
-    /// It may change something; refused in a dry run.
+    /// The command may change the host, so it is rejected in a dry run.
     Change,
 }
 
@@ -34,14 +36,14 @@ pub enum Effect {
 enum Body {
     /// A program and its arguments.
     Program(String),
-    /// A program or a command of the shell, with its arguments, as the user typed them.
+    /// A program or shell builtin with its arguments, as typed by the user.
     Words(String),
-    /// A script of ours, for each kind of shell that it is for.
+    /// One of launchpad's scripts, in a version for each supported shell.
     Script {
         posix: Option<Cow<'static, str>>,
         windows: Option<&'static Script>,
     },
-    /// Shell text of the user.
+    /// Shell code supplied by the user.
     Raw(String),
 }
 
@@ -52,23 +54,23 @@ enum Input {
     Secret(SecretString),
 }
 
-/// A variable of the environment of a command.
+/// An environment variable of a command.
 #[derive(Clone)]
 struct Variable {
     name: String,
     value: SecretString,
-    /// Whether the value must not be shown anywhere.
+    /// Whether the value must be redacted.
     is_secret: bool,
 }
 
-/// A command for a host.
+/// A command to run on a host.
 #[derive(Clone)]
 pub struct Command {
     body: Body,
     arguments: Vec<String>,
     input: Input,
     environment: Vec<Variable>,
-    /// Variables that it does not get, although the login has them.
+    /// Variables to remove from the login environment.
     unset: BTreeSet<String>,
     effect: Effect,
     elevated: bool,
@@ -79,22 +81,22 @@ pub struct Command {
     at_once: bool,
 }
 
-/// Why a command cannot be sent.
+/// An error in encoding a command for a host.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BuildError {
-    /// An argument or the input cannot stand in a shell program.
+    /// An argument or the input contains a NUL byte, which cannot be quoted.
     #[error("the command cannot be quoted for a shell")]
     Nul(#[source] NulByte),
-    /// The name of a variable is not one.
+    /// An environment variable has an invalid name.
     #[error("`{0}` is not the name of an environment variable")]
     VariableName(String),
-    /// The input is not text; files with arbitrary bytes are uploaded.
+    /// The input is not valid UTF-8. Binary data must be uploaded instead.
     #[error("the input of the command is not text")]
     InputNotText,
-    /// There is no script of it for PowerShell.
+    /// The script has no PowerShell version.
     #[error("launchpad cannot do this on Windows hosts yet")]
     NotForWindows,
-    /// There is no script of it for POSIX shells.
+    /// The script has no POSIX version.
     #[error("this is done on Windows hosts only")]
     NotForPosix,
 }
@@ -117,36 +119,36 @@ impl Command {
         }
     }
 
-    /// Makes a command from a program; its arguments follow.
+    /// Creates a command that runs a program.
     pub fn new(program: impl Into<String>, effect: Effect) -> Self {
         Self::with(Body::Program(program.into()), effect)
     }
 
-    /// Makes a command that only looks.
+    /// Creates a read-only command.
     pub fn read(program: impl Into<String>) -> Self {
         Self::new(program, Effect::Read)
     }
 
-    /// Makes a command that may change something.
+    /// Creates a command that may change the host.
     pub fn change(program: impl Into<String>) -> Self {
         Self::new(program, Effect::Change)
     }
 
-    /// Makes a command from a POSIX `sh` script; arguments are its `$1`, `$2`, ….
+    /// Creates a command from a POSIX `sh` script, which receives the arguments as `$1`, `$2`, ….
     pub fn script(text: impl Into<Cow<'static, str>>, effect: Effect) -> Self {
         let posix = Some(text.into());
         let windows = None;
         Self::with(Body::Script { posix, windows }, effect)
     }
 
-    /// Makes a command from a script for Windows hosts only.
+    /// Creates a command from a Windows-only script.
     pub fn windows(script: &'static Script, effect: Effect) -> Self {
         let windows = Some(script);
         let posix = None;
         Self::with(Body::Script { posix, windows }, effect).title(script.name.replace('_', " "))
     }
 
-    /// Sets the script that Windows hosts get for it, with the same arguments.
+    /// Sets the script to run on Windows hosts. It receives the same arguments.
     #[must_use]
     pub fn on_windows(mut self, script: &'static Script) -> Self {
         let posix = match self.body {
@@ -158,40 +160,39 @@ impl Command {
         self
     }
 
-    /// Makes a command from words that the user typed: a program or a command of the shell, and its arguments.
+    /// Creates a command from words typed by the user: a program or shell builtin, and its
+    /// arguments.
     pub fn words<A: Into<String>>(words: impl IntoIterator<Item = A>, effect: Effect) -> Self {
         let mut words = words.into_iter().map(Into::into);
         let program = words.next().unwrap_or_default();
         Self::with(Body::Words(program), effect).args(words)
     }
 
-    /// Makes a command from shell text that the user supplied.
+    /// Creates a command from shell code supplied by the user.
     pub fn raw(text: impl Into<String>, effect: Effect) -> Self {
         Self::with(Body::Raw(text.into()), effect)
     }
 
-    /// Adds an argument.
     #[must_use]
     pub fn arg(mut self, argument: impl Into<String>) -> Self {
         self.arguments.push(argument.into());
         self
     }
 
-    /// Adds arguments.
     #[must_use]
     pub fn args<A: Into<String>>(mut self, arguments: impl IntoIterator<Item = A>) -> Self {
         self.arguments.extend(arguments.into_iter().map(Into::into));
         self
     }
 
-    /// Sets a text as standard input.
+    /// Passes text to standard input.
     #[must_use]
     pub fn stdin(mut self, text: impl Into<Bytes>) -> Self {
         self.input = Input::Text(text.into());
         self
     }
 
-    /// Sets a secret as standard input.
+    /// Passes a secret to standard input.
     #[must_use]
     pub fn secret_stdin(mut self, secret: SecretString) -> Self {
         self.input = Input::Secret(secret);
@@ -209,7 +210,7 @@ impl Command {
         self
     }
 
-    /// Sets an environment variable to a secret; it is in no argument list on the way.
+    /// Sets an environment variable to a secret. The value never appears in a process's arguments.
     #[must_use]
     pub fn secret_env(mut self, name: impl Into<String>, value: SecretString) -> Self {
         self.environment.push(Variable {
@@ -220,7 +221,7 @@ impl Command {
         self
     }
 
-    /// Sets variables that every command of a host gets; those of the command itself win.
+    /// Adds the host's default environment variables. The command's own variables take precedence.
     pub(crate) fn with_defaults(mut self, variables: &BTreeMap<String, SecretString>) -> Self {
         let defaults = variables.iter().map(|(name, value)| Variable {
             name: name.clone(),
@@ -231,7 +232,7 @@ impl Command {
         self
     }
 
-    /// Takes variables away that the login has; those of the command itself stay.
+    /// Removes variables from the login environment. The command's own variables are not affected.
     pub(crate) fn without(mut self, names: &BTreeSet<String>) -> Self {
         self.unset.clone_from(names);
         self
@@ -244,43 +245,41 @@ impl Command {
         self
     }
 
-    /// Runs the command with the rights that the engine's socket asks for.
+    /// Runs the command with the privileges required to access the engine's socket.
     #[must_use]
     pub fn docker(mut self) -> Self {
         self.docker = true;
         self
     }
 
-    /// Names the command in events, where its text would say little.
+    /// Sets a title to show in events instead of the command text.
     #[must_use]
     pub fn title(mut self, title: impl Into<String>) -> Self {
         self.title = Some(title.into());
         self
     }
 
-    /// Bounds how long it may run.
     #[must_use]
     pub fn timeout(mut self, limit: Duration) -> Self {
         self.timeout = Some(limit);
         self
     }
 
-    /// Keeps its output out of events: it may hold secrets, or far too much.
+    /// Omits the output from events, because it may contain secrets or be very large.
     #[must_use]
     pub fn sensitive_output(mut self) -> Self {
         self.sensitive_output = true;
         self
     }
 
-    /// Runs the command without asking, also where each is asked about (`--confirm`), and ahead of
-    /// those that wait for a session: a heartbeat cannot wait for a person, nor for other work.
+    /// Skips the `--confirm` prompt and the queue for a session. Heartbeats use this, because they
+    /// cannot wait for the user or for other commands.
     #[must_use]
     pub fn at_once(mut self) -> Self {
         self.at_once = true;
         self
     }
 
-    /// Returns whether the command changes its host.
     pub fn effect(&self) -> Effect {
         self.effect
     }
@@ -293,12 +292,12 @@ impl Command {
         }
     }
 
-    /// Returns whether it is the user's text and begins with the docker command.
+    /// Returns whether this is a user-supplied command that starts with `docker`.
     pub fn is_users_docker(&self) -> bool {
         matches!(&self.body, Body::Raw(text) | Body::Words(text) if starts_with_docker(text))
     }
 
-    pub(crate) fn wants_root(&self, sudo_docker: bool) -> bool {
+    pub(crate) fn needs_root(&self, sudo_docker: bool) -> bool {
         let asks_docker = match &self.body {
             Body::Raw(_) | Body::Words(_) => sudo_docker && self.is_users_docker(),
             Body::Program(_) | Body::Script { .. } => self.docker,
@@ -306,8 +305,8 @@ impl Command {
         self.elevated || self.docker || asks_docker
     }
 
-    /// Returns whether it is text that the user supplied.
-    pub(crate) fn is_users(&self) -> bool {
+    /// Returns whether the user supplied this command.
+    pub(crate) fn is_user_supplied(&self) -> bool {
         matches!(self.body, Body::Raw(_) | Body::Words(_))
     }
 
@@ -333,7 +332,7 @@ impl Command {
     }
 }
 
-/// Whether shell text begins with the docker command.
+/// Returns whether the first word of `text` is the docker executable.
 fn starts_with_docker(text: &str) -> bool {
     let word = text.split_whitespace().next().unwrap_or_default();
     word == "docker" || word == "/usr/bin/docker"

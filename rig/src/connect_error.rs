@@ -1,4 +1,4 @@
-//! Why a host could not be connected to, and what the user does then.
+//! Errors in connecting to a host, with hints for fixing them.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -6,41 +6,37 @@ use std::time::Duration;
 
 use crate::protocol::winrm::WinRmError;
 
-/// Why a host could not be connected to.
+/// An error in connecting to a host.
 #[derive(Debug, thiserror::Error)]
 pub enum ConnectError {
-    /// The name does not resolve.
+    /// DNS resolution failed.
     #[error("cannot resolve `{name}`")]
     Dns {
-        /// The name.
         name: String,
-        /// The cause.
         #[source]
         source: std::io::Error,
     },
-    /// Nothing listens on the port.
+    /// Nothing is listening on the port.
     #[error("`{target}` refused the connection")]
     Refused {
         /// `address:port`.
         target: String,
     },
-    /// The network has no way to the address.
+    /// There is no route to the address.
     #[error("`{target}` cannot be reached")]
     Unreachable {
         /// `address:port`.
         target: String,
-        /// The cause.
         #[source]
         source: std::io::Error,
     },
-    /// Something took too long.
+    /// A stage of the connection attempt timed out.
     #[error("`{target}`: {stage} took longer than {} s", limit.as_secs())]
     TimedOut {
         /// `address:port`.
         target: String,
         /// `the TCP connection`, `the SSH handshake`, `authentication`.
         stage: &'static str,
-        /// The limit.
         limit: Duration,
     },
     /// The server closed the connection before authentication (MaxStartups, fail2ban, a restart).
@@ -48,55 +44,52 @@ pub enum ConnectError {
     ResetBeforeAuth {
         /// `address:port`.
         target: String,
-        /// What the protocol said.
         reason: String,
     },
-    /// The host key is not the one that is known.
+    /// The host key does not match the known key.
     #[error("the host key of `{target}` does not match the known one: {reason}")]
     HostKeyChanged {
-        /// The name that was looked up.
+        /// The name that was looked up in known_hosts.
         target: String,
-        /// Fingerprints, and the place of the known one.
+        /// Both fingerprints, and the location of the known key.
         reason: String,
     },
     /// The host key was revoked.
     #[error("the host key of `{target}` is revoked: {reason}")]
     HostKeyRevoked {
-        /// The name that was looked up.
+        /// The name that was looked up in known_hosts.
         target: String,
-        /// Fingerprint, and the place that says so.
+        /// The fingerprint, and the location of the revocation.
         reason: String,
     },
-    /// The host key is not the one of the configuration.
+    /// The host key does not match `hostKey` in the configuration.
     #[error("the host key of `{target}` does not match the configured one: {reason}")]
     HostKeyNotPinned {
-        /// The name of the host.
         target: String,
         /// Both fingerprints.
         reason: String,
     },
-    /// The certificate of the host does not speak for it.
+    /// The host certificate is not valid for this host.
     #[error("the host certificate of `{target}` is not accepted: {reason}")]
     HostCertificate {
-        /// The name that was looked up.
+        /// The name that was looked up in known_hosts.
         target: String,
-        /// The certificate, the place that names its authority, and what is wrong.
+        /// The certificate, the location of its CA entry, and the problem.
         reason: String,
     },
-    /// The host key is not known, and the policy does not accept new ones.
+    /// The host key is unknown, and the policy rejects new keys.
     #[error("the host key of `{target}` is not known: {reason}")]
     HostKeyUnknown {
-        /// The name that was looked up.
+        /// The name that was looked up in known_hosts.
         target: String,
-        /// The fingerprint that was offered.
+        /// The fingerprint of the offered key.
         reason: String,
     },
-    /// The server accepts none of our credentials.
+    /// The server rejected all credentials.
     #[error(
         "`{user}@{target}` accepts none of the keys: tried {tried}; the server accepts {accepted}"
     )]
     Auth {
-        /// Login user.
         user: String,
         /// `address:port`.
         target: String,
@@ -105,91 +98,79 @@ pub enum ConnectError {
         /// The methods that the server would accept.
         accepted: String,
     },
-    /// The server ended it after so many attempts that failed.
+    /// The server disconnected after too many failed authentication attempts.
     #[error(
         "`{target}` ended the login of `{user}` after {attempts} attempts, with {left} keys still to \
          offer: {reason}"
     )]
     TooManyAttempts {
-        /// Login user.
         user: String,
         /// `address:port`.
         target: String,
-        /// How many keys and passwords it refused.
+        /// Number of rejected keys and passwords.
         attempts: usize,
-        /// How many keys were not offered any more.
+        /// Number of keys not yet offered.
         left: usize,
-        /// What the server said.
         reason: String,
     },
-    /// The agent that was to give the keys cannot be used, and no other key is accepted.
+    /// The SSH agent is unusable, and the server accepts no other key.
     #[error("{agent}, and `{user}@{target}` accepts no other key: tried {tried}")]
     Agent {
-        /// What is the matter with the agent, with the place of its socket.
+        /// The problem with the agent, including its socket path.
         agent: String,
-        /// Login user.
         user: String,
         /// `address:port`.
         target: String,
-        /// The keys that were tried, and those that could not be.
+        /// The keys that were tried or were unusable.
         tried: String,
     },
-    /// There is no credential to offer.
+    /// No credentials are available.
     #[error("there is no key to offer to `{user}@{target}`: {reason}")]
     NoCredentials {
-        /// Login user.
         user: String,
         /// `address:port`.
         target: String,
-        /// Which files and agents were looked at.
+        /// The key files and agents that were checked.
         reason: String,
     },
     /// A key file cannot be used.
     #[error("cannot use the key file `{}`: {reason}", path.display())]
     KeyFile {
-        /// The file.
         path: PathBuf,
-        /// Why not.
         reason: String,
-        /// One step that mends it.
         hint: String,
     },
     /// ssh_config or known_hosts cannot be read.
     #[error("cannot read `{}`", path.display())]
     File {
-        /// The file.
         path: PathBuf,
-        /// The cause.
         #[source]
         source: std::io::Error,
     },
-    /// ssh_config holds something that cannot be understood.
+    /// ssh_config is invalid.
     #[error("`{}`, line {line}: {reason}", path.display())]
     SshConfig {
-        /// The file.
         path: PathBuf,
-        /// The line, from 1.
+        /// Line number, starting at 1.
         line: usize,
-        /// What is wrong.
         reason: String,
     },
-    /// The server said nothing at all.
+    /// The server sent no identification string before the timeout.
     #[error("`{target}` accepted the connection, but sent nothing for {} s", limit.as_secs())]
     NoBanner {
         /// `address:port`.
         target: String,
-        /// How long it was given.
         limit: Duration,
     },
-    /// What listens there does not speak SSH.
+    /// The service on the port is not an SSH server.
     #[error("`{target}` does not speak SSH: it says `{said}`")]
     NotSsh {
         /// `address:port`.
         target: String,
-        /// Its first line.
+        /// The first line that the service sent.
         said: String,
     },
-    /// Both sides know no algorithm of some kind.
+    /// Algorithm negotiation failed.
     #[error(
         "no {what} algorithm in common with `{target}`: {}",
         offers(ours, theirs)
@@ -199,99 +180,86 @@ pub enum ConnectError {
         target: String,
         /// `key exchange`, `host key`, `cipher`, `MAC`.
         what: &'static str,
-        /// What we offer; nothing where only the system's `ssh` knows it.
+        /// The client's algorithms. Empty if the client is the system's `ssh`.
         ours: Vec<String>,
-        /// What the host offers.
+        /// The server's algorithms.
         theirs: Vec<String>,
     },
-    /// The `options` of an `openSSH` block are not what `ssh` takes.
+    /// `ssh` rejected the `options` of an `openSSH` block.
     #[error("`ssh` rejects the `options` of this host: {reason}")]
-    OpenSshOptions {
-        /// What `ssh` said.
-        reason: String,
-    },
-    /// There is no place for the sockets of `ssh`.
+    OpenSshOptions { reason: String },
+    /// The directory for the control sockets of `ssh` cannot be created.
     #[error("cannot make a private directory for the sockets of `ssh`")]
     SocketDirectory {
-        /// The cause.
         #[source]
         source: std::io::Error,
     },
-    /// A program of this machine that the connection is made with cannot be started.
+    /// A local program that the connection needs cannot be started.
     #[error("cannot start the program `{program}`")]
     Program {
-        /// Its name.
         program: &'static str,
-        /// The cause.
         #[source]
         source: std::io::Error,
     },
-    /// The SSH protocol failed.
+    /// An SSH protocol error occurred.
     #[error("the SSH handshake with `{target}` failed: {reason}")]
     Protocol {
         /// `address:port`.
         target: String,
-        /// What the protocol said.
         reason: String,
     },
-    /// This kind of connection is not there yet.
+    /// This kind of connection is not implemented yet.
     #[error("{what} is not supported yet")]
     Unsupported {
-        /// The kind (`a bastion host`, `winRM`).
+        /// The kind of connection, such as `winRM`.
         what: &'static str,
     },
-    /// Windows Remote Management does not let us in.
+    /// A WinRM connection or login failed.
     #[error(transparent)]
     WinRm(#[from] WinRmError),
-    /// The bastion failed; its own error is the cause.
+    /// The connection to the bastion failed.
     #[error("cannot go through the bastion host `{bastion}`")]
     Bastion {
-        /// The bastion, as it is named.
         bastion: String,
-        /// The cause, which others who go through it have too.
+        /// Shared between all hosts behind this bastion.
         #[source]
         source: Arc<ConnectError>,
     },
-    /// The bastion does not forward.
+    /// The bastion forbids port forwarding.
     #[error("the bastion host `{bastion}` refuses to forward to `{target}`: {reason}")]
     ForwardingRefused {
-        /// The bastion, as it is named.
         bastion: String,
         /// `address:port`.
         target: String,
-        /// What the bastion said.
         reason: String,
     },
-    /// The bastion does not reach the host.
+    /// The bastion cannot connect to the host.
     #[error("the bastion host `{bastion}` does not reach `{target}`: {reason}")]
     BeyondBastion {
-        /// The bastion, as it is named.
         bastion: String,
         /// `address:port`.
         target: String,
-        /// What the bastion said.
         reason: String,
     },
-    /// Hosts of ssh_config jump through each other.
+    /// The chain of jump hosts is too long, usually because of a cycle in ssh_config.
     #[error("the way to `{target}` goes through more than {most} hosts")]
     TooManyJumps {
-        /// The host, as it is named.
         target: String,
-        /// How many there may be.
+        /// Maximum number of jump hosts.
         most: usize,
     },
-    /// The program that should have led to the host did not.
+    /// The `ProxyCommand` failed.
     #[error("the ProxyCommand for `{target}` failed: {reason}")]
     ProxyCommand {
         /// `address:port`.
         target: String,
-        /// What it printed, or how it ended.
+        /// The command's output or exit status.
         reason: String,
     },
 }
 
 impl ConnectError {
-    /// Returns whether trying again may help.
+    /// Returns whether a retry may succeed.
     pub fn is_transient(&self) -> bool {
         match self {
             Self::Refused { .. }
@@ -303,7 +271,7 @@ impl ConnectError {
             | Self::ResetBeforeAuth { .. } => true,
             Self::Bastion { source, .. } => source.is_transient(),
             Self::WinRm(error) => error.is_transient(),
-            // What `getaddrinfo(3)` calls EAI_AGAIN has no kind of its own.
+            // `EAI_AGAIN` from `getaddrinfo(3)` has no `io::ErrorKind`, so match the message.
             Self::Dns { source, .. } => source.to_string().contains("Temporary failure"),
             Self::HostKeyChanged { .. }
             | Self::HostKeyRevoked { .. }
@@ -329,7 +297,7 @@ impl ConnectError {
         }
     }
 
-    /// Returns a word for what went wrong, for programs: it does not change.
+    /// Returns a stable, machine-readable error category.
     pub fn class(&self) -> &'static str {
         match self {
             Self::Dns { .. } => "dns",
@@ -363,7 +331,7 @@ impl ConnectError {
         }
     }
 
-    /// Returns one step that the user can take.
+    /// Returns a suggested fix.
     pub fn hint(&self) -> Option<String> {
         Some(match self {
             Self::Dns { .. } => "check `address` of this host, and the DNS of this machine".into(),
@@ -463,7 +431,7 @@ impl ConnectError {
     }
 }
 
-/// Says who offers which algorithms.
+/// Describes the algorithms that each side offers.
 fn offers(ours: &[String], theirs: &[String]) -> String {
     let theirs = theirs.join(", ");
     match ours {

@@ -1,8 +1,7 @@
-//! A connection to one host, whatever its kind: the seam behind which SSH, the local machine and
-//! simulated hosts are the same.
+//! The connection interface, implemented for SSH, WinRM, the local machine and simulated hosts.
 //!
-//! A connection knows nothing of quoting, privilege or files: it runs one command line, moves
-//! bytes, and says honestly how it ended. A lost connection is never an exit status.
+//! A connection runs command lines, transfers bytes and reports exit statuses. Quoting, privileges
+//! and files are handled by higher layers. A lost connection is never reported as an exit status.
 
 use std::fmt;
 use std::sync::Arc;
@@ -14,27 +13,27 @@ use tokio::sync::watch;
 
 pub use crate::connect_error::ConnectError;
 
-/// A stream of bytes in both directions.
+/// A bidirectional byte stream.
 pub trait ByteStream: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> ByteStream for T {}
 
-/// How a remote process ended.
+/// The exit status of a remote process.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ExitStatus {
-    /// It ended by itself, with this status.
+    /// The process exited with this code.
     Code(u32),
-    /// A signal ended it; its name without `SIG`.
+    /// The process was killed by this signal, named without the `SIG` prefix.
     Signal(String),
 }
 
 impl ExitStatus {
-    /// Returns whether the process ended with status 0.
+    /// Returns whether the process exited with status 0.
     pub fn success(&self) -> bool {
         *self == Self::Code(0)
     }
 
-    /// Returns the status, where it ended by itself.
+    /// Returns the exit code, or `None` if the process was killed by a signal.
     pub fn code(&self) -> Option<u32> {
         match self {
             Self::Code(code) => Some(*code),
@@ -54,75 +53,62 @@ impl fmt::Display for ExitStatus {
 
 /// A running remote process.
 ///
-/// Dropping it ends the remote process as far as the protocol can: the streams are closed and the
-/// channel with them.
+/// Dropping it closes the streams and the channel. Whether that terminates the process depends on
+/// the protocol.
 pub struct Process {
-    /// Its standard input; shut it down to let the process see the end.
+    /// Shut this stream down to send EOF.
     pub stdin: Box<dyn AsyncWrite + Send + Unpin>,
-    /// Its standard output.
     pub stdout: Box<dyn AsyncRead + Send + Unpin>,
-    /// Its standard error.
     pub stderr: Box<dyn AsyncRead + Send + Unpin>,
-    /// How it ends; resolved once, after both outputs have ended.
+    /// Resolves to the exit status after both output streams have closed.
     pub exit: futures_util::future::BoxFuture<'static, Result<ExitStatus, ConnectionError>>,
 }
 
 /// The size of a terminal, in characters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TerminalSize {
-    /// How many there are in a line.
     pub columns: u16,
-    /// How many lines there are.
     pub rows: u16,
 }
 
-/// The terminal of the user, as a host has to know it.
+/// The properties of the user's terminal that a host needs.
 #[derive(Debug, Clone)]
 pub struct Terminal {
-    /// What it calls itself (`TERM`).
+    /// The terminal type (`TERM`).
     pub kind: String,
-    /// Its size, and every one after.
+    /// The current size, updated on each resize.
     pub size: watch::Receiver<TerminalSize>,
 }
 
-/// A process in a terminal.
+/// An interactive process.
 pub enum Interactive {
-    /// The host has made a terminal: what is typed goes in as it is, what comes out is shown as it
-    /// is.
+    /// The host allocated a terminal. Input and output must be passed through unchanged.
     Streams(Process),
-    /// A program of this machine that has to be given the terminal of the user itself.
+    /// A local program that must inherit the user's terminal.
     Program(std::process::Command),
 }
 
-/// Why an open connection did not do what it was asked to.
+/// An error on an established connection.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum ConnectionError {
-    /// The connection broke, or ended without saying how the process did.
+    /// The connection broke, or closed without an exit status.
     #[error("the connection was lost: {reason}")]
-    Lost {
-        /// What the protocol said.
-        reason: String,
-    },
-    /// The host refuses to open one more session or channel.
+    Lost { reason: String },
+    /// The host refused to open another session or channel.
     #[error("the host refused to open a channel: {reason}")]
-    ChannelRefused {
-        /// What the host said.
-        reason: String,
-    },
-    /// The host could not connect to the wanted address.
+    ChannelRefused { reason: String },
+    /// The host could not connect to the requested address.
     #[error("the host cannot connect to `{target}`: {reason}")]
     DialRefused {
-        /// `host:port` of the wanted address.
+        /// The requested address, as `host:port`.
         target: String,
-        /// What the host said.
         reason: String,
     },
-    /// The server forwards no connections.
+    /// The server forbids port forwarding.
     #[error("the server forwards no connection to `{target}`: {reason}")]
     DialForbidden {
-        /// `host:port` of the wanted address.
+        /// The requested address, as `host:port`.
         target: String,
-        /// What the server said.
         reason: String,
     },
     /// The local machine could not start the process.
@@ -131,35 +117,31 @@ pub enum ConnectionError {
     /// Reading or writing failed.
     #[error("cannot exchange data with the host")]
     Io(#[source] Arc<std::io::Error>),
-    /// The host lets the user run no more commands.
+    /// The user has reached the host's limit on concurrent commands.
     #[error("the host does not allow more concurrent commands: {reason}")]
-    Quota {
-        /// What the host said.
-        reason: String,
-    },
-    /// The command line is longer than the host takes.
+    Quota { reason: String },
+    /// The command line exceeds the host's length limit.
     #[error("the command line has {length} characters, and Windows takes {most}")]
     LineTooLong {
-        /// How many it has.
         length: usize,
-        /// How many there may be.
+        /// The maximum length.
         most: usize,
     },
-    /// The protocol cannot do that.
+    /// The protocol does not support the operation.
     #[error("a connection of this kind cannot {what}")]
     Unsupported {
-        /// What was wanted.
+        /// The requested operation.
         what: &'static str,
     },
 }
 
 impl ConnectionError {
-    /// Returns whether the connection is gone.
+    /// Returns whether the connection was lost.
     pub fn is_lost(&self) -> bool {
         matches!(self, Self::Lost { .. } | Self::Io(_))
     }
 
-    /// Returns one step that the user can take.
+    /// Returns a suggested fix.
     pub fn hint(&self) -> Option<String> {
         Some(match self {
             Self::ChannelRefused { .. } => {
@@ -187,40 +169,37 @@ impl ConnectionError {
     }
 }
 
-/// How a connection was made, as far as its kind knows.
+/// Information about an established connection. The available fields depend on the protocol.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ConnectionDetails {
-    /// What the server calls itself (`SSH-2.0-OpenSSH_for_Windows_9.5`).
+    /// The server's identification (`SSH-2.0-OpenSSH_for_Windows_9.5`).
     pub server: Option<String>,
-    /// `address:port` of the host, once names are resolved.
+    /// `address:port` of the host, after name resolution.
     pub target: Option<String>,
-    /// The user that has logged in.
+    /// The authenticated user.
     pub user: Option<String>,
-    /// The hosts on the way there, the first of them first.
+    /// The jump hosts, in connection order.
     pub through: Vec<String>,
-    /// What the server has accepted: a key with its origin, a password.
+    /// The accepted credential, such as a password or a key with its source.
     pub credential: Option<String>,
-    /// The key of the host: kind and fingerprint.
+    /// Type and fingerprint of the host key.
     pub host_key: Option<String>,
-    /// Where that key is known from: file and line of known_hosts.
+    /// File and line of the matching known_hosts entry.
     pub known_by: Option<String>,
 }
 
 /// A connection to one host.
 #[async_trait]
 pub trait Connection: Send + Sync {
-    /// Starts a process: `line` is given to the login shell of the host.
+    /// Starts a process by passing `line` to the host's login shell.
     ///
-    /// # Errors
-    ///
-    /// Fails where no channel can be opened; what the process does is told by its exit.
+    /// Fails if no channel can be opened. A failure of the process itself is reported in its exit
+    /// status.
     async fn exec(&self, line: &str) -> Result<Process, ConnectionError>;
 
     /// Starts a command line, or the login shell, in a terminal.
     ///
-    /// # Errors
-    ///
-    /// Fails where a connection of this kind has no terminals, or the host opens none.
+    /// Fails if the protocol does not support terminals, or the host refuses to allocate one.
     async fn interact(
         &self,
         line: Option<&str>,
@@ -232,41 +211,32 @@ pub trait Connection: Send + Sync {
         })
     }
 
-    /// Opens a stream to `host:port` as the host itself would.
-    ///
-    /// # Errors
-    ///
-    /// Fails where the host cannot reach the address.
+    /// Opens a TCP connection from the remote host to `host:port`.
     async fn dial(&self, host: &str, port: u16) -> Result<Box<dyn ByteStream>, ConnectionError>;
 
-    /// Returns whether the connection can be used, as far as it is known without a round trip.
+    /// Returns whether the connection appears usable. Does not contact the host.
     fn is_open(&self) -> bool;
 
-    /// Returns how the connection was made, as far as a connection of this kind knows.
+    /// Returns the details that the protocol provides.
     fn details(&self) -> ConnectionDetails {
         ConnectionDetails::default()
     }
 
-    /// Closes the connection; what runs on it is ended.
+    /// Closes the connection and terminates its processes.
     async fn close(&self);
 }
 
-/// Why one of the hosts to prepare cannot be connected to.
+/// An error found while preparing the connections to a list of hosts.
 #[derive(Debug)]
 pub struct Unprepared {
-    /// Which of the hosts, counted from 0.
+    /// Index of the affected host in the list.
     pub index: usize,
-    /// Why.
     pub error: ConnectError,
 }
 
-/// Makes connections.
+/// Opens connections to hosts.
 #[async_trait]
 pub trait Connector: Send + Sync {
-    /// Connects once; retrying is the caller's business.
-    ///
-    /// # Errors
-    ///
-    /// Fails with a classified error.
+    /// Makes one connection attempt. The caller is responsible for retries.
     async fn connect(&self, endpoint: &Endpoint) -> Result<Arc<dyn Connection>, ConnectError>;
 }

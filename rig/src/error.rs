@@ -1,101 +1,78 @@
-//! Why a command on a host did not succeed, and what helps.
+//! Errors from running a command on a host, with hints for fixing them.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use crate::command::{BuildError, Dialect};
 use crate::connection::{ConnectError, ConnectionError, ExitStatus};
-use crate::limits::LARGEST_OUTPUT;
+use crate::limits::MAX_OUTPUT;
 use crate::privilege::NoPrivilege;
 use crate::remedy;
 
-/// Why a command did not succeed.
+/// An error from running a command. All `command` fields are redacted.
 #[derive(Debug, thiserror::Error)]
 pub enum CommandError {
-    /// It was declared as a change, and this is a dry run.
+    /// The command would change the host, but this is a dry run.
     #[error("`{command}` would change the host, and this is a dry run")]
-    RefusedInDryRun {
-        /// The command, redacted.
-        command: String,
-    },
-    /// It cannot be written down.
+    RefusedInDryRun { command: String },
+    /// The command cannot be encoded for the host's shell.
     #[error("`{command}` cannot be sent")]
     Build {
-        /// The command, redacted.
         command: String,
-        /// Why not.
         #[source]
         source: BuildError,
     },
-    /// The host could not be connected to again.
+    /// Connecting or reconnecting to the host failed.
     #[error("cannot connect to the host")]
     Connect(#[source] Arc<ConnectError>),
-    /// The connection did not do its part.
+    /// The connection failed while starting or running the command.
     #[error("`{command}` could not be run to its end")]
     Connection {
-        /// The command, redacted.
         command: String,
-        /// Why not.
         #[source]
         source: ConnectionError,
     },
-    /// It ended with a status other than 0, or by a signal.
+    /// The command exited with a non-zero status, or was killed by a signal.
     #[error("`{command}` ended with {status}")]
     Exited {
-        /// The command, redacted.
         command: String,
-        /// How it ended.
         status: ExitStatus,
-        /// The end of its standard error, redacted.
+        /// The tail of standard error, redacted.
         stderr: String,
     },
-    /// It did not end in time, and was ended.
+    /// The command timed out and was terminated.
     #[error("`{command}` did not end within {} s", limit.as_secs())]
-    TimedOut {
-        /// The command, redacted.
-        command: String,
-        /// The limit.
-        limit: Duration,
-    },
-    /// It printed more than is kept.
-    #[error("`{command}` printed more than {} MiB", LARGEST_OUTPUT >> 20)]
-    TooMuchOutput {
-        /// The command, redacted.
-        command: String,
-    },
-    /// The login shell of the host did not start `/bin/sh`, or PowerShell.
+    TimedOut { command: String, limit: Duration },
+    /// Standard output exceeded the size limit.
+    #[error("`{command}` printed more than {} MiB", MAX_OUTPUT >> 20)]
+    TooMuchOutput { command: String },
+    /// The host's login shell did not start `/bin/sh` or PowerShell.
     #[error(
         "{}: it ended with {status} and {}",
         remedy::without_shell(*dialect),
         remedy::said(printed)
     )]
     NoShell {
-        /// What should have started.
+        /// The dialect of the expected shell.
         dialect: Dialect,
-        /// How it ended.
         status: ExitStatus,
-        /// What came instead, redacted.
+        /// The output of the login shell, redacted.
         printed: String,
     },
-    /// Somebody was asked whether it may run, and did not say yes.
+    /// The user did not confirm the command at the `--confirm` prompt.
     #[error("`{command}` was not confirmed")]
-    NotConfirmed {
-        /// The command, redacted.
-        command: String,
-    },
-    /// It wants root, and there is no way to become it.
+    NotConfirmed { command: String },
+    /// The command requires root, and privilege escalation failed.
     #[error("`{command}` needs root")]
     Privilege {
-        /// The command, redacted.
         command: String,
-        /// Why not.
         #[source]
         source: NoPrivilege,
     },
 }
 
 impl CommandError {
-    /// Returns command, status and standard error of a command that ended badly.
+    /// Returns the command, exit status and standard error if this is [`Self::Exited`].
     pub fn exited(&self) -> Option<(&str, &ExitStatus, &str)> {
         match self {
             Self::Exited {
@@ -107,7 +84,7 @@ impl CommandError {
         }
     }
 
-    /// Returns whether the host cannot be reached any more.
+    /// Returns whether the host has become unreachable.
     pub fn is_connection_lost(&self) -> bool {
         match self {
             Self::Connect(_) => true,
@@ -116,7 +93,7 @@ impl CommandError {
         }
     }
 
-    /// Returns one step that the user can take.
+    /// Returns a suggested fix.
     pub fn hint(&self) -> Option<String> {
         match self {
             Self::Connect(error) => error.hint(),

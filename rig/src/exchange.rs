@@ -1,4 +1,4 @@
-//! One command on its way: the program goes in, outputs and an exit status come back.
+//! Executes one command: sends its program, then collects its output and exit status.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,19 +17,21 @@ use crate::observer::{Observation, Observer, OutputStream, pieces, printable};
 use crate::privilege::Privilege;
 use crate::redact::Redactor;
 
-/// How many bytes of an output are read at once: a thousand hosts are asked at the same time.
-pub(crate) const READ_AT_ONCE: usize = 8 << 10;
-/// How much of the end of standard error is kept.
+/// Read buffer size. It is small because commands may run on a thousand hosts concurrently.
+pub(crate) const READ_BUFFER: usize = 8 << 10;
+/// Number of bytes to keep from the end of standard error.
 const STDERR_TAIL: usize = 64 << 10;
-/// The longest line that is handed on in one piece; a longer one comes in several.
-pub(crate) const LINE_PIECE: usize = 1 << 20;
-/// How long a process is given to end before its connection is left alone.
-const ENDING: Duration = Duration::from_secs(10);
+/// Maximum length of a line. Longer lines are delivered in several chunks.
+pub(crate) const MAX_LINE: usize = 1 << 20;
+/// Timeout for each stage of terminating a remote process.
+const TERMINATE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Returns a word that no banner prints. Its first letter tells whoever watches a host what was
-/// declared of the command: `r` it only reads, `c` it may change something, `u` it is the user's.
+/// Returns a random marker that cannot occur in a login banner.
+///
+/// The letter after `launchpad-` shows the command's declared effect to observers on the host: `r`
+/// for read-only, `c` for a possible change, `u` for a user-supplied command.
 pub(crate) fn mark(command: &Command) -> String {
-    let letter = match (command.is_users(), command.effect()) {
+    let letter = match (command.is_user_supplied(), command.effect()) {
         (true, _) => 'u',
         (false, Effect::Read) => 'r',
         (false, Effect::Change) => 'c',
@@ -37,31 +39,28 @@ pub(crate) fn mark(command: &Command) -> String {
     format!("launchpad-{letter}{:032x}", rand::random::<u128>())
 }
 
-/// One command on its way.
+/// The state of one command in progress.
 pub(crate) struct Exchange<'a> {
-    /// Told of its output.
+    /// Receives the output lines.
     pub(crate) observer: &'a Arc<dyn Observer>,
-    /// Knows the secrets that are taken out of it.
     pub(crate) redactor: &'a Redactor,
-    /// Its number.
+    /// Sequence number of the command on its host.
     pub(crate) id: u64,
-    /// What is shown of it.
+    /// The redacted command, for display.
     pub(crate) shown: &'a str,
-    /// The word that its program begins with on both outputs.
+    /// The marker that the program prints first on both output streams.
     pub(crate) mark: &'a str,
-    /// The process at the far end.
-    pub(crate) remote: Remote,
-    /// Whether its output is shown.
+    pub(crate) remote: RemoteProcess,
+    /// Whether output lines are sent to the observer.
     pub(crate) show_output: bool,
 }
 
-/// What came back.
-pub(crate) struct Talked {
-    /// How the process ended.
+/// The result of a command, except for its standard output.
+pub(crate) struct Completion {
     pub(crate) status: ExitStatus,
-    /// The end of standard error, redacted.
+    /// The tail of standard error, redacted.
     pub(crate) stderr: String,
-    /// What was printed before the program began, redacted.
+    /// Output printed before the program started, redacted.
     pub(crate) greeting: String,
 }
 
@@ -73,17 +72,15 @@ impl Exchange<'_> {
         }
     }
 
-    /// Sends the program and takes what comes back, to the end.
+    /// Sends the program and reads its output until the process exits.
     ///
-    /// # Errors
-    ///
-    /// Fails where the connection is lost or no shell answers.
-    pub(crate) async fn talk(
+    /// Fails if the connection is lost or the shell does not start.
+    pub(crate) async fn execute(
         &mut self,
         process: Process,
         program: Zeroizing<String>,
         take: &mut (dyn FnMut(&[u8]) + Send),
-    ) -> Result<Talked, CommandError> {
+    ) -> Result<Completion, CommandError> {
         let Process {
             mut stdin,
             stdout,
@@ -94,7 +91,7 @@ impl Exchange<'_> {
         let observer = Arc::clone(self.observer);
         let (id, mark, show) = (self.id, self.mark, self.show_output);
         let write = async move {
-            // The far end may be gone already: then its exit says why, not this.
+            // Ignore write errors: if the process has already exited, its exit status shows why.
             let _ = stdin.write_all(program.as_bytes()).await;
             drop(program);
             let _ = stdin.shutdown().await;
@@ -110,10 +107,10 @@ impl Exchange<'_> {
         let read_stdout = async {
             let (before, mut reader) = announced.await?;
             let greeting = match before {
-                Before::Mark(greeting) => greeting,
-                Before::End(printed) => return Ok(Err(printed)),
+                Preamble::Mark(greeting) => greeting,
+                Preamble::End(printed) => return Ok(Err(printed)),
             };
-            let mut lines = LinePieces::default();
+            let mut lines = LineSplitter::default();
             loop {
                 let chunk = reader.fill_buf().await?;
                 if chunk.is_empty() {
@@ -131,9 +128,9 @@ impl Exchange<'_> {
         };
         let read_stderr = async {
             let mut tail = Tail::new(mark);
-            let mut lines = LinePieces::default();
+            let mut lines = LineSplitter::default();
             let mut stderr = stderr;
-            let mut buffer = vec![0; READ_AT_ONCE / 2];
+            let mut buffer = vec![0; READ_BUFFER / 2];
             loop {
                 let length = stderr.read(&mut buffer).await?;
                 if length == 0 {
@@ -162,10 +159,10 @@ impl Exchange<'_> {
         let status = status.map_err(|error| self.lost(error))?;
         let stderr = redactor.apply(&stderr).into_owned();
         match started {
-            Ok(greeting) => Ok(Talked {
+            Ok(greeting) => Ok(Completion {
                 status,
                 stderr,
-                greeting: lines_of(&redactor.apply(greeting.trim())),
+                greeting: printable_lines(&redactor.apply(greeting.trim())),
             }),
             Err(printed) => {
                 let printed = printable(&redactor.apply(&format!("{printed} {stderr}")));
@@ -179,8 +176,8 @@ impl Exchange<'_> {
     }
 }
 
-/// Returns lines as they may be shown.
-fn lines_of(text: &str) -> String {
+/// Removes control characters from each line.
+fn printable_lines(text: &str) -> String {
     let lines: Vec<String> = text.lines().map(printable).collect();
     lines.join("\n")
 }
@@ -188,23 +185,25 @@ fn lines_of(text: &str) -> String {
 /// The standard output of a process.
 type Stdout = BufReader<Box<dyn AsyncRead + Send + Unpin>>;
 
-/// Reads standard output up to the mark and the process id.
-type Announcement = BoxFuture<'static, std::io::Result<(Before, Option<u32>, Stdout)>>;
+/// A future that reads standard output up to the marker and the process id.
+type Announcement = BoxFuture<'static, std::io::Result<(Preamble, Option<u32>, Stdout)>>;
 
-/// The process group of a command on its host: dropped before it is over, it is ended.
-pub(crate) struct Remote {
+/// The remote process group of a command. Dropping it terminates the group if the command has not
+/// finished.
+pub(crate) struct RemoteProcess {
     connection: Arc<dyn Connection>,
     dialect: Dialect,
     privilege: Option<Privilege>,
-    /// The id of its shell on the host, once that is known.
+    /// The process id of the remote shell, once it is known.
     process_id: Option<u32>,
-    /// Set while the id is being read. It outlives a cancelled caller, because the command may already be running.
+    /// The pending read of the process id. It outlives a cancelled caller, because the command may
+    /// already be running.
     announcement: Option<Announcement>,
-    over: bool,
+    is_finished: bool,
 }
 
-impl Remote {
-    /// Takes note of a process that is about to start.
+impl RemoteProcess {
+    /// Starts tracking a process that is about to run.
     pub(crate) fn new(
         connection: Arc<dyn Connection>,
         dialect: Dialect,
@@ -216,21 +215,21 @@ impl Remote {
             privilege,
             process_id: None,
             announcement: None,
-            over: false,
+            is_finished: false,
         }
     }
 
-    /// Reads standard output up to the mark, and records the process id. Holds `exit` until then, because dropping it
-    /// closes the channel.
+    /// Reads standard output up to the marker, and records the process id. Holds `exit` until then,
+    /// because dropping it closes the channel.
     pub(crate) async fn read_process_id(
         &mut self,
         stdout: Box<dyn AsyncRead + Send + Unpin>,
         exit: impl Send + 'static,
         mark: &str,
-    ) -> std::io::Result<(Before, Stdout)> {
+    ) -> std::io::Result<(Preamble, Stdout)> {
         let mark = mark.to_owned();
         let announcement = Box::pin(async move {
-            let mut reader = BufReader::with_capacity(READ_AT_ONCE, stdout);
+            let mut reader = BufReader::with_capacity(READ_BUFFER, stdout);
             let mut process_id = None;
             let before = skip_to_mark(&mut reader, &mark, &mut process_id).await?;
             drop(exit);
@@ -243,25 +242,27 @@ impl Remote {
         Ok((before, reader))
     }
 
-    /// Takes note that nothing has to be ended any more.
+    /// Marks the process as finished, so that it is not terminated on drop.
     pub(crate) fn forget(&mut self) {
-        self.over = true;
+        self.is_finished = true;
     }
 
-    /// Ends the process group.
+    /// Terminates the process group.
     pub(crate) async fn end(&mut self) {
         self.ending().await;
     }
 
-    /// Returns a future that waits for the process id if it has not arrived yet, and ends the process group.
+    /// Returns a future that waits for the process id if necessary, then terminates the process
+    /// group.
     fn ending(&mut self) -> impl Future<Output = ()> + use<> {
-        self.over = true;
+        self.is_finished = true;
         let (mut process_id, announcement) = (self.process_id, self.announcement.take());
         let connection = Arc::clone(&self.connection);
         let (dialect, privilege) = (self.dialect, self.privilege);
         async move {
             if let Some(announcement) = announcement
-                && let Ok(Ok((_, late, _))) = tokio::time::timeout(ENDING, announcement).await
+                && let Ok(Ok((_, late, _))) =
+                    tokio::time::timeout(TERMINATE_TIMEOUT, announcement).await
             {
                 process_id = late;
             }
@@ -273,9 +274,9 @@ impl Remote {
     }
 }
 
-impl Drop for Remote {
+impl Drop for RemoteProcess {
     fn drop(&mut self) {
-        if !self.over
+        if !self.is_finished
             && let Ok(runtime) = tokio::runtime::Handle::try_current()
         {
             runtime.spawn(self.ending());
@@ -283,7 +284,7 @@ impl Drop for Remote {
     }
 }
 
-/// Ends a process group on the host.
+/// Runs `program`, which terminates a process group on the host.
 async fn end_group(connection: Arc<dyn Connection>, dialect: Dialect, program: Zeroizing<String>) {
     let end = async {
         let Ok(mut process) = connection.exec(dialect.line()).await else {
@@ -295,52 +296,52 @@ async fn end_group(connection: Arc<dyn Connection>, dialect: Dialect, program: Z
         let _ = process.stdout.read_to_end(&mut sink).await;
         let _ = process.exit.await;
     };
-    // Best effort: the connection may be the very thing that broke.
-    let _ = tokio::time::timeout(ENDING, end).await;
+    // Best effort: the connection itself may be broken.
+    let _ = tokio::time::timeout(TERMINATE_TIMEOUT, end).await;
 }
 
-/// What was printed before the output of a program.
-pub(crate) enum Before {
-    /// This, and then the mark.
+/// Output that precedes the program's own output.
+pub(crate) enum Preamble {
+    /// The text before the marker.
     Mark(String),
-    /// This, and the mark never came.
+    /// The stream ended without a marker, after this text.
     End(String),
 }
 
-/// Reads up to the line that begins with the mark.
+/// Reads up to and including the line that contains the marker.
 pub(crate) async fn skip_to_mark<R: AsyncRead + Unpin>(
     reader: &mut BufReader<R>,
     mark: &str,
     process_id: &mut Option<u32>,
-) -> std::io::Result<Before> {
+) -> std::io::Result<Preamble> {
     let mut printed = String::new();
     loop {
         let mut line = Vec::new();
-        let mut limited = (&mut *reader).take(LINE_PIECE as u64);
+        let mut limited = (&mut *reader).take(MAX_LINE as u64);
         let length = limited.read_until(b'\n', &mut line).await?;
         let text = String::from_utf8_lossy(&line);
-        // A greeting may end without a line feed: the mark then stands at the end of its line.
+        // A greeting may lack a final newline, so the marker can start in the middle of a line.
         if let Some((before, id)) = text.split_once(mark) {
             *process_id = id.trim().parse().ok();
             printed.push_str(before);
-            return Ok(Before::Mark(printed));
+            return Ok(Preamble::Mark(printed));
         }
         if printed.len() < 2000 {
             printed.push_str(&text);
         }
         if length == 0 {
-            return Ok(Before::End(printed));
+            return Ok(Preamble::End(printed));
         }
     }
 }
 
-/// Cuts a stream of bytes into lines, with a bound on the length of one.
+/// Splits a byte stream into lines, and truncates overlong lines.
 #[derive(Default)]
-struct LinePieces {
+struct LineSplitter {
     rest: Vec<u8>,
 }
 
-impl LinePieces {
+impl LineSplitter {
     fn take(&mut self, bytes: &[u8], mut line: impl FnMut(&[u8])) {
         for piece in pieces(bytes) {
             let complete = piece.strip_suffix(b"\n");
@@ -362,7 +363,7 @@ impl LinePieces {
     }
 }
 
-/// The end of standard error, without what came before the mark.
+/// The tail of standard error, without the text before the marker.
 struct Tail<'a> {
     mark: &'a str,
     bytes: std::collections::VecDeque<u8>,

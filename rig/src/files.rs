@@ -1,5 +1,5 @@
-//! Small files of a host: read, written atomically, removed. [`transfer`](crate::transfer) moves
-//! those of any size.
+//! Reads, atomically writes and removes small files on a host. For files of any size, see
+//! [`transfer`](crate::transfer).
 
 use std::time::Duration;
 
@@ -11,28 +11,28 @@ use crate::hash::sha256;
 use crate::host::Host;
 use crate::windows;
 
-/// How long a small file may take.
-const SMALL: Duration = Duration::from_secs(60);
+/// Timeout for an operation on a small file.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Reads a file. $1 path. Status 44: there is none.
+/// Reads the file at $1. Exits with status 44 if it does not exist.
 const READ: &str = include_str!("scripts/read_file.sh");
 
-/// Writes a file atomically, if it is not so already; the content comes on stdin. $1 path, $2
-/// mode, $3 owner, $4 SHA-256. Prints `same` or `written`.
+/// Atomically writes standard input to a file, unless the file is up to date. Arguments: $1 path,
+/// $2 mode, $3 owner, $4 SHA-256. Prints `same` or `written`.
 ///
-/// A rename over a bind mount fails (EBUSY): such a file is written in place.
+/// Renaming over a bind mount fails with EBUSY, so such a file is written in place.
 const WRITE: &str = include_str!("scripts/write_file.sh");
 
-/// What came of a write.
+/// The outcome of a write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Written {
-    /// Content, mode and owner were so already.
+    /// Content, mode and owner already matched.
     Unchanged,
     /// The file was written.
     Changed,
 }
 
-/// A file to be written.
+/// Path and attributes of a file to write.
 #[derive(Debug, Clone)]
 pub struct FileSpec<'a> {
     /// Absolute path.
@@ -44,7 +44,7 @@ pub struct FileSpec<'a> {
 }
 
 impl<'a> FileSpec<'a> {
-    /// A file of root.
+    /// Describes a file owned by root.
     pub fn root(path: &'a str, mode: &'a str) -> Self {
         Self {
             path,
@@ -54,31 +54,27 @@ impl<'a> FileSpec<'a> {
     }
 }
 
-/// The files of a host.
+/// File operations on a host.
 #[derive(Debug, Clone, Copy)]
 pub struct Files<'a> {
     pub(crate) host: &'a Host,
 }
 
 impl Host {
-    /// Returns the files of the host.
+    /// Returns a handle for file operations on the host.
     pub fn files(&self) -> Files<'_> {
         Files { host: self }
     }
 }
 
 impl Files<'_> {
-    /// Reads a small file as root; `None` where there is none.
-    ///
-    /// # Errors
-    ///
-    /// Fails where the file cannot be read.
+    /// Reads a small file as root. Returns `None` if it does not exist.
     pub async fn read(&self, path: &str) -> Result<Option<Vec<u8>>, CommandError> {
         let command = Command::script(READ, Effect::Read)
             .on_windows(&windows::READ_FILE)
             .arg(path)
             .title(format!("read {path}"))
-            .timeout(SMALL)
+            .timeout(TIMEOUT)
             .sensitive_output()
             .elevated();
         let output = self.host.run_unchecked(command).await?;
@@ -93,12 +89,10 @@ impl Files<'_> {
         }
     }
 
-    /// Writes a small text file as root: a temporary file beside it, checked, then renamed. Does
-    /// nothing where content, mode and owner are so already.
+    /// Writes a small text file as root, unless its content, mode and owner already match.
     ///
-    /// # Errors
-    ///
-    /// Fails where the file cannot be written; then it is as it was, and no other file is left.
+    /// The content is written to a temporary file in the same directory, verified, and renamed. On
+    /// failure, the original file is unchanged and the temporary file is removed.
     pub async fn write(
         &self,
         spec: &FileSpec<'_>,
@@ -109,7 +103,7 @@ impl Files<'_> {
             .args([spec.path, spec.mode, spec.owner])
             .arg(sha256(content.expose_secret()))
             .title(format!("write {}", spec.path))
-            .timeout(SMALL)
+            .timeout(TIMEOUT)
             .elevated();
         let command = if content.expose_secret().len() < 4096 && looks_secret(spec) {
             command.secret_stdin(content.clone())
@@ -123,23 +117,19 @@ impl Files<'_> {
         })
     }
 
-    /// Removes files as root; those that are not there are no error.
-    ///
-    /// # Errors
-    ///
-    /// Fails where a file cannot be removed.
+    /// Removes files as root. Missing files are ignored.
     pub async fn remove(&self, paths: &[&str]) -> Result<(), CommandError> {
         let command = Command::script("rm -f -- \"$@\"", Effect::Change)
             .on_windows(&windows::REMOVE_PATHS)
             .args(paths.iter().copied())
             .title(format!("remove {}", paths.join(" ")))
-            .timeout(SMALL)
+            .timeout(TIMEOUT)
             .elevated();
         self.host.run(command).await.map(drop)
     }
 }
 
-/// Whether the content of a file is kept out of every log as a whole.
+/// Returns whether only the owner can access the file, so that its content must be redacted.
 fn looks_secret(spec: &FileSpec<'_>) -> bool {
     spec.mode.ends_with("00")
 }

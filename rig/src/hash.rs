@@ -1,8 +1,8 @@
-//! Hashes of contents, as `sha256sum` and others print them.
+//! Content hashes in the format of `sha256sum`.
 
 use sha2::{Digest as _, Sha256};
 
-/// Returns the SHA-256 of a content, in hexadecimal digits.
+/// Returns the SHA-256 of `content` in hexadecimal.
 pub fn sha256(content: impl AsRef<[u8]>) -> String {
     hex::encode(Sha256::digest(content))
 }
@@ -12,7 +12,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn hashes_are_those_of_sha256sum() {
+    fn output_matches_sha256sum() {
         let empty = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
 
         assert_eq!(sha256(""), empty);

@@ -1,7 +1,8 @@
-//! The handle of one host: runs commands on it, whatever kind of connection leads there.
+//! The host handle, which runs commands over any kind of connection.
 //!
-//! Methods that run commands return boxed futures. As `async fn`, their deeply nested state would be part of the future
-//! of every caller, and the compiler would check and generate it again in each crate.
+//! Methods that run commands return boxed futures. With `async fn`, their deeply nested state would
+//! be part of every caller's future, and the compiler would check and generate it again in each
+//! crate.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -15,86 +16,82 @@ use tokio::sync::{Mutex, OnceCell, OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
 use crate::attached::{Attached, Start};
-use crate::command::{Command, Dialect, Effect, Sent, power_shell};
+use crate::command::{Command, Dialect, Effect, Encoded, power_shell};
 use crate::connection::{
     ConnectError, Connection, ConnectionDetails, ConnectionError, Connector, Endpoint, ExitStatus,
     Interactive, Process, Terminal,
 };
 use crate::error::CommandError;
-use crate::exchange::{Exchange, LINE_PIECE, Remote, Talked, mark};
-use crate::limits::{LARGEST_OUTPUT, SESSIONS, SharedLimits};
+use crate::exchange::{Completion, Exchange, MAX_LINE, RemoteProcess, mark};
+use crate::limits::{MAX_OUTPUT, SESSIONS, SharedLimits};
 use crate::observer::{Observation, Observer, pieces, printable};
 use crate::privilege::{DETECT, NoPrivilege, Privilege};
 use crate::redact::Redactor;
 use crate::retry::Backoff;
 use crate::windows;
 
-/// How often a command that only looks is sent, where the connection is lost over it.
-const READS: u32 = 3;
+/// Maximum number of attempts for a read-only command if the connection is lost.
+const MAX_READ_ATTEMPTS: u32 = 3;
 
-/// What a command printed, and how it ended.
+/// The output and exit status of a command.
 #[derive(Debug, Clone)]
 pub struct Output {
-    /// Standard output.
     pub stdout: Vec<u8>,
-    /// The end of standard error, redacted.
+    /// The tail of standard error, redacted.
     pub stderr: String,
-    /// How it ended.
     pub status: ExitStatus,
-    /// What the login shell printed before the command began, cut and redacted: a greeting.
+    /// Output of the login shell before the command started, truncated and redacted.
     pub greeting: String,
 }
 
-/// How a command ended whose output was handed on.
+/// The result of a command whose standard output was streamed.
 #[derive(Debug, Clone)]
 pub struct Streamed {
-    /// How it ended.
     pub status: ExitStatus,
-    /// The end of standard error, redacted.
+    /// The tail of standard error, redacted.
     pub stderr: String,
 }
 
 impl Output {
-    /// Returns standard output as text; what is not UTF-8 is replaced.
+    /// Returns standard output as text. Invalid UTF-8 is replaced.
     pub fn stdout_text(&self) -> std::borrow::Cow<'_, str> {
         String::from_utf8_lossy(&self.stdout)
     }
 }
 
-/// Says whether a command may run.
+/// Decides whether a command may run.
 #[async_trait]
 pub trait Confirm: Send + Sync {
-    /// Asks about a command, redacted, on a host.
+    /// Asks for confirmation to run `command` on `host`. The command is already redacted.
     async fn may_run(&self, host: &str, command: &str) -> bool;
 }
 
-/// How a host is to be treated.
+/// Settings for a [`Host`].
 #[derive(Clone)]
 pub struct HostOptions {
     /// Name of the host, unique in the run.
     pub name: String,
-    /// Take `sudo -n` without trying whether it works (`sudooverride`).
+    /// Use `sudo -n` without checking that it works (`sudooverride`).
     pub sudo_override: bool,
     /// Run the user's docker commands through sudo (`sudodocker`).
     pub sudo_docker: bool,
-    /// Variables that every command gets, whatever the login gives. Secrets in them have to be known
-    /// to the redactor.
+    /// Environment variables for every command. They override the login environment. Secret values
+    /// must be registered with the redactor.
     pub environment: BTreeMap<String, SecretString>,
-    /// Refuse every command that changes something.
+    /// Reject all commands that may change the host.
     pub dry_run: bool,
-    /// Asked before each command, where somebody wants to be (`--confirm`).
+    /// If set, called before each command (`--confirm`).
     pub confirm: Option<Arc<dyn Confirm>>,
-    /// Told of everything that happens.
+    /// Receives all events of the host.
     pub observer: Arc<dyn Observer>,
-    /// Knows the secrets of the run.
     pub redactor: Redactor,
-    /// Bounds that all hosts share.
+    /// Limits shared by all hosts.
     pub limits: SharedLimits,
-    /// How connecting is tried again.
+    /// Retry policy for connecting.
     pub backoff: Backoff,
 }
 
-/// The handle of one host; cheap to clone.
+/// A handle to one host. Cheap to clone.
 #[derive(Clone)]
 pub struct Host {
     inner: Arc<Inner>,
@@ -106,11 +103,11 @@ struct Inner {
     options: HostOptions,
     connection: Mutex<Option<Arc<dyn Connection>>>,
     sessions: Arc<Semaphore>,
-    /// How commands become root; nothing where nobody has tried.
+    /// The result of privilege detection, or `None` if it has not run yet.
     privilege: StdMutex<Option<Result<Privilege, NoPrivilege>>>,
-    /// Variables of the login that commands do not get.
+    /// Variables to remove from the login environment of each command.
     unset: StdMutex<BTreeSet<String>>,
-    /// What its login shell understands, once it has shown that.
+    /// The dialect of the login shell, once it is known.
     dialect: StdMutex<Option<Dialect>>,
     /// Whether the default shell of a Windows host turns every failure into status 1.
     loses_statuses: OnceCell<bool>,
@@ -126,7 +123,7 @@ impl std::fmt::Debug for Host {
 }
 
 impl Host {
-    /// Makes the handle of a host; it is connected to when it is first needed.
+    /// Creates a handle. The connection is opened on first use.
     pub fn new(connector: Arc<dyn Connector>, endpoint: Endpoint, options: HostOptions) -> Self {
         let privilege = options.sudo_override.then_some(Ok(Privilege::Sudo));
         Self {
@@ -145,21 +142,18 @@ impl Host {
         }
     }
 
-    /// Returns the name of the host.
     pub fn name(&self) -> &str {
         &self.inner.options.name
     }
 
-    /// Takes note of a secret that must not be shown.
+    /// Registers a secret for redaction.
     pub fn redact(&self, secret: &SecretString) {
         self.inner.options.redactor.add(secret);
     }
 
-    /// Connects, if the host is not connected to.
+    /// Connects to the host unless it is already connected.
     ///
-    /// # Errors
-    ///
-    /// Fails with the last error, once it will not pass or the deadline is over.
+    /// Retries transient errors until the deadline, then returns the last error.
     pub async fn connect(&self) -> Result<(), Arc<ConnectError>> {
         self.connection().await.map(drop)
     }
@@ -198,7 +192,7 @@ impl Host {
         })
     }
 
-    /// Returns how its connection was made; empty if it has none.
+    /// Returns the details of the current connection, or empty details if there is none.
     pub async fn connection_details(&self) -> ConnectionDetails {
         let slot = self.inner.connection.lock().await;
         slot.as_ref()
@@ -206,8 +200,8 @@ impl Host {
             .unwrap_or_default()
     }
 
-    /// Keeps variables of the login from the commands that follow: a connection has those of its login for as
-    /// long as it lasts.
+    /// Removes variables from the environment of all later commands. This is needed because a
+    /// connection keeps its login environment until it is closed.
     pub fn unset(&self, names: impl IntoIterator<Item = String>) {
         self.unset_variables().extend(names);
     }
@@ -217,7 +211,7 @@ impl Host {
         unset.unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Takes over how commands become root, where a script has found it out already.
+    /// Stores a privilege detection result that another script has already produced.
     pub fn adopt_privilege(&self, found: Result<Privilege, NoPrivilege>) {
         *self.known_privilege() = Some(found);
     }
@@ -227,21 +221,17 @@ impl Host {
         known.unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns what the login shell of the host understands: as its server says, or else as the host answers. What kind
-    /// of connection it is does not matter.
-    ///
-    /// # Errors
-    ///
-    /// Fails where the host cannot be reached.
+    /// Returns the dialect of the host's login shell, regardless of the protocol. It is inferred
+    /// from the server identification or, failing that, from the response to a command.
     pub async fn dialect(&self) -> Result<Dialect, CommandError> {
         if let Some(known) = *self.known_dialect() {
             return Ok(known);
         }
         let connection = self.connection().await.map_err(CommandError::Connect)?;
         let server = connection.details().server.unwrap_or_default();
-        let told = Dialect::of_server(&server);
-        *self.known_dialect() = told;
-        Ok(told.unwrap_or(Dialect::Posix))
+        let inferred = Dialect::of_server(&server);
+        *self.known_dialect() = inferred;
+        Ok(inferred.unwrap_or(Dialect::Posix))
     }
 
     fn known_dialect(&self) -> std::sync::MutexGuard<'_, Option<Dialect>> {
@@ -249,14 +239,15 @@ impl Host {
         known.unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Takes note of the dialect of a host by its answer, if its server has not told. Returns whether a command should
-    /// be sent once more: where no POSIX shell has answered, and PowerShell does.
-    async fn learn(&self, dialect: Dialect, heard: Heard) -> bool {
-        if heard == Heard::Answer || self.known_dialect().is_some() {
+    /// Records the dialect based on the outcome of a command, unless it is already known. Returns
+    /// whether to resend the command, which is the case if no POSIX shell responded but PowerShell
+    /// does.
+    async fn record_dialect(&self, dialect: Dialect, response: ShellResponse) -> bool {
+        if response == ShellResponse::Understood || self.known_dialect().is_some() {
             self.known_dialect().get_or_insert(dialect);
             return false;
         }
-        if dialect == Dialect::PowerShell || heard != Heard::NoShell {
+        if dialect == Dialect::PowerShell || response != ShellResponse::NoShell {
             return false;
         }
         let is_windows = self.loses_statuses().await.is_ok();
@@ -268,27 +259,28 @@ impl Host {
         is_windows
     }
 
-    /// Returns whether the default shell of a Windows host turns every failure into status 1. Asks only once.
+    /// Returns whether the default shell of a Windows host turns every failure into status 1. The
+    /// result is cached.
     fn loses_statuses(&self) -> BoxFuture<'_, Result<bool, CommandError>> {
         let ask = move || async move {
             let command = Command::windows(&windows::REPORT_STATUS, Effect::Read)
                 .title("detect the default shell")
                 .timeout(Duration::from_secs(60))
                 .at_once();
-            let question = Ready {
+            let question = Prepared {
                 shown: self.shown(&command),
                 command,
                 privilege: None,
             };
             let mut take = |_: &[u8]| {};
-            let asked = self.carry_out_with(Dialect::PowerShell, "", &question, &mut take);
+            let asked = self.dispatch_with(Dialect::PowerShell, "", &question, &mut take);
             Ok(asked.await?.status.code() == Some(1))
         };
         let known = self.inner.loses_statuses.get_or_try_init(ask);
         Box::pin(async move { known.await.copied() })
     }
 
-    /// Returns what a command line must end with for its exit status to arrive.
+    /// Returns the suffix that a command line needs to preserve its exit status.
     async fn line_end(&self, dialect: Dialect) -> Result<&'static str, CommandError> {
         // WinRM always starts `cmd.exe`.
         let is_needed = dialect == Dialect::PowerShell
@@ -301,11 +293,9 @@ impl Host {
         })
     }
 
-    /// Finds out how commands become root, by really trying; asked once.
+    /// Detects the privilege escalation method by trying each one. The result is cached.
     ///
-    /// # Errors
-    ///
-    /// Fails where there is no way, or the host does not answer.
+    /// Fails if no method works or the host is unreachable.
     pub async fn privilege(&self) -> Result<Privilege, CommandError> {
         let known = self.known_privilege().clone();
         let found = match known {
@@ -323,11 +313,9 @@ impl Host {
         })
     }
 
-    /// Runs a command to its end.
+    /// Runs a command to completion.
     ///
-    /// # Errors
-    ///
-    /// Fails where it ends with a status other than 0, and wherever [`Host::run_unchecked`] does.
+    /// Fails on a non-zero exit status, and in the same cases as [`Host::run_unchecked`].
     pub fn run(&self, command: Command) -> BoxFuture<'_, Result<Output, CommandError>> {
         Box::pin(async move {
             let shown = self.shown(&command);
@@ -343,11 +331,9 @@ impl Host {
         })
     }
 
-    /// Runs a command to its end; any exit status is as good as another.
+    /// Runs a command to completion without checking its exit status.
     ///
-    /// # Errors
-    ///
-    /// Fails where the command cannot be sent, does not end in time, or ends unseen.
+    /// Fails if the command cannot be sent, times out, or its exit status is not received.
     pub fn run_unchecked(&self, command: Command) -> BoxFuture<'_, Result<Output, CommandError>> {
         Box::pin(async move {
             if command.effect() != Effect::Read {
@@ -356,8 +342,9 @@ impl Host {
             let mut attempt = 1;
             loop {
                 let asked = self.run_once(command.clone()).await;
-                // Looking once more does no harm; connecting has a patience of its own.
-                let again = attempt < READS
+                // Read-only commands are safe to retry. Connection errors are excluded, because
+                // connecting has its own retries.
+                let again = attempt < MAX_READ_ATTEMPTS
                 && asked.as_ref().is_err_and(|error| {
                     matches!(error, CommandError::Connection { source, .. } if source.is_lost())
                 });
@@ -381,32 +368,28 @@ impl Host {
         let mut stdout = Vec::new();
         let mut too_much = false;
         let mut take = |bytes: &[u8]| {
-            too_much |= stdout.len() + bytes.len() > LARGEST_OUTPUT;
+            too_much |= stdout.len() + bytes.len() > MAX_OUTPUT;
             if !too_much {
                 stdout.extend_from_slice(bytes);
             }
         };
         let shown = self.shown(&command);
-        let talked = self.carry_out(command, &mut take).await?;
+        let completion = self.dispatch(command, &mut take).await?;
         if too_much {
             return Err(CommandError::TooMuchOutput { command: shown });
         }
         Ok(Output {
             stdout,
-            stderr: talked.stderr,
-            status: talked.status,
-            greeting: talked.greeting,
+            stderr: completion.stderr,
+            status: completion.status,
+            greeting: completion.greeting,
         })
     }
 
-    /// Runs a command and hands on every line that it prints on standard output, however many.
+    /// Runs a command and passes each line of standard output to `sink`, without a size limit.
+    /// Lines longer than 1 MiB are split.
     ///
-    /// Returns how it ended, and the end of its standard error. A line longer than 1 MiB comes in
-    /// several pieces.
-    ///
-    /// # Errors
-    ///
-    /// Fails where the command cannot be sent, does not end in time, or ends unseen.
+    /// Fails if the command cannot be sent, times out, or its exit status is not received.
     pub fn stream<'a>(
         &'a self,
         command: Command,
@@ -415,50 +398,47 @@ impl Host {
         Box::pin(async move {
             let mut rest: Vec<u8> = Vec::new();
             let redactor = self.inner.options.redactor.clone();
-            let hand_on = |line: &[u8], sink: &mut (dyn FnMut(&str) + Send)| {
+            let emit = |line: &[u8], sink: &mut (dyn FnMut(&str) + Send)| {
                 let text = String::from_utf8_lossy(line);
                 sink(&printable(&redactor.apply(&text)));
             };
             let mut take = |bytes: &[u8]| {
                 for piece in pieces(bytes) {
                     rest.extend_from_slice(piece);
-                    if piece.ends_with(b"\n") || rest.len() >= LINE_PIECE {
+                    if piece.ends_with(b"\n") || rest.len() >= MAX_LINE {
                         let line = rest.strip_suffix(b"\n").unwrap_or(&rest);
-                        hand_on(line, sink);
+                        emit(line, sink);
                         rest.clear();
                     }
                 }
             };
-            let result = self.carry_out(command, &mut take).await;
+            let result = self.dispatch(command, &mut take).await;
             if !rest.is_empty() {
-                hand_on(&rest, sink);
+                emit(&rest, sink);
             }
-            result.map(|talked| Streamed {
-                status: talked.status,
-                stderr: talked.stderr,
+            result.map(|completion| Streamed {
+                status: completion.status,
+                stderr: completion.stderr,
             })
         })
     }
 
-    /// Starts a command and hands over its streams; `with_input` leaves its input open. What it
-    /// prints is neither kept nor looked at: no secret is taken out, and none of it is observed.
+    /// Starts a command and returns its streams. If `with_input` is set, standard input stays open.
     ///
-    /// # Errors
-    ///
-    /// Fails where the command cannot be started.
+    /// The output is not stored, redacted or sent to the observer.
     pub fn attach(
         &self,
         command: Command,
         with_input: bool,
     ) -> BoxFuture<'_, Result<Attached, CommandError>> {
         Box::pin(async move {
-            let ready = self.ready(command).await?;
+            let prepared = self.prepare(command).await?;
             let dialect = self.dialect().await?;
-            let attached = self.attach_in(dialect, &ready, with_input).await;
-            let heard = Heard::of(&attached);
-            match self.learn(dialect, heard).await {
+            let attached = self.attach_in(dialect, &prepared, with_input).await;
+            let response = ShellResponse::of(&attached);
+            match self.record_dialect(dialect, response).await {
                 true => {
-                    self.attach_in(Dialect::PowerShell, &ready, with_input)
+                    self.attach_in(Dialect::PowerShell, &prepared, with_input)
                         .await
                 }
                 false => attached,
@@ -469,22 +449,22 @@ impl Host {
     async fn attach_in(
         &self,
         dialect: Dialect,
-        ready: &Ready,
+        prepared: &Prepared,
         with_input: bool,
     ) -> Result<Attached, CommandError> {
-        let mark = mark(&ready.command);
-        let Sent { line, program } = ready.written(dialect, &mark, with_input)?;
+        let mark = mark(&prepared.command);
+        let Encoded { line, program } = prepared.encode(dialect, &mark, with_input)?;
         let line = line + self.line_end(dialect).await?;
-        let session = self.session(&ready.command).await;
-        let (process, connection) = self.open_process(&ready.shown, &line).await?;
+        let session = self.session(&prepared.command).await;
+        let (process, connection) = self.open_process(&prepared.shown, &line).await?;
         let start = Start {
             process: dialect.adapt(process, &mark),
             connection,
             program,
             mark,
             dialect,
-            privilege: ready.privilege,
-            shown: ready.shown.clone(),
+            privilege: prepared.privilege,
+            shown: prepared.shown.clone(),
             redactor: self.inner.options.redactor.clone(),
             session,
             has_input: with_input,
@@ -492,11 +472,10 @@ impl Host {
         start.begin().await
     }
 
-    /// Starts a command of the user in a terminal, or without words the login shell; as root where `elevated`.
+    /// Starts a user command in a terminal, or the login shell if `command` is empty. Runs as root
+    /// if `elevated` is set.
     ///
-    /// # Errors
-    ///
-    /// Fails where no terminal can be had, and wherever [`Host::attach`] does.
+    /// Fails if no terminal is available, and in the same cases as [`Host::attach`].
     pub async fn interact(
         &self,
         command: &[String],
@@ -512,9 +491,9 @@ impl Host {
         } else {
             command_of_user
         };
-        let Ready {
+        let Prepared {
             shown, privilege, ..
-        } = self.ready(asked).await?;
+        } = self.prepare(asked).await?;
         let dialect = self.dialect().await?;
         let line = match dialect.in_terminal(command, privilege) {
             Some(line) => Some(line + self.line_end(dialect).await?),
@@ -539,7 +518,7 @@ impl Host {
         &self.inner.options.limits
     }
 
-    /// Asks whether a command may run, where somebody wants to be asked.
+    /// Asks the user to confirm a command, if `--confirm` is set.
     pub(crate) async fn confirm(&self, shown: &str) -> Result<(), CommandError> {
         match &self.inner.options.confirm {
             Some(confirm) if !confirm.may_run(self.name(), shown).await => {
@@ -560,7 +539,8 @@ impl Host {
             command: shown.to_owned(),
             source,
         };
-        // A server may allow fewer sessions than a stock one: then the others have to end first.
+        // A server may allow fewer sessions than the default. If so, wait for other sessions to
+        // end.
         let backoff = Backoff {
             first: Duration::from_millis(100),
             longest: Duration::from_secs(2),
@@ -596,8 +576,8 @@ impl Host {
             .into_owned()
     }
 
-    /// Finds out whether a command may run, and how it becomes root.
-    async fn ready(&self, command: Command) -> Result<Ready, CommandError> {
+    /// Applies the dry-run and confirmation checks to a command, and resolves its privilege.
+    async fn prepare(&self, command: Command) -> Result<Prepared, CommandError> {
         let shown = self.shown(&command);
         if self.inner.options.dry_run && command.effect() == Effect::Change {
             return Err(CommandError::RefusedInDryRun { command: shown });
@@ -605,7 +585,7 @@ impl Host {
         for secret in command.secrets() {
             self.redact(secret);
         }
-        let privilege = if command.wants_root(self.inner.options.sudo_docker) {
+        let privilege = if command.needs_root(self.inner.options.sudo_docker) {
             Some(self.privilege().await?)
         } else {
             None
@@ -613,7 +593,7 @@ impl Host {
         if !command.is_at_once() {
             self.confirm(&shown).await?;
         }
-        Ok(Ready {
+        Ok(Prepared {
             command: command
                 .with_defaults(&self.inner.options.environment)
                 .without(&self.unset_variables()),
@@ -622,7 +602,7 @@ impl Host {
         })
     }
 
-    /// Waits for one of the sessions that a host is asked for at the same time.
+    /// Waits for a free session slot on the host.
     async fn session(&self, command: &Command) -> Option<OwnedSemaphorePermit> {
         if command.is_at_once() {
             return None;
@@ -631,45 +611,45 @@ impl Host {
         Arc::clone(&self.inner.sessions).acquire_owned().await.ok()
     }
 
-    async fn carry_out(
+    async fn dispatch(
         &self,
         command: Command,
         take: &mut (dyn FnMut(&[u8]) + Send),
-    ) -> Result<Talked, CommandError> {
-        let ready = self.ready(command).await?;
+    ) -> Result<Completion, CommandError> {
+        let prepared = self.prepare(command).await?;
         let dialect = self.dialect().await?;
-        let talked = self.carry_out_in(dialect, &ready, take).await;
-        let heard = Heard::of(&talked);
-        match self.learn(dialect, heard).await {
-            true => self.carry_out_in(Dialect::PowerShell, &ready, take).await,
-            false => talked,
+        let completion = self.dispatch_in(dialect, &prepared, take).await;
+        let response = ShellResponse::of(&completion);
+        match self.record_dialect(dialect, response).await {
+            true => self.dispatch_in(Dialect::PowerShell, &prepared, take).await,
+            false => completion,
         }
     }
 
-    async fn carry_out_in(
+    async fn dispatch_in(
         &self,
         dialect: Dialect,
-        ready: &Ready,
+        prepared: &Prepared,
         take: &mut (dyn FnMut(&[u8]) + Send),
-    ) -> Result<Talked, CommandError> {
+    ) -> Result<Completion, CommandError> {
         let line_end = self.line_end(dialect).await?;
-        self.carry_out_with(dialect, line_end, ready, take).await
+        self.dispatch_with(dialect, line_end, prepared, take).await
     }
 
-    async fn carry_out_with(
+    async fn dispatch_with(
         &self,
         dialect: Dialect,
         line_end: &str,
-        ready: &Ready,
+        prepared: &Prepared,
         take: &mut (dyn FnMut(&[u8]) + Send),
-    ) -> Result<Talked, CommandError> {
-        let Ready {
+    ) -> Result<Completion, CommandError> {
+        let Prepared {
             command,
             shown,
             privilege,
-        } = ready;
+        } = prepared;
         let mark = mark(command);
-        let Sent { line, program } = ready.written(dialect, &mark, false)?;
+        let Encoded { line, program } = prepared.encode(dialect, &mark, false)?;
         let _session = self.session(command).await;
         let id = self.inner.next_command.fetch_add(1, Ordering::Relaxed);
         let observer = &self.inner.options.observer;
@@ -686,13 +666,13 @@ impl Host {
             id,
             shown,
             mark: &mark,
-            remote: Remote::new(connection, dialect, *privilege),
+            remote: RemoteProcess::new(connection, dialect, *privilege),
             show_output: command.shows_output(),
         };
-        let talk = exchange.talk(dialect.adapt(process, &mark), program, take);
+        let execution = exchange.execute(dialect.adapt(process, &mark), program, take);
         let result = match command.limit() {
-            None => talk.await,
-            Some(limit) => match tokio::time::timeout(limit, talk).await {
+            None => execution.await,
+            Some(limit) => match tokio::time::timeout(limit, execution).await {
                 Ok(result) => result,
                 Err(_elapsed) => {
                     exchange.remote.end().await;
@@ -705,7 +685,7 @@ impl Host {
         };
         exchange.remote.forget();
         let status = match &result {
-            Ok(talked) => talked.status.to_string(),
+            Ok(completion) => completion.status.to_string(),
             Err(error) => error.to_string(),
         };
         observer.observe(Observation::CommandFinished {
@@ -717,7 +697,7 @@ impl Host {
     }
 }
 
-/// Returns the question how a command becomes root.
+/// Returns the command that detects the privilege escalation method.
 fn detect_privilege() -> Command {
     Command::script(DETECT, Effect::Read)
         .on_windows(&windows::DETECT_PRIVILEGE)
@@ -725,42 +705,47 @@ fn detect_privilege() -> Command {
         .timeout(Duration::from_secs(30))
 }
 
-/// What the answer to a command tells of the login shell.
+/// Whether the login shell understood a command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Heard {
-    /// It has understood.
-    Answer,
-    /// It has not.
+enum ShellResponse {
+    /// The shell ran the program.
+    Understood,
+    /// The expected shell did not start.
     NoShell,
-    /// Nothing.
-    Nothing,
+    /// The command failed for another reason.
+    Unknown,
 }
 
-impl Heard {
+impl ShellResponse {
     fn of<T>(answer: &Result<T, CommandError>) -> Self {
         match answer {
-            Ok(_) => Self::Answer,
+            Ok(_) => Self::Understood,
             Err(CommandError::NoShell { .. }) => Self::NoShell,
-            Err(_) => Self::Nothing,
+            Err(_) => Self::Unknown,
         }
     }
 }
 
-/// A command that may run.
-struct Ready {
-    /// The command, with the variables that every one of its host gets.
+/// A command that has passed all checks.
+struct Prepared {
+    /// The command, including the host's default environment.
     command: Command,
-    /// What is shown of it.
+    /// The redacted command, for display.
     shown: String,
-    /// How it becomes root, where it wants to.
+    /// The privilege escalation method, if the command requires root.
     privilege: Option<Privilege>,
 }
 
-impl Ready {
-    /// Writes the command down for a host.
-    fn written(&self, dialect: Dialect, mark: &str, has_input: bool) -> Result<Sent, CommandError> {
-        let written = dialect.write(&self.command, mark, self.privilege, has_input);
-        written.map_err(|source| CommandError::Build {
+impl Prepared {
+    /// Encodes the command in a dialect.
+    fn encode(
+        &self,
+        dialect: Dialect,
+        mark: &str,
+        has_input: bool,
+    ) -> Result<Encoded, CommandError> {
+        let encoded = dialect.write(&self.command, mark, self.privilege, has_input);
+        encoded.map_err(|source| CommandError::Build {
             command: self.shown.clone(),
             source,
         })

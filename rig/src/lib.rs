@@ -1,35 +1,35 @@
-//! Reaching a host: connections, commands, privilege, files, packages.
+//! Access to hosts: connections, commands, privilege escalation, files and packages.
 //!
-//! A [`Host`] runs commands on a machine without knowing how it is reached: behind a
-//! [`Connection`] may be SSH, the machine itself, or a simulated host. The one rule: a command is
-//! built from arguments, is declared as reading or changing, and says honestly how it ended.
+//! A [`Host`] runs commands independently of the transport: its [`Connection`] may use SSH, WinRM,
+//! the local machine or a simulated host. Every command is built from arguments, is declared as
+//! read-only or modifying, and reports its real exit status.
 //!
-//! | module | holds |
+//! | module | contents |
 //! |---|---|
-//! | [`host`] | the handle of a host: run, stream, attach |
-//! | [`error`] | why a command did not succeed |
-//! | `bridge` | streams to addresses as a host reaches them |
-//! | `exchange` | one command on its way |
-//! | [`attached`] | a command whose streams belong to whoever started it |
-//! | [`command`] | commands as data, and the program that is sent |
-//! | [`connection`] | the seam: `Connection`, `Connector`, endpoints |
-//! | `connect_error` | why a host could not be connected to |
-//! | [`protocol`] | SSH, the system's `ssh`, and the local machine |
-//! | [`privilege`] | how a command becomes root |
+//! | [`host`] | the host handle: run, stream, attach |
+//! | [`error`] | command errors |
+//! | `bridge` | TCP connections from a host |
+//! | `exchange` | execution of one command |
+//! | [`attached`] | commands whose streams are handed to the caller |
+//! | [`command`] | commands as data, and their encoding for a shell |
+//! | [`connection`] | the transport interface: `Connection`, `Connector`, endpoints |
+//! | `connect_error` | errors in connecting to a host |
+//! | [`protocol`] | SSH, the system's `ssh`, WinRM and the local machine |
+//! | [`privilege`] | privilege escalation |
 //! | [`files`] | small files: read, atomic write |
-//! | [`hash`] | hashes of contents |
-//! | [`tls`] | TLS without verified certificates |
-//! | [`transfer`] | files of any size, up and down, checked |
+//! | [`hash`] | content hashes |
+//! | [`tls`] | TLS without certificate verification |
+//! | [`transfer`] | verified uploads and downloads of any size |
 //! | [`packages`] | scripts for apt, dnf and yum, zypper |
 //! | [`os`] | os-release |
 //! | [`shell`] | quoting |
 //! | [`windows`] | scripts for Windows hosts |
-//! | [`redact`] | known secrets, taken out of texts |
-//! | [`observer`] | what happens, for whoever shows it |
-//! | [`retry`] | trying again |
-//! | [`access`] | what a login finds on a host: one script |
-//! | [`sessions`] | how many sessions a host allows |
-//! | [`limits`] | bounds that all hosts share |
+//! | [`redact`] | redaction of known secrets |
+//! | [`observer`] | events for logs and progress output |
+//! | [`retry`] | retries with backoff |
+//! | [`access`] | the identity and permissions of the login user |
+//! | [`sessions`] | detection of a host's session limit |
+//! | [`limits`] | limits shared by all hosts |
 
 pub mod access;
 pub mod attached;

@@ -1,19 +1,19 @@
-//! Bounds that all hosts of a run share.
+//! Resource limits shared by all hosts of a run.
 
 use std::sync::Arc;
 
 use tokio::sync::Semaphore;
 
-/// How many sessions a host is asked for at the same time; a stock sshd allows 10. The rest is for
-/// heartbeats.
+/// Maximum number of concurrent sessions per host. sshd allows 10 by default; the remainder is
+/// reserved for heartbeats.
 pub const SESSIONS: usize = 8;
-/// How many uploads run at the same time: each may hold 2 MiB that the peer has not taken yet.
+/// Maximum number of concurrent uploads. Each may buffer 2 MiB that the peer has not read yet.
 pub const UPLOADS: usize = 32;
 
-/// How much standard output of a command is kept; more is an error, not memory.
-pub(crate) const LARGEST_OUTPUT: usize = 64 << 20;
+/// Maximum size of a command's captured standard output. Exceeding it is an error.
+pub(crate) const MAX_OUTPUT: usize = 64 << 20;
 
-/// Bounds that all hosts of a run share; cheap to clone.
+/// Limits shared by all hosts of a run. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct SharedLimits {
     pub(crate) uploads: Arc<Semaphore>,

@@ -1,4 +1,4 @@
-//! What happens on the way to a host, for whoever wants to show it.
+//! Events about connections and commands, for logs and progress output.
 
 use std::time::Duration;
 
@@ -11,61 +11,56 @@ pub enum OutputStream {
     Stderr,
 }
 
-/// Something that happened. Texts are redacted.
+/// An event on a host. All text is redacted.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Observation {
     /// A command was sent.
     CommandStarted {
-        /// Number of the command on this host, from 1.
+        /// Sequence number of the command on this host, starting at 1.
         id: u64,
         /// The command or its title.
         command: String,
-        /// Whether it was declared to only read.
+        /// Whether the command was declared read-only.
         reads_only: bool,
     },
     /// A command printed a line.
     OutputLine {
-        /// Number of the command.
         id: u64,
-        /// Where it printed it.
         output: OutputStream,
         /// The line, without control characters.
         line: String,
     },
-    /// A command ended.
+    /// A command finished.
     CommandFinished {
-        /// Number of the command.
         id: u64,
-        /// How (`exit status 0`, `the connection was lost: …`).
+        /// The outcome, such as `exit status 0` or `the connection was lost: …`.
         status: String,
-        /// How long it took.
         duration: Duration,
     },
-    /// Something is tried again.
+    /// An operation failed and will be retried.
     Retrying {
-        /// What.
+        /// The name of the operation.
         what: &'static str,
-        /// The try that failed, from 1.
+        /// Number of the failed attempt, starting at 1.
         attempt: u32,
-        /// The pause before the next.
+        /// Delay before the next attempt.
         delay: Duration,
-        /// Why it failed.
         error: String,
     },
-    /// The host was connected to.
+    /// The connection was established.
     Connected {
-        /// How long that took.
+        /// Time taken to connect.
         duration: Duration,
     },
 }
 
-/// Takes observations of one host.
+/// Receives the events of one host.
 pub trait Observer: Send + Sync {
-    /// Takes one observation; must not block.
+    /// Handles one event. Must not block.
     fn observe(&self, observation: Observation);
 }
 
-/// Takes no notice.
+/// An observer that discards all events.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Unobserved;
 
@@ -73,7 +68,7 @@ impl Observer for Unobserved {
     fn observe(&self, _: Observation) {}
 }
 
-/// Cuts bytes behind each line feed.
+/// Splits bytes after each line feed.
 pub fn pieces(mut bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
     std::iter::from_fn(move || {
         let end = memchr::memchr(b'\n', bytes).map_or(bytes.len(), |at| at + 1);
@@ -83,9 +78,9 @@ pub fn pieces(mut bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
     })
 }
 
-/// Returns a line fit for a screen: no escape sequences, no control characters but tabs.
+/// Removes escape sequences and all control characters except tabs, for safe display.
 pub fn printable(line: &str) -> String {
-    // Nearly every line: nothing to take off.
+    // Fast path: most lines are printable ASCII.
     if line.bytes().all(|byte| (b' '..=b'~').contains(&byte)) {
         return line.to_owned();
     }
@@ -94,7 +89,8 @@ pub fn printable(line: &str) -> String {
     while let Some(character) = chars.next() {
         match character {
             '\u{1b}' if chars.peek() == Some(&'[') => {
-                // A control sequence ends with its first byte in `@` to `~` after the bracket.
+                // A control sequence ends at the first byte in the range `@` to `~` after the
+                // bracket.
                 chars.next();
                 for character in chars.by_ref() {
                     if ('@'..='~').contains(&character) {
@@ -115,7 +111,7 @@ mod tests {
     use super::{pieces, printable};
 
     #[test]
-    fn cuts_behind_line_feeds() {
+    fn splits_after_line_feeds() {
         let cut = |text: &'static str| pieces(text.as_bytes()).collect::<Vec<_>>();
 
         assert_eq!(cut("a\n\nb"), [&b"a\n"[..], b"\n", b"b"]);
@@ -124,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn takes_escapes_off() {
+    fn removes_escape_sequences_and_control_characters() {
         assert_eq!(
             printable("\u{1b}[31;1mred\u{1b}[0m\r\u{7}\tend"),
             "red\tend"

@@ -1,22 +1,22 @@
-//! os-release, after freedesktop.org's `os-release(5)`.
+//! Parses os-release, as specified in freedesktop.org's `os-release(5)`.
 
-/// What os-release says.
+/// The fields of an os-release file.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct OsRelease {
     /// `ID`, lower case.
     pub id: String,
-    /// `ID_LIKE`, word by word, closest first.
+    /// The entries of `ID_LIKE`, most closely related first.
     pub id_like: Vec<String>,
     /// `VERSION_ID`.
     pub version_id: String,
     /// `UBUNTU_CODENAME`, or `VERSION_CODENAME`.
     pub version_codename: Option<String>,
-    /// `PRETTY_NAME`, or what can be said instead.
+    /// `PRETTY_NAME`, or the id and version if it is missing.
     pub pretty_name: String,
 }
 
 impl OsRelease {
-    /// Reads the text of os-release; what is not there stays empty.
+    /// Parses the content of an os-release file. Missing fields are left empty.
     pub fn parse(text: &str) -> Self {
         let value = |wanted: &str| {
             text.lines()
@@ -35,7 +35,7 @@ impl OsRelease {
                 .split_whitespace()
                 .map(str::to_ascii_lowercase)
                 .collect(),
-            // A system that is made of Ubuntu has a code name of its own, and Ubuntu's packages.
+            // Ubuntu derivatives have their own code names, but use Ubuntu's packages.
             version_codename: value("UBUNTU_CODENAME")
                 .or_else(|| value("VERSION_CODENAME"))
                 .filter(|name| !name.is_empty()),
@@ -46,7 +46,7 @@ impl OsRelease {
     }
 }
 
-/// Takes shell quotes off a value.
+/// Removes shell quoting from a value.
 fn unquote(text: &str) -> String {
     match crate::shell::split(text) {
         Some(words) => words.join(" "),
@@ -73,7 +73,7 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_text_gives_empty_values() {
+    fn empty_input_gives_empty_values() {
         assert_eq!(OsRelease::parse(""), OsRelease::default());
     }
 }

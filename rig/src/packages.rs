@@ -1,50 +1,52 @@
-//! Scripts for the packages of a host: apt, dnf or yum, zypper.
+//! Package management scripts for apt, dnf or yum, and zypper.
 //!
-//! Every script waits for the locks of other package managers with a deadline of its own, asks
-//! nothing, and says what it waits for.
+//! All scripts are non-interactive. If another package manager holds a lock, they report that and
+//! wait, with a timeout.
 
 /// A package manager.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Manager {
-    /// Debian and its children.
+    /// Debian and derivatives.
     Apt,
-    /// RHEL and its children: dnf, else yum.
+    /// RHEL and derivatives. Falls back to yum if dnf is missing.
     Dnf,
     /// SLES.
     Zypper,
 }
 
-/// Refreshes the index. `apt-get update` has a lock of its own on its lists, which
+/// Refreshes the index. `apt-get update` uses a separate lock for its lists, which
 /// `DPkg::Lock::Timeout` does not cover.
 const APT_UPDATE: &str = include_str!("scripts/apt_update.sh");
 
-/// Installs packages (`name` or `name=version`). An interrupted dpkg is brought to its end first.
+/// Installs packages (`name` or `name=version`). Completes an interrupted dpkg run first.
 const APT_INSTALL: &str = include_str!("scripts/apt_install.sh");
 
-/// Removes packages that are installed, and what came with them. $1 `remove` or `purge`, $2.. names.
+/// Removes installed packages and their automatically installed dependencies. Arguments: $1
+/// `remove` or `purge`, followed by the package names.
 const APT_REMOVE: &str = include_str!("scripts/apt_remove.sh");
 
 const DNF: &str = "tool=$(command -v dnf || command -v yum) || { echo 'neither dnf nor yum is \
                    there' >&2; exit 1; }\n";
 
-/// dnf prints on standard output why a script of a package fails.
+/// dnf reports failures of package scriptlets on standard output, so that is redirected.
 const DNF_INSTALL: &str = "exec \"$tool\" install -y -q \"$@\" >&2\n";
 
 const DNF_REMOVE: &str = include_str!("scripts/dnf_remove.sh");
 
 const DNF_UPDATE: &str = "exec \"$tool\" makecache -q >&2\n";
 
-/// zypper gives up at once where another one runs (status 7): wait for it.
+/// By default, zypper fails immediately with status 7 if another instance is running. This setting
+/// makes it wait.
 const ZYPPER: &str = r#"
 ZYPP_LOCK_TIMEOUT=300
 export ZYPP_LOCK_TIMEOUT
 "#;
 
-/// zypper prints on standard output why it refuses.
+/// zypper reports errors on standard output, so that is redirected.
 const ZYPPER_INSTALL: &str =
     "exec zypper --non-interactive --quiet install --auto-agree-with-licenses -- \"$@\" >&2\n";
 
-/// Without the option, zypper refuses packages that take the place of one of another vendor.
+/// Passes an option without which zypper refuses to replace packages from another vendor.
 const ZYPPER_REPLACE: &str = include_str!("scripts/zypper_replace.sh");
 
 const ZYPPER_REMOVE: &str = include_str!("scripts/zypper_remove.sh");
@@ -69,7 +71,7 @@ pub fn install_script(manager: Manager) -> String {
     }
 }
 
-/// Returns the script that installs its arguments, also in place of packages of another vendor.
+/// Returns the script that installs its arguments, and may replace packages from another vendor.
 pub fn replace_script(manager: Manager) -> String {
     match manager {
         Manager::Apt | Manager::Dnf => install_script(manager),
@@ -77,8 +79,8 @@ pub fn replace_script(manager: Manager) -> String {
     }
 }
 
-/// Returns the script that removes its arguments, if they are installed. For apt, the first one is
-/// `remove` or `purge`.
+/// Returns the script that removes its arguments, if they are installed. For apt, the first
+/// argument is `remove` or `purge`.
 pub fn remove_script(manager: Manager) -> String {
     match manager {
         Manager::Apt => APT_REMOVE.to_owned(),

@@ -1,6 +1,6 @@
-//! How a command becomes root on a host, and why it may not.
+//! Detects the privilege escalation method of a host, and explains failures.
 
-/// How a command becomes root.
+/// The method for running a command as root.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Privilege {
     /// The login user is root.
@@ -9,44 +9,47 @@ pub enum Privilege {
     Sudo,
     /// `doas -n`.
     Doas,
-    /// The session has the rights of an administrator of Windows.
+    /// The session has Windows administrator rights.
     Administrator,
 }
 
-/// There is no way to become root, and this is what was said to those who tried.
+/// No privilege escalation method works. Contains the error message of each method.
 #[derive(Debug, Clone, Default, PartialEq, Eq, thiserror::Error)]
 #[error("{}", self.message())]
 pub struct NoPrivilege {
-    /// Whether the host has Windows, where a session has all rights or gets none.
+    /// Whether the host runs Windows, where a session cannot be elevated after login.
     pub is_windows: bool,
-    /// What `sudo -n` said; nothing where there is none.
+    /// The error message of `sudo -n`, or `None` if sudo is not installed.
     pub sudo: Option<String>,
-    /// What `doas -n` said; nothing where there is none.
+    /// The error message of `doas -n`, or `None` if doas is not installed.
     pub doas: Option<String>,
 }
 
-/// Tries every way for real: a listing of rights (`sudo -l`) succeeds with partial rights too.
+/// Tries each method by running a command, because `sudo -l` also succeeds with partial rights.
 ///
-/// The first line says what works; where nothing does, each line after it is what a program said,
-/// behind its name; the script of discovery answers in the same way.
+/// The first output line names the method that works. If none works, the following lines contain
+/// each program's messages, prefixed with its name. The discovery script uses the same format.
 pub const DETECT: &str = concat!(
     include_str!("privilege.sh"),
     include_str!("scripts/print_privilege.sh")
 );
 
-/// The same without the words that print the answer: `$as` is what works, `$refused` what was said.
+/// [`DETECT`] without the output. Sets `$as` to the working method and `$refused` to the error
+/// messages.
 pub const TRY: &str = include_str!("privilege.sh");
 
-/// What a user needs; sudo asks for a password, too, where only some commands are allowed without one.
+/// The hint for missing root rights. sudo also prompts for a password if only some commands are
+/// allowed without one.
 const ALL_AS_ROOT: &str = "root rights for all commands are needed, without a password: add `USER ALL=(ALL) \
                            NOPASSWD: ALL` to a file of /etc/sudoers.d, or log in as root";
 
-/// What a user needs on Windows. Sessions by WinRM get a part of the rights of a local account only.
+/// The hint for missing administrator rights. By default, WinRM sessions of local accounts get a
+/// filtered token.
 const ADMINISTRATOR: &str = "log in as a member of the group Administrators; for a local account by WinRM, also set \
                              `LocalAccountTokenFilterPolicy` to 1 in HKLM\\SOFTWARE\\Microsoft\\Windows\\\
                              CurrentVersion\\Policies\\System";
 
-/// What refusals look like, and what is to be done; the first that fits counts.
+/// Known error messages and their fixes. The first match is used.
 const REMEDIES: &[(&[&str], &str)] = &[
     (
         &["must have a tty", "a tty is required", "no tty present"],
@@ -57,7 +60,7 @@ const REMEDIES: &[(&[&str], &str)] = &[
             "not in the sudoers",
             "not allowed to",
             "may not run sudo",
-            // sudo-rs 0.2.13, whoever it is that it refuses.
+            // sudo-rs 0.2.13 prints this for every user that it rejects.
             "afraid I can't do that",
             "Operation not permitted",
         ],
@@ -85,12 +88,13 @@ const REMEDIES: &[(&[&str], &str)] = &[
 ];
 
 impl NoPrivilege {
-    /// Reads the lines after the first of the answer to [`DETECT`].
+    /// Parses the error messages in the output of [`DETECT`].
     pub fn parse(text: &str) -> Self {
         let said_by = |name: &str| {
             let lines = text.lines().filter_map(|line| line.strip_prefix(name));
             let lines: Vec<&str> = lines.map(str::trim).filter(|it| !it.is_empty()).collect();
-            // What is only a remark (a host name that does not resolve) stands before.
+            // Use the last line. Earlier lines are warnings, for example about an unresolvable host
+            // name.
             let last = lines.last()?;
             Some(crate::observer::printable(last))
         };
@@ -108,7 +112,7 @@ impl NoPrivilege {
         }
     }
 
-    /// Returns what was tried and what came of it.
+    /// Describes the methods that were tried, and their errors.
     pub fn said(&self) -> String {
         match (&self.sudo, &self.doas) {
             _ if self.is_windows => "has no administrator rights in this session".to_owned(),
@@ -121,7 +125,7 @@ impl NoPrivilege {
         }
     }
 
-    /// Returns one step that the user can take.
+    /// Returns a suggested fix.
     pub fn hint(&self) -> String {
         if self.is_windows {
             return ADMINISTRATOR.to_owned();
@@ -149,7 +153,7 @@ impl NoPrivilege {
 }
 
 impl Privilege {
-    /// Reads the first line of the answer to [`DETECT`], or the fact of that name.
+    /// Parses the first output line of [`DETECT`], or the `privilege` fact.
     pub fn parse(text: &str) -> Option<Self> {
         match text.lines().next().unwrap_or_default().trim() {
             "root" => Some(Self::Root),
@@ -160,16 +164,12 @@ impl Privilege {
         }
     }
 
-    /// Reads the answer to [`DETECT`].
-    ///
-    /// # Errors
-    ///
-    /// Fails where there is no way.
+    /// Parses the output of [`DETECT`]. Fails if no method works.
     pub fn detected(text: &str) -> Result<Self, NoPrivilege> {
         Self::parse(text).ok_or_else(|| NoPrivilege::parse(text))
     }
 
-    /// What stands before `/bin/sh`.
+    /// Returns the command prefix that runs `/bin/sh` as root, if one is needed.
     pub(crate) fn wrapper(self) -> Option<&'static str> {
         match self {
             Self::Root | Self::Administrator => None,
@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn what_works_is_on_the_first_line() {
+    fn parses_the_method_from_the_first_line() {
         for (text, expected) in [
             ("root\n", Privilege::Root),
             ("sudo\n", Privilege::Sudo),
@@ -200,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn what_sudo_says_is_told_with_a_remedy_that_fits() {
+    fn reports_sudo_errors_with_a_matching_hint() {
         for (said, remedy) in [
             ("sudo: a password is required", "NOPASSWD"),
             (
@@ -244,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn where_there_is_no_sudo_it_is_not_told_to_mend_it() {
+    fn does_not_suggest_fixing_sudo_if_it_is_not_installed() {
         let (message, hint) = refused("none\n");
         assert!(message.ends_with("there is neither sudo nor doas"));
         assert!(hint.starts_with("install sudo"), "{hint}");
@@ -255,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn a_filtered_session_on_windows_is_told_without_sudo() {
+    fn reports_missing_administrator_rights_without_mentioning_sudo() {
         let (message, hint) = refused("none\nwindows> filtered\n");
 
         assert_eq!(
@@ -269,9 +269,8 @@ mod tests {
         );
     }
 
-    /// The discovery of a product and a host that is asked by itself must not differ.
     #[test]
-    fn a_shell_can_read_the_question() {
+    fn the_detection_script_is_valid_sh() {
         let ran = std::process::Command::new("/bin/sh")
             .args(["-n", "-c", DETECT])
             .output()

@@ -1,4 +1,4 @@
-//! The kinds of connections.
+//! The connection protocols: SSH, the system's `ssh`, WinRM and the local machine.
 
 mod closing;
 mod dispatch;
@@ -14,14 +14,14 @@ use std::path::{Path, PathBuf};
 pub use dispatch::Dispatch;
 pub use local::Local;
 
-/// Returns the path of what stands beside a key file, such as its public half.
+/// Appends a suffix to the path of a key file, for example to locate its public key.
 fn beside(path: &Path, suffix: &str) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(suffix);
     PathBuf::from(name)
 }
 
-/// Returns `host:port`.
+/// Formats `host:port`, with brackets around IPv6 addresses.
 fn target(host: &str, port: u16) -> String {
     if host.contains(':') {
         format!("[{host}]:{port}")

@@ -1,4 +1,5 @@
-//! Takes known secrets out of texts: a second net under the types that cannot be printed.
+//! Removes known secrets from text. This is a second line of defence, after secret types that
+//! cannot be printed.
 
 mod spelling;
 
@@ -9,16 +10,17 @@ use secrecy::{ExposeSecret, SecretString};
 
 use self::spelling::Secret;
 
-/// What stands in place of a secret.
+/// The replacement for a secret.
 pub const REDACTED: &str = "[REDACTED]";
 
-/// Secrets shorter than this are left alone: replacing them would garble every text.
-const SHORTEST: usize = 4;
+/// Shorter secrets are not redacted, because replacing them would garble unrelated text.
+const MIN_SECRET_LENGTH: usize = 4;
 
-/// From this length on a line of a secret with several lines is one by itself: logs are read line by line.
-const LONG_LINE: usize = 16;
+/// Minimum length at which a line of a multi-line secret is also redacted on its own. Logs are
+/// processed line by line.
+const MIN_LINE_LENGTH: usize = 16;
 
-/// Knows the secrets of a run; cheap to clone, all clones know the same.
+/// The set of secrets in a run. Cheap to clone; all clones share the same set.
 #[derive(Clone, Default)]
 pub struct Redactor {
     secrets: Arc<RwLock<Vec<Secret>>>,
@@ -32,12 +34,12 @@ impl std::fmt::Debug for Redactor {
 }
 
 impl Redactor {
-    /// Makes a redactor that knows no secret.
+    /// Creates a redactor without any secrets.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Makes a redactor that shows every secret (`--disable-redact`).
+    /// Creates a redactor that leaves all text unchanged (`--disable-redact`).
     pub fn off() -> Self {
         Self {
             is_off: true,
@@ -45,40 +47,40 @@ impl Redactor {
         }
     }
 
-    /// Takes note of a secret. It is found as it is, and as shells, JSON, YAML, URLs, units of systemd and
-    /// base64 spell it.
+    /// Registers a secret. It is matched literally, and in its shell, JSON, YAML, URL, systemd and
+    /// base64 encodings.
     pub fn add(&self, secret: &SecretString) {
         let text = secret.expose_secret();
         self.add_text(text);
-        if let Some(plain) = spelling::without_percents(text) {
+        if let Some(plain) = spelling::percent_decode(text) {
             self.add_text(&plain);
         }
         let lines = text.trim().lines().map(str::trim);
-        // Of a key, not of a text that has words of everybody.
-        let is_of_key = |line: &&str| line.len() >= LONG_LINE && !line.contains([' ', '=']);
+        // Match only lines that look like key material, not ordinary text.
+        let is_of_key = |line: &&str| line.len() >= MIN_LINE_LENGTH && !line.contains([' ', '=']);
         if text.trim().contains('\n') {
             lines.filter(is_of_key).for_each(|line| self.add_text(line));
         }
     }
 
     fn add_text(&self, text: &str) {
-        if self.is_off || text.len() < SHORTEST {
+        if self.is_off || text.len() < MIN_SECRET_LENGTH {
             return;
         }
         let mut secrets = self.secrets.write().unwrap_or_else(PoisonError::into_inner);
         if !secrets.iter().any(|known| known.is(text)) {
             secrets.push(Secret::new(text));
-            // The longest first: a secret may hold a shorter one.
+            // Sort the longest first, because a secret may contain a shorter secret.
             secrets.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
         }
     }
 
-    /// Returns the text without any known secret.
+    /// Replaces all known secrets in `text`.
     pub fn apply<'a>(&self, text: &'a str) -> Cow<'a, str> {
         let secrets = self.secrets.read().unwrap_or_else(PoisonError::into_inner);
         let mut text = Cow::Borrowed(text);
         for secret in secrets.iter() {
-            if let Some(without) = secret.taken_out(&text) {
+            if let Some(without) = secret.redact(&text) {
                 text = Cow::Owned(without);
             }
         }
@@ -102,20 +104,20 @@ mod tests {
     }
 
     #[test]
-    fn finds_every_spelling() {
+    fn redacts_every_encoding() {
         let quote = |text: &str| crate::shell::quote(text).unwrap();
         let json = serde_json::to_string(SECRET).unwrap();
         for text in [
             SECRET.to_owned(),
             quote(SECRET),
-            // A program that is handed to sudo.
+            // A program passed to sudo.
             quote(&quote(SECRET)),
             quote(&quote(&quote(SECRET))),
             json.clone(),
             // `daemon.json` on the standard input of a script.
             quote(&json),
             serde_json::to_string(&json).unwrap(),
-            // Go writes JSON for web pages.
+            // Go escapes HTML characters in JSON.
             json.replace('&', "\\u0026"),
             format!("password: '{}'", SECRET.replace('\'', "''")),
             format!("{SECRET:?}"),
@@ -145,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn finds_an_encoded_password_where_it_is_decoded() {
+    fn redacts_the_decoded_form_of_a_percent_encoded_secret() {
         let redactor = Redactor::new();
         redactor.add(&SecretString::from("s3cr%40t"));
 
@@ -157,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn finds_the_lines_of_a_key() {
+    fn redacts_individual_lines_of_a_key() {
         let redactor = Redactor::new();
         let key =
             "-----BEGIN KEY-----\nMIIEvQIBADANBgkqhkiG\n9w0BAQEFAASCBKcwggSj\n-----END KEY-----\n";
@@ -176,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn shows_everything_where_it_is_off() {
+    fn redacts_nothing_if_disabled() {
         let redactor = Redactor::off();
         redactor.add(&SecretString::from("hunter2"));
 
@@ -184,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn leaves_short_secrets_and_other_texts_alone() {
+    fn ignores_short_secrets_and_unrelated_text() {
         let redactor = redactor();
         redactor.add(&SecretString::from("a"));
 

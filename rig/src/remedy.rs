@@ -1,11 +1,11 @@
-//! Known errors of programs and shells, and one step that fixes each: pure.
+//! Maps known error messages of programs and shells to suggested fixes.
 
 use crate::command::Dialect;
 
-/// What is printed, and the one step that helps; the first that fits counts.
+/// Known error messages and their fixes. The first match is used.
 const KNOWN_ERRORS: &[(&[&str], &str)] = &[
     (
-        // ENOSPC in the words of the C library and of Go, and apt's own look ahead.
+        // The ENOSPC messages of libc and Go, and apt's own free space check.
         &[
             "No space left on device",
             "no space left on device",
@@ -55,14 +55,14 @@ const KNOWN_ERRORS: &[(&[&str], &str)] = &[
     ),
 ];
 
-/// Returns one step that fixes what a program has written to standard error.
+/// Returns a suggested fix if `stderr` contains a known error.
 pub(crate) fn of_stderr(stderr: &str) -> Option<&'static str> {
     let is_known = |words: &&[&str]| words.iter().any(|words| stderr.contains(words));
     let found = KNOWN_ERRORS.iter().find(|(words, _)| is_known(words));
     found.map(|(_, step)| *step)
 }
 
-/// Says what a login shell did not do.
+/// Returns the error message for a shell that did not start.
 pub(crate) fn without_shell(dialect: Dialect) -> &'static str {
     match dialect {
         Dialect::Posix => "the login shell did not start /bin/sh",
@@ -70,7 +70,8 @@ pub(crate) fn without_shell(dialect: Dialect) -> &'static str {
     }
 }
 
-/// Returns one step that mends a login shell, from what it printed instead of starting `/bin/sh`.
+/// Returns a suggested fix for a login shell that did not start the interpreter, based on its
+/// output.
 pub(crate) fn of_shell(dialect: Dialect, printed: &str) -> &'static str {
     if dialect == Dialect::PowerShell {
         return "allow `powershell.exe` for this user, in full language mode: `Get-AppLockerPolicy \
@@ -86,7 +87,7 @@ pub(crate) fn of_shell(dialect: Dialect, printed: &str) -> &'static str {
      shell (`getent passwd USER`), its start files (an `exit`), or `ForceCommand` of sshd_config"
 }
 
-/// Returns what a shell has said, as the end of a sentence.
+/// Describes the output of a shell, for use at the end of a sentence.
 pub(crate) fn said(printed: &str) -> String {
     match printed.trim() {
         "" => "printed nothing".to_owned(),
@@ -99,7 +100,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_full_or_read_only_file_system_has_a_remedy_of_its_own() {
+    fn full_and_read_only_file_systems_have_specific_hints() {
         let full = of_stderr("cp: error writing '/tmp/x': No space left on device\n");
         assert!(full.is_some_and(|hint| hint.contains("df -i")));
         let fixed = of_stderr("mkdir: cannot create directory 'x': Read-only file system");
@@ -108,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_disk_is_known_by_what_is_printed() {
+    fn recognises_disk_full_messages() {
         // Printed by a shell, by apt 2.6 and by engine 20.10 on a host whose disk was full.
         for said in [
             "cat: write error: No space left on device",
@@ -123,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn a_repository_that_is_down_is_known_by_what_is_printed() {
+    fn recognises_an_unreachable_repository() {
         let said =
             "E: Failed to fetch http://archive.lab/x.deb  Could not connect to archive.lab:80";
 
@@ -131,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn what_stops_a_script_on_windows_has_a_remedy() {
+    fn known_windows_errors_have_hints() {
         for (said, part) in [
             (
                 r"File C:\install.ps1 cannot be loaded. The file C:\install.ps1 is not digitally signed.",
@@ -151,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn a_shell_that_lets_nobody_in_is_told_from_one_that_ends_early() {
+    fn distinguishes_nologin_from_a_shell_that_exits_early() {
         assert!(
             of_shell(Dialect::Posix, "This account is currently not available.")
                 .contains("usermod")

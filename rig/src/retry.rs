@@ -1,4 +1,4 @@
-//! Trying again: only what may pass, with a growing pause, until a deadline.
+//! Retries transient errors with exponential backoff until a deadline.
 
 use std::time::Duration;
 
@@ -6,21 +6,21 @@ use rand::rngs::SmallRng;
 use rand::{Rng as _, SeedableRng as _};
 use tokio::time::Instant;
 
-/// How the pause between two tries grows.
+/// An exponential backoff policy.
 #[derive(Debug, Clone, Copy)]
 pub struct Backoff {
-    /// The first pause.
+    /// The initial delay.
     pub first: Duration,
-    /// The longest pause.
+    /// The maximum delay.
     pub longest: Duration,
-    /// When to give up, from the first try.
+    /// Total time limit, measured from the first attempt.
     pub deadline: Duration,
-    /// Where the random part of the pauses comes from: equal seeds pause equally.
+    /// Seed for the jitter. The same seed gives the same delays.
     pub seed: Option<u64>,
 }
 
 impl Default for Backoff {
-    /// 0.5 s, doubling to 5 s, for one minute.
+    /// Starts at 0.5 s, doubles up to 5 s, and gives up after one minute.
     fn default() -> Self {
         Self {
             first: Duration::from_millis(500),
@@ -32,31 +32,28 @@ impl Default for Backoff {
 }
 
 impl Backoff {
-    /// Returns the pause after a failed try (from 1), without its jitter.
+    /// Returns the delay after a failed attempt, without jitter. Attempts are numbered from 1.
     pub fn pause(&self, attempt: u32) -> Duration {
         let doublings = attempt.saturating_sub(1).min(16);
         self.first.saturating_mul(1 << doublings).min(self.longest)
     }
 
-    /// Tries until it works, until an error will not pass, or until the deadline.
+    /// Calls `attempt` until it succeeds. Returns the last error if it is permanent or the deadline
+    /// is reached.
     ///
-    /// `note` is told of every try that will be repeated. Half of each pause is random, so that
-    /// hosts that failed together do not come back together.
-    ///
-    /// # Errors
-    ///
-    /// The last error.
+    /// `on_retry` is called before each retry. Half of each delay is random, so that hosts that
+    /// failed together do not retry together.
     pub async fn retry<T, E, F>(
         &self,
         mut attempt: impl FnMut() -> F,
-        will_pass: impl Fn(&E) -> bool,
-        mut note: impl FnMut(u32, Duration, &E),
+        is_transient: impl Fn(&E) -> bool,
+        mut on_retry: impl FnMut(u32, Duration, &E),
     ) -> Result<T, E>
     where
         F: Future<Output = Result<T, E>>,
     {
         let end = Instant::now() + self.deadline;
-        let mut chance = match self.seed {
+        let mut jitter = match self.seed {
             Some(seed) => SmallRng::seed_from_u64(seed),
             None => SmallRng::from_rng(&mut rand::rng()),
         };
@@ -67,11 +64,11 @@ impl Backoff {
                 Err(error) => error,
             };
             let pause = self.pause(number);
-            let pause = pause / 2 + pause.mul_f64(chance.random_range(0.0..0.5));
-            if !will_pass(&error) || Instant::now() + pause >= end {
+            let pause = pause / 2 + pause.mul_f64(jitter.random_range(0.0..0.5));
+            if !is_transient(&error) || Instant::now() + pause >= end {
                 return Err(error);
             }
-            note(number, pause, &error);
+            on_retry(number, pause, &error);
             tokio::time::sleep(pause).await;
             number += 1;
         }
@@ -106,7 +103,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn does_not_repeat_what_will_not_pass() {
+    async fn does_not_retry_permanent_errors() {
         let tries = Cell::new(0);
 
         let result: Result<(), &str> = Backoff::default()

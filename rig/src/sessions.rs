@@ -1,4 +1,4 @@
-//! How many sessions a host lets us open on one connection (`MaxSessions` of sshd).
+//! Measures how many sessions a host allows on one connection (sshd's `MaxSessions`).
 
 use std::time::Duration;
 
@@ -11,23 +11,19 @@ use crate::error::CommandError;
 use crate::exchange::mark;
 use crate::host::Host;
 
-/// What was found.
+/// The result of [`Host::count_sessions`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Sessions {
-    /// How many there were at the same time.
+    /// Number of sessions that were open at the same time.
     pub open: usize,
-    /// What the host said to the next one; nothing where none was refused.
+    /// The host's reason for refusing the next session, or `None` if no session was refused.
     pub refused: Option<String>,
-    /// How long it took to open the first: a round trip.
+    /// Time taken to open the first session.
     pub round_trip: Duration,
 }
 
 impl Host {
-    /// Opens sessions until the host refuses one, at most so many, and ends them again.
-    ///
-    /// # Errors
-    ///
-    /// Fails where the connection breaks.
+    /// Opens up to `most` sessions, stopping when the host refuses one, and then closes them all.
     pub async fn count_sessions(&self, most: usize) -> Result<Sessions, CommandError> {
         let command = Command::script(":", Effect::Read)
             .on_windows(&crate::windows::REMOVE_PATHS)
@@ -69,7 +65,7 @@ impl Host {
     }
 }
 
-/// Lets the shell of a session do nothing, and waits for its end: nothing stays.
+/// Sends a no-op program to a session and waits for it to exit, so that no process is left behind.
 async fn end(
     mut process: Process,
     dialect: Dialect,
@@ -77,7 +73,7 @@ async fn end(
 ) -> Result<(), ConnectionError> {
     let sent = dialect.write(command, &mark(command), None, false);
     let program = sent.map(|sent| sent.program).unwrap_or_default();
-    // A shell that has ended by itself reads nothing; its exit says so.
+    // Ignore write errors: the shell may have exited already, which its exit status reports.
     let _ = process.stdin.write_all(program.as_bytes()).await;
     let _ = process.stdin.shutdown().await;
     let mut printed = Vec::new();

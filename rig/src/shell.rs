@@ -1,17 +1,13 @@
 //! Quoting for POSIX shells.
 
-/// A text that no shell word can hold.
+/// The text contains a NUL byte, which a shell word cannot represent.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("a NUL byte cannot be part of a shell word")]
 pub struct NulByte;
 
-/// Quotes one word so that any POSIX shell reads it back as it is.
+/// Quotes one word so that any POSIX shell reads it literally. Fails if it contains a NUL byte.
 ///
-/// Always quotes: the text also stands inside scripts where a bare word could be a keyword.
-///
-/// # Errors
-///
-/// Fails for a text with a NUL byte.
+/// Quotes are always added, because a bare word could be a keyword inside a script.
 pub fn quote(text: &str) -> Result<String, NulByte> {
     if text.contains('\0') {
         return Err(NulByte);
@@ -31,7 +27,7 @@ pub fn quote(text: &str) -> Result<String, NulByte> {
     Ok(quoted)
 }
 
-/// Returns whether a text is the name of a variable.
+/// Returns whether `text` is a valid variable name.
 pub fn is_name(text: &str) -> bool {
     let good = |(index, byte): (usize, u8)| {
         byte == b'_' || byte.is_ascii_alphabetic() || (index > 0 && byte.is_ascii_digit())
@@ -39,17 +35,13 @@ pub fn is_name(text: &str) -> bool {
     !text.is_empty() && text.bytes().enumerate().all(good)
 }
 
-/// Quotes and joins words to one command line.
-///
-/// # Errors
-///
-/// Fails for a word with a NUL byte.
+/// Quotes words and joins them into a command line. Fails if a word contains a NUL byte.
 pub fn join<'a>(words: impl IntoIterator<Item = &'a str>) -> Result<String, NulByte> {
     let words: Result<Vec<String>, NulByte> = words.into_iter().map(quote).collect();
     Ok(words?.join(" "))
 }
 
-/// Shows words as a person would type them: quoted only where needed.
+/// Formats words for display, quoting them only if necessary.
 pub fn show<'a>(words: impl IntoIterator<Item = &'a str>) -> String {
     let quoted: Vec<String> = words
         .into_iter()
@@ -60,7 +52,7 @@ pub fn show<'a>(words: impl IntoIterator<Item = &'a str>) -> String {
     quoted.join(" ")
 }
 
-/// Splits a command line into words, as a POSIX shell would without any expansion; `None` where a
+/// Splits a command line into words like a POSIX shell, without expansion. Returns `None` if a
 /// quote is not closed.
 pub fn split(line: &str) -> Option<Vec<String>> {
     shlex::split(line)
@@ -73,7 +65,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn quotes_quotes() {
+    fn escapes_single_quotes_and_rejects_nul() {
         assert_eq!(quote("it's"), Ok(r"'it'\''s'".to_owned()));
         assert_eq!(quote(""), Ok("''".to_owned()));
         assert_eq!(quote("a\0b"), Err(NulByte));
@@ -81,13 +73,13 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_quoted_word_reads_back(text in "[^\0]{0,40}") {
+        fn quoting_round_trips(text in "[^\0]{0,40}") {
             prop_assert_eq!(split(&quote(&text).unwrap()), Some(vec![text]));
         }
     }
 
     #[test]
-    fn a_real_shell_reads_it_back() {
+    fn quoting_round_trips_through_a_real_shell() {
         let text = "a'b\"c$HOME`id`\\n\n{x,y} *?[z] ~ #!\t€";
 
         let output = std::process::Command::new("/bin/sh")

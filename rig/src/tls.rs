@@ -1,4 +1,4 @@
-//! TLS with peers whose certificates are not verified.
+//! TLS without certificate verification.
 
 use std::sync::Arc;
 
@@ -9,11 +9,8 @@ use rustls::crypto::{
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{ClientConfig, DigitallySignedStruct, Error, SignatureScheme};
 
-/// Returns settings that accept every certificate. The peer only has to prove that it holds the key.
-///
-/// # Errors
-///
-/// Fails if TLS cannot be set up.
+/// Returns client settings that accept any certificate. The peer only has to prove that it holds
+/// the private key.
 pub fn unverified() -> Result<ClientConfig, Error> {
     let provider = Arc::new(aws_lc_rs::default_provider());
     let verifier = AnyCertificate(provider.signature_verification_algorithms);

@@ -1,5 +1,5 @@
-//! Files of any size, up to a host and down from it: streamed, checked, and under their names only
-//! when they are whole.
+//! Streams files of any size to and from a host. A file gets its final name only after its checksum
+//! is verified.
 
 mod feed;
 mod source;
@@ -21,68 +21,68 @@ use crate::error::CommandError;
 use crate::files::{Files, Written};
 use crate::windows;
 
-/// How much of a file is read at a time.
-const PIECE: usize = 1 << 20;
-/// How much of what a host prints beside a file is kept.
-const WORDS: u64 = 64 << 10;
-/// Status of [`UPLOAD`]: what has arrived is not what was sent.
-const OTHERWISE: u32 = 45;
+/// Chunk size for reading files.
+const CHUNK_SIZE: usize = 1 << 20;
+/// Maximum amount of output to keep, apart from file content.
+const MAX_OUTPUT: u64 = 64 << 10;
+/// Exit status of [`UPLOAD`] on a checksum mismatch.
+const CHECKSUM_MISMATCH: u32 = 45;
 
-/// Defines `choose SIZE`, which chooses the program that sums about so many bytes, and `sum`, which
-/// prints the SHA-256 of its input by it.
+/// Defines two shell functions: `choose SIZE` selects a hashing program for about that many bytes,
+/// and `sum` uses it to print the SHA-256 of its input.
 ///
-/// `sha256sum` of GNU coreutils is mostly built without the instructions that processors have for
-/// it: 6.4 s for 1 GiB, where `openssl` takes 1.0 s (coreutils 9.1, OpenSSL 3.0, AMD EPYC). For
-/// less than 16 MiB it does not pay to start one, and one that does not know the SHA-256 of
-/// nothing is not asked for more.
+/// GNU `sha256sum` is usually built without hardware acceleration: it takes 6.4 s for 1 GiB, while
+/// `openssl` takes 1.0 s (coreutils 9.1, OpenSSL 3.0, AMD EPYC). Below 16 MiB, starting `openssl`
+/// is not worth the cost. It is used only if it hashes empty input correctly.
 const SHA256: &str = include_str!("scripts/sum_file.sh");
 
-/// Takes an upload. $1 path, $2 name in a directory, $3 mode, $4 size.
+/// Receives an upload. Arguments: $1 path, $2 file name if the path is a directory, $3 mode, $4
+/// size.
 ///
-/// It says first whether there is a file of that size, and with which SHA-256: `there SUM`, or
-/// `new`. The answer is a line: `keep`, or `send`, the content, and a line (65
-/// bytes) of its SHA-256, which the sender knows only then. Prints `same` or `written` and the path at the end.
-/// The temporary file goes on every way out; a disk that fills up is told by `cat`.
+/// The script first prints `there SUM` with the SHA-256 if a file of that size exists, and `new`
+/// otherwise. The sender replies with the line `keep` or `send`. `send` is followed by the content
+/// and a 65-byte line with its SHA-256, which the sender does not know earlier. Finally, the script
+/// prints `same` or `written`, and the path.
+///
+/// The temporary file is removed on every exit path. `cat` reports a full disk.
 const UPLOAD: &str = include_str!("scripts/receive_file.sh");
 
-/// Sends a file. $1 path. Prints SHA-256 and mode on a line of their own first.
+/// Prints a line with the SHA-256 and mode of the file at $1, followed by its content.
 const DOWNLOAD: &str = include_str!("scripts/send_file.sh");
 
-/// Why a file could not be moved.
+/// An error in transferring a file.
 #[derive(Debug, thiserror::Error)]
 pub enum TransferError {
-    /// The command at the far end failed.
+    /// The remote command failed.
     #[error("cannot transfer `{path}`")]
     Command {
-        /// The file on the host.
+        /// The remote path, or the local path if the file is the input of a command.
         path: String,
-        /// The cause.
         #[source]
         source: CommandError,
     },
-    /// Reading or writing on this side failed.
+    /// Reading or writing the local file failed.
     #[error("cannot read or write the local side of `{path}`")]
     Local {
-        /// The file on the host.
+        /// The remote path, or the local path if the file is the input of a command.
         path: String,
-        /// The cause.
         #[source]
         source: io::Error,
     },
-    /// What arrived is not what was sent.
+    /// The checksum of the received data does not match.
     #[error("`{path}` is incomplete on the other side: sent {sent}, arrived {arrived}")]
     Checksum {
-        /// The file on the host.
+        /// The remote path.
         path: String,
-        /// SHA-256 of what was sent.
+        /// SHA-256 of the sent data.
         sent: String,
-        /// SHA-256 of what arrived.
+        /// SHA-256 of the received data.
         arrived: String,
     },
 }
 
 impl TransferError {
-    /// Returns one step that the user can take.
+    /// Returns a suggested fix.
     pub fn hint(&self) -> Option<String> {
         match self {
             Self::Command { source, .. } => source.hint(),
@@ -94,67 +94,58 @@ impl TransferError {
     }
 }
 
-/// What is known of the content of a file.
+/// The checksum and size of a file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fingerprint {
-    /// SHA-256, in hexadecimal digits.
+    /// SHA-256, in hexadecimal.
     pub sha256: String,
     /// Size, in bytes.
     pub size: u64,
 }
 
 impl Fingerprint {
-    /// Reads a source to its end.
-    ///
-    /// # Errors
-    ///
-    /// Fails where the source cannot be read.
+    /// Computes the fingerprint by reading `source` to EOF.
     pub async fn of(source: &mut (dyn AsyncRead + Send + Unpin)) -> io::Result<Self> {
         copy(source, &mut tokio::io::sink()).await
     }
 }
 
-/// Where an upload goes.
+/// The destination of an upload.
 #[derive(Debug, Clone, Copy)]
 pub struct UploadTarget<'a> {
-    /// Path on the host; `~/` is the home directory of the user there. One that ends with `/`, or is
-    /// a directory, gets a file of `name`.
+    /// Path on the host. `~/` is the remote user's home directory. If the path ends with `/` or is
+    /// a directory, `name` is appended.
     pub path: &'a str,
-    /// Name of the file in a directory.
+    /// File name to use if `path` is a directory.
     pub name: &'a str,
     /// Mode, octal (`0644`).
     pub mode: &'a str,
-    /// Whether it is written as root.
+    /// Whether to write the file as root.
     pub elevated: bool,
 }
 
-/// What came of an upload.
+/// The result of an upload.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Uploaded {
-    /// Whether the file was there already.
+    /// Whether the file was written or already up to date.
     pub written: Written,
-    /// Where it is.
+    /// The resolved path on the host.
     pub path: String,
 }
 
-/// What was downloaded.
+/// The result of a download.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Downloaded {
-    /// Its content.
     pub fingerprint: Fingerprint,
-    /// Its mode on the host.
+    /// The file's mode on the host.
     pub mode: u32,
 }
 
 impl Files<'_> {
-    /// Streams a file up. Does nothing where the file is there already, whole.
+    /// Uploads a file, unless the host already has an identical copy.
     ///
-    /// The host itself refuses what did not arrive whole. The file stands under its name only when
-    /// it is.
-    ///
-    /// # Errors
-    ///
-    /// Fails where either side fails or the checksums differ; then nothing is left on the host.
+    /// The host verifies the checksum before it gives the file its final name. If the upload fails,
+    /// no partial file remains on the host.
     pub async fn upload(
         &self,
         file: &LocalFile,
@@ -185,9 +176,9 @@ impl Files<'_> {
             stderr,
             mut ending,
         } = attached;
-        let talk = talk(stdin, BufReader::new(stdout), file);
-        let words = async { Ok(words(stderr).await) };
-        let (answer, words) = match tokio::try_join!(talk, words) {
+        let upload = run_upload(stdin, BufReader::new(stdout), file);
+        let errors = async { Ok(read_text(stderr).await) };
+        let (answer, errors) = match tokio::try_join!(upload, errors) {
             Ok(ended) => ended,
             Err(error) => {
                 ending.end().await;
@@ -204,7 +195,7 @@ impl Files<'_> {
                 },
                 path: path.to_owned(),
             }),
-            (Some(OTHERWISE), _) => Err(TransferError::Checksum {
+            (Some(CHECKSUM_MISMATCH), _) => Err(TransferError::Checksum {
                 path: path.to_owned(),
                 sent: file.sha256().await.map_err(local)?,
                 arrived: answer.to_owned(),
@@ -212,16 +203,14 @@ impl Files<'_> {
             _ => Err(failed(CommandError::Exited {
                 command: shown,
                 status,
-                stderr: words,
+                stderr: errors,
             })),
         }
     }
 
-    /// Streams a file down, as root where `elevated`. `~/` is the home directory of the user there.
+    /// Downloads a file, as root if `elevated` is set. `~/` is the remote user's home directory.
     ///
-    /// # Errors
-    ///
-    /// Fails where either side fails, and where what arrived is not what the host has read before.
+    /// Fails if the received data does not match the checksum that the host computed beforehand.
     pub async fn download(
         &self,
         path: &str,
@@ -249,14 +238,14 @@ impl Files<'_> {
             mut ending,
             ..
         } = attached;
-        let mut stdout = BufReader::with_capacity(PIECE, stdout);
+        let mut stdout = BufReader::with_capacity(CHUNK_SIZE, stdout);
         let read = async {
             let mut head = String::new();
-            (&mut stdout).take(WORDS).read_line(&mut head).await?;
+            (&mut stdout).take(MAX_OUTPUT).read_line(&mut head).await?;
             let fingerprint = copy(&mut stdout, target).await?;
             Ok((head, fingerprint))
         };
-        let (read, words) = tokio::join!(read, words(stderr));
+        let (read, errors) = tokio::join!(read, read_text(stderr));
         let (head, fingerprint) = match read {
             Ok(read) => read,
             Err(error) => {
@@ -271,7 +260,7 @@ impl Files<'_> {
             return Err(failed(CommandError::Exited {
                 command: shown,
                 status,
-                stderr: words,
+                stderr: errors,
             }));
         };
         if sent != fingerprint.sha256 {
@@ -296,17 +285,17 @@ fn elevate(command: Command, elevated: bool) -> Command {
     }
 }
 
-/// Answers [`UPLOAD`]; returns what it says at its end.
+/// Runs the sender's side of the [`UPLOAD`] protocol, and returns the script's final output.
 ///
-/// What is wrong on the host is told by how its script ends: then the rest is not sent.
-async fn talk(
+/// If the script fails, sending stops, and its exit status reports the error.
+async fn run_upload(
     mut stdin: impl AsyncWrite + Unpin,
     mut stdout: impl AsyncBufRead + Unpin,
     file: &LocalFile,
 ) -> io::Result<String> {
     let mut first = String::new();
-    // What is no text is no word of ours, either.
-    let _ = (&mut stdout).take(WORDS).read_line(&mut first).await;
+    // Invalid UTF-8 is treated like any other unexpected reply.
+    let _ = (&mut stdout).take(MAX_OUTPUT).read_line(&mut first).await;
     let first = first.trim_end();
     let is_there = match first.strip_prefix("there ") {
         Some(sum) => sum == file.sha256().await?,
@@ -324,11 +313,11 @@ async fn talk(
     };
     let read = async {
         let mut last = String::new();
-        let _ = stdout.take(WORDS).read_to_string(&mut last).await;
+        let _ = stdout.take(MAX_OUTPUT).read_to_string(&mut last).await;
         last
     };
     let mut read = std::pin::pin!(read);
-    // A writer that waits for room must not outlive a reader that has seen the end.
+    // Stop writing when the output ends, because a blocked writer could otherwise wait forever.
     tokio::select! {
         written = write => written?,
         ended = &mut read => return Ok(ended),
@@ -336,15 +325,15 @@ async fn talk(
     Ok(read.await)
 }
 
-/// Sends the content and what it has to be.
+/// Sends the content, followed by its checksum.
 async fn send(stdin: &mut (impl AsyncWrite + Unpin), file: &LocalFile) -> io::Result<()> {
     let content = async {
         let mut content = file.open().await?.take(file.size());
-        let mut buffer = vec![0; PIECE];
-        // Windows hosts tell the parts by where one was flushed.
+        let mut buffer = vec![0; CHUNK_SIZE];
+        // Windows hosts rely on flushes to separate the parts.
         let mut taken = stdin.write_all(b"send\n").await;
         taken = taken.and(stdin.flush().await);
-        // The host may take no more (a full disk).
+        // The host may stop reading, for example if its disk is full.
         while taken.is_ok() && content.limit() > 0 {
             match content.read(&mut buffer).await? {
                 0 => return Err(source::changed()),
@@ -362,14 +351,14 @@ async fn send(stdin: &mut (impl AsyncWrite + Unpin), file: &LocalFile) -> io::Re
     Ok(())
 }
 
-/// Copies a source to its end.
+/// Copies `source` to `target`, and returns the fingerprint of the data.
 async fn copy(
     source: &mut (dyn AsyncRead + Send + Unpin),
     target: &mut (dyn AsyncWrite + Send + Unpin),
 ) -> io::Result<Fingerprint> {
     let mut sum = Sha256::new();
     let mut size = 0;
-    let mut buffer = vec![0; PIECE];
+    let mut buffer = vec![0; CHUNK_SIZE];
     loop {
         let read = source.read(&mut buffer).await?;
         if read == 0 {
@@ -386,10 +375,10 @@ async fn copy(
     })
 }
 
-/// Reads what a command says; more than is kept is thrown away.
-async fn words(mut stderr: impl AsyncRead + Unpin) -> String {
+/// Reads a stream to EOF, and returns the first [`MAX_OUTPUT`] bytes as text.
+async fn read_text(mut stderr: impl AsyncRead + Unpin) -> String {
     let mut kept = Vec::new();
-    let _ = (&mut stderr).take(WORDS).read_to_end(&mut kept).await;
+    let _ = (&mut stderr).take(MAX_OUTPUT).read_to_end(&mut kept).await;
     let _ = tokio::io::copy(&mut stderr, &mut tokio::io::sink()).await;
     String::from_utf8_lossy(&kept).into_owned()
 }

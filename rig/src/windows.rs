@@ -1,35 +1,34 @@
-//! Scripts for Windows hosts, and how words reach programs there.
+//! PowerShell scripts and argument quoting for Windows hosts.
 //!
-//! Every script is listed in a table, with its origin. `./dev powershell` executes each one, and simulated hosts
-//! recognise them by their text.
+//! Every script is listed in a table with its origin. `./dev powershell` executes each script, and
+//! simulated hosts recognise scripts by their text.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
-/// What a script rests on.
+/// The origin of a script's approach.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Basis {
-    /// Launchpad for Go has made the same calls on Windows hosts for years.
+    /// The Go Launchpad has made the same calls on Windows hosts for years.
     Launchpad,
-    /// Ansible works in the same way on Windows hosts.
+    /// Ansible uses the same approach on Windows hosts.
     Ansible,
-    /// Documented calls, put together here. To be tried first on a real host.
+    /// Written for this project from documented calls. Test these scripts first on a real host.
     New,
 }
 
-/// A script in Windows PowerShell 5.1. It runs in what `start.ps1` has set up.
+/// A Windows PowerShell 5.1 script. It runs in the environment that `start.ps1` sets up.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Script {
-    /// Its name, that of its file.
+    /// The file name, without the extension.
     pub name: &'static str,
-    /// Its text, behind that of the functions that it shares with others.
+    /// The source of the shared functions, followed by the script's own source.
     pub parts: &'static [&'static str],
-    /// What it rests on.
     pub basis: Basis,
 }
 
 impl Script {
-    /// Returns its text.
+    /// Returns the complete source.
     pub fn text(&self) -> String {
         match self.parts {
             // `param` is a keyword only at the start of a block.
@@ -56,32 +55,36 @@ macro_rules! script {
 
 /// `Get-Sum FILE` returns the SHA-256 of a file.
 pub const SUM_FILE: &str = include_str!("scripts/windows/sum_file.ps1");
-/// `Move-IntoPlace FROM TO PRIVATE` gives a finished file its name, `Set-Private FILE` leaves it to administrators.
+/// `Move-IntoPlace FROM TO PRIVATE` moves a finished file to its final name. `Set-Private FILE`
+/// restricts access to administrators.
 pub const PLACE_FILE: &str = include_str!("scripts/windows/place_file.ps1");
 
-/// Takes a script from standard input, and runs it.
+/// Reads a script from standard input and runs it.
 pub const START: Script = script!("start", Ansible);
-/// Prints whether the session has the rights of an administrator.
+/// Prints whether the session has administrator rights.
 pub const DETECT_PRIVILEGE: Script = script!("detect_privilege", Launchpad);
-/// Ends with status 44.
+/// Exits with status 44, to test whether the default shell preserves exit statuses.
 pub const REPORT_STATUS: Script = script!("report_status", New);
-/// Prints what a login finds.
+/// Prints the identity and permissions of the login user.
 pub const LOOK_AT_ACCESS: Script = script!("look_at_access", New);
-/// Prints a file. $1 path. Status 44: there is none.
+/// Prints the file at $1. Exits with status 44 if it does not exist.
 pub const READ_FILE: Script = script!("read_file", Ansible);
-/// Writes a file. $1 path, $2 mode: some are for administrators only, $3 owner, $4 SHA-256.
+/// Writes a file. Arguments: $1 path, $2 mode, $3 owner, $4 SHA-256. Private modes restrict access
+/// to administrators.
 pub const WRITE_FILE: Script = script!("write_file", New, SUM_FILE, PLACE_FILE);
-/// Removes its arguments.
+/// Removes the paths given as arguments.
 pub const REMOVE_PATHS: Script = script!("remove_paths", Launchpad);
-/// Takes an upload. $1 path, $2 name in a directory, $3 mode, which Windows does not know, $4 size.
+/// Receives an upload. Arguments: $1 path, $2 file name if the path is a directory, $3 mode
+/// (Windows has no file modes), $4 size.
 pub const RECEIVE_FILE: Script = script!("receive_file", New, SUM_FILE, PLACE_FILE);
-/// Sends a file. $1 path.
+/// Sends the file at $1.
 pub const SEND_FILE: Script = script!("send_file", Ansible, SUM_FILE);
-/// Runs a program. $1 its name, $2 its command line, $3 the same as text of PowerShell.
+/// Runs a program. Arguments: $1 its name, $2 its command line, $3 the same call as PowerShell
+/// code.
 pub const RUN_PROGRAM: Script = script!("run_program", New);
-/// Runs text of the user. $1 the text, $2 whether input follows.
+/// Runs user-supplied code. Arguments: $1 the code, $2 whether input follows.
 pub const RUN_TEXT: Script = script!("run_text", Ansible);
-/// Ends a process and its children. $1 its id.
+/// Terminates the process with id $1, and its children.
 pub const END_PROCESS: Script = script!("end_process", Launchpad);
 
 /// The scripts of this crate.
@@ -100,7 +103,7 @@ pub const SCRIPTS: &[&Script] = &[
     &END_PROCESS,
 ];
 
-/// Returns a script as `-EncodedCommand` takes it.
+/// Encodes a script for `-EncodedCommand`, without comments and indentation.
 pub fn encoded(text: &str) -> String {
     let lines = text.lines().map(str::trim);
     let lines = lines.filter(|line| !line.is_empty() && !line.starts_with('#'));
@@ -109,7 +112,8 @@ pub fn encoded(text: &str) -> String {
     STANDARD.encode(units.collect::<Vec<u8>>())
 }
 
-/// Returns a text as a literal of PowerShell. It takes five characters for single quotes.
+/// Quotes text as a PowerShell string literal. PowerShell treats five different characters as
+/// single quotes.
 pub fn literal(text: &str) -> String {
     let mut quoted = String::with_capacity(text.len() + 2);
     quoted.push('\'');
@@ -123,7 +127,8 @@ pub fn literal(text: &str) -> String {
     quoted
 }
 
-/// Returns words as a command of PowerShell. Names of parameters (`-Name`) are not quoted, or they would be values.
+/// Formats words as a PowerShell command. Parameter names (`-Name`) are not quoted, because quoting
+/// would turn them into values.
 pub fn command<'a>(program: &str, words: impl IntoIterator<Item = &'a str>) -> String {
     let words = words.into_iter().map(|word| match is_parameter(word) {
         true => word.to_owned(),
@@ -139,8 +144,8 @@ fn is_parameter(word: &str) -> bool {
     !name.is_empty() && name.chars().all(|letter| letter.is_ascii_alphabetic())
 }
 
-/// Returns words as the command line of a process, which each program takes apart by itself: those made with
-/// Microsoft's C library or with Go do it in this way.
+/// Joins words into a Windows command line. Each program parses its own command line; this quoting
+/// follows the rules of Microsoft's C runtime and Go.
 pub fn command_line<'a>(words: impl IntoIterator<Item = &'a str>) -> String {
     let words: Vec<String> = words.into_iter().map(quoted).collect();
     words.join(" ")
@@ -175,8 +180,8 @@ mod tests {
 
     use super::*;
 
-    /// Takes a command line apart as `CommandLineToArgvW` and Go do.
-    fn taken_apart(line: &str) -> Vec<String> {
+    /// Splits a command line like `CommandLineToArgvW` and Go.
+    fn split_command_line(line: &str) -> Vec<String> {
         let (mut words, mut word, mut is_quoted, mut has_begun) =
             (Vec::new(), String::new(), false, false);
         let mut letters = line.chars().peekable();
@@ -222,17 +227,17 @@ mod tests {
 
     proptest! {
         #[test]
-        fn programs_get_the_words_that_were_meant(
+        fn command_line_quoting_round_trips(
             words in prop::collection::vec("[a-c \\\\\"\t'%^&]{0,8}", 0..5)
         ) {
             let line = command_line(words.iter().map(String::as_str));
 
-            prop_assert_eq!(taken_apart(&line), words);
+            prop_assert_eq!(split_command_line(&line), words);
         }
     }
 
     #[test]
-    fn all_five_quotes_are_doubled() {
+    fn doubles_all_five_single_quote_characters() {
         assert_eq!(literal("it's"), "'it''s'");
         for quote in ['\u{2018}', '\u{2019}', '\u{201a}', '\u{201b}'] {
             let expected = format!("'a{quote}{quote}; b'");
@@ -242,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn parameters_keep_their_names() {
+    fn parameter_names_are_not_quoted() {
         let words = ["-Name", "docker", "-First:", "-1", "$x"];
 
         assert_eq!(
@@ -252,8 +257,8 @@ mod tests {
     }
 
     #[test]
-    fn the_command_line_that_starts_a_script_fits_into_cmd() {
-        // `cmd.exe` takes 8191 characters.
+    fn the_start_script_fits_the_cmd_line_length_limit() {
+        // `cmd.exe` accepts at most 8191 characters.
         assert!(encoded(&START.text()).len() < 7_500);
         assert!(!encoded("# a comment\n$x").contains("IwA"));
     }

@@ -1,4 +1,4 @@
-//! Where a host is, and how to log in to it: plain data, without I/O.
+//! Host addresses and login settings, as plain data without I/O.
 //!
 //! `config` decodes these types and `rig` connects to them. They have their own crate so that
 //! `config` does not depend on SSH and TLS, and `rig` does not depend on `launchpad.yaml`.
@@ -9,21 +9,21 @@ use std::path::PathBuf;
 
 use secrecy::SecretString;
 
-/// Where a host is, and how to get there.
+/// The address of a host, and the protocol for connecting to it.
 #[derive(Debug, Clone)]
 pub enum Endpoint {
-    /// SSH, spoken by launchpad itself.
+    /// The built-in SSH client.
     Ssh(SshEndpoint),
     /// The machine that launchpad runs on.
     Local,
-    /// SSH, spoken by the system's `ssh`.
+    /// The system's `ssh` program.
     OpenSsh(OpenSshEndpoint),
     /// Windows Remote Management.
     WinRm(WinRmEndpoint),
 }
 
 impl Endpoint {
-    /// Returns the name or address; `127.0.0.1` for this machine.
+    /// Returns the host name or address, or `127.0.0.1` for the local machine.
     pub fn address(&self) -> &str {
         match self {
             Self::Ssh(ssh) => &ssh.address,
@@ -33,8 +33,8 @@ impl Endpoint {
         }
     }
 
-    /// Returns the port, 22 if it is left to the SSH configuration of the user; `None` for this
-    /// machine.
+    /// Returns the port, or `None` for the local machine. An unset SSH port is reported as 22, even
+    /// if ssh_config overrides it.
     pub fn port(&self) -> Option<u16> {
         match self {
             Self::Ssh(ssh) => Some(ssh.port.unwrap_or(22)),
@@ -44,7 +44,7 @@ impl Endpoint {
         }
     }
 
-    /// Returns the hosts that the connection goes through, the one next to its end first.
+    /// Returns the bastion hosts, starting with the one closest to the target.
     pub fn bastions(&self) -> impl Iterator<Item = &SshEndpoint> {
         let last = match self {
             Self::Ssh(ssh) => &ssh.bastion,
@@ -66,45 +66,42 @@ impl fmt::Display for Endpoint {
     }
 }
 
-/// A host that is reached over SSH.
+/// Connection settings for the built-in SSH client.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct SshEndpoint {
     /// Address or alias, as written in the configuration.
     pub address: String,
-    /// Port; `None` if the configuration leaves it to ssh_config, or 22.
+    /// If `None`, the port comes from ssh_config, and defaults to 22.
     pub port: Option<u16>,
-    /// Login user; `None` if the configuration leaves it to ssh_config, or root.
+    /// If `None`, the login user comes from ssh_config, and defaults to root.
     pub user: Option<String>,
-    /// File of the private key; no other key is offered then.
+    /// Path of the private key. If set, no other key is offered.
     pub key_path: Option<PathBuf>,
-    /// The only host key that is accepted (`ssh-ed25519 AAAA…`).
+    /// Pinned host key (`ssh-ed25519 AAAA…`). If set, no other key is accepted.
     pub host_key: Option<String>,
-    /// The host to go through.
     pub bastion: Option<Box<SshEndpoint>>,
 }
 
-/// A host that is reached by the system's `ssh`. What is not given is left to ssh_config.
+/// Connection settings for the system's `ssh`. Unset values come from ssh_config.
 #[derive(Clone, PartialEq, Eq)]
 pub struct OpenSshEndpoint {
-    /// Name, address, or alias of ssh_config.
+    /// Host name, address or ssh_config alias.
     pub address: String,
-    /// Port.
     pub port: Option<u16>,
-    /// Login user.
     pub user: Option<String>,
-    /// File of the private key.
+    /// Path of the private key.
     pub key_path: Option<PathBuf>,
-    /// The ssh_config that is read, in place of the usual ones.
+    /// An ssh_config file to read instead of the default files.
     pub config_path: Option<PathBuf>,
-    /// Options (`ssh -o`) with their values, nearly always one; they win over ssh_config.
+    /// Options for `ssh -o`, usually with one value each. They override ssh_config.
     pub options: BTreeMap<String, Vec<String>>,
-    /// Whether each command gets a connection of its own.
+    /// Whether each command uses a separate connection.
     pub disable_multiplexing: bool,
 }
 
 impl fmt::Debug for OpenSshEndpoint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // Options may hold anything, a proxy command with a password too.
+        // Omit the options: they may contain secrets, such as a password in a proxy command.
         f.debug_struct("OpenSshEndpoint")
             .field("address", &self.address)
             .field("port", &self.port)
@@ -113,46 +110,43 @@ impl fmt::Debug for OpenSshEndpoint {
     }
 }
 
-/// A host that is reached by Windows Remote Management.
+/// Connection settings for Windows Remote Management (WinRM).
 #[derive(Debug, Clone)]
 pub struct WinRmEndpoint {
-    /// Name or address.
+    /// Host name or address.
     pub address: String,
-    /// Port.
     pub port: u16,
     /// Login user: `user`, `DOMAIN\user` or `user@domain`.
     pub user: String,
-    /// Its password.
     pub password: Option<SecretString>,
-    /// Log in with NTLM, which never sends the password; without it, with basic authentication.
+    /// Use NTLM, which never sends the password, instead of basic authentication.
     pub use_ntlm: bool,
     /// Connect with HTTPS instead of HTTP.
     pub use_https: bool,
     /// TLS settings; ignored without `use_https`.
     pub tls: WinRmTls,
-    /// The host to go through.
     pub bastion: Option<Box<SshEndpoint>>,
 }
 
 impl WinRmEndpoint {
-    /// Returns whether the login uses a client certificate. The password and `use_ntlm` are then ignored, as in the Go
-    /// Launchpad.
+    /// Returns whether the login uses a client certificate. If so, the password and `use_ntlm` are
+    /// ignored, as in the Go Launchpad.
     pub fn uses_certificate(&self) -> bool {
         self.use_https && self.tls.client_certificate.is_some()
     }
 }
 
-/// How TLS is used.
+/// TLS settings for WinRM.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct WinRmTls {
-    /// Accept any certificate. An attacker between both machines can then take over the connection.
+    /// Accept any server certificate. This allows man-in-the-middle attacks.
     pub insecure: bool,
-    /// File with the certificates to trust, in place of those that this machine trusts.
+    /// Path of the CA certificates to trust instead of the system's trust store.
     pub ca_path: Option<PathBuf>,
-    /// The name that the certificate has to have, if it is not the address.
+    /// The name to verify the server certificate against. Defaults to the address.
     pub server_name: Option<String>,
-    /// File of a client certificate.
+    /// Path of the client certificate.
     pub client_certificate: Option<PathBuf>,
-    /// File of the private key of that certificate.
+    /// Path of the client certificate's private key.
     pub client_key: Option<PathBuf>,
 }

@@ -1,4 +1,4 @@
-//! Standard error of PowerShell, which is XML if it does not go to a terminal (CLIXML).
+//! Decodes CLIXML, the XML that PowerShell writes to standard error if that is not a terminal.
 //!
 //! Output of other programs appears between the XML documents, unchanged.
 
@@ -6,102 +6,102 @@ use std::borrow::Cow;
 
 use roxmltree::{Document, Node};
 
-/// What PowerShell writes before its first document.
+/// The marker that PowerShell writes before its first document.
 const MARK: &[u8] = b"#< CLIXML";
 const START: &[u8] = b"<Objs ";
 const END: &[u8] = b"</Objs>";
 
-/// How long a document may be; a longer one is shown as it is.
-const LONGEST: usize = 4 << 20;
+/// Maximum size of a document. Larger documents are passed through undecoded.
+const MAX_DOCUMENT: usize = 4 << 20;
 
-/// Turns documents into text, however they are cut into pieces.
+/// A streaming decoder that converts CLIXML documents to text.
 #[derive(Debug, Default)]
 pub(super) struct Decoder {
-    held: Vec<u8>,
-    /// The mark was there: documents may follow.
+    buffer: Vec<u8>,
+    /// Whether the marker has been seen, so that documents may follow.
     is_marked: bool,
-    /// How much of a document that has not ended was searched for its end.
+    /// Number of bytes of an incomplete document already searched for the closing tag.
     searched: usize,
 }
 
 impl Decoder {
-    /// Takes a piece; returns the text that can be decoded so far.
+    /// Consumes a chunk, and returns the text that can be decoded so far.
     pub(super) fn take(&mut self, piece: &[u8]) -> Vec<u8> {
-        self.held.extend_from_slice(piece);
+        self.buffer.extend_from_slice(piece);
         let mut text = Vec::new();
         while self.step(&mut text) {}
         text
     }
 
-    /// Returns the rest.
+    /// Returns the remaining buffered bytes.
     pub(super) fn finish(&mut self) -> Vec<u8> {
-        let rest = std::mem::take(&mut self.held);
+        let rest = std::mem::take(&mut self.buffer);
         let is_mark = matches!(rest.strip_prefix(MARK), Some([] | [b'\r']));
         if is_mark { Vec::new() } else { rest }
     }
 
-    /// Consumes a mark, a document, or the text before one; returns whether to call it again.
+    /// Consumes a marker, a document, or the text before either. Returns whether to continue.
     fn step(&mut self, text: &mut Vec<u8>) -> bool {
-        if self.held.starts_with(MARK) {
+        if self.buffer.starts_with(MARK) {
             return self.pass_mark();
         }
-        if self.is_marked && self.held.starts_with(START) {
+        if self.is_marked && self.buffer.starts_with(START) {
             return self.pass_document(text);
         }
-        // A document comes only behind the mark.
+        // Documents occur only after the marker.
         let starts = if self.is_marked {
             &[MARK, START][..]
         } else {
             &[MARK]
         };
-        let next = (0..self.held.len()).find(|at| {
-            let rest = &self.held[*at..];
+        let next = (0..self.buffer.len()).find(|at| {
+            let rest = &self.buffer[*at..];
             let begins = |start: &&[u8]| rest.starts_with(start) || start.starts_with(rest);
             starts.iter().any(begins)
         });
-        let plain = next.unwrap_or(self.held.len());
-        text.extend(self.held.drain(..plain));
-        let is_whole = |start: &&[u8]| self.held.starts_with(start);
+        let plain = next.unwrap_or(self.buffer.len());
+        text.extend(self.buffer.drain(..plain));
+        let is_whole = |start: &&[u8]| self.buffer.starts_with(start);
         plain > 0 && starts.iter().any(is_whole)
     }
 
-    /// Leaves the mark out, with the end of its line.
+    /// Skips the marker and its line ending.
     fn pass_mark(&mut self) -> bool {
-        let line_end = match &self.held[MARK.len()..] {
+        let line_end = match &self.buffer[MARK.len()..] {
             [b'\r', b'\n', ..] => 2,
             [b'\n', ..] => 1,
             [] | [b'\r'] => return false,
             _ => 0,
         };
-        self.held.drain(..MARK.len() + line_end);
+        self.buffer.drain(..MARK.len() + line_end);
         self.is_marked = true;
         true
     }
 
     fn pass_document(&mut self, text: &mut Vec<u8>) -> bool {
         let from = self.searched.saturating_sub(END.len());
-        let found = self.held[from..]
+        let found = self.buffer[from..]
             .windows(END.len())
             .position(|part| part == END);
         let Some(end) = found.map(|at| from + at + END.len()) else {
-            self.searched = self.held.len();
-            if self.held.len() > LONGEST {
+            self.searched = self.buffer.len();
+            if self.buffer.len() > MAX_DOCUMENT {
                 self.searched = 0;
-                text.append(&mut self.held);
+                text.append(&mut self.buffer);
             }
             return false;
         };
         self.searched = 0;
-        let document: Vec<u8> = self.held.drain(..end).collect();
+        let document: Vec<u8> = self.buffer.drain(..end).collect();
         match std::str::from_utf8(&document).ok().and_then(read) {
-            Some(said) => text.extend_from_slice(said.as_bytes()),
+            Some(message) => text.extend_from_slice(message.as_bytes()),
             None => text.extend_from_slice(&document),
         }
         true
     }
 }
 
-/// Returns what a document says; nothing where it is damaged.
+/// Returns the messages in a document, or `None` if it is malformed.
 fn read(document: &str) -> Option<String> {
     let document = Document::parse(document).ok()?;
     let mut text = String::new();
@@ -115,7 +115,7 @@ fn read(document: &str) -> Option<String> {
             "debug" => "DEBUG: ",
             _ => continue,
         };
-        let said = match record.tag_name().name() {
+        let message = match record.tag_name().name() {
             "S" => record.text(),
             _ => {
                 let mut parts = record.children();
@@ -123,10 +123,10 @@ fn read(document: &str) -> Option<String> {
                 shown.and_then(|shown| shown.text())
             }
         };
-        let said = unescaped(said.unwrap_or_default());
+        let message = unescaped(message.unwrap_or_default());
         text.push_str(before);
-        text.push_str(&said);
-        // Error records contain their line ends.
+        text.push_str(&message);
+        // Error records already include their line endings.
         if !before.is_empty() || record.tag_name().name() != "S" {
             text.push_str("\r\n");
         }
@@ -134,7 +134,7 @@ fn read(document: &str) -> Option<String> {
     Some(text)
 }
 
-/// Decodes `_x000A_`: UTF-16, as .NET has it.
+/// Decodes .NET escapes such as `_x000A_`, each of which is a UTF-16 code unit.
 fn unescaped(text: &str) -> Cow<'_, str> {
     if !text.contains("_x") {
         return Cow::Borrowed(text);
@@ -166,7 +166,7 @@ mod tests {
 
     use super::*;
 
-    const SAID: &str = "#< CLIXML\r\n<Objs Version=\"1.1.0.1\" \
+    const STDERR: &str = "#< CLIXML\r\n<Objs Version=\"1.1.0.1\" \
         xmlns=\"http://schemas.microsoft.com/powershell/2004/04\"><Obj S=\"progress\" RefId=\"0\"><MS>\
         <I64 N=\"SourceId\">1</I64></MS></Obj><S S=\"Error\">it&apos;s gone_x000D__x000A_</S>\
         <S S=\"warning\">caf\u{e9} _xD83D__xDE00_</S></Objs>docker: no such image\r\n\
@@ -185,17 +185,17 @@ mod tests {
     }
 
     #[test]
-    fn errors_and_warnings_become_text_wherever_they_are_cut() {
-        for at in 0..=SAID.len() {
-            let (first, second) = SAID.as_bytes().split_at(at);
+    fn decodes_errors_and_warnings_across_chunk_boundaries() {
+        for at in 0..=STDERR.len() {
+            let (first, second) = STDERR.as_bytes().split_at(at);
 
             assert_eq!(decode([first, second]), TEXT, "cut at {at}");
         }
-        assert_eq!(decode(SAID.as_bytes().chunks(1)), TEXT);
+        assert_eq!(decode(STDERR.as_bytes().chunks(1)), TEXT);
     }
 
     #[test]
-    fn text_of_programs_is_not_held_up() {
+    fn plain_text_is_not_buffered() {
         let mut decoder = Decoder::default();
 
         assert_eq!(decoder.take(b"pulling #1"), b"pulling #1");
@@ -206,19 +206,19 @@ mod tests {
     }
 
     #[test]
-    fn a_document_that_does_not_end_is_shown_as_it_is() {
-        let said = "#< CLIXML\r\n<Objs Version=\"1\"><S S=\"Error\">cut";
+    fn an_unterminated_document_is_passed_through() {
+        let message = "#< CLIXML\r\n<Objs Version=\"1\"><S S=\"Error\">cut";
 
-        assert_eq!(decode([said.as_bytes()]), &said[11..]);
+        assert_eq!(decode([message.as_bytes()]), &message[11..]);
     }
 
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(500))]
 
         #[test]
-        fn nothing_makes_it_panic(at in 0..SAID.len(), junk in "(_x[0-9D]{0,5}|<|&|\u{e9}|_){0,6}") {
-            let at = (0..=at).rev().find(|at| SAID.is_char_boundary(*at)).unwrap();
-            let text = format!("{}{junk}{}", &SAID[..at], &SAID[at..]);
+        fn malformed_input_does_not_panic(at in 0..STDERR.len(), junk in "(_x[0-9D]{0,5}|<|&|\u{e9}|_){0,6}") {
+            let at = (0..=at).rev().find(|at| STDERR.is_char_boundary(*at)).unwrap();
+            let text = format!("{}{junk}{}", &STDERR[..at], &STDERR[at..]);
             decode(text.as_bytes().chunks(7));
         }
     }

@@ -1,4 +1,4 @@
-//! What the login shell of a host understands: how a command is written down for it.
+//! Encodes commands for the type of shell that a host has.
 
 use zeroize::Zeroizing;
 
@@ -8,7 +8,7 @@ use crate::privilege::Privilege;
 use crate::shell;
 use crate::windows;
 
-/// A language in which hosts are told what to do.
+/// The shell language used for a host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Dialect {
     /// POSIX shells.
@@ -17,17 +17,17 @@ pub enum Dialect {
     PowerShell,
 }
 
-/// A command as it is sent.
-pub(crate) struct Sent {
-    /// What the login shell gets.
+/// A command in encoded form.
+pub(crate) struct Encoded {
+    /// The command line for the login shell.
     pub(crate) line: String,
-    /// What follows on standard input.
+    /// The program to send on standard input.
     pub(crate) program: Zeroizing<String>,
 }
 
 impl Dialect {
-    /// Returns the dialect of a host whose server calls itself so (`SSH-2.0-OpenSSH_for_Windows_9.5`); `None` if its name
-    /// does not tell.
+    /// Infers the dialect from a server identification such as `SSH-2.0-OpenSSH_for_Windows_9.5`.
+    /// Returns `None` for unknown servers.
     pub(crate) fn of_server(name: &str) -> Option<Self> {
         if name.contains("Windows") || name.contains("Microsoft") {
             return Some(Self::PowerShell);
@@ -37,7 +37,7 @@ impl Dialect {
         is_posix.then_some(Self::Posix)
     }
 
-    /// Returns the command line that every script is sent to.
+    /// Returns the command line that starts the interpreter for scripts.
     pub(crate) fn line(self) -> &'static str {
         match self {
             Self::Posix => posix::LINE,
@@ -45,27 +45,27 @@ impl Dialect {
         }
     }
 
-    /// Writes a command down. With `has_input`, its input follows the program.
+    /// Encodes a command. If `has_input` is set, the caller sends its input after the program.
     pub(crate) fn write(
         self,
         command: &Command,
         mark: &str,
         privilege: Option<Privilege>,
         has_input: bool,
-    ) -> Result<Sent, BuildError> {
+    ) -> Result<Encoded, BuildError> {
         let program = match (self, has_input) {
             (Self::Posix, true) => {
                 let (line, program) = command.program_before_input(mark, privilege)?;
-                return Ok(Sent { line, program });
+                return Ok(Encoded { line, program });
             }
             (Self::Posix, false) => command.program(mark, privilege)?,
             (Self::PowerShell, _) => command.power_shell_program(mark, has_input)?,
         };
         let line = self.line().to_owned();
-        Ok(Sent { line, program })
+        Ok(Encoded { line, program })
     }
 
-    /// Returns the streams of a process that gets a program with this mark, as callers use them.
+    /// Wraps the streams of a process in the flow control and decoding that the dialect needs.
     pub(crate) fn adapt(self, process: Process, mark: &str) -> Process {
         match self {
             Self::Posix => process,
@@ -73,7 +73,7 @@ impl Dialect {
         }
     }
 
-    /// Returns the program that ends a process and all that it has started.
+    /// Returns a program that terminates a process and its children.
     pub(crate) fn end_group(
         self,
         process_id: u32,
@@ -84,14 +84,15 @@ impl Dialect {
             Self::PowerShell => {
                 let command = Command::change("taskkill").on_windows(&windows::END_PROCESS);
                 let command = command.arg(process_id.to_string());
-                // A number can always be written down.
+                // Encoding cannot fail, because the only argument is a number.
                 let program = command.power_shell_program("end", false);
                 program.unwrap_or_default()
             }
         }
     }
 
-    /// Returns the command line for a terminal; without words it is the login shell, and there may be none.
+    /// Returns the command line for an interactive session. Empty `words` select the login shell,
+    /// for which the result may be `None`.
     pub(crate) fn in_terminal(
         self,
         words: &[String],
@@ -116,7 +117,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn servers_tell_the_dialect_by_their_names() {
+    fn infers_the_dialect_from_the_server_identification() {
         for (name, dialect) in [
             ("SSH-2.0-OpenSSH_for_Windows_9.5", Some(Dialect::PowerShell)),
             ("SSH-2.0-OpenSSH_9.2p1 Debian-2", Some(Dialect::Posix)),

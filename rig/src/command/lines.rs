@@ -1,4 +1,4 @@
-//! The input of a command for PowerShell, which reads nothing but lines: bytes go in, lines in base64 come out.
+//! Encodes the input of a command as base64 lines, because PowerShell can only read lines.
 
 use std::io;
 use std::pin::Pin;
@@ -6,14 +6,14 @@ use std::task::{Context, Poll, ready};
 
 use tokio::io::AsyncWrite;
 
-use super::power_shell::{PIECE, push_line};
+use super::power_shell::{CHUNK_SIZE, push_line};
 
-/// Turns bytes into lines. Each flush ends a line.
+/// A writer that encodes bytes as base64 lines. Each flush ends a line.
 pub(crate) struct Lines<W> {
     to: W,
-    /// What has not become a line yet.
+    /// Buffered bytes that are not encoded yet.
     rest: Vec<u8>,
-    /// A line, and how much of it was written.
+    /// The current encoded line, of which `written` bytes have been sent.
     line: String,
     written: usize,
 }
@@ -28,7 +28,7 @@ impl<W: AsyncWrite + Unpin> Lines<W> {
         }
     }
 
-    /// Writes the line that there is.
+    /// Finishes writing the current line.
     fn poll_line(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         while let Some(left @ [_, ..]) = self.line.as_bytes().get(self.written..) {
             let length = ready!(Pin::new(&mut self.to).poll_write(context, left))?;
@@ -42,7 +42,7 @@ impl<W: AsyncWrite + Unpin> Lines<W> {
         Poll::Ready(Ok(()))
     }
 
-    /// Writes the rest as a line.
+    /// Encodes the buffered bytes and writes them as a line.
     fn poll_rest(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         ready!(self.poll_line(context))?;
         if !self.rest.is_empty() {
@@ -59,10 +59,10 @@ impl<W: AsyncWrite + Unpin> AsyncWrite for Lines<W> {
         context: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        if self.rest.len() >= PIECE {
+        if self.rest.len() >= CHUNK_SIZE {
             ready!(self.poll_rest(context))?;
         }
-        let room = PIECE - self.rest.len();
+        let room = CHUNK_SIZE - self.rest.len();
         let taken = &bytes[..bytes.len().min(room)];
         self.rest.extend_from_slice(taken);
         Poll::Ready(Ok(taken.len()))
@@ -88,11 +88,11 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn bytes_arrive_whole_and_flushes_end_lines() {
-        // A pipe that takes little at a time.
+    async fn encodes_all_bytes_and_ends_a_line_on_flush() {
+        // A tiny pipe buffer forces partial writes.
         let (near, mut far) = tokio::io::duplex(7);
         let mut lines = Lines::new(near);
-        let content: Vec<u8> = (0..PIECE + 10).map(|at| at as u8).collect();
+        let content: Vec<u8> = (0..CHUNK_SIZE + 10).map(|at| at as u8).collect();
         let sent = content.clone();
         let write = async {
             lines.write_all(b"send\n").await.unwrap();

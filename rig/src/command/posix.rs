@@ -1,9 +1,9 @@
-//! The dialect of a POSIX shell: quoting, marking where the output of a command begins, becoming root, and
-//! ending a command. All text that a host gets for a [`Command`] is made here.
+//! The POSIX shell dialect: quoting, output markers, privilege escalation and termination. All
+//! shell code that wraps a [`Command`] is generated here.
 //!
-//! Whatever the login shell of a host is, it only ever gets `exec /bin/sh -s`; everything else,
-//! secrets included, travels on standard input as one program that the shell has read completely
-//! before it does anything.
+//! The login shell, whatever its type, only receives `exec /bin/sh -s`. Everything else, including
+//! secrets, is sent on standard input as one program, which the shell reads completely before
+//! executing it.
 
 use base64::Engine as _;
 use secrecy::ExposeSecret;
@@ -13,14 +13,14 @@ use super::{Body, BuildError, Command, Input, Variable};
 use crate::privilege::Privilege;
 use crate::shell;
 
-/// What sits at the far end of `exec`, whatever the login shell is.
+/// The command line for the login shell. It works in every type of shell.
 pub(crate) const LINE: &str = "exec /bin/sh -s";
 
 impl Command {
     /// Returns the program that is sent to `/bin/sh -s`.
     ///
-    /// It first prints `<mark> <process id>` on both outputs: what a login shell greets with
-    /// comes before that, and is thrown away.
+    /// The program first prints a marker on both output streams, followed by its process id on
+    /// standard output. Earlier output is the login shell's greeting, and is skipped.
     pub(crate) fn program(
         &self,
         mark: &str,
@@ -31,8 +31,8 @@ impl Command {
         let wrapper = privilege.and_then(Privilege::wrapper);
         let text = match wrapper {
             None => format!("{announce}{}", inner.as_str()),
-            // `printf` is a builtin of every shell that is called sh: the program is in no
-            // argument list here either.
+            // `printf` is a builtin in every `sh`, so the program does not appear in the arguments
+            // of any process.
             Some(wrapper) => {
                 let quoted = Zeroizing::new(shell::quote(&inner).map_err(BuildError::Nul)?);
                 format!(
@@ -44,8 +44,8 @@ impl Command {
         Ok(Zeroizing::new(text))
     }
 
-    /// Returns a command line for the login shell, and the program that it reads from standard
-    /// input. What follows the program there is the input of the command.
+    /// Returns a command line for the login shell, and the program to send on standard input. Any
+    /// data after the program becomes the input of the command.
     pub(crate) fn program_before_input(
         &self,
         mark: &str,
@@ -124,16 +124,17 @@ impl Command {
     }
 }
 
-/// What follows a program on standard input.
+/// Whether data follows the program on standard input.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum End {
-    /// Nothing.
+    /// No data follows.
     Closed,
-    /// The input of the command.
+    /// The input of the command follows.
     Open,
 }
 
-/// Returns what prints `<mark> <process id>` on both outputs.
+/// Returns code that prints `<mark> <process id>` to standard output and `<mark>` to standard
+/// error.
 fn announce(mark: &str) -> Result<String, BuildError> {
     let mark = shell::quote(mark).map_err(BuildError::Nul)?;
     Ok(format!(
@@ -141,8 +142,8 @@ fn announce(mark: &str) -> Result<String, BuildError> {
     ))
 }
 
-/// Returns a command line that reads a program from standard input and not one byte behind it: a
-/// shell itself may read ahead. No login shell reads anything else in it.
+/// Returns a command line that reads exactly the program from standard input and runs it. A shell
+/// that reads its own program may read ahead. All login shells parse this line the same way.
 fn read_exactly(program: &str) -> String {
     format!(
         "/bin/sh -c 'eval \"$(dd bs=1 count={} 2>/dev/null)\"'",
@@ -150,15 +151,17 @@ fn read_exactly(program: &str) -> String {
     )
 }
 
-/// Returns the command line for a terminal: a command of the user, or the shell of root; `None`
-/// is the login shell. The text is no secret, and a terminal would show what it is sent.
+/// Returns the command line for an interactive user command or root shell, or `None` for the plain
+/// login shell. The text is not secret, and is passed as an argument because a terminal would echo
+/// it as input.
 pub(crate) fn in_terminal(
     command: Option<&String>,
     privilege: Option<Privilege>,
 ) -> Option<String> {
     let text = match (command, privilege) {
         (None, None) => return None,
-        // Keys are for the command: a shell in between would be ended by them, and its status lost.
+        // Keyboard signals are meant for the command. Without the trap, they would kill the
+        // wrapping shell, and the exit status would be lost.
         (Some(command), _) => format!("trap : INT QUIT\n{command}"),
         (None, Some(_)) => "cd; exec \"${SHELL:-/bin/sh}\" -l".to_owned(),
     };
@@ -169,7 +172,7 @@ pub(crate) fn in_terminal(
     ))
 }
 
-/// Returns the program that sends TERM to a process group, and KILL where that does not help.
+/// Returns a program that sends SIGTERM to a process group, followed by SIGKILL if necessary.
 pub(crate) fn end_group(process_id: u32, privilege: Option<Privilege>) -> String {
     let text = format!(
         "kill -TERM -{process_id} 2>/dev/null || kill -TERM {process_id} 2>/dev/null; n=0; \
@@ -234,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn a_command_that_reads_its_input_does_not_eat_the_program() {
+    fn reading_stdin_does_not_consume_the_program() {
         let command = Command::script("cat; echo still here", Effect::Read);
 
         assert_eq!(run(&command, "/bin/sh").0, "still here\n");
@@ -261,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn refuses_names_that_are_no_variables() {
+    fn rejects_invalid_variable_names() {
         let command = Command::read("true").env("A B", "x");
 
         assert_eq!(

@@ -1,5 +1,5 @@
-//! The dialect of Windows PowerShell. Whatever the login shell of a host is, it gets one constant line; the script and
-//! its secrets travel on standard input, as they do for POSIX shells.
+//! The Windows PowerShell dialect. The login shell, whatever its type, receives one constant
+//! command line. As with POSIX shells, the script and its secrets are sent on standard input.
 
 use std::fmt::Write as _;
 use std::sync::LazyLock;
@@ -12,17 +12,18 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 use zeroize::Zeroizing;
 
 use super::clixml::Decoder;
-use super::window::{self, Receipts};
+use super::window::{self, AckReader};
 use super::{Body, BuildError, Command, Input};
 use crate::connection::Process;
 use crate::shell;
 use crate::windows::{self, Script};
 
-/// How many bytes stand on a line of input. A host takes less than 512,000 bytes at once by WinRM.
-pub(crate) const PIECE: usize = 48 << 10;
+/// Maximum number of bytes encoded in one input line. A WinRM message must be smaller than 512,000
+/// bytes.
+pub(crate) const CHUNK_SIZE: usize = 48 << 10;
 
-/// What sits at the far end of `exec`: good for `cmd.exe` and for PowerShell. Version 5.1 writes errors as XML despite
-/// the formats (PowerShell/PowerShell#5912); [`adapt`] decodes them.
+/// The command line for the login shell, valid in both `cmd.exe` and PowerShell. Version 5.1 writes
+/// errors as XML despite the format options (PowerShell/PowerShell#5912); [`adapt`] decodes them.
 pub(crate) static LINE: LazyLock<String> = LazyLock::new(|| {
     format!(
         "powershell.exe -NoLogo -NoProfile -NonInteractive -ExecutionPolicy Bypass -InputFormat Text \
@@ -31,12 +32,13 @@ pub(crate) static LINE: LazyLock<String> = LazyLock::new(|| {
     )
 });
 
-/// Appended to a command line if the default shell is PowerShell, which otherwise turns every failure into status 1.
-/// `cmd.exe` would pass it on as arguments.
+/// Appended to a command line if the default shell is PowerShell, which otherwise turns every
+/// failure into status 1. `cmd.exe` would treat the suffix as arguments.
 pub(crate) const KEEP_STATUS: &str = "; exit $LASTEXITCODE";
 
 impl Command {
-    /// Returns what is sent to [`LINE`]. The input of the command may follow it, a piece a line.
+    /// Returns the standard input for [`LINE`]. The command's own input may follow, one chunk per
+    /// line.
     pub(crate) fn power_shell_program(
         &self,
         mark: &str,
@@ -44,7 +46,7 @@ impl Command {
     ) -> Result<Zeroizing<String>, BuildError> {
         let (script, arguments) = self.power_shell_call(has_input)?;
         let mut environment = Map::new();
-        // PowerShell removes a variable that is set to nothing.
+        // PowerShell removes a variable that is set to the empty string.
         let unset = self.unset.iter().map(|name| (name.as_str(), ""));
         let set = self.environment.iter();
         let set = set.map(|one| (one.name.as_str(), one.value.expose_secret()));
@@ -52,7 +54,8 @@ impl Command {
             if !shell::is_name(name) {
                 return Err(BuildError::VariableName(name.to_owned()));
             }
-            // Windows ignores the case of names, and its JSON parser refuses two that differ only in it.
+            // Variable names are case-insensitive on Windows, and PowerShell's JSON parser rejects
+            // keys that differ only in case.
             let known = environment.keys();
             let same = known
                 .into_iter()
@@ -71,13 +74,13 @@ impl Command {
             Input::Text(bytes) => &**bytes,
             Input::Secret(secret) => secret.expose_secret().as_bytes(),
         };
-        for piece in input.chunks(PIECE) {
+        for piece in input.chunks(CHUNK_SIZE) {
             push_line(&mut text, piece);
         }
         Ok(text)
     }
 
-    /// Returns the script that a command is, and its arguments.
+    /// Returns the script that implements the command, and its arguments.
     fn power_shell_call(
         &self,
         has_input: bool,
@@ -109,54 +112,55 @@ impl Command {
     }
 }
 
-/// Adds flow control to the input of a process that runs [`LINE`], and turns its standard error into text.
+/// Adds flow control to the input of a process that runs [`LINE`], and decodes its standard error.
 pub(crate) fn adapt(process: Process, mark: &str) -> Process {
-    let (stdin, receipts) = window::open(process.stdin, mark);
+    let (stdin, acks) = window::open(process.stdin, mark);
     Process {
         stdin: Box::new(stdin),
-        stderr: decoded(process.stderr, Some(receipts)),
+        stderr: decoded(process.stderr, Some(acks)),
         ..process
     }
 }
 
-/// Turns the standard error of a process from [`in_terminal`] into text.
+/// Decodes the standard error of a process started with [`in_terminal`].
 pub(crate) fn plain_errors(
     stderr: Box<dyn AsyncRead + Send + Unpin>,
 ) -> Box<dyn AsyncRead + Send + Unpin> {
     decoded(stderr, None)
 }
 
-/// Decodes standard error in a task, so that receipts arrive even while the caller only writes.
+/// Decodes standard error in a separate task, so that acknowledgements are processed even if the
+/// caller only writes.
 fn decoded(
     mut stderr: Box<dyn AsyncRead + Send + Unpin>,
-    mut receipts: Option<Receipts>,
+    mut acks: Option<AckReader>,
 ) -> Box<dyn AsyncRead + Send + Unpin> {
     let (mut to, text) = tokio::io::duplex(64 << 10);
     tokio::spawn(async move {
         let (mut decoder, mut buffer) = (Decoder::default(), vec![0; 4 << 10]);
-        // The exit status reports a lost connection.
+        // Read errors are ignored, because waiting for the exit status reports a lost connection.
         while let Ok(length @ 1..) = stderr.read(&mut buffer).await {
-            let piece = match &mut receipts {
-                Some(receipts) => decoder.take(&receipts.take(&buffer[..length])),
+            let piece = match &mut acks {
+                Some(acks) => decoder.take(&acks.take(&buffer[..length])),
                 None => decoder.take(&buffer[..length]),
             };
             // The caller may have dropped a stream that it does not need.
             let _ = to.write_all(&piece).await;
         }
-        let held = receipts.map(|mut receipts| receipts.finish());
+        let held = acks.map(|mut acks| acks.finish());
         let rest = [decoder.take(&held.unwrap_or_default()), decoder.finish()];
         let _ = to.write_all(&rest.concat()).await;
     });
     Box::new(text)
 }
 
-/// Adds bytes as a line that no code page changes.
+/// Appends bytes as a base64 line, which is independent of the code page.
 pub(crate) fn push_line(text: &mut String, bytes: &[u8]) {
     // Writing to a string cannot fail.
     let _ = writeln!(text, "{}", Zeroizing::new(STANDARD.encode(bytes)).as_str());
 }
 
-/// Returns the command line for a terminal: a command of the user; `None` is the login shell.
+/// Returns the command line for an interactive user command, or `None` for the login shell.
 pub(crate) fn in_terminal(command: Option<&str>) -> Option<String> {
     let text = windows::encoded(command?);
     Some(format!(
@@ -182,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn programs_get_their_words_in_one_line() {
+    fn joins_program_arguments_into_one_command_line() {
         let command = Command::read("docker.exe")
             .args(["info", "--format", "{{json .}}"])
             .env("NO_PROXY", "10.0.0.0/8")
@@ -202,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn a_script_for_posix_shells_is_not_sent() {
+    fn rejects_a_script_without_a_windows_version() {
         let command = Command::script("ls", Effect::Read);
 
         let refused = command.power_shell_program("M", false).unwrap_err();
@@ -212,8 +216,8 @@ mod tests {
     }
 
     #[test]
-    fn large_input_comes_in_pieces() {
-        let command = Command::raw("$input", Effect::Read).stdin("x".repeat(PIECE + 1));
+    fn splits_large_input_into_chunks() {
+        let command = Command::raw("$input", Effect::Read).stdin("x".repeat(CHUNK_SIZE + 1));
 
         assert_eq!(lines(&command).len(), 4);
     }

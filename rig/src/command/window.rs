@@ -1,7 +1,8 @@
-//! Flow control for the input of PowerShell, which reads lines as fast as they arrive and keeps them in memory.
+//! Flow control for the input of PowerShell, which reads lines as fast as they arrive and buffers
+//! them in memory.
 //!
-//! `start.ps1` writes a receipt to standard error after every [`BATCH`] lines that a script has consumed. The sender stays
-//! at most [`WINDOW`] lines ahead.
+//! `start.ps1` writes an acknowledgement to standard error after every [`BATCH`] lines that a
+//! script consumes. The sender stays at most [`WINDOW`] lines ahead.
 
 use std::io;
 use std::pin::Pin;
@@ -12,26 +13,26 @@ use std::task::{Context, Poll, ready};
 use futures_util::task::AtomicWaker;
 use tokio::io::AsyncWrite;
 
-/// Lines per receipt. `start.ps1` has the same number.
+/// Lines per acknowledgement. Must match the number in `start.ps1`.
 const BATCH: usize = 16;
-/// Lines that may be sent without a receipt: 6 MiB of input.
+/// Maximum number of unacknowledged lines (6 MiB of input).
 const WINDOW: usize = 128;
 
-/// Returns both ends of the window of one command.
-pub(super) fn open<W>(to: W, mark: &str) -> (Sender<W>, Receipts) {
+/// Creates the sender and the acknowledgement reader for one command.
+pub(super) fn open<W>(to: W, mark: &str) -> (Sender<W>, AckReader) {
     let limit = Arc::new(Limit {
         lines: AtomicUsize::new(WINDOW),
         sender: AtomicWaker::new(),
     });
-    let receipts = Receipts {
+    let acks = AckReader {
         prefix: format!("\u{6}{mark}").into_bytes(),
         held: Vec::new(),
         limit: Arc::clone(&limit),
     };
-    (Sender { to, sent: 0, limit }, receipts)
+    (Sender { to, sent: 0, limit }, acks)
 }
 
-/// The number of lines that may have been sent in total.
+/// The total number of lines that the sender is allowed to send.
 struct Limit {
     lines: AtomicUsize,
     sender: AtomicWaker,
@@ -39,7 +40,7 @@ struct Limit {
 
 impl Limit {
     fn raise(&self, by: usize) {
-        // There is only one writer.
+        // A separate load and store are safe, because there is only one writer.
         let lines = self.lines.load(Ordering::Acquire).saturating_add(by);
         self.lines.store(lines, Ordering::Release);
         self.sender.wake();
@@ -80,18 +81,19 @@ impl<W: AsyncWrite + Unpin> AsyncWrite for Sender<W> {
     }
 }
 
-/// Takes receipts out of standard error. Dropping it lifts the limit.
+/// Extracts acknowledgements from standard error. Dropping it lifts the limit.
 ///
-/// A receipt is the character ACK, the mark, and `+`. With `.` instead, the script has ended.
-pub(super) struct Receipts {
+/// An acknowledgement consists of the ACK character, the marker and `+`. A `.` instead of the `+`
+/// means that the script has exited.
+pub(super) struct AckReader {
     prefix: Vec<u8>,
-    /// The end of the last piece, if it may begin a receipt.
+    /// The end of the previous chunk, if it could be the start of an acknowledgement.
     held: Vec<u8>,
     limit: Arc<Limit>,
 }
 
-impl Receipts {
-    /// Returns a piece of standard error without its receipts.
+impl AckReader {
+    /// Processes the acknowledgements in a chunk of standard error, and returns the other bytes.
     pub(super) fn take(&mut self, piece: &[u8]) -> Vec<u8> {
         let mut all = self.finish();
         all.extend_from_slice(piece);
@@ -116,13 +118,13 @@ impl Receipts {
         text
     }
 
-    /// Returns what was held back.
+    /// Returns the buffered bytes.
     pub(super) fn finish(&mut self) -> Vec<u8> {
         std::mem::take(&mut self.held)
     }
 }
 
-impl Drop for Receipts {
+impl Drop for AckReader {
     fn drop(&mut self) {
         self.limit.raise(usize::MAX);
     }
@@ -135,7 +137,7 @@ mod tests {
 
     use super::*;
 
-    /// Offers 1000 lines, and returns how many were sent in total.
+    /// Tries to write 1000 lines, and returns the total number sent so far.
     fn offer(sender: &mut Sender<Vec<u8>>) -> usize {
         let _blocked = sender.write_all(&b"x\n".repeat(1000)).now_or_never();
         sender.to.len() / 2
@@ -143,38 +145,34 @@ mod tests {
 
     #[test]
     fn the_sender_stays_one_window_ahead() {
-        let (mut sender, mut receipts) = open(Vec::new(), "M");
+        let (mut sender, mut acks) = open(Vec::new(), "M");
         assert_eq!(offer(&mut sender), WINDOW);
         assert_eq!(offer(&mut sender), WINDOW);
 
-        receipts.take(b"\x06M+\x06M+");
+        acks.take(b"\x06M+\x06M+");
 
         assert_eq!(offer(&mut sender), WINDOW + 2 * BATCH);
     }
 
     #[test]
-    fn the_end_of_the_script_or_of_its_output_lifts_the_limit() {
-        let (mut sender, mut receipts) = open(Vec::new(), "M");
-        receipts.take(b"\x06M.");
+    fn script_exit_or_stderr_eof_lifts_the_limit() {
+        let (mut sender, mut acks) = open(Vec::new(), "M");
+        acks.take(b"\x06M.");
         assert_eq!(offer(&mut sender), 1000);
 
-        let (mut sender, receipts) = open(Vec::new(), "M");
-        drop(receipts);
+        let (mut sender, acks) = open(Vec::new(), "M");
+        drop(acks);
         assert_eq!(offer(&mut sender), 1000);
     }
 
     #[test]
-    fn receipts_are_removed_wherever_they_are_cut() {
+    fn removes_acknowledgements_across_chunk_boundaries() {
         let said = b"one\x06MARK+ \x06MA\x06MARK+two\x06";
         for at in 0..=said.len() {
-            let (mut sender, mut receipts) = open(Vec::new(), "MARK");
+            let (mut sender, mut acks) = open(Vec::new(), "MARK");
             let (first, second) = said.split_at(at);
 
-            let text = [
-                receipts.take(first),
-                receipts.take(second),
-                receipts.finish(),
-            ];
+            let text = [acks.take(first), acks.take(second), acks.finish()];
 
             assert_eq!(text.concat(), b"one \x06MAtwo\x06", "cut at {at}");
             assert_eq!(offer(&mut sender), WINDOW + 2 * BATCH);

@@ -1,4 +1,4 @@
-//! The writing end of a pipe.
+//! A pipe writer that closes on shutdown.
 
 use std::io;
 use std::pin::Pin;
@@ -6,8 +6,7 @@ use std::task::{Context, Poll};
 
 use tokio::io::AsyncWrite;
 
-/// The writing end of a pipe, which is closed when it is shut down: only then does the reader see
-/// the end.
+/// Closes the write end of a pipe on shutdown, so that the reader receives EOF.
 pub(super) struct Closing<W>(Option<W>);
 
 impl<W> Closing<W> {

@@ -1,4 +1,4 @@
-//! Chooses the protocol that an endpoint names.
+//! Selects the connector for an endpoint's protocol.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use super::ssh::SshConnector;
 use super::winrm::WinRmConnector;
 use crate::connection::{ConnectError, Connection, Connector, Endpoint};
 
-/// Connects to hosts of all kinds that are there.
+/// A connector for all supported protocols.
 #[derive(Clone)]
 pub struct Dispatch {
     ssh: SshConnector,
@@ -19,7 +19,6 @@ pub struct Dispatch {
 }
 
 impl Dispatch {
-    /// Makes a connector of those of the protocols.
     pub fn new(ssh: SshConnector, open_ssh: OpenSshConnector, win_rm: WinRmConnector) -> Self {
         Self {
             ssh,

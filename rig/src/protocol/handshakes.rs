@@ -1,21 +1,21 @@
-//! How many connections may be without login at the same time: here, and on each server.
+//! Limits the number of concurrent unauthenticated connections, in total and per server.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// The connections that are being made.
+/// A concurrency limiter for handshakes.
 pub(super) struct Handshakes {
     all: Arc<Semaphore>,
     per_server: usize,
     servers: Mutex<HashMap<String, Arc<Semaphore>>>,
 }
 
-/// Leave to make a connection, as long as it is there.
-pub(super) struct Leave {
+/// Permission to perform one handshake. Released on drop.
+pub(super) struct HandshakePermit {
     _on_server: Option<OwnedSemaphorePermit>,
-    _here: Option<OwnedSemaphorePermit>,
+    _total: Option<OwnedSemaphorePermit>,
 }
 
 impl Handshakes {
@@ -27,26 +27,27 @@ impl Handshakes {
         }
     }
 
-    /// Waits until one more connection to a server may be without login.
-    pub(super) async fn with(&self, server: &str) -> Leave {
+    /// Waits for a permit under both the total limit and the limit for `server`.
+    pub(super) async fn with(&self, server: &str) -> HandshakePermit {
         let of_server = {
             let mut servers = self.servers.lock().unwrap_or_else(PoisonError::into_inner);
             let of_server = servers.entry(server.to_owned());
             Arc::clone(of_server.or_insert_with(|| Arc::new(Semaphore::new(self.per_server))))
         };
-        // Neither is ever closed. First the server's own: who waits for it holds up nobody else.
+        // Neither semaphore is ever closed. Acquire the server's permit first, so that waiting for
+        // it does not block connections to other servers.
         let on_server = of_server.acquire_owned().await.ok();
-        Leave {
+        HandshakePermit {
             _on_server: on_server,
             ..self.anywhere().await
         }
     }
 
-    /// Waits until one more of them may be made here, whatever it leads to.
-    pub(super) async fn anywhere(&self) -> Leave {
-        Leave {
+    /// Waits for a permit under the total limit only.
+    pub(super) async fn anywhere(&self) -> HandshakePermit {
+        HandshakePermit {
             _on_server: None,
-            _here: Arc::clone(&self.all).acquire_owned().await.ok(),
+            _total: Arc::clone(&self.all).acquire_owned().await.ok(),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! A stream that keeps something: a connection, a place, a process.
+//! A stream wrapper that keeps a resource alive, such as a connection, a permit or a process.
 
 use std::io;
 use std::pin::Pin;
@@ -6,7 +6,7 @@ use std::task::{Context, Poll};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// A stream with what is there as long as it is.
+/// A stream that owns a resource until it is dropped.
 pub(super) struct Held<S, H> {
     stream: S,
     _held: H,

@@ -1,4 +1,4 @@
-//! The machine that launchpad runs on.
+//! Runs commands on the local machine.
 
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::Stdio;
@@ -25,7 +25,7 @@ impl Connection for Local {
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
-            // A group of its own: Ctrl-C on the terminal is ours to handle, not the step's.
+            // Use a separate process group, so that Ctrl-C reaches only launchpad.
             .process_group(0)
             .kill_on_drop(true)
             .spawn()
@@ -62,7 +62,7 @@ impl Connection for Local {
         line: Option<&str>,
         _terminal: &Terminal,
     ) -> Result<Interactive, ConnectionError> {
-        // In the group of this program, which has the terminal already.
+        // Stay in launchpad's process group, which already controls the terminal.
         let mut program = std::process::Command::new("/bin/sh");
         program.args(["-c", line.unwrap_or("exec \"${SHELL:-/bin/sh}\" -l")]);
         Ok(Interactive::Program(program))

@@ -1,7 +1,8 @@
-//! One secret, and the forms in which a text may have it.
+//! Finds a secret in text, in any of its encodings.
 //!
-//! Texts are quoted in quoted texts (JSON in a shell program that is handed to `sudo`), so the forms are not
-//! written out: each character of the secret is looked for in each form that it may have.
+//! Quoting can be nested, such as JSON in a shell program passed to `sudo`. The encodings are
+//! therefore not precomputed; instead, each character of the secret is matched in all its possible
+//! forms.
 
 use std::collections::BTreeSet;
 
@@ -11,15 +12,15 @@ use zeroize::Zeroizing;
 
 use super::REDACTED;
 
-/// What stands before a character that is quoted, and for the quote itself, at any depth.
+/// Characters used for quoting and escaping, at any nesting depth.
 const QUOTES: [char; 3] = ['\'', '"', '\\'];
 
-/// The shortest part of a base64 text that is taken for a secret.
-const SHORTEST_PART: usize = 6;
+/// Minimum length of a base64 fragment that counts as a match.
+const MIN_FRAGMENT_LENGTH: usize = 6;
 
-/// Returns where a text has a part. Most texts are short: preparing a search by the part, as `str::find` does, took a third
-/// of the time of a run on 1000 hosts.
-fn places<'a>(text: &'a str, part: &'a str) -> impl Iterator<Item = usize> + 'a {
+/// Returns the offsets of `part` in `text`. Most texts are short, and the searcher setup in
+/// `str::find` took a third of the time of a run on 1000 hosts.
+fn offsets<'a>(text: &'a str, part: &'a str) -> impl Iterator<Item = usize> + 'a {
     let first = part.chars().next();
     let starts = first
         .into_iter()
@@ -29,10 +30,9 @@ fn places<'a>(text: &'a str, part: &'a str) -> impl Iterator<Item = usize> + 'a 
         .filter(move |at| text[*at..].starts_with(part))
 }
 
-/// A secret.
 pub(super) struct Secret {
     text: Zeroizing<String>,
-    /// What base64 texts with the secret in them have in common, wherever it begins in them.
+    /// The base64 fragments that encode the secret, for each of the three alignments.
     encoded: Vec<Zeroizing<String>>,
 }
 
@@ -41,12 +41,14 @@ impl Secret {
         let mut encoded: Vec<Zeroizing<String>> = Vec::new();
         for offset in 0..3_usize {
             let padded = Zeroizing::new([&[0_u8; 2][..offset], text.as_bytes()].concat());
-            // Characters that the bytes beside the secret change, too, are left out.
+            // Omit the characters that also depend on neighbouring bytes.
             let (from, to) = ((offset * 8).div_ceil(6), padded.len() * 8 / 6);
             for engine in [&STANDARD, &URL_SAFE] {
                 let whole = Zeroizing::new(engine.encode(padded.as_slice()));
                 let part = whole.get(from..to).unwrap_or_default();
-                if part.len() >= SHORTEST_PART && !encoded.iter().any(|known| **known == *part) {
+                if part.len() >= MIN_FRAGMENT_LENGTH
+                    && !encoded.iter().any(|known| **known == *part)
+                {
                     encoded.push(Zeroizing::new(part.to_owned()));
                 }
             }
@@ -65,8 +67,8 @@ impl Secret {
         self.text.len()
     }
 
-    /// Returns a text without the secret; nothing where it does not have it.
-    pub(super) fn taken_out(&self, text: &str) -> Option<String> {
+    /// Returns `text` with the secret replaced, or `None` if it does not contain the secret.
+    pub(super) fn redact(&self, text: &str) -> Option<String> {
         let mut found: Vec<(usize, usize)> = Vec::new();
         for (start, c) in text.char_indices() {
             let is_free = found.last().is_none_or(|(_, end)| *end <= start);
@@ -76,7 +78,7 @@ impl Secret {
             }
         }
         for part in &self.encoded {
-            found.extend(places(text, part).map(|at| token(text, at)));
+            found.extend(offsets(text, part).map(|at| token(text, at)));
         }
         if found.is_empty() {
             return None;
@@ -99,7 +101,7 @@ impl Secret {
         self.text.starts_with(c) || c == '%' || c == '+' || QUOTES.contains(&c)
     }
 
-    /// Returns where the secret ends in a text if it begins at `start`.
+    /// Returns the end offset of a match that begins at `start`.
     fn end(&self, text: &str, start: usize) -> Option<usize> {
         let mut chars = self.text.chars();
         let mut ends = BTreeSet::new();
@@ -122,13 +124,13 @@ impl Secret {
     }
 }
 
-/// Tells the lengths of the forms of a character with which a text begins.
+/// Calls `take` with the length of each encoding of `c` that `text` starts with.
 fn forms(text: &str, c: char, mut take: impl FnMut(usize)) {
     if text.starts_with(c) {
         take(c.len_utf8());
     }
     match c {
-        // As units of systemd have it.
+        // systemd units escape `%` as `%%`.
         '%' if text.starts_with("%%") => take(2),
         ' ' if text.starts_with('+') => take(1),
         // In YAML, the lines of a block are indented.
@@ -137,7 +139,7 @@ fn forms(text: &str, c: char, mut take: impl FnMut(usize)) {
         }
         _ => {}
     }
-    if let Some(length) = percents(text, c) {
+    if let Some(length) = percent_encoded_length(text, c) {
         take(length);
     }
     let quotes = text.len() - text.trim_start_matches(QUOTES).len();
@@ -145,7 +147,7 @@ fn forms(text: &str, c: char, mut take: impl FnMut(usize)) {
         return;
     }
     if QUOTES.contains(&c) {
-        // One quote may be many: `'\''`, `\\\"`, `''`.
+        // Escaping can turn one quote into several characters: `'\''`, `\\\"`, `''`.
         let ends = (1..=quotes).filter(|end| text[..*end].contains(c));
         ends.for_each(take);
         return;
@@ -156,8 +158,8 @@ fn forms(text: &str, c: char, mut take: impl FnMut(usize)) {
     }
 }
 
-/// Returns the length of a character as URLs have it: `%26` for `&`.
-fn percents(text: &str, c: char) -> Option<usize> {
+/// Returns the length of the percent-encoded `c` at the start of `text`, such as `%26` for `&`.
+fn percent_encoded_length(text: &str, c: char) -> Option<usize> {
     if !text.starts_with('%') {
         return None;
     }
@@ -173,7 +175,7 @@ fn percents(text: &str, c: char) -> Option<usize> {
     Some(length)
 }
 
-/// Returns the length of what stands for a character behind a backslash.
+/// Returns the length of the escape sequence for `c` in `rest`, the text after a backslash.
 fn escape(rest: &str, c: char) -> Option<usize> {
     let short = match c {
         '\n' => Some('n'),
@@ -189,7 +191,7 @@ fn escape(rest: &str, c: char) -> Option<usize> {
     (u32::from_str_radix(code, 16).ok()? == u32::from(c)).then_some(5)
 }
 
-/// Returns where the base64 text begins and ends that a place is in.
+/// Returns the range of the base64 token that contains the offset `at`.
 fn token(text: &str, at: usize) -> (usize, usize) {
     let is_part = |c: char| c.is_ascii_alphanumeric() || "+/=-_".contains(c);
     let start = text[..at].trim_end_matches(is_part).len();
@@ -199,8 +201,8 @@ fn token(text: &str, at: usize) -> (usize, usize) {
     )
 }
 
-/// Returns a text from a URL as it was before it was put there; nothing where that is the same.
-pub(super) fn without_percents(text: &str) -> Option<String> {
+/// Percent-decodes `text`. Returns `None` if the result is unchanged or is not UTF-8.
+pub(super) fn percent_decode(text: &str) -> Option<String> {
     let mut bytes = Vec::new();
     let mut rest = text.as_bytes();
     while let Some((first, after)) = rest.split_first() {

@@ -1,37 +1,32 @@
-//! A file of this machine as the input of a command: nothing of it stays on the host, and little of it is in memory
-//! at a time.
+//! Streams a local file to the standard input of a command, without storing it on the host or
+//! loading it into memory.
 
 use std::io;
 use std::path::PathBuf;
 
 use tokio::io::{AsyncReadExt as _, AsyncSeekExt as _, AsyncWriteExt as _};
 
-use super::{PIECE, TransferError, words};
+use super::{CHUNK_SIZE, TransferError, read_text};
 use crate::attached::Attached;
 use crate::command::Command;
 use crate::error::CommandError;
 use crate::host::Host;
 
-/// A part of a file of this machine.
+/// A byte range of a local file.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Part {
-    /// The file.
     pub path: PathBuf,
-    /// Where it begins.
+    /// Offset of the first byte.
     pub start: u64,
-    /// How many bytes it has.
+    /// Length in bytes.
     pub size: u64,
 }
 
 impl Host {
-    /// Runs a command with a part of a file as its input, and tells how many bytes were sent so far; returns what it prints.
-    /// Messages name the command by its title.
+    /// Runs a command with part of a file as its input, and returns the command's output.
     ///
-    /// Waits for its turn: uploads to all hosts share a budget.
-    ///
-    /// # Errors
-    ///
-    /// Fails where the file cannot be read, and where the command fails.
+    /// `sent` is called with the number of bytes sent so far. `title` names the command in
+    /// messages. Waits for a slot under the upload limit that all hosts share.
     pub async fn feed(
         &self,
         command: Command,
@@ -65,11 +60,11 @@ impl Host {
             mut ending,
         } = attached;
         let send = async {
-            let mut piece = vec![0; PIECE];
+            let mut piece = vec![0; CHUNK_SIZE];
             let mut total = 0;
             loop {
                 let length = file.read(&mut piece).await?;
-                // A command that has ended tells by its status why it takes no more.
+                // Ignore write errors: if the command has exited, its status shows why.
                 if length == 0 || stdin.write_all(&piece[..length]).await.is_err() {
                     break;
                 }
@@ -79,7 +74,7 @@ impl Host {
             let _ = stdin.shutdown().await;
             io::Result::Ok(())
         };
-        let (was_sent, printed, errors) = tokio::join!(send, words(stdout), words(stderr));
+        let (was_sent, printed, errors) = tokio::join!(send, read_text(stdout), read_text(stderr));
         if let Err(error) = was_sent {
             ending.end().await;
             return Err(local(error));

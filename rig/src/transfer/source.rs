@@ -1,4 +1,4 @@
-//! A file of this machine, that goes to hosts.
+//! A local file to upload to hosts.
 
 use std::io;
 use std::os::unix::fs::PermissionsExt as _;
@@ -13,7 +13,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::Fingerprint;
 
-/// A file of this machine. However many hosts it goes to, it is summed once.
+/// A local file to upload. Its checksum is computed only once, regardless of the number of hosts.
 #[derive(Debug)]
 pub struct LocalFile {
     path: PathBuf,
@@ -24,11 +24,7 @@ pub struct LocalFile {
 }
 
 impl LocalFile {
-    /// Looks at a file.
-    ///
-    /// # Errors
-    ///
-    /// Fails where it cannot be read, or is no file.
+    /// Opens a file and reads its metadata. Fails if it is unreadable or not a regular file.
     pub async fn look(path: &Path) -> io::Result<Self> {
         let path = path.to_owned();
         let file = File::open(&path).await?;
@@ -39,7 +35,7 @@ impl LocalFile {
             ));
         }
         let size = metadata.len();
-        // In a task of its own: while one thread sums, another one encrypts.
+        // Hash in a separate task, so that hashing and encryption run in parallel.
         let sha256 = async move {
             let summing = AbortOnDropHandle::new(tokio::spawn(sum(file, size)));
             let summed = summing.await.map_err(io::Error::other).flatten();
@@ -54,12 +50,12 @@ impl LocalFile {
         })
     }
 
-    /// Returns its size, in bytes.
+    /// Returns the size in bytes.
     pub fn size(&self) -> u64 {
         self.size
     }
 
-    /// Returns how many bytes of it hosts have been sent, all of them together.
+    /// Returns the total number of bytes sent to all hosts.
     pub fn sent(&self) -> u64 {
         self.sent.load(Ordering::Relaxed)
     }
@@ -68,16 +64,14 @@ impl LocalFile {
         self.sent.fetch_add(bytes as u64, Ordering::Relaxed);
     }
 
-    /// Returns its mode: permissions, set-user-ID, set-group-ID, sticky.
+    /// Returns the permission bits, including set-user-ID, set-group-ID and sticky.
     pub fn mode(&self) -> u32 {
         self.mode
     }
 
-    /// Returns the SHA-256 of its content, in hexadecimal digits. The first who asks has it read.
+    /// Returns the SHA-256 of the content in hexadecimal. The first call reads the file.
     ///
-    /// # Errors
-    ///
-    /// Fails where it cannot be read, or is not as large as it was.
+    /// Fails if the file cannot be read or its size has changed.
     pub async fn sha256(&self) -> io::Result<String> {
         let summed = self.sha256.clone().await;
         summed.map_err(|error| io::Error::new(error.kind(), error))
@@ -96,7 +90,7 @@ async fn sum(mut file: File, size: u64) -> io::Result<String> {
     }
 }
 
-/// Returns the error of a file that is not as large as it was.
+/// Returns the error for a file whose size has changed.
 pub(super) fn changed() -> io::Error {
     io::Error::other("its size has changed in the meantime")
 }
