@@ -1,4 +1,4 @@
-//! Decodes how a host is reached: one block of `ssh`, `openSSH`, `winRM` or `localhost`.
+//! Decodes the connection block of a host: `ssh`, `openSSH`, `winRM` or `localhost`.
 
 use std::path::PathBuf;
 
@@ -9,7 +9,7 @@ use crate::code::Code;
 use crate::decode::{Fields, Value};
 use crate::schema;
 
-/// Returns what identifies a host: its address and port, then those of its bastions.
+/// Returns the identity of a host: its address and port, followed by those of its bastions.
 pub(crate) fn identity(endpoint: &Endpoint) -> Vec<(String, u16)> {
     let Some(port) = endpoint.port() else {
         return vec![("localhost".to_owned(), 0)];
@@ -23,10 +23,10 @@ pub(crate) fn identity(endpoint: &Endpoint) -> Vec<(String, u16)> {
         .collect()
 }
 
-/// What to write where no connection is given.
+/// Hint for a host without a connection block.
 const HINT: &str = "add one of `ssh`, `openSSH`, `winRM` and `localhost`";
 
-/// Reads the connection of a host: exactly one block.
+/// Decodes the connection of a host, which must have exactly one connection block.
 pub(crate) fn connection(host: &mut Fields<'_>) -> Option<Endpoint> {
     let given = [
         host.take("ssh"),
@@ -39,7 +39,7 @@ pub(crate) fn connection(host: &mut Fields<'_>) -> Option<Endpoint> {
     if !host.is_shared() && !has_connection(host, others, local.as_ref()) {
         return None;
     }
-    // All of them are read, for what is wrong in them.
+    // Decode all blocks, so that errors in each of them are reported.
     let ssh = ssh.and_then(|value| decode_ssh(&value)).map(Endpoint::Ssh);
     let open_ssh = open_ssh.and_then(|value| decode_open_ssh(&value));
     let win_rm = win_rm.and_then(|value| decode_win_rm(&value));
@@ -49,7 +49,7 @@ pub(crate) fn connection(host: &mut Fields<'_>) -> Option<Endpoint> {
         .or(local)
 }
 
-/// Whether a host has a connection block; says so where it has none, or several.
+/// Returns whether a host has a connection block. Reports an error if it has none or several.
 fn has_connection<'v>(
     host: &Fields<'_>,
     others: [&Option<Value<'v>>; 3],
@@ -87,7 +87,7 @@ fn has_connection<'v>(
     !blocks.is_empty()
 }
 
-/// Whether a `localhost` block says that it is not meant.
+/// Returns whether a `localhost` block has `enabled: false`.
 fn is_disabled(block: &Value<'_>) -> bool {
     if block.is_scalar() {
         return false;
@@ -112,7 +112,7 @@ fn decode_localhost(block: &Value<'_>) -> Option<Endpoint> {
     Some(Endpoint::Local)
 }
 
-/// Reads the address of a host.
+/// Decodes and validates the `address` field.
 fn host_address(fields: &mut Fields<'_>) -> Option<String> {
     let value = fields.require("address", "set the name or address of the host")?;
     let text = value.text()?;
@@ -134,7 +134,7 @@ fn host_address(fields: &mut Fields<'_>) -> Option<String> {
     Some(text)
 }
 
-/// Reads the name of a user, which must not be taken for an option of the SSH client.
+/// Decodes the user name. Rejects names that the SSH client could mistake for an option.
 fn user(fields: &mut Fields<'_>) -> Option<String> {
     let value = fields.take("user")?;
     let text = value.text().filter(|text| !text.is_empty())?;
@@ -152,7 +152,7 @@ fn local_path(fields: &mut Fields<'_>, key: &'static str) -> Option<PathBuf> {
     if is_empty { None } else { value.local_path() }
 }
 
-/// Reads the path of a private key, which others should not be able to read.
+/// Decodes the path of a private key, and checks that other users cannot read the file.
 fn key_path(fields: &mut Fields<'_>) -> Option<PathBuf> {
     let path = local_path(fields, "keyPath")?;
     if let Some(value) = fields.take("keyPath") {
@@ -185,7 +185,8 @@ fn decode_ssh(block: &Value<'_>) -> Option<SshEndpoint> {
     })
 }
 
-/// Returns nothing where the bastion is wrong: without it the host would be another one.
+/// Returns `None` if the bastion is invalid: without its bastion, the address would refer to a
+/// different host.
 fn bastion(fields: &mut Fields<'_>) -> Option<Option<Box<SshEndpoint>>> {
     match fields.take("bastion") {
         Some(block) => decode_ssh(&block.whole()).map(|ssh| Some(Box::new(ssh))),
@@ -230,7 +231,7 @@ fn decode_open_ssh(block: &Value<'_>) -> Option<OpenSshEndpoint> {
     })
 }
 
-/// Returns the values of an option of the SSH client: of a list, all of them.
+/// Decodes the values of an SSH client option, given as a scalar or a list.
 fn option_values(value: &Value<'_>) -> Option<Vec<String>> {
     if !value.json().is_array() {
         return Some(vec![option_text(value)?]);
@@ -238,7 +239,7 @@ fn option_values(value: &Value<'_>) -> Option<Vec<String>> {
     value.list().iter().map(option_text).collect()
 }
 
-/// Returns one value of an option of the SSH client.
+/// Decodes one value of an SSH client option. Booleans become `yes` or `no`.
 fn option_text(value: &Value<'_>) -> Option<String> {
     match value.json() {
         serde_json::Value::Bool(true) => Some("yes".to_owned()),
@@ -291,7 +292,7 @@ fn decode_win_rm(block: &Value<'_>) -> Option<WinRmEndpoint> {
         address: address?,
         user: user.unwrap_or_else(|| "Administrator".to_owned()),
         port: match port {
-            // The Go Launchpad cannot tell the default from the same number given.
+            // The Go Launchpad cannot distinguish an explicit 5985 from the default.
             None | Some(5985) if use_https => 5986,
             None => 5985,
             Some(port) => port,
