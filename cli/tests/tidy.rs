@@ -1,12 +1,12 @@
-//! Rules of the repository that the compiler cannot check: dependencies between crates and modules, the clock, and names
-//! of files. A violation is reported with its file and line.
+//! Checks repository rules that the compiler cannot: dependencies between crates and modules, use
+//! of the clock, and file names. Violations are reported with their file and line.
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-/// The crates, by their folders, and which of ours each may use (tests may use any).
+/// Each crate's directory, and the workspace crates that it may depend on. Tests may use any crate.
 const MAY_USE: &[(&str, &[&str])] = &[
     ("rig/endpoint", &[]),
     ("config", &["endpoint"]),
@@ -40,7 +40,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("lab/ucp", &["fake-mke"]),
 ];
 
-/// Names that say nothing.
+/// File names that are too vague.
 const VAGUE: &[&str] = &["util", "utils", "common", "helper", "helpers", "misc"];
 
 fn root() -> PathBuf {
@@ -55,7 +55,7 @@ fn tracked_files() -> Option<Vec<PathBuf>> {
     (!names.is_empty()).then(|| names.split_terminator('\0').map(PathBuf::from).collect())
 }
 
-/// Returns the files in the source directories of the crates, for a source archive.
+/// Lists the source directories of all crates. Used in a source archive, which has no git index.
 fn files_of_crates() -> Vec<PathBuf> {
     let directories =
         |folder| ["src", "tests", "commands"].map(|name| Path::new(folder).join(name));
@@ -92,7 +92,7 @@ fn files(extensions: &[&str]) -> BTreeMap<PathBuf, String> {
     found
 }
 
-/// Returns the lines of a source file that are not tests, numbered from 1.
+/// Returns the lines of a source file before its test module, numbered from 1.
 fn code(text: &str) -> impl Iterator<Item = (usize, &str)> {
     text.lines()
         .enumerate()
@@ -108,7 +108,7 @@ fn is_test(path: &Path) -> bool {
 }
 
 #[test]
-fn crates_use_only_what_they_may() {
+fn crates_use_only_allowed_dependencies() {
     for (name, may_use) in MAY_USE {
         let manifest = std::fs::read_to_string(root().join(name).join("Cargo.toml")).unwrap();
         let dependencies = manifest.split("[dev-dependencies]").next().unwrap();
@@ -133,7 +133,8 @@ fn modules_use_only_lower_layers() {
     assert_layered("product/src");
 }
 
-/// Checks the imports of a crate against the table in its `lib.rs`, which starts with the lowest layer.
+/// Checks the imports of a crate against the table in its `lib.rs`, which starts with the lowest
+/// layer.
 fn assert_layered(sources: &str) {
     let page = std::fs::read_to_string(root().join(sources).join("lib.rs")).unwrap();
     let rows = page.lines().filter_map(|line| line.strip_prefix("//! | "));
@@ -174,8 +175,8 @@ fn assert_layered(sources: &str) {
 }
 
 #[test]
-fn nothing_waits_for_a_fixed_time() {
-    // Waiting for a condition, trying again, keeping a lock alive, watching a deadline.
+fn production_code_has_no_fixed_sleeps() {
+    // These files implement polling, retries, the lock heartbeat and deadlines.
     let may_wait = [
         "phase/src/wait.rs",
         "phase/src/lock.rs",
@@ -185,7 +186,7 @@ fn nothing_waits_for_a_fixed_time() {
     ];
     for (path, text) in files(&["rs"]) {
         let shown = path.display().to_string();
-        // Simulated hosts take their time, and it costs nothing.
+        // Simulated hosts sleep in virtual time, which costs nothing.
         let is_simulated = path.starts_with("sim") || path.starts_with("cli/src/simulate");
         let may = is_simulated || may_wait.contains(&shown.as_str());
         if is_test(&path) || path.starts_with("lab") || may {
@@ -201,7 +202,7 @@ fn nothing_waits_for_a_fixed_time() {
 }
 
 #[test]
-fn the_clock_is_handed_in() {
+fn clock_and_environment_are_injected() {
     for (path, text) in files(&["rs"]) {
         if is_test(&path) || path.starts_with("lab") || path.starts_with("cli") {
             continue;
@@ -234,9 +235,9 @@ fn files_state_their_purpose() {
     }
 }
 
-/// MKE has its own images for Windows; no other difference is a matter of phases.
+/// MKE has separate images for Windows. Phases must not depend on any other difference.
 #[test]
-fn only_phases_for_images_ask_for_windows() {
+fn only_image_phases_check_for_windows() {
     for (path, text) in files(&["rs"]) {
         let shown = path.display().to_string();
         if !text.contains("impl Phase<MkeDomain>")
@@ -255,7 +256,7 @@ fn only_phases_for_images_ask_for_windows() {
 }
 
 #[test]
-fn distributions_are_named_in_their_table_only() {
+fn distribution_names_appear_only_in_the_family_table() {
     let names =
         ["ubuntu", "debian", "rhel", "centos", "rocky", "sles"].map(|id| format!("\"{id}\""));
     for (path, text) in files(&["rs", "sh"]) {
@@ -275,9 +276,9 @@ fn distributions_are_named_in_their_table_only() {
     }
 }
 
-/// A copy stays as it is when the script changes, and then proves nothing.
+/// A copy is not updated when the script changes, so the recording would test outdated code.
 #[test]
-fn recordings_hold_no_copies_of_scripts() {
+fn recordings_contain_no_copies_of_scripts() {
     let beginning = |text: &str, count| -> String {
         let lines = text.lines().filter(|line| !line.is_empty()).take(count);
         lines.map(|line| format!("{line}\n")).collect()

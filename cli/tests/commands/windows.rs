@@ -9,7 +9,7 @@ use super::*;
 
 const WORKER: HostId = HostId(1);
 
-/// A bare manager with Linux, and a bare worker with Windows.
+/// Returns a fleet with a Linux manager and a Windows worker, both without an engine.
 pub(super) fn mixed(release: &str) -> Fleet {
     let fleet = empty_fleet();
     for (name, last, profile) in [("m1", 1, fleet::profile::DEFAULT), ("w1", 11, release)] {
@@ -29,7 +29,7 @@ async fn on_worker(fleet: &Fleet, words: &[&str]) -> Ran {
 }
 
 #[tokio::test(start_paused = true)]
-async fn commands_run_whatever_the_login_shell_is_and_the_server_is_called() {
+async fn runs_commands_with_any_login_shell_and_server_identification() {
     for (shell, names_itself) in [
         (Shell::Cmd, true),
         (Shell::PowerShell, true),
@@ -51,7 +51,7 @@ async fn commands_run_whatever_the_login_shell_is_and_the_server_is_called() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn words_of_cmdlets_and_large_exit_statuses_arrive() {
+async fn exec_runs_cmdlets_and_reports_unknown_commands() {
     let fleet = mixed("windows-2019");
     let exec = |words: &'static [&'static str]| {
         let fleet = fleet.clone();
@@ -80,7 +80,7 @@ async fn words_of_cmdlets_and_large_exit_statuses_arrive() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn files_go_up_and_down_whole() {
+async fn uploads_and_downloads_files_intact() {
     let fleet = mixed("windows-2025");
     let path = r"C:\ProgramData\mine\launchpad.yaml";
 
@@ -110,7 +110,7 @@ async fn files_go_up_and_down_whole() {
     assert_eq!(fleet.not_simulated(), []);
 }
 
-/// The configuration of a cluster with a Windows worker.
+/// Returns the configuration of a cluster with a Windows worker.
 pub(super) fn with_windows() -> String {
     CONFIG
         .replace("stable-20.10", "stable-25.0")
@@ -118,7 +118,7 @@ pub(super) fn with_windows() -> String {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_cluster_gets_a_windows_worker_and_loses_it_again() {
+async fn applies_and_resets_a_cluster_with_a_windows_worker() {
     for release in ["windows-2019", "windows-2022", "windows-2025"] {
         let fleet = mixed(release);
         let config = with_windows();
@@ -150,7 +150,7 @@ async fn a_cluster_gets_a_windows_worker_and_loses_it_again() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_worker_gets_the_windows_images_before_it_joins() {
+async fn pulls_windows_images_before_the_worker_joins() {
     let fleet = mixed("windows-2022");
     fleet.keep_command_lines();
 
@@ -166,7 +166,7 @@ async fn a_worker_gets_the_windows_images_before_it_joins() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reboot_is_noticed_if_the_default_shell_is_power_shell() {
+async fn detects_a_reboot_if_the_default_shell_is_powershell() {
     let fleet = mixed("windows-2022");
     fleet.host(WORKER, |host| {
         host.windows.as_mut().unwrap().shell = Shell::PowerShell;
@@ -187,7 +187,7 @@ async fn on_manager(fleet: &Fleet, script: &str) -> String {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_a_windows_worker_cannot_be_is_told_before_anything_changes() {
+async fn rejects_invalid_windows_configurations_before_any_change() {
     let config = with_windows();
     let manager = config.replace("role: worker", "role: manager");
     let winrm = manager.replace(
@@ -229,7 +229,7 @@ async fn what_a_windows_worker_cannot_be_is_told_before_anything_changes() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_cluster_without_vxlan_gets_no_windows_worker() {
+async fn rejects_a_windows_worker_in_a_cluster_without_vxlan() {
     let fleet = mixed("windows-2022");
     let config = with_windows();
     let (start, rest) = config.split_once("  - role: worker").unwrap();
@@ -246,7 +246,7 @@ async fn a_cluster_without_vxlan_gets_no_windows_worker() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn hosts_run_the_installer_that_the_checksum_names() {
+async fn runs_the_installer_only_if_its_checksum_matches() {
     let right = rig::hash::sha256(fleet::windows::INSTALLER);
     for (sum, place, status) in [
         (right.clone(), "", 0),
@@ -272,7 +272,7 @@ async fn hosts_run_the_installer_that_the_checksum_names() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_login_without_the_rights_of_an_administrator_is_refused() {
+async fn rejects_a_login_without_administrator_rights() {
     let fleet = mixed("windows-2019");
     fleet.host(WORKER, |host| {
         host.windows.as_mut().unwrap().is_administrator = false;
@@ -306,9 +306,9 @@ async fn a_change_is_rehearsed_on_a_copy_of_the_worker() {
     let config = with_windows();
     let first = run(&fleet, &config, "apply").await;
     assert_eq!(first.status, 0, "{}", first.log());
-    // MKE writes to the records of new nodes for a while, and refuses others then.
+    // MKE updates the records of new nodes for a while, and concurrent updates are rejected.
     tokio::time::sleep(Duration::from_secs(60)).await;
-    // Only Windows knows the program of the hook.
+    // The hook uses a command that exists only on Windows.
     let changed = config.replace(
         "user: lab}\n  mcr",
         "user: lab}\n    mcrConfig: {debug: true}\n    hooks: {apply: {after: [Get-Service sshd]}}\n  mcr",
@@ -332,7 +332,7 @@ async fn a_change_is_rehearsed_on_a_copy_of_the_worker() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_a_run_needs_is_checked_on_windows_too() {
+async fn check_ssh_verifies_administrator_rights() {
     let fleet = mixed("windows-2022");
 
     let ran = run(&fleet, CONFIG, "check ssh").await;
@@ -350,7 +350,7 @@ async fn what_a_run_needs_is_checked_on_windows_too() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_setting_that_the_engine_refuses_changes_nothing() {
+async fn an_invalid_engine_setting_is_not_applied() {
     let fleet = mixed("windows-2022");
     let config = with_windows();
     let first = run(&fleet, &config, "apply").await;
@@ -368,7 +368,7 @@ async fn a_setting_that_the_engine_refuses_changes_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn plans_tell_of_reboots_and_reports_of_the_release() {
+async fn plan_shows_the_reboot_and_describe_shows_the_windows_release() {
     let fleet = mixed("windows-2019");
     let config = with_windows();
 
@@ -389,7 +389,7 @@ async fn plans_tell_of_reboots_and_reports_of_the_release() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn variables_have_no_case_and_empty_ones_do_not_exist() {
+async fn converges_with_empty_variables_and_names_that_differ_only_in_case() {
     let fleet = mixed("windows-2022");
     let variables =
         "\n    environment: {NO_PROXY: 10.77.1.0/24, no_proxy: 10.77.1.0/24, NOTE: \"\"}\n  mcr";
@@ -404,7 +404,7 @@ async fn variables_have_no_case_and_empty_ones_do_not_exist() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_worker_with_nothing_to_do_takes_few_round_trips() {
+async fn an_unchanged_worker_needs_at_most_six_round_trips() {
     let fleet = mixed("windows-2022");
     let over_winrm =
         "winRM: {address: 10.77.1.11, user: lab, password: it's secret, useNTLM: true}";
@@ -417,13 +417,13 @@ async fn a_worker_with_nothing_to_do_takes_few_round_trips() {
 
     assert_eq!(again.status, 0, "{}", again.log());
     assert!(again.stderr.contains("nothing"), "{}", again.stderr);
-    // After the login.
+    // The count excludes the login.
     let trips = fleet.world(|world| world.traffic[&WORKER].round_trips);
     assert!((1..=6).contains(&trips), "{trips}");
 }
 
 #[tokio::test(start_paused = true)]
-async fn passwords_of_registries_have_any_character_and_are_in_no_argument() {
+async fn registry_passwords_allow_special_characters_and_stay_out_of_arguments() {
     let (registry, user, password) = (
         "registry.lab:5000",
         "robot$ci",

@@ -1,4 +1,4 @@
-//! Hosts that are reached over Windows Remote Management: launchpad's client, on the service of simulated hosts.
+//! Tests launchpad's WinRM client against the WinRM service of simulated hosts.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use super::*;
 
-/// Workers with Windows, one behind the other.
+/// Returns a fleet of Windows workers with consecutive addresses.
 fn workers(count: u8) -> Fleet {
     let fleet = empty_fleet();
     for last in 1..=count {
@@ -19,7 +19,7 @@ fn workers(count: u8) -> Fleet {
     fleet
 }
 
-/// A configuration with these workers.
+/// Returns the configuration for the hosts of [`workers`].
 fn config(count: u8) -> String {
     let hosts = (1..=count).map(|last| {
         format!(
@@ -38,7 +38,7 @@ async fn on_workers(fleet: &Fleet, count: u8, words: &[&str]) -> Ran {
 }
 
 #[tokio::test(start_paused = true)]
-async fn commands_run_and_files_go_up_and_down() {
+async fn runs_commands_and_transfers_files() {
     let fleet = workers(2);
     let path = r"C:\ProgramData\mine\launchpad.yaml";
 
@@ -78,7 +78,7 @@ async fn simulated_hosts_accept_configurations_with_a_client_certificate() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_command_takes_few_round_trips() {
+async fn a_command_needs_at_most_six_round_trips() {
     let fleet = workers(1);
     let far = Duration::from_millis(20);
     fleet.host(HostId(0), |host| host.link.latency = far);
@@ -87,14 +87,15 @@ async fn a_command_takes_few_round_trips() {
     let ran = on_workers(&fleet, 1, &["exec", "-r", "worker", "hostname"]).await;
 
     assert_eq!(ran.status, 0, "{}", ran.stderr);
-    // One for TCP and two for the login come first; PowerShell takes time to start.
+    // The TCP handshake takes one round trip and the login two. PowerShell also needs time to
+    // start.
     let trips = fleet.world(|world| world.traffic[&HostId(0)].round_trips);
     assert!(trips <= 6, "{trips}");
     assert!(started.elapsed() < far * 2 * 9 + Duration::from_secs(2));
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_wrong_password_is_tried_once_and_explained() {
+async fn a_wrong_password_is_tried_once_and_reported_with_a_hint() {
     let fleet = workers(5);
     for host in 0..5 {
         fleet.set_password(HostId(host), "another").unwrap();
@@ -116,7 +117,7 @@ async fn a_wrong_password_is_tried_once_and_explained() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_large_file_goes_up_quickly() {
+async fn uploads_a_large_file_within_the_time_budget() {
     let fleet = workers(1);
     fleet.host(HostId(0), |host| {
         host.link.latency = Duration::from_millis(25)

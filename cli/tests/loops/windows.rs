@@ -41,7 +41,7 @@ fn an_install_reboots_the_worker_once_and_converges() {
 }
 
 #[test]
-fn the_same_happens_over_winrm() {
+fn installs_converges_and_resets_over_winrm() {
     block_on_simulated(async {
         let mut cluster = Cluster::with(1, &crate::cluster::ORDER, WITH_WINDOWS);
         cluster.uses_win_rm = true;
@@ -57,7 +57,7 @@ fn the_same_happens_over_winrm() {
 }
 
 #[test]
-fn settings_and_proxies_come_with_one_restart() {
+fn applies_settings_and_proxies_with_one_engine_restart() {
     block_on_simulated(async {
         let mut cluster = installed(WITH_WINDOWS).await;
         let before = worker(&cluster);
@@ -100,7 +100,7 @@ fn engines_and_mke_are_upgraded() {
 }
 
 #[test]
-fn a_reset_leaves_nothing_and_another_install_needs_no_reboot() {
+fn reset_removes_all_files_and_a_reinstall_needs_no_reboot() {
     block_on_simulated(async {
         let cluster = installed(WITH_WINDOWS).await;
 

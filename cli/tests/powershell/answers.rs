@@ -1,4 +1,5 @@
-//! Records what scripts answer on a connection, and removes what depends on the time or on the host's identity.
+//! Records the results of scripts on a connection, without values that depend on the time or on the
+//! host's identity.
 
 use std::sync::{Arc, Mutex};
 
@@ -11,13 +12,14 @@ use rig::{ConnectError, Connection, ConnectionDetails, ConnectionError, Connecto
 use serde_json::Value;
 use tokio_util::io::{InspectReader, InspectWriter};
 
-/// What a script has answered.
+/// The result of one script.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Answer {
     pub(crate) script: &'static str,
     pub(crate) status: u32,
     output: String,
-    /// The words of .NET and of programs differ between versions; the cases check those that matter.
+    /// Error messages of .NET and of programs differ between versions, so only their presence is
+    /// compared. The cases check the important messages.
     has_errors: bool,
 }
 
@@ -46,7 +48,7 @@ impl Recorder {
         })
     }
 
-    /// Returns the answers in order. A command that is polled counts once.
+    /// Returns the results in order. Repeated polls with the same result count once.
     pub(crate) fn answers(&self) -> Vec<Answer> {
         let exchanges = self.exchanges.lock().unwrap();
         let answers = exchanges.iter().map(|one| answer(&one.lock().unwrap()));
@@ -63,7 +65,7 @@ fn answer(exchange: &Exchange) -> Option<Answer> {
     let mut scripts = configurer::windows::scripts();
     let script = scripts.find(|script| script.text().as_bytes() == text);
     let script = script.unwrap().name;
-    // A simulated host drops its connections when it has joined a swarm, as Windows does.
+    // Like Windows, a simulated host drops its connections after joining a swarm.
     let status = exchange.status.or((script == "join_swarm").then_some(0))?;
     let stdout = String::from_utf8_lossy(&exchange.stdout).replace("\r\n", "\n");
     let errors = String::from_utf8_lossy(&exchange.stderr).replace(mark, "");
@@ -82,7 +84,7 @@ fn comparable(script: &str, output: &str) -> String {
     };
     match script {
         "discover" => output.lines().map(facts).collect(),
-        // The archive contains the installer, which differs.
+        // The archive contains the installer, which differs between the kinds of host.
         "collect_packages" => format!("is empty: {}", output.is_empty()),
         "run_installer" | "start_engine" | "read_boot" => {
             lines(|line| line.starts_with("booted ").then_some("booted"))
@@ -92,14 +94,15 @@ fn comparable(script: &str, output: &str) -> String {
                 .to_lowercase()
         }
         "show_state" => lines(|line| line.strip_prefix("PART ")),
-        // Status 1 is followed by the words of .NET.
+        // Status 1 is followed by a .NET error message.
         "probe_sources" | "read_channel" => lines(|line| line.split(" 1 ").next()),
         _ if output.len() > 4096 => rig::hash::sha256(output),
         _ => output.to_owned(),
     }
 }
 
-/// Returns the facts in a line of `discover`, with only the type of those that differ between hosts.
+/// Returns the facts in one output line of `discover`. Values that differ between hosts are
+/// replaced with their type.
 fn facts(line: &str) -> String {
     let Ok(Value::Object(mut facts)) = serde_json::from_str(line) else {
         return format!("{line}\n");

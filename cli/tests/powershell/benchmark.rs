@@ -1,4 +1,5 @@
-//! Measures the memory of PowerShell while it passes 1 GiB to a slow program: `./dev powershell --benchmark`.
+//! Measures the memory usage of PowerShell while it pipes 1 GiB to a slow program. Run with
+//! `./dev powershell --benchmark`.
 
 use std::os::unix::fs::PermissionsExt as _;
 
@@ -11,7 +12,8 @@ use crate::worker::{ENGINE, Worker, in_real_time};
 const SIZE: u64 = 1 << 30;
 const BUDGET_KIB: u64 = 250_000_000 / 1024;
 
-/// Reads at most 20 MiB per second. Prints the size of its input, and the peak memory of PowerShell in KiB.
+/// A fake docker that reads at most 20 MiB per second. Prints the size of its input, and the peak
+/// memory of PowerShell in KiB.
 const SLOW_DOCKER: &str = r#"#!/usr/bin/env python3
 import os, sys, time
 size = 0

@@ -1,4 +1,5 @@
-//! Gives a stand-in host the engine and the network of a simulated host, so that both kinds differ only in their scripts.
+//! Connects a stand-in host to the engine and network of a simulated host, so that the two differ
+//! only in how scripts are executed.
 
 use std::ffi::OsString;
 use std::io::{BufRead as _, BufReader, Read, Write};
@@ -17,9 +18,9 @@ use serde_json::json;
 use crate::simulated::{self, ID, Simulated};
 use crate::stand_in::INSTALLER;
 
-/// Two servers: one on a Unix socket for the engine, and one on a loopback port for the web.
+/// Two servers: one on a Unix socket for the engine API, and one on a loopback port for downloads.
 pub(crate) struct Bridge {
-    /// Point the stand-in host at the servers.
+    /// Environment variables that point the stand-in host at the servers.
     pub(crate) variables: Vec<(&'static str, OsString)>,
     pub(crate) join_token: String,
     socket: PathBuf,
@@ -75,7 +76,7 @@ impl Bridge {
                 let answer = twin.simulated.runtime.block_on(twin.answer(request));
                 if let Some((status, body)) = answer {
                     let head = format!("HTTP/1.0 {status} X\r\nConnection: close\r\n\r\n");
-                    // A probe closes the connection after the status.
+                    // A probe closes the connection after reading the status line.
                     let _ = stream
                         .get_mut()
                         .write_all(&[head.into_bytes(), body].concat());
@@ -88,7 +89,7 @@ impl Bridge {
 impl Drop for Bridge {
     fn drop(&mut self) {
         self.is_stopped.store(true, Ordering::Release);
-        // Wakes the servers.
+        // Unblock `accept` in both server threads.
         let _ = (
             UnixStream::connect(&self.socket),
             TcpStream::connect(self.web),
@@ -119,7 +120,7 @@ struct Twin {
     simulated: Simulated,
 }
 
-/// What `bridge.py` sends.
+/// A request from `bridge.py`.
 #[derive(Deserialize)]
 struct Call {
     words: Vec<String>,
@@ -128,7 +129,7 @@ struct Call {
 }
 
 impl Twin {
-    /// Returns the status and the body; nothing if the server cannot be reached.
+    /// Returns the HTTP status and body, or `None` if the server is unreachable.
     async fn answer(&self, request: api::Request) -> Option<(u16, Vec<u8>)> {
         let fleet = &self.simulated.fleet;
         if let Some(address) = request.target.strip_prefix("/web/") {
@@ -168,7 +169,7 @@ impl Twin {
         json!([output.status.code(), output.stdout_text(), output.stderr])
     }
 
-    /// Does to the engine what the stand-in host has done to its service.
+    /// Applies a service change on the stand-in host to the simulated engine.
     fn follow(&self, call: &Call) -> Result<(), String> {
         let fleet = &self.simulated.fleet;
         match call.words[0].as_str() {

@@ -1,4 +1,4 @@
-//! Commands of the user: `exec` and hooks.
+//! Test cases for user-supplied commands: `exec` and hooks.
 
 use rig::{Command, Effect};
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, BufReader};
@@ -22,7 +22,7 @@ pub(crate) async fn programs_and_cmdlets_report_their_status(worker: &Worker) {
     worker.fails(words(&["no-such"]), 1, "not recognized").await;
 }
 
-pub(crate) async fn errors_and_warnings_arrive_as_text(worker: &Worker) {
+pub(crate) async fn errors_and_warnings_are_decoded_as_text(worker: &Worker) {
     let missing = r"Get-Content C:\none";
     worker.fails(text(missing), 1, "Cannot find path").await;
     let then_success = text(&format!("{missing}; Write-Output after"));
@@ -35,13 +35,13 @@ pub(crate) async fn errors_and_warnings_arrive_as_text(worker: &Worker) {
     }
 }
 
-pub(crate) async fn statuses_survive_power_shell_as_the_default_shell(worker: &Worker) {
+pub(crate) async fn exit_codes_are_preserved_if_the_default_shell_is_powershell(worker: &Worker) {
     assert_eq!(worker.read(r"C:\none").await, None);
     worker.fails(text("exit 3010"), 3010, "").await;
     assert_eq!(worker.ok(text("Write-Output fine")).await, "fine\n");
 }
 
-pub(crate) async fn text_behaves_as_it_does_at_a_prompt(worker: &Worker) {
+pub(crate) async fn user_code_behaves_as_it_does_at_a_prompt(worker: &Worker) {
     assert_eq!(
         worker.ok(text("if (1) { return 'early' }")).await,
         "early\n"
@@ -55,7 +55,7 @@ pub(crate) async fn text_behaves_as_it_does_at_a_prompt(worker: &Worker) {
         .await;
 }
 
-pub(crate) async fn input_reaches_programs_and_text_unchanged(worker: &Worker) {
+pub(crate) async fn input_reaches_programs_and_user_code_unchanged(worker: &Worker) {
     let echo = Command::read("findstr.exe").arg("^").stdin("one\r\n");
     assert_eq!(worker.ok(echo).await, "one\n");
     for (input, lines) in [
@@ -68,7 +68,7 @@ pub(crate) async fn input_reaches_programs_and_text_unchanged(worker: &Worker) {
     }
 }
 
-pub(crate) async fn commands_end_although_their_input_is_open(worker: &Worker) {
+pub(crate) async fn commands_exit_even_if_their_input_is_open(worker: &Worker) {
     for (command, status) in [
         (words(&["hostname"]), 0),
         (words(&["Get-Content", r"C:\none"]), 1),
@@ -88,7 +88,7 @@ pub(crate) async fn commands_end_although_their_input_is_open(worker: &Worker) {
     }
 }
 
-pub(crate) async fn a_running_command_can_be_ended(worker: &Worker) {
+pub(crate) async fn a_running_command_can_be_terminated(worker: &Worker) {
     let forever = text("[Console]::WriteLine($PID); [Threading.Thread]::Sleep(-1)");
     let mut attached = worker.host.attach(forever, false).await.unwrap();
     let mut lines = BufReader::new(attached.stdout).lines();
@@ -100,7 +100,8 @@ pub(crate) async fn a_running_command_can_be_ended(worker: &Worker) {
     assert!(!attached.ending.wait().await.unwrap().success());
 }
 
-pub(crate) async fn ending_a_missing_process_is_no_error(worker: &Worker) {
-    // Process ids of Windows are multiples of 4, and those of Linux are smaller.
+pub(crate) async fn terminating_a_missing_process_succeeds(worker: &Worker) {
+    // This process id exists on neither system: Windows uses multiples of 4, and Linux uses smaller
+    // numbers.
     assert_eq!(worker.ok(script("end_process").arg("99999999")).await, "");
 }

@@ -1,4 +1,4 @@
-//! Images, containers, registries and the swarm.
+//! Test cases for images, containers, registries and the swarm.
 
 use configurer::diagnostics::Parts;
 use configurer::docker::RegistryLogin;
@@ -20,7 +20,7 @@ async fn create(worker: &Worker, names: &[&str]) {
     }
 }
 
-/// Returns the sorted words that a command of docker prints.
+/// Runs a docker command and returns its output lines, sorted.
 async fn list(worker: &Worker, line: &str) -> Vec<String> {
     let listed = worker.docker(line).await;
     let mut names: Vec<String> = listed.lines().map(str::to_owned).collect();
@@ -126,7 +126,7 @@ pub(crate) async fn a_worker_joins_and_leaves_the_swarm(worker: &Worker) {
     assert!(!facts.swarm.is_member());
 }
 
-pub(crate) async fn only_containers_and_volumes_of_mke_are_removed(worker: &Worker) {
+pub(crate) async fn only_mke_containers_and_volumes_are_removed(worker: &Worker) {
     create(worker, &["my-ucp-tool", "shop"]).await;
     for names in [&[][..], &["ucp-proxy"], &["ucp-proxy", "ucp-kubelet"]] {
         create(worker, names).await;
@@ -146,7 +146,7 @@ pub(crate) async fn only_containers_and_volumes_of_mke_are_removed(worker: &Work
 pub(crate) async fn prune_removes_all_containers(worker: &Worker) {
     for names in [&[][..], &["one"], &["one", "two"]] {
         for name in names {
-            // `system prune` alone would leave containers that run.
+            // `system prune` alone would not remove running containers.
             let line = format!("run -q -d --name {name} team/app-win:1");
             worker.docker(&line).await;
         }
@@ -157,7 +157,7 @@ pub(crate) async fn prune_removes_all_containers(worker: &Worker) {
     }
 }
 
-pub(crate) async fn the_state_has_the_logs_of_mke(worker: &Worker) {
+pub(crate) async fn diagnostics_include_mke_container_logs(worker: &Worker) {
     for (new, logs) in [("ucpx", 0), ("ucp-proxy", 1), ("k8s_ucp-pod", 2)] {
         create(worker, &[new]).await;
 

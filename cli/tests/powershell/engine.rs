@@ -1,4 +1,4 @@
-//! The engine: installed, started, checked and removed.
+//! Test cases for installing, starting, checking and removing the engine.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use rig::Command;
 use crate::simulated::{REPOSITORY, engine_of};
 use crate::worker::Worker;
 
-/// Returns the commands among some actions.
+/// Extracts the commands from a list of actions.
 pub(crate) fn commands(actions: Vec<Action>) -> Vec<Command> {
     let command = |action| match action {
         Action::Run(command) => Some(command),
@@ -62,7 +62,7 @@ fn install(worker: &Worker, channel: &str, installer: &Installer) -> [Command; 2
     commands(actions).try_into().unwrap()
 }
 
-/// Runs a command that must ask for a reboot, and returns the boot time that it reports.
+/// Runs a command that must request a reboot, and returns the reported boot time.
 async fn needs_reboot(worker: &Worker, command: &Command) -> Boot {
     match configurer::run(&worker.host, command).await.unwrap() {
         Next::Reboot { booted, .. } => booted,
@@ -94,7 +94,7 @@ pub(crate) async fn the_engine_is_installed_upgraded_and_removed(worker: &Worker
     reboot(worker, needs_reboot(worker, &start).await).await;
     worker.ok(start).await;
     assert_runs(worker, "stable-20.10").await;
-    // This engine cannot check settings.
+    // This engine version cannot validate settings.
     worker.ok(worker.platform.check_settings("{".into())).await;
 
     let from_file = Installer {
@@ -116,13 +116,15 @@ pub(crate) async fn the_engine_is_installed_upgraded_and_removed(worker: &Worker
     assert_eq!(facts.has_engine_data.get(), Some(&false));
 }
 
-pub(crate) async fn an_old_installer_asks_for_a_reboot_in_words(worker: &Worker) {
+pub(crate) async fn a_reboot_request_is_detected_in_the_output_of_an_old_installer(
+    worker: &Worker,
+) {
     let [installer, _] = install(worker, "stable-25.0", &from_vendor(worker));
 
     needs_reboot(worker, &installer).await;
 }
 
-pub(crate) async fn failures_of_the_installer_are_reported(worker: &Worker) {
+pub(crate) async fn installer_failures_are_reported(worker: &Worker) {
     let (mut other, mut missing) = (from_vendor(worker), from_vendor(worker));
     other.sha256 = Some("0".repeat(64));
     missing.url = Some("https://get.mirantis.com/none.ps1".to_owned());
@@ -166,7 +168,7 @@ pub(crate) async fn packages_are_collected_and_installed_offline(worker: &Worker
     );
 }
 
-pub(crate) async fn a_host_without_an_engine_answers(worker: &Worker) {
+pub(crate) async fn scripts_handle_a_missing_engine(worker: &Worker) {
     let platform = &worker.platform;
 
     worker.ok(platform.check_settings("{".into())).await;
@@ -210,11 +212,11 @@ pub(crate) async fn an_engine_that_does_not_start_is_reported(worker: &Worker) {
     }
 }
 
-pub(crate) async fn only_data_of_the_engine_is_removed(worker: &Worker) {
+pub(crate) async fn only_engine_data_is_removed(worker: &Worker) {
     let remove = || worker.ok(worker.platform.remove_engine_data(&removal()));
     assert_eq!(remove().await, "");
 
-    // There is no directory for settings.
+    // The configuration directory does not exist yet.
     let layer = format!(r"{DATA_ROOT}\windowsfilter\layer");
     worker.write(&layer, "").await;
     worker.write(&format!(r"{DATA_ROOT}\mine"), "").await;

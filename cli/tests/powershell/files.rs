@@ -1,4 +1,4 @@
-//! Files: written, read, removed, uploaded and downloaded.
+//! Test cases for writing, reading, removing, uploading and downloading files.
 
 use rig::files::{FileSpec, Written};
 use rig::transfer::{LocalFile, TransferError, UploadTarget, Uploaded};
@@ -63,7 +63,7 @@ pub(crate) async fn files_are_uploaded_and_downloaded(worker: &Worker) {
     }
 }
 
-pub(crate) async fn damaged_content_is_refused(worker: &Worker) {
+pub(crate) async fn corrupt_content_is_rejected(worker: &Worker) {
     let path = format!(r"{SCRATCH}\damaged");
     let write = script("write_file").args([&path, "0644", "", &rig::hash::sha256("whole")]);
     worker
@@ -77,14 +77,14 @@ pub(crate) async fn damaged_content_is_refused(worker: &Worker) {
     assert_eq!(worker.read(&path).await, None);
 }
 
-pub(crate) async fn input_larger_than_the_window_arrives_or_is_ignored(worker: &Worker) {
+pub(crate) async fn input_larger_than_the_window_does_not_block(worker: &Worker) {
     let (path, text) = (
         format!(r"{SCRATCH}\large"),
         "0123456789abcdef".repeat(1 << 19),
     );
 
     let uploaded = upload(worker, text.as_bytes(), &path).await.unwrap();
-    // The script ends without reading its input.
+    // The script exits without reading its input.
     let (spec, text) = (FileSpec::root(&path, "0644"), SecretString::from(text));
     let written = worker.host.files().write(&spec, &text).await.unwrap();
 

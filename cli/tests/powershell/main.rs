@@ -1,20 +1,22 @@
-//! Executes every script for Windows hosts with real PowerShell, and compares simulated hosts with the result.
+//! Executes every Windows script with real PowerShell, and compares the results with those of
+//! simulated hosts.
 //!
-//! Each case sends the product's own commands through `rig`, and reads the output with the product's own parsers. It runs
-//! on a simulated host and on a stand-in host (`sim/powershell`); the answers of both must be the same. Tests that need
-//! PowerShell are ignored by default: `./dev powershell` runs them.
+//! Each case sends the product's commands through `rig` and reads the output with the product's
+//! parsers. It runs on a simulated host and on a stand-in host (`sim/powershell`), and both must
+//! give the same results. Tests that need PowerShell are ignored by default; run them with
+//! `./dev powershell`.
 //!
-//! | module | holds |
+//! | module | contents |
 //! |---|---|
 //! | `commands`, `files`, `system`, `engine`, `docker` | the cases |
-//! | `worker` | the host of a case, and how a case runs on each kind of host |
-//! | `answers` | what scripts have answered, in a form that can be compared |
+//! | `worker` | the host under test, and the runner for each kind of host |
+//! | `answers` | script results, normalised for comparison |
 //! | `simulated` | the simulated host, with the vendor's servers and a swarm |
 //! | `stand_in` | the connection to PowerShell on this machine |
-//! | `bridge` | the engine and the network of the stand-in host, which are those of a simulated host |
+//! | `bridge` | connects the stand-in host to a simulated engine and network |
 //! | `real` | the connection to a real Windows host |
-//! | `syntax` | what Windows PowerShell 5.1 does not accept |
-//! | `benchmark` | the memory that large input costs |
+//! | `syntax` | compatibility with Windows PowerShell 5.1 |
+//! | `benchmark` | memory usage with large input |
 
 #![cfg(feature = "fleet")]
 #![allow(
@@ -62,38 +64,38 @@ macro_rules! cases {
 
 cases! {
     commands::programs_and_cmdlets_report_their_status: BARE,
-    commands::errors_and_warnings_arrive_as_text: BARE,
-    commands::statuses_survive_power_shell_as_the_default_shell: BARE.with_power_shell(),
-    commands::text_behaves_as_it_does_at_a_prompt: BARE.not_simulated(),
-    commands::input_reaches_programs_and_text_unchanged: BARE.not_simulated(),
-    commands::commands_end_although_their_input_is_open: BARE,
-    commands::a_running_command_can_be_ended: BARE.not_simulated(),
-    commands::ending_a_missing_process_is_no_error: BARE,
+    commands::errors_and_warnings_are_decoded_as_text: BARE,
+    commands::exit_codes_are_preserved_if_the_default_shell_is_powershell: BARE.with_power_shell(),
+    commands::user_code_behaves_as_it_does_at_a_prompt: BARE.not_simulated(),
+    commands::input_reaches_programs_and_user_code_unchanged: BARE.not_simulated(),
+    commands::commands_exit_even_if_their_input_is_open: BARE,
+    commands::a_running_command_can_be_terminated: BARE.not_simulated(),
+    commands::terminating_a_missing_process_succeeds: BARE,
     files::files_are_written_read_and_removed: BARE,
     files::files_are_uploaded_and_downloaded: BARE,
-    files::damaged_content_is_refused: BARE,
-    files::input_larger_than_the_window_arrives_or_is_ignored: BARE,
+    files::corrupt_content_is_rejected: BARE,
+    files::input_larger_than_the_window_does_not_block: BARE,
     system::an_administrator_is_recognised: BARE,
-    system::a_filtered_session_changes_nothing: BARE.filtered(),
-    system::facts_of_a_bare_host_are_read: BARE.with_fixtures(),
-    system::facts_follow_the_state_of_the_engine: ENGINE.with_fixtures(),
-    system::variables_of_the_machine_are_set_and_removed: BARE,
+    system::a_non_elevated_session_cannot_change_the_host: BARE.filtered(),
+    system::facts_are_gathered_on_a_host_without_an_engine: BARE.with_fixtures(),
+    system::facts_reflect_the_engine_state: ENGINE.with_fixtures(),
+    system::system_environment_variables_are_set_and_removed: BARE,
     system::sources_and_channels_are_probed: BARE.with_fixtures(),
-    system::the_proxy_of_the_environment_is_used: BARE.with_fixtures().not_simulated(),
+    system::probes_use_the_configured_proxy: BARE.with_fixtures().not_simulated(),
     engine::the_engine_is_installed_upgraded_and_removed: BARE.with_fixtures(),
-    engine::an_old_installer_asks_for_a_reboot_in_words: BARE.with_old_installer(),
-    engine::failures_of_the_installer_are_reported: BARE.with_fixtures(),
+    engine::a_reboot_request_is_detected_in_the_output_of_an_old_installer: BARE.with_old_installer(),
+    engine::installer_failures_are_reported: BARE.with_fixtures(),
     engine::packages_are_collected_and_installed_offline: BARE.with_fixtures(),
-    engine::a_host_without_an_engine_answers: BARE.with_fixtures(),
+    engine::scripts_handle_a_missing_engine: BARE.with_fixtures(),
     engine::settings_are_checked: ENGINE,
     engine::an_engine_that_does_not_start_is_reported: ENGINE.with_fixtures(),
-    engine::only_data_of_the_engine_is_removed: BARE.with_fixtures(),
+    engine::only_engine_data_is_removed: BARE.with_fixtures(),
     docker::images_are_pulled_and_tagged: ENGINE,
     docker::a_registry_login_lasts_for_one_run: ENGINE.with_fixtures(),
     docker::a_worker_joins_and_leaves_the_swarm: ENGINE.with_fixtures(),
-    docker::only_containers_and_volumes_of_mke_are_removed: ENGINE,
+    docker::only_mke_containers_and_volumes_are_removed: ENGINE,
     docker::prune_removes_all_containers: ENGINE.with_fixtures(),
-    docker::the_state_has_the_logs_of_mke: ENGINE,
+    docker::diagnostics_include_mke_container_logs: ENGINE,
 }
 
 /// Scripts that report every outcome with status 0.
@@ -108,7 +110,8 @@ const NEVER_FAIL: &[&str] = &[
     "show_state",
 ];
 
-/// Scripts that fail only if a file is locked or an engine is damaged, which neither kind of host can imitate.
+/// Scripts that fail only if a file is locked or an engine is damaged. Neither kind of host can
+/// reproduce these conditions.
 const FAILURE_NOT_IMITATED: &[&str] = &[
     "prune_engine",
     "remove_engine_data",
@@ -116,14 +119,14 @@ const FAILURE_NOT_IMITATED: &[&str] = &[
     "remove_paths",
 ];
 
-/// The cases require that real PowerShell gives the same answers, so this also shows what it executes.
+/// The cases require the same results from real PowerShell, so this coverage also applies to it.
 #[test]
 fn every_script_succeeds_and_fails_in_some_case() {
     let cases = CASES.iter().filter(|case| case.setup.is_simulated);
     let answers: Vec<_> = cases.flat_map(Case::simulate).collect();
 
     let mut missing = Vec::new();
-    // `start` runs all others.
+    // `start` is the wrapper that runs all other scripts.
     for script in configurer::windows::scripts().filter(|script| script.name != "start") {
         let name = script.name;
         let of_script = || answers.iter().filter(|answer| answer.script == name);

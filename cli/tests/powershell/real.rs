@@ -1,4 +1,4 @@
-//! The connection to a real Windows host: the first worker of a configuration.
+//! Connects to a real Windows host: the first worker of a configuration.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! A simulated Windows host, with the vendor's servers, two registries and a swarm that it can join.
+//! A simulated Windows host, with the vendor's servers, two registries and a swarm to join.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +21,7 @@ pub(crate) const REPOSITORY: &str = "https://repos.mirantis.com";
 pub(crate) const REGISTRY: &str = "registry.lab:5000";
 pub(crate) const PASSWORD: &str = "a'b\"c $HOME %PATH% `id` &|\u{e9}\u{4e16}";
 
-/// The fleet, with the runtime that has its virtual clock.
+/// The fleet, and the runtime that drives its virtual clock.
 pub(crate) struct Simulated {
     pub(crate) fleet: Fleet,
     pub(crate) join_token: String,
@@ -74,12 +74,12 @@ fn fleet(setup: Setup) -> Fleet {
     fleet
 }
 
-/// Returns the version of the engine in a channel.
+/// Returns the engine version that a channel provides.
 pub(crate) fn engine_of(channel: &str) -> String {
     fleet::outside::versions_of(channel).0
 }
 
-/// Gives a host the programs and the service of an engine. The caller starts it.
+/// Installs the engine's executables and service on a host. The caller must start the engine.
 pub(crate) fn install_engine(fleet: &Fleet, id: HostId, version: &str) {
     for name in ["docker", "dockerd"] {
         let directory = "/C:/Program Files/Docker";

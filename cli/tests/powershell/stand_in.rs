@@ -1,4 +1,5 @@
-//! The connection to a stand-in host (`sim/powershell`): each command line starts PowerShell on this machine.
+//! Connects to a stand-in host (`sim/powershell`), which runs each command line in a local
+//! PowerShell process.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -30,7 +31,7 @@ pub(crate) fn pwsh() -> OsString {
 
 /// A stand-in host. Dropping it removes its files.
 pub(crate) struct StandIn {
-    /// The variables of `sim/powershell/README.md`.
+    /// The environment variables documented in `sim/powershell/README.md`.
     pub(crate) variables: BTreeMap<&'static str, OsString>,
     bridge: Bridge,
     _root: tempfile::TempDir,
@@ -108,11 +109,11 @@ impl Connection for Login {
             .kill_on_drop(true)
             .spawn()
             .unwrap();
-        // A pipe is closed by dropping it, and callers only shut their stream down.
+        // A pipe closes only when it is dropped, but callers only call `shutdown`.
         let (stdin, mut input) = tokio::io::duplex(64 << 10);
         let mut pipe = child.stdin.take().unwrap();
         tokio::spawn(async move {
-            // The command may end before its input does.
+            // The command may exit before it has read all input.
             let _ = tokio::io::copy(&mut input, &mut pipe).await;
             let _ = pipe.shutdown().await;
         });
@@ -142,7 +143,7 @@ impl Connection for Login {
     async fn close(&self) {}
 }
 
-/// Restores the statuses of Windows that do not fit into the 8 bits of Linux.
+/// Restores Windows exit codes that Linux truncates to 8 bits.
 fn status(ended: std::process::ExitStatus) -> ExitStatus {
     let Some(code) = ended.code().map(i32::unsigned_abs) else {
         return ExitStatus::Signal(format!("{:?}", ended.signal()));

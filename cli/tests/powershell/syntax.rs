@@ -1,4 +1,4 @@
-//! Checks with PowerShell's own parser that the scripts use nothing that fails under Windows PowerShell 5.1.
+//! Uses PowerShell's parser to check that the scripts are compatible with Windows PowerShell 5.1.
 
 use std::collections::BTreeMap;
 use std::io::{Seek as _, Write as _};
@@ -25,7 +25,7 @@ fn problems(scripts: &BTreeMap<&str, String>) -> String {
 
 #[test]
 #[ignore = "needs PowerShell: run `./dev powershell`"]
-fn scripts_use_only_what_version_5_has() {
+fn scripts_are_compatible_with_powershell_5() {
     let scripts = configurer::windows::scripts().map(|script| (script.name, script.text()));
 
     assert_eq!(problems(&scripts.collect()), "");
@@ -33,7 +33,7 @@ fn scripts_use_only_what_version_5_has() {
 
 #[test]
 #[ignore = "needs PowerShell: run `./dev powershell`"]
-fn constructs_that_fail_in_version_5_are_found() {
+fn detects_constructs_that_fail_in_powershell_5() {
     let texts = [
         "a && b",
         "a || b",

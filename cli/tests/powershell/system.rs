@@ -1,4 +1,4 @@
-//! The host itself: privileges, facts, variables, and what it reaches.
+//! Test cases for privileges, facts, environment variables and network access.
 
 use std::collections::BTreeMap;
 
@@ -34,7 +34,7 @@ pub(crate) async fn an_administrator_is_recognised(worker: &Worker) {
     assert!(worker.facts().await.has_root());
 }
 
-pub(crate) async fn a_filtered_session_changes_nothing(worker: &Worker) {
+pub(crate) async fn a_non_elevated_session_cannot_change_the_host(worker: &Worker) {
     let detected = Privilege::detected(&worker.ok(script("detect_privilege")).await);
     let access = rig::access::ask(&worker.host, &[]).await.unwrap();
 
@@ -47,7 +47,7 @@ pub(crate) async fn a_filtered_session_changes_nothing(worker: &Worker) {
     worker.fails(set, 1, "registry access is not allowed").await;
 }
 
-pub(crate) async fn facts_of_a_bare_host_are_read(worker: &Worker) {
+pub(crate) async fn facts_are_gathered_on_a_host_without_an_engine(worker: &Worker) {
     let facts = worker.facts().await;
 
     assert_eq!(
@@ -69,7 +69,7 @@ pub(crate) async fn facts_of_a_bare_host_are_read(worker: &Worker) {
     );
 }
 
-pub(crate) async fn facts_follow_the_state_of_the_engine(worker: &Worker) {
+pub(crate) async fn facts_reflect_the_engine_state(worker: &Worker) {
     let own = r"C:\Program Files\launchpad";
     worker.write(DAEMON_JSON, "{\"debug\": true}").await;
     worker.write(&format!(r"{own}\packages-1\file"), "").await;
@@ -106,7 +106,7 @@ pub(crate) async fn facts_follow_the_state_of_the_engine(worker: &Worker) {
     assert!(facts.engine.needs_restart);
 }
 
-pub(crate) async fn variables_of_the_machine_are_set_and_removed(worker: &Worker) {
+pub(crate) async fn system_environment_variables_are_set_and_removed(worker: &Worker) {
     let both = [("CASE_ONE", "1"), ("CASE_TWO", "\u{e4}")];
     for (set, unset, expected) in [
         (&both[..], &[][..], "CASE_ONE=1\nCASE_TWO=\u{e4}\n"),
@@ -116,7 +116,7 @@ pub(crate) async fn variables_of_the_machine_are_set_and_removed(worker: &Worker
         worker.ok(set_variables(worker, set, unset)).await;
 
         let found = worker.facts().await.files.texts.environment.unwrap();
-        // A real host may have other variables of launchpad.
+        // On a real host, launchpad may have set other variables too.
         let lines = found.split_inclusive('\n');
         let found: String = lines.filter(|line| line.starts_with("CASE_")).collect();
         assert_eq!(found, expected);
@@ -164,7 +164,7 @@ pub(crate) async fn sources_and_channels_are_probed(worker: &Worker) {
     }
 }
 
-pub(crate) async fn the_proxy_of_the_environment_is_used(worker: &Worker) {
+pub(crate) async fn probes_use_the_configured_proxy(worker: &Worker) {
     let places = [
         "https://get.mirantis.com/".to_owned(),
         format!("{REPOSITORY}/"),

@@ -1,4 +1,4 @@
-//! The host of a case, and how a case runs on each kind of host.
+//! The host under test, and the code that runs a case on each kind of host.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,10 +18,10 @@ use crate::answers::{Answer, Recorder};
 use crate::simulated::{self, Simulated};
 use crate::stand_in::{self, StandIn};
 
-/// The directory for the files of cases.
+/// Directory for files that the cases create.
 pub(crate) const SCRATCH: &str = r"C:\ProgramData\launchpad-cases";
 
-/// Detects a hang.
+/// Timeout for one case, to detect hangs.
 const DEADLINE: Duration = Duration::from_secs(600);
 
 /// The state of a host before a case, and the kinds of host that the case runs on.
@@ -32,7 +32,8 @@ pub(crate) struct Setup {
     pub(crate) is_administrator: bool,
     pub(crate) has_old_installer: bool,
     pub(crate) is_simulated: bool,
-    /// The case needs an exact state, or servers of the simulation, so it is skipped on real hosts.
+    /// Whether the case needs a specific host state or simulated servers. Such cases are skipped on
+    /// real hosts.
     needs_fixtures: bool,
 }
 
@@ -71,7 +72,7 @@ impl Setup {
         self.with_fixtures()
     }
 
-    /// For cases with text that simulated hosts do not interpret.
+    /// Skips the simulated host, for cases with PowerShell code that it cannot interpret.
     pub(crate) const fn not_simulated(mut self) -> Self {
         self.is_simulated = false;
         self
@@ -100,7 +101,8 @@ impl Case {
         recorder.answers()
     }
 
-    /// Runs the case with real PowerShell: on the host of `WINDOWS_CONFIG` if that is set, else on a stand-in host.
+    /// Runs the case with real PowerShell: on the host in `WINDOWS_CONFIG` if that is set,
+    /// otherwise on a stand-in host.
     pub(crate) fn execute(&self) {
         if let Some(config) = std::env::var_os("WINDOWS_CONFIG") {
             return self.execute_on_real_host(config.as_ref());
@@ -149,7 +151,7 @@ pub(crate) fn in_real_time<T>(work: impl Future<Output = T>) -> T {
     done.expect("the case did not finish")
 }
 
-/// A Windows host, as the product uses it.
+/// A Windows host, accessed through the product's code.
 pub(crate) struct Worker {
     pub(crate) host: Host,
     pub(crate) platform: Box<dyn Platform>,
@@ -179,7 +181,7 @@ impl Worker {
         output.stdout_text().replace("\r\n", "\n")
     }
 
-    /// Runs a command that must end with this status and these words on standard error.
+    /// Runs a command that must exit with `status` and print `words` to standard error.
     pub(crate) async fn fails(&self, command: Command, status: u32, words: &str) {
         let shown = command.to_string();
         let output = self.host.run_unchecked(command).await.unwrap();
@@ -223,7 +225,7 @@ impl Worker {
         parse(&self.ok(discovery.command()).await, &question).unwrap()
     }
 
-    /// Returns the command with which `reset` removes all containers, images and volumes.
+    /// Returns the command that `reset` uses to remove all containers, images and volumes.
     pub(crate) fn prune(&self) -> Command {
         let removal = crate::engine::removal();
         let actions = self.platform.remove_engine(&removal, &Default::default());
@@ -231,7 +233,7 @@ impl Worker {
     }
 }
 
-/// Returns the handle of a host whose privileges are known, which saves each case a command.
+/// Returns a host handle with a preset privilege, which saves one command per case.
 pub(crate) fn host(connector: Arc<dyn Connector>, endpoint: Endpoint) -> Host {
     let options = HostOptions {
         name: "worker".to_owned(),
@@ -250,7 +252,7 @@ pub(crate) fn host(connector: Arc<dyn Connector>, endpoint: Endpoint) -> Host {
     host
 }
 
-/// Returns a call of a script with arguments that the product would not send.
+/// Returns a command that calls a script directly, to test arguments that the product never sends.
 pub(crate) fn script(name: &str) -> Command {
     let found = configurer::windows::scripts().find(|script| script.name == name);
     Command::windows(found.unwrap(), rig::Effect::Change).title(name)
