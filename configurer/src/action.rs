@@ -1,4 +1,4 @@
-//! What to do on a host, as data, and doing it.
+//! Actions describe changes to a host as data, and [`carry_out`] executes them.
 
 use std::time::Duration;
 
@@ -7,40 +7,38 @@ use rig::files::FileSpec;
 use rig::{CommandError, Host};
 use secrecy::SecretString;
 
-/// One thing to do on a host, as root.
+/// One operation on a host, executed as root.
 #[derive(Debug, Clone)]
 pub enum Action {
-    /// Write a file atomically, owned by root; nothing where it is so already.
+    /// Writes a root-owned file atomically, unless the file is already up to date.
     Write {
         /// Absolute path.
         path: String,
-        /// Mode, octal (`0644`).
+        /// Octal mode (`0644`).
         mode: &'static str,
-        /// Content; it may hold secrets (a proxy's password).
+        /// May contain secrets, such as a proxy password.
         content: SecretString,
     },
-    /// Remove files; missing ones are no error.
+    /// Removes files. Missing files are ignored.
     Remove {
         /// Absolute paths.
         paths: Vec<String>,
     },
-    /// Run a command. On Windows, it may end with a status that asks for a reboot.
+    /// Runs a command. On Windows, the exit status may request a reboot.
     Run(Command),
 }
 
-/// Why an action failed.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot {what}")]
 pub struct ActionError {
-    /// What was to be done, as an imperative phrase.
+    /// The failed action, as an imperative phrase.
     pub what: String,
-    /// The cause.
     #[source]
     pub source: CommandError,
 }
 
 impl Action {
-    /// Returns a write of a text that holds no secret.
+    /// Creates an action that writes a file without secrets.
     pub fn write(path: impl Into<String>, mode: &'static str, text: &str) -> Self {
         Self::Write {
             path: path.into(),
@@ -49,7 +47,7 @@ impl Action {
         }
     }
 
-    /// Returns a run of a POSIX shell script, as root. `title` is an imperative phrase.
+    /// Creates an action that runs a POSIX shell script as root. `title` is an imperative phrase.
     pub fn script(
         title: &'static str,
         text: impl Into<String>,
@@ -64,7 +62,7 @@ impl Action {
         Self::Run(command)
     }
 
-    /// Returns what it does, as an imperative phrase.
+    /// Describes the action as an imperative phrase.
     pub fn what(&self) -> String {
         match self {
             Self::Write { path, .. } => format!("write {path}"),
@@ -74,49 +72,47 @@ impl Action {
     }
 }
 
-/// Statuses of installers for Windows: they have worked, and the host needs a reboot, or has begun with it
-/// (`ERROR_SUCCESS_REBOOT_REQUIRED`, `ERROR_SUCCESS_REBOOT_INITIATED`).
-const REBOOT_IS_NEEDED: u32 = 3010;
-const REBOOT_HAS_BEGUN: u32 = 1641;
+/// Exit statuses of a successful Windows installer: `ERROR_SUCCESS_REBOOT_REQUIRED` and
+/// `ERROR_SUCCESS_REBOOT_INITIATED`.
+const REBOOT_REQUIRED: u32 = 3010;
+const REBOOT_INITIATED: u32 = 1641;
 
-/// What has to follow an action.
+/// The follow-up that an action requires.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Next {
-    /// Nothing.
     Nothing,
-    /// A reboot of the host.
     Reboot {
-        /// When it was booted before.
+        /// The boot time before the reboot.
         booted: Boot,
-        /// Whether the reboot has begun.
+        /// Whether the host is already rebooting.
         has_begun: bool,
     },
 }
 
-/// When a host was booted, in seconds since 1970.
+/// The boot time of a host, as a Unix timestamp.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Boot(i64);
 
 impl Boot {
-    /// Reads the last line that tells it.
+    /// Parses the last `booted <seconds>` line in `text`.
     pub fn read(text: &str) -> Option<Self> {
         let mut lines = text.lines().rev();
-        let told = lines.find_map(|line| line.trim().strip_prefix("booted "))?;
-        told.parse().ok().map(Self)
+        let seconds = lines.find_map(|line| line.trim().strip_prefix("booted "))?;
+        seconds.parse().ok().map(Self)
     }
 
-    /// Returns whether the host has rebooted since another answer. Windows computes the time from its clock, which may
-    /// have been set in the meantime.
+    /// Returns whether the host has rebooted since `before`. Small differences are ignored, because
+    /// Windows derives the boot time from its clock, which may have been adjusted.
     pub fn is_after(self, before: Self) -> bool {
         self.0 - before.0 > 30
     }
 }
 
-/// Performs an action as root, and returns what has to follow.
+/// Executes an action as root, and returns the required follow-up.
 ///
 /// # Errors
 ///
-/// Fails where the host does; the action can be repeated.
+/// Fails if the operation fails on the host. The action is safe to retry.
 pub async fn carry_out(host: &Host, action: &Action) -> Result<Next, ActionError> {
     let result = match action {
         Action::Write {
@@ -144,19 +140,19 @@ pub async fn carry_out(host: &Host, action: &Action) -> Result<Next, ActionError
         })
 }
 
-/// Runs a command that may end with a status that asks for a reboot, and returns what has to follow.
+/// Runs a command whose exit status may request a reboot, and returns the required follow-up.
 ///
 /// # Errors
 ///
-/// Fails where the host does, and where it ends with another status.
+/// Fails if the command cannot be run, or exits with any other nonzero status.
 pub async fn run(host: &Host, command: &Command) -> Result<Next, CommandError> {
     let output = host.run_unchecked(command.clone()).await?;
     let booted = Boot::read(&output.stdout_text());
     match (output.status.code(), booted) {
         (Some(0), _) => Ok(Next::Nothing),
-        (Some(status @ (REBOOT_IS_NEEDED | REBOOT_HAS_BEGUN)), Some(booted)) => Ok(Next::Reboot {
+        (Some(status @ (REBOOT_REQUIRED | REBOOT_INITIATED)), Some(booted)) => Ok(Next::Reboot {
             booted,
-            has_begun: status == REBOOT_HAS_BEGUN,
+            has_begun: status == REBOOT_INITIATED,
         }),
         _ => Err(CommandError::Exited {
             command: command.to_string(),
@@ -171,7 +167,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_clock_that_was_set_is_no_reboot() {
+    fn a_clock_adjustment_is_not_a_reboot() {
         let before = Boot::read("Installed Docker 25.0.14\r\nbooted 1795000000\r\n").unwrap();
 
         for (now, is_reboot) in [

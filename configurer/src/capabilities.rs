@@ -1,13 +1,13 @@
-//! What launchpad can do on each platform, and what users type there.
+//! The features that launchpad supports on each platform, and the commands that hints suggest.
 //!
-//! Unlike a [`Platform`](crate::Platform), this is also known for releases that are not supported.
+//! Unlike a [`Platform`](crate::Platform), capabilities are also available for unsupported
+//! releases.
 
 use crate::paths::{self, Paths};
 
-/// The properties of a platform that phases base decisions and hints on.
+/// Platform properties that phases use for decisions and hints.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Capabilities {
-    /// Where files are.
     pub paths: &'static Paths,
     /// Whether the vendor's installer script installs the engine, instead of a package manager.
     pub uses_installer: bool,
@@ -17,7 +17,7 @@ pub struct Capabilities {
     pub tests_ports: bool,
     /// Whether the host can copy images from and to other hosts.
     pub shares_images: bool,
-    /// Whether the login user may lack access to the socket of the engine.
+    /// Whether the login user may lack access to the engine's socket.
     pub restricts_engine_socket: bool,
     /// The command that renames the host.
     pub rename_command: &'static str,
@@ -39,11 +39,11 @@ pub(crate) const LINUX: Capabilities = Capabilities {
 pub(crate) const WINDOWS: Capabilities = Capabilities {
     paths: &paths::WINDOWS,
     uses_installer: true,
-    // The installer enables a feature of the system, which becomes active with a reboot.
+    // The installer enables a Windows feature that requires a reboot.
     install_reboots: true,
-    // The installer of the engine opens them.
+    // The engine's installer opens the ports.
     tests_ports: false,
-    // Copies use programs of Linux.
+    // Copying requires Linux tools.
     shares_images: false,
     restricts_engine_socket: false,
     rename_command: "Rename-Computer -Restart -NewName …",

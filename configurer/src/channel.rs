@@ -1,4 +1,4 @@
-//! What a channel of the engine's repository has for a kind of host, as its server tells it.
+//! Queries the repository server for the engine versions in a channel.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,22 +10,22 @@ use crate::proxy;
 use crate::repository::Repository;
 use crate::sources::answers;
 
-/// Reads the list of packages; its arguments and what it prints are described at its top.
+/// Downloads the package index. The script's header documents its arguments and output.
 const READ: &str = include_str!("scripts/read_channel.sh");
 
-/// What a channel has for a kind of host.
+/// The availability of a channel for one kind of host.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Offer {
-    /// The address at which its list of packages would be, if the server has none.
+    /// The expected URL of the package index, if the server has no index for the channel.
     pub missing: Option<String>,
-    /// The version of its newest engine, if the list could be read.
+    /// The newest engine version, if the index was readable.
     pub newest: Option<String>,
 }
 
 pub(crate) fn read(
     manager: Manager,
     repository: &Repository,
-    patience: Duration,
+    connect_timeout: Duration,
     environment: &BTreeMap<String, String>,
 ) -> Command {
     let kind = match manager {
@@ -33,7 +33,7 @@ pub(crate) fn read(
         Manager::Dnf | Manager::Zypper => "rpm",
     };
     let command = Command::script(READ, Effect::Read)
-        .args([kind, &patience.as_secs().to_string()])
+        .args([kind, &connect_timeout.as_secs().to_string()])
         .args(&repository.list_urls)
         .title("read the versions in the channel of the engine")
         .timeout(Duration::from_secs(180))
@@ -42,13 +42,13 @@ pub(crate) fn read(
 }
 
 impl Repository {
-    /// Reads what [`Platform::read_channel`](crate::Platform::read_channel) has printed. Nothing where the
-    /// host could not ask: another one may.
+    /// Parses the output of [`read_channel`](crate::Platform::read_channel). Returns
+    /// `None` if the request failed; another host may still succeed.
     pub fn offer(&self, text: &str) -> Option<Offer> {
         let answers = answers(text);
         let status = |url: &String| answers.get(url.as_str()).copied();
         let newest = newest(text.lines().filter_map(|line| line.strip_prefix("engine ")));
-        // Servers that hide what there is say 403.
+        // Servers that hide their directory contents return 403 for missing files.
         let is_missing = |url: &String| matches!(status(url), Some(("0", "403" | "404" | "410")));
         if self.list_urls.iter().all(is_missing) {
             let missing = self.list_urls.first().cloned();
@@ -63,8 +63,8 @@ impl Repository {
     }
 }
 
-/// Returns the newest version (`25.0.14`) of those of packages (`5:25.0.14-1~ubuntu-jammy`), without what is not
-/// released yet (`5:29.0.0~rc.1-1`).
+/// Returns the newest engine version (`25.0.14`) among package versions
+/// (`5:25.0.14-1~ubuntu-jammy`). Pre-releases (`5:29.0.0~rc.1-1`) are ignored.
 fn newest<'a>(versions: impl Iterator<Item = &'a str>) -> Option<String> {
     let released = versions.filter_map(|text| {
         let (_, version) = text.split_once(':').unwrap_or(("", text));
@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn the_newest_engine_is_the_highest_that_was_released() {
+    fn the_newest_version_ignores_pre_releases() {
         for (versions, expected) in [
             (
                 &["5:25.0.8-1~ubuntu-jammy", "5:25.0.14-1~ubuntu-jammy"][..],
@@ -117,10 +117,10 @@ mod tests {
     }
 
     #[test]
-    fn a_channel_is_missing_where_the_server_has_no_list_of_it() {
+    fn a_channel_without_a_package_index_is_missing() {
         let repository = apt();
         let list = repository.list_urls[0].clone();
-        let said = |statuses: [&str; 3]| {
+        let output = |statuses: [&str; 3]| {
             let lines = repository.list_urls.iter().zip(statuses);
             lines
                 .map(|(url, status)| format!("{url} {status}\n"))
@@ -128,15 +128,15 @@ mod tests {
         };
 
         let none = repository
-            .offer(&said(["0 404", "0 404", "0 410"]))
+            .offer(&output(["0 404", "0 404", "0 410"]))
             .unwrap();
         assert_eq!(none.missing, Some(list.clone()));
-        let there = repository.offer(&(said(["0 404", "0 200", ""]) + "engine 5:25.0.14-1\n"));
+        let there = repository.offer(&(output(["0 404", "0 200", ""]) + "engine 5:25.0.14-1\n"));
         assert_eq!(there.unwrap().newest.as_deref(), Some("25.0.14"));
         for other in [
             String::new(),
-            said(["0 503", "", ""]),
-            said(["28 curl: (28) timed out 000", "0 404", "0 404"]),
+            output(["0 503", "", ""]),
+            output(["28 curl: (28) timed out 000", "0 404", "0 404"]),
         ] {
             assert_eq!(repository.offer(&other), None, "{other}");
         }

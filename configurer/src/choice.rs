@@ -1,4 +1,4 @@
-//! Chooses the platform of a host. No other place does.
+//! Selects the platform of a host. This is the only place that does so.
 
 use rig::os::OsRelease;
 
@@ -8,14 +8,14 @@ use crate::linux::Linux;
 use crate::platform::Platform;
 use crate::windows::{self, Windows};
 
-/// What a host says of its system.
+/// The discovered facts that determine the platform.
 #[derive(Debug, Clone, Copy)]
 pub struct System<'a> {
-    /// The text of os-release.
+    /// The content of os-release.
     pub os_release: &'a str,
-    /// The architecture, as `uname -m` names it.
+    /// The output of `uname -m`.
     pub architecture: &'a str,
-    /// Whether it is a container itself.
+    /// Whether the host itself is a container.
     pub is_container: bool,
 }
 
@@ -31,7 +31,7 @@ pub fn capabilities(os_id: &str) -> &'static Capabilities {
 ///
 /// # Errors
 ///
-/// Fails where the engine is not made for the system or its processor.
+/// Fails if the operating system or the architecture is not supported.
 pub fn platform(system: System<'_>) -> Result<Box<dyn Platform>, Unsupported> {
     let release = OsRelease::parse(system.os_release);
     if release.id == windows::ID {

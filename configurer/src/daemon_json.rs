@@ -1,53 +1,45 @@
 //! The engine's configuration file, `/etc/docker/daemon.json`.
 //!
-//! What the configuration says wins; keys that an administrator has added stay; keys that were
-//! ours and are wanted no more go. Files are compared as JSON, so that other spacing is no change.
+//! Configured keys override the file. Keys that an administrator added are kept, and owned keys
+//! that are no longer configured are removed. Files are compared as JSON, ignoring formatting.
 
 use serde_json::{Map, Value};
 
 use crate::owned::{Owned, hash};
 
-/// A configuration that says nothing. The file stays, so that a change of it can be told from the time of its
-/// last write until the engine has been restarted.
+/// An empty configuration. The file is kept, because its modification time shows whether the
+/// engine still needs a restart.
 const EMPTY: &str = "{}\n";
 
-/// What a change of the file leads to.
+/// A planned change to the file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Edit {
-    /// The new text.
+    /// The new content.
     pub text: String,
-    /// Keys that are set.
+    /// Keys that are added or changed.
     pub set: Vec<String>,
-    /// Keys that were ours and are wanted no more.
+    /// Owned keys that are no longer configured.
     pub unset: Vec<String>,
 }
 
-/// Why the file cannot be changed.
 #[derive(Debug, thiserror::Error)]
 pub enum DaemonJsonError {
-    /// It is not JSON.
     #[error("{path} is not JSON")]
     NotJson {
-        /// Where the file is.
         path: String,
-        /// What is wrong.
         #[source]
         source: serde_json::Error,
     },
-    /// It is something else than an object.
     #[error("{path} is not a JSON object")]
-    NotAnObject {
-        /// Where the file is.
-        path: String,
-    },
+    NotAnObject { path: String },
 }
 
-/// Returns what the file at `path` lacks of `wanted`; `None` where it is as it should be. `owned` becomes
-/// what is ours afterwards.
+/// Plans the edit that applies `wanted` to the file at `path`, and updates `owned`. Returns `None`
+/// if the file is up to date.
 ///
 /// # Errors
 ///
-/// Fails where the file cannot be read as JSON: it is not ours to throw away.
+/// Fails if the file is not a JSON object, because overwriting it would lose the user's content.
 pub fn plan(
     path: &str,
     text: Option<&str>,
@@ -89,30 +81,30 @@ pub fn plan(
     }
     let text = match file.is_empty() {
         true => EMPTY.to_owned(),
-        // A map of JSON values always has a JSON form.
+        // Serializing a map of JSON values cannot fail.
         false => serde_json::to_string_pretty(&Value::Object(file)).unwrap_or_default() + "\n",
     };
-    // By this the engine is known to need a restart until it has had one.
+    // The hash lets later runs detect that the engine has not been restarted since this write.
     owned.files.insert(path.to_owned(), hash(&text));
     Ok(Some(Edit { text, set, unset }))
 }
 
 impl Owned {
-    /// Forgets the settings of the engine, which were removed.
+    /// Drops the engine's settings from the record after the file was removed.
     pub fn forget_settings(&mut self, path: &str) {
         self.daemon_json.clear();
         self.files.remove(path);
     }
 }
 
-/// Returns where the engine keeps its data, if the text of the file says so.
+/// Returns the `data-root` setting in `text`, if present.
 pub fn data_root(text: &str) -> Option<String> {
     let settings: Value = serde_json::from_str(text).ok()?;
     let path = settings.get("data-root")?.as_str()?;
     Some(path.to_owned())
 }
 
-/// Hashes a value, whatever the order of its keys: `serde_json` keeps them sorted.
+/// Hashes a value. Key order does not matter, because `serde_json` sorts keys.
 fn hash_of(value: &Value) -> String {
     hash(&value.to_string())
 }
@@ -133,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_of_the_administrator_stay_and_ours_win() {
+    fn overrides_configured_keys_and_keeps_other_keys() {
         let mut owned = Owned::default();
         let wanted = object(json!({"debug": true, "log-opts": {"max-size": "10m"}}));
         let edit = plan(
@@ -154,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn other_spacing_and_order_are_no_change() {
+    fn ignores_whitespace_and_key_order() {
         let wanted = object(json!({"a": 1, "b": {"c": [1, 2], "d": null}}));
         let text = "{ \"b\": {\"d\":null, \"c\": [1,2]},\n \"a\": 1 }";
 
@@ -165,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_that_was_ours_goes_and_an_empty_file_stays() {
+    fn removes_an_owned_key_and_keeps_the_empty_file() {
         let mut owned = Owned::default();
         let edit = plan(PATH, None, &object(json!({"debug": true})), &mut owned)
             .unwrap()
@@ -180,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_that_somebody_has_changed_since_stays() {
+    fn keeps_an_owned_key_that_was_modified() {
         let mut owned = Owned::default();
         owned.daemon_json.insert("debug".to_owned(), hash("true"));
 
@@ -191,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_is_not_json_is_not_thrown_away() {
+    fn rejects_a_file_that_is_not_a_json_object() {
         assert!(plan(PATH, Some("{,}"), &Map::new(), &mut Owned::default()).is_err());
         assert!(plan(PATH, Some("[]"), &Map::new(), &mut Owned::default()).is_err());
     }

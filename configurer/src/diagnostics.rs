@@ -1,4 +1,4 @@
-//! What a host shows of itself when something is wrong: its engine, containers, logs, disks and memory.
+//! Collects diagnostics from a host: engine, containers, logs, disks and memory.
 
 use std::time::Duration;
 
@@ -6,37 +6,36 @@ use rig::{Command, Effect};
 
 const SHOW: &str = include_str!("scripts/show_state.sh");
 
-/// How long a host may take: each of its parts has a limit of its own.
-const LIMIT: Duration = Duration::from_secs(600);
+/// Timeout for the whole script. Each section also has its own timeout.
+const TIMEOUT: Duration = Duration::from_secs(600);
 
 pub(crate) fn show(mark: &str, lines: u32) -> Command {
     Command::script(SHOW, Effect::Read)
         .arg(mark)
         .arg(lines.to_string())
         .title("collect logs and the state of the engine")
-        .timeout(LIMIT)
+        .timeout(TIMEOUT)
         .sensitive_output()
         .elevated()
 }
 
-/// Takes what a host has printed, line by line, and returns each part when it is whole.
+/// Splits the output of a host into named parts, line by line.
 #[derive(Debug, Default)]
 pub struct Parts {
     name: Option<String>,
     text: String,
 }
 
-/// A part of what a host has printed.
+/// One section of the output.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Part {
-    /// Its name, a relative path: `engine.txt`, `containers/ucp-proxy.log`.
+    /// A relative path, such as `engine.txt` or `containers/ucp-proxy.log`.
     pub name: String,
-    /// Its text.
     pub text: String,
 }
 
 impl Parts {
-    /// Takes a line; returns the part that it ends.
+    /// Consumes a line. Returns the previous part if the line starts a new one.
     pub fn take(&mut self, mark: &str, line: &str) -> Option<Part> {
         let name = line
             .strip_prefix(mark)
@@ -49,23 +48,23 @@ impl Parts {
             return None;
         };
         let ended = self.end();
-        self.name = Some(plain_path(name));
+        self.name = Some(safe_path(name));
         ended
     }
 
-    /// Returns the last part.
+    /// Finishes and returns the current part.
     pub fn end(&mut self) -> Option<Part> {
         let text = std::mem::take(&mut self.text);
         let name = self.name.take()?;
-        // The empty line belongs to the next mark: it ends a line that was cut.
+        // The script prints a newline before each mark, to terminate a truncated line.
         let is_padded = text == "\n" || text.ends_with("\n\n");
         let text = text[..text.len() - usize::from(is_padded)].to_owned();
         Some(Part { name, text })
     }
 }
 
-/// Returns a name as a safe path: the user who starts a container chooses its name.
-fn plain_path(name: &str) -> String {
+/// Converts a name to a safe relative path. Container names are untrusted input.
+fn safe_path(name: &str) -> String {
     let is_plain = |char: char| char.is_ascii_alphanumeric() || matches!(char, '-' | '_' | '.');
     let parts = name
         .split('/')
@@ -79,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn parts_are_taken_apart_and_stay_in_their_place() {
+    fn splits_output_into_parts_with_safe_paths() {
         let printed = "a greeting\n\nm system.txt\nLinux\n\nup 3 days\n\nm containers/../../etc/x y.log\nlast";
         let mut parts = Parts::default();
 

@@ -1,52 +1,48 @@
-//! Commands for the engine of a Linux host, through its client or its socket.
+//! Registry, image and swarm commands for Linux hosts, using the Docker client or socket.
 //!
-//! Logins of a run to registries are in a directory of their own: the administrator's stay as they are.
+//! Each run stores its registry logins in a separate directory, so that the administrator's logins
+//! are not modified.
 
 use std::time::Duration;
 
 use rig::{Command, Effect};
 use secrecy::SecretString;
 
-/// $1 directory of the login, $2 user, $3 registry or nothing; the password comes on stdin.
+/// Arguments: login directory, user, registry (may be empty). Reads the password from stdin.
 const LOG_IN: &str = include_str!("scripts/log_in_to_registry.sh");
 
-/// $1 directory of the login or nothing, $2.. images. Pulls what is not there, five at a time; a
-/// registry that is slow or limits the rate is asked again with a growing pause, one that refuses
-/// is not.
+/// Pulls missing images, five at a time. Retries with backoff if the registry is slow or
+/// rate-limited, but not if it rejects the request. Arguments: login directory (may be empty),
+/// images.
 const PULL: &str = include_str!("scripts/pull_images.sh");
 
-/// $1.. pairs of image and further name.
+/// Arguments: pairs of an image and its new name.
 const TAG: &str = include_str!("scripts/tag_images.sh");
 
-/// Joins a swarm: the request comes on stdin, so that the token is in no process list. The
-/// engine's client takes it only as an argument.
+/// Reads the join request from stdin to keep the token out of the process list. The Docker client
+/// accepts the token only as an argument.
 const JOIN: &str = include_str!("scripts/join_swarm.sh");
 
-/// Leaves; a node that has left already is well.
+/// Also succeeds if the node has already left.
 const LEAVE: &str = include_str!("scripts/leave_swarm.sh");
 
-/// Prints state, node id and cluster id of the local node, whether it is a manager, and what is wrong.
 const MEMBERSHIP: &str = include_str!("scripts/read_membership.sh");
 
-/// Removes the containers and volumes of MKE on one host, again and again while agents that are
-/// just being stopped make new ones.
+/// Repeats the removal, because MKE agents can create new containers while they are stopping.
 const REMOVE_MKE: &str = include_str!("scripts/remove_mke_containers.sh");
 
-/// Removes the containers and volumes of MSR on one host.
 const REMOVE_MSR: &str = include_str!("scripts/remove_msr_containers.sh");
 
-/// Credentials of one registry.
+/// Credentials for one registry.
 #[derive(Debug, Clone)]
 pub struct RegistryLogin {
-    /// The registry, as `docker login` takes it; empty for Docker Hub.
+    /// The server argument of `docker login`; empty for Docker Hub.
     pub server: String,
-    /// The user.
     pub username: String,
-    /// The password.
     pub password: SecretString,
 }
 
-/// Returns the directory of a run's logins. It is gone after a reboot.
+/// Returns the directory for a run's logins. It does not survive a reboot.
 fn login_directory(run: &str) -> String {
     format!("/run/launchpad/docker-config-{run}")
 }
@@ -69,25 +65,26 @@ pub(crate) fn log_out(run: &str) -> Command {
         .elevated()
 }
 
-/// Returns what [`Platform::pull`](crate::Platform::pull) does on Linux: managers have nothing else.
+/// The Linux version of [`pull`](crate::Platform::pull), for use on managers, which
+/// always run Linux.
 pub fn pull(login_of: Option<&str>, images: &[String]) -> Command {
     let command = Command::script(PULL, Effect::Change)
         .arg(login_of.map(login_directory).unwrap_or_default())
         .args(images.iter().cloned())
         .title(format!("docker pull of {} images", images.len()));
-    // The login belongs to root; without one the rights of the engine's socket will do.
+    // Only root can read the login. Without a login, access to the engine's socket is sufficient.
     match login_of {
         Some(_) => command.elevated(),
         None => command.docker(),
     }
 }
 
-/// Tests whether the login user may use the engine without becoming root.
+/// Tests whether the login user can use the engine without root privileges.
 pub fn test_access() -> Command {
     Command::new("test", Effect::Read).args(["-w", "/var/run/docker.sock"])
 }
 
-/// Prints the names of all images with their ids: `<name> sha256:<id>`.
+/// Prints the name and id of every image: `<name> sha256:<id>`.
 pub fn list_images() -> Command {
     let format = "{{.Repository}}:{{.Tag}} {{.ID}}";
     Command::new("docker", Effect::Read)
@@ -97,12 +94,12 @@ pub fn list_images() -> Command {
         .docker()
 }
 
-/// Loads the archive of images that comes as its input.
+/// Loads an image archive from stdin.
 pub fn load_images() -> Command {
     Command::new("docker", Effect::Change).arg("load").docker()
 }
 
-/// Prints an archive of images.
+/// Writes an image archive to stdout.
 pub fn save_images(images: &[String]) -> Command {
     Command::new("docker", Effect::Read)
         .arg("save")
@@ -111,7 +108,7 @@ pub fn save_images(images: &[String]) -> Command {
         .docker()
 }
 
-/// Removes images by their names; one that something uses stays.
+/// Removes images by name. Images that are in use are kept.
 pub fn remove_images(images: &[String]) -> Command {
     Command::new("docker", Effect::Change)
         .args(["image", "rm"])
@@ -133,7 +130,7 @@ pub(crate) fn join_swarm(request: String) -> Command {
     Command::script(JOIN, Effect::Change)
         .stdin(request)
         .title("join the swarm")
-        // The engine gives up after 20 s, and goes on in the background.
+        // The request times out after 20 s, but the engine keeps joining in the background.
         .timeout(Duration::from_secs(120))
         .docker()
 }
@@ -173,16 +170,16 @@ mod tests {
 
     use super::*;
 
-    /// An engine that writes down which images are pulled, and has none.
+    /// A fake `docker` that has no images, and logs and fails every pull.
     const ENGINE: &str = "#!/bin/sh\n[ \"$1\" = pull ] || exit 1\necho \"$2\" >> \"$0.pulls\"\n\
                           cat \"$0.said\" >&2\nexit 1\n";
 
     #[test]
-    fn an_image_that_is_not_there_is_asked_for_once() {
+    fn does_not_retry_the_pull_of_an_unknown_image() {
         let image = "registry.lab/mke/ucp:3.8.8";
         for said in [
             format!("manifest for {image} not found: manifest unknown: manifest unknown"),
-            // With the image store of containerd.
+            // The message from the containerd image store.
             format!("failed to resolve reference \"{image}\": {image}: not found"),
         ] {
             let directory = tempfile::tempdir().unwrap();

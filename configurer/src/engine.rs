@@ -1,11 +1,11 @@
-//! An engine that is installed on a Linux host: its settings are checked, and it is restarted.
+//! Validates the settings of the engine on a Linux host, and restarts the engine.
 
 use std::time::Duration;
 
 use rig::{Command, Effect};
 use secrecy::SecretString;
 
-/// Lets the engine check settings, which come on stdin.
+/// Reads the settings from stdin.
 const CHECK_SETTINGS: &str = include_str!("scripts/check_daemon_json.sh");
 
 const RESTART: &str = include_str!("scripts/restart_engine.sh");
@@ -30,17 +30,15 @@ pub(crate) fn versions() -> Command {
 pub(crate) fn restart() -> Command {
     Command::script(RESTART, Effect::Change)
         .title("restart the engine")
-        // Nested containers that ignore SIGTERM hold it up by 10 s each.
+        // Each nested container that ignores SIGTERM delays the restart by 10 s.
         .timeout(Duration::from_secs(300))
         .elevated()
 }
 
-/// Returns what to do about an engine that does not start for another reason than its settings, from
-/// what was printed about it.
-pub(crate) fn restart_hint(said: &str) -> Option<&'static str> {
-    if said.contains("the host is shutting down") {
+pub(crate) fn restart_hint(output: &str) -> Option<&'static str> {
+    if output.contains("the host is shutting down") {
         Some("wait until the host is back, then run again")
-    } else if said.contains(" is masked") {
+    } else if output.contains(" is masked") {
         Some("run `systemctl unmask docker.service` on the host, then run again")
     } else {
         None
@@ -52,8 +50,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_hint_follows_from_what_was_printed() {
-        // Printed by systemd 252 and the script.
+    fn the_restart_hint_depends_on_the_output() {
+        // Output of systemd 252 and the restart script.
         let masked = "Failed to enable unit: Unit file /etc/systemd/system/docker.service is \
                       masked.\n";
         let broken = "dockerd[2710]: unable to configure the Docker daemon with file\n";

@@ -1,4 +1,4 @@
-//! Lines of /etc/environment: `KEY=value`, unquoted, as `pam_env(8)` reads them.
+//! Edits `/etc/environment`: unquoted `KEY=value` lines in the format of `pam_env(8)`.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -10,23 +10,22 @@ use crate::action::Action;
 use crate::family::Selection;
 use crate::owned::hash;
 
-/// Where the file is.
 pub(crate) const PATH: &str = "/etc/environment";
 
-/// What a change of the file leads to.
+/// A planned change to the environment.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Edit {
-    /// The new text.
+    /// The new content.
     pub text: String,
-    /// Variables that are set.
+    /// Variables that are added or changed.
     pub set: Vec<String>,
-    /// Variables that were ours and are wanted no more.
+    /// Owned variables that are no longer configured.
     pub unset: Vec<String>,
 }
 
 impl fmt::Debug for Edit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // Values may hold passwords.
+        // Values may contain passwords.
         f.debug_struct("Edit")
             .field("set", &self.set)
             .field("unset", &self.unset)
@@ -34,36 +33,20 @@ impl fmt::Debug for Edit {
     }
 }
 
-/// Why variables cannot be written.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum EnvironmentError {
-    /// The name is none that a shell takes.
     #[error("`{name}` is not a valid name of an environment variable")]
-    Name {
-        /// The name.
-        name: String,
-    },
-    /// The value cannot stand on one line.
+    Name { name: String },
     #[error("the value of the environment variable `{name}` has more than one line")]
-    Lines {
-        /// The name.
-        name: String,
-    },
-    /// `pam_env` takes the rest of the line for a comment, with and without quotes.
+    Lines { name: String },
+    /// `pam_env` treats `#` as the start of a comment, even inside quotes.
     #[error(
         "the value of the environment variable `{name}` contains a `#`, which starts a comment in /etc/environment"
     )]
-    Comment {
-        /// The name.
-        name: String,
-    },
+    Comment { name: String },
 }
 
-/// Judges names and values.
-///
-/// # Errors
-///
-/// Fails at the first variable that cannot be written.
+/// Checks that all variables can be written to the file, and returns the first error.
 pub fn check<'a>(
     wanted: impl IntoIterator<Item = (&'a str, &'a str)>,
 ) -> Result<(), EnvironmentError> {
@@ -83,19 +66,18 @@ pub fn check<'a>(
     Ok(())
 }
 
-/// A line that a login reads only in part.
+/// A line that is truncated at login.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CutLine {
     /// The name of the variable.
     pub name: String,
-    /// How many bytes the line has.
+    /// The length of the line, in bytes.
     pub length: usize,
-    /// How many of them are read.
+    /// The number of bytes that `pam_env` reads.
     pub read: usize,
 }
 
-/// Returns the lines of `wanted` that logins on a host read only in part: `pam_env` reads 1023 bytes up to
-/// Linux-PAM 1.3, and 8191 since.
+/// `pam_env` reads 1023 bytes of a line up to Linux-PAM 1.3, and 8191 bytes in later versions.
 pub(crate) fn cut_lines(wanted: &BTreeMap<String, String>, selection: &Selection) -> Vec<CutLine> {
     let release = selection.release.parse().unwrap_or(u32::MAX);
     let is_old = release <= selection.row.last_with_short_lines;
@@ -108,8 +90,8 @@ pub(crate) fn cut_lines(wanted: &BTreeMap<String, String>, selection: &Selection
     lines.filter(|line| line.length > read).collect()
 }
 
-/// Returns what the text lacks of `wanted`, and what of it is ours and wanted no more; `None`
-/// where it is as it should be. `owned` becomes what is ours afterwards.
+/// Plans the edit that sets the variables in `wanted` and unsets all other owned variables, and
+/// updates `owned`. Returns `None` if `text` is up to date.
 pub fn plan(
     text: Option<&str>,
     wanted: &BTreeMap<String, String>,
@@ -137,7 +119,7 @@ pub fn plan(
             .iter()
             .filter_map(|line| value_of(line, name))
             .collect();
-        // The last line of a name counts.
+        // If a variable is set more than once, the last line wins.
         if values.last() == Some(&value.as_str()) {
             continue;
         }
@@ -161,8 +143,9 @@ pub fn plan(
     Some(Edit { text, set, unset })
 }
 
-/// Returns the line of a variable. A value that begins with a quote is quoted once more, as `pam_env`
-/// takes one pair of quotes off; so is one with a backslash at its end, which would join the next line.
+/// Formats the line for a variable. A value that starts with a quote is quoted, because `pam_env`
+/// strips one pair of quotes. So is a value with a trailing backslash, which would continue the
+/// line.
 fn line(name: &str, value: &str) -> String {
     if value.starts_with(['"', '\'']) || value.ends_with('\\') || value != value.trim() {
         format!("{name}=\"{value}\"")
@@ -171,9 +154,9 @@ fn line(name: &str, value: &str) -> String {
     }
 }
 
-/// Returns variables of a host as the text of such a file.
+/// Formats variables in the syntax of `/etc/environment`.
 pub fn to_text<'v>(variables: impl IntoIterator<Item = (&'v str, &'v str)>) -> String {
-    // What does not fit on a line is none of ours.
+    // Launchpad never sets multi-line values, so they can be skipped.
     let variables = variables.into_iter();
     let lines = variables.filter(|(_, value)| !value.contains(['\n', '\r']));
     lines
@@ -181,13 +164,12 @@ pub fn to_text<'v>(variables: impl IntoIterator<Item = (&'v str, &'v str)>) -> S
         .collect()
 }
 
-/// Returns the value that a text has for a variable.
+/// Returns the value of the variable `name` in `text`.
 pub(crate) fn value_in<'t>(text: &'t str, name: &str) -> &'t str {
     let mut values = text.lines().filter_map(|line| value_of(line, name));
     values.next_back().unwrap_or_default()
 }
 
-/// Returns what gives the file its new text.
 pub(crate) fn write(edit: &Edit) -> Action {
     Action::Write {
         path: PATH.to_owned(),
@@ -223,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn sets_what_is_missing_and_replaces_what_differs() {
+    fn adds_missing_variables_and_replaces_changed_values() {
         let mut owned = BTreeMap::new();
         let edit = plan(
             Some("A=1\nPATH=\"/bin\"\n"),
@@ -236,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_that_is_there_already_is_not_ours() {
+    fn a_preexisting_value_is_not_owned() {
         let mut owned = BTreeMap::new();
 
         assert_eq!(
@@ -247,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn removes_only_what_is_ours_and_unchanged() {
+    fn removes_only_owned_unmodified_variables() {
         let mut owned = map(&[("A", &hash("1")), ("B", &hash("1"))]);
         let edit = plan(Some("A=1\nB=changed\n"), &BTreeMap::new(), &mut owned).unwrap();
 
@@ -259,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn refuses_what_cannot_be_written() {
+    fn rejects_invalid_names_and_values() {
         assert!(check([("A_1", "x")]).is_ok());
         assert!(check([("1A", "x")]).is_err());
         assert!(check([("A", "x\ny")]).is_err());
@@ -267,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn long_lines_are_cut_by_older_systems() {
+    fn older_releases_truncate_long_lines() {
         let wanted = map(&[("A", &"1,".repeat(600)), ("B", "x")]);
         let cut = |id: &str, version: &str| {
             let system = format!("ID={id}\nVERSION_ID=\"{version}\"\nVERSION_CODENAME=x\n");
@@ -284,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn a_backslash_at_the_end_does_not_join_the_next_line() {
+    fn quotes_a_value_with_a_trailing_backslash() {
         let edit = plan(None, &map(&[("A", "x\\")]), &mut BTreeMap::new());
 
         assert_eq!(edit.unwrap().text, "A=\"x\\\"\n");
@@ -292,7 +274,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn twice_is_once_and_undoing_restores(
+        fn edits_are_idempotent_and_reversible(
             text in "([A-C]=[a-z \"']{0,6}\n){0,4}",
             value in "[a-z\"' =]{0,8}",
         ) {

@@ -1,93 +1,88 @@
-//! The table of operating systems, and how a host finds its row.
+//! The table of Linux distributions, and the lookup of a host's row.
 //!
-//! A new release of a known family needs no change here: it works, with a warning that says that
-//! nobody has tried it. Sources: the compatibility matrix of MKE 3.8 and MCR 25.0.
+//! A new release of a known distribution works without a change here, with a warning that it is
+//! untested. Source: the compatibility matrix of MKE 3.8 and MCR 25.0.
 
 use rig::os::OsRelease;
 use rig::packages::Manager;
 
 use Needed::{ForEngine, ForRepository};
 
-/// One row: a family of systems.
+/// One distribution.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Row {
-    /// `ID` of os-release.
+    /// The `ID` in os-release.
     pub id: &'static str,
-    /// What people call it.
+    /// The display name.
     pub name: &'static str,
-    /// Releases that are known to work: what `VERSION_ID` is, or begins with before a dot. Empty:
-    /// any.
+    /// Releases that are known to work. Each matches `VERSION_ID` exactly or up to a dot.
     pub releases: &'static [&'static str],
-    /// The package manager.
     pub manager: Manager,
-    /// Directory of the system in the package repository.
+    /// The distribution's directory in the package repository.
     pub directory: &'static str,
-    /// Packages that the engine, MKE or launchpad need besides those of the engine.
+    /// Additional packages that the engine, MKE or launchpad requires.
     pub prerequisites: &'static [Prerequisite],
-    /// Releases that few channels have packages for.
-    pub newcomers: &'static [Newcomer],
-    /// What has to be done before the engine can be installed.
-    pub(crate) before_install: &'static [Extra],
-    /// Packages for which the package manager refuses to install the engine.
+    /// Releases for which few channels have packages.
+    pub new_releases: &'static [NewRelease],
+    /// Scripts that run before the engine is installed.
+    pub(crate) before_install: &'static [ExtraScript],
+    /// Packages that prevent the installation of the engine.
     pub(crate) conflicts: &'static [Conflict],
-    /// The last major version whose logins read only the beginning of a long line of /etc/environment:
-    /// Linux-PAM 1.3.
+    /// The last major version with Linux-PAM 1.3, which truncates long lines in `/etc/environment`.
     pub(crate) last_with_short_lines: u32,
-    /// How a host gets the package repositories of the system, if it has to be registered for them.
+    /// Instructions for registering the host, if the distribution's repositories require that.
     pub registration: Option<&'static str>,
 }
 
-/// A script that the install of the engine needs on some systems.
+/// An additional installation script that some distributions require.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Extra {
-    /// What it does, as an imperative phrase.
+pub(crate) struct ExtraScript {
+    /// An imperative phrase that describes the script.
     pub(crate) title: &'static str,
-    /// The script.
     pub(crate) script: &'static str,
 }
 
-/// Packages that need one that the engine takes the place of.
+/// Packages that depend on a package that the engine replaces.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Conflict {
-    /// The major version of the system.
+    /// The major version of the distribution.
     pub(crate) release: &'static str,
-    /// What the engine takes the place of.
+    /// The package that the engine replaces.
     pub(crate) replaced: &'static str,
-    /// The packages that need it.
+    /// The packages that depend on `replaced`.
     pub(crate) needed_by: &'static [&'static str],
 }
 
-/// A release that few channels have packages for, as the vendor's tests noted it on 2026-11-03.
+/// A release for which few channels have packages, according to the vendor's tests on 2026-11-03.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Newcomer {
-    /// `VERSION_ID`, or what it begins with before a dot.
+pub struct NewRelease {
+    /// Matches `VERSION_ID` exactly or up to a dot.
     pub release: &'static str,
-    /// What to do where the channel of the configuration has none.
+    /// The hint to show if the configured channel has no packages.
     pub hint: &'static str,
-    /// What else is not as on older releases.
+    /// A warning about other differences from older releases.
     pub warning: Option<&'static str>,
-    /// What the engine needs before it is started.
-    pub(crate) before_start: Option<Extra>,
+    /// A script that runs before the engine first starts.
+    pub(crate) before_start: Option<ExtraScript>,
 }
 
-/// A package that has to be there.
+/// A required package.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Prerequisite {
     /// The package to install.
     pub package: &'static str,
-    /// Packages any of which will do.
+    /// Any of these packages satisfies the requirement.
     pub satisfied_by: &'static [&'static str],
-    /// What cannot be done without it.
     pub needed: Needed,
 }
 
-/// What a package is needed for. Those of the engine come together with it: a package manager takes
-/// seconds for each call.
+/// The purpose of a prerequisite. The engine's prerequisites are installed together with the
+/// engine, because each call of the package manager takes seconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Needed {
     /// To fetch the key of the engine's repository.
     ForRepository,
-    /// To run the engine and what comes after it.
+    /// To run the engine and the products on top of it.
     ForEngine,
 }
 
@@ -105,7 +100,7 @@ const fn package(
 
 const APT: &[Prerequisite] = &[
     package("curl", &["curl"], ForRepository),
-    // The key of the repository is brought into the form that apt reads by gpg.
+    // gpg converts the repository key to the format that apt reads.
     package("gnupg", &["gnupg", "gpg"], ForRepository),
     package("apt-utils", &["apt-utils"], ForEngine),
     package("socat", &["socat"], ForEngine),
@@ -130,34 +125,34 @@ const SLES: &[Prerequisite] = &[
     package("socat", &["socat"], ForEngine),
 ];
 
-/// On AWS the client of Red Hat's update infrastructure has to be current before any package can
-/// be installed; elsewhere nothing happens.
-const RHUI: Extra = Extra {
+/// On AWS, the Red Hat Update Infrastructure client must be up to date before any package can be
+/// installed. The script does nothing on other hosts.
+const RHUI: ExtraScript = ExtraScript {
     title: "bring the RHUI client up to date",
     script: include_str!("scripts/enable_rhui_extras.sh"),
 };
 
-/// SLES has an engine of its own, which is in the way of this one.
-const SLES_DOCKER: Extra = Extra {
+/// SLES ships its own Docker engine, which conflicts with MCR.
+const SLES_DOCKER: ExtraScript = ExtraScript {
     title: "remove the engine of the distribution",
     script: include_str!("scripts/remove_sles_docker.sh"),
 };
 
-/// EL 10 has the modules of iptables (`xt_*`), without which the engine does not start, in a package of
-/// their own. It has to fit the running kernel.
-const KERNEL_MODULES: Extra = Extra {
+/// The engine does not start without the iptables kernel modules (`xt_*`). EL 10 ships them in a
+/// separate package, which must match the running kernel.
+const KERNEL_MODULES: ExtraScript = ExtraScript {
     title: "install the kernel modules of iptables",
     script: include_str!("scripts/install_kernel_modules.sh"),
 };
 
-/// dnf refuses to install the engine beside them. Later releases have `crun` for them.
+/// dnf refuses to install the engine alongside these packages. On later releases they use `crun`.
 const EL_CONFLICTS: &[Conflict] = &[Conflict {
     release: "8",
     replaced: "runc",
     needed_by: &["buildah", "podman"],
 }];
 
-const EL_NEWCOMERS: &[Newcomer] = &[Newcomer {
+const EL_NEW_RELEASES: &[NewRelease] = &[NewRelease {
     release: "10",
     hint: "set `spec.mcr.channel` to `stable-29.2` or newer: older ones have no packages for EL 10",
     warning: Some(
@@ -175,7 +170,7 @@ const fn el(id: &'static str, name: &'static str, directory: &'static str) -> Ro
         manager: Manager::Dnf,
         directory,
         prerequisites: EL,
-        newcomers: EL_NEWCOMERS,
+        new_releases: EL_NEW_RELEASES,
         before_install: &[],
         conflicts: EL_CONFLICTS,
         last_with_short_lines: 8,
@@ -183,7 +178,7 @@ const fn el(id: &'static str, name: &'static str, directory: &'static str) -> Ro
     }
 }
 
-/// The table.
+/// The supported distributions.
 pub const ROWS: &[Row] = &[
     Row {
         id: "ubuntu",
@@ -193,7 +188,7 @@ pub const ROWS: &[Row] = &[
         manager: Manager::Apt,
         directory: "ubuntu",
         prerequisites: APT,
-        newcomers: &[Newcomer {
+        new_releases: &[NewRelease {
             release: "26.04",
             hint: "set `spec.mcr.channel` to `stable-29.8.0` or newer: older ones have no packages for \
                    Ubuntu 26.04",
@@ -222,7 +217,7 @@ pub const ROWS: &[Row] = &[
         manager: Manager::Zypper,
         directory: "sles",
         prerequisites: SLES,
-        newcomers: &[Newcomer {
+        new_releases: &[NewRelease {
             release: "16",
             hint: "use SLES 15: there are packages for SLES 12 and 15 only",
             warning: None,
@@ -235,27 +230,26 @@ pub const ROWS: &[Row] = &[
     },
 ];
 
-/// The row of a host, with what it depends on beside it.
+/// The row that matches a host, with the host's release and architecture.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Selection {
-    /// The row.
     pub row: &'static Row,
-    /// Major version of the system (`9` for 9.4).
+    /// The major version (`9` for 9.4).
     pub release: String,
-    /// Code name of the release (`jammy`); apt only.
+    /// The release codename (`jammy`). Used only with apt.
     pub codename: String,
-    /// Architecture as the package manager names it (`amd64`, `x86_64`).
+    /// The architecture in package names (`amd64`, `x86_64`).
     pub architecture: String,
-    /// Set where nobody has tried this release yet.
+    /// Set if the release is untested or has a known caveat.
     pub warning: Option<String>,
-    /// What to do where a channel has no packages, if it is for this release that most have none.
+    /// The hint for a missing channel, if most channels have no packages for this release.
     pub channel_hint: Option<&'static str>,
-    /// What the engine needs before it is started.
-    pub(crate) before_start: Option<&'static Extra>,
+    /// A script that runs before the engine first starts.
+    pub(crate) before_start: Option<&'static ExtraScript>,
 }
 
 impl Selection {
-    /// Returns what hosts have in common that can install the same packages (`ubuntu-jammy-amd64`).
+    /// Returns an id shared by all hosts that can install the same packages (`ubuntu-jammy-amd64`).
     pub fn system(&self) -> String {
         let release = match self.row.manager {
             Manager::Apt => &self.codename,
@@ -265,42 +259,33 @@ impl Selection {
     }
 }
 
-/// Why a host has no row.
+/// The reason why a host is not supported.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Unsupported {
-    /// The system is in no row.
+    /// The distribution is not in the table.
     #[error("{name} is not supported")]
     System {
-        /// How the system calls itself.
+        /// The `PRETTY_NAME` in os-release.
         name: String,
     },
-    /// The processor is of no kind that the engine is built for.
+    /// The engine is not built for this architecture.
     #[error("the architecture `{architecture}` is not supported")]
     Architecture {
-        /// As `uname -m` names it.
+        /// The output of `uname -m`.
         architecture: String,
     },
-    /// A release of Windows that there are no images of MKE for.
+    /// MKE has no images for this Windows release.
     #[error("{name} (build {build}) is not supported")]
-    Windows {
-        /// How the system calls itself.
-        name: String,
-        /// Its build.
-        build: String,
-    },
-    /// A processor that there are no images of MKE for Windows for.
+    Windows { name: String, build: String },
+    /// MKE has no Windows images for this architecture.
     #[error("Windows on the architecture `{architecture}` is not supported")]
-    WindowsArchitecture {
-        /// The architecture.
-        architecture: String,
-    },
-    /// An apt system that does not tell its code name.
+    WindowsArchitecture { architecture: String },
+    /// The host uses apt, but does not report a release codename.
     #[error("os-release of the host names no VERSION_CODENAME")]
     NoCodename,
 }
 
 impl Unsupported {
-    /// Returns what to do about it.
     pub fn hint(&self) -> String {
         let names: Vec<&str> = ROWS.iter().map(|row| row.name).collect();
         match self {
@@ -317,15 +302,11 @@ impl Unsupported {
     }
 }
 
-/// Finds the row of a host from the text of os-release and the output of `uname -m`.
-///
-/// # Errors
-///
-/// Fails where the engine is not made for the system or its processor.
+/// Finds the row for a host, given the content of os-release and the output of `uname -m`.
 pub(crate) fn select(os_release: &str, architecture: &str) -> Result<Selection, Unsupported> {
     let release = OsRelease::parse(os_release);
     let by_id = |id: &str| ROWS.iter().find(|row| row.id == id);
-    let (row, is_relative) = match by_id(&release.id) {
+    let (row, is_derived) = match by_id(&release.id) {
         Some(row) => (row, false),
         None => match release.id_like.iter().find_map(|id| by_id(id)) {
             Some(row) => (row, true),
@@ -357,10 +338,10 @@ pub(crate) fn select(os_release: &str, architecture: &str) -> Result<Selection, 
         rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
     };
     let is_known = row.releases.iter().any(|known| is_of(known));
-    let newcomer = row.newcomers.iter().find(|one| is_of(one.release));
-    let warning = if let Some(warning) = newcomer.and_then(|one| one.warning) {
+    let new_release = row.new_releases.iter().find(|one| is_of(one.release));
+    let warning = if let Some(warning) = new_release.and_then(|one| one.warning) {
         Some(format!("{}: {warning}", release.pretty_name))
-    } else if is_relative {
+    } else if is_derived {
         Some(format!(
             "{} is treated as {}, which it names in ID_LIKE",
             release.pretty_name, row.id
@@ -377,8 +358,8 @@ pub(crate) fn select(os_release: &str, architecture: &str) -> Result<Selection, 
     Ok(Selection {
         row,
         release: release.to_owned(),
-        channel_hint: newcomer.map(|one| one.hint),
-        before_start: newcomer.and_then(|one| one.before_start.as_ref()),
+        channel_hint: new_release.map(|one| one.hint),
+        before_start: new_release.and_then(|one| one.before_start.as_ref()),
         codename,
         architecture: architecture.to_owned(),
         warning,
@@ -394,7 +375,7 @@ mod tests {
     }
 
     #[test]
-    fn every_listed_system_finds_its_row_without_a_warning() {
+    fn known_releases_are_selected_without_a_warning() {
         for (id, version) in [
             ("ubuntu", "22.04"),
             ("ubuntu", "24.04"),
@@ -429,7 +410,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_new_release_lacks_is_said() {
+    fn releases_with_few_channels_have_a_hint() {
         let of = |id: &str, version: &str| {
             let text = release(id, version, "VERSION_CODENAME=x");
             select(&text, "x86_64").unwrap()
@@ -452,7 +433,7 @@ mod tests {
     }
 
     #[test]
-    fn a_relative_is_taken_by_what_it_is_like() {
+    fn a_derived_distribution_is_matched_by_id_like() {
         let text = release("almalinux", "9.4", "ID_LIKE=\"rhel centos fedora\"");
         let selection = select(&text, "x86_64").unwrap();
 
@@ -461,7 +442,7 @@ mod tests {
     }
 
     #[test]
-    fn the_rest_is_refused() {
+    fn rejects_unsupported_systems() {
         let alpine = select(&release("alpine", "3.20", ""), "x86_64").unwrap_err();
         assert!(alpine.hint().contains("Ubuntu, RHEL, Rocky Linux"));
         assert!(select("", "x86_64").is_err());

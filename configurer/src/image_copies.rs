@@ -1,17 +1,17 @@
-//! Commands by which one host copies images from another: OpenSSH of the hosts, with keys for one copy.
+//! Commands that copy images between hosts, using the hosts' OpenSSH and one-time keys.
 
 use rig::protocol::ssh::OneTimeKey;
 use rig::{Command, Effect};
 use secrecy::{ExposeSecret as _, SecretString};
 
-/// $1 address, $2.. images.
+/// Arguments: address, images.
 const SERVE: &str = include_str!("scripts/serve_images.sh");
 
-/// $1 address, $2 port.
+/// Arguments: address, port.
 const COPY: &str = include_str!("scripts/copy_images.sh");
 
-/// Lets a host serve images at one of its addresses, for as long as its input is open. That begins with
-/// [`served_by`], and goes on with ports, a line each, until [`Said::read`] tells that it listens.
+/// Serves images on `address` until stdin closes. Write [`served_by`] to stdin first, then one
+/// candidate port per line until [`Said::read`] returns [`Said::Listens`].
 pub fn serve(address: &str, images: &[String]) -> Command {
     Command::script(SERVE, Effect::Change)
         .arg(address)
@@ -20,13 +20,13 @@ pub fn serve(address: &str, images: &[String]) -> Command {
         .title("serve images to another host")
 }
 
-/// Returns the beginning of the input of [`serve`].
+/// Returns the keys that [`serve`] reads first from stdin.
 pub fn served_by(server: &OneTimeKey, copier: &OneTimeKey) -> SecretString {
     let private = server.private().expose_secret();
     format!("{}\n{}\n\n", copier.public(), private.trim_end()).into()
 }
 
-/// Copies what another host serves into the engine.
+/// Loads the images that another host serves into the local engine.
 pub fn copy(address: &str, port: u16, server: &OneTimeKey, copier: &OneTimeKey) -> Command {
     let private = copier.private().expose_secret();
     let keys = format!("{}\n{private}", server.public());
@@ -37,23 +37,23 @@ pub fn copy(address: &str, port: u16, server: &OneTimeKey, copier: &OneTimeKey) 
         .title("copy images from another host")
 }
 
-/// Returns whether an image can be served by its name: the name becomes a word of sshd's configuration.
+/// Returns whether an image name is safe to insert into the sshd configuration.
 pub fn is_plain(name: &str) -> bool {
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "._:/@-".contains(letter);
     name.starts_with(|first: char| first.is_ascii_alphanumeric()) && name.chars().all(is_plain)
 }
 
-/// What sshd says when it begins.
+/// A startup message of sshd.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Said {
-    /// It listens on a port.
+    /// The server is listening on this port.
     Listens(u16),
-    /// It cannot listen on the port that it was given.
+    /// The server cannot bind the requested port.
     CannotListen,
 }
 
 impl Said {
-    /// Reads a line; none that tells something else.
+    /// Parses a line of output. Returns `None` for unrelated lines.
     pub fn read(line: &str) -> Option<Self> {
         let line = line.trim_end();
         if line == "Cannot bind any address." {
@@ -70,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_sshd_says_is_read() {
+    fn parses_sshd_startup_messages() {
         // Recorded with OpenSSH 9.2.
         for (line, said) in [
             (
@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn only_plain_names_become_words_of_a_configuration() {
+    fn rejects_image_names_with_special_characters() {
         for name in [
             "mirantis/ucp:3.8.8",
             "registry.example.net:5000/a_b/c-d@sha256:12",
@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn private_keys_travel_in_the_input_only() {
+    fn private_keys_are_passed_only_on_stdin() {
         let (server, copier) = (OneTimeKey::new().unwrap(), OneTimeKey::new().unwrap());
 
         let shown = format!("{:?}", copy("10.0.0.11", 7946, &server, &copier));

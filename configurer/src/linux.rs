@@ -1,4 +1,4 @@
-//! Linux: each operation, and the module that has it.
+//! The operations for Linux hosts.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -21,18 +21,16 @@ use crate::secret_files::{self, SecretFile};
 use crate::sources::{self, Sources};
 use crate::{channel, cleanup, diagnostics, engine, offline, ports, proxy, storage};
 
-/// A host with Linux.
 #[derive(Debug)]
 pub(crate) struct Linux {
-    /// Its row in the table of systems.
     pub(crate) selection: Selection,
-    /// Whether it is a container itself.
+    /// Whether the host itself is a container.
     pub(crate) is_container: bool,
 }
 
 impl Linux {
-    /// Puts in front what an engine needs whose host is a container.
-    fn with_mounts(&self, mut actions: Vec<Action>) -> Vec<Action> {
+    /// Prepends the action that shares mounts, if the host is a container.
+    fn with_shared_mounts(&self, mut actions: Vec<Action>) -> Vec<Action> {
         if self.is_container {
             actions.insert(0, mcr::share_mounts());
         }
@@ -40,7 +38,7 @@ impl Linux {
     }
 }
 
-/// Returns what `uname -m` says on a host whose package manager names its architecture so.
+/// Converts a package architecture to the name that `uname -m` prints.
 fn machine_of(architecture: &str) -> &str {
     match architecture {
         "amd64" => "x86_64",
@@ -92,7 +90,7 @@ impl Platform for Linux {
         owned: &mut Owned,
     ) -> Vec<Action> {
         let actions = mcr::install(&self.selection, repository, installed, owned);
-        self.with_mounts(actions)
+        self.with_shared_mounts(actions)
     }
 
     fn collect_packages(&self, repository: &Repository, run: &str) -> Option<Command> {
@@ -115,7 +113,7 @@ impl Platform for Linux {
         owned: &mut Owned,
     ) -> Vec<Action> {
         let actions = offline::install(&self.selection, run, installed, owned);
-        self.with_mounts(actions)
+        self.with_shared_mounts(actions)
     }
 
     fn check_settings(&self, settings: SecretString) -> Command {
@@ -130,8 +128,8 @@ impl Platform for Linux {
         engine::restart()
     }
 
-    fn restart_hint(&self, said: &str) -> Option<&'static str> {
-        engine::restart_hint(said)
+    fn restart_hint(&self, output: &str) -> Option<&'static str> {
+        engine::restart_hint(output)
     }
 
     fn remove_engine(&self, removal: &Removal, owned: &Owned) -> Vec<Action> {
@@ -173,7 +171,7 @@ impl Platform for Linux {
     }
 
     fn restarts_engine_for(&self, _: &environment::Edit) -> bool {
-        // The settings of the engine change with it.
+        // The engine reads its proxies from the drop-in, and a change there triggers the restart.
         false
     }
 
@@ -192,11 +190,11 @@ impl Platform for Linux {
     fn read_channel(
         &self,
         repository: &Repository,
-        patience: Duration,
+        connect_timeout: Duration,
         environment: &BTreeMap<String, String>,
     ) -> Command {
         let manager = self.selection.row.manager;
-        channel::read(manager, repository, patience, environment)
+        channel::read(manager, repository, connect_timeout, environment)
     }
 
     fn probe(&self, sources: &Sources, environment: &BTreeMap<String, String>) -> Command {

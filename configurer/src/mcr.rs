@@ -1,4 +1,4 @@
-//! Installs the engine. The channel of the repository decides its version.
+//! Installs packages and the engine on Linux. The repository channel determines the version.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -6,37 +6,36 @@ use std::time::Duration;
 use rig::packages::{Manager, install_script, refresh_script, replace_script};
 
 use crate::action::Action;
-use crate::family::{Extra, Needed, Selection};
+use crate::family::{ExtraScript, Needed, Selection};
 use crate::owned::Owned;
 use crate::repository::Repository;
 
-/// Installed packages that matter here, with their versions.
+/// The relevant installed packages, with their versions.
 pub type Packages = BTreeMap<String, String>;
 
-/// The packages of the engine, in the order in which they are installed. The command line comes
-/// by name: an engine that pulls it in without a version would leave an old one in place.
+/// The engine's packages, in installation order. The CLI is listed explicitly, because the
+/// engine's unversioned dependency on it would leave an old CLI in place.
 pub(crate) const PACKAGES: &[&str] = &[CONTAINERD, "docker-ee-cli", "docker-ee"];
 
-/// The package of containerd.
 pub const CONTAINERD: &str = "containerd.io";
 
-/// How long packages may take.
-const LIMIT: Duration = Duration::from_secs(45 * 60);
+/// Timeout for package manager commands.
+const TIMEOUT: Duration = Duration::from_secs(45 * 60);
 
-/// Starts the engine with the host, and now; waits until it answers.
+/// Enables and starts the engine, and waits until it responds.
 const START: &str = include_str!("scripts/start_engine.sh");
 
-/// Prints why the engine does not run, if it was started.
+/// Prints the engine's log if the engine failed to start.
 pub(crate) const SHOW_LOG: &str = include_str!("scripts/show_engine_log.sh");
 
-/// Packages of distributions that containerd.io takes the place of: it conflicts with them and, where
-/// there is rpm, obsoletes them (`containerd.spec`, `debian/control` of docker/containerd-packaging).
+/// Distribution packages that containerd.io replaces. It conflicts with them, and its RPM also
+/// obsoletes them (`containerd.spec` and `debian/control` in docker/containerd-packaging).
 pub const REPLACED: &[&str] = &["containerd", "runc"];
 
-/// Shared mounts for an engine inside a container; elsewhere they are shared already.
+/// Makes mounts shared for an engine inside a container. On other hosts they already are.
 const SHARED_MOUNTS: &str = include_str!("scripts/share_mounts.sh");
 
-/// Returns the prerequisites of a kind that are not installed.
+/// Returns the prerequisites of one kind that are not installed.
 pub(crate) fn missing(
     selection: &Selection,
     needed: Needed,
@@ -52,18 +51,17 @@ pub(crate) fn missing(
         .collect()
 }
 
-/// Installed packages for which the package manager refuses to install the engine.
+/// Installed packages that prevent the installation of the engine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Obstacle {
-    /// Their names, with blanks between them.
+    /// The package names, separated by spaces.
     pub packages: String,
-    /// What they need, and the engine takes the place of.
+    /// Their dependency that the engine replaces.
     pub replaced: &'static str,
-    /// What somebody types on the host to remove all of them.
+    /// The command that the user can run to remove all of them.
     pub removal: String,
 }
 
-/// Returns what is in the way of the engine, if anything is.
 pub(crate) fn obstacle(selection: &Selection, installed: &Packages) -> Option<Obstacle> {
     let is_installed = |name: &str| installed.contains_key(name);
     let mut conflicts = selection.row.conflicts.iter();
@@ -87,7 +85,6 @@ pub(crate) fn obstacle(selection: &Selection, installed: &Packages) -> Option<Ob
     })
 }
 
-/// Returns what to do about a database of packages that cannot be read.
 pub(crate) fn database_hint(manager: Manager) -> &'static str {
     match manager {
         Manager::Apt => {
@@ -98,7 +95,6 @@ pub(crate) fn database_hint(manager: Manager) -> &'static str {
     }
 }
 
-/// Returns what installs `packages` from the repositories that the host knows.
 pub(crate) fn install_packages(selection: &Selection, packages: &[&str]) -> Vec<Action> {
     let manager = selection.row.manager;
     refresh_and_run(manager, install_script(manager), packages)
@@ -107,13 +103,11 @@ pub(crate) fn install_packages(selection: &Selection, packages: &[&str]) -> Vec<
 fn refresh_and_run(manager: Manager, script: String, packages: &[&str]) -> Vec<Action> {
     let refresh = refresh_script(manager);
     vec![
-        Action::script("refresh the package index", refresh, &[], LIMIT),
-        Action::script("install packages", script, packages, LIMIT),
+        Action::script("refresh the package index", refresh, &[], TIMEOUT),
+        Action::script("install packages", script, packages, TIMEOUT),
     ]
 }
 
-/// Returns what installs the engine with its prerequisites, and starts it. `owned` becomes what is ours
-/// afterwards.
 pub(crate) fn install(
     selection: &Selection,
     repository: &Repository,
@@ -141,16 +135,15 @@ pub(crate) fn install(
     actions
 }
 
-fn extra(extra: &Extra) -> Action {
-    Action::script(extra.title, extra.script, &[], LIMIT)
+fn extra(extra: &ExtraScript) -> Action {
+    Action::script(extra.title, extra.script, &[], TIMEOUT)
 }
 
-/// Returns what has to be done before the engine can be installed.
 pub(crate) fn before_install(selection: &Selection) -> impl Iterator<Item = Action> {
     selection.row.before_install.iter().map(extra)
 }
 
-/// Takes note of the packages of the engine that are not there yet: they are ours.
+/// Records the engine packages that are not yet installed as owned.
 pub(crate) fn own_packages(installed: &Packages, owned: &mut Owned) {
     let new = PACKAGES
         .iter()
@@ -158,12 +151,10 @@ pub(crate) fn own_packages(installed: &Packages, owned: &mut Owned) {
     owned.packages.extend(new.map(|name| (*name).to_owned()));
 }
 
-/// Returns what starts the engine.
 pub(crate) fn start() -> Action {
     Action::script("start the engine", START, &[], Duration::from_secs(300))
 }
 
-/// Returns what an engine in a container needs before it is started.
 pub(crate) fn share_mounts() -> Action {
     Action::script("share mounts", SHARED_MOUNTS, &[], Duration::from_secs(30))
 }
@@ -186,7 +177,7 @@ mod tests {
         versions.collect()
     }
 
-    /// The actions as a transcript: titles, arguments, and the lines that call a package manager.
+    /// Summarizes each action: its title, its arguments, and the lines that call a package manager.
     fn transcript(actions: &[Action]) -> Vec<String> {
         actions
             .iter()
@@ -243,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn el_installs_with_dnf_and_asks_rhui_on_rhel_only() {
+    fn el_installs_with_dnf_and_only_rhel_updates_rhui() {
         let rocky = installing("rocky", "9.4");
 
         assert_eq!(
@@ -271,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn sles_gets_the_engine_of_the_distribution_out_of_the_way() {
+    fn sles_removes_its_own_docker_first() {
         let sles = installing("sles", "15.5");
 
         assert!(sles[1].contains("remove --clean-deps docker"), "{sles:?}");
@@ -286,7 +277,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_there_before_is_not_ours() {
+    fn preinstalled_packages_are_not_owned() {
         let selection = selection("ubuntu", "22.04");
         let repository = repository(&selection, "https://repos.mirantis.com", "stable-25.0");
         let mut owned = Owned::default();
@@ -302,7 +293,7 @@ mod tests {
     }
 
     #[test]
-    fn packages_that_need_the_runc_of_el_8_are_in_the_way() {
+    fn packages_that_depend_on_runc_conflict_on_el_8() {
         let has = installed(&["podman", "runc"]);
 
         let obstacle = |version| obstacle(&selection("rocky", version), &has);

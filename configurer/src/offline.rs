@@ -1,10 +1,10 @@
-//! Packages for hosts that reach no repository: a connected host collects them with its own package manager, and
-//! the others install from what it has collected.
+//! Installs the engine on Linux hosts without repository access. A connected host collects the
+//! packages with its own package manager, and the offline hosts install from that collection.
 //!
-//! What is collected holds all that the engine depends on, as if nothing was installed: hosts differ in what they have.
-//! The package manager of a host chooses from it what it lacks. For apt, that is a directory with a list, which the
-//! hash of the bundle vouches for; for dnf, what the repositories say of themselves; for zypper, a directory of packages. The
-//! latter two check the signatures of the packages.
+//! Hosts differ in their installed packages, so the collection contains every dependency of the
+//! engine, and each package manager picks the missing ones. For apt, the collection is a directory
+//! with an index, protected by the bundle's hash. For dnf it includes the repository metadata, and
+//! for zypper it is a directory of packages. dnf and zypper verify the package signatures.
 
 use std::time::Duration;
 
@@ -17,39 +17,39 @@ use crate::mcr::{self, Packages};
 use crate::owned::Owned;
 use crate::repository::{CHECK_KEYS, KEYRING, RPM_KEYS, Repository, apt_key, rpm_key};
 
-/// Collects packages for apt. $1 directory, $2 URL of the key, $3 text of the source, $4 its address, $5 fingerprints
-/// of its keys, $6.. packages. Prints an archive.
+/// Arguments: directory, key URL, source definition, repository URL, key fingerprints, packages.
 const COLLECT_APT: &str = include_str!("scripts/collect_apt_packages.sh");
 
-/// Collects packages for dnf. $1 directory, $2 URL of the key, $3 text of the repository, $4 its address, $5
-/// fingerprints of its keys, $6 release, $7.. packages. Prints an archive.
+/// Arguments: directory, key URL, repository definition, repository URL, key fingerprints, release,
+/// packages.
 const COLLECT_DNF: &str = include_str!("scripts/collect_dnf_packages.sh");
 
-/// Collects packages for zypper. $1 directory, $2 URL of the key, $3 text of the repository, $4 its address, $5
-/// fingerprints of its keys, $6.. packages. Prints an archive.
+/// Arguments: directory, key URL, repository definition, repository URL, key fingerprints,
+/// packages.
 const COLLECT_ZYPPER: &str = include_str!("scripts/collect_zypper_packages.sh");
 
-/// Unpacks the archive that comes on its input. $1 directory.
+/// Unpacks the archive on stdin. Argument: directory.
 const RECEIVE: &str = include_str!("scripts/receive_packages.sh");
 
-/// Makes apt read the list of a directory. $1 directory, $2.. packages; leaves the arguments of `apt-get install`.
+/// Loads the directory's index into apt, and sets the arguments for `apt-get install`.
+/// Arguments: directory, packages.
 const PREPARE_APT: &str = include_str!("scripts/read_received_apt_packages.sh");
 
-/// Makes dnf use what was collected. $1 directory, $2 release, $3.. packages; leaves the arguments of `dnf install`.
+/// Points dnf at the collected packages, and sets the arguments for `dnf install`.
+/// Arguments: directory, release, packages.
 const PREPARE_DNF: &str = include_str!("scripts/read_received_dnf_packages.sh");
 
-/// Installs with zypper from what was collected. $1 directory, $2.. packages.
+/// Installs the collected packages with zypper. Arguments: directory, packages.
 const INSTALL_ZYPPER: &str = include_str!("scripts/install_received_zypper_packages.sh");
 
-/// How long packages may take.
-const LIMIT: Duration = Duration::from_secs(45 * 60);
+/// Timeout for the installation.
+const TIMEOUT: Duration = Duration::from_secs(45 * 60);
 
-/// Returns the directory of a run for packages: on a disk, and readable for the user that apt fetches as.
+/// Returns a run's package directory. It must be on disk, and readable by apt's download user.
 fn directory(run: &str) -> String {
     format!("/var/tmp/launchpad-packages-{run}")
 }
 
-/// Returns what collects the engine and all that it needs; nothing for systems whose packages cannot be collected yet.
 pub(crate) fn collect(
     selection: &Selection,
     repository: &Repository,
@@ -82,24 +82,22 @@ pub(crate) fn collect(
     Some(command)
 }
 
-/// Returns the packages of the engine, and those of the system that it needs and a host lacks.
+/// Returns the engine's packages and the prerequisites that are not installed.
 fn packages(selection: &Selection, installed: &Packages) -> Vec<&'static str> {
     let mut packages = mcr::missing(selection, Needed::ForRepository, installed);
     packages.extend(mcr::missing(selection, Needed::ForEngine, installed));
     packages.extend(mcr::PACKAGES);
-    // The scripts choose the one that fits the running kernel.
+    // The scripts select the version that matches the running kernel.
     packages.extend(selection.before_start.map(|_| "kernel-modules-extra"));
     packages
 }
 
-/// Returns what takes the packages that come on its input.
 pub(crate) fn receive(run: &str) -> Command {
     Command::script(RECEIVE, Effect::Change)
         .arg(directory(run))
         .elevated()
 }
 
-/// Returns what removes the packages of a run.
 pub(crate) fn remove(run: &str) -> Command {
     Command::change("rm")
         .args(["-rf", "--", &directory(run)])
@@ -108,8 +106,6 @@ pub(crate) fn remove(run: &str) -> Command {
         .elevated()
 }
 
-/// Returns what installs the engine from the packages that a host has received, and starts it. They are gone
-/// afterwards. `owned` becomes what is ours then.
 pub(crate) fn install(
     selection: &Selection,
     run: &str,
@@ -133,7 +129,8 @@ pub(crate) fn install(
     let text = format!("{install}{}exit $status\n", mcr::SHOW_LOG);
     mcr::own_packages(installed, owned);
     let mut actions = vec![owned.record()];
-    // What makes room for the engine needs no repository; elsewhere there is only what brings one up to date.
+    // The SLES script removes a conflicting engine and works offline. The other distributions'
+    // scripts only update repositories.
     if manager == Manager::Zypper {
         actions.extend(mcr::before_install(selection));
     }
@@ -141,7 +138,7 @@ pub(crate) fn install(
         "install packages from the bundle",
         text,
         &arguments,
-        LIMIT,
+        TIMEOUT,
     ));
     actions.push(mcr::start());
     actions
@@ -161,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn packages_of_some_systems_cannot_be_collected_yet() {
+    fn collects_packages_except_on_sles_12() {
         for (id, version, can) in [
             ("ubuntu", "22.04", true),
             ("rocky", "9.4", true),

@@ -1,8 +1,9 @@
-//! The record of what is ours on a host: `/var/lib/launchpad/owned.json`, root's, mode 0600.
+//! The ownership record lists the files, settings and packages that launchpad created on a host.
+//! On Linux it is `/var/lib/launchpad/owned.json`, owned by root with mode 0600.
 //!
-//! It holds names and hashes, no values. Without it we own nothing that is there already, so that
-//! what an administrator has written by hand is never removed. It is written before what it speaks
-//! of: a record of a thing that was not made yet does no harm, as its hash does not fit.
+//! The record stores names and hashes, never values. Anything that is not in the record is not
+//! owned, so an administrator's own changes are never removed. The record is written before the
+//! change that it describes. If that change fails, the entry is harmless: its hash does not match.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,53 +14,51 @@ use serde_json::Value;
 use crate::action::Action;
 use crate::paths::{self, Paths};
 
-/// The format of the record that this version writes. A record without a format has the first.
+/// The format version that launchpad writes. A record without a version has format 1.
 const FORMAT: u64 = 1;
 
-/// The key of the format.
 const FORMAT_KEY: &str = "format";
 
-/// Why a record cannot be read.
+/// The error from parsing an ownership record.
 #[derive(Debug, thiserror::Error)]
 pub enum Unreadable {
-    /// It is damaged.
     #[error("it is damaged")]
     Damaged(#[source] serde_json::Error),
-    /// A newer version has written it.
+    /// A newer version of launchpad wrote the record.
     #[error("it has format {0}, and this version of launchpad knows format {FORMAT}")]
     Newer(Value),
 }
 
-/// What is ours on a host.
+/// The ownership record of a host.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Owned {
-    /// Keys of daemon.json, with the hash of the value that we gave them.
+    /// Keys in `daemon.json`, with the hashes of the values that launchpad set.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub daemon_json: BTreeMap<String, String>,
-    /// Variables of /etc/environment, with the hash of the value that we gave them.
+    /// Environment variables, with the hashes of the values that launchpad set.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub environment: BTreeMap<String, String>,
-    /// Whole files, with the hash of their text.
+    /// Whole files, with the hashes of their contents.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub files: BTreeMap<String, String>,
-    /// Packages of the engine that we installed.
+    /// Engine packages that launchpad installed.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub packages: BTreeSet<String>,
     /// Hash of the flags that MKE was installed with.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mke_install_flags: Option<String>,
-    /// What a newer version has recorded, as it stands there.
+    /// Unknown keys from a newer version, preserved unchanged.
     #[serde(flatten)]
     pub other: BTreeMap<String, Value>,
 }
 
 impl Owned {
-    /// Reads a record.
+    /// Parses a record.
     ///
     /// # Errors
     ///
-    /// Fails where it is damaged or of a newer format: that does not mean that nothing is ours.
+    /// Fails if the record is corrupt or has a newer format. Do not treat such a record as empty.
     pub fn parse(text: &str) -> Result<Self, Unreadable> {
         let mut owned: Self = serde_json::from_str(text).map_err(Unreadable::Damaged)?;
         match owned.other.remove(FORMAT_KEY) {
@@ -70,9 +69,8 @@ impl Owned {
         }
     }
 
-    /// Returns the record as text.
     pub fn to_text(&self) -> String {
-        // Maps of strings always have a JSON form.
+        // Serializing maps of strings cannot fail.
         let mut record = serde_json::to_value(self).unwrap_or_default();
         record[FORMAT_KEY] = FORMAT.into();
         let mut text = serde_json::to_string_pretty(&record).unwrap_or_default();
@@ -80,17 +78,16 @@ impl Owned {
         text
     }
 
-    /// Returns whether nothing is ours.
     pub fn is_empty(&self) -> bool {
         *self == Self::default()
     }
 
-    /// Returns what makes this the record of a host with Linux.
+    /// Returns the action that saves this record on a Linux host.
     pub fn record(&self) -> Action {
         self.record_at(&paths::LINUX)
     }
 
-    /// Returns what makes this the record of a host.
+    /// Returns the action that saves this record, or removes the file if the record is empty.
     pub(crate) fn record_at(&self, paths: &Paths) -> Action {
         if self.is_empty() {
             Action::Remove {
@@ -101,13 +98,13 @@ impl Owned {
         }
     }
 
-    /// Forgets the engine that was removed, and what came with it.
+    /// Drops the engine's packages from the record after they were uninstalled.
     pub fn forget_engine(&mut self) {
         self.packages.clear();
     }
 
-    /// Returns those of the files that are ours, and as we left them. Each comes with the SHA-256 of its text,
-    /// as files do that hold nothing but a secret.
+    /// Returns the secret files that are owned and unmodified. `seen` maps the path of each
+    /// discovered file to the SHA-256 of its content.
     pub fn own_secret_files(&self, seen: &BTreeMap<String, String>) -> Vec<String> {
         let own = seen
             .iter()
@@ -115,13 +112,13 @@ impl Owned {
         own.map(|(path, _)| path.clone()).collect()
     }
 
-    /// Returns whether a file is ours, and as we left it.
+    /// Returns whether a file is owned and unmodified.
     pub fn owns_file(&self, path: &str, text: &str) -> bool {
         self.files.get(path) == Some(&hash(text))
     }
 }
 
-/// Returns the hash by which the record speaks of a value.
+/// Hashes a value for the record, ignoring trailing newlines.
 pub fn hash(value: &str) -> String {
     sha256(value.trim_end_matches('\n'))
 }
@@ -131,7 +128,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_record_survives_its_text() {
+    fn a_record_round_trips() {
         let owned = Owned {
             packages: BTreeSet::from(["docker-ee".to_owned()]),
             environment: BTreeMap::from([("A".to_owned(), hash("1"))]),
@@ -142,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_of_a_newer_version_survive() {
+    fn preserves_unknown_keys() {
         let text = r#"{"packages": ["docker-ee"], "msr": {"replica": "0123456789ab"}}"#;
 
         let mut owned = Owned::parse(text).unwrap();
@@ -156,22 +153,22 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_record_does_not_mean_that_nothing_is_ours() {
+    fn a_corrupt_record_is_an_error() {
         for text in ["", "{\"environment\": [", "{\"packages\": \"docker-ee\"}"] {
             assert!(matches!(Owned::parse(text), Err(Unreadable::Damaged(_))));
         }
     }
 
     #[test]
-    fn a_record_of_a_newer_format_is_not_read() {
+    fn rejects_a_newer_format() {
         let error = Owned::parse(r#"{"format": 2}"#).unwrap_err();
 
         assert!(error.to_string().contains("format 2"), "{error}");
     }
 
-    /// Written by the release of commit 7d0eaf9.
+    /// The fixture was written by the release at commit 7d0eaf9.
     #[test]
-    fn records_of_the_first_release_are_read_whole() {
+    fn parses_every_field_from_the_first_release() {
         let text = include_str!("../tests/owned/first-release.json");
 
         let owned = Owned::parse(text).unwrap();
@@ -185,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn the_record_holds_no_value() {
+    fn the_record_contains_no_plaintext_values() {
         let owned = Owned {
             environment: BTreeMap::from([("HTTP_PROXY".to_owned(), hash("http://u:hunter2@p"))]),
             ..Owned::default()

@@ -1,19 +1,16 @@
-//! Where the files are that launchpad writes, on each kind of system.
+//! The paths of the files that launchpad manages on each platform.
 
-/// Where files are.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Paths {
-    /// The record of what is ours.
+    /// The ownership record.
     pub record: &'static str,
-    /// The settings of the engine.
     pub daemon_json: &'static str,
-    /// The data of the engine, by default.
+    /// The default data directory of the engine.
     pub data_root: &'static str,
-    /// What has the environment of logins, as a phrase.
+    /// The location of the login environment, for use in messages.
     pub environment: &'static str,
 }
 
-/// Those of Linux.
 pub const LINUX: Paths = Paths {
     record: "/var/lib/launchpad/owned.json",
     daemon_json: "/etc/docker/daemon.json",
@@ -21,8 +18,8 @@ pub const LINUX: Paths = Paths {
     environment: "/etc/environment",
 };
 
-/// Those of Windows. Everybody can make directories in `C:\ProgramData`, and only administrators in
-/// `C:\Program Files`: what launchpad runs or trusts is there.
+/// Any user can create directories in `C:\ProgramData`, so files that launchpad runs or trusts are
+/// in `C:\Program Files`, where only administrators can.
 pub const WINDOWS: Paths = Paths {
     record: r"C:\Program Files\launchpad\owned.json",
     daemon_json: r"C:\ProgramData\docker\config\daemon.json",

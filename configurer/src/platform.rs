@@ -24,54 +24,51 @@ use crate::repository::{EngineSource, Installer, Repository};
 use crate::secret_files::SecretFile;
 use crate::sources::Sources;
 
-/// What is known of a system that the engine is made for.
+/// Properties of a supported operating system.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Support {
-    /// What hosts have in common that can install the same packages (`ubuntu-jammy-amd64`).
+    /// Identifies hosts that can install the same packages (`ubuntu-jammy-amd64`).
     pub system: String,
-    /// What hosts have in common that can run the same images: the processor as `uname -m` names it (`x86_64`), or the
-    /// release of Windows.
+    /// Identifies hosts that can run the same images: the output of `uname -m` (`x86_64`), or the
+    /// Windows release.
     pub machine: String,
-    /// Architecture as packages name it (`amd64`, `x86_64`).
+    /// The architecture in package names (`amd64`, `x86_64`).
     pub architecture: String,
-    /// What users should know of this release.
+    /// A warning about this release, for the user.
     pub warning: Option<String>,
-    /// What to do where a channel has no packages, if it is for this release that most have none.
+    /// The hint for a missing channel, if most channels have no packages for this release.
     pub channel_hint: Option<&'static str>,
-    /// How a host gets the package repositories of the system, if it has to be registered for them.
+    /// Instructions for registering the host, if the distribution's repositories require that.
     pub registration: Option<&'static str>,
 }
 
 /// A kind of system that hosts of a cluster may have.
 pub trait Platform: fmt::Debug + Send + Sync {
-    /// Returns what is known of the system.
     fn support(&self) -> Support;
 
-    /// Returns where files are.
     fn paths(&self) -> &'static Paths;
 
-    /// Makes a record that of the host.
+    /// Saves `owned` as the ownership record of the host.
     fn record(&self, owned: &Owned) -> Action {
         owned.record_at(self.paths())
     }
 
-    /// Returns the packages of the system that are needed for something and not installed.
+    /// Returns the prerequisites of one kind that are not installed.
     fn missing_packages(&self, needed: Needed, installed: &Packages) -> Vec<&'static str>;
 
-    /// Returns installed packages for which the engine cannot be installed.
+    /// Returns the installed packages that conflict with the engine.
     fn obstacle(&self, installed: &Packages) -> Option<Obstacle>;
 
-    /// Returns what to do where the package manager cannot read its database.
+    /// Returns the hint for an unreadable package database.
     fn package_database_hint(&self) -> &'static str;
 
-    /// Installs packages of the system.
+    /// Installs packages from the repositories that are configured on the host.
     fn install_packages(&self, packages: &[&str]) -> Vec<Action>;
 
-    /// Returns the repository that has the engine.
+    /// Returns the engine's package repository for this host.
     fn repository(&self, source: &EngineSource<'_>) -> Repository;
 
-    /// Installs the engine with the packages that it needs, and starts it. `owned` becomes what is ours
-    /// afterwards.
+    /// Installs the engine and its prerequisites, starts the engine, and updates `owned`.
     fn install_engine(
         &self,
         repository: &Repository,
@@ -79,17 +76,17 @@ pub trait Platform: fmt::Debug + Send + Sync {
         owned: &mut Owned,
     ) -> Vec<Action>;
 
-    /// Collects the engine of a repository and all that it needs, for hosts with the same system, and prints an archive;
-    /// nothing where that cannot be done yet. `run` is the id of the run.
+    /// Downloads the engine and all its dependencies for hosts with the same system, and writes an
+    /// archive to stdout. Returns `None` if the system does not support this. `run` is the run id.
     fn collect_packages(&self, repository: &Repository, run: &str) -> Option<Command>;
 
-    /// Takes an archive of collected packages as its input.
+    /// Unpacks an archive of collected packages from stdin.
     fn receive_packages(&self, run: &str) -> Command;
 
-    /// Removes packages that an interrupted command of a run has left.
+    /// Removes the packages that an interrupted command left behind.
     fn remove_packages(&self, run: &str) -> Command;
 
-    /// Installs the engine from the packages that the host has received, and removes them.
+    /// Installs the engine from the received packages, then deletes the package files.
     fn install_received_engine(
         &self,
         run: &str,
@@ -98,10 +95,10 @@ pub trait Platform: fmt::Debug + Send + Sync {
         owned: &mut Owned,
     ) -> Vec<Action>;
 
-    /// Lets the engine check its new settings.
+    /// Validates new settings with the installed engine.
     fn check_settings(&self, settings: SecretString) -> Command;
 
-    /// Gives the engine the text of its settings, or removes them. It reads them when it is restarted.
+    /// Writes `daemon.json`, or removes it if `settings` is `None`. Takes effect after a restart.
     fn write_settings(&self, settings: Option<SecretString>) -> Action {
         let path = self.paths().daemon_json.to_owned();
         match settings {
@@ -114,28 +111,27 @@ pub trait Platform: fmt::Debug + Send + Sync {
         }
     }
 
-    /// Prints the version of the engine that is installed, and below it that of the one that runs.
+    /// Prints the installed engine version, then the running version on a second line.
     fn engine_versions(&self) -> Command;
 
-    /// Restarts the engine.
     fn restart_engine(&self) -> Command;
 
-    /// Returns what to do about an engine that does not start for another reason than its settings, from what
-    /// [`restart_engine`](Self::restart_engine) has printed.
-    fn restart_hint(&self, said: &str) -> Option<&'static str>;
+    /// Returns a hint for a failed restart that the settings did not cause, based on the output of
+    /// [`restart_engine`](Self::restart_engine).
+    fn restart_hint(&self, output: &str) -> Option<&'static str>;
 
     /// Stops the engine, and removes its packages and networks.
     fn remove_engine(&self, removal: &Removal, owned: &Owned) -> Vec<Action>;
 
-    /// Removes the data of an engine that is gone, and its settings. Prints the paths of what others have
-    /// beside them, which stays.
+    /// Removes the data and settings of an uninstalled engine. Keeps unrelated files in the same
+    /// directories, and prints their paths.
     fn remove_engine_data(&self, removal: &Removal) -> Command;
 
-    /// Lets the system forget an engine that is gone.
+    /// Removes the service definitions that an uninstalled engine left behind.
     fn forget_engine(&self) -> Vec<Action>;
 
-    /// Returns what has to change so that logins get the variables in `wanted`, and none of ours that is not in it. `text`
-    /// has the variables of the host. `owned` becomes what is ours afterwards.
+    /// Plans the edit that sets the variables in `wanted` and unsets all other owned variables.
+    /// `text` holds the current variables of the host. Updates `owned`.
     fn plan_environment(
         &self,
         text: Option<&str>,
@@ -143,8 +139,8 @@ pub trait Platform: fmt::Debug + Send + Sync {
         owned: &mut BTreeMap<String, String>,
     ) -> Option<environment::Edit>;
 
-    /// Returns the proxy settings of a login that commands must not get: those that launchpad has set and that are no
-    /// longer in `wanted`. `text` has the variables of the host.
+    /// Returns the proxy variables that commands must not inherit from the login session, because
+    /// launchpad set them and they are no longer in `wanted`. `text` holds the current variables.
     fn outdated_proxies(
         &self,
         text: Option<&str>,
@@ -156,14 +152,14 @@ pub trait Platform: fmt::Debug + Send + Sync {
         unset.filter(|name| proxy::is_proxy(name)).collect()
     }
 
-    /// Changes the environment of logins.
+    /// Applies an edit to the login environment.
     fn write_environment(&self, edit: &environment::Edit) -> Action;
 
-    /// Returns the variables that logins would read only in part.
+    /// Returns the variables that are too long and would be truncated at login.
     fn cut_lines(&self, environment: &BTreeMap<String, String>) -> Vec<CutLine>;
 
-    /// Returns what has to change so that the engine gets the proxy settings among the variables, if it has settings of
-    /// its own. `text` is that on the host. `owned` becomes what is ours afterwards.
+    /// Plans the edit of the engine's proxy file, if the platform has such a file. `text` is the
+    /// current content. Updates `owned`.
     fn plan_proxies(
         &self,
         text: Option<&str>,
@@ -171,78 +167,82 @@ pub trait Platform: fmt::Debug + Send + Sync {
         owned: &mut Owned,
     ) -> Option<proxy::Edit>;
 
-    /// Returns whether an engine has to be restarted for a change of the environment.
+    /// Returns whether an edit of the environment requires an engine restart.
     fn restarts_engine_for(&self, edit: &environment::Edit) -> bool;
 
-    /// Gives the engine the text of its proxy settings, or removes them.
+    /// Writes the engine's proxy file, or removes it if `text` is `None`.
     fn write_proxies(&self, text: Option<SecretString>) -> Vec<Action>;
 
-    /// Returns the license of the engine that has its data in `root`.
+    /// Returns the license file for an engine whose data directory is `root`.
     fn license(&self, root: &str, text: SecretString) -> SecretFile;
 
-    /// Returns the file by which Kubernetes reaches a cloud, if the provider has one.
+    /// Returns the Kubernetes cloud configuration file, if the provider uses one.
     fn cloud_config(&self, provider: &str, text: SecretString) -> Option<SecretFile>;
 
-    /// Asks the server of a repository which engines its channel has, and waits for a connection for so long.
-    /// [`Repository::offer`] reads the answer.
+    /// Lists the engine versions in the repository's channel. [`Repository::offer`] parses the
+    /// output.
     fn read_channel(
         &self,
         repository: &Repository,
-        patience: Duration,
+        connect_timeout: Duration,
         environment: &BTreeMap<String, String>,
     ) -> Command;
 
-    /// Asks which of the sources the host reaches, by way of the proxies in its environment.
-    /// [`Sources::read`] reads the answer.
+    /// Tests which sources the host can reach, using the proxies in `environment`.
+    /// [`Sources::read`] parses the output.
     fn probe(&self, sources: &Sources, environment: &BTreeMap<String, String>) -> Command;
 
-    /// Listens on ports and dials others, as [`Order`](crate::ports::Order)s on its input say, and prints what
-    /// [`Said`](crate::ports::Said) reads. It ends with its input, after `limit` at the latest, and leaves nothing.
-    /// Nothing where the system has no way to do that.
+    /// Listens on ports and connects to other hosts, following the
+    /// [`Order`](crate::ports::Order)s on stdin. [`Said`](crate::ports::Said) parses the output.
+    ///
+    /// The command exits when stdin closes or after `limit`, and leaves nothing behind. Returns
+    /// `None` if the platform cannot test ports.
     fn test_ports(&self, name: &str, limit: Duration) -> Option<Command>;
 
-    /// Prints the state of the system, the engine and its containers, and the last lines of each log.
-    /// [`Parts`](crate::diagnostics::Parts) takes it apart by the mark.
+    /// Prints the state of the system, the engine and its containers, and the last lines of each
+    /// log. [`Parts`](crate::diagnostics::Parts) splits the output at `mark`.
     fn show_state(&self, mark: &str, lines: u32) -> Command;
 
-    /// Returns the files on the host that are ours. `repository` and `proxies` are the texts of those that are
-    /// there.
+    /// Returns the files that launchpad owns. `repository` and `proxies` are the current contents
+    /// of the repository file and the proxy file.
     fn own_files(&self, repository: Option<&str>, proxies: Option<&str>, owned: &Owned)
     -> OwnFiles;
 
-    /// Removes files and directories of ours.
+    /// Removes files and directories that launchpad owns.
     fn remove_files(&self, files: &[String]) -> Vec<Action>;
 
-    /// Removes the last files of ours, and directories that are empty then. The record on the host becomes
-    /// `record`, and goes if that is empty; without one it stays as it is.
+    /// Removes the remaining owned files, and any directories left empty. Saves `record`, or
+    /// deletes the ownership record if `record` is empty. `None` leaves the record unchanged.
     fn clean_up(&self, files: &[String], record: Option<&Owned>) -> Vec<Action>;
 
-    /// Logs in to a registry for one run; what is pulled with [`pull`](Self::pull) may use the login.
+    /// Logs in to a registry for one run. [`pull`](Self::pull) can use the login.
     fn log_in(&self, run: &str, login: &RegistryLogin) -> Command;
 
-    /// Removes the logins of a run.
+    /// Removes the registry logins of a run.
     fn log_out(&self, run: &str) -> Command;
 
-    /// Pulls images that are not there, with the logins of the run `login_of` if there are any. How long that
-    /// may take depends on the images: the command has no limit yet.
+    /// Pulls missing images, using the registry logins of the run `login_of`, if given. The caller
+    /// sets the timeout, because it depends on the images.
     fn pull(&self, login_of: Option<&str>, images: &[String]) -> Command;
 
-    /// Gives images further names: pairs of image and name.
+    /// Tags images. Each pair is an image and its new name.
     fn tag(&self, names: &[(String, String)]) -> Command;
 
-    /// Hands a request to join a swarm to the engine (`POST /swarm/join`). The token in it is known as a secret already. Each
-    /// host has a request of its own, and as secrets all of them would be searched for in every text.
+    /// Sends a join request to the engine (`POST /swarm/join`).
+    ///
+    /// The request is not a secret, because its token is already redacted. Each host has its own
+    /// request, and the redactor would have to search all output for every one of them.
     fn join_swarm(&self, request: String) -> Command;
 
-    /// Takes the node out of its swarm, if it is in one.
+    /// Leaves the swarm, if the host is a member.
     fn leave_swarm(&self) -> Command;
 
-    /// Prints the membership of the node: its state, node id, cluster id, whether it is a manager (`true`), and
-    /// what is wrong, with a blank between them.
+    /// Prints the swarm state, node id, cluster id, manager flag (`true`) and error message of the
+    /// node, separated by spaces.
     fn membership(&self) -> Command;
 
-    /// Prints the [`Layout`](crate::storage::Layout) of some data directories. Returns `None` if the platform
-    /// cannot read it.
+    /// Prints the [`Layout`](crate::storage::Layout) of the given data directories. Returns `None`
+    /// if the platform does not support this.
     fn read_storage(&self, _paths: &[String]) -> Option<Command> {
         None
     }
@@ -250,6 +250,6 @@ pub trait Platform: fmt::Debug + Send + Sync {
     /// Removes the containers and volumes of MKE.
     fn remove_mke(&self) -> Command;
 
-    /// Removes the containers and volumes of MSR, images that were pushed to it among them.
+    /// Removes the containers and volumes of MSR, including the images that were pushed to MSR.
     fn remove_msr(&self) -> Command;
 }

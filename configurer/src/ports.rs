@@ -1,39 +1,32 @@
-//! Tests of ports between hosts: what a host is told, and what it says.
+//! Tests ports between hosts: the input and output of the test script, and firewall hints.
 
 use std::fmt;
 use std::time::Duration;
 
 use rig::{Command, Effect};
 
-/// The script; it is described at its top.
+/// The script's header documents its input and output.
 const SCRIPT: &str = include_str!("scripts/test_ports.sh");
 
-/// What travels to a port.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Protocol {
-    /// Connections.
     Tcp,
-    /// Datagrams.
     Udp,
 }
 
-/// A port, as firewalls write it: `2377/tcp`.
+/// A port and protocol, displayed in firewall notation: `2377/tcp`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Port {
-    /// Its number.
     pub number: u16,
-    /// What travels to it.
     pub protocol: Protocol,
 }
 
 impl Port {
-    /// Returns a port for connections.
     pub const fn tcp(number: u16) -> Self {
         let protocol = Protocol::Tcp;
         Self { number, protocol }
     }
 
-    /// Returns a port for datagrams.
     pub const fn udp(number: u16) -> Self {
         let protocol = Protocol::Udp;
         Self { number, protocol }
@@ -50,14 +43,14 @@ impl fmt::Display for Port {
     }
 }
 
-/// What a host is told: one line of the input of the script.
+/// An instruction for the script, sent as one line of stdin.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Order<'a> {
-    /// Listen on ports, as one: if one of them is in use, none is opened.
+    /// Listens on all of the ports, or on none if any port is in use.
     Listen(Protocol, &'a [u16]),
-    /// Dial ports of an address.
+    /// Connects to ports at an address.
     Dial(&'a str, &'a [Port]),
-    /// Wait for all that is dialled.
+    /// Waits for all connection attempts to finish.
     Wait,
 }
 
@@ -81,31 +74,31 @@ impl fmt::Display for Order<'_> {
     }
 }
 
-/// What a host says.
+/// An event that the script reports.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Said {
-    /// It has no program that listens.
+    /// The host has no program that can listen on ports.
     CannotListen,
-    /// It listens on a port.
+    /// The host is listening on this port.
     Listens(u16),
-    /// It cannot listen on a port: why not.
+    /// The host cannot listen on this port, for the given reason.
     Refused(u16, String),
-    /// It begins to dial an address.
+    /// The host has started connecting to this address.
     Dials(String),
-    /// A port of an address takes connections.
+    /// A connection to this address and port succeeded.
     Open(String, u16),
-    /// A port of an address does not: why not.
+    /// A connection to this address and port failed, for the given reason.
     Barred(String, u16, String),
-    /// A datagram has come to a port, from the host of this name.
+    /// A datagram arrived on this port from the named host.
     Came(u16, String),
-    /// All that was dialled has answered, or had the time to.
+    /// All connection attempts have finished or timed out.
     Dialled,
 }
 
 impl Said {
-    /// Reads a line; none that tells something else.
+    /// Parses a line of output. Returns `None` for unrelated lines.
     pub fn read(line: &str) -> Option<Self> {
-        // Written by systemd 230 to 252: `Listening on [::]:2377 as 3.`
+        // systemd 230 to 252 prints `Listening on [::]:2377 as 3.`
         if let Some(rest) = line.strip_prefix("Listening on ") {
             let (address, _) = rest.split_once(" as ")?;
             return Some(Self::Listens(port_of(address)?));
@@ -138,7 +131,7 @@ fn port_of(address: &str) -> Option<u16> {
     address.rsplit_once(':')?.1.parse().ok()
 }
 
-/// `timeout` ends all that the script has started, should its input never end.
+/// `timeout` kills the script and its child processes if stdin never closes.
 pub(crate) fn test(name: &str, limit: Duration) -> Command {
     Command::new("timeout", Effect::Read)
         .args(["-k", "5", &limit.as_secs().max(1).to_string()])
@@ -147,7 +140,7 @@ pub(crate) fn test(name: &str, limit: Duration) -> Command {
         .title("test ports")
 }
 
-/// Returns the commands that let packets to ports through the firewall of a host, as one line for root.
+/// Returns a command line that root can run to open the ports in the firewall.
 pub fn allow(firewall: Firewall, ports: &[Port]) -> String {
     match firewall {
         Firewall::Firewalld => {
@@ -167,12 +160,10 @@ pub fn allow(firewall: Firewall, ports: &[Port]) -> String {
     }
 }
 
-/// A firewall that runs on a host, and has commands of its own.
+/// A host firewall for which launchpad can suggest commands.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Firewall {
-    /// firewalld.
     Firewalld,
-    /// ufw.
     Ufw,
 }
 
@@ -190,7 +181,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn orders_are_lines() {
+    fn formats_each_instruction_as_one_line() {
         let ports = [Port::tcp(2377), Port::udp(4789)];
 
         let text = format!(
@@ -204,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn what_systemd_and_bash_say_is_read() {
+    fn parses_systemd_and_bash_output() {
         let barred = |address: &str, port, why: &str| {
             Some(Said::Barred(address.to_owned(), port, why.to_owned()))
         };
@@ -240,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn each_firewall_is_told_in_its_own_words() {
+    fn formats_commands_for_firewalld_and_ufw() {
         let ports = [Port::tcp(2377), Port::tcp(7946), Port::udp(7946)];
 
         assert_eq!(

@@ -1,4 +1,4 @@
-//! Proxy settings: those of the engine, a drop-in of its systemd unit, and those of commands.
+//! Proxy settings for the engine (a systemd drop-in) and for launchpad's commands.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -11,13 +11,12 @@ use secrecy::SecretString;
 use crate::action::Action;
 use crate::owned::{Owned, hash};
 
-/// Makes systemd read its units again.
 const RELOAD: &str = include_str!("scripts/reload_units.sh");
 
-/// Where the drop-in is.
+/// The path of the drop-in.
 pub(crate) const PATH: &str = "/etc/systemd/system/docker.service.d/http-proxy.conf";
 
-/// Returns the drop-in for those of the variables that are proxy settings; `None` without any.
+/// Renders the drop-in for the proxy variables in `environment`. Returns `None` if there are none.
 pub fn drop_in(environment: &BTreeMap<String, String>) -> Option<String> {
     let mut text = String::from("[Service]\n");
     let mut any = false;
@@ -29,17 +28,17 @@ pub fn drop_in(environment: &BTreeMap<String, String>) -> Option<String> {
     any.then_some(text)
 }
 
-/// What a change of the drop-in leads to.
+/// A planned change to the drop-in.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Edit {
-    /// The new text; `None` where the drop-in goes.
+    /// The new content, or `None` to remove the drop-in.
     pub text: Option<String>,
 }
 
-/// Returns what has to change so that the engine gets the proxy settings among the variables. `text` is that of
-/// the drop-in on the host. `owned` becomes what is ours afterwards.
+/// Plans the edit that passes the proxy variables in `environment` to the engine, and updates
+/// `owned`. `text` is the current content of the drop-in.
 ///
-/// A drop-in that is wanted no more goes only where it is ours.
+/// A drop-in that is no longer needed is removed only if launchpad owns it.
 pub fn plan(
     text: Option<&str>,
     environment: &BTreeMap<String, String>,
@@ -59,7 +58,6 @@ pub fn plan(
     Some(Edit { text: wanted })
 }
 
-/// Returns what gives the drop-in a new text, or removes it.
 pub(crate) fn write(text: Option<SecretString>) -> Vec<Action> {
     let path = PATH.to_owned();
     let file = match text {
@@ -75,11 +73,12 @@ pub(crate) fn write(text: Option<SecretString>) -> Vec<Action> {
     vec![file, Action::script(title, RELOAD, &[], limit)]
 }
 
-/// Returns the variables by which commands of a run find the proxies.
+/// Returns the proxy variables to pass to each command.
 ///
-/// `/etc/environment` is not enough: with Debian's PAM, a connection keeps the environment of its
-/// login, so the run that writes the file would not see it, and a server may have no PAM at all. Names
-/// in lower case are added, since apt reads no others, and curl no other than `http_proxy`.
+/// `/etc/environment` is not sufficient. With Debian's PAM, a connection keeps the environment from
+/// its login, so the run that writes the file would not see the change. An SSH server may also not
+/// use PAM at all. Lowercase names are added, because apt reads only those, and curl ignores an
+/// uppercase `HTTP_PROXY`.
 pub fn for_commands(environment: &BTreeMap<String, String>) -> BTreeMap<String, SecretString> {
     let settings = || {
         let all = environment.iter();
@@ -92,7 +91,7 @@ pub fn for_commands(environment: &BTreeMap<String, String>) -> BTreeMap<String, 
         .collect()
 }
 
-/// Gives a command the variables by which it finds the proxies.
+/// Adds the proxy variables in `environment` to a command.
 pub(crate) fn with(command: Command, environment: &BTreeMap<String, String>) -> Command {
     let variables = for_commands(environment).into_iter();
     variables.fold(command, |command, (name, value)| {
@@ -100,13 +99,12 @@ pub(crate) fn with(command: Command, environment: &BTreeMap<String, String>) -> 
     })
 }
 
-/// Returns whether a variable is a proxy setting.
 pub(crate) fn is_proxy(name: &str) -> bool {
     name.ends_with("_PROXY") || name.ends_with("_proxy")
 }
 
-/// Quotes a value for the inside of double quotes (`systemd.syntax(7)`, `systemd.unit(5)`): C
-/// escapes, and `%` doubled, as it begins a specifier. `$` has no meaning in `Environment=`.
+/// Escapes a value for use inside double quotes (`systemd.syntax(7)`, `systemd.unit(5)`). Uses C
+/// escapes, and doubles `%`, which starts a specifier. `$` is not special in `Environment=`.
 fn quote(value: &str) -> String {
     let mut quoted = String::with_capacity(value.len());
     for character in value.chars() {
@@ -126,7 +124,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_proxy_settings_are_taken_and_quoted_as_systemd_reads() {
+    fn the_drop_in_contains_only_escaped_proxy_variables() {
         let environment = BTreeMap::from([
             (
                 "HTTP_PROXY".to_owned(),
@@ -147,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn commands_get_proxy_settings_in_lower_case_too() {
+    fn commands_also_get_lowercase_proxy_variables() {
         use secrecy::ExposeSecret as _;
         let environment = [
             ("HTTPS_PROXY", "a"),
@@ -176,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn a_drop_in_that_somebody_has_changed_stays() {
+    fn keeps_a_modified_drop_in() {
         let wanted = BTreeMap::from([("HTTP_PROXY".to_owned(), "http://p".to_owned())]);
         let mut owned = Owned::default();
         let text = plan(None, &wanted, &mut owned).unwrap().text.unwrap();
@@ -190,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn without_proxies_there_is_no_drop_in() {
+    fn creates_no_drop_in_without_proxies() {
         assert_eq!(
             drop_in(&BTreeMap::from([("A".to_owned(), "1".to_owned())])),
             None

@@ -1,4 +1,4 @@
-//! Removes the engine from a Linux host.
+//! Removes the engine and launchpad's own files from a Linux host.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -12,60 +12,61 @@ use crate::mcr::CONTAINERD;
 use crate::owned::Owned;
 use crate::repository::Installer;
 
-/// How long stopping the engine may take: each container that ignores SIGTERM holds it up by 10 s.
-const STOP_LIMIT: Duration = Duration::from_secs(300);
+/// Timeout for stopping the engine. Each container that ignores SIGTERM adds 10 s.
+const STOP_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// How long packages may take.
-const PACKAGES_LIMIT: Duration = Duration::from_secs(45 * 60);
+/// Timeout for removing packages.
+const PACKAGES_TIMEOUT: Duration = Duration::from_secs(45 * 60);
 
-/// How long the rest may take.
-const SHORT: Duration = Duration::from_secs(120);
+/// Timeout for the engine's other removal scripts.
+const SHORT_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Stops the engine. With $1 `prune` its networks and data go while it can still do that itself;
-/// with $2 `containerd` that stops, too.
+/// Stops the engine. If $1 is `prune`, the engine first removes its own networks and data. If $2
+/// is `containerd`, containerd is stopped too.
 const STOP: &str = include_str!("scripts/stop_engine.sh");
 
-/// It would go as unneeded where it came with an engine that somebody else has installed.
+/// Prevents apt from autoremoving containerd if it was installed as a dependency of the engine.
 const KEEP_CONTAINERD: &str = "apt-mark manual containerd.io >/dev/null 2>&1\n";
 
-/// Removes what an engine leaves in the network of the host: its bridges, and the rules of its
-/// packet filter. Rules of others stay as they are. Also the state of a swarm that could not be
-/// left, as no engine answered: the node would come back to it. $1 directory of the data.
+/// Removes the engine's bridges and packet filter rules, and keeps all other rules. Also removes
+/// the swarm state that remains if the engine was down and could not leave, because the node would
+/// otherwise rejoin. Argument: data directory.
 const REMOVE_TRACES: &str = include_str!("scripts/remove_engine_traces.sh");
 
-/// Removes the data of the engine and of MKE. $1 directory of the engine's data, $2 `containerd`
-/// where that goes along: somebody else's stays.
+/// Removes the data of the engine and MKE. $1 is the engine's data directory. The data of
+/// containerd is removed only if $2 is `containerd`.
 ///
-/// Nothing but the well-known places, and in the directory of the data only what engines make. What else
-/// lies there is printed, a path each.
+/// Only well-known paths are removed, and in the data directory only the entries that an engine
+/// creates. The paths of all other entries are printed, one per line.
 const PRUNE: &str = include_str!("scripts/prune_engine_data.sh");
 
-/// Lets systemd forget the units that are gone: packages leave them masked and wanted. Also the
-/// directories that an engine makes when it is started, where they are empty.
+/// Clears the systemd units that the removed packages leave masked or enabled. Also removes the
+/// directories that the engine creates at startup, if they are empty.
 const FORGET_UNITS: &str = include_str!("scripts/forget_units.sh");
 
-/// What goes with an engine.
+/// Options for removing the engine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Removal {
-    /// Whether its data and its settings go.
+    /// Whether to remove the engine's data and settings.
     pub prune: bool,
-    /// Whether containerd goes: others may live on it.
+    /// Whether to remove containerd, which other software may depend on.
     pub containerd: bool,
-    /// The directory of its data.
+    /// The engine's data directory.
     pub data: String,
-    /// What Windows hosts remove it with, if they have not kept it.
+    /// The installer that uninstalls the engine on Windows hosts that have not kept a copy.
     pub installer: Installer,
 }
 
 impl Removal {
-    /// `containerd` if that goes along.
-    fn containerd_word(&self) -> &'static str {
+    /// Returns the script argument that selects the removal of containerd.
+    fn containerd_argument(&self) -> &'static str {
         if self.containerd { "containerd" } else { "" }
     }
 }
 
-/// Returns the packages that go with an engine: its own, whoever has installed them, as that is what a reset
-/// is, and others where we have installed them.
+/// Returns the packages to remove. A reset always removes the engine's own packages, even if
+/// launchpad did not install them. Of the rest, it removes owned packages, and containerd on
+/// request.
 pub fn packages(containerd: bool, owned: &Owned) -> BTreeSet<&str> {
     let mut names: BTreeSet<&str> = owned.packages.iter().map(String::as_str).collect();
     names.extend(["docker-ee", "docker-ee-cli"]);
@@ -78,15 +79,15 @@ pub fn packages(containerd: bool, owned: &Owned) -> BTreeSet<&str> {
 
 pub(crate) fn remove(selection: &Selection, removal: &Removal, owned: &Owned) -> Vec<Action> {
     let prune = if removal.prune { "prune" } else { "keep" };
-    let stop = [prune, removal.containerd_word()];
+    let stop = [prune, removal.containerd_argument()];
     vec![
-        Action::script("stop the engine", STOP, &stop, STOP_LIMIT),
+        Action::script("stop the engine", STOP, &stop, STOP_TIMEOUT),
         remove_packages(selection.row.manager, removal, owned),
         Action::script(
             "remove the engine's networks",
             REMOVE_TRACES,
             &[&removal.data],
-            SHORT,
+            SHORT_TIMEOUT,
         ),
     ]
 }
@@ -95,27 +96,27 @@ fn remove_packages(manager: Manager, removal: &Removal, owned: &Owned) -> Action
     let mut arguments: Vec<&str> = packages(removal.containerd, owned).into_iter().collect();
     let mut text = remove_script(manager);
     if manager == Manager::Apt {
-        // dpkg keeps configuration files unless it is told.
+        // dpkg keeps configuration files unless the package is purged.
         arguments.insert(0, if removal.prune { "purge" } else { "remove" });
         if !removal.containerd {
             text.insert_str(0, KEEP_CONTAINERD);
         }
     }
     let title = "remove the packages of the engine";
-    Action::script(title, text, &arguments, PACKAGES_LIMIT)
+    Action::script(title, text, &arguments, PACKAGES_TIMEOUT)
 }
 
 pub(crate) fn remove_data(removal: &Removal) -> Command {
     Command::script(PRUNE, Effect::Change)
-        .args([removal.data.as_str(), removal.containerd_word()])
+        .args([removal.data.as_str(), removal.containerd_argument()])
         .title("remove the engine's data")
-        .timeout(STOP_LIMIT)
+        .timeout(STOP_TIMEOUT)
         .elevated()
 }
 
 pub(crate) fn forget_units() -> Action {
     let title = "let systemd read its units again";
-    Action::script(title, FORGET_UNITS, &[], SHORT)
+    Action::script(title, FORGET_UNITS, &[], SHORT_TIMEOUT)
 }
 
 #[cfg(test)]
@@ -124,7 +125,7 @@ mod tests {
 
     use super::*;
 
-    /// Runs the part of the script that is about one directory.
+    /// Runs only the part of the script that prunes the data directory.
     fn prune(directory: &str) -> Output {
         let part = PRUNE.split("containerd=$2").next().unwrap();
         let mut command = Command::new("/bin/sh");
@@ -133,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn directories_of_the_system_are_never_removed() {
+    fn never_removes_system_directories() {
         for directory in [
             "/",
             "/usr/lib",
@@ -151,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_an_engine_has_made_is_removed_from_its_directory() {
+    fn pruning_keeps_unrelated_files_in_the_data_directory() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("data");
         let thesis = path.join("the thesis.tex");
@@ -167,8 +168,11 @@ mod tests {
         std::fs::write(path.join("engine-id"), "x").unwrap();
         let pruned = prune(path.to_str().unwrap());
 
-        let told = String::from_utf8(pruned.stdout).unwrap();
-        assert_eq!(told.lines().collect::<Vec<_>>(), [thesis.to_str().unwrap()]);
+        let printed = String::from_utf8(pruned.stdout).unwrap();
+        assert_eq!(
+            printed.lines().collect::<Vec<_>>(),
+            [thesis.to_str().unwrap()]
+        );
         assert_eq!(std::fs::read_dir(&path).unwrap().count(), 1);
 
         std::fs::remove_file(thesis).unwrap();
@@ -177,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn containerd_goes_only_if_asked_for() {
+    fn removes_containerd_only_on_request() {
         let owned = Owned {
             packages: [CONTAINERD, "docker-ee"].map(str::to_owned).into(),
             ..Owned::default()

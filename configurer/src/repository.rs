@@ -1,4 +1,4 @@
-//! The package repository of the engine, and its key.
+//! The engine's package repository and its signing key.
 
 use std::time::Duration;
 
@@ -8,46 +8,48 @@ use rig::packages::Manager;
 use crate::action::Action;
 use crate::family::Selection;
 
-/// Where the key of an apt repository is.
+/// The keyring for the apt repository.
 pub(crate) const KEYRING: &str = "/usr/share/keyrings/mirantis-archive-keyring.gpg";
 
-/// The vendor's own repositories.
+/// The host name of the vendor's repositories.
 const VENDOR: &str = "repos.mirantis.com";
 
-/// The keys by which the vendor signs packages for apt, and for rpm, as its documentation names them (Install MCR on
-/// Ubuntu, MCR 29; on Oracle Linux, MCR 23.0).
+/// The vendor's signing keys for apt and rpm packages. Source: "Install MCR on Ubuntu" (MCR 29) and
+/// "Install MCR on Oracle Linux" (MCR 23.0).
 const APT_FINGERPRINT: &str = "DD911E995A64A202E85907D6BC14F10B6D085F96";
 const RPM_FINGERPRINT: &str = "77FEDA131A831D29A418D3E899E5FF2E76682BC9";
 
-/// Refuses keys that are not expected. $1 file, $2 fingerprints with blanks between them; without any, all will do.
+/// Rejects unexpected keys. Arguments: key file, space-separated fingerprints. An empty list
+/// accepts any key.
 pub(crate) const CHECK_KEYS: &str = include_str!("scripts/check_keys.sh");
 
-/// Returns a script with the check of keys in its place.
+/// Inserts the key check at the script's `#check` placeholder.
 fn with_check(script: &str) -> String {
     script.replace("#check\n", CHECK_KEYS)
 }
 
-/// Returns the script that fetches the key and turns it into a keyring. $1 URL, $2 keyring, $3 fingerprints.
+/// Returns the script that downloads the key and converts it to a keyring. Arguments: URL, keyring,
+/// fingerprints.
 ///
-/// Checked before it takes the place of an old one: it must be one or more public keys. What the
-/// repository holds is checked against it by apt.
+/// The download replaces the old keyring only if it consists of one or more public keys. apt then
+/// verifies the repository against the keyring.
 pub(crate) fn apt_key() -> String {
     with_check(include_str!("scripts/fetch_apt_key.sh"))
 }
 
-/// The record of the keys that rpm did not know before: a line for each.
+/// The file that lists the keys that launchpad imported into rpm, one per line.
 pub(crate) const RPM_KEYS: &str = "/var/lib/launchpad/rpm-keys";
 
-/// Lets rpm forget keys. $1 the record of them.
+/// Removes the imported keys from rpm. Argument: the file that lists them.
 pub(crate) const FORGET_RPM_KEYS: &str = include_str!("scripts/forget_rpm_keys.sh");
 
-/// Returns the script that fetches the key and hands it to rpm. $1 URL, $2 the record of keys that it did not know
-/// before, $3 fingerprints.
+/// Returns the script that downloads the key and imports it into rpm. Arguments: URL, the file that
+/// lists newly imported keys, fingerprints.
 pub(crate) fn rpm_key() -> String {
     with_check(include_str!("scripts/fetch_rpm_key.sh"))
 }
 
-/// Returns the file that tells a package manager of the repository.
+/// Returns the path of the repository file.
 pub(crate) fn path_of(manager: Manager) -> &'static str {
     match manager {
         Manager::Apt => "/etc/apt/sources.list.d/mirantis.sources",
@@ -56,24 +58,23 @@ pub(crate) fn path_of(manager: Manager) -> &'static str {
     }
 }
 
-/// The repository of one host.
+/// The engine's repository, as configured for one host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Repository {
-    /// The file that tells the package manager.
+    /// The path of the repository file.
     pub path: &'static str,
-    /// Its mode, octal.
+    /// The octal mode of the file.
     pub mode: &'static str,
-    /// Its text.
+    /// The content of the file.
     pub text: String,
-    /// What hosts fetch before anything else: the key, or on Windows the installer.
+    /// The first URL that a host downloads: the key, or the installer on Windows.
     pub first_url: String,
-    /// The fingerprints of the keys that may be there, with blanks between them; empty if any may.
+    /// The accepted key fingerprints, separated by spaces. If empty, any key is accepted.
     pub fingerprints: String,
-    /// Addresses of the list of packages of the channel: one of them exists if the channel does.
+    /// Candidate URLs of the channel's package index. At least one exists if the channel exists.
     pub list_urls: Vec<String>,
-    /// The base address.
+    /// The base URL.
     pub(crate) url: String,
-    /// The channel.
     pub(crate) channel: String,
     /// The vendor's installer, which Windows hosts run.
     pub(crate) installer: Installer,
@@ -82,22 +83,22 @@ pub struct Repository {
 /// The vendor's installer for Windows hosts.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Installer {
-    /// Where hosts fetch it; nothing if this machine has it.
+    /// The download URL, or `None` if the installer is a local file.
     pub url: Option<String>,
-    /// Its content, if this machine has it.
+    /// The content of the local file, if any.
     pub content: Bytes,
-    /// Its SHA-256, if that is known.
+    /// The expected SHA-256, if known.
     pub sha256: Option<String>,
 }
 
-/// Where engines come from, as the configuration says it.
+/// The configured source of the engine.
 #[derive(Debug, Clone, Copy)]
 pub struct EngineSource<'a> {
-    /// The base address of the repositories.
+    /// The base URL of the repositories.
     pub url: &'a str,
     /// The channel (`stable-25.0`).
     pub channel: &'a str,
-    /// The fingerprints of the keys that are accepted; without any, those of the vendor.
+    /// The accepted key fingerprints. If empty, the vendor's repository must use the vendor's keys.
     pub keys: &'a [String],
     /// The installer for Windows hosts.
     pub installer: &'a Installer,
@@ -117,13 +118,13 @@ pub(crate) fn repository(selection: &Selection, repo_url: &str, channel: &str) -
         release,
         ..
     } = selection;
-    // `$releasever` is no major version on a host that stays at a minor release (9.4), and there are no
-    // directories for those.
+    // Avoid `$releasever`: on a host that is pinned to a minor release it expands to `9.4`, and the
+    // repository has directories only for major versions.
     let directory = format!("{base}/{release}/$basearch/{channel}");
     let list_urls = match selection.row.manager {
         Manager::Apt => {
             let list = format!("{base}/dists/{codename}/{channel}/binary-{architecture}/Packages");
-            // Mirrors may have the compressed lists only.
+            // Mirrors may have only the compressed indexes.
             ["", ".gz", ".xz"]
                 .map(|ending| format!("{list}{ending}"))
                 .to_vec()
@@ -168,12 +169,12 @@ pub(crate) fn repository(selection: &Selection, repo_url: &str, channel: &str) -
     }
 }
 
-/// Returns the mode of a file that has an address: a password in it is nobody's but root's.
+/// Returns the mode for a file that contains `url`. Only root may read a URL with credentials.
 pub(crate) fn mode_of(url: &str) -> &'static str {
     if has_login(url) { "0600" } else { "0644" }
 }
 
-/// Returns whether an address holds a login (`https://ann:secret@mirror.lab`).
+/// Returns whether a URL contains credentials (`https://ann:secret@mirror.lab`).
 fn has_login(url: &str) -> bool {
     authority_of(url).contains('@')
 }
@@ -183,7 +184,6 @@ fn authority_of(url: &str) -> &str {
     rest.split('/').next().unwrap_or_default()
 }
 
-/// Returns the name of the server in an address.
 fn host_of(url: &str) -> &str {
     let authority = authority_of(url);
     let place = authority.rsplit('@').next().unwrap_or(authority);
@@ -191,7 +191,7 @@ fn host_of(url: &str) -> &str {
 }
 
 impl Repository {
-    /// Accepts only the keys with these fingerprints, if there are any.
+    /// Accepts only the keys with these fingerprints. An empty list changes nothing.
     #[must_use]
     pub fn signed_by(mut self, fingerprints: &[String]) -> Self {
         if !fingerprints.is_empty() {
@@ -200,7 +200,7 @@ impl Repository {
         self
     }
 
-    /// Returns what makes the host know the repository and trust its key.
+    /// Returns the actions that import the key and write the repository file.
     pub(crate) fn actions(&self, manager: Manager) -> Vec<Action> {
         let limit = Duration::from_secs(600);
         let (text, place) = match manager {
@@ -216,7 +216,7 @@ impl Repository {
     }
 }
 
-/// Returns the channel that a repository file names.
+/// Extracts the channel from the content of a repository file.
 pub fn channel_of(text: &str) -> Option<&str> {
     text.lines().map(str::trim).find_map(|line| {
         if let Some(components) = line.strip_prefix("Components:") {
@@ -227,7 +227,8 @@ pub fn channel_of(text: &str) -> Option<&str> {
         }
         if let Some(url) = line.strip_prefix("baseurl=") {
             let url = url.trim_end_matches('/');
-            // A channel may have a slash (`stable-29.2.1/fips`): it is all that follows the architecture.
+            // A channel may contain a slash (`stable-29.2.1/fips`), so take everything after the
+            // architecture.
             let behind = ["/$basearch/", "/x86_64/", "/aarch64/"]
                 .iter()
                 .find_map(|architecture| url.split_once(architecture));
@@ -235,7 +236,7 @@ pub fn channel_of(text: &str) -> Option<&str> {
             let (_, channel) = behind.or(last)?;
             return Some(channel).filter(|channel| !channel.is_empty());
         }
-        // One line per repository, as older versions of apt have it.
+        // The one-line format of older apt versions.
         let rest = line.strip_prefix("deb ")?;
         rest.split_whitespace().next_back()
     })
@@ -257,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn an_apt_repository_names_code_name_architecture_and_channel() {
+    fn an_apt_source_contains_codename_architecture_and_channel() {
         let repository = of("ubuntu", "22.04");
 
         assert_eq!(
@@ -273,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn the_vendor_has_to_have_its_published_key() {
+    fn the_vendor_repository_requires_the_published_key() {
         let of = |id: &str, url: &str| {
             let text = format!("ID={id}\nVERSION_ID=9\nVERSION_CODENAME=jammy\n");
             repository(&select(&text, "x86_64").unwrap(), url, "stable-25.0")
@@ -298,7 +299,7 @@ mod tests {
     }
 
     #[test]
-    fn oracle_linux_has_a_directory_of_another_name() {
+    fn oracle_linux_uses_the_oraclelinux_directory() {
         assert_eq!(
             of("ol", "9.4").text,
             "[mirantis]\nname=Mirantis Container Runtime\n\
@@ -324,7 +325,7 @@ mod tests {
     }
 
     #[test]
-    fn a_channel_is_known_by_its_list_of_packages() {
+    fn builds_the_package_index_url_of_a_channel() {
         let base = "https://repos.mirantis.com";
         let apt = "ubuntu/dists/jammy/stable-25.0/binary-arm64/Packages";
 
@@ -346,7 +347,7 @@ mod tests {
     }
 
     #[test]
-    fn every_repository_file_tells_its_channel() {
+    fn extracts_the_channel_from_every_repository_format() {
         for (id, version) in [("ubuntu", "22.04"), ("rhel", "9.4"), ("sles", "15.5")] {
             for channel in ["stable-25.0", "stable-29.2.1/fips"] {
                 let repository = of_channel(id, version, channel);
@@ -354,7 +355,7 @@ mod tests {
                 assert_eq!(channel_of(&repository.text), Some(channel), "{id}");
             }
         }
-        // As other tools and earlier releases write it.
+        // Formats that other tools and earlier releases write.
         let url = "baseurl=https://repos.mirantis.com/rhel";
         for (directory, channel) in [
             ("$releasever/$basearch/stable-25.0/", "stable-25.0"),

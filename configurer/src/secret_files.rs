@@ -1,4 +1,4 @@
-//! Files that hold nothing but a secret. Discovery reads their hashes, never their texts.
+//! Files whose entire content is secret. Discovery reads only their hashes.
 
 use rig::hash::sha256;
 use secrecy::{ExposeSecret, SecretString};
@@ -7,18 +7,17 @@ use crate::action::Action;
 use crate::owned::Owned;
 use crate::platform::Platform;
 
-/// A file as it shall be on a host.
+/// The desired state of a secret file.
 #[derive(Debug, Clone)]
 pub struct SecretFile {
-    /// Its absolute path.
+    /// Absolute path.
     pub path: String,
-    /// Its mode, octal.
+    /// Octal mode.
     mode: &'static str,
-    /// Its text.
     text: SecretString,
 }
 
-/// Returns the license of the engine that has its data in `root`. The mode is that of the Go Launchpad.
+/// Returns the license file for the data directory `root`. The mode matches the Go Launchpad.
 pub(crate) fn license(root: &str, text: SecretString) -> SecretFile {
     license_at(format!("{}/docker.lic", root.trim_end_matches('/')), text)
 }
@@ -28,7 +27,7 @@ pub(crate) fn license_at(path: String, text: SecretString) -> SecretFile {
     SecretFile { path, mode, text }
 }
 
-/// Returns the file by which Kubernetes reaches a cloud, if the provider has one.
+/// Returns the Kubernetes cloud configuration file, if the provider uses one.
 pub(crate) fn cloud_config(provider: &str, text: SecretString) -> Option<SecretFile> {
     let name = match provider {
         "azure" => "azure.json",
@@ -43,18 +42,17 @@ pub(crate) fn cloud_config(provider: &str, text: SecretString) -> Option<SecretF
 }
 
 impl SecretFile {
-    /// Returns the SHA-256 of its text.
     pub fn sha256(&self) -> String {
         sha256(self.text.expose_secret())
     }
 
-    /// Returns its path and the SHA-256 of its text, as discovery finds them.
+    /// Returns the path and the SHA-256 of the content, as discovery reports them.
     pub fn into_fact(self) -> (String, String) {
         let hash = self.sha256();
         (self.path, hash)
     }
 
-    /// Returns what writes it. `owned` becomes what is ours afterwards, and is written first.
+    /// Adds the file to `owned`, and returns the actions that write the record and then the file.
     pub fn write(self, platform: &dyn Platform, owned: &mut Owned) -> [Action; 2] {
         owned.files.insert(self.path.clone(), self.sha256());
         let write = Action::Write {
@@ -71,7 +69,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn providers_without_a_file_get_none() {
+    fn only_azure_and_openstack_have_a_cloud_config() {
         let path = |provider| cloud_config(provider, "x".into()).map(|file| file.path);
 
         assert_eq!(path("azure").as_deref(), Some("/etc/kubernetes/azure.json"));
@@ -83,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn the_record_comes_before_the_file_and_holds_no_text() {
+    fn the_record_is_written_first_and_omits_the_secret() {
         let mut owned = Owned::default();
         let platform = crate::platform(crate::System {
             os_release: "ID=rocky\nVERSION_ID=9\n",

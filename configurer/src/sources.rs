@@ -1,4 +1,4 @@
-//! Whether a host reaches the places that its packages and images come from.
+//! Tests whether a host can reach its package repositories and image registries.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -7,28 +7,27 @@ use rig::{Command, Effect};
 
 use crate::proxy;
 
-/// What stands in place of a URL before the number of repositories that dnf may use.
+/// Replaces the URL in the output line that reports the number of enabled dnf repositories.
 const REPOSITORIES: &str = "repositories";
 
-/// $1.. URLs. Prints `<url> <status> <what curl said>` for each; nothing where there is no curl. On hosts with dnf
-/// also how many repositories are enabled there.
-///
-/// All at the same time, each with its own limit.
+/// Probes the URLs in its arguments in parallel, each with its own timeout, and prints
+/// `<url> <status> <curl output>` for each. Skips the URLs if curl is not installed. On hosts with
+/// dnf, also prints the number of enabled repositories.
 const PROBE: &str = include_str!("scripts/probe_sources.sh");
 
-/// Where packages and images come from.
+/// The repositories and registries that a host uses.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Sources {
-    /// URLs that have to answer.
+    /// The URLs that must be reachable.
     pub places: BTreeSet<String>,
 }
 
-/// What a host has seen of its sources.
+/// The result of probing the sources from one host.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Seen {
-    /// The places that do not answer as they should, with what was seen instead.
+    /// The URLs that failed, each with its error.
     pub unreachable: BTreeMap<String, String>,
-    /// Whether dnf has no repository that it may use.
+    /// Whether dnf has no enabled repository.
     pub lacks_repositories: bool,
 }
 
@@ -42,12 +41,12 @@ pub(crate) fn probe(sources: &Sources, environment: &BTreeMap<String, String>) -
 }
 
 impl Sources {
-    /// Reads what [`Platform::probe`](crate::Platform::probe) has printed.
+    /// Parses the output of [`probe`](crate::Platform::probe).
     pub fn read(&self, text: &str) -> Seen {
         let answers = answers(text);
         let unreachable = self.places.iter().filter_map(|url| {
-            let (status, said) = answers.get(url.as_str())?;
-            Some((url.clone(), trouble(status, said)?))
+            let (status, output) = answers.get(url.as_str())?;
+            Some((url.clone(), probe_error(status, output)?))
         });
         Seen {
             unreachable: unreachable.collect(),
@@ -56,7 +55,7 @@ impl Sources {
     }
 }
 
-/// Reads `<url> <status> <what curl said>`.
+/// Parses lines of the form `<url> <status> <curl output>`.
 pub(crate) fn answers(text: &str) -> BTreeMap<&str, (&str, &str)> {
     let lines = text.lines().filter_map(|line| {
         let mut words = line.splitn(3, ' ');
@@ -66,17 +65,17 @@ pub(crate) fn answers(text: &str) -> BTreeMap<&str, (&str, &str)> {
     lines.collect()
 }
 
-/// Returns what is wrong with an answer; a registry that wants a login is well.
-fn trouble(status: &str, said: &str) -> Option<String> {
+/// Returns the error in a probe result, if any. A registry that requires a login is reachable.
+fn probe_error(status: &str, output: &str) -> Option<String> {
     if status != "0" {
-        let said = said.trim_end_matches("000").trim();
-        return Some(if said.is_empty() {
+        let output = output.trim_end_matches("000").trim();
+        return Some(if output.is_empty() {
             format!("curl status {status}")
         } else {
-            said.to_owned()
+            output.to_owned()
         });
     }
-    match said {
+    match output {
         "200" | "204" | "401" | "403" => None,
         code => Some(format!("HTTP status {code}")),
     }
@@ -87,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_registry_that_wants_a_login_is_reached() {
+    fn a_registry_that_requires_a_login_is_reachable() {
         let sources = Sources {
             places: ["a", "b", "c", "d"].map(str::to_owned).into(),
         };
@@ -99,7 +98,7 @@ mod tests {
         let unreachable: Vec<(&str, &str)> = seen
             .unreachable
             .iter()
-            .map(|(url, said)| (url.as_str(), said.as_str()))
+            .map(|(url, output)| (url.as_str(), output.as_str()))
             .collect();
         assert_eq!(
             unreachable,

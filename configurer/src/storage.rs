@@ -1,4 +1,4 @@
-//! The settings that decide where an engine finds its data, and the data that a host has.
+//! The engine's storage settings, and the engine data that exists on a host.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use serde_json::Value;
 
 const READ: &str = include_str!("scripts/read_engine_storage.sh");
 
-/// The storage settings of an engine. `None` means that a setting is not given.
+/// The storage settings of an engine. `None` means unset.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Settings {
     /// `data-root`, or its old name `graph`.
@@ -22,7 +22,7 @@ pub struct Settings {
 }
 
 impl Settings {
-    /// Reads the text of daemon.json. Returns `None` if it is not JSON.
+    /// Parses the content of `daemon.json`. Returns `None` if it is not JSON.
     pub fn of_file(text: Option<&str>) -> Option<Self> {
         let Some(text) = text.filter(|text| !text.trim().is_empty()) else {
             return Some(Self::default());
@@ -40,7 +40,7 @@ impl Settings {
         })
     }
 
-    /// Reads the flags in the lines of a service definition. The last occurrence of a flag counts.
+    /// Parses the flags in a service definition. The last occurrence of a flag wins.
     fn of_service(lines: &[&str]) -> Self {
         let lines = lines.iter().map(|line| line.trim());
         let lines = lines.filter(|line| !line.starts_with(['#', ';']));
@@ -69,7 +69,7 @@ impl Settings {
         }
     }
 
-    /// Fills the settings that are not given from others.
+    /// Fills unset settings from `other`.
     #[must_use]
     pub fn or(self, other: &Self) -> Self {
         Self {
@@ -81,35 +81,35 @@ impl Settings {
     }
 }
 
-/// The flags of the engine's service, and the content of some data directories.
+/// The flags of the engine's service, and the contents of the inspected data directories.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Layout {
     /// The settings that the service passes as flags.
     pub flags: Settings,
-    /// The directories, by the path that was asked for.
+    /// The directories, by requested path.
     pub directories: BTreeMap<String, Directory>,
 }
 
-/// A possible data directory.
+/// A candidate data directory.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Directory {
-    /// Its path without symbolic links.
+    /// The path with symbolic links resolved.
     pub path: String,
-    /// The swarm nodes whose state it holds.
+    /// The swarm node states that are stored in the directory.
     pub nodes: Vec<NodeState>,
 }
 
 /// The state of a swarm node on disk.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NodeState {
-    /// Whether it was written with `userns-remap`.
+    /// Whether the state was written with `userns-remap` enabled.
     pub is_remapped: bool,
-    /// The storage drivers that have images next to it.
+    /// The storage drivers that have images alongside this state.
     pub drivers: Vec<String>,
 }
 
 impl Layout {
-    /// Reads the output of [`Platform::read_storage`](crate::Platform::read_storage) for the same paths.
+    /// Parses the output of [`read_storage`](crate::Platform::read_storage) for `paths`.
     pub fn parse(output: &str, paths: &[String]) -> Self {
         let mut service = Vec::new();
         let mut directories: Vec<Directory> = Vec::new();
@@ -144,7 +144,7 @@ pub(crate) fn read(paths: &[String]) -> Command {
         .args(paths.iter().map(String::as_str))
         .title("read where the engine keeps its data")
         .timeout(Duration::from_secs(60))
-        // The service may have the password of a proxy.
+        // The service definition may contain a proxy password.
         .sensitive_output()
         .elevated()
 }
@@ -154,7 +154,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_effective_flags_of_the_service_count() {
+    fn ignores_overridden_and_commented_out_flags() {
         let flags = Settings::of_service(&[
             "ExecStart=/usr/bin/dockerd --userns-remap=default",
             "ExecStart=",

@@ -1,4 +1,4 @@
-//! Every script that Windows hosts get is PowerShell, and words of users stay words in it. These tests need only
+//! Checks the syntax of the PowerShell scripts and the quoting of user input. These tests use only
 //! a grammar; `./dev powershell` executes the scripts.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "tests")]
@@ -13,8 +13,8 @@ fn parsed(text: &str) -> Tree {
     parser.parse(text, None).unwrap()
 }
 
-/// Returns the first place that is no PowerShell, with its text.
-fn mistake(node: Node<'_>, text: &str) -> Option<String> {
+/// Returns the line number and text of the first syntax error.
+fn syntax_error(node: Node<'_>, text: &str) -> Option<String> {
     if node.is_error() || node.is_missing() {
         let at = node.start_position();
         let found = text[node.byte_range()].lines().next().unwrap_or_default();
@@ -22,10 +22,12 @@ fn mistake(node: Node<'_>, text: &str) -> Option<String> {
     }
     let mut cursor = node.walk();
     let children: Vec<Node<'_>> = node.children(&mut cursor).collect();
-    children.into_iter().find_map(|child| mistake(child, text))
+    children
+        .into_iter()
+        .find_map(|child| syntax_error(child, text))
 }
 
-/// Returns the kinds of all nodes, without the texts.
+/// Returns the structure of the syntax tree, without the source text.
 fn shape(text: &str) -> String {
     parsed(text).root_node().to_sexp()
 }
@@ -35,21 +37,24 @@ fn every_script_parses() {
     for script in configurer::windows::scripts() {
         let text = script.text();
 
-        let found = mistake(parsed(&text).root_node(), &text);
+        let found = syntax_error(parsed(&text).root_node(), &text);
 
         assert_eq!(found, None, "{}", script.name);
     }
 }
 
 #[test]
-fn scripts_that_were_cut_do_not_parse() {
+fn truncated_scripts_do_not_parse() {
     for text in ["if ($x) {", "foreach ($a in $b { }", "'it"] {
-        assert!(mistake(parsed(text).root_node(), text).is_some(), "{text}");
+        assert!(
+            syntax_error(parsed(text).root_node(), text).is_some(),
+            "{text}"
+        );
     }
 }
 
 #[test]
-fn words_of_users_do_not_change_what_a_command_is() {
+fn quoting_prevents_command_injection() {
     let plain = shape(&format!("Write-Output {}", literal("word")));
     for word in [
         "it's", "$x", "`n", "'; x; '", "a b", "$(x)", "\"", "ü", "-a", "", "a\nb",

@@ -1,10 +1,10 @@
-//! Variables of a Windows machine. Their names have no case, and a variable without a value does not exist.
+//! Environment variables on Windows. Names are case-insensitive, and an empty value means unset.
 
 use std::collections::BTreeMap;
 
 use crate::environment::{self, Edit};
 
-/// Returns what a host lacks of `wanted`, as [`environment::plan`] does for other systems.
+/// Like [`environment::plan`], with the Windows rules for names and empty values.
 pub(super) fn plan(
     text: Option<&str>,
     wanted: &BTreeMap<String, String>,
@@ -12,7 +12,7 @@ pub(super) fn plan(
 ) -> Option<Edit> {
     let text = text.unwrap_or_default();
     let known: Vec<&str> = text.lines().filter_map(name_of).collect();
-    // The host keeps the name that it has. Of names that differ only in their case, the last one counts.
+    // Keep the host's spelling of a name. If wanted names differ only in case, the last one wins.
     let mut by_name = BTreeMap::new();
     for (name, value) in wanted {
         let same = known.iter().find(|known| known.eq_ignore_ascii_case(name));
@@ -45,7 +45,7 @@ pub(super) fn plan(
         },
     };
     edit.unset.extend(removed);
-    // The facts of the host list them by name.
+    // Discovery lists the variables sorted by name.
     let mut lines: Vec<&str> = edit.text.lines().collect();
     lines.sort_by_key(|line| name_of(line));
     edit.text = lines.into_iter().flat_map(|line| [line, "\n"]).collect();
@@ -68,7 +68,7 @@ mod tests {
     }
 
     #[test]
-    fn a_variable_has_one_value_whatever_its_case() {
+    fn names_are_case_insensitive() {
         let wanted = map(&[("HTTP_PROXY", "http://a"), ("http_proxy", "http://b")]);
         let mut owned = BTreeMap::new();
 
@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn new_variables_are_where_the_facts_list_them() {
+    fn variables_are_sorted_by_name() {
         let wanted = map(&[("NOTE", "x")]);
 
         let edit = plan(Some("ComSpec=c\nwindir=w\n"), &wanted, &mut BTreeMap::new());
@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_variable_is_removed_once() {
+    fn an_empty_value_unsets_the_variable() {
         let wanted = map(&[("A", ""), ("HTTPS_PROXY", "")]);
         let mut owned = BTreeMap::new();
 

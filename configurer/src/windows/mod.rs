@@ -1,4 +1,4 @@
-//! Windows Server: each operation, as scripts of PowerShell. Hosts with it are workers.
+//! The operations for Windows Server, as PowerShell scripts. Windows hosts are always workers.
 
 mod environment;
 mod scripts;
@@ -27,32 +27,33 @@ use crate::repository::{EngineSource, Installer, Repository, mode_of};
 use crate::secret_files::{self, SecretFile};
 use crate::sources::Sources;
 
-/// `ID` of os-release that stands for Windows.
+/// The os-release `ID` that represents Windows.
 pub const ID: &str = "windows";
 
-/// Releases by their builds. Containers run only on the release that their image was made for, and there are images of MKE
-/// for these.
+/// The releases that MKE has images for, by build number. A container runs only on the release
+/// that its image was built for.
 const RELEASES: &[(&str, &str)] = &[
     ("10.0.17763", "2019"),
     ("10.0.20348", "2022"),
     ("10.0.26100", "2025"),
 ];
 
-/// Where launchpad keeps files.
+/// The directory for launchpad's own files.
 const DIRECTORY: &str = r"C:\Program Files\launchpad";
 
-/// Which channel the engine comes from.
+/// The file that records the channel from which the engine was installed.
 const REPOSITORY: &str = r"C:\Program Files\launchpad\repository.txt";
 
-/// How long an installer may take: it downloads some hundred megabytes, and switches on a feature of the system.
-const INSTALLER: Duration = Duration::from_secs(45 * 60);
+/// Timeout for the installer, which downloads several hundred megabytes and enables a Windows
+/// feature.
+const INSTALLER_TIMEOUT: Duration = Duration::from_secs(45 * 60);
 
-/// What installs the engine.
+/// The script that installs the engine, and its title.
 const INSTALL: (&Script, &str) = (&scripts::RUN_INSTALLER, "run the vendor's installer");
 
-const SHORT: Duration = Duration::from_secs(60);
+const SHORT_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Returns all scripts that Windows hosts get.
+/// Returns all scripts that run on Windows hosts.
 pub fn scripts() -> impl Iterator<Item = &'static Script> {
     let all = rig::windows::SCRIPTS.iter().chain(scripts::SCRIPTS);
     all.copied()
@@ -63,29 +64,28 @@ pub fn discovery() -> &'static Script {
     &scripts::DISCOVER
 }
 
-/// Returns the command that prints when a host was booted.
+/// Returns the command that prints the boot time.
 pub fn read_boot() -> Command {
-    looking(&scripts::READ_BOOT, "read when the host was booted", SHORT)
+    read_command(
+        &scripts::READ_BOOT,
+        "read when the host was booted",
+        SHORT_TIMEOUT,
+    )
 }
 
-/// Returns the command that lets a host reboot in a moment.
+/// Returns the command that schedules a reboot after a short delay.
 pub fn request_reboot() -> Command {
-    changing(&scripts::REQUEST_REBOOT, "request a reboot", SHORT)
+    change_command(&scripts::REQUEST_REBOOT, "request a reboot", SHORT_TIMEOUT)
 }
 
-/// A host with Windows.
 #[derive(Debug)]
 pub(crate) struct Windows {
-    /// Its release (`2022`).
+    /// The release name (`2022`).
     release: &'static str,
 }
 
 impl Windows {
-    /// Returns the platform of a host.
-    ///
-    /// # Errors
-    ///
-    /// Fails where MKE has no images for the release or the processor.
+    /// Fails if MKE has no images for the release or the architecture.
     pub(crate) fn select(release: OsRelease, architecture: &str) -> Result<Self, Unsupported> {
         if architecture != "x86_64" {
             let architecture = architecture.to_owned();
@@ -102,12 +102,12 @@ impl Windows {
     }
 }
 
-fn looking(script: &'static Script, title: &str, limit: Duration) -> Command {
+fn read_command(script: &'static Script, title: &str, limit: Duration) -> Command {
     let command = Command::windows(script, Effect::Read);
     command.title(title).timeout(limit)
 }
 
-fn changing(script: &'static Script, title: &str, limit: Duration) -> Command {
+fn change_command(script: &'static Script, title: &str, limit: Duration) -> Command {
     let command = Command::windows(script, Effect::Change);
     command.title(title).timeout(limit).elevated()
 }
@@ -116,23 +116,22 @@ fn login_directory(run: &str) -> String {
     format!(r"{DIRECTORY}\docker-config-{run}")
 }
 
-/// Returns the directory of a run for packages.
 fn packages_directory(run: &str) -> String {
     format!(r"{DIRECTORY}\packages-{run}")
 }
 
 fn remove_own_path(path: String, title: &str) -> Command {
-    changing(&scripts::REMOVE_OWN_PATH, title, SHORT).arg(path)
+    change_command(&scripts::REMOVE_OWN_PATH, title, SHORT_TIMEOUT).arg(path)
 }
 
-/// Returns the command that runs a script with the installer. `first` is its first argument.
+/// Builds the command for a script that uses the installer. `first` is the script's first argument.
 fn with_installer(
     (script, title): (&'static Script, &str),
     first: &str,
     installer: &Installer,
     channel: [&str; 2],
 ) -> Command {
-    changing(script, title, INSTALLER)
+    change_command(script, title, INSTALLER_TIMEOUT)
         .args([first, installer.url.as_deref().unwrap_or_default()])
         .arg(installer.sha256.as_deref().unwrap_or_default())
         .args(channel)
@@ -141,7 +140,7 @@ fn with_installer(
 
 fn start_engine(how: &str) -> Command {
     let title = format!("{how} the engine");
-    changing(&scripts::START_ENGINE, &title, Duration::from_secs(300)).arg(how)
+    change_command(&scripts::START_ENGINE, &title, Duration::from_secs(300)).arg(how)
 }
 
 impl Platform for Windows {
@@ -178,7 +177,7 @@ impl Platform for Windows {
     fn repository(&self, source: &EngineSource<'_>) -> Repository {
         let channel = source.channel;
         let url = source.url.trim_end_matches('/');
-        // The vendor's server has small letters only.
+        // Paths on the vendor's server are lowercase.
         let directory = format!("{url}/win/static/{}/x86_64", channel.to_lowercase());
         let list_urls = ["index.json", "docker-latest.zip"];
         let list_urls = list_urls.map(|name| format!("{directory}/{name}")).to_vec();
@@ -229,8 +228,12 @@ impl Platform for Windows {
     }
 
     fn receive_packages(&self, run: &str) -> Command {
-        changing(&scripts::RECEIVE_PACKAGES, "receive packages", INSTALLER)
-            .arg(packages_directory(run))
+        change_command(
+            &scripts::RECEIVE_PACKAGES,
+            "receive packages",
+            INSTALLER_TIMEOUT,
+        )
+        .arg(packages_directory(run))
     }
 
     fn remove_packages(&self, run: &str) -> Command {
@@ -244,7 +247,7 @@ impl Platform for Windows {
         _: &Packages,
         owned: &mut Owned,
     ) -> Vec<Action> {
-        // The installer is among the packages.
+        // The received packages include the installer.
         let installer = Installer {
             sha256: installer.sha256.clone(),
             ..Installer::default()
@@ -259,14 +262,14 @@ impl Platform for Windows {
 
     fn check_settings(&self, settings: SecretString) -> Command {
         let title = "let the engine check its new settings";
-        looking(&scripts::CHECK_SETTINGS, title, SHORT)
+        read_command(&scripts::CHECK_SETTINGS, title, SHORT_TIMEOUT)
             .secret_stdin(settings)
             .elevated()
     }
 
     fn engine_versions(&self) -> Command {
         let title = "read the versions of the engine";
-        looking(&scripts::READ_ENGINE_VERSIONS, title, SHORT)
+        read_command(&scripts::READ_ENGINE_VERSIONS, title, SHORT_TIMEOUT)
     }
 
     fn restart_engine(&self) -> Command {
@@ -282,7 +285,11 @@ impl Platform for Windows {
         if removal.prune {
             let title = "remove containers, images and volumes";
             let limit = Duration::from_secs(30 * 60);
-            actions.push(Action::Run(changing(&scripts::PRUNE_ENGINE, title, limit)));
+            actions.push(Action::Run(change_command(
+                &scripts::PRUNE_ENGINE,
+                title,
+                limit,
+            )));
         }
         let title = "let the vendor's installer remove the engine";
         let script = (&scripts::RUN_INSTALLER, title);
@@ -294,7 +301,7 @@ impl Platform for Windows {
     fn remove_engine_data(&self, removal: &Removal) -> Command {
         let title = "remove the engine's data";
         let limit = Duration::from_secs(600);
-        changing(&scripts::REMOVE_ENGINE_DATA, title, limit).arg(&removal.data)
+        change_command(&scripts::REMOVE_ENGINE_DATA, title, limit).arg(&removal.data)
     }
 
     fn forget_engine(&self) -> Vec<Action> {
@@ -321,7 +328,9 @@ impl Platform for Windows {
         });
         let title = "set the environment of the machine";
         let change = SecretString::from(change.to_string());
-        Action::Run(changing(&scripts::SET_ENVIRONMENT, title, SHORT).secret_stdin(change))
+        Action::Run(
+            change_command(&scripts::SET_ENVIRONMENT, title, SHORT_TIMEOUT).secret_stdin(change),
+        )
     }
 
     fn cut_lines(&self, _: &BTreeMap<String, String>) -> Vec<CutLine> {
@@ -334,7 +343,7 @@ impl Platform for Windows {
         _: &BTreeMap<String, String>,
         _: &mut Owned,
     ) -> Option<proxy::Edit> {
-        // The engine has those of the machine.
+        // The engine uses the machine's environment variables.
         None
     }
 
@@ -363,7 +372,7 @@ impl Platform for Windows {
         environment: &BTreeMap<String, String>,
     ) -> Command {
         let title = "read what the channel of the engine has";
-        let command = looking(&scripts::READ_CHANNEL, title, Duration::from_secs(180))
+        let command = read_command(&scripts::READ_CHANNEL, title, Duration::from_secs(180))
             .args(&repository.list_urls)
             .sensitive_output();
         proxy::with(command, environment)
@@ -371,28 +380,28 @@ impl Platform for Windows {
 
     fn probe(&self, sources: &Sources, environment: &BTreeMap<String, String>) -> Command {
         let title = "probe repositories and registries";
-        let command = looking(&scripts::PROBE_SOURCES, title, Duration::from_secs(180))
+        let command = read_command(&scripts::PROBE_SOURCES, title, Duration::from_secs(180))
             .args(sources.places.iter().cloned())
             .sensitive_output();
         proxy::with(command, environment)
     }
 
     fn test_ports(&self, _: &str, _: Duration) -> Option<Command> {
-        // The vendor's installer opens them in the firewall of the host.
+        // The vendor's installer opens the ports in the host's firewall.
         None
     }
 
     fn show_state(&self, mark: &str, lines: u32) -> Command {
         let title = "show the state of the host";
         let limit = Duration::from_secs(180);
-        looking(&scripts::SHOW_STATE, title, limit)
+        read_command(&scripts::SHOW_STATE, title, limit)
             .args([mark, &lines.to_string()])
             .sensitive_output()
     }
 
     fn own_files(&self, repository: Option<&str>, _: Option<&str>, owned: &Owned) -> OwnFiles {
-        let is_ours = repository.is_some_and(|text| owned.owns_file(REPOSITORY, text));
-        let path = is_ours.then(|| REPOSITORY.to_owned());
+        let is_owned = repository.is_some_and(|text| owned.owns_file(REPOSITORY, text));
+        let path = is_owned.then(|| REPOSITORY.to_owned());
         OwnFiles {
             repository: path.into_iter().collect(),
             proxies: None,
@@ -410,7 +419,7 @@ impl Platform for Windows {
     fn clean_up(&self, files: &[String], record: Option<&Owned>) -> Vec<Action> {
         let mut actions = self.remove_files(files);
         match record {
-            // The record goes last, with all that is beside it.
+            // Remove the record last, together with its directory.
             Some(record) if record.is_empty() => actions.push(Action::Remove {
                 paths: vec![DIRECTORY.to_owned()],
             }),
@@ -421,7 +430,7 @@ impl Platform for Windows {
     }
 
     fn log_in(&self, run: &str, login: &RegistryLogin) -> Command {
-        changing(&scripts::LOG_IN, "docker login", SHORT)
+        change_command(&scripts::LOG_IN, "docker login", SHORT_TIMEOUT)
             .arg(login_directory(run))
             .args([&login.username, &login.server])
             .secret_stdin(login.password.clone())
@@ -442,38 +451,38 @@ impl Platform for Windows {
     }
 
     fn tag(&self, names: &[(String, String)]) -> Command {
-        changing(&scripts::TAG_IMAGES, "docker tag", Duration::from_secs(120))
+        change_command(&scripts::TAG_IMAGES, "docker tag", Duration::from_secs(120))
             .args(names.iter().flat_map(|(image, name)| [image, name]))
     }
 
     fn join_swarm(&self, request: String) -> Command {
         let limit = Duration::from_secs(120);
-        changing(&scripts::JOIN_SWARM, "join the swarm", limit).stdin(request)
+        change_command(&scripts::JOIN_SWARM, "join the swarm", limit).stdin(request)
     }
 
     fn leave_swarm(&self) -> Command {
         let limit = Duration::from_secs(180);
-        changing(&scripts::LEAVE_SWARM, "leave the swarm", limit)
+        change_command(&scripts::LEAVE_SWARM, "leave the swarm", limit)
     }
 
     fn membership(&self) -> Command {
-        looking(
+        read_command(
             &scripts::READ_MEMBERSHIP,
             "read the swarm membership",
-            SHORT,
+            SHORT_TIMEOUT,
         )
     }
 
     fn remove_mke(&self) -> Command {
         let title = "remove the containers and volumes of MKE";
         let limit = Duration::from_secs(300);
-        changing(&scripts::REMOVE_CONTAINERS, title, limit).args(["ucp-", "ucp-", "k8s_"])
+        change_command(&scripts::REMOVE_CONTAINERS, title, limit).args(["ucp-", "ucp-", "k8s_"])
     }
 
     fn remove_msr(&self) -> Command {
         let title = "remove the containers and volumes of MSR";
         let limit = Duration::from_secs(300);
-        changing(&scripts::REMOVE_CONTAINERS, title, limit).args(["dtr-", "dtr-"])
+        change_command(&scripts::REMOVE_CONTAINERS, title, limit).args(["dtr-", "dtr-"])
     }
 }
 
@@ -487,7 +496,7 @@ mod tests {
     }
 
     #[test]
-    fn releases_without_images_of_mke_are_refused() {
+    fn rejects_releases_without_mke_images() {
         for (build, release) in RELEASES {
             assert_eq!(select(build, "x86_64").unwrap().release, *release);
         }
@@ -499,7 +508,7 @@ mod tests {
     }
 
     #[test]
-    fn the_environment_is_changed_by_name_and_its_values_are_secret() {
+    fn a_proxy_change_is_redacted_and_restarts_the_engine() {
         let edit = Edit {
             text: "A=1\nHTTPS_PROXY=http://u:hunter2@p\n".to_owned(),
             set: vec!["HTTPS_PROXY".to_owned()],

@@ -1,18 +1,19 @@
-//! The scripts of this crate for Windows hosts.
+//! The table of this crate's PowerShell scripts.
 
 use rig::windows::{Basis, PLACE_FILE, SUM_FILE, Script};
 
-/// `Ask-Engine METHOD PATH BODY SECONDS` returns the status and the text of an answer.
+/// `Ask-Engine METHOD PATH BODY SECONDS` returns the status and body of the engine's response.
 const ASK_ENGINE: &str = include_str!("../scripts/windows/ask_engine.ps1");
-/// `Get-Boot` returns when the host was booted.
+/// `Get-Boot` returns the boot time.
 const GET_BOOT: &str = include_str!("../scripts/windows/get_boot.ps1");
-/// `Use-Proxies`, `Get-Page URL`, `Get-Status URL`.
+/// Defines `Use-Proxies`, `Get-Page URL` and `Get-Status URL`.
 const FETCH: &str = include_str!("../scripts/windows/fetch.ps1");
-/// `Save-Installer FILE URL SUM`, `Assert-Installer FILE SUM`, `Start-Installer FILE SWITCHES URL CHANNEL FUNCTION`.
+/// Defines `Save-Installer FILE URL SUM`, `Assert-Installer FILE SUM` and
+/// `Start-Installer FILE SWITCHES URL CHANNEL FUNCTION`.
 const INSTALLER: &str = include_str!("../scripts/windows/installer.ps1");
-/// `Remove-OwnPath PATH` removes a file or a directory of launchpad.
+/// `Remove-OwnPath PATH` removes a file or directory that launchpad owns.
 const OWN_PATH: &str = include_str!("../scripts/windows/own_path.ps1");
-/// `Run-Docker WORDS…` returns what the docker command prints.
+/// `Run-Docker WORDS…` runs `docker` and returns its output.
 const RUN_DOCKER: &str = include_str!("../scripts/windows/run_docker.ps1");
 
 macro_rules! scripts {
@@ -28,7 +29,6 @@ macro_rules! scripts {
             };
         )*
 
-        /// The scripts of this crate.
         pub(super) const SCRIPTS: &[&Script] = &[$(&$constant),*];
     };
 }
