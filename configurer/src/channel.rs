@@ -1,17 +1,7 @@
-//! Queries the repository server for the engine versions in a channel.
+//! Parses the engine versions that the repository server lists for a channel.
 
-use std::collections::BTreeMap;
-use std::time::Duration;
-
-use rig::packages::Manager;
-use rig::{Command, Effect};
-
-use crate::proxy;
 use crate::repository::Repository;
 use crate::sources::answers;
-
-/// Downloads the package index. The script's header documents its arguments and output.
-const READ: &str = include_str!("scripts/read_channel.sh");
 
 /// The availability of a channel for one kind of host.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -22,27 +12,8 @@ pub struct Offer {
     pub newest: Option<String>,
 }
 
-pub(crate) fn read(
-    manager: Manager,
-    repository: &Repository,
-    connect_timeout: Duration,
-    environment: &BTreeMap<String, String>,
-) -> Command {
-    let kind = match manager {
-        Manager::Apt => "apt",
-        Manager::Dnf | Manager::Zypper => "rpm",
-    };
-    let command = Command::script(READ, Effect::Read)
-        .args([kind, &connect_timeout.as_secs().to_string()])
-        .args(&repository.list_urls)
-        .title("read the versions in the channel of the engine")
-        .timeout(Duration::from_secs(180))
-        .sensitive_output();
-    proxy::with(command, environment)
-}
-
 impl Repository {
-    /// Parses the output of [`read_channel`](crate::Platform::read_channel). Returns
+    /// Parses the output of [`read_channel`](crate::platform::PackageOps::read_channel). Returns
     /// `None` if the request failed; another host may still succeed.
     pub fn offer(&self, text: &str) -> Option<Offer> {
         let answers = answers(text);

@@ -1,23 +1,4 @@
-//! Collects diagnostics from a host: engine, containers, logs, disks and memory.
-
-use std::time::Duration;
-
-use rig::{Command, Effect};
-
-const SHOW: &str = include_str!("scripts/show_state.sh");
-
-/// Timeout for the whole script. Each section also has its own timeout.
-const TIMEOUT: Duration = Duration::from_secs(600);
-
-pub(crate) fn show(mark: &str, lines: u32) -> Command {
-    Command::script(SHOW, Effect::Read)
-        .arg(mark)
-        .arg(lines.to_string())
-        .title("collect logs and the state of the engine")
-        .timeout(TIMEOUT)
-        .sensitive_output()
-        .elevated()
-}
+//! Parses the diagnostics of a host: engine, containers, logs, disks and memory.
 
 /// Splits the output of a host into named parts, line by line.
 #[derive(Debug, Default)]

@@ -1,12 +1,6 @@
 //! Tests ports between hosts: the input and output of the test script, and firewall hints.
 
 use std::fmt;
-use std::time::Duration;
-
-use rig::{Command, Effect};
-
-/// The script's header documents its input and output.
-const SCRIPT: &str = include_str!("scripts/test_ports.sh");
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Protocol {
@@ -129,15 +123,6 @@ impl Said {
 
 fn port_of(address: &str) -> Option<u16> {
     address.rsplit_once(':')?.1.parse().ok()
-}
-
-/// `timeout` kills the script and its child processes if stdin never closes.
-pub(crate) fn test(name: &str, limit: Duration) -> Command {
-    Command::new("timeout", Effect::Read)
-        .args(["-k", "5", &limit.as_secs().max(1).to_string()])
-        .args(["/bin/sh", "-c", SCRIPT, "sh", name])
-        .elevated()
-        .title("test ports")
 }
 
 /// Returns a command line that root can run to open the ports in the firewall.

@@ -1,19 +1,9 @@
-//! Tests whether a host can reach its package repositories and image registries.
+//! The package repositories and image registries that a host must be able to reach.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
-
-use rig::{Command, Effect};
-
-use crate::proxy;
 
 /// Replaces the URL in the output line that reports the number of enabled dnf repositories.
 const REPOSITORIES: &str = "repositories";
-
-/// Probes the URLs in its arguments in parallel, each with its own timeout, and prints
-/// `<url> <status> <curl output>` for each. Skips the URLs if curl is not installed. On hosts with
-/// dnf, also prints the number of enabled repositories.
-const PROBE: &str = include_str!("scripts/probe_sources.sh");
 
 /// The repositories and registries that a host uses.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -31,17 +21,8 @@ pub struct Seen {
     pub lacks_repositories: bool,
 }
 
-pub(crate) fn probe(sources: &Sources, environment: &BTreeMap<String, String>) -> Command {
-    let command = Command::script(PROBE, Effect::Read)
-        .args(sources.places.iter().cloned())
-        .title("probe repositories and registries")
-        .timeout(Duration::from_secs(60))
-        .sensitive_output();
-    proxy::with(command, environment)
-}
-
 impl Sources {
-    /// Parses the output of [`probe`](crate::Platform::probe).
+    /// Parses the output of [`probe`](crate::platform::SystemOps::probe).
     pub fn read(&self, text: &str) -> Seen {
         let answers = answers(text);
         let unreachable = self.places.iter().filter_map(|url| {

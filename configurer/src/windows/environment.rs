@@ -2,10 +2,68 @@
 
 use std::collections::BTreeMap;
 
-use crate::environment::{self, Edit};
+use secrecy::SecretString;
+use serde_json::json;
+
+use super::{SHORT_TIMEOUT, Windows, change_command, scripts};
+use crate::action::Action;
+use crate::environment::{self, CutLine, Edit, value_in};
+use crate::owned::Owned;
+use crate::platform::EnvironmentOps;
+use crate::proxy;
+
+impl EnvironmentOps for Windows {
+    fn plan_environment(
+        &self,
+        text: Option<&str>,
+        wanted: &BTreeMap<String, String>,
+        owned: &mut BTreeMap<String, String>,
+    ) -> Option<Edit> {
+        plan(text, wanted, owned)
+    }
+
+    fn write_environment(&self, edit: &Edit) -> Action {
+        let value = |name: &String| (name.clone(), value_in(&edit.text, name).into());
+        let set: serde_json::Map<_, _> = edit.set.iter().map(value).collect();
+        let mut names = edit.set.iter().chain(&edit.unset);
+        let change = json!({
+            "set": set,
+            "unset": edit.unset,
+            "proxies": names.any(|name| proxy::is_proxy(name)),
+        });
+        let title = "set the environment of the machine";
+        let change = SecretString::from(change.to_string());
+        Action::Run(
+            change_command(&scripts::SET_ENVIRONMENT, title, SHORT_TIMEOUT).secret_stdin(change),
+        )
+    }
+
+    fn cut_lines(&self, _: &BTreeMap<String, String>) -> Vec<CutLine> {
+        Vec::new()
+    }
+
+    fn restarts_engine_for(&self, edit: &Edit) -> bool {
+        let mut names = edit.set.iter().chain(&edit.unset);
+        names.any(|name| proxy::is_proxy(name))
+    }
+
+    fn plan_proxies(
+        &self,
+        _: Option<&str>,
+        _: &BTreeMap<String, String>,
+        _: &mut Owned,
+    ) -> Option<proxy::Edit> {
+        // The engine uses the machine's environment variables.
+        None
+    }
+
+    fn write_proxies(&self, _: Option<SecretString>) -> Vec<Action> {
+        Vec::new()
+    }
+}
 
 /// Like [`environment::plan`], with the Windows rules for names and empty values.
-pub(super) fn plan(
+fn plan(
     text: Option<&str>,
     wanted: &BTreeMap<String, String>,
     owned: &mut BTreeMap<String, String>,

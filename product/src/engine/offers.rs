@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use configurer::Platform;
 use configurer::channel::Offer;
 use phase::{Failure, HostId};
 

@@ -2,16 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::time::Duration;
 
 use rig::Command;
 use rig::shell::is_name;
 use secrecy::SecretString;
 
-use crate::action::Action;
 use crate::owned::{Owned, hash};
-
-const RELOAD: &str = include_str!("scripts/reload_units.sh");
 
 /// The path of the drop-in.
 pub(crate) const PATH: &str = "/etc/systemd/system/docker.service.d/http-proxy.conf";
@@ -56,21 +52,6 @@ pub fn plan(
         (None, _) => return None,
     }
     Some(Edit { text: wanted })
-}
-
-pub(crate) fn write(text: Option<SecretString>) -> Vec<Action> {
-    let path = PATH.to_owned();
-    let file = match text {
-        Some(content) => Action::Write {
-            path,
-            mode: "0600",
-            content,
-        },
-        None => Action::Remove { paths: vec![path] },
-    };
-    let title = "let systemd read its units again";
-    let limit = Duration::from_secs(60);
-    vec![file, Action::script(title, RELOAD, &[], limit)]
 }
 
 /// Returns the proxy variables to pass to each command.

@@ -4,18 +4,19 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use rig::packages::{Manager, install_script, refresh_script, replace_script};
+use rig::{Command, Effect};
 
+use super::Linux;
 use crate::action::Action;
 use crate::family::{ExtraScript, Needed, Selection};
-use crate::owned::Owned;
-use crate::repository::Repository;
-
-/// The relevant installed packages, with their versions.
-pub type Packages = BTreeMap<String, String>;
+use crate::owned::{Owned, hash};
+use crate::platform::{Obstacle, PackageOps, Packages};
+use crate::proxy;
+use crate::repository::{self, EngineSource, Repository};
 
 /// The engine's packages, in installation order. The CLI is listed explicitly, because the
 /// engine's unversioned dependency on it would leave an old CLI in place.
-pub(crate) const PACKAGES: &[&str] = &[CONTAINERD, "docker-ee-cli", "docker-ee"];
+pub(super) const PACKAGES: &[&str] = &[CONTAINERD, "docker-ee-cli", "docker-ee"];
 
 pub const CONTAINERD: &str = "containerd.io";
 
@@ -23,81 +24,119 @@ pub const CONTAINERD: &str = "containerd.io";
 const TIMEOUT: Duration = Duration::from_secs(45 * 60);
 
 /// Enables and starts the engine, and waits until it responds.
-const START: &str = include_str!("scripts/start_engine.sh");
+const START: &str = include_str!("../scripts/start_engine.sh");
 
 /// Prints the engine's log if the engine failed to start.
-pub(crate) const SHOW_LOG: &str = include_str!("scripts/show_engine_log.sh");
+pub(super) const SHOW_LOG: &str = include_str!("../scripts/show_engine_log.sh");
 
 /// Distribution packages that containerd.io replaces. It conflicts with them, and its RPM also
 /// obsoletes them (`containerd.spec` and `debian/control` in docker/containerd-packaging).
 pub const REPLACED: &[&str] = &["containerd", "runc"];
 
 /// Makes mounts shared for an engine inside a container. On other hosts they already are.
-const SHARED_MOUNTS: &str = include_str!("scripts/share_mounts.sh");
+const SHARED_MOUNTS: &str = include_str!("../scripts/share_mounts.sh");
 
-/// Returns the prerequisites of one kind that are not installed.
-pub(crate) fn missing(
-    selection: &Selection,
-    needed: Needed,
-    installed: &Packages,
-) -> Vec<&'static str> {
-    let all = selection.row.prerequisites.iter();
-    all.filter(|one| one.needed == needed)
-        .filter(|one| {
-            let mut names = one.satisfied_by.iter();
-            !names.any(|name| installed.contains_key(*name))
-        })
-        .map(|one| one.package)
-        .collect()
-}
+/// Downloads the package index. The script's header documents its arguments and output.
+const READ_CHANNEL: &str = include_str!("../scripts/read_channel.sh");
 
-/// Installed packages that prevent the installation of the engine.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Obstacle {
-    /// The package names, separated by spaces.
-    pub packages: String,
-    /// Their dependency that the engine replaces.
-    pub replaced: &'static str,
-    /// The command that the user can run to remove all of them.
-    pub removal: String,
-}
-
-pub(crate) fn obstacle(selection: &Selection, installed: &Packages) -> Option<Obstacle> {
-    let is_installed = |name: &str| installed.contains_key(name);
-    let mut conflicts = selection.row.conflicts.iter();
-    let conflict =
-        conflicts.find(|one| one.release == selection.release && is_installed(one.replaced))?;
-    let mut packages = conflict.needed_by.to_vec();
-    packages.retain(|name| is_installed(name));
-    if packages.is_empty() {
-        return None;
+impl PackageOps for Linux {
+    fn missing_packages(&self, needed: Needed, installed: &Packages) -> Vec<&'static str> {
+        let all = self.selection.row.prerequisites.iter();
+        all.filter(|one| one.needed == needed)
+            .filter(|one| {
+                let mut names = one.satisfied_by.iter();
+                !names.any(|name| installed.contains_key(*name))
+            })
+            .map(|one| one.package)
+            .collect()
     }
-    let (packages, replaced) = (packages.join(" "), conflict.replaced);
-    let remove = match selection.row.manager {
-        Manager::Apt => "apt-get remove",
-        Manager::Dnf => "dnf remove",
-        Manager::Zypper => "zypper remove",
-    };
-    Some(Obstacle {
-        removal: format!("{remove} {packages} {replaced}"),
-        packages,
-        replaced,
-    })
-}
 
-pub(crate) fn database_hint(manager: Manager) -> &'static str {
-    match manager {
-        Manager::Apt => {
-            "compare /var/lib/dpkg/status on the host with /var/lib/dpkg/status-old, the state before \
-             the last change"
+    fn obstacle(&self, installed: &Packages) -> Option<Obstacle> {
+        let is_installed = |name: &str| installed.contains_key(name);
+        let mut conflicts = self.selection.row.conflicts.iter();
+        let conflict = conflicts
+            .find(|one| one.release == self.selection.release && is_installed(one.replaced))?;
+        let mut packages = conflict.needed_by.to_vec();
+        packages.retain(|name| is_installed(name));
+        if packages.is_empty() {
+            return None;
         }
-        Manager::Dnf | Manager::Zypper => "run `rpm --rebuilddb` on the host",
+        let (packages, replaced) = (packages.join(" "), conflict.replaced);
+        let remove = match self.selection.row.manager {
+            Manager::Apt => "apt-get remove",
+            Manager::Dnf => "dnf remove",
+            Manager::Zypper => "zypper remove",
+        };
+        Some(Obstacle {
+            removal: format!("{remove} {packages} {replaced}"),
+            packages,
+            replaced,
+        })
     }
-}
 
-pub(crate) fn install_packages(selection: &Selection, packages: &[&str]) -> Vec<Action> {
-    let manager = selection.row.manager;
-    refresh_and_run(manager, install_script(manager), packages)
+    fn package_database_hint(&self) -> &'static str {
+        match self.selection.row.manager {
+            Manager::Apt => {
+                "compare /var/lib/dpkg/status on the host with /var/lib/dpkg/status-old, the state before \
+                 the last change"
+            }
+            Manager::Dnf | Manager::Zypper => "run `rpm --rebuilddb` on the host",
+        }
+    }
+
+    fn install_packages(&self, packages: &[&str]) -> Vec<Action> {
+        let manager = self.selection.row.manager;
+        refresh_and_run(manager, install_script(manager), packages)
+    }
+
+    fn repository(&self, source: &EngineSource<'_>) -> Repository {
+        repository::repository(&self.selection, source.url, source.channel).signed_by(source.keys)
+    }
+
+    fn read_channel(
+        &self,
+        repository: &Repository,
+        connect_timeout: Duration,
+        environment: &BTreeMap<String, String>,
+    ) -> Command {
+        let kind = match self.selection.row.manager {
+            Manager::Apt => "apt",
+            Manager::Dnf | Manager::Zypper => "rpm",
+        };
+        let command = Command::script(READ_CHANNEL, Effect::Read)
+            .args([kind, &connect_timeout.as_secs().to_string()])
+            .args(&repository.list_urls)
+            .title("read the versions in the channel of the engine")
+            .timeout(Duration::from_secs(180))
+            .sensitive_output();
+        proxy::with(command, environment)
+    }
+
+    fn install_engine(
+        &self,
+        repository: &Repository,
+        installed: &Packages,
+        owned: &mut Owned,
+    ) -> Vec<Action> {
+        owned
+            .files
+            .insert(repository.path.to_owned(), hash(&repository.text));
+        own_packages(installed, owned);
+        let mut actions = vec![owned.record()];
+        actions.extend(before_install(&self.selection));
+        let manager = self.selection.row.manager;
+        actions.extend(repository.actions(manager));
+        let install = format!(
+            "({}) && exit 0\nstatus=$?\n{SHOW_LOG}exit $status\n",
+            replace_script(manager)
+        );
+        let mut packages = self.missing_packages(Needed::ForEngine, installed);
+        packages.extend(PACKAGES);
+        actions.extend(refresh_and_run(manager, install, &packages));
+        actions.extend(self.selection.before_start.map(extra));
+        actions.push(start());
+        self.with_shared_mounts(actions)
+    }
 }
 
 fn refresh_and_run(manager: Manager, script: String, packages: &[&str]) -> Vec<Action> {
@@ -108,67 +147,44 @@ fn refresh_and_run(manager: Manager, script: String, packages: &[&str]) -> Vec<A
     ]
 }
 
-pub(crate) fn install(
-    selection: &Selection,
-    repository: &Repository,
-    installed: &Packages,
-    owned: &mut Owned,
-) -> Vec<Action> {
-    owned.files.insert(
-        repository.path.to_owned(),
-        crate::owned::hash(&repository.text),
-    );
-    own_packages(installed, owned);
-    let mut actions = vec![owned.record()];
-    actions.extend(before_install(selection));
-    let manager = selection.row.manager;
-    actions.extend(repository.actions(manager));
-    let install = format!(
-        "({}) && exit 0\nstatus=$?\n{SHOW_LOG}exit $status\n",
-        replace_script(manager)
-    );
-    let mut packages = missing(selection, Needed::ForEngine, installed);
-    packages.extend(PACKAGES);
-    actions.extend(refresh_and_run(manager, install, &packages));
-    actions.extend(selection.before_start.map(extra));
-    actions.push(start());
-    actions
-}
-
 fn extra(extra: &ExtraScript) -> Action {
     Action::script(extra.title, extra.script, &[], TIMEOUT)
 }
 
-pub(crate) fn before_install(selection: &Selection) -> impl Iterator<Item = Action> {
+pub(super) fn before_install(selection: &Selection) -> impl Iterator<Item = Action> {
     selection.row.before_install.iter().map(extra)
 }
 
 /// Records the engine packages that are not yet installed as owned.
-pub(crate) fn own_packages(installed: &Packages, owned: &mut Owned) {
+pub(super) fn own_packages(installed: &Packages, owned: &mut Owned) {
     let new = PACKAGES
         .iter()
         .filter(|name| !installed.contains_key(**name));
     owned.packages.extend(new.map(|name| (*name).to_owned()));
 }
 
-pub(crate) fn start() -> Action {
+pub(super) fn start() -> Action {
     Action::script("start the engine", START, &[], Duration::from_secs(300))
 }
 
-pub(crate) fn share_mounts() -> Action {
+fn share_mounts() -> Action {
     Action::script("share mounts", SHARED_MOUNTS, &[], Duration::from_secs(30))
+}
+
+impl Linux {
+    /// Prepends the action that shares mounts, if the host is a container.
+    pub(super) fn with_shared_mounts(&self, mut actions: Vec<Action>) -> Vec<Action> {
+        if self.is_container {
+            actions.insert(0, share_mounts());
+        }
+        actions
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::family::select;
     use crate::repository::repository;
-
-    fn selection(id: &str, version: &str) -> Selection {
-        let text = format!("ID={id}\nVERSION_ID={version}\nVERSION_CODENAME=jammy\n");
-        select(&text, "x86_64").unwrap()
-    }
 
     fn installed(names: &[&str]) -> Packages {
         let versions = names
@@ -202,14 +218,13 @@ mod tests {
     }
 
     fn installing(id: &str, version: &str) -> Vec<String> {
-        let selection = selection(id, version);
-        let repository = repository(&selection, "https://repos.mirantis.com", "stable-25.0");
-        transcript(&install(
-            &selection,
-            &repository,
-            &Packages::new(),
-            &mut Owned::default(),
-        ))
+        let linux = Linux::of(id, version);
+        let repository = repository(
+            &linux.selection,
+            "https://repos.mirantis.com",
+            "stable-25.0",
+        );
+        transcript(&linux.install_engine(&repository, &Packages::new(), &mut Owned::default()))
     }
 
     #[test]
@@ -278,15 +293,14 @@ mod tests {
 
     #[test]
     fn preinstalled_packages_are_not_owned() {
-        let selection = selection("ubuntu", "22.04");
-        let repository = repository(&selection, "https://repos.mirantis.com", "stable-25.0");
-        let mut owned = Owned::default();
-        install(
-            &selection,
-            &repository,
-            &installed(&["containerd.io"]),
-            &mut owned,
+        let linux = Linux::of("ubuntu", "22.04");
+        let repository = repository(
+            &linux.selection,
+            "https://repos.mirantis.com",
+            "stable-25.0",
         );
+        let mut owned = Owned::default();
+        linux.install_engine(&repository, &installed(&["containerd.io"]), &mut owned);
 
         assert!(!owned.packages.contains("containerd.io"));
         assert!(owned.packages.contains("docker-ee"));
@@ -296,17 +310,17 @@ mod tests {
     fn packages_that_depend_on_runc_conflict_on_el_8() {
         let has = installed(&["podman", "runc"]);
 
-        let obstacle = |version| obstacle(&selection("rocky", version), &has);
+        let obstacle = |version| Linux::of("rocky", version).obstacle(&has);
         assert_eq!(obstacle("8.10").unwrap().removal, "dnf remove podman runc");
         assert_eq!(obstacle("9.4"), None);
     }
 
     #[test]
     fn only_missing_prerequisites_are_installed() {
-        let selection = selection("ubuntu", "22.04");
+        let linux = Linux::of("ubuntu", "22.04");
         let installed = installed(&["curl", "gpg", "iputils-ping"]);
 
-        let missing = |needed| missing(&selection, needed, &installed);
+        let missing = |needed| linux.missing_packages(needed, &installed);
         assert!(missing(Needed::ForRepository).is_empty());
         assert_eq!(missing(Needed::ForEngine), ["apt-utils", "socat"]);
     }

@@ -2,10 +2,10 @@
 
 use rig::os::OsRelease;
 
-use crate::capabilities::{self, Capabilities};
+use super::Platform;
+use super::capabilities::{self, Capabilities};
 use crate::family::{Unsupported, select};
 use crate::linux::Linux;
-use crate::platform::Platform;
 use crate::windows::{self, Windows};
 
 /// The discovered facts that determine the platform.

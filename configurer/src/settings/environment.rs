@@ -4,13 +4,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use rig::shell::is_name;
-use secrecy::SecretString;
 
-use crate::action::Action;
-use crate::family::Selection;
 use crate::owned::hash;
-
-pub(crate) const PATH: &str = "/etc/environment";
 
 /// A planned change to the environment.
 #[derive(Clone, Default, PartialEq, Eq)]
@@ -77,19 +72,6 @@ pub struct CutLine {
     pub read: usize,
 }
 
-/// `pam_env` reads 1023 bytes of a line up to Linux-PAM 1.3, and 8191 bytes in later versions.
-pub(crate) fn cut_lines(wanted: &BTreeMap<String, String>, selection: &Selection) -> Vec<CutLine> {
-    let release = selection.release.parse().unwrap_or(u32::MAX);
-    let is_old = release <= selection.row.last_with_short_lines;
-    let read = if is_old { 1023 } else { 8191 };
-    let lines = wanted.iter().map(|(name, value)| CutLine {
-        name: name.clone(),
-        length: line(name, value).len(),
-        read,
-    });
-    lines.filter(|line| line.length > read).collect()
-}
-
 /// Plans the edit that sets the variables in `wanted` and unsets all other owned variables, and
 /// updates `owned`. Returns `None` if `text` is up to date.
 pub fn plan(
@@ -146,7 +128,7 @@ pub fn plan(
 /// Formats the line for a variable. A value that starts with a quote is quoted, because `pam_env`
 /// strips one pair of quotes. So is a value with a trailing backslash, which would continue the
 /// line.
-fn line(name: &str, value: &str) -> String {
+pub(crate) fn line(name: &str, value: &str) -> String {
     if value.starts_with(['"', '\'']) || value.ends_with('\\') || value != value.trim() {
         format!("{name}=\"{value}\"")
     } else {
@@ -170,14 +152,6 @@ pub(crate) fn value_in<'t>(text: &'t str, name: &str) -> &'t str {
     values.next_back().unwrap_or_default()
 }
 
-pub(crate) fn write(edit: &Edit) -> Action {
-    Action::Write {
-        path: PATH.to_owned(),
-        mode: "0644",
-        content: SecretString::from(edit.text.as_str()),
-    }
-}
-
 fn value_of<'a>(line: &'a str, name: &str) -> Option<&'a str> {
     let line = line.trim_start();
     let line = line.strip_prefix("export ").unwrap_or(line);
@@ -195,7 +169,6 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::family::select;
 
     fn map(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
         pairs
@@ -246,23 +219,6 @@ mod tests {
         assert!(check([("1A", "x")]).is_err());
         assert!(check([("A", "x\ny")]).is_err());
         assert!(check([("A", "x#y")]).is_err());
-    }
-
-    #[test]
-    fn older_releases_truncate_long_lines() {
-        let wanted = map(&[("A", &"1,".repeat(600)), ("B", "x")]);
-        let cut = |id: &str, version: &str| {
-            let system = format!("ID={id}\nVERSION_ID=\"{version}\"\nVERSION_CODENAME=x\n");
-            let lines = cut_lines(&wanted, &select(&system, "x86_64").unwrap());
-            lines.into_iter().map(|line| (line.name, line.read)).next()
-        };
-
-        for (id, version) in [("ubuntu", "20.04"), ("rocky", "8.10"), ("sles", "15.5")] {
-            assert_eq!(cut(id, version), Some(("A".to_owned(), 1023)), "{id}");
-        }
-        for (id, version) in [("ubuntu", "22.04"), ("rhel", "9.4"), ("sles", "16.0")] {
-            assert_eq!(cut(id, version), None, "{id}");
-        }
     }
 
     #[test]

@@ -1,12 +1,8 @@
 //! The engine's storage settings, and the engine data that exists on a host.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
-use rig::{Command, Effect};
 use serde_json::Value;
-
-const READ: &str = include_str!("scripts/read_engine_storage.sh");
 
 /// The storage settings of an engine. `None` means unset.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -109,7 +105,7 @@ pub struct NodeState {
 }
 
 impl Layout {
-    /// Parses the output of [`read_storage`](crate::Platform::read_storage) for `paths`.
+    /// Parses the output of [`read_storage`](crate::platform::EngineOps::read_storage) for `paths`.
     pub fn parse(output: &str, paths: &[String]) -> Self {
         let mut service = Vec::new();
         let mut directories: Vec<Directory> = Vec::new();
@@ -137,16 +133,6 @@ impl Layout {
             directories: paths.iter().cloned().zip(directories).collect(),
         }
     }
-}
-
-pub(crate) fn read(paths: &[String]) -> Command {
-    Command::script(READ, Effect::Read)
-        .args(paths.iter().map(String::as_str))
-        .title("read where the engine keeps its data")
-        .timeout(Duration::from_secs(60))
-        // The service definition may contain a proxy password.
-        .sensitive_output()
-        .elevated()
 }
 
 #[cfg(test)]

@@ -6,11 +6,14 @@ use std::time::Duration;
 use rig::packages::{Manager, remove_script};
 use rig::{Command, Effect};
 
+use super::Linux;
+use super::mcr::CONTAINERD;
 use crate::action::Action;
-use crate::family::Selection;
-use crate::mcr::CONTAINERD;
 use crate::owned::Owned;
-use crate::repository::Installer;
+use crate::platform::RemovalOps;
+pub use crate::platform::{OwnFiles, Removal};
+use crate::repository::{FORGET_RPM_KEYS, KEYRING, RPM_KEYS, path_of};
+use crate::{paths, proxy};
 
 /// Timeout for stopping the engine. Each container that ignores SIGTERM adds 10 s.
 const STOP_TIMEOUT: Duration = Duration::from_secs(300);
@@ -21,9 +24,12 @@ const PACKAGES_TIMEOUT: Duration = Duration::from_secs(45 * 60);
 /// Timeout for the engine's other removal scripts.
 const SHORT_TIMEOUT: Duration = Duration::from_secs(120);
 
+/// Timeout for removing launchpad's own files.
+const CLEANUP_TIMEOUT: Duration = Duration::from_secs(60);
+
 /// Stops the engine. If $1 is `prune`, the engine first removes its own networks and data. If $2
 /// is `containerd`, containerd is stopped too.
-const STOP: &str = include_str!("scripts/stop_engine.sh");
+const STOP: &str = include_str!("../scripts/stop_engine.sh");
 
 /// Prevents apt from autoremoving containerd if it was installed as a dependency of the engine.
 const KEEP_CONTAINERD: &str = "apt-mark manual containerd.io >/dev/null 2>&1\n";
@@ -31,30 +37,116 @@ const KEEP_CONTAINERD: &str = "apt-mark manual containerd.io >/dev/null 2>&1\n";
 /// Removes the engine's bridges and packet filter rules, and keeps all other rules. Also removes
 /// the swarm state that remains if the engine was down and could not leave, because the node would
 /// otherwise rejoin. Argument: data directory.
-const REMOVE_TRACES: &str = include_str!("scripts/remove_engine_traces.sh");
+const REMOVE_TRACES: &str = include_str!("../scripts/remove_engine_traces.sh");
 
 /// Removes the data of the engine and MKE. $1 is the engine's data directory. The data of
 /// containerd is removed only if $2 is `containerd`.
 ///
 /// Only well-known paths are removed, and in the data directory only the entries that an engine
 /// creates. The paths of all other entries are printed, one per line.
-const PRUNE: &str = include_str!("scripts/prune_engine_data.sh");
+const PRUNE: &str = include_str!("../scripts/prune_engine_data.sh");
 
 /// Clears the systemd units that the removed packages leave masked or enabled. Also removes the
 /// directories that the engine creates at startup, if they are empty.
-const FORGET_UNITS: &str = include_str!("scripts/forget_units.sh");
+const FORGET_UNITS: &str = include_str!("../scripts/forget_units.sh");
 
-/// Options for removing the engine.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Removal {
-    /// Whether to remove the engine's data and settings.
-    pub prune: bool,
-    /// Whether to remove containerd, which other software may depend on.
-    pub containerd: bool,
-    /// The engine's data directory.
-    pub data: String,
-    /// The installer that uninstalls the engine on Windows hosts that have not kept a copy.
-    pub installer: Installer,
+const REMOVE_FILES: &str = include_str!("../scripts/remove_files.sh");
+
+/// Removes empty directories and reloads systemd to unload the drop-in. Argument: the path of the
+/// ownership record, if it is to be removed.
+const REMOVE_RECORDS: &str = include_str!("../scripts/remove_records.sh");
+
+impl RemovalOps for Linux {
+    fn remove_engine(&self, removal: &Removal, owned: &Owned) -> Vec<Action> {
+        let prune = if removal.prune { "prune" } else { "keep" };
+        let stop = [prune, removal.containerd_argument()];
+        vec![
+            Action::script("stop the engine", STOP, &stop, STOP_TIMEOUT),
+            remove_packages(self.selection.row.manager, removal, owned),
+            Action::script(
+                "remove the engine's networks",
+                REMOVE_TRACES,
+                &[&removal.data],
+                SHORT_TIMEOUT,
+            ),
+        ]
+    }
+
+    fn remove_engine_data(&self, removal: &Removal) -> Command {
+        Command::script(PRUNE, Effect::Change)
+            .args([removal.data.as_str(), removal.containerd_argument()])
+            .title("remove the engine's data")
+            .timeout(STOP_TIMEOUT)
+            .elevated()
+    }
+
+    fn forget_engine(&self) -> Vec<Action> {
+        let title = "let systemd read its units again";
+        vec![Action::script(title, FORGET_UNITS, &[], SHORT_TIMEOUT)]
+    }
+
+    /// A file that was modified after launchpad wrote it is no longer owned.
+    fn own_files(
+        &self,
+        repository: Option<&str>,
+        proxies: Option<&str>,
+        owned: &Owned,
+    ) -> OwnFiles {
+        let manager = self.selection.row.manager;
+        let path = path_of(manager);
+        let key = match manager {
+            Manager::Apt => KEYRING,
+            Manager::Dnf | Manager::Zypper => RPM_KEYS,
+        };
+        let is_owned = owned.files.contains_key(path)
+            && repository.is_none_or(|text| owned.owns_file(path, text));
+        let has_proxies = proxies.is_some_and(|text| owned.owns_file(proxy::PATH, text));
+        OwnFiles {
+            repository: match is_owned {
+                true => vec![path.to_owned(), key.to_owned()],
+                false => Vec::new(),
+            },
+            proxies: has_proxies.then(|| proxy::PATH.to_owned()),
+        }
+    }
+
+    fn remove_files(&self, files: &[String]) -> Vec<Action> {
+        let mut actions = Vec::new();
+        if files.iter().any(|path| path == RPM_KEYS) {
+            let title = "let rpm forget the key of the package repository";
+            actions.push(Action::script(
+                title,
+                FORGET_RPM_KEYS,
+                &[RPM_KEYS],
+                CLEANUP_TIMEOUT,
+            ));
+        }
+        if !files.is_empty() {
+            let files: Vec<&str> = files.iter().map(String::as_str).collect();
+            let title = "remove files of launchpad";
+            actions.push(Action::script(title, REMOVE_FILES, &files, CLEANUP_TIMEOUT));
+        }
+        actions
+    }
+
+    /// Removes the record and its directory last, because an existing record marks the cleanup as
+    /// unfinished.
+    fn clean_up(&self, files: &[String], record: Option<&Owned>) -> Vec<Action> {
+        let mut actions = self.remove_files(files);
+        let mut records: &[&str] = &[];
+        match record {
+            Some(record) if record.is_empty() => records = &[paths::LINUX.record],
+            Some(record) => actions.push(record.record()),
+            None => {}
+        }
+        actions.push(Action::script(
+            "tidy up",
+            REMOVE_RECORDS,
+            records,
+            CLEANUP_TIMEOUT,
+        ));
+        actions
+    }
 }
 
 impl Removal {
@@ -77,21 +169,6 @@ pub fn packages(containerd: bool, owned: &Owned) -> BTreeSet<&str> {
     names
 }
 
-pub(crate) fn remove(selection: &Selection, removal: &Removal, owned: &Owned) -> Vec<Action> {
-    let prune = if removal.prune { "prune" } else { "keep" };
-    let stop = [prune, removal.containerd_argument()];
-    vec![
-        Action::script("stop the engine", STOP, &stop, STOP_TIMEOUT),
-        remove_packages(selection.row.manager, removal, owned),
-        Action::script(
-            "remove the engine's networks",
-            REMOVE_TRACES,
-            &[&removal.data],
-            SHORT_TIMEOUT,
-        ),
-    ]
-}
-
 fn remove_packages(manager: Manager, removal: &Removal, owned: &Owned) -> Action {
     let mut arguments: Vec<&str> = packages(removal.containerd, owned).into_iter().collect();
     let mut text = remove_script(manager);
@@ -104,19 +181,6 @@ fn remove_packages(manager: Manager, removal: &Removal, owned: &Owned) -> Action
     }
     let title = "remove the packages of the engine";
     Action::script(title, text, &arguments, PACKAGES_TIMEOUT)
-}
-
-pub(crate) fn remove_data(removal: &Removal) -> Command {
-    Command::script(PRUNE, Effect::Change)
-        .args([removal.data.as_str(), removal.containerd_argument()])
-        .title("remove the engine's data")
-        .timeout(STOP_TIMEOUT)
-        .elevated()
-}
-
-pub(crate) fn forget_units() -> Action {
-    let title = "let systemd read its units again";
-    Action::script(title, FORGET_UNITS, &[], SHORT_TIMEOUT)
 }
 
 #[cfg(test)]

@@ -6,40 +6,103 @@
 use std::time::Duration;
 
 use rig::{Command, Effect};
-use secrecy::SecretString;
+
+use super::Linux;
+use crate::platform::DockerOps;
+pub use crate::platform::RegistryLogin;
 
 /// Arguments: login directory, user, registry (may be empty). Reads the password from stdin.
-const LOG_IN: &str = include_str!("scripts/log_in_to_registry.sh");
+const LOG_IN: &str = include_str!("../scripts/log_in_to_registry.sh");
 
 /// Pulls missing images, five at a time. Retries with backoff if the registry is slow or
 /// rate-limited, but not if it rejects the request. Arguments: login directory (may be empty),
 /// images.
-const PULL: &str = include_str!("scripts/pull_images.sh");
+const PULL: &str = include_str!("../scripts/pull_images.sh");
 
 /// Arguments: pairs of an image and its new name.
-const TAG: &str = include_str!("scripts/tag_images.sh");
+const TAG: &str = include_str!("../scripts/tag_images.sh");
 
 /// Reads the join request from stdin to keep the token out of the process list. The Docker client
 /// accepts the token only as an argument.
-const JOIN: &str = include_str!("scripts/join_swarm.sh");
+const JOIN: &str = include_str!("../scripts/join_swarm.sh");
 
 /// Also succeeds if the node has already left.
-const LEAVE: &str = include_str!("scripts/leave_swarm.sh");
+const LEAVE: &str = include_str!("../scripts/leave_swarm.sh");
 
-const MEMBERSHIP: &str = include_str!("scripts/read_membership.sh");
+const MEMBERSHIP: &str = include_str!("../scripts/read_membership.sh");
 
 /// Repeats the removal, because MKE agents can create new containers while they are stopping.
-const REMOVE_MKE: &str = include_str!("scripts/remove_mke_containers.sh");
+const REMOVE_MKE: &str = include_str!("../scripts/remove_mke_containers.sh");
 
-const REMOVE_MSR: &str = include_str!("scripts/remove_msr_containers.sh");
+const REMOVE_MSR: &str = include_str!("../scripts/remove_msr_containers.sh");
 
-/// Credentials for one registry.
-#[derive(Debug, Clone)]
-pub struct RegistryLogin {
-    /// The server argument of `docker login`; empty for Docker Hub.
-    pub server: String,
-    pub username: String,
-    pub password: SecretString,
+impl DockerOps for Linux {
+    fn log_in(&self, run: &str, login: &RegistryLogin) -> Command {
+        Command::script(LOG_IN, Effect::Change)
+            .arg(login_directory(run))
+            .args([&login.username, &login.server])
+            .secret_stdin(login.password.clone())
+            .title("docker login")
+            .timeout(Duration::from_secs(60))
+            .elevated()
+    }
+
+    fn log_out(&self, run: &str) -> Command {
+        Command::change("rm")
+            .args(["-rf", "--", &login_directory(run)])
+            .title("remove the registry login of this run")
+            .timeout(Duration::from_secs(20))
+            .elevated()
+    }
+
+    fn pull(&self, login_of: Option<&str>, images: &[String]) -> Command {
+        pull(login_of, images)
+    }
+
+    fn tag(&self, names: &[(String, String)]) -> Command {
+        Command::script(TAG, Effect::Change)
+            .args(names.iter().flat_map(|(image, name)| [image, name]))
+            .title("docker tag")
+            .timeout(Duration::from_secs(120))
+            .docker()
+    }
+
+    fn join_swarm(&self, request: String) -> Command {
+        Command::script(JOIN, Effect::Change)
+            .stdin(request)
+            .title("join the swarm")
+            // The request times out after 20 s, but the engine keeps joining in the background.
+            .timeout(Duration::from_secs(120))
+            .docker()
+    }
+
+    fn leave_swarm(&self) -> Command {
+        Command::script(LEAVE, Effect::Change)
+            .title("docker swarm leave")
+            .timeout(Duration::from_secs(180))
+            .docker()
+    }
+
+    fn membership(&self) -> Command {
+        Command::script(MEMBERSHIP, Effect::Read)
+            .title("read the swarm membership")
+            .timeout(Duration::from_secs(60))
+            .docker()
+    }
+
+    fn remove_mke(&self) -> Command {
+        Command::script(REMOVE_MKE, Effect::Change)
+            .title("remove the containers and volumes of MKE")
+            .timeout(Duration::from_secs(300))
+            .docker()
+    }
+
+    fn remove_msr(&self) -> Command {
+        Command::script(REMOVE_MSR, Effect::Change)
+            .title("remove the containers and volumes of MSR")
+            .timeout(Duration::from_secs(300))
+            .docker()
+    }
 }
 
 /// Returns the directory for a run's logins. It does not survive a reboot.
@@ -47,25 +110,7 @@ fn login_directory(run: &str) -> String {
     format!("/run/launchpad/docker-config-{run}")
 }
 
-pub(crate) fn log_in(run: &str, login: &RegistryLogin) -> Command {
-    Command::script(LOG_IN, Effect::Change)
-        .arg(login_directory(run))
-        .args([&login.username, &login.server])
-        .secret_stdin(login.password.clone())
-        .title("docker login")
-        .timeout(Duration::from_secs(60))
-        .elevated()
-}
-
-pub(crate) fn log_out(run: &str) -> Command {
-    Command::change("rm")
-        .args(["-rf", "--", &login_directory(run)])
-        .title("remove the registry login of this run")
-        .timeout(Duration::from_secs(20))
-        .elevated()
-}
-
-/// The Linux version of [`pull`](crate::Platform::pull), for use on managers, which
+/// The Linux version of [`pull`](crate::platform::DockerOps::pull), for use on managers, which
 /// always run Linux.
 pub fn pull(login_of: Option<&str>, images: &[String]) -> Command {
     let command = Command::script(PULL, Effect::Change)
@@ -115,51 +160,6 @@ pub fn remove_images(images: &[String]) -> Command {
         .args(images.iter().cloned())
         .title("remove images")
         .timeout(Duration::from_secs(600))
-        .docker()
-}
-
-pub(crate) fn tag(names: &[(String, String)]) -> Command {
-    Command::script(TAG, Effect::Change)
-        .args(names.iter().flat_map(|(image, name)| [image, name]))
-        .title("docker tag")
-        .timeout(Duration::from_secs(120))
-        .docker()
-}
-
-pub(crate) fn join_swarm(request: String) -> Command {
-    Command::script(JOIN, Effect::Change)
-        .stdin(request)
-        .title("join the swarm")
-        // The request times out after 20 s, but the engine keeps joining in the background.
-        .timeout(Duration::from_secs(120))
-        .docker()
-}
-
-pub(crate) fn leave_swarm() -> Command {
-    Command::script(LEAVE, Effect::Change)
-        .title("docker swarm leave")
-        .timeout(Duration::from_secs(180))
-        .docker()
-}
-
-pub(crate) fn membership() -> Command {
-    Command::script(MEMBERSHIP, Effect::Read)
-        .title("read the swarm membership")
-        .timeout(Duration::from_secs(60))
-        .docker()
-}
-
-pub(crate) fn remove_mke() -> Command {
-    Command::script(REMOVE_MKE, Effect::Change)
-        .title("remove the containers and volumes of MKE")
-        .timeout(Duration::from_secs(300))
-        .docker()
-}
-
-pub(crate) fn remove_msr() -> Command {
-    Command::script(REMOVE_MSR, Effect::Change)
-        .title("remove the containers and volumes of MSR")
-        .timeout(Duration::from_secs(300))
         .docker()
 }
 

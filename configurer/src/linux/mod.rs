@@ -1,0 +1,107 @@
+//! The platform for Linux hosts.
+
+pub mod docker;
+mod engine;
+mod environment;
+pub mod mcr;
+mod offline;
+pub mod removal;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use rig::{Command, Effect};
+
+use crate::family::Selection;
+use crate::paths::{self, Paths};
+use crate::platform::{Platform, Support, SystemOps};
+use crate::proxy;
+use crate::sources::Sources;
+
+/// Probes the URLs in its arguments in parallel, each with its own timeout, and prints
+/// `<url> <status> <curl output>` for each. Skips the URLs if curl is not installed. On hosts with
+/// dnf, also prints the number of enabled repositories.
+const PROBE: &str = include_str!("../scripts/probe_sources.sh");
+
+/// The script's header documents its input and output.
+const TEST_PORTS: &str = include_str!("../scripts/test_ports.sh");
+
+const SHOW_STATE: &str = include_str!("../scripts/show_state.sh");
+
+/// Timeout for the whole script. Each section also has its own timeout.
+const SHOW_STATE_TIMEOUT: Duration = Duration::from_secs(600);
+
+#[derive(Debug)]
+pub(crate) struct Linux {
+    pub(crate) selection: Selection,
+    /// Whether the host itself is a container.
+    pub(crate) is_container: bool,
+}
+
+impl Platform for Linux {}
+
+impl SystemOps for Linux {
+    fn support(&self) -> Support {
+        Support {
+            system: self.selection.system(),
+            machine: machine_of(&self.selection.architecture).to_owned(),
+            architecture: self.selection.architecture.clone(),
+            warning: self.selection.warning.clone(),
+            channel_hint: self.selection.channel_hint,
+            registration: self.selection.row.registration,
+        }
+    }
+
+    fn paths(&self) -> &'static Paths {
+        &paths::LINUX
+    }
+
+    fn probe(&self, sources: &Sources, environment: &BTreeMap<String, String>) -> Command {
+        let command = Command::script(PROBE, Effect::Read)
+            .args(sources.places.iter().cloned())
+            .title("probe repositories and registries")
+            .timeout(Duration::from_secs(60))
+            .sensitive_output();
+        proxy::with(command, environment)
+    }
+
+    /// `timeout` kills the script and its child processes if stdin never closes.
+    fn test_ports(&self, name: &str, limit: Duration) -> Option<Command> {
+        let command = Command::new("timeout", Effect::Read)
+            .args(["-k", "5", &limit.as_secs().max(1).to_string()])
+            .args(["/bin/sh", "-c", TEST_PORTS, "sh", name])
+            .elevated()
+            .title("test ports");
+        Some(command)
+    }
+
+    fn show_state(&self, mark: &str, lines: u32) -> Command {
+        Command::script(SHOW_STATE, Effect::Read)
+            .arg(mark)
+            .arg(lines.to_string())
+            .title("collect logs and the state of the engine")
+            .timeout(SHOW_STATE_TIMEOUT)
+            .sensitive_output()
+            .elevated()
+    }
+}
+
+/// Converts a package architecture to the name that `uname -m` prints.
+fn machine_of(architecture: &str) -> &str {
+    match architecture {
+        "amd64" => "x86_64",
+        "arm64" => "aarch64",
+        other => other,
+    }
+}
+
+#[cfg(test)]
+impl Linux {
+    fn of(id: &str, version: &str) -> Self {
+        let text = format!("ID={id}\nVERSION_ID={version}\nVERSION_CODENAME=jammy\n");
+        Self {
+            selection: crate::family::select(&text, "x86_64").unwrap(),
+            is_container: false,
+        }
+    }
+}

@@ -1,0 +1,48 @@
+//! Operations on a running engine: registries, images, containers and the swarm.
+
+use rig::Command;
+use secrecy::SecretString;
+
+/// Requests to the engine.
+pub trait DockerOps {
+    /// Logs in to a registry for one run. [`pull`](Self::pull) can use the login.
+    fn log_in(&self, run: &str, login: &RegistryLogin) -> Command;
+
+    /// Removes the registry logins of a run.
+    fn log_out(&self, run: &str) -> Command;
+
+    /// Pulls missing images, using the registry logins of the run `login_of`, if given. The caller
+    /// sets the timeout, because it depends on the images.
+    fn pull(&self, login_of: Option<&str>, images: &[String]) -> Command;
+
+    /// Tags images. Each pair is an image and its new name.
+    fn tag(&self, names: &[(String, String)]) -> Command;
+
+    /// Sends a join request to the engine (`POST /swarm/join`).
+    ///
+    /// The request is not a secret, because its token is already redacted. Each host has its own
+    /// request, and the redactor would have to search all output for every one of them.
+    fn join_swarm(&self, request: String) -> Command;
+
+    /// Leaves the swarm, if the host is a member.
+    fn leave_swarm(&self) -> Command;
+
+    /// Prints the swarm state, node id, cluster id, manager flag (`true`) and error message of the
+    /// node, separated by spaces.
+    fn membership(&self) -> Command;
+
+    /// Removes the containers and volumes of MKE.
+    fn remove_mke(&self) -> Command;
+
+    /// Removes the containers and volumes of MSR, including the images that were pushed to MSR.
+    fn remove_msr(&self) -> Command;
+}
+
+/// Credentials for one registry.
+#[derive(Debug, Clone)]
+pub struct RegistryLogin {
+    /// The server argument of `docker login`; empty for Docker Hub.
+    pub server: String,
+    pub username: String,
+    pub password: SecretString,
+}

@@ -1,0 +1,48 @@
+//! Operations that configure and restart an installed engine.
+
+use rig::Command;
+use secrecy::SecretString;
+
+use super::SystemOps;
+use crate::action::Action;
+use crate::secret_files::SecretFile;
+
+/// The engine's configuration files and service.
+pub trait EngineOps: SystemOps {
+    /// Validates new settings with the installed engine.
+    fn check_settings(&self, settings: SecretString) -> Command;
+
+    /// Writes `daemon.json`, or removes it if `settings` is `None`. Takes effect after a restart.
+    fn write_settings(&self, settings: Option<SecretString>) -> Action {
+        let path = self.paths().daemon_json.to_owned();
+        match settings {
+            Some(content) => Action::Write {
+                path,
+                mode: "0600",
+                content,
+            },
+            None => Action::Remove { paths: vec![path] },
+        }
+    }
+
+    /// Prints the [`Layout`](crate::storage::Layout) of the given data directories. Returns `None`
+    /// if the platform does not support this.
+    fn read_storage(&self, _paths: &[String]) -> Option<Command> {
+        None
+    }
+
+    /// Returns the license file for an engine whose data directory is `root`.
+    fn license(&self, root: &str, text: SecretString) -> SecretFile;
+
+    /// Returns the Kubernetes cloud configuration file, if the provider uses one.
+    fn cloud_config(&self, provider: &str, text: SecretString) -> Option<SecretFile>;
+
+    /// Prints the installed engine version, then the running version on a second line.
+    fn engine_versions(&self) -> Command;
+
+    fn restart_engine(&self) -> Command;
+
+    /// Returns a hint for a failed restart that the settings did not cause, based on the output of
+    /// [`restart_engine`](Self::restart_engine).
+    fn restart_hint(&self, output: &str) -> Option<&'static str>;
+}

@@ -1,0 +1,60 @@
+//! Operations that install the engine and its prerequisites from repositories.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use rig::Command;
+
+use crate::action::Action;
+use crate::family::Needed;
+use crate::owned::Owned;
+use crate::repository::{EngineSource, Repository};
+
+/// Package installation.
+pub trait PackageOps {
+    /// Returns the prerequisites of one kind that are not installed.
+    fn missing_packages(&self, needed: Needed, installed: &Packages) -> Vec<&'static str>;
+
+    /// Returns the installed packages that conflict with the engine.
+    fn obstacle(&self, installed: &Packages) -> Option<Obstacle>;
+
+    /// Returns the hint for an unreadable package database.
+    fn package_database_hint(&self) -> &'static str;
+
+    /// Installs packages from the repositories that are configured on the host.
+    fn install_packages(&self, packages: &[&str]) -> Vec<Action>;
+
+    /// Returns the engine's package repository for this host.
+    fn repository(&self, source: &EngineSource<'_>) -> Repository;
+
+    /// Lists the engine versions in the repository's channel. [`Repository::offer`] parses the
+    /// output.
+    fn read_channel(
+        &self,
+        repository: &Repository,
+        connect_timeout: Duration,
+        environment: &BTreeMap<String, String>,
+    ) -> Command;
+
+    /// Installs the engine and its prerequisites, starts the engine, and updates `owned`.
+    fn install_engine(
+        &self,
+        repository: &Repository,
+        installed: &Packages,
+        owned: &mut Owned,
+    ) -> Vec<Action>;
+}
+
+/// The relevant installed packages, with their versions.
+pub type Packages = BTreeMap<String, String>;
+
+/// Installed packages that prevent the installation of the engine.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Obstacle {
+    /// The package names, separated by spaces.
+    pub packages: String,
+    /// Their dependency that the engine replaces.
+    pub replaced: &'static str,
+    /// The command that the user can run to remove all of them.
+    pub removal: String,
+}

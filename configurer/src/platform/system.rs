@@ -1,0 +1,56 @@
+//! Operations that describe and inspect a host.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use rig::Command;
+
+use crate::action::Action;
+use crate::owned::Owned;
+use crate::paths::Paths;
+use crate::sources::Sources;
+
+/// Host properties and diagnostics.
+pub trait SystemOps {
+    fn support(&self) -> Support;
+
+    fn paths(&self) -> &'static Paths;
+
+    /// Saves `owned` as the ownership record of the host.
+    fn record(&self, owned: &Owned) -> Action {
+        owned.record_at(self.paths())
+    }
+
+    /// Tests which sources the host can reach, using the proxies in `environment`.
+    /// [`Sources::read`] parses the output.
+    fn probe(&self, sources: &Sources, environment: &BTreeMap<String, String>) -> Command;
+
+    /// Listens on ports and connects to other hosts, following the
+    /// [`Order`](crate::ports::Order)s on stdin. [`Said`](crate::ports::Said) parses the output.
+    ///
+    /// The command exits when stdin closes or after `limit`, and leaves nothing behind. Returns
+    /// `None` if the platform cannot test ports.
+    fn test_ports(&self, name: &str, limit: Duration) -> Option<Command>;
+
+    /// Prints the state of the system, the engine and its containers, and the last lines of each
+    /// log. [`Parts`](crate::diagnostics::Parts) splits the output at `mark`.
+    fn show_state(&self, mark: &str, lines: u32) -> Command;
+}
+
+/// Properties of a supported operating system.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Support {
+    /// Identifies hosts that can install the same packages (`ubuntu-jammy-amd64`).
+    pub system: String,
+    /// Identifies hosts that can run the same images: the output of `uname -m` (`x86_64`), or the
+    /// Windows release.
+    pub machine: String,
+    /// The architecture in package names (`amd64`, `x86_64`).
+    pub architecture: String,
+    /// A warning about this release, for the user.
+    pub warning: Option<String>,
+    /// The hint for a missing channel, if most channels have no packages for this release.
+    pub channel_hint: Option<&'static str>,
+    /// Instructions for registering the host, if the distribution's repositories require that.
+    pub registration: Option<&'static str>,
+}
