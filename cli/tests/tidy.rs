@@ -1,7 +1,7 @@
 //! Checks repository rules that the compiler cannot: dependencies between crates and modules, use
 //! of the clock, and file names. Violations are reported with their file and line.
 
-#![allow(clippy::unwrap_used, reason = "tests")]
+#![allow(clippy::unwrap_used, clippy::panic, reason = "tests")]
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

@@ -10,8 +10,8 @@ const SERVE: &str = include_str!("scripts/serve_images.sh");
 /// Arguments: address, port.
 const COPY: &str = include_str!("scripts/copy_images.sh");
 
-/// Serves images on `address` until stdin closes. Write [`served_by`] to stdin first, then one
-/// candidate port per line until [`Said::read`] returns [`Said::Listens`].
+/// Serves images on `address` until stdin closes. Write [`server_input`] to stdin first, then one
+/// candidate port per line until [`ServerEvent::read`] returns [`ServerEvent::Listens`].
 pub fn serve(address: &str, images: &[String]) -> Command {
     Command::script(SERVE, Effect::Change)
         .arg(address)
@@ -21,7 +21,7 @@ pub fn serve(address: &str, images: &[String]) -> Command {
 }
 
 /// Returns the keys that [`serve`] reads first from stdin.
-pub fn served_by(server: &OneTimeKey, copier: &OneTimeKey) -> SecretString {
+pub fn server_input(server: &OneTimeKey, copier: &OneTimeKey) -> SecretString {
     let private = server.private().expose_secret();
     format!("{}\n{}\n\n", copier.public(), private.trim_end()).into()
 }
@@ -45,14 +45,14 @@ pub fn is_plain(name: &str) -> bool {
 
 /// A startup message of sshd.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Said {
+pub enum ServerEvent {
     /// The server is listening on this port.
     Listens(u16),
     /// The server cannot bind the requested port.
     CannotListen,
 }
 
-impl Said {
+impl ServerEvent {
     /// Parses a line of output. Returns `None` for unrelated lines.
     pub fn read(line: &str) -> Option<Self> {
         let line = line.trim_end();
@@ -75,20 +75,23 @@ mod tests {
         for (line, said) in [
             (
                 "Server listening on 10.0.0.11 port 7946.\r",
-                Some(Said::Listens(7946)),
+                Some(ServerEvent::Listens(7946)),
             ),
             (
                 "Server listening on fd00::1 port 12376.",
-                Some(Said::Listens(12376)),
+                Some(ServerEvent::Listens(12376)),
             ),
             (
                 "Bind to port 7946 on 10.0.0.11 failed: Address already in use.",
                 None,
             ),
-            ("Cannot bind any address.\r", Some(Said::CannotListen)),
+            (
+                "Cannot bind any address.\r",
+                Some(ServerEvent::CannotListen),
+            ),
             ("Received signal 15; terminating.", None),
         ] {
-            assert_eq!(Said::read(line), said, "{line}");
+            assert_eq!(ServerEvent::read(line), said, "{line}");
         }
     }
 
@@ -112,7 +115,7 @@ mod tests {
         let shown = format!("{:?}", copy("10.0.0.11", 7946, &server, &copier));
 
         assert!(!shown.contains("PRIVATE KEY"), "{shown}");
-        let input = served_by(&server, &copier);
+        let input = server_input(&server, &copier);
         assert!(input.expose_secret().starts_with("ecdsa-sha2-nistp256 "));
         assert!(
             input

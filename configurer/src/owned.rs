@@ -99,7 +99,7 @@ impl Owned {
     }
 
     /// Drops the engine's packages from the record after they were uninstalled.
-    pub fn forget_engine(&mut self) {
+    pub fn remove_service_units(&mut self) {
         self.packages.clear();
     }
 

@@ -70,7 +70,7 @@ impl fmt::Display for Order<'_> {
 
 /// An event that the script reports.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Said {
+pub enum ListenerEvent {
     /// The host has no program that can listen on ports.
     CannotListen,
     /// The host is listening on this port.
@@ -89,7 +89,7 @@ pub enum Said {
     Dialled,
 }
 
-impl Said {
+impl ListenerEvent {
     /// Parses a line of output. Returns `None` for unrelated lines.
     pub fn read(line: &str) -> Option<Self> {
         // systemd 230 to 252 prints `Listening on [::]:2377 as 3.`
@@ -182,15 +182,28 @@ mod tests {
     #[test]
     fn parses_systemd_and_bash_output() {
         let barred = |address: &str, port, why: &str| {
-            Some(Said::Barred(address.to_owned(), port, why.to_owned()))
+            Some(ListenerEvent::Barred(
+                address.to_owned(),
+                port,
+                why.to_owned(),
+            ))
         };
         // Recorded with systemd 252 and bash 5.2.
         for (line, said) in [
-            ("Listening on [::]:2377 as 3.", Some(Said::Listens(2377))),
-            ("Listening on 0.0.0.0:443 as 4.", Some(Said::Listens(443))),
+            (
+                "Listening on [::]:2377 as 3.",
+                Some(ListenerEvent::Listens(2377)),
+            ),
+            (
+                "Listening on 0.0.0.0:443 as 4.",
+                Some(ListenerEvent::Listens(443)),
+            ),
             (
                 "Failed to listen on [::]:443: Address already in use",
-                Some(Said::Refused(443, "Address already in use".to_owned())),
+                Some(ListenerEvent::Refused(
+                    443,
+                    "Address already in use".to_owned(),
+                )),
             ),
             ("Communication attempt on fd 3.", None),
             ("Execing sleep (sleep 600)", None),
@@ -205,13 +218,16 @@ mod tests {
             ),
             (
                 "open 10.0.0.1 2377",
-                Some(Said::Open("10.0.0.1".to_owned(), 2377)),
+                Some(ListenerEvent::Open("10.0.0.1".to_owned(), 2377)),
             ),
-            ("came 4789 17", Some(Said::Came(4789, "17".to_owned()))),
+            (
+                "came 4789 17",
+                Some(ListenerEvent::Came(4789, "17".to_owned())),
+            ),
             ("came 4789 17 and more", None),
             ("", None),
         ] {
-            assert_eq!(Said::read(line), said, "{line}");
+            assert_eq!(ListenerEvent::read(line), said, "{line}");
         }
     }
 

@@ -61,7 +61,7 @@ impl Place {
     }
 
     /// Returns whether the file system is mounted with `noexec`.
-    pub fn forbids_programs(&self) -> bool {
+    pub fn is_noexec(&self) -> bool {
         self.options.iter().any(|option| option == "noexec")
     }
 
@@ -156,7 +156,7 @@ pub enum AccessError {
 /// Runs the access check on a host. `places` are directories that root must be able to write to.
 pub async fn ask(host: &Host, places: &[&str]) -> Result<Access, AccessError> {
     let command = Command::script(format!("{TRY}{SCRIPT}"), Effect::Read)
-        .on_windows(&windows::LOOK_AT_ACCESS)
+        .on_windows(&windows::INSPECT_ACCESS)
         .args(places.iter().copied())
         .title("check the home directory")
         .timeout(TIMEOUT);
@@ -251,7 +251,7 @@ mod tests {
         };
         assert_eq!((home.mount.as_str(), tmp.mount.as_str()), ("/home", ""));
         assert!(home.is_read_only() && home.is_full() && !home.is_writable);
-        assert!(tmp.forbids_programs() && !tmp.is_full() && tmp.is_writable);
+        assert!(tmp.is_noexec() && !tmp.is_full() && tmp.is_writable);
         assert_eq!((home.free_inodes, tmp.free_inodes), (Some(0), None));
         assert_eq!(access.greeting, "Welcome!");
     }

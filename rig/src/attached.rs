@@ -30,18 +30,18 @@ pub struct Attached {
     pub stdin: Box<dyn AsyncWrite + Send + Unpin>,
     pub stdout: Box<dyn AsyncRead + Send + Unpin>,
     pub stderr: Box<dyn AsyncRead + Send + Unpin>,
-    pub ending: AttachedEnding,
+    pub ending: ExitHandle,
 }
 
 /// A handle to wait for or terminate a running command.
-pub struct AttachedEnding {
+pub struct ExitHandle {
     exit: futures_util::future::BoxFuture<'static, Result<ExitStatus, ConnectionError>>,
     remote: RemoteProcess,
     shown: String,
     _session: Option<OwnedSemaphorePermit>,
 }
 
-impl AttachedEnding {
+impl ExitHandle {
     /// Waits for the command to exit. Call this only once, and read both output streams to EOF.
     ///
     /// Fails if the connection is lost before the host reports the exit status.
@@ -147,7 +147,7 @@ impl Start {
             stdin,
             stdout: Box::new(stdout),
             stderr: Box::new(stderr),
-            ending: AttachedEnding {
+            ending: ExitHandle {
                 exit: exit.boxed(),
                 remote,
                 shown,

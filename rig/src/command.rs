@@ -293,13 +293,13 @@ impl Command {
     }
 
     /// Returns whether this is a user-supplied command that starts with `docker`.
-    pub fn is_users_docker(&self) -> bool {
+    pub fn is_user_docker_command(&self) -> bool {
         matches!(&self.body, Body::Raw(text) | Body::Words(text) if starts_with_docker(text))
     }
 
     pub(crate) fn needs_root(&self, sudo_docker: bool) -> bool {
         let asks_docker = match &self.body {
-            Body::Raw(_) | Body::Words(_) => sudo_docker && self.is_users_docker(),
+            Body::Raw(_) | Body::Words(_) => sudo_docker && self.is_user_docker_command(),
             Body::Program(_) | Body::Script { .. } => self.docker,
         };
         self.elevated || self.docker || asks_docker

@@ -235,7 +235,7 @@ pub enum ConnectError {
     },
     /// The bastion cannot connect to the host.
     #[error("the bastion host `{bastion}` does not reach `{target}`: {reason}")]
-    BeyondBastion {
+    UnreachableFromBastion {
         bastion: String,
         /// `address:port`.
         target: String,
@@ -266,7 +266,7 @@ impl ConnectError {
             | Self::Unreachable { .. }
             | Self::TimedOut { .. }
             | Self::NoBanner { .. }
-            | Self::BeyondBastion { .. }
+            | Self::UnreachableFromBastion { .. }
             | Self::ProxyCommand { .. }
             | Self::ResetBeforeAuth { .. } => true,
             Self::Bastion { source, .. } => source.is_transient(),
@@ -319,7 +319,7 @@ impl ConnectError {
             Self::Bastion { source, .. } => source.class(),
             Self::WinRm(error) => error.class(),
             Self::ForwardingRefused { .. } => "forwarding-refused",
-            Self::BeyondBastion { .. } => "beyond-bastion",
+            Self::UnreachableFromBastion { .. } => "beyond-bastion",
             Self::TooManyJumps { .. } => "too-many-jumps",
             Self::ProxyCommand { .. } => "proxy-command",
             Self::File { .. } | Self::SshConfig { .. } | Self::OpenSshOptions { .. } => {
@@ -399,7 +399,7 @@ impl ConnectError {
                  `restrict` in authorized_keys"
                     .into()
             }
-            Self::BeyondBastion { bastion, target, .. } => {
+            Self::UnreachableFromBastion { bastion, target, .. } => {
                 let (host, port) = target.rsplit_once(':').unwrap_or((target, "22"));
                 format!("check that sshd runs there; from `{bastion}`, try `nc -vz {host} {port}`")
             }

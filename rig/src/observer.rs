@@ -62,9 +62,9 @@ pub trait Observer: Send + Sync {
 
 /// An observer that discards all events.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Unobserved;
+pub struct NoopObserver;
 
-impl Observer for Unobserved {
+impl Observer for NoopObserver {
     fn observe(&self, _: Observation) {}
 }
 

@@ -66,7 +66,7 @@ pub const DETECT_PRIVILEGE: Script = script!("detect_privilege", Launchpad);
 /// Exits with status 44, to test whether the default shell preserves exit statuses.
 pub const REPORT_STATUS: Script = script!("report_status", New);
 /// Prints the identity and permissions of the login user.
-pub const LOOK_AT_ACCESS: Script = script!("look_at_access", New);
+pub const INSPECT_ACCESS: Script = script!("look_at_access", New);
 /// Prints the file at $1. Exits with status 44 if it does not exist.
 pub const READ_FILE: Script = script!("read_file", Ansible);
 /// Writes a file. Arguments: $1 path, $2 mode, $3 owner, $4 SHA-256. Private modes restrict access
@@ -92,7 +92,7 @@ pub const SCRIPTS: &[&Script] = &[
     &START,
     &DETECT_PRIVILEGE,
     &REPORT_STATUS,
-    &LOOK_AT_ACCESS,
+    &INSPECT_ACCESS,
     &READ_FILE,
     &WRITE_FILE,
     &REMOVE_PATHS,

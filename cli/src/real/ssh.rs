@@ -14,9 +14,9 @@ use rig::connection::Unprepared;
 use rig::observer::printable;
 use rig::protocol::Dispatch;
 use rig::protocol::openssh::{
-    self, ASKPASS_VARIABLE, Answering, AskPrompt, OpenSshConnector, OpenSshOptions,
+    self, ASKPASS_VARIABLE, AskPrompt, OpenSshConnector, OpenSshOptions, PromptHandler,
 };
-use rig::protocol::ssh::{AskPassphrase, OnePassword, SshConnector, SshOptions};
+use rig::protocol::ssh::{AskPassphrase, FixedPassword, SshConnector, SshOptions};
 use rig::protocol::winrm::{Network, WinRmConnector, WinRmOptions};
 use secrecy::SecretString;
 
@@ -39,11 +39,11 @@ pub(super) struct SshSetup {
 impl SshSetup {
     /// Returns the options for the system's `ssh`, with this program as its askpass helper.
     fn open_ssh(&self, ask: Arc<dyn Ask>) -> OpenSshOptions {
-        let mut options = OpenSshOptions::of_environment(self.open_ssh_environment.clone());
+        let mut options = OpenSshOptions::from_environment(self.open_ssh_environment.clone());
         options.asking = std::env::current_exe()
             .ok()
             .filter(|_| self.has_terminal)
-            .map(|program| Answering {
+            .map(|program| PromptHandler {
                 program,
                 ask: Arc::new(Prompts(ask)),
             });
@@ -107,7 +107,7 @@ impl Connections for SshSetup {
         options.local_host.clone_from(&self.machine);
         options.environment.clone_from(&self.environment);
         if let Some(password) = &self.password {
-            options.passwords = Some(Arc::new(OnePassword(password.clone())));
+            options.passwords = Some(Arc::new(FixedPassword(password.clone())));
         }
         options.passphrases = Arc::new(Passphrases(Arc::clone(&ask)));
         if let Some(path) = self

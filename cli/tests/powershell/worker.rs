@@ -10,7 +10,7 @@ use futures_util::future::LocalBoxFuture;
 use product::facts::parse::parse;
 use product::facts::{Discovery, Facts, ParseContext};
 use rig::files::FileSpec;
-use rig::observer::Unobserved;
+use rig::observer::NoopObserver;
 use rig::{Command, Connector, Endpoint, Host, HostOptions};
 use secrecy::SecretString;
 
@@ -242,7 +242,7 @@ pub(crate) fn host(connector: Arc<dyn Connector>, endpoint: Endpoint) -> Host {
         environment: BTreeMap::new(),
         dry_run: false,
         confirm: None,
-        observer: Arc::new(Unobserved),
+        observer: Arc::new(NoopObserver),
         redactor: rig::redact::Redactor::new(),
         limits: Default::default(),
         backoff: Default::default(),

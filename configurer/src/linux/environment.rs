@@ -7,7 +7,7 @@ use secrecy::SecretString;
 
 use super::Linux;
 use crate::action::Action;
-use crate::environment::{self, CutLine, line};
+use crate::environment::{self, TruncatedLine, line};
 use crate::owned::Owned;
 use crate::platform::EnvironmentOps;
 use crate::proxy;
@@ -35,11 +35,11 @@ impl EnvironmentOps for Linux {
     }
 
     /// `pam_env` reads 1023 bytes of a line up to Linux-PAM 1.3, and 8191 bytes in later versions.
-    fn cut_lines(&self, environment: &BTreeMap<String, String>) -> Vec<CutLine> {
+    fn truncated_lines(&self, environment: &BTreeMap<String, String>) -> Vec<TruncatedLine> {
         let release = self.selection.release.parse().unwrap_or(u32::MAX);
         let is_old = release <= self.selection.row.last_with_short_lines;
         let read = if is_old { 1023 } else { 8191 };
-        let lines = environment.iter().map(|(name, value)| CutLine {
+        let lines = environment.iter().map(|(name, value)| TruncatedLine {
             name: name.clone(),
             length: line(name, value).len(),
             read,
@@ -85,7 +85,7 @@ mod tests {
     fn older_releases_truncate_long_lines() {
         let wanted = BTreeMap::from([("A".into(), "1,".repeat(600)), ("B".into(), "x".into())]);
         let cut = |id: &str, version: &str| {
-            let lines = Linux::of(id, version).cut_lines(&wanted);
+            let lines = Linux::of(id, version).truncated_lines(&wanted);
             lines.into_iter().map(|line| (line.name, line.read)).next()
         };
 

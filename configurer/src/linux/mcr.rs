@@ -10,7 +10,7 @@ use super::Linux;
 use crate::action::Action;
 use crate::family::{ExtraScript, Needed, Selection};
 use crate::owned::{Owned, hash};
-use crate::platform::{Obstacle, PackageOps, Packages};
+use crate::platform::{PackageConflict, PackageOps, Packages};
 use crate::proxy;
 use crate::repository::{self, EngineSource, Repository};
 
@@ -51,7 +51,7 @@ impl PackageOps for Linux {
             .collect()
     }
 
-    fn obstacle(&self, installed: &Packages) -> Option<Obstacle> {
+    fn obstacle(&self, installed: &Packages) -> Option<PackageConflict> {
         let is_installed = |name: &str| installed.contains_key(name);
         let mut conflicts = self.selection.row.conflicts.iter();
         let conflict = conflicts
@@ -67,7 +67,7 @@ impl PackageOps for Linux {
             Manager::Dnf => "dnf remove",
             Manager::Zypper => "zypper remove",
         };
-        Some(Obstacle {
+        Some(PackageConflict {
             removal: format!("{remove} {packages} {replaced}"),
             packages,
             replaced,

@@ -11,7 +11,7 @@ use super::mcr::CONTAINERD;
 use crate::action::Action;
 use crate::owned::Owned;
 use crate::platform::RemovalOps;
-pub use crate::platform::{OwnFiles, Removal};
+pub use crate::platform::{OwnedFiles, Removal};
 use crate::repository::{FORGET_RPM_KEYS, KEYRING, RPM_KEYS, path_of};
 use crate::{paths, proxy};
 
@@ -80,7 +80,7 @@ impl RemovalOps for Linux {
             .elevated()
     }
 
-    fn forget_engine(&self) -> Vec<Action> {
+    fn remove_service_units(&self) -> Vec<Action> {
         let title = "let systemd read its units again";
         vec![Action::script(title, FORGET_UNITS, &[], SHORT_TIMEOUT)]
     }
@@ -91,7 +91,7 @@ impl RemovalOps for Linux {
         repository: Option<&str>,
         proxies: Option<&str>,
         owned: &Owned,
-    ) -> OwnFiles {
+    ) -> OwnedFiles {
         let manager = self.selection.row.manager;
         let path = path_of(manager);
         let key = match manager {
@@ -101,7 +101,7 @@ impl RemovalOps for Linux {
         let is_owned = owned.files.contains_key(path)
             && repository.is_none_or(|text| owned.owns_file(path, text));
         let has_proxies = proxies.is_some_and(|text| owned.owns_file(proxy::PATH, text));
-        OwnFiles {
+        OwnedFiles {
             repository: match is_owned {
                 true => vec![path.to_owned(), key.to_owned()],
                 false => Vec::new(),

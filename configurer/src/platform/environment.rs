@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use secrecy::SecretString;
 
 use crate::action::Action;
-use crate::environment::{self, CutLine};
+use crate::environment::{self, TruncatedLine};
 use crate::owned::Owned;
 use crate::proxy;
 
@@ -37,7 +37,7 @@ pub trait EnvironmentOps {
     fn write_environment(&self, edit: &environment::Edit) -> Action;
 
     /// Returns the variables that are too long and would be truncated at login.
-    fn cut_lines(&self, environment: &BTreeMap<String, String>) -> Vec<CutLine>;
+    fn truncated_lines(&self, environment: &BTreeMap<String, String>) -> Vec<TruncatedLine>;
 
     /// Returns whether an edit of the environment requires an engine restart.
     fn restarts_engine_for(&self, edit: &environment::Edit) -> bool;

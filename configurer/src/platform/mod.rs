@@ -21,8 +21,8 @@ pub use docker::{DockerOps, RegistryLogin};
 pub use engine::EngineOps;
 pub use environment::EnvironmentOps;
 pub use offline::OfflineOps;
-pub use packages::{Obstacle, PackageOps, Packages};
-pub use removal::{OwnFiles, Removal, RemovalOps};
+pub use packages::{PackageConflict, PackageOps, Packages};
+pub use removal::{OwnedFiles, Removal, RemovalOps};
 pub use system::{Support, SystemOps};
 
 /// All operations for one host. Callers of `dyn Platform` need not import the other traits.

@@ -16,7 +16,7 @@ pub trait PackageOps {
     fn missing_packages(&self, needed: Needed, installed: &Packages) -> Vec<&'static str>;
 
     /// Returns the installed packages that conflict with the engine.
-    fn obstacle(&self, installed: &Packages) -> Option<Obstacle>;
+    fn obstacle(&self, installed: &Packages) -> Option<PackageConflict>;
 
     /// Returns the hint for an unreadable package database.
     fn package_database_hint(&self) -> &'static str;
@@ -50,7 +50,7 @@ pub type Packages = BTreeMap<String, String>;
 
 /// Installed packages that prevent the installation of the engine.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Obstacle {
+pub struct PackageConflict {
     /// The package names, separated by spaces.
     pub packages: String,
     /// Their dependency that the engine replaces.

@@ -16,12 +16,16 @@ pub trait RemovalOps {
     fn remove_engine_data(&self, removal: &Removal) -> Command;
 
     /// Removes the service definitions that an uninstalled engine left behind.
-    fn forget_engine(&self) -> Vec<Action>;
+    fn remove_service_units(&self) -> Vec<Action>;
 
     /// Returns the files that launchpad owns. `repository` and `proxies` are the current contents
     /// of the repository file and the proxy file.
-    fn own_files(&self, repository: Option<&str>, proxies: Option<&str>, owned: &Owned)
-    -> OwnFiles;
+    fn own_files(
+        &self,
+        repository: Option<&str>,
+        proxies: Option<&str>,
+        owned: &Owned,
+    ) -> OwnedFiles;
 
     /// Removes files and directories that launchpad owns.
     fn remove_files(&self, files: &[String]) -> Vec<Action>;
@@ -46,7 +50,7 @@ pub struct Removal {
 
 /// The files on a host that launchpad owns.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct OwnFiles {
+pub struct OwnedFiles {
     /// The files of the package repository.
     pub repository: Vec<String>,
     /// The engine's proxy file.

@@ -26,7 +26,7 @@ pub trait SystemOps {
     fn probe(&self, sources: &Sources, environment: &BTreeMap<String, String>) -> Command;
 
     /// Listens on ports and connects to other hosts, following the
-    /// [`Order`](crate::ports::Order)s on stdin. [`Said`](crate::ports::Said) parses the output.
+    /// [`Order`](crate::ports::Order)s on stdin. [`Said`](crate::ports::ListenerEvent) parses the output.
     ///
     /// The command exits when stdin closes or after `limit`, and leaves nothing behind. Returns
     /// `None` if the platform cannot test ports.

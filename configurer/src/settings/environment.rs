@@ -63,7 +63,7 @@ pub fn check<'a>(
 
 /// A line that is truncated at login.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct CutLine {
+pub struct TruncatedLine {
     /// The name of the variable.
     pub name: String,
     /// The length of the line, in bytes.

@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::{SHORT_TIMEOUT, Windows, change_command, scripts};
 use crate::action::Action;
-use crate::environment::{self, CutLine, Edit, value_in};
+use crate::environment::{self, Edit, TruncatedLine, value_in};
 use crate::owned::Owned;
 use crate::platform::EnvironmentOps;
 use crate::proxy;
@@ -38,7 +38,7 @@ impl EnvironmentOps for Windows {
         )
     }
 
-    fn cut_lines(&self, _: &BTreeMap<String, String>) -> Vec<CutLine> {
+    fn truncated_lines(&self, _: &BTreeMap<String, String>) -> Vec<TruncatedLine> {
         Vec::new()
     }
 

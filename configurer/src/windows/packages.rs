@@ -9,7 +9,7 @@ use super::{INSTALL, REPOSITORY, Windows, read_command, scripts, start_engine, w
 use crate::action::Action;
 use crate::family::Needed;
 use crate::owned::{Owned, hash};
-use crate::platform::{Obstacle, PackageOps, Packages, SystemOps};
+use crate::platform::{PackageConflict, PackageOps, Packages, SystemOps};
 use crate::proxy;
 use crate::repository::{EngineSource, Repository, mode_of};
 
@@ -18,7 +18,7 @@ impl PackageOps for Windows {
         Vec::new()
     }
 
-    fn obstacle(&self, _: &Packages) -> Option<Obstacle> {
+    fn obstacle(&self, _: &Packages) -> Option<PackageConflict> {
         None
     }
 

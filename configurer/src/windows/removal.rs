@@ -7,7 +7,7 @@ use rig::Command;
 use super::{DIRECTORY, REPOSITORY, Windows, change_command, scripts, with_installer};
 use crate::action::Action;
 use crate::owned::Owned;
-use crate::platform::{OwnFiles, Removal, RemovalOps, SystemOps};
+use crate::platform::{OwnedFiles, Removal, RemovalOps, SystemOps};
 
 impl RemovalOps for Windows {
     fn remove_engine(&self, removal: &Removal, _: &Owned) -> Vec<Action> {
@@ -34,14 +34,14 @@ impl RemovalOps for Windows {
         change_command(&scripts::REMOVE_ENGINE_DATA, title, limit).arg(&removal.data)
     }
 
-    fn forget_engine(&self) -> Vec<Action> {
+    fn remove_service_units(&self) -> Vec<Action> {
         Vec::new()
     }
 
-    fn own_files(&self, repository: Option<&str>, _: Option<&str>, owned: &Owned) -> OwnFiles {
+    fn own_files(&self, repository: Option<&str>, _: Option<&str>, owned: &Owned) -> OwnedFiles {
         let is_owned = repository.is_some_and(|text| owned.owns_file(REPOSITORY, text));
         let path = is_owned.then(|| REPOSITORY.to_owned());
-        OwnFiles {
+        OwnedFiles {
             repository: path.into_iter().collect(),
             proxies: None,
         }

@@ -101,7 +101,7 @@ impl Phase<MkeDomain> for UninstallMcr {
         for name in removal::packages(step.change.containerd, &facts.files.owned) {
             facts.packages.installed.remove(name);
         }
-        facts.files.owned.forget_engine();
+        facts.files.owned.remove_service_units();
         if step.change.prune {
             // The directory remains if it is a mount point or contains files of other software.
             facts.has_engine_data = Known::AfterApply;
@@ -136,11 +136,11 @@ impl Phase<MkeDomain> for UninstallMcr {
         };
         let mut owned = facts.files.owned.clone();
         let actions = platform.remove_engine(&removal, &owned);
-        owned.forget_engine();
+        owned.remove_service_units();
         if change.prune {
             owned.forget_settings(facts.paths().daemon_json);
         }
-        let mut last = platform.forget_engine();
+        let mut last = platform.remove_service_units();
         if owned != facts.files.owned {
             last.push(platform.record(&owned));
         }

@@ -1,7 +1,7 @@
 //! Checks of a single host that several commands share. Pure.
 
 use config::{KubernetesNetwork, Role};
-use configurer::environment::CutLine;
+use configurer::environment::TruncatedLine;
 use configurer::proxy;
 use phase::{Finding, HostId};
 use rig::access::{self, Place, Trouble};
@@ -301,9 +301,11 @@ pub(crate) fn files(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
         ));
     }
     let platform = facts.platform();
-    let cut_lines =
-        platform.map_or_else(|_| Vec::new(), |platform| platform.cut_lines(&environment));
-    for CutLine { name, length, read } in cut_lines {
+    let truncated_lines = platform.map_or_else(
+        |_| Vec::new(),
+        |platform| platform.truncated_lines(&environment),
+    );
+    for TruncatedLine { name, length, read } in truncated_lines {
         found.push(Finding::warning(
             id,
             format!(

@@ -8,7 +8,7 @@ use async_trait::async_trait;
 use configurer::Owned;
 use configurer::action::Action;
 use configurer::environment::Edit;
-use configurer::removal::OwnFiles;
+use configurer::removal::OwnedFiles;
 use phase::{Context, Disruption, Failure, Phase, Plan, Step};
 use serde::Serialize;
 use serde_json::Value;
@@ -35,7 +35,7 @@ pub struct CleanUp {
     owned: Owned,
     /// The repository and proxy files among `files`.
     #[serde(skip)]
-    own_files: OwnFiles,
+    own_files: OwnedFiles,
     /// Whether the ownership record is kept because it cannot be read.
     #[serde(skip)]
     keeps_record: bool,
@@ -73,7 +73,7 @@ fn decide(facts: &Facts) -> CleanUp {
             (edit, files)
         }
         // Unsupported hosts are rejected before any change.
-        Err(_) => (None, OwnFiles::default()),
+        Err(_) => (None, OwnedFiles::default()),
     };
     let mut files = own_files.repository.clone();
     files.extend(own_files.proxies.clone());

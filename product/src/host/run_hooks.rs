@@ -120,11 +120,13 @@ impl Phase<MkeDomain> for RunHooks {
                 )
                 .title(format!("hook {number} of {}", commands.len()))
                 .timeout(HOOK_TIMEOUT);
-            let command =
-                match is_restricted && command.is_users_docker() && !may_use_engine(host).await? {
-                    true => command.elevated(),
-                    false => command,
-                };
+            let command = match is_restricted
+                && command.is_user_docker_command()
+                && !may_use_engine(host).await?
+            {
+                true => command.elevated(),
+                false => command,
+            };
             let mut show = |line: &str| cx.progress(id, format!("hook {number}: {line}"));
             let ended = host
                 .stream(command, &mut show)

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use config::Role;
-use phase::{Context, Domain as _, Failure, HostId, Phase, Plan, Polled, Polling};
+use phase::{Context, Domain as _, Failure, HostId, Plan, Polled, Polling};
 use serde::Serialize;
 use serde_json::{Value, json};
 

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use configurer::ports::{Order, Port, Protocol, Said};
+use configurer::ports::{ListenerEvent, Order, Port, Protocol};
 use futures_util::{FutureExt as _, StreamExt as _, stream};
 use phase::Failure;
-use rig::attached::{Attached, AttachedEnding};
+use rig::attached::{Attached, ExitHandle};
 use rig::{Command, Host};
 use tokio::io::{
     AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, BufReader,
@@ -146,7 +146,7 @@ struct Channel {
     stdin: Box<dyn AsyncWrite + Send + Unpin>,
     stdout: Split<BufReader<Take<Output>>>,
     stderr: Take<Output>,
-    ending: AttachedEnding,
+    ending: ExitHandle,
 }
 
 impl Session {
@@ -204,10 +204,10 @@ impl Session {
         while !left.is_empty() {
             let port = |number: u16| Port { number, protocol };
             match self.next_message(deadline).await {
-                Some(Said::Listens(number)) if left.remove(&number) => {
+                Some(ListenerEvent::Listens(number)) if left.remove(&number) => {
                     self.report.listened.insert(port(number));
                 }
-                Some(Said::Refused(number, why)) => {
+                Some(ListenerEvent::Refused(number, why)) => {
                     self.report.refused.insert(port(number), why);
                     left.remove(&number);
                     if protocol == Protocol::Tcp {
@@ -218,7 +218,7 @@ impl Session {
                         return;
                     }
                 }
-                Some(Said::CannotListen) => {
+                Some(ListenerEvent::CannotListen) => {
                     let why = "`systemd-socket-activate` is not there";
                     let refused = left.iter().map(|number| (port(*number), why.to_owned()));
                     self.report.refused.extend(refused);
@@ -240,7 +240,7 @@ impl Session {
         let rounds = u32::try_from(orders.len() / 64 + 1).unwrap_or(u32::MAX);
         let deadline = Instant::now() + DIAL_TIMEOUT + BATCH_TIMEOUT * rounds;
         while let Some(said) = self.next_message(deadline).await {
-            if said == Said::Dialled {
+            if said == ListenerEvent::Dialled {
                 return;
             }
         }
@@ -300,7 +300,7 @@ impl Session {
     }
 
     /// Returns the next recognised message. Fails the session on a timeout or a lost connection.
-    async fn next_message(&mut self, deadline: Instant) -> Option<Said> {
+    async fn next_message(&mut self, deadline: Instant) -> Option<ListenerEvent> {
         loop {
             let line = match &mut self.line {
                 Some(line) => timeout_at(deadline, line.stdout.next_segment()).await,
@@ -308,7 +308,7 @@ impl Session {
             };
             match line {
                 Ok(Ok(Some(bytes))) => {
-                    let said = Said::read(&String::from_utf8_lossy(&bytes));
+                    let said = ListenerEvent::read(&String::from_utf8_lossy(&bytes));
                     if let Some(said) = said {
                         self.report.note(&said);
                         return Some(said);
@@ -327,7 +327,7 @@ impl Session {
         };
         match timeout_at(deadline, line.stdout.next_segment()).await {
             Ok(Ok(Some(bytes))) => {
-                let said = Said::read(&String::from_utf8_lossy(&bytes));
+                let said = ListenerEvent::read(&String::from_utf8_lossy(&bytes));
                 said.iter().for_each(|said| self.report.note(said));
                 true
             }
@@ -345,22 +345,25 @@ impl Session {
 }
 
 impl HostReport {
-    fn note(&mut self, said: &Said) {
+    fn note(&mut self, said: &ListenerEvent) {
         match said {
-            Said::Dials(address) => {
+            ListenerEvent::Dials(address) => {
                 self.dialled.insert(address.clone());
             }
-            Said::Open(address, port) => {
+            ListenerEvent::Open(address, port) => {
                 self.open.insert((address.clone(), *port));
             }
-            Said::Barred(address, port, why) => {
+            ListenerEvent::Barred(address, port, why) => {
                 self.rejected.insert((address.clone(), *port), why.clone());
             }
-            Said::Came(port, name) => {
+            ListenerEvent::Came(port, name) => {
                 let from = name.parse().ok();
                 self.received.extend(from.map(|from| (*port, from)));
             }
-            Said::CannotListen | Said::Listens(_) | Said::Refused(..) | Said::Dialled => {}
+            ListenerEvent::CannotListen
+            | ListenerEvent::Listens(_)
+            | ListenerEvent::Refused(..)
+            | ListenerEvent::Dialled => {}
         }
     }
 }

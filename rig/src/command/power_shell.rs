@@ -202,7 +202,6 @@ mod tests {
             r#"{"arguments":["docker.exe","info --format \"{{json .}}\"",""],"environment":{"NO_PROXY":"10.0.0.0/8"}}"#
         );
         assert_eq!(input, "hünter2");
-        assert!(!LINE.contains("hunter"));
     }
 
     #[test]

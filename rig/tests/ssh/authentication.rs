@@ -11,7 +11,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use rig::connection::SshEndpoint;
 use rig::protocol::ssh::{
-    AskPassphrase, AskPassword, OnePassword, PasswordQuestion, SshConnector, SshOptions,
+    AskPassphrase, AskPassword, FixedPassword, PasswordQuestion, SshConnector, SshOptions,
 };
 use rig::{ConnectError, Connector as _, Endpoint};
 use russh::server::{self, Auth, Response};
@@ -442,7 +442,7 @@ async fn uses_a_password_only_if_enabled() {
     let (home, mut options, endpoint) = keyless_client(port);
 
     let without = failed(connect(options.clone(), endpoint.clone()).await);
-    options.passwords = Some(Arc::new(OnePassword(SecretString::from("right"))));
+    options.passwords = Some(Arc::new(FixedPassword(SecretString::from("right"))));
     let with = connect(options.clone(), endpoint.clone()).await;
     let text = "PasswordAuthentication no\nKbdInteractiveAuthentication no\n";
     fs::write(home.path().join("config"), text).unwrap();
@@ -464,7 +464,7 @@ async fn uses_a_password_only_if_enabled() {
 async fn a_wrong_password_is_not_sent_again_and_never_shown() {
     let (port, seen) = auth_server(&[MethodKind::Password]).await;
     let (_home, mut options, endpoint) = keyless_client(port);
-    options.passwords = Some(Arc::new(OnePassword(SecretString::from("wrong-one"))));
+    options.passwords = Some(Arc::new(FixedPassword(SecretString::from("wrong-one"))));
 
     let error = failed(connect(options, endpoint).await);
 
@@ -534,7 +534,7 @@ async fn forwards_server_prompts_after_partial_key_authentication() {
 async fn reports_an_unanswered_prompt() {
     let (port, _) = auth_server(&[MethodKind::KeyboardInteractive]).await;
     let (_home, mut options, endpoint) = keyless_client(port);
-    options.passwords = Some(Arc::new(OnePassword(SecretString::from("right"))));
+    options.passwords = Some(Arc::new(FixedPassword(SecretString::from("right"))));
 
     let error = failed(connect(options, endpoint).await);
 

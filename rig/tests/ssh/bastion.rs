@@ -289,7 +289,7 @@ async fn unreachable_target_error_names_bastion_and_target() {
 
     let error = failure(pair.options(""), endpoint).await;
 
-    let ConnectError::BeyondBastion {
+    let ConnectError::UnreachableFromBastion {
         bastion, target, ..
     } = &error
     else {

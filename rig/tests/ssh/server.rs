@@ -8,7 +8,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use rig::connection::SshEndpoint;
-use rig::observer::Unobserved;
+use rig::observer::NoopObserver;
 use rig::protocol::ssh::{SshConnector, SshOptions};
 use rig::redact::Redactor;
 use rig::retry::Backoff;
@@ -217,7 +217,7 @@ pub(crate) fn host_options(dry_run: DryRun) -> HostOptions {
         environment: std::collections::BTreeMap::new(),
         dry_run: dry_run == DryRun::Yes,
         confirm: None,
-        observer: Arc::new(Unobserved),
+        observer: Arc::new(NoopObserver),
         redactor: Redactor::new(),
         limits: rig::limits::SharedLimits::default(),
         backoff: Backoff {

@@ -82,7 +82,7 @@ pub(super) fn access(access: &Access) -> Vec<Finding> {
     let mut noexec: Vec<&str> = Vec::new();
     for place in places {
         if !noexec.contains(&place.file_system())
-            && let Some(finding) = forbids_programs(place)
+            && let Some(finding) = is_noexec(place)
         {
             noexec.push(place.file_system());
             found.push(finding);
@@ -127,9 +127,9 @@ fn home(place: &Place) -> Option<Finding> {
     Some(Finding::warning(class, failure))
 }
 
-fn forbids_programs(place: &Place) -> Option<Finding> {
+fn is_noexec(place: &Place) -> Option<Finding> {
     let (path, mount) = (&place.path, place.file_system());
-    if !place.forbids_programs() || !(path == "/tmp" || path.starts_with("/var/lib")) {
+    if !place.is_noexec() || !(path == "/tmp" || path.starts_with("/var/lib")) {
         return None;
     }
     let message = format!("programs cannot be started from `{mount}`: it is mounted noexec");

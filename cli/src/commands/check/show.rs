@@ -143,7 +143,7 @@ fn host(checked: &Checked) -> Value {
             "exists": place.exists,
             "writable": place.is_writable,
             "read_only": place.is_read_only(),
-            "noexec": place.forbids_programs(),
+            "noexec": place.is_noexec(),
             "free_bytes": place.free_kib.map(|kib| kib.saturating_mul(1024)),
             "free_inodes": place.free_inodes,
         })).collect::<Vec<_>>()),

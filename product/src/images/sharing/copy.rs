@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use configurer::docker;
-use configurer::image_copies::{Said, copy as copy_images, serve, served_by};
+use configurer::image_copies::{ServerEvent, copy as copy_images, serve, server_input};
 use phase::Failure;
 use rig::Host;
-use rig::attached::{Attached, AttachedEnding};
+use rig::attached::{Attached, ExitHandle};
 use rig::protocol::ssh::OneTimeKey;
 use secrecy::ExposeSecret as _;
 use tokio::io::{
@@ -37,7 +37,7 @@ pub(super) async fn copy(
     let names = file.images.iter().flat_map(|image| &image.names);
     let names: Vec<String> = names.cloned().collect();
     let mut serving = ImageServer::begin(from, serve(&source.address, &names)).await?;
-    let keys = served_by(&server, &copier);
+    let keys = server_input(&server, &copier);
     let port = serving.listen(keys.expose_secret(), &source.ports).await?;
     let command = copy_images(&source.address, port, &server, &copier);
     let copied = timeout(LOAD_TIMEOUT, to.run(command)).await;
@@ -65,7 +65,7 @@ struct ImageServer {
     stdin: Box<dyn AsyncWrite + Send + Unpin>,
     said: Lines<BufReader<Take<Box<dyn AsyncRead + Send + Unpin>>>>,
     stderr: Take<Box<dyn AsyncRead + Send + Unpin>>,
-    ending: AttachedEnding,
+    ending: ExitHandle,
 }
 
 impl ImageServer {
@@ -100,9 +100,9 @@ impl ImageServer {
                 self.stdin.flush().await.ok()?;
                 loop {
                     let line = self.said.next_line().await.ok()??;
-                    match Said::read(&line) {
-                        Some(Said::Listens(port)) => return Some(port),
-                        Some(Said::CannotListen) => break,
+                    match ServerEvent::read(&line) {
+                        Some(ServerEvent::Listens(port)) => return Some(port),
+                        Some(ServerEvent::CannotListen) => break,
                         None => last = line,
                     }
                 }

@@ -108,7 +108,7 @@ fn jump_failure(output: &SshOutput, settings: &Settings) -> ConnectError {
         None => (String::new(), name),
     };
     if let Some(reason) = after(text, "open failed: connect failed: ") {
-        return ConnectError::BeyondBastion {
+        return ConnectError::UnreachableFromBastion {
             bastion: host,
             target: settings.target(),
             reason: reason.to_owned(),

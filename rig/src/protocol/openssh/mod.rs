@@ -75,12 +75,12 @@ pub struct OpenSshOptions {
     /// Timeout for the handshake and login, once the host is reached.
     pub login: Duration,
     /// The prompt handler, or `None` to disable prompts.
-    pub asking: Option<Answering>,
+    pub asking: Option<PromptHandler>,
 }
 
 /// Handles prompts from `ssh` before a run.
 #[derive(Clone)]
-pub struct Answering {
+pub struct PromptHandler {
     /// The askpass program that `ssh` runs for each prompt. It must call [`answer`].
     pub program: PathBuf,
     /// Provides the answers.
@@ -89,7 +89,7 @@ pub struct Answering {
 
 impl OpenSshOptions {
     /// Derives options from environment variables. Prompts are disabled.
-    pub fn of_environment(environment: Vec<(OsString, OsString)>) -> Self {
+    pub fn from_environment(environment: Vec<(OsString, OsString)>) -> Self {
         let value = |name: &str| {
             let found = environment.iter().find(|(key, _)| key == name);
             let found = found.map(|(_, value)| value.clone());
@@ -222,7 +222,7 @@ impl Inner {
     async fn open_with_prompts(
         &self,
         endpoint: &OpenSshEndpoint,
-        answering: &Answering,
+        answering: &PromptHandler,
     ) -> Result<Arc<Master>, ConnectError> {
         let reach = self.reach(endpoint).await?;
         let directory = self.directory()?;

@@ -54,7 +54,7 @@ use russh::keys::PublicKey;
 pub use self::config::ConfigWarning;
 pub use self::keys::{AskPassphrase, NoPassphrase};
 pub use self::one_time_key::{KeyGenerationError, OneTimeKey};
-pub use self::passwords::{AskPassword, OnePassword, PasswordQuestion};
+pub use self::passwords::{AskPassword, FixedPassword, PasswordQuestion};
 
 use self::algorithms::Algorithms;
 use self::auth::{Agent, Login, PasswordSource};

@@ -29,10 +29,10 @@ pub trait AskPassword: Send + Sync {
 
 /// A single password for all hosts, typically from an environment variable. Other prompts are not
 /// answered.
-pub struct OnePassword(pub SecretString);
+pub struct FixedPassword(pub SecretString);
 
 #[async_trait]
-impl AskPassword for OnePassword {
+impl AskPassword for FixedPassword {
     async fn ask(&self, question: &PasswordQuestion<'_>) -> Option<SecretString> {
         let fits = question.prompt.is_none() && !question.again;
         fits.then(|| self.0.clone())

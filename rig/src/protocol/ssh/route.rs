@@ -156,12 +156,12 @@ impl Inner {
                 target,
                 reason,
             },
-            DialFault::Failed(reason) => ConnectError::BeyondBastion {
+            DialFault::Failed(reason) => ConnectError::UnreachableFromBastion {
                 bastion,
                 target,
                 reason,
             },
-            DialFault::Full => ConnectError::BeyondBastion {
+            DialFault::Full => ConnectError::UnreachableFromBastion {
                 bastion,
                 target,
                 reason: "it has no room for one more channel".to_owned(),

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use rig::connection::OpenSshEndpoint;
-use rig::protocol::openssh::{Answering, AskPrompt, OpenSshConnector};
+use rig::protocol::openssh::{AskPrompt, OpenSshConnector, PromptHandler};
 use rig::{ConnectError, Connector as _, Endpoint, ExitStatus};
 use secrecy::SecretString;
 
@@ -358,7 +358,7 @@ async fn prompts_for_a_passphrase_only_before_the_run() {
     fs::set_permissions(&program, fs::Permissions::from_mode(0o700)).unwrap();
     let mut options = client.options();
     let without_prompts = OpenSshConnector::new(options.clone());
-    options.asking = Some(Answering {
+    options.asking = Some(PromptHandler {
         program,
         ask: Arc::new(PanicOnPrompt),
     });

@@ -68,7 +68,7 @@ impl<'a> Client<'a> {
         let path = std::env::var_os("PATH").unwrap();
         let home = self.server.dir.path().into();
         let mut options =
-            OpenSshOptions::of_environment(vec![("PATH".into(), path), ("HOME".into(), home)]);
+            OpenSshOptions::from_environment(vec![("PATH".into(), path), ("HOME".into(), home)]);
         options.places = vec![self.places.path().to_owned()];
         options
     }
