@@ -57,31 +57,11 @@ pub(crate) fn nearest<'a>(written: &str, names: &[&'a str]) -> Option<&'a str> {
         let farthest = 1 + name.len().min(written.len()) / 4;
         // The length difference is a cheap lower bound for the edit distance.
         let may_be = name.chars().count().abs_diff(length) <= farthest;
-        let distance = may_be.then(|| distance(&low, &name.to_lowercase()))?;
+        let distance = may_be.then(|| strsim::osa_distance(&low, &name.to_lowercase()))?;
         (distance <= farthest).then_some((distance, *name))
     });
     near.min_by_key(|(distance, _)| *distance)
         .map(|(_, name)| name)
-}
-
-/// Returns the edit distance: insertions, deletions, substitutions and adjacent transpositions.
-fn distance(a: &str, b: &str) -> usize {
-    let (a, b): (Vec<char>, Vec<char>) = (a.chars().collect(), b.chars().collect());
-    let mut before = vec![0; b.len() + 1];
-    let mut row: Vec<usize> = (0..=b.len()).collect();
-    for (i, left) in a.iter().enumerate() {
-        let mut next = vec![i + 1];
-        for (j, right) in b.iter().enumerate() {
-            let replaced = row[j] + usize::from(left != right);
-            let mut best = replaced.min(row[j + 1] + 1).min(next[j] + 1);
-            if i > 0 && j > 0 && *left == b[j - 1] && a[i - 1] == *right {
-                best = best.min(before[j - 1] + 1);
-            }
-            next.push(best);
-        }
-        before = std::mem::replace(&mut row, next);
-    }
-    row[b.len()]
 }
 
 /// Formats names as a list of alternatives: "`a`, `b` or `c`".

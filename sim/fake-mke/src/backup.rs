@@ -1,6 +1,6 @@
 //! Backups: what a cluster knows of those that were made of it, and the archive that each is.
 
-use std::iter::repeat_n;
+use std::io::{self, Write as _};
 use std::time::Duration;
 
 use base64::Engine as _;
@@ -147,45 +147,24 @@ pub(crate) fn entries(state: &ClusterState, server: &Identity) -> Vec<Entry> {
 }
 
 /// Packs files as `tar` does (POSIX.1-1988, `ustar`).
-pub(crate) fn tar(entries: &[Entry], time: Duration) -> String {
-    const BLOCK: usize = 512;
-    let mut packed = String::new();
+pub(crate) fn tar(entries: &[Entry], time: Duration) -> io::Result<String> {
+    let mut archive = tar::Builder::new(Vec::new());
     for Entry { path, content } in entries {
-        let fields: [(&str, usize); 16] = [
-            (path, 100),
-            ("0000600", 8),
-            ("0000000", 8),
-            ("0000000", 8),
-            (&format!("{:011o}", content.len()), 12),
-            (&format!("{:011o}", time.as_secs()), 12),
-            // The sum of all bytes: blanks while it is made.
-            ("        ", 8),
-            ("0", 1),
-            ("", 100),
-            ("ustar\x0000", 8),
-            ("root", 32),
-            ("root", 32),
-            ("0000000", 8),
-            ("0000000", 8),
-            ("", 155),
-            ("", 12),
-        ];
-        let mut header = String::with_capacity(BLOCK);
-        for (text, width) in fields {
-            header.push_str(text);
-            header.extend(repeat_n('\0', width.saturating_sub(text.len())));
-        }
-        let sum: u32 = header.bytes().map(u32::from).sum();
-        header.replace_range(148..156, &format!("{sum:06o}\0 "));
-        packed.push_str(&header);
-        packed.push_str(content);
-        packed.extend(repeat_n(
-            '\0',
-            content.len().next_multiple_of(BLOCK) - content.len(),
-        ));
+        let mut header = tar::Header::new_ustar();
+        // `set_path` would remove the leading `./`.
+        (&mut header.as_old_mut().name[..]).write_all(path.as_bytes())?;
+        header.set_entry_type(tar::EntryType::Regular);
+        header.set_mode(0o600);
+        header.set_uid(0);
+        header.set_gid(0);
+        header.set_username("root")?;
+        header.set_groupname("root")?;
+        header.set_size(content.len() as u64);
+        header.set_mtime(time.as_secs());
+        header.set_cksum();
+        archive.append(&header, content.as_bytes())?;
     }
-    packed.extend(repeat_n('\0', 2 * BLOCK));
-    packed
+    String::from_utf8(archive.into_inner()?).map_err(io::Error::other)
 }
 
 /// Hides an archive behind a passphrase: in the form of a PGP message, which nobody can open, as nothing

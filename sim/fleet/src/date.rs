@@ -2,61 +2,19 @@
 
 use std::time::Duration;
 
-const DAYS: [&str; 7] = [
-    "Sunday",
-    "Monday",
-    "Tuesday",
-    "Wednesday",
-    "Thursday",
-    "Friday",
-    "Saturday",
-];
+use jiff::Timestamp;
+use jiff::civil::Date;
+use jiff::fmt::strtime;
+use jiff::tz::TimeZone;
 
-const MONTHS: [&str; 12] = [
-    "January",
-    "February",
-    "March",
-    "April",
-    "May",
-    "June",
-    "July",
-    "August",
-    "September",
-    "October",
-    "November",
-    "December",
-];
+/// The conversions that jiff formats like GNU `date`.
+const CONVERSIONS: &str = "%ntsYymdeHIMSpjuwaAbhBFTRDzZ";
 
-/// Returns year, month and day of a number of days since 1970.
-fn civil(days: i64) -> (i64, i64, i64) {
-    let shifted = days + 719_468;
-    let era = shifted.div_euclid(146_097);
-    let of_era = shifted.rem_euclid(146_097);
-    let year_of_era = (of_era - of_era / 1460 + of_era / 36_524 - of_era / 146_096) / 365;
-    let of_year = of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let month = (5 * of_year + 2) / 153;
-    let day = of_year - (153 * month + 2) / 5 + 1;
-    let month = if month < 10 { month + 3 } else { month - 9 };
-    (year_of_era + era * 400 + i64::from(month <= 2), month, day)
-}
-
-/// Returns the number of days since 1970.
-fn days(year: i64, month: i64, day: i64) -> i64 {
-    let year = if month <= 2 { year - 1 } else { year };
-    let era = year.div_euclid(400);
-    let of_era = year.rem_euclid(400);
-    let of_year = (153 * (if month > 2 { month - 3 } else { month + 9 }) + 2) / 5 + day - 1;
-    era * 146_097 + of_era * 365 + of_era / 4 - of_era / 100 + of_year - 719_468
-}
-
-/// Writes a time as `strftime` does; `None` where a letter is not simulated.
+/// Formats a time like `strftime`. Returns `None` if a conversion is not simulated.
 pub fn format(format: &str, time: Duration) -> Option<String> {
-    let seconds = i64::try_from(time.as_secs()).ok()?;
-    let (day_number, second) = (seconds.div_euclid(86_400), seconds.rem_euclid(86_400));
-    let (year, month, day) = civil(day_number);
-    let (hour, minute, second) = (second / 3600, second / 60 % 60, second % 60);
-    let weekday = (day_number + 4).rem_euclid(7);
-    let name = |all: &[&'static str], at: i64| all.get(usize::try_from(at).ok()?).copied();
+    let instant = Timestamp::UNIX_EPOCH.checked_add(time).ok()?;
+    let utc = instant.to_zoned(TimeZone::UTC);
+    let convert = |directive: &str| strtime::format(directive, &utc).ok();
     let mut text = String::new();
     let mut rest = format.chars();
     while let Some(one) = rest.next() {
@@ -65,59 +23,26 @@ pub fn format(format: &str, time: Duration) -> Option<String> {
             continue;
         }
         let mut letter = rest.next().unwrap_or('%');
-        let unpadded = letter == '-';
+        let is_unpadded = letter == '-';
         let mut width = String::new();
-        if unpadded {
+        if is_unpadded {
             letter = rest.next()?;
         }
         while letter.is_ascii_digit() || letter == ':' {
             width.push(letter);
             letter = rest.next()?;
         }
-        let two = |value: i64| {
-            if unpadded {
-                value.to_string()
-            } else {
-                format!("{value:02}")
-            }
-        };
-        let inner = |inner: &str| self::format(inner, time);
         text.push_str(&match letter {
-            '%' => "%".to_owned(),
-            'n' => "\n".to_owned(),
-            't' => "\t".to_owned(),
-            's' => seconds.to_string(),
             'N' => {
                 let nanos = format!("{:09}", time.subsec_nanos());
                 let digits: usize = width.parse().unwrap_or(9);
                 nanos[..digits.clamp(1, 9)].to_owned()
             }
-            'Y' => year.to_string(),
-            'y' => two(year % 100),
-            'm' => two(month),
-            'd' => two(day),
-            'e' => format!("{day:>2}"),
-            'H' => two(hour),
-            'I' => two((hour + 11) % 12 + 1),
-            'M' => two(minute),
-            'S' => two(second),
-            'p' => if hour < 12 { "AM" } else { "PM" }.to_owned(),
-            'j' => format!("{:03}", day_number - days(year, 1, 1) + 1),
-            'u' => (if weekday == 0 { 7 } else { weekday }).to_string(),
-            'w' => weekday.to_string(),
-            'a' => name(&DAYS, weekday)?[..3].to_owned(),
-            'A' => name(&DAYS, weekday)?.to_owned(),
-            'b' | 'h' => name(&MONTHS, month - 1)?[..3].to_owned(),
-            'B' => name(&MONTHS, month - 1)?.to_owned(),
-            'F' => inner("%Y-%m-%d")?,
-            'T' => inner("%H:%M:%S")?,
-            'R' => inner("%H:%M")?,
-            'D' => inner("%m/%d/%y")?,
-            'c' => inner("%a %b %e %H:%M:%S %Y")?,
-            'z' if width == ":" => "+00:00".to_owned(),
-            'z' => "+0000".to_owned(),
-            'Z' => "UTC".to_owned(),
-            _ => return None,
+            'c' => convert("%a %b %e %T %Y")?,
+            'z' if width == ":" => convert("%:z")?,
+            _ if !CONVERSIONS.contains(letter) => return None,
+            _ if is_unpadded => convert(&format!("%-{letter}"))?,
+            _ => convert(&format!("%{letter}"))?,
         });
     }
     Some(text)
@@ -152,14 +77,12 @@ pub fn parse(text: &str, now: Duration) -> Option<Duration> {
         .trim_end_matches('Z');
     let text = text.strip_suffix("+00:00").unwrap_or(text);
     let (date, clock) = text.split_once(['T', ' ']).unwrap_or((text, "0:0:0"));
-    let numbers: Option<Vec<i64>> = date.split('-').map(|part| part.parse().ok()).collect();
-    let [year, month, day] = numbers?[..] else {
-        return None;
-    };
+    let midnight = Date::strptime("%Y-%m-%d", date).ok()?;
+    let midnight = midnight.to_zoned(TimeZone::UTC).ok()?.timestamp();
     let parts: Vec<&str> = clock.trim().split(':').collect();
     let (hour, minute): (i64, i64) = (parts.first()?.parse().ok()?, parts.get(1)?.parse().ok()?);
     let second: f64 = parts.get(2).map_or(Some(0.0), |part| part.parse().ok())?;
-    let whole = days(year, month, day) * 86_400 + hour * 3600 + minute * 60;
+    let whole = midnight.as_second() + hour * 3600 + minute * 60;
     Duration::try_from_secs_f64(whole as f64 + second).ok()
 }
 

@@ -145,19 +145,11 @@ fn parse(text: &str) -> Result<Pem, String> {
     Ok(Pem {
         kind: kind.to_owned(),
         cipher,
-        iv: hexadecimal(iv).ok_or_else(damaged)?,
+        iv: hex::decode(iv.trim()).ok().ok_or_else(damaged)?,
         data: STANDARD
             .decode(data)
             .map_err(|error| format!("its PEM text is damaged: {error}"))?,
     })
-}
-
-fn hexadecimal(text: &str) -> Option<Vec<u8>> {
-    let digits = text.trim().as_bytes();
-    digits
-        .chunks(2)
-        .map(|pair| u8::from_str_radix(std::str::from_utf8(pair).ok()?, 16).ok())
-        .collect()
 }
 
 #[cfg(test)]

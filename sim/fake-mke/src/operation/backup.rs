@@ -95,7 +95,8 @@ async fn make(stage: &Stage, state: &ClusterState, view: &View) -> Result<(), St
         ));
     };
     let entries = backup::entries(state, &kept.identity);
-    let archive = backup::tar(&entries, view.time);
+    let archive = backup::tar(&entries, view.time)
+        .map_err(|error| Stop::Fatal(format!("cannot write the archive: {error}")))?;
     let archive = match stage.flags.value("passphrase") {
         Some(passphrase) => backup::seal(&archive, passphrase),
         None => archive,

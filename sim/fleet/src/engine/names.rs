@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
+use jiff::Timestamp;
 use rand::Rng;
 use sha2::{Digest, Sha256};
 
 /// Returns `bytes` random bytes as hexadecimal digits.
 pub fn hex(rng: &mut impl Rng, bytes: usize) -> String {
-    (0..bytes)
-        .map(|_| format!("{:02x}", rng.random::<u8>()))
-        .collect()
+    let bytes: Vec<u8> = (0..bytes).map(|_| rng.random()).collect();
+    hex::encode(bytes)
 }
 
 /// Returns the id of a node, task, service, config or cluster.
@@ -82,15 +82,7 @@ pub(crate) fn sha256(content: &[u8]) -> String {
 
 /// Returns a time since 1970 as RFC 3339 with nanoseconds, without zeros at its end.
 pub fn timestamp(wall: Duration) -> String {
-    let text = fake_mke::log::timestamp(wall.as_secs());
-    let text = text.trim_end_matches('Z');
-    match wall.subsec_nanos() {
-        0 => format!("{text}Z"),
-        nanos => {
-            let digits = format!("{nanos:09}");
-            format!("{text}.{}Z", digits.trim_end_matches('0'))
-        }
-    }
+    instant(wall).to_string()
 }
 
 /// The time of what has not happened.
@@ -98,9 +90,13 @@ pub(crate) const NEVER: &str = "0001-01-01T00:00:00Z";
 
 /// Returns a time since 1970 as listings show it, like `2026-11-25 18:49:36 +0000 UTC`.
 pub fn date(wall: Duration) -> String {
-    let text = fake_mke::log::timestamp(wall.as_secs());
-    let text = text.replace('T', " ").replace('Z', "");
-    format!("{text} +0000 UTC")
+    instant(wall).strftime("%F %T +0000 UTC").to_string()
+}
+
+/// Converts a time since 1970, saturating at the year 9999.
+fn instant(wall: Duration) -> Timestamp {
+    let time = Timestamp::UNIX_EPOCH.checked_add(wall);
+    time.unwrap_or(Timestamp::MAX)
 }
 
 /// Returns how long something has lasted, in docker's words: `5 seconds`, `About an hour`.

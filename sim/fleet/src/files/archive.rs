@@ -1,6 +1,7 @@
 //! Archives in the format of GNU tar, kept by their members. Those of POSIX are read, too.
 
 use bytes::{Bytes, BytesMut};
+use tar::{EntryType, Header, PaxExtensions};
 
 use super::Content;
 
@@ -83,89 +84,54 @@ impl Member {
         }
     }
 
-    /// Returns what stands before its content.
+    /// Returns the blocks that precede the content.
     fn header(&self) -> Vec<u8> {
         let mut out = Vec::new();
         if self.name.len() > 100 {
-            // A long name comes first, as GNU tar does.
-            let length = self.name.len() as u64 + 1;
-            let nobody = (0, String::new());
-            let first = Header {
-                name: "././@LongLink",
+            // GNU tar stores a long name as the content of an extra member.
+            let name = Self {
                 mode: 0,
-                user: &nobody,
-                group: &nobody,
-                modified: 0,
-                kind: b'L',
-                target: "",
-                length,
+                ..Self::file("././@LongLink", format!("{}\0", self.name), 0)
             };
-            out.extend(first.bytes());
-            out.extend_from_slice(self.name.as_bytes());
-            out.push(0);
+            out.extend(name.block(EntryType::GNULongName, "").as_bytes());
+            out.extend_from_slice(&name.content.whole());
             out.resize(out.len().next_multiple_of(BLOCK), 0);
         }
-        let (kind, target) = match &self.kind {
-            MemberKind::File => (b'0', ""),
-            MemberKind::Directory => (b'5', ""),
-            MemberKind::Link(target) => (b'2', target.as_str()),
-            MemberKind::HardLink(target) => (b'1', target.as_str()),
+        let own = match &self.kind {
+            MemberKind::File => self.block(EntryType::Regular, ""),
+            MemberKind::Directory => self.block(EntryType::Directory, ""),
+            MemberKind::Link(target) => self.block(EntryType::Symlink, target),
+            MemberKind::HardLink(target) => self.block(EntryType::Link, target),
         };
-        let own = Header {
-            name: &self.name,
-            mode: self.mode,
-            user: &self.user,
-            group: &self.group,
-            modified: self.modified,
-            kind,
-            target,
-            length: self.content.size(),
-        };
-        out.extend(own.bytes());
+        out.extend(own.as_bytes());
         out
+    }
+
+    fn block(&self, kind: EntryType, target: &str) -> Header {
+        let mut header = Header::new_gnu();
+        header.set_entry_type(kind);
+        header.set_mode(self.mode);
+        header.set_uid(self.user.0.into());
+        header.set_gid(self.group.0.into());
+        header.set_size(self.content.size());
+        header.set_mtime(self.modified);
+        // The setters for text normalise paths and reject long values; GNU tar copies and truncates.
+        if let Some(fields) = header.as_gnu_mut() {
+            copy_truncated(&mut fields.name, &self.name);
+            copy_truncated(&mut fields.linkname, target);
+            copy_truncated(&mut fields.uname[..31], &self.user.1);
+            copy_truncated(&mut fields.gname[..31], &self.group.1);
+        }
+        header.set_cksum();
+        // GNU tar writes six digits, NUL and a space; the crate writes seven digits and NUL.
+        let checksum = &mut header.as_old_mut().cksum;
+        checksum.rotate_left(1);
+        checksum[7] = b' ';
+        header
     }
 
     fn room(&self) -> u64 {
         self.header().len() as u64 + self.content.size().next_multiple_of(BLOCK as u64)
-    }
-}
-
-/// One block before a content.
-struct Header<'a> {
-    name: &'a str,
-    mode: u32,
-    user: &'a (u32, String),
-    group: &'a (u32, String),
-    modified: u64,
-    kind: u8,
-    target: &'a str,
-    length: u64,
-}
-
-impl Header<'_> {
-    fn bytes(&self) -> Vec<u8> {
-        let mut header = vec![0u8; BLOCK];
-        let mut put = |at: usize, bytes: &[u8], most: usize| {
-            let length = bytes.len().min(most);
-            header[at..at + length].copy_from_slice(&bytes[..length]);
-        };
-        put(0, self.name.as_bytes(), 100);
-        put(100, &octal(u64::from(self.mode), 8), 8);
-        put(108, &octal(u64::from(self.user.0), 8), 8);
-        put(116, &octal(u64::from(self.group.0), 8), 8);
-        put(124, &octal(self.length, 12), 12);
-        put(136, &octal(self.modified, 12), 12);
-        put(148, b"        ", 8);
-        put(156, &[self.kind], 1);
-        put(157, self.target.as_bytes(), 100);
-        put(257, b"ustar  \0", 8);
-        put(265, self.user.1.as_bytes(), 31);
-        put(297, self.group.1.as_bytes(), 31);
-        let sum: u64 = header.iter().map(|byte| u64::from(*byte)).sum();
-        let mut digits = format!("{sum:06o}").into_bytes();
-        digits.extend([0, b' ']);
-        header[148..156].copy_from_slice(&digits);
-        header
     }
 }
 
@@ -255,28 +221,29 @@ fn parse(bytes: &Bytes, members: &mut Vec<Member>) -> Result<(), BadArchive> {
         if header.iter().all(|byte| *byte == 0) {
             return Ok(());
         }
-        if &header[257..262] != b"ustar" {
+        let header = Header::from_byte_slice(header);
+        if header.as_gnu().is_none() && header.as_ustar().is_none() {
             return Err(BadArchive::Header);
         }
-        let size = usize::try_from(number_of(&header[124..136]));
+        let size = usize::try_from(header.entry_size().unwrap_or(0));
         let size = size.map_err(|_too_large| BadArchive::Header)?;
         let end = at.checked_add(size).filter(|end| *end <= bytes.len());
         let content = bytes.slice(at..end.ok_or(BadArchive::End)?);
         at += size.next_multiple_of(BLOCK);
-        match header[156] {
-            b'L' => long_name = Some(text_of(&content)),
-            b'K' => long_target = Some(text_of(&content)),
-            b'x' => {
-                long_name = record(&content, "path").or(long_name);
-                long_target = record(&content, "linkpath").or(long_target);
+        match header.entry_type() {
+            EntryType::GNULongName => long_name = Some(text_of(&content)),
+            EntryType::GNULongLink => long_target = Some(text_of(&content)),
+            EntryType::XHeader => {
+                long_name = pax_value(&content, "path").or(long_name);
+                long_target = pax_value(&content, "linkpath").or(long_target);
             }
-            b'g' => {}
-            _ => {
-                let name = long_name.take().unwrap_or_else(|| name_of(header));
-                let target = long_target.take();
-                let target = target.unwrap_or_else(|| text_of(&header[157..257]));
-                members.push(member(header, name, target, content));
-            }
+            EntryType::XGlobalHeader => {}
+            _ => members.push(member(
+                header,
+                long_name.take(),
+                long_target.take(),
+                content,
+            )),
         }
         if at > bytes.len() {
             return Err(BadArchive::End);
@@ -285,62 +252,40 @@ fn parse(bytes: &Bytes, members: &mut Vec<Member>) -> Result<(), BadArchive> {
     Ok(())
 }
 
-/// Returns a record of POSIX: `17 path=a/b/c.txt`, the number being the length of its line.
-fn record(content: &[u8], key: &str) -> Option<String> {
-    let mut rest = content;
-    while !rest.is_empty() {
-        let blank = rest.iter().position(|byte| *byte == b' ')?;
-        let length: usize = std::str::from_utf8(&rest[..blank]).ok()?.parse().ok()?;
-        let line = rest.get(blank + 1..length.checked_sub(1)?)?;
-        let line = String::from_utf8_lossy(line);
-        if let Some((_, value)) = line.split_once('=').filter(|(name, _)| *name == key) {
-            return Some(value.to_owned());
-        }
-        rest = &rest[length..];
-    }
-    None
+fn pax_value(content: &[u8], key: &str) -> Option<String> {
+    let mut records = PaxExtensions::new(content).map_while(Result::ok);
+    let record = records.find(|record| record.key() == Ok(key))?;
+    Some(text_of(record.value_bytes()))
 }
 
-/// Returns the name of a member. In the format of POSIX, the begin of a long one has a place of its own.
-fn name_of(header: &[u8]) -> String {
-    let name = text_of(&header[..100]);
-    let is_of_gnu = header[262] == b' ';
-    match text_of(&header[345..500]) {
-        start if !is_of_gnu && !start.is_empty() => format!("{start}/{name}"),
-        _ => name,
-    }
-}
-
-fn member(header: &[u8], name: String, target: String, content: Bytes) -> Member {
-    let number = |from: usize, to: usize| number_of(&header[from..to]) as u32;
+/// Builds a member. `name` and `target` come from an extended header, and override those of `header`.
+fn member(header: &Header, name: Option<String>, target: Option<String>, content: Bytes) -> Member {
+    let target = target.unwrap_or_else(|| text_of(&header.as_old().linkname));
+    let owner = |id: Option<u64>, name: Option<&[u8]>| {
+        (id.unwrap_or(0) as u32, text_of(name.unwrap_or_default()))
+    };
     Member {
-        name,
-        mode: number(100, 108) & 0o7777,
-        user: (number(108, 116), text_of(&header[265..297])),
-        group: (number(116, 124), text_of(&header[297..329])),
-        modified: number_of(&header[136..148]),
-        kind: match header[156] {
-            b'5' => MemberKind::Directory,
-            b'2' => MemberKind::Link(target),
-            b'1' => MemberKind::HardLink(target),
+        name: name.unwrap_or_else(|| text_of(&header.path_bytes())),
+        mode: header.mode().unwrap_or(0) & 0o7777,
+        user: owner(header.uid().ok(), header.username_bytes()),
+        group: owner(header.gid().ok(), header.groupname_bytes()),
+        modified: header.mtime().unwrap_or(0),
+        kind: match header.entry_type() {
+            EntryType::Directory => MemberKind::Directory,
+            EntryType::Symlink => MemberKind::Link(target),
+            EntryType::Link => MemberKind::HardLink(target),
             _ => MemberKind::File,
         },
         content: Content::Bytes(content),
     }
 }
 
-fn octal(value: u64, width: usize) -> Vec<u8> {
-    let digits = width - 1;
-    let mut text = format!("{value:0digits$o}").into_bytes();
-    text.push(0);
-    text
+fn copy_truncated(field: &mut [u8], text: &str) {
+    let length = text.len().min(field.len());
+    field[..length].copy_from_slice(&text.as_bytes()[..length]);
 }
 
 fn text_of(bytes: &[u8]) -> String {
     let end = bytes.iter().position(|byte| *byte == 0);
     String::from_utf8_lossy(&bytes[..end.unwrap_or(bytes.len())]).into_owned()
-}
-
-fn number_of(bytes: &[u8]) -> u64 {
-    u64::from_str_radix(text_of(bytes).trim(), 8).unwrap_or(0)
 }

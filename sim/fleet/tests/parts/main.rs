@@ -7,6 +7,7 @@ mod daemon {
         mod read;
     }
 }
+mod date;
 mod engine {
     mod certificate;
     mod container;
