@@ -18,6 +18,7 @@ use fleet::build::HostSpec;
 use fleet::host::Sshd;
 use fleet::traffic::Kind;
 use fleet::{Fleet, HostId};
+use insta::assert_snapshot;
 use secrecy::SecretString;
 use tokio::sync::mpsc::UnboundedReceiver;
 
@@ -93,6 +94,8 @@ mod settings;
 mod site;
 #[path = "commands/support_bundle.rs"]
 mod support_bundle;
+#[path = "commands/transcript.rs"]
+mod transcript;
 #[path = "commands/unread.rs"]
 mod unread;
 #[path = "commands/unusual.rs"]
@@ -167,6 +170,8 @@ fn empty_fleet() -> Fleet {
 
 /// The exit status, output and home directory of a finished command.
 struct Ran {
+    /// The command line.
+    line: String,
     status: u8,
     stdout: String,
     stderr: String,
@@ -287,6 +292,7 @@ async fn run_words(fleet: &Fleet, config: &str, words: &[&str], given: Given) ->
     if let Some(answer) = given.answer {
         world.ask = Arc::new(FixedReply(answer, asked.clone()));
     }
+    let line = format!("launchpad {}", words.join(" "));
     let words = std::iter::once("launchpad").chain(words.iter().copied());
     let words: Vec<OsString> = words.map(Into::into).collect();
     let judge = Judge::attach(fleet, &mut world, &words).await;
@@ -294,6 +300,7 @@ async fn run_words(fleet: &Fleet, config: &str, words: &[&str], given: Given) ->
     let violations = judge.verdict().await;
     assert!(violations.is_empty(), "{violations:#?}\n{}", stderr.text());
     Ran {
+        line,
         status,
         stdout: stdout.text(),
         stderr: stderr.text(),
@@ -315,14 +322,7 @@ async fn plan_for_bare_hosts_lists_steps_and_sends_only_queries() {
 
     let ran = run(&hosts, CONFIG, "plan").await;
 
-    assert_eq!(ran.status, 3, "{}", ran.stderr);
-    for part in [
-        "install MCR from channel stable-20.10",
-        "install MKE 3.8.8",
-        "2 hosts change",
-    ] {
-        assert!(ran.stdout.contains(part), "{part}: {}", ran.stdout);
-    }
+    assert_snapshot!(ran.transcript());
     // Each host runs one fact script and one repository reachability check. One host also lists the
     // available engine versions for both.
     assert_eq!(sent(&hosts), (5, 0));
@@ -343,10 +343,8 @@ async fn no_op_apply_sends_one_command_per_host() {
 
     let ran = run(&hosts, CONFIG, "apply").await;
 
-    assert_eq!(ran.status, 0, "{}", ran.stderr);
+    assert_snapshot!(ran.transcript());
     assert_eq!(sent(&hosts), (2, 0), "{}", ran.stderr);
-    assert!(ran.stderr.contains("nothing"), "{}", ran.stderr);
-    assert_eq!(ran.stdout, "");
 }
 
 #[tokio::test(start_paused = true)]
@@ -355,8 +353,7 @@ async fn reset_dry_run_lists_removals() {
 
     let ran = run(&hosts, CONFIG, "reset --dry-run").await;
 
-    assert_eq!(ran.status, 3, "{}", ran.stderr);
-    assert!(ran.stdout.contains("uninstall MKE 3.8.8"), "{}", ran.stdout);
+    assert_snapshot!(ran.transcript());
     assert_eq!(sent(&hosts), (2, 0));
 }
 
@@ -366,8 +363,7 @@ async fn unconfirmed_reset_changes_nothing() {
 
     let ran = run(&hosts, CONFIG, "reset").await;
 
-    assert_eq!(ran.status, 2);
-    assert!(ran.stderr.contains("--force"), "{}", ran.stderr);
+    assert_snapshot!(ran.transcript());
     assert_eq!(sent(&hosts), (0, 0));
 }
 
@@ -382,13 +378,7 @@ async fn all_configuration_errors_are_reported_before_connecting() {
         let ran = run(&hosts, &config, command).await;
 
         assert_eq!(ran.status, 2, "{command}");
-        for part in ["launchpad.yaml:8:11", "did you mean `worker`", "`prot`"] {
-            assert!(
-                ran.stderr.contains(part),
-                "{command}: {part}: {}",
-                ran.stderr
-            );
-        }
+        assert_snapshot!("configuration_errors", ran.stderr);
     }
     assert_eq!(sent(&hosts), (0, 0));
 }
@@ -401,9 +391,8 @@ async fn unsupported_version_is_rejected_with_its_location() {
 
         let ran = run(&hosts, &config, command).await;
 
-        assert_eq!(ran.status, 2, "{command}: {}", ran.stderr);
-        assert!(ran.stderr.contains("install MKE 4"), "{}", ran.stderr);
-        assert!(ran.stderr.contains("launchpad.yaml:"), "{}", ran.stderr);
+        assert_eq!(ran.status, 2, "{command}");
+        assert_snapshot!("unsupported_version", ran.stderr);
         assert_eq!(sent(&hosts), (0, 0));
     }
 }
@@ -415,14 +404,7 @@ async fn describe_lists_other_hosts_if_one_is_down() {
 
     let ran = run(&hosts, CONFIG, "describe hosts").await;
 
-    assert_eq!(ran.status, 1, "{}", ran.stderr);
-    let row = |start: &str| {
-        let line = ran.stdout.lines().find(|line| line.starts_with(start));
-        line.unwrap_or_else(|| panic!("{}", ran.stdout)).to_owned()
-    };
-    assert!(row("10.77.1.1 ").contains("20.10.24"), "{}", ran.stdout);
-    assert!(row("10.77.1.11").contains("n/a"), "{}", ran.stdout);
-    assert!(ran.stderr.contains("refused"), "{}", ran.stderr);
+    assert_snapshot!(ran.transcript());
 }
 
 #[tokio::test(start_paused = true)]
@@ -430,7 +412,7 @@ async fn describe_mke_prints_a_table_or_json() {
     let table = run(&installed().await, CONFIG, "describe mke").await;
     let json = run(&installed().await, CONFIG, "describe mke --output json").await;
 
-    assert!(table.stdout.contains("3.8.8"), "{}", table.stdout);
+    assert_snapshot!(table.transcript());
     let status: serde_json::Value = serde_json::from_str(&json.stdout).unwrap();
     assert_eq!(status["state"], "installed");
 }
@@ -456,9 +438,7 @@ async fn reads_the_configuration_from_stdin() {
 async fn missing_configuration_error_lists_the_paths_tried() {
     let ran = run(&empty_fleet(), CONFIG, "plan -c other.yaml").await;
 
-    assert_eq!(ran.status, 2);
-    assert!(ran.stderr.contains("other.yaml"), "{}", ran.stderr);
-    assert!(ran.stderr.contains("other.yml"), "{}", ran.stderr);
+    assert_snapshot!(ran.transcript());
 }
 
 #[tokio::test(start_paused = true)]

@@ -265,10 +265,6 @@ error: 37 hosts: cannot install `docker-ee`
         let stderr = (1..=25).map(|i| format!("line {i}")).collect();
         let failures = [failure("w1", stderr)];
 
-        let text = text(&failures, &titles());
-
-        assert!(!text.contains("| line 5\n"), "{text}");
-        assert!(text.contains("  stderr:\n    | line 6\n"), "{text}");
-        assert!(text.contains("| line 25\n"), "{text}");
+        insta::assert_snapshot!(text(&failures, &titles()));
     }
 }

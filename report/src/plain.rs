@@ -535,19 +535,9 @@ mod tests {
 
         let rendered = rendered(events);
 
-        let about = |phase: &str| {
-            let found = rendered.iter().rfind(|line| line.text.starts_with(phase));
-            found.map(|line| (line.level, line.text.clone()))
-        };
-        let (level, text) = about("prepare-hosts").unwrap();
-        assert!(
-            level == Level::Error && text.contains("failed after"),
-            "{text}"
-        );
-        let (level, text) = about("join-workers").unwrap();
-        assert!(
-            level == Level::Info && text.contains("stopped after"),
-            "{text}"
-        );
+        let lines = rendered
+            .iter()
+            .map(|line| format!("{:?}: {}\n", line.level, line.text));
+        insta::assert_snapshot!(lines.collect::<String>());
     }
 }

@@ -7,6 +7,7 @@ use fleet::access::Trouble;
 use fleet::build::HostSpec;
 use fleet::fault::{Blow, When};
 use fleet::{Fleet, HostId};
+use insta::assert_snapshot;
 
 use crate::{CONFIG, EPOCH, bare, installed, run, sent};
 
@@ -89,9 +90,7 @@ async fn apply_is_refused_if_unreachable_workers_exhaust_the_concurrency_limit()
 
     let refused = run(&fleet, &changed, &apply("40%")).await;
 
-    assert_eq!(refused.status, 1, "{}", refused.stderr);
-    let told = "1 host is down (10.77.1.12), and at most 1 may be unavailable";
-    assert!(refused.stderr.contains(told), "{}", refused.stderr);
+    assert_snapshot!(refused.transcript());
     let unchanged = "! grep -q max-size /etc/docker/daemon.json";
     assert_eq!(fleet.run_script(HostId(2), unchanged).await, 0);
 
@@ -110,32 +109,21 @@ async fn partial_plan_covers_reachable_hosts_and_reports_missing_hosts() {
     fleet.trouble(HostId(3), Trouble::Refused, true);
     let changed = config(&[11, 12, 13]);
 
-    for line in ["plan", "apply --dry-run"] {
-        let ran = run(&fleet, &changed, line).await;
+    let plan = run(&fleet, &changed, "plan").await;
+    let apply = run(&fleet, &changed, "apply --dry-run").await;
+    let reset = run(&fleet, &changed, "reset --dry-run").await;
 
+    assert_snapshot!(plan.transcript());
+    assert_eq!(apply.stdout, plan.stdout);
+    for ran in [apply, reset] {
         assert_eq!(ran.status, 1, "{}", ran.stderr);
-        assert!(ran.stdout.contains("10.77.1.13"), "{}", ran.stdout);
-        assert!(
-            ran.stderr
-                .contains("this plan is partial: 1 host is missing"),
-            "{}",
-            ran.stderr
-        );
-        assert!(
-            ran.stderr.contains("--allow-unreachable 1"),
-            "{}",
-            ran.stderr
-        );
+        assert_eq!(ran.stderr.lines().last(), plan.stderr.lines().last());
     }
-
-    let ran = run(&fleet, &changed, "reset --dry-run").await;
-    let told = "1 host is missing. The run itself stops before any change";
-    assert!(ran.stderr.contains(told), "{}", ran.stderr);
 
     // The cluster state is unknown if a manager is unreachable.
     fleet.trouble(HostId(0), Trouble::Refused, true);
     let ran = run(&fleet, &changed, "plan").await;
-    assert_eq!((ran.status, ran.stdout.as_str()), (1, ""));
+    assert_snapshot!(ran.transcript());
 }
 
 #[tokio::test(start_paused = true)]
@@ -246,8 +234,7 @@ async fn live_restore_stops_the_run_before_any_change() {
 
     let ran = run(&fleet, &config(&[]), "apply").await;
 
-    assert_eq!(ran.status, 1, "{}", ran.stderr);
-    assert!(ran.stderr.contains("live-restore"), "{}", ran.stderr);
+    assert_snapshot!(ran.transcript());
     let untouched = "! command -v docker && [ ! -e /var/lib/launchpad ]";
     assert_eq!(fleet.run_script(HostId(0), untouched).await, 0);
 }
@@ -298,17 +285,13 @@ async fn overlapping_networks_fail_a_new_cluster_but_only_warn_on_an_existing_on
 
     let refused = run(&fleet, &overlapping, "apply").await;
 
-    assert_eq!(refused.status, 1, "{}", refused.stderr);
-    let told = "overlaps with the address pool `10.0.0.0/8` that the swarm would get";
-    assert!(refused.stderr.contains(told), "{}", refused.stderr);
+    assert_snapshot!(refused.transcript());
 
     let ran = run(&fleet, &config(&[]), "apply").await;
     assert_eq!(ran.status, 0, "{}", ran.stderr);
     let ran = run(&fleet, &overlapping, "apply").await;
 
-    assert_eq!(ran.status, 0, "{}", ran.stderr);
-    let told = "overlaps with the address pool `10.0.0.0/8` of the swarm";
-    assert!(ran.stderr.contains(told), "{}", ran.stderr);
+    assert_snapshot!(ran.transcript());
 }
 
 /// Returns hosts and their configuration, with the managers listed first.
@@ -476,31 +459,26 @@ async fn unresponsive_manager_is_reported_within_a_minute() {
 
     let ran = run(&fleet, &config, "apply").await;
 
-    assert_eq!(ran.status, 1, "{}", ran.stderr);
+    assert_snapshot!(ran.transcript());
     let took = fleet.elapsed() - started;
     assert!(took < Duration::from_secs(60), "{took:?}");
-    assert!(
-        ran.stderr
-            .contains("last seen: 10.77.1.2: MKE did not answer"),
-        "{}",
-        ran.stderr
-    );
 }
 
 #[tokio::test(start_paused = true)]
 async fn unreadable_ownership_record_stops_the_run_before_any_change() {
     let hosts = installed().await;
-    for (text, told) in [("{\"files\": ", "damaged"), ("{\"format\": 2}", "format 2")] {
+    let mut transcripts = Vec::new();
+    for text in ["{\"files\": ", "{\"format\": 2}"] {
         let write = format!("echo '{text}' > /var/lib/launchpad/owned.json");
         assert_eq!(hosts.run_script(HostId(1), &write).await, 0);
         hosts.forget_counts();
 
         let ran = run(&hosts, CONFIG, "apply").await;
 
-        assert_eq!(ran.status, 1, "{}", ran.stderr);
-        assert!(ran.stderr.contains(told), "{}", ran.stderr);
+        transcripts.push(ran.transcript());
         assert_eq!(sent(&hosts).1, 0);
     }
+    assert_snapshot!(transcripts.join("\n"));
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,6 +1,8 @@
 //! The recorded cluster name prevents one cluster's configuration from destroying another cluster.
 
-use crate::site::{Site, assert_has};
+use insta::assert_snapshot;
+
+use crate::site::Site;
 
 const LABEL: &str = "com.mirantis.launchpad.cluster";
 
@@ -16,10 +18,13 @@ async fn name_mismatch_blocks_destructive_commands() {
     (site.name, site.cluster) = ("other", "prune: true");
     site.hosts.remove("w1");
 
+    let mut transcripts = Vec::new();
     for command in ["apply", "apply --rename", "reset --force"] {
-        site.expect_refusal(command, "belong to the cluster `toy`")
-            .await;
+        let refused = site.refused(command).await;
+
+        transcripts.push(refused.transcript());
     }
+    assert_snapshot!(transcripts.join("\n"));
 }
 
 #[tokio::test(start_paused = true)]
@@ -29,7 +34,7 @@ async fn name_mismatch_warns_until_the_cluster_is_renamed() {
     site.hosts.insert("m2", "");
 
     let warned = site.expect("apply", 0).await;
-    assert_has(&warned.stderr, "belong to the cluster `toy`");
+    assert_snapshot!(warned.transcript());
     assert_name(&site, "m2", "toy").await;
 
     site.expect("apply --rename", 0).await;

@@ -1,7 +1,9 @@
 //! A run either repairs a damaged cluster first, or refuses before any change. The harness checks
 //! the invariants of each run.
 
-use crate::site::{Site, assert_has, settle};
+use insta::assert_snapshot;
+
+use crate::site::{Site, settle};
 
 const MANAGERS: [&str; 3] = ["m1", "m2", "m3"];
 const STOP: &str = "systemctl stop docker.socket docker.service";
@@ -22,10 +24,13 @@ async fn with_lost_manager() -> Site {
 async fn engines_are_not_restarted_while_a_manager_is_lost() {
     let mut site = with_lost_manager().await;
 
+    let mut transcripts = Vec::new();
     for command in ["plan", "apply"] {
-        let reason = "only 1 of 3 managers would be available, and a quorum needs 2 (down: m3)";
-        site.expect_refusal(command, reason).await;
+        let refused = site.refused(command).await;
+
+        transcripts.push(refused.transcript());
     }
+    assert_snapshot!(transcripts.join("\n"));
     // The quorum check also applies if the swarm shrinks to two managers during the run.
     site.cluster = "prune: true";
     site.expect_refusal("apply", "only 1 of 2 managers").await;
@@ -58,9 +63,8 @@ async fn a_stopped_engine_is_started_by_a_first_plan_and_upgraded_by_a_second() 
     let plan = site.expect("plan", 3).await;
     let ran = site.expect("apply", 0).await;
 
-    assert_has(&plan.stdout, "plan again: the engine does not run on m2");
-    assert!(!plan.stdout.contains("upgrade MCR"), "{}", plan.stdout);
-    assert_has(&ran.stderr, "New plan: 3 hosts change");
+    assert_snapshot!(plan.transcript());
+    assert_snapshot!(ran.transcript());
     site.on("m2", IS_UPGRADED).await;
 }
 
@@ -74,8 +78,7 @@ async fn a_hanging_manager_is_restarted_only_after_a_stopped_one_is_back() {
     let first = site.expect("apply", 1).await;
     site.expect("apply", 0).await;
 
-    let reason = "cannot make the second plan: the engine does not run on m1";
-    assert_has(&first.stderr, reason);
+    assert_snapshot!(first.transcript());
 }
 
 #[tokio::test(start_paused = true)]
@@ -103,8 +106,9 @@ async fn hanging_replica_is_not_restarted_while_another_is_lost() {
     site.hosts.remove("r3");
     site.hang_engine("r2").await;
 
-    site.expect_refusal("apply", "MSR replicas would be available")
-        .await;
+    let refused = site.refused("apply").await;
+
+    assert_snapshot!(refused.transcript());
 }
 
 #[tokio::test(start_paused = true)]
@@ -116,8 +120,7 @@ async fn a_stopped_manager_that_is_configured_as_a_worker_is_reported() {
 
     let ran = site.expect("apply", 1).await;
 
-    let reason = "the node is a manager of the swarm, and a worker in the configuration";
-    assert_has(&ran.stderr, reason);
+    assert_snapshot!(ran.transcript());
 }
 
 #[tokio::test(start_paused = true)]
@@ -142,8 +145,7 @@ async fn msr_install_with_an_outdated_password_names_the_setting() {
 
     let ran = site.expect("apply", 1).await;
 
-    assert_has(&ran.stderr, "MKE does not accept the password of `admin`");
-    assert_has(&ran.stderr, "`spec.mke.adminPassword`");
+    assert_snapshot!(ran.transcript());
 }
 
 #[tokio::test(start_paused = true)]
@@ -152,7 +154,9 @@ async fn managers_with_autolock_are_not_restarted() {
     site.on("m1", "docker swarm update --autolock=true").await;
     site.channel = "stable-26.1";
 
-    site.expect_refusal("apply", "autolock enabled").await;
+    let refused = site.refused("apply").await;
+
+    assert_snapshot!(refused.transcript());
     site.on("m1", "docker swarm update --autolock=false").await;
     site.expect("apply", 0).await;
 }
@@ -165,9 +169,9 @@ async fn a_locked_manager_is_refused() {
     settle().await;
     site.channel = "stable-26.1";
 
-    let refused = site.expect_refusal("apply", "docker swarm unlock").await;
+    let refused = site.refused("apply").await;
 
-    assert!(!refused.stderr.contains("prune"), "{}", refused.stderr);
+    assert_snapshot!(refused.transcript());
 }
 
 #[tokio::test(start_paused = true)]
@@ -175,8 +179,9 @@ async fn a_wiped_manager_joins_only_after_its_old_node_is_removed() {
     let mut site = Site::installed(&MANAGERS, &[]).await;
     site.wipe("m2").await;
 
-    let reason = "its old manager node `m2` is still in the swarm";
-    site.expect_refusal("apply", reason).await;
+    let refused = site.refused("apply").await;
+
+    assert_snapshot!(refused.transcript());
     site.cluster = "prune: true";
     site.expect_refusal("apply --only m2", "run without `--only`")
         .await;
@@ -248,7 +253,7 @@ async fn replica_left_by_a_reset_is_not_mistaken_for_a_new_registry() {
 
     let stopped = site.expect("apply", 1).await;
 
-    assert_has(&stopped.stderr, "of an earlier MSR");
+    assert_snapshot!(stopped.transcript());
     let remove = "docker rm -f $(docker ps -aq --filter name=dtr-) && \
                   docker volume rm $(docker volume ls -q --filter name=dtr-)";
     site.on("r1", remove).await;

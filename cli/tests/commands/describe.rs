@@ -6,6 +6,7 @@ use fleet::access::Trouble;
 use fleet::build::HostSpec;
 use fleet::fault::{Blow, When};
 use fleet::{Fleet, HostId};
+use insta::assert_snapshot;
 
 use crate::{CONFIG, bare, installed, run};
 
@@ -125,6 +126,7 @@ async fn fails_if_no_manager_engine_responds() {
 
 #[tokio::test(start_paused = true)]
 async fn missing_sudo_is_not_reported_as_an_unresponsive_engine() {
+    let mut transcripts = Vec::new();
     for (host, trouble) in [
         (1, Trouble::SudoPassword),
         (0, Trouble::SudoPassword),
@@ -135,13 +137,7 @@ async fn missing_sudo_is_not_reported_as_an_unresponsive_engine() {
 
         let ran = run(&hosts, CONFIG, "describe hosts").await;
 
-        assert_eq!(ran.status, 1, "{}", ran.stderr);
-        assert!(ran.stdout.contains("no sudo"), "{}", ran.stdout);
-        assert!(!ran.stdout.contains("not answering"), "{}", ran.stdout);
-        assert!(ran.stderr.contains("`lab` is not root"), "{}", ran.stderr);
-        assert!(ran.stderr.contains("hint: "), "{}", ran.stderr);
-        // The manager still reports the status of an inaccessible worker.
-        let nodes = ran.stdout.matches("ready").count();
-        assert_eq!(nodes, if host == 1 { 2 } else { 0 }, "{}", ran.stdout);
+        transcripts.push(ran.transcript());
     }
+    assert_snapshot!(transcripts.join("\n"));
 }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use fleet::{Fleet, HostId};
+use insta::assert_snapshot;
 
 use crate::windows::mixed;
 use crate::{CONFIG, bare, installed, run, sent};
@@ -159,9 +160,7 @@ async fn following_the_devicemapper_hint_allows_the_upgrade() {
     assert_applies(&hosts, &old).await;
     let upgrade = old.replace("stable-20.10", "stable-25.0");
     let refused = run(&hosts, &upgrade, "apply").await;
-    for part in ["/etc/docker/daemon.json", "systemctl restart docker"] {
-        assert!(refused.stderr.contains(part), "{part}: {}", refused.stderr);
-    }
+    assert_snapshot!(refused.transcript());
 
     let edit = r#"echo '{"storage-driver": "overlay2"}' >/etc/docker/daemon.json"#;
     on_worker(&hosts, &[edit, "systemctl restart docker"]).await;

@@ -1,6 +1,7 @@
 //! A failed query must not be treated as an empty result.
 
 use fleet::{Fleet, HostId};
+use insta::assert_snapshot;
 
 use crate::cleanups::assert_succeeds;
 use crate::{CONFIG, installed, run, sent};
@@ -25,10 +26,8 @@ async fn a_failed_service_query_is_not_a_partial_installation() {
 
     let ran = run(&hosts, CONFIG, "apply").await;
 
-    assert_eq!((ran.status, sent(&hosts).1), (1, 0), "{}", ran.stderr);
-    let cause = "cannot list the nodes and services";
-    assert!(ran.stderr.contains(cause), "{}", ran.stderr);
-    assert!(!ran.stderr.contains("reset"), "{}", ran.stderr);
+    assert_snapshot!(ran.transcript());
+    assert_eq!(sent(&hosts).1, 0);
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,8 +1,9 @@
 //! Plans, confirmation prompts and `spec.cluster.protect` account for everything a run destroys.
 
+use insta::assert_snapshot;
 use serde_json::{Value, json};
 
-use crate::site::{Site, assert_has, settle};
+use crate::site::{Site, settle};
 use crate::{Given, sent};
 
 fn answering(answer: &'static str) -> Given {
@@ -28,8 +29,7 @@ async fn node_removals_are_listed_and_require_confirmation() {
     let kinds: Vec<&Value> = losses.map(|loss| &loss["kind"]).collect();
     assert_eq!(kinds, ["manager", "manager", "worker"]);
     assert_eq!(plan["steps"][0]["host"], "m1");
-    assert_has(&declined.asked, "3 nodes are removed; managers: 3 → 1");
-    assert_has(&declined.asked, "Destroys the worker node `w1`");
+    assert_snapshot!(declined.transcript());
     assert_eq!(sent(&site.fleet).1, 0);
 }
 
@@ -43,7 +43,7 @@ async fn restart_prompt_announces_the_outage() {
     let restarted = site.expect_with(answering("y"), "apply", 0).await;
 
     assert_eq!(joined.asked, "");
-    assert_has(&restarted.asked, "while the only manager restarts");
+    assert_snapshot!(restarted.transcript());
 }
 
 #[tokio::test(start_paused = true)]
@@ -53,16 +53,10 @@ async fn reset_prompt_lists_all_losses() {
 
     let declined = site.expect_with(answering("n"), "reset", 1).await;
 
-    for part in [
-        "all images in the registry",
-        "1 node that is not in the configuration: w1",
-        "Destroy the cluster `toy`?",
-    ] {
-        assert_has(&declined.asked, part);
-    }
+    assert_snapshot!(declined.transcript());
     site.hosts.remove("r1");
     let plan = site.expect("reset --dry-run", 3).await;
-    assert_has(&plan.stdout, "r1, w1. MSR runs there");
+    assert_snapshot!(plan.transcript());
     assert_eq!(sent(&site.fleet).1, 0);
 }
 
@@ -71,8 +65,9 @@ async fn a_reset_needs_every_running_manager() {
     let mut site = Site::installed(&["m1", "m2"], &[]).await;
     site.hosts.remove("m2");
 
-    site.expect_refusal("reset --force", "is a running manager")
-        .await;
+    let refused = site.refused("reset --force").await;
+
+    assert_snapshot!(refused.transcript());
 }
 
 #[tokio::test(start_paused = true)]
@@ -84,7 +79,7 @@ async fn a_reset_without_a_quorum_warns_that_it_cannot_check_the_cluster() {
 
     let plan = site.expect("reset --dry-run", 3).await;
 
-    assert_has(&plan.stderr, "its other nodes are unknown");
+    assert_snapshot!(plan.transcript());
 }
 
 #[tokio::test(start_paused = true)]
@@ -95,8 +90,11 @@ async fn protected_cluster_allows_only_non_destructive_changes() {
     site.expect("apply", 0).await;
     site.hosts.remove("w1");
 
+    let mut transcripts = Vec::new();
     for command in ["plan", "apply --yes", "reset --force"] {
-        site.expect_refusal(command, "`spec.cluster.protect` is set")
-            .await;
+        let refused = site.refused(command).await;
+
+        transcripts.push(refused.transcript());
     }
+    assert_snapshot!(transcripts.join("\n"));
 }

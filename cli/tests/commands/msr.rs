@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use fleet::build::HostSpec;
 use fleet::{Fleet, HostId};
+use insta::assert_snapshot;
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 use tokio::sync::mpsc::unbounded_channel;
 
@@ -131,21 +132,13 @@ async fn all_replicas_are_upgraded_in_one_step() {
     let newer = CONFIG.replace("2.9.28", "2.9.29");
 
     let plan = run(&fleet, &newer, "plan").await;
-    assert!(
-        plan.stdout.contains("upgrade MSR 2.9.28 → 2.9.29"),
-        "{}",
-        plan.stdout
-    );
+    assert_snapshot!(plan.transcript());
     let ran = run(&fleet, &newer, "apply").await;
 
     assert_eq!(ran.status, 0, "{}", ran.stderr);
     assert_eq!(status(&fleet, &newer).await, ("2.9.29".to_owned(), 3, 3));
     let older = run(&fleet, CONFIG, "plan").await;
-    assert!(
-        older.stderr.contains("cannot be downgraded"),
-        "{}",
-        older.stderr
-    );
+    assert_snapshot!(older.transcript());
 }
 
 #[tokio::test(start_paused = true)]
@@ -234,22 +227,10 @@ async fn a_healthy_registry_is_never_repaired() {
     let other_password = CONFIG.replace("${PASSWORD}", "not-the-password");
 
     let ran = run(&fleet, &other_port, "apply --repair-msr").await;
-    assert_eq!(ran.status, 0, "{}", ran.stderr);
-    assert!(
-        ran.stderr.contains("has the port 4443, and not 4444"),
-        "{}",
-        ran.stderr
-    );
+    assert_snapshot!(ran.transcript());
     let ran = run(&fleet, &other_password, "apply --repair-msr").await;
 
-    assert_eq!(ran.status, 1, "{}", ran.stderr);
-    assert!(
-        ran.stderr
-            .contains("does not accept the name and the password"),
-        "{}",
-        ran.stderr
-    );
-    assert!(!ran.stderr.contains("lost for ever"), "{}", ran.stderr);
+    assert_snapshot!(ran.transcript());
     assert_eq!(status(&fleet, CONFIG).await, ("2.9.28".to_owned(), 3, 3));
 }
 
@@ -378,13 +359,7 @@ async fn wrong_installer_image_is_reported() {
 
     let ran = run(&fleet, &CONFIG.replace("  msr:\n", &repository), "apply").await;
 
-    assert_eq!(ran.status, 1, "{}", ran.stderr);
-    for part in [
-        "cannot ask the MSR installer for `images`",
-        "executable file not found",
-    ] {
-        assert!(ran.stderr.contains(part), "{part}: {}", ran.stderr);
-    }
+    assert_snapshot!(ran.transcript());
 }
 
 #[tokio::test(start_paused = true)]

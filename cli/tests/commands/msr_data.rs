@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use fleet::fault::Blow;
 use fleet::{Fleet, HostId};
+use insta::assert_snapshot;
 
 use crate::cleanups::assert_succeeds;
 use crate::msr::{CONFIG, hosts, installed, status};
@@ -125,10 +126,8 @@ async fn msr_is_not_installed_over_the_volumes_of_an_earlier_one() {
 
     let ran = run(&fleet, CONFIG, "apply").await;
 
-    assert_eq!((ran.status, sent(&fleet).1), (1, 0), "{}", ran.stderr);
-    for part in ["dtr-rethink-000000000001", "emergency-repair"] {
-        assert!(ran.stderr.contains(part), "{part}: {}", ran.stderr);
-    }
+    assert_snapshot!(ran.transcript());
+    assert_eq!(sent(&fleet).1, 0);
 }
 
 #[tokio::test(start_paused = true)]

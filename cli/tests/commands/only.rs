@@ -93,11 +93,5 @@ async fn cluster_wide_changes_are_refused() {
 async fn unknown_host_is_a_usage_error() {
     let ran = run(&bare(), CONFIG, "plan --only 10.77.1.99").await;
 
-    assert_eq!(ran.status, 2, "{}", ran.stderr);
-    assert!(
-        ran.stderr
-            .contains("no host `10.77.1.99` in the configuration"),
-        "{}",
-        ran.stderr
-    );
+    assert_snapshot!(ran.transcript());
 }

@@ -1,8 +1,9 @@
 //! A saved plan permits only its own steps, with the values that were reviewed.
 
+use insta::assert_snapshot;
 use serde_json::Value;
 
-use crate::site::{Site, assert_has, settle};
+use crate::site::{Site, settle};
 use crate::{Given, Ran, sent};
 
 /// A plan in the format of commit 0508bb08. It matches the changes in the test that uses it.
@@ -30,6 +31,7 @@ async fn apply(site: &Site, plan: &str, status: u8) -> Ran {
 #[tokio::test(start_paused = true)]
 async fn values_and_hooks_that_were_edited_after_the_review_do_not_run() {
     let mut site = Site::installed(&["m1"], &[]).await;
+    let mut transcripts = Vec::new();
     for (reviewed, edited) in [
         (
             "mcrConfig: {log-level: info}",
@@ -50,10 +52,11 @@ async fn values_and_hooks_that_were_edited_after_the_review_do_not_run() {
 
         let refused = apply(&site, &plan, 1).await;
 
-        assert_has(&refused.stderr, "values differ from the plan");
+        transcripts.push(refused.transcript());
         assert_eq!(sent(&site.fleet).1, 0, "{edited}");
         assert!(!plan.contains("t0ken"), "{plan}");
     }
+    assert_snapshot!(transcripts.join("\n"));
 }
 
 #[tokio::test(start_paused = true)]
@@ -64,7 +67,7 @@ async fn plan_with_missing_pins_is_rejected_as_damaged() {
 
     let refused = apply(&site, &plan, 2).await;
 
-    assert_has(&refused.stderr, "is damaged");
+    assert_snapshot!(refused.transcript());
 }
 
 #[tokio::test(start_paused = true)]
@@ -91,7 +94,7 @@ async fn a_second_plan_is_not_covered_by_the_first() {
 
     let stopped = apply(&site, &plan, 1).await;
 
-    assert_has(&stopped.stderr, "the remaining steps were not reviewed");
+    assert_snapshot!(stopped.transcript());
     site.on(
         "w1",
         "docker version --format '{{.Server.Version}}' | grep -q ^25",
@@ -129,7 +132,7 @@ async fn legacy_plan_without_pins_runs_with_a_warning() {
     let refused = apply(&site, &sample.replace("3.8.12", "3.8.11"), 1).await;
     let ran = apply(&site, &sample, 0).await;
 
-    assert_has(&refused.stderr, "not in the plan");
-    assert_has(&ran.stderr, "did not pin values and hooks");
+    assert_snapshot!(refused.transcript());
+    assert_snapshot!(ran.transcript());
     site.assert_nodes("m1 w1").await;
 }

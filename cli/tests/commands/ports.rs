@@ -64,12 +64,7 @@ async fn blocked_port_is_reported_with_the_affected_hosts() {
     let table = run(&hosts, &config, "check ports").await;
     let ran = run(&hosts, &config, "check ports --output json").await;
 
-    assert_eq!(table.status, 1, "{}{}", table.stdout, table.stderr);
-    let said = "10.77.1.11: 4789/udp and 7946/tcp are closed to 10.77.1.1 and 10.77.1.12: packets are dropped";
-    assert!(table.stdout.contains(said), "{}", table.stdout);
-    let rejected =
-        "10.77.1.1: 2377/tcp is closed to 10.77.1.11 and 10.77.1.12: packets are rejected";
-    assert!(table.stdout.contains(rejected), "{}", table.stdout);
+    assert_snapshot!(table.transcript());
     let found = json(&ran);
     assert_eq!((&found["ok"], &found["failed"]), (&1.into(), &2.into()));
     let finding = &found["hosts"][1]["findings"][0];

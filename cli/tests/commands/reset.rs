@@ -75,19 +75,18 @@ async fn prune_fully_removes_an_adopted_cluster() {
 
 #[tokio::test(start_paused = true)]
 async fn keeps_containerd_if_it_runs_unrelated_containers() {
+    let mut transcripts = Vec::new();
     for hosts in [adopted().await, installed().await] {
         let task = "mkdir -p /run/containerd/io.containerd.runtime.v2.task/k8s.io/a1b2";
         assert_eq!(hosts.run_script(HostId(1), task).await, 0);
 
         let ran = run(&hosts, &pruning(), "reset --force").await;
 
-        assert_eq!(ran.status, 1, "{}", ran.stderr);
-        for part in ["left on 10.77.1.11", "containerd.io", "`k8s.io`"] {
-            assert!(ran.stderr.contains(part), "{part}: {}", ran.stderr);
-        }
+        transcripts.push(ran.transcript());
         assert_eq!(hosts.run_script(HostId(1), HAS_CONTAINERD).await, 0);
         assert_eq!(hosts.run_script(HostId(0), HAS_CONTAINERD).await, 1);
     }
+    assert_snapshot!(transcripts.join("\n"));
 }
 
 #[tokio::test(start_paused = true)]
@@ -98,8 +97,7 @@ async fn continues_with_a_damaged_ownership_record_and_reports_leftovers() {
 
     let ran = run(&hosts, CONFIG, "reset --force").await;
 
-    assert_eq!(ran.status, 1, "{}", ran.stderr);
-    assert!(ran.stderr.contains("left on 10.77.1.11"), "{}", ran.stderr);
+    assert_snapshot!(ran.transcript());
     let is_reset = "! command -v dockerd && [ -e /var/lib/launchpad/owned.json ]";
     assert_eq!(hosts.run_script(HostId(1), is_reset).await, 0);
 }
@@ -128,14 +126,13 @@ async fn unrelated_files_in_the_data_root_are_kept_and_reported() {
     let write = "echo years > '/var/lib/docker/my thesis'";
     assert_eq!(hosts.run_script(HostId(1), write).await, 0);
 
-    for time in ["first", "second"] {
+    let mut transcripts = Vec::new();
+    for _ in 0..2 {
         let ran = run(&hosts, &pruning(), "reset --force").await;
 
-        assert_eq!(ran.status, 1, "{time}: {}", ran.stderr);
-        let left = "left on 10.77.1.11: `/var/lib/docker/my thesis`";
-        assert!(ran.stderr.contains(left), "{time}: {}", ran.stderr);
-        assert!(!ran.stderr.contains("Done in"), "{time}: {}", ran.stderr);
+        transcripts.push(ran.transcript());
     }
+    assert_snapshot!(transcripts.join("\n"));
     let rest = "[ \"$(ls /var/lib/docker)\" = 'my thesis' ]";
     assert_eq!(hosts.run_script(HostId(1), rest).await, 0);
     assert_eq!(
@@ -154,22 +151,14 @@ async fn fails_if_a_host_or_node_was_not_reset() {
 
     let ran = run(&hosts, &format!("{before}{after}"), "reset --force").await;
 
-    assert_eq!(ran.status, 1, "{}", ran.stderr);
-    let left = "left: the engine of the node `w1` (10.77.1.11), which is not in the configuration";
-    assert!(ran.stderr.contains(left), "{}", ran.stderr);
+    assert_snapshot!(ran.transcript());
 
     let hosts = installed().await;
     hosts.trouble(HostId(1), fleet::access::Trouble::Refused, true);
 
     let ran = run(&hosts, CONFIG, "reset --force --allow-unreachable 1").await;
 
-    assert_eq!(ran.status, 1, "{}", ran.stderr);
-    assert!(
-        ran.stderr.contains("Not reset: 10.77.1.11"),
-        "{}",
-        ran.stderr
-    );
-    assert!(!ran.stderr.contains("Done in"), "{}", ran.stderr);
+    assert_snapshot!(ran.transcript());
 }
 
 fn pruning() -> String {

@@ -103,11 +103,17 @@ spec:
         ran
     }
 
+    /// Runs a command and asserts that it fails before any change.
+    pub(crate) async fn refused(&self, line: &str) -> Ran {
+        let ran = self.expect(line, 1).await;
+        assert_eq!(sent(&self.fleet).1, 0, "{}", ran.stderr);
+        ran
+    }
+
     /// Runs a command and asserts that it fails with `reason` before any change.
     pub(crate) async fn expect_refusal(&self, line: &str, reason: &str) -> Ran {
-        let ran = self.expect(line, 1).await;
+        let ran = self.refused(line).await;
         assert_has(&ran.stderr, reason);
-        assert_eq!(sent(&self.fleet).1, 0, "{}", ran.stderr);
         ran
     }
 

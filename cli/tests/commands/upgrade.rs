@@ -212,21 +212,9 @@ async fn unlisted_nodes_are_removed_only_with_prune() {
     let removed = run(&hosts, &pruned, "apply").await;
     let again = run(&hosts, &pruned, "apply").await;
 
-    assert_eq!(warned.status, 0, "{}", warned.stderr);
-    assert!(
-        warned.stderr.contains("spec.cluster.prune"),
-        "{}",
-        warned.stderr
-    );
-    assert!(
-        plan.stdout.contains("remove the node `w3`"),
-        "{}",
-        plan.stdout
-    );
-    assert_eq!(removed.status, 0, "{}", removed.stderr);
-    // The host is no longer in the configuration, so the user has to clean it up.
-    let next = "docker swarm leave --force";
-    assert!(removed.stderr.contains(next), "{}", removed.stderr);
+    assert_snapshot!(warned.transcript());
+    assert_snapshot!(plan.transcript());
+    assert_snapshot!(removed.transcript());
     let is_gone = "! docker node ls | grep -q w3 && docker node ls | grep -q w4";
     assert_eq!(on_manager(&hosts, is_gone).await, 0);
     assert!(again.stderr.contains("nothing"), "{}", again.stderr);
@@ -310,10 +298,7 @@ async fn disruption_budget_blocks_the_upgrade_unless_forced() {
     let left = (0..=usize::from(WORKERS)).any(is_cordoned);
     let forced = run(&hosts, &config, "apply --force-drain --drain-timeout 1m").await;
 
-    assert_eq!(stopped.status, 1, "{}", stopped.stderr);
-    for part in ["default/web", "disruption budget web", "--force-drain"] {
-        assert!(stopped.stderr.contains(part), "{part}: {}", stopped.stderr);
-    }
+    assert_snapshot!(stopped.transcript());
     assert_eq!((all_active_status, left), (0, false), "{}", stopped.stderr);
     assert_eq!(forced.status, 0, "{}", forced.stderr);
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use fleet::{Fleet, HostId};
+use insta::assert_snapshot;
 
 use crate::backup::backups;
 use crate::{END, Given, Ran, bare, run, run_in, run_words, sent};
@@ -56,10 +57,7 @@ async fn mke_is_upgraded_after_a_backup() {
     let hosts = installed("3.8.8").await;
 
     let plan = run(&hosts, &with("3.8.12"), "plan").await;
-    assert_eq!(plan.status, 3, "{}", plan.stderr);
-    for part in ["back up MKE 3.8.8", "upgrade MKE 3.8.8 → 3.8.12"] {
-        assert!(plan.stdout.contains(part), "{part}: {}", plan.stdout);
-    }
+    assert_snapshot!(plan.transcript());
     let ran = run(&hosts, &with("3.8.12"), "apply").await;
 
     assert_eq!(ran.status, 0, "{}", ran.stderr);
@@ -140,24 +138,14 @@ async fn no_backup_flag_skips_the_backup() {
 async fn unsupported_upgrade_is_refused_with_the_supported_path() {
     let hosts = installed("3.7.12").await;
 
-    for (version, parts) in [
-        (
-            "3.9.7",
-            &[
-                "3.8.12 (MCR 23.0.1 or newer), then 3.9.7 (MCR 25.0.12 or newer)",
-                "set `spec.mke.version: 3.8.12`",
-            ][..],
-        ),
-        ("3.7.1", &["cannot be downgraded from 3.7.12 to 3.7.1"][..]),
-    ] {
+    let mut transcripts = Vec::new();
+    for version in ["3.9.7", "3.7.1"] {
         let ran = run(&hosts, &with(version), "apply").await;
 
-        assert_eq!(ran.status, 1, "{version}: {}", ran.stderr);
-        for part in parts {
-            assert!(ran.stderr.contains(part), "{part}: {}", ran.stderr);
-        }
+        transcripts.push(ran.transcript());
         assert_eq!(sent(&hosts).1, 0, "{version}: {}", ran.stderr);
     }
+    assert_snapshot!(transcripts.join("\n"));
 }
 
 #[tokio::test(start_paused = true)]
@@ -166,24 +154,20 @@ async fn failed_upgrade_reports_the_running_version() {
         let fault = [("UCP_SIM_AT", point), ("UCP_SIM_FAIL", "no quorum of etcd")];
         BTreeMap::from(fault.map(|(name, value)| (name.to_owned(), value.to_owned())))
     };
-    for (point, told) in [
-        ("pulled", "did not begin: MKE 3.8.8 runs as before"),
-        ("deployed", "has rolled back to 3.8.8"),
-    ] {
+    let mut transcripts = Vec::new();
+    for point in ["pulled", "deployed"] {
         let hosts = installed("3.8.8").await;
         hosts.set_bootstrapper_faults(faults(point));
 
         let failed = run(&hosts, &with("3.8.12"), "apply").await;
 
-        assert_eq!(failed.status, 1, "{point}: {}", failed.stderr);
-        for part in [told, "no quorum of etcd"] {
-            assert!(failed.stderr.contains(part), "{part}: {}", failed.stderr);
-        }
+        transcripts.push(failed.transcript());
         assert_eq!(version(&hosts).await, "3.8.8");
         hosts.set_bootstrapper_faults(BTreeMap::new());
         let again = run(&hosts, &with("3.8.12"), "apply").await;
         assert_eq!(again.status, 0, "{point}: {}", again.stderr);
     }
+    assert_snapshot!(transcripts.join("\n"));
 }
 
 #[tokio::test(start_paused = true)]

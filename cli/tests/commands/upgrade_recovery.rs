@@ -5,6 +5,7 @@ use std::path::Path;
 
 use fleet::Fleet;
 use fleet::build::HostSpec;
+use insta::assert_snapshot;
 
 use crate::backup::backups;
 use crate::cleanups::fail_installers_at;
@@ -72,11 +73,7 @@ async fn a_failed_upgrade_lists_the_release_of_each_manager_after_the_rollback()
 
     let failed = run(&hosts, &config, "apply").await;
 
-    assert_eq!(failed.status, 1, "{}", failed.stderr);
-    let releases = "10.77.1.1 runs 3.8.8, 10.77.1.2 runs 3.8.8, 10.77.1.3 runs 3.8.8";
-    for part in ["has rolled back to 3.8.8", releases, "correct the cause"] {
-        assert!(failed.stderr.contains(part), "{part}: {}", failed.stderr);
-    }
+    assert_snapshot!(failed.transcript());
 }
 
 #[tokio::test(start_paused = true)]
@@ -88,8 +85,5 @@ async fn installer_crash_without_a_rollback_reports_the_new_version() {
 
     let failed = run(&hosts, &config, "apply").await;
 
-    assert_eq!(failed.status, 1, "{}", failed.stderr);
-    for part in ["was not rolled back", "10.77.1.3 runs 3.8.12"] {
-        assert!(failed.stderr.contains(part), "{part}: {}", failed.stderr);
-    }
+    assert_snapshot!(failed.transcript());
 }

@@ -4,6 +4,7 @@ use std::io::Write as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
+use insta::assert_snapshot;
 use serde_json::{Value, json};
 
 use super::{CONFIG, Given, PASSWORD, Ran, empty_fleet, run, run_words, sent};
@@ -48,16 +49,7 @@ async fn warnings_are_shown_and_do_not_fail() {
 
     let ran = run(&empty_fleet(), &config, "validate").await;
 
-    assert_eq!(ran.status, 0, "{}", ran.stderr);
-    for part in [
-        "warning[LP-C0080]: 2 managers",
-        "warning[LP-C0085]: the channel `stable`",
-        "launchpad.yaml:10:18",
-        "to read more: launchpad explain LP-C0080",
-        "`launchpad.yaml` is valid, with 2 warnings",
-    ] {
-        assert!(ran.stderr.contains(part), "{part}: {}", ran.stderr);
-    }
+    assert_snapshot!(ran.transcript());
 }
 
 #[tokio::test(start_paused = true)]
@@ -71,19 +63,7 @@ async fn reports_errors_for_every_file() {
 
     let ran = run_beside(&files, "validate -c a.yaml b.yaml missing.yaml -c c.yaml").await;
 
-    assert_eq!((ran.status, ran.stdout.as_str()), (2, ""), "{}", ran.stderr);
-    for part in [
-        "error[LP-C0038]: `wroker` is not a role\n --> a.yaml:8:11",
-        "`a.yaml` is not valid: 1 error\n",
-        "error[LP-C0030]: `apiVersion` is missing\n --> b.yaml:1:1",
-        "`b.yaml` is not valid: 2 errors\n",
-        "error[LP-C0006]: no configuration file",
-        "work/missing.yaml` or",
-        "`missing.yaml` is not valid: 1 error\n",
-        "`c.yaml` is valid\n",
-    ] {
-        assert!(ran.stderr.contains(part), "{part}: {}", ran.stderr);
-    }
+    assert_snapshot!(ran.transcript());
 }
 
 #[tokio::test(start_paused = true)]
@@ -155,15 +135,8 @@ async fn stdin_is_accepted_as_a_file_only_once() {
     let ran = run_at(home(), "validate -c - launchpad.yaml", text).await;
     let twice = run_at(home(), "validate -c - -", Vec::new()).await;
 
-    assert_eq!(ran.status, 2);
-    assert!(ran.stderr.contains("--> <stdin>:2:7"), "{}", ran.stderr);
-    assert!(
-        ran.stderr.contains("`launchpad.yaml` is valid"),
-        "{}",
-        ran.stderr
-    );
-    assert_eq!(twice.status, 2);
-    assert!(twice.stderr.contains("only once"), "{}", twice.stderr);
+    assert_snapshot!(ran.transcript());
+    assert_snapshot!(twice.transcript());
 }
 
 #[tokio::test(start_paused = true)]
@@ -173,17 +146,8 @@ async fn unsupported_version_is_a_warning_for_validate_and_an_error_for_plan() {
     let valid = run(&empty_fleet(), &config, "validate").await;
     let planned = run(&empty_fleet(), &config, "plan").await;
 
-    assert_eq!((valid.status, planned.status), (0, 2), "{}", valid.stderr);
-    assert!(
-        valid.stderr.contains("warning[LP-C0075]: this version"),
-        "{}",
-        valid.stderr
-    );
-    assert!(
-        planned.stderr.contains("error[LP-C0075]: this version"),
-        "{}",
-        planned.stderr
-    );
+    assert_snapshot!(valid.transcript());
+    assert_snapshot!(planned.transcript());
 }
 
 #[tokio::test(start_paused = true)]
@@ -192,8 +156,7 @@ async fn client_config_requires_admin_credentials() {
 
     let ran = run(&empty_fleet(), &config, "client-config").await;
 
-    assert_eq!(ran.status, 2);
-    assert!(ran.stderr.contains("error[LP-C0077]"), "{}", ran.stderr);
+    assert_snapshot!(ran.transcript());
 }
 
 #[tokio::test(start_paused = true)]
@@ -203,8 +166,7 @@ async fn configuration_that_cannot_be_simulated_has_an_error_code() {
 
     let ran = run(&empty_fleet(), &config, "rehearse").await;
 
-    assert_eq!(ran.status, 2, "{}", ran.stderr);
-    assert!(ran.stderr.contains("error[LP-C0076]"), "{}", ran.stderr);
+    assert_snapshot!(ran.transcript());
 }
 
 #[tokio::test(start_paused = true)]
@@ -225,14 +187,8 @@ async fn warns_about_a_world_readable_private_key() {
     let open = with_mode(0o644).await;
     let private = with_mode(0o600).await;
 
-    assert_eq!((open.status, private.status), (0, 0));
-    assert!(open.stderr.contains("warning[LP-C0083]"), "{}", open.stderr);
-    assert!(
-        open.stderr.contains("is open to everybody"),
-        "{}",
-        open.stderr
-    );
-    assert!(open.stderr.contains("chmod 600 "), "{}", open.stderr);
+    assert_snapshot!(open.transcript());
+    assert_eq!(private.status, 0);
     assert_eq!(private.stderr, "`launchpad.yaml` is valid\n");
 }
 
@@ -242,10 +198,7 @@ async fn warns_about_a_missing_private_key() {
 
     let ran = run(&empty_fleet(), &config, "validate").await;
 
-    assert_eq!(ran.status, 0, "{}", ran.stderr);
-    for part in ["warning[LP-C0051]: there is no private key `", "keys/gone`"] {
-        assert!(ran.stderr.contains(part), "{part}: {}", ran.stderr);
-    }
+    assert_snapshot!(ran.transcript());
 }
 
 #[tokio::test(start_paused = true)]
@@ -268,19 +221,7 @@ async fn oversized_files_are_rejected_without_reading_them_fully() {
 
     let ran = run_at(home, "validate large.yaml names.yaml", Vec::new()).await;
 
-    assert_eq!(ran.status, 2);
-    assert!(
-        ran.stderr
-            .contains("error[LP-C0001]: the configuration is larger than 1 MiB"),
-        "{}",
-        ran.stderr
-    );
-    assert!(ran.stderr.contains("error[LP-C0053]: `"), "{}", ran.stderr);
-    assert!(
-        ran.stderr.contains("work/large.lic` is larger than 4 MiB"),
-        "{}",
-        ran.stderr
-    );
+    assert_snapshot!(ran.transcript());
 }
 
 #[tokio::test(start_paused = true)]
@@ -314,13 +255,7 @@ async fn directory_is_rejected_as_a_configuration() {
 
     let ran = run_at(home, "validate -c d.yaml", Vec::new()).await;
 
-    assert_eq!(ran.status, 2);
-    assert!(
-        ran.stderr
-            .contains("error[LP-C0006]: the file cannot be read"),
-        "{}",
-        ran.stderr
-    );
+    assert_snapshot!(ran.transcript());
 }
 
 #[tokio::test(start_paused = true)]
@@ -329,13 +264,7 @@ async fn explain_describes_an_error_code() {
         let ran = run(&empty_fleet(), "", line).await;
 
         assert_eq!((ran.status, ran.stderr.as_str()), (0, ""), "{line}");
-        for part in [
-            "error[LP-C0038]: a value is not one of the allowed words\n\n",
-            "\nWrong:\n\n    spec:\n      hosts:\n      - role: master\n",
-            "\nRight:\n\n    spec:\n      hosts:\n      - role: manager\n",
-        ] {
-            assert!(ran.stdout.contains(part), "{part}: {}", ran.stdout);
-        }
+        assert_snapshot!("explain", ran.stdout);
     }
 }
 

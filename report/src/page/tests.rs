@@ -26,11 +26,15 @@ fn page(text: &str) -> String {
     )
 }
 
-/// Returns the names of all tags in the body, excluding the style and the script.
-fn tags(page: &str) -> std::collections::BTreeSet<&str> {
+/// Returns the body, excluding the style and the script.
+fn body(page: &str) -> &str {
     let body = page.split_once("<body>").unwrap().1;
-    let body = body.split_once("<script>").unwrap().0;
-    let names = body.split('<').skip(1);
+    body.split_once("<script>").unwrap().0
+}
+
+/// Returns the names of all tags in the body.
+fn tags(page: &str) -> std::collections::BTreeSet<&str> {
+    let names = body(page).split('<').skip(1);
     names
         .map(|rest| rest.split(['>', ' ']).next().unwrap())
         .collect()
@@ -40,20 +44,7 @@ fn tags(page: &str) -> std::collections::BTreeSet<&str> {
 fn page_shows_the_result_failures_and_effects_of_a_run() {
     let page = page(RUN);
 
-    for part in [
-        "launchpad apply on cluster prod",
-        "Failed</span> after 2m 00s: 1 of 3 hosts changed",
-        "cannot install the packages",
-        "E: no room on the disk",
-        "make room on <code>/var</code>",
-        "Upgrade engines",
-        "<td class=\"short\">23.0.17</td><td class=\"short\">25.0.14</td>",
-        "MKE&#39;s API answered on no manager for 30s (from 40s)",
-        "restarts the engine or containers",
-        "1 step",
-    ] {
-        assert!(page.contains(part), "{part}: {page}");
-    }
+    insta::assert_snapshot!(body(&page));
 }
 
 #[test]
