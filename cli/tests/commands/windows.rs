@@ -217,6 +217,14 @@ async fn rejects_invalid_windows_configurations_before_any_change() {
             1,
             "cannot read the installer for Windows hosts",
         ),
+        (
+            config.replace(
+                "role: worker",
+                "role: worker\n    environment: {PATH: tools}",
+            ),
+            1,
+            "`PATH` belongs to the operating system",
+        ),
     ] {
         let fleet = mixed("windows-2022");
 

@@ -23,6 +23,9 @@ pub struct Capabilities {
     pub rename_command: &'static str,
     /// The command that shows which programs listen on ports.
     pub listeners_command: &'static str,
+    /// Variables that the system needs, and would lose if launchpad replaced and later unset them.
+    /// The names are case-insensitive.
+    pub system_variables: &'static [&'static str],
 }
 
 pub(crate) const LINUX: Capabilities = Capabilities {
@@ -34,6 +37,7 @@ pub(crate) const LINUX: Capabilities = Capabilities {
     restricts_engine_socket: true,
     rename_command: "hostnamectl set-hostname",
     listeners_command: "ss -ltnp",
+    system_variables: &[],
 };
 
 pub(crate) const WINDOWS: Capabilities = Capabilities {
@@ -48,4 +52,14 @@ pub(crate) const WINDOWS: Capabilities = Capabilities {
     restricts_engine_socket: false,
     rename_command: "Rename-Computer -Restart -NewName …",
     listeners_command: "netstat -abno",
+    system_variables: &[
+        "ComSpec",
+        "OS",
+        "Path",
+        "PATHEXT",
+        "PSModulePath",
+        "TEMP",
+        "TMP",
+        "windir",
+    ],
 };

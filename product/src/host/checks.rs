@@ -300,6 +300,17 @@ pub(crate) fn files(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
             "change `environment` of this host",
         ));
     }
+    let reserved = facts.capabilities().system_variables;
+    let is_reserved = |name: &&String| reserved.iter().any(|one| one.eq_ignore_ascii_case(name));
+    found.extend(environment.keys().filter(is_reserved).map(|name| {
+        Finding::error(
+            id,
+            format!(
+                "the variable `{name}` belongs to the operating system, which would lose its value"
+            ),
+            "remove it from `environment` of this host; to extend it, use a hook",
+        )
+    }));
     let platform = facts.platform();
     let truncated_lines = platform.map_or_else(
         |_| Vec::new(),
