@@ -55,6 +55,11 @@ pub(crate) async fn files_are_uploaded_and_downloaded(worker: &Worker) {
     let mut copy = Vec::new();
     files.download(&path, &mut copy, false).await.unwrap();
     assert!(copy == content);
+    for name in [r"..\x.txt", "log 12:30.txt", "nul.txt"] {
+        let receive = script("receive_file").args([SCRATCH, name, "0644", "0"]);
+        let receive = receive.stdin("keep\n");
+        worker.fails(receive, 1, "is not a valid file name").await;
+    }
     for (path, told) in [
         (r"C:\none", r"there is no C:\none"),
         (SCRATCH, "is no file"),

@@ -2,7 +2,13 @@
 # answer is `keep`, or `send` with the content behind it, and at last its SHA-256; each begins a line of its own.
 param($path, $name, $mode, $size)
 if ($path -match '^~[\\/]') { $path = $HOME + $path.Substring(1) }
-if ($path -match '[\\/]$' -or [IO.Directory]::Exists($path)) { $path = [IO.Path]::Combine($path, $name) }
+if ($path -match '[\\/]$' -or [IO.Directory]::Exists($path)) {
+  # Windows would take such a name for a path, a data stream or a device.
+  if ($name -match '[<>:"/\\|?*]|^(CON|PRN|AUX|NUL|COM[1-9]|LPT[1-9])(\.|$)') {
+    throw "$name is not a valid file name on Windows; add a name to the target"
+  }
+  $path = [IO.Path]::Combine($path, $name)
+}
 $path = [IO.Path]::GetFullPath([IO.Path]::Combine((Get-Location).ProviderPath, $path))
 if ([IO.Directory]::Exists($path)) { throw "$path is a directory" }
 if ([IO.File]::Exists($path) -and (New-Object IO.FileInfo $path).Length -eq [long]$size) {

@@ -102,6 +102,20 @@ fn from_home(path: &str) -> &str {
         .unwrap_or(path)
 }
 
+fn is_file_name(name: &str) -> bool {
+    let stem = name.split('.').next().unwrap_or_default().to_uppercase();
+    let is_device = matches!(
+        stem.as_bytes(),
+        b"CON"
+            | b"PRN"
+            | b"AUX"
+            | b"NUL"
+            | [b'C', b'O', b'M', b'1'..=b'9']
+            | [b'L', b'P', b'T', b'1'..=b'9']
+    );
+    !is_device && !name.contains(['<', '>', ':', '"', '/', '\\', '|', '?', '*'])
+}
+
 fn receive(call: &mut Call) -> BoxFuture<'_, Outcome> {
     Box::pin(async move {
         let path = from_home(call.argument(0));
@@ -115,7 +129,13 @@ fn receive(call: &mut Call) -> BoxFuture<'_, Outcome> {
         };
         let mut place = call.place(path);
         if path.ends_with(['/', '\\']) || is_directory(&place) {
-            place = call.place(&format!("{path}/{}", call.argument(1)));
+            let name = call.argument(1);
+            if !is_file_name(name) {
+                return Err(format!(
+                    "{name} is not a valid file name on Windows; add a name to the target"
+                ));
+            }
+            place = call.place(&format!("{path}/{name}"));
         }
         let path = fleet::windows::path_of(&place);
         if is_directory(&place) {
