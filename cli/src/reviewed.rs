@@ -1,12 +1,13 @@
 //! Saved plans. `apply --plan` executes only reviewed steps, and refuses to run otherwise.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use async_trait::async_trait;
 use config::Config;
 use hmac::{Hmac, KeyInit, Mac};
 use phase::permission::Permissions;
-use phase::{Consent, Failure, PlanReport, PlannedStep, StepKind};
+use phase::{Consent, Disruption, Failure, PlanReport, PlannedStep, StepKind};
 use product::run::{DrainSettings, Run};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -164,6 +165,30 @@ impl Reviewed {
         let path = path.to_string_lossy();
         let again = config.command_line(&rig::shell::show(["plan", "--out", &path]));
         Ok(Self { again, ..found })
+    }
+
+    /// Returns a warning about the reviewed changes that `plan` lacks. The facts do not show whether
+    /// they are done, or the configuration and the flags no longer request them.
+    pub(crate) fn omitted(&self, plan: &PlanReport) -> Option<String> {
+        let key = |step: &PlannedStep| (step.phase.clone(), step.target.clone());
+        let planned: BTreeSet<_> = plan.steps.iter().map(key).collect();
+        // Files without pins have no targets.
+        let steps = self.plan.steps.iter().filter(|_| self.pins.is_some());
+        let is_omitted = |step: &&PlannedStep| {
+            step.disruption > Disruption::None && !planned.contains(&key(step))
+        };
+        let omitted: Vec<_> = steps.filter(is_omitted).collect();
+        let first = omitted.iter().take(MAX_LISTED_STEPS);
+        let lines: String = first
+            .map(|step| format!("\n  {}: {}", step.host, step.what))
+            .collect();
+        (!omitted.is_empty()).then(|| {
+            format!(
+                "warning: {} of the reviewed steps did not run: they were already done, or are no longer \
+                 requested{lines}\n  hint: check that the configuration and the flags are those of the plan",
+                omitted.len()
+            )
+        })
     }
 
     /// Returns the steps of `plan` that were not reviewed.

@@ -57,6 +57,10 @@ pub(crate) async fn run(world: &mut World, arguments: &ApplyArguments) -> Result
     match finished.report.ending {
         Ending::Planned => output::print_plan(world, &finished, &arguments.print)?,
         Ending::Done | Ending::Partial => {
+            let reviewed = request.reviewed.as_ref();
+            if let Some(warning) = reviewed.and_then(|saved| saved.omitted(&finished.report.plan)) {
+                world.say(&warning);
+            }
             let config = &finished.run.config;
             world.say(&format!("  MKE: {}", config.mke_url()));
             if let Some(url) = config.msr_url() {

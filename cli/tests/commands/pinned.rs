@@ -136,3 +136,14 @@ async fn legacy_plan_without_pins_runs_with_a_warning() {
     assert_snapshot!(ran.transcript());
     site.assert_nodes("m1 w1").await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn reviewed_steps_that_do_not_run_are_listed() {
+    let mut site = Site::installed(&["m1"], &[]).await;
+    site.name = "renamed";
+    let plan = save(&site, " --rename").await;
+
+    let ran = apply(&site, &plan, 0).await;
+
+    assert_snapshot!(ran.transcript());
+}
