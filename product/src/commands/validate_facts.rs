@@ -36,6 +36,7 @@ impl Check<MkeDomain> for ValidateFacts {
         found.extend(mke::checks::running_installer(hosts));
         found.extend(mke::checks::default_sans(&hosts.run));
         found.extend(mke::checks::credentials(&hosts.run));
+        found.extend(engine::checks::hanging(hosts));
         found.extend(engine::checks::foreign_engine(hosts));
         found.extend(engine::checks::missing_channel(hosts));
         found.extend(mke::checks::old_engine(hosts));

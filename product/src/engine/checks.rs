@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use config::{Fit, Version};
+use config::{Fit, Role, Version};
 use phase::{Finding, HostId};
 use serde_json::{Map, Value};
 
@@ -331,6 +331,22 @@ fn unreachable_hint(source: &str, error: &str) -> String {
                 .to_owned()
         }
     }
+}
+
+/// Warns about a manager or an MSR host whose engine hangs. The plan may not restart it.
+pub(crate) fn hanging(hosts: &Hosts) -> Vec<Finding> {
+    let is_member = |id| hosts.run.role(id) != Role::Worker;
+    let hanging = hosts
+        .facts()
+        .filter(|(id, facts)| facts.is_hanging() && is_member(*id));
+    let warning = |(id, _)| {
+        Finding::warning(
+            id,
+            "the engine accepts queries, but does not answer them",
+            "`apply` restarts it if a majority remains. If it first starts a stopped engine, run it a second time",
+        )
+    };
+    hanging.map(warning).collect()
 }
 
 #[cfg(test)]

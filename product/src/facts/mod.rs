@@ -163,7 +163,10 @@ impl Facts {
     pub fn engine_command(&self, verb: &str) -> String {
         match self.system.init {
             Init::OpenRc => format!("rc-service docker {verb}"),
-            Init::Windows => format!("{verb}-Service docker"),
+            Init::Windows => {
+                let (first, rest) = verb.split_at(1);
+                format!("{}{rest}-Service docker", first.to_uppercase())
+            }
             _ => format!("systemctl {verb} docker"),
         }
     }

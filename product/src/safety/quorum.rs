@@ -22,6 +22,8 @@ struct Kind {
     member: &'static str,
     members: &'static str,
     service: &'static str,
+    /// Describes a member that is not up. A running replica does not serve without a quorum.
+    state: &'static str,
     /// Instructions for removing a permanently lost member.
     removal: &'static str,
 }
@@ -30,6 +32,7 @@ const SWARM: Kind = Kind {
     member: "manager",
     members: "managers",
     service: "the cluster's API",
+    state: "down",
     removal: "replace its host in `spec.hosts`, set `spec.cluster.prune: true`, and run without `--only`: this \
               removes its node",
 };
@@ -38,6 +41,7 @@ const MSR: Kind = Kind {
     member: "MSR replica",
     members: "MSR replicas",
     service: "the registry",
+    state: "not serving",
     removal: "replace its host in `spec.hosts`, which removes its replica",
 };
 
@@ -209,6 +213,7 @@ impl Quorum {
             member,
             members,
             removal,
+            state,
             ..
         } = self.kind;
         let others = self.members.iter().filter(|(id, _)| *id != target);
@@ -229,7 +234,7 @@ impl Quorum {
             );
         }
         Hazard::new(
-            format!("{reason} (down: {})", down.join(", ")),
+            format!("{reason} ({state}: {})", down.join(", ")),
             format!(
                 "start the {member} that is down, then run again. If it is lost permanently, {removal}"
             ),
