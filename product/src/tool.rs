@@ -7,7 +7,7 @@ use std::fmt;
 pub struct Tool {
     /// The product name, for messages.
     pub product: &'static str,
-    /// Without repository and tag.
+    /// The image name without repository or tag.
     pub image_name: &'static str,
     /// The container name. Discovery finds containers whose names start with it.
     pub container: &'static str,

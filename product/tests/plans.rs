@@ -447,7 +447,7 @@ fn fails_if_no_manager_responds() {
         hints.any(|hint| hint.contains("electing a leader")),
         "{findings:?}"
     );
-    // The worker belongs to the managers' swarm, so no error may suggest that it leave.
+    // The worker belongs to the managers' swarm, so no error should suggest leaving it.
     assert!(
         !errors
             .iter()
@@ -483,7 +483,7 @@ fn partial_mke_installation_is_an_error() {
 }
 
 #[test]
-fn suggests_checking_the_address_if_a_worker_manages_another_swarm() {
+fn suggests_checking_the_address_if_a_worker_is_a_manager_of_another_swarm() {
     let mut case = Case::installed();
     let swarm = &mut case.facts[2].swarm;
     swarm.cluster_id = Some(phase::Known::Is("other".to_owned()));
@@ -506,7 +506,7 @@ fn suggests_checking_the_address_if_a_worker_manages_another_swarm() {
 }
 
 #[test]
-fn two_swarms_are_an_error_before_any_change() {
+fn rejects_managers_in_different_swarms_before_any_change() {
     let mut case = Case::installed();
     case.facts[1].swarm.cluster_id = Some(phase::Known::Is("other".to_owned()));
 
@@ -600,7 +600,7 @@ fn an_upgrade_is_one_step_for_the_whole_cluster() {
 }
 
 #[test]
-fn an_upgrade_needs_engines_that_are_new_enough() {
+fn rejects_an_mke_upgrade_if_the_engines_are_too_old() {
     let case = Case::installed().with_mke("3.8.1");
 
     let errors = case.errors();
@@ -701,7 +701,7 @@ fn a_privilege_error_quotes_sudo_or_doas_and_suggests_a_fix() {
 
 #[test]
 fn a_slow_response_is_not_reported_as_clock_skew() {
-    // Two managers waited 14 s for an election; their clocks were read at its start.
+    // Two managers read their clocks, then waited 14 s for an election before responding.
     let mut case = Case::installed();
     for facts in &mut case.facts[..2] {
         (
@@ -749,7 +749,7 @@ fn reports_all_problems_of_all_hosts_at_once() {
 }
 
 #[test]
-fn low_disk_space_on_windows_names_a_windows_path() {
+fn low_disk_space_message_uses_a_windows_path_on_windows() {
     let mut case = Case::bare();
     case.facts[2].system.os.id = "windows".to_owned();
     case.facts[2].system.machine.free_disk_bytes = 1;
@@ -832,7 +832,7 @@ fn a_reset_of_bare_hosts_has_nothing_to_do() {
 }
 
 #[test]
-fn a_plan_shows_no_secret() {
+fn plan_does_not_leak_secrets() {
     let mut case = Case::bare();
     case.hosts[0] = "    environment: {HTTPS_PROXY: \"http://u:hunter2@proxy:3128\"}\n    \
                      mcrConfig: {log-opts: {splunk-url: \"http://u:hunter2@proxy\"}}\n    \

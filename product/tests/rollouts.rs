@@ -1,5 +1,5 @@
-//! Tests individual phases on simulated hosts: a custom rolling restart of workers (one file, and
-//! one line in the phase list), unsafe phases, and the removal of MKE.
+//! Tests individual phases on simulated hosts: a custom rolling restart of workers (added with just
+//! one file and one line in the phase list), unsafe phases, and the removal of MKE.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "tests")]
 
@@ -152,7 +152,7 @@ impl Cluster {
     }
 }
 
-/// Returns the peak number of hosts that were between their first and last step of a phase.
+/// Returns the peak number of hosts on which a phase was in progress at the same time.
 fn most_at_once(events: &[Event], phase: &str) -> usize {
     let mut to_come: BTreeMap<&str, usize> = BTreeMap::new();
     for event in events {

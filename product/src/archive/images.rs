@@ -12,7 +12,7 @@ use rig::transfer::Part;
 use serde::Deserialize;
 use tokio::sync::OnceCell;
 
-/// The archives in a directory, read when the first host needs them.
+/// The archives in a directory, loaded on first use.
 pub(crate) type ImageFiles = Arc<OnceCell<Arc<Vec<ImageFile>>>>;
 
 /// Timeout for a host to receive and load one archive.
@@ -66,7 +66,7 @@ struct ManifestEntry {
     repo_tags: Option<Vec<String>>,
 }
 
-/// Reads all archives in a directory, without its subdirectories. Fails at the first invalid one.
+/// Reads all archives in a directory, non-recursively. Fails at the first invalid archive.
 pub fn read(directory: &Path) -> Result<Vec<ImageFile>, ImageFileError> {
     let unreadable = |path: &Path| {
         let path = path.to_owned();

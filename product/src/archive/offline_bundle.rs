@@ -19,17 +19,17 @@ use crate::archive::images::{ImageFile, images_in};
 
 const MANIFEST: &str = "launchpad-bundle.json";
 
-/// The format version that is written. Newer formats are rejected.
+/// The current format version. Bundles in a newer format are rejected.
 const FORMAT: u32 = 1;
 
-/// Maximum size of the manifest in bytes. Ten systems take about 3 KB.
+/// Maximum size of the manifest in bytes. A manifest for ten operating systems is about 3 KB.
 const MAX_MANIFEST_BYTES: u64 = 1 << 20;
 
 const MAX_ARCHIVES: usize = 100;
 
 const IMAGES_DIR: &str = "images/";
 
-/// A separate directory, because older versions of launchpad load all of `images/` on Linux hosts.
+/// Kept outside `images/`, because older launchpad versions load everything there on Linux hosts.
 const WINDOWS_IMAGES_DIR: &str = "windows-images/";
 
 /// The tar block size.
@@ -156,7 +156,7 @@ impl BundleWriter {
         }
     }
 
-    /// Starts an archive, and discards any unfinished one.
+    /// Starts a new archive, discarding the previous archive if it is unfinished.
     pub async fn begin(&mut self) -> io::Result<()> {
         (self.size, self.sum) = (0, Sha256::new());
         // Leave room for the header, which is written once the size is known.
@@ -318,7 +318,7 @@ impl OfflineBundle {
             })
     }
 
-    /// Returns whether the bundle has the images for a product, a version and a machine.
+    /// Returns whether the bundle contains images for the given product, version and machine type.
     pub fn has_images(&self, of: &str, wanted: &str, on: &str) -> bool {
         self.supplies().any(|supply| match supply {
             ArchiveKind::Images {
@@ -330,7 +330,7 @@ impl OfflineBundle {
         })
     }
 
-    /// Returns the image archives for a role and a machine. Only MSR hosts get the MSR images.
+    /// Returns the image archives for a role and machine type. Only MSR hosts get the MSR images.
     pub fn images(&self, role: Role, on: &str) -> impl Iterator<Item = &ImageFile> {
         let is_wanted = move |supply: &ArchiveKind| match supply {
             ArchiveKind::Images {
@@ -470,7 +470,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn hosts_get_only_images_for_their_machine() {
+    async fn selects_images_by_machine_type() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("x.tar");
         let machines = ["x86_64", "Windows Server 2019", "Windows Server 2022"];
@@ -496,7 +496,7 @@ mod tests {
     }
 
     #[test]
-    fn manifests_keep_the_released_format() {
+    fn manifest_format_is_backward_compatible() {
         let released = r#"{"format":1,"contents":[
             {"file":"packages/ubuntu-jammy-amd64.tar","size":1,"sha256":"a","kind":"packages",
              "system":"ubuntu-jammy-amd64","name":"Ubuntu 22.04","channel":"stable-25.0","engine":"25.0.14"},

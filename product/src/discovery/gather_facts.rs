@@ -1,4 +1,4 @@
-//! Gathers the facts of a host: one script, one round trip.
+//! Gathers facts about a host by running one script in a single round trip.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -16,15 +16,15 @@ pub struct GatherFacts(pub Use);
 pub enum Use {
     /// Planning or applying changes.
     Run,
-    /// An interactive report, for which the user is waiting.
+    /// Producing an interactive report while the user waits.
     Report,
 }
 
-/// Information that managers lack temporarily.
+/// Information that may be temporarily unavailable on a manager.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Missing {
     Leader,
-    /// A new leader lists all nodes as unknown until they report to it, which takes up to 5 s.
+    /// Node states. A new leader lists each node as unknown until its first heartbeat (up to 5 s).
     Nodes,
 }
 
@@ -94,8 +94,8 @@ impl Observe<MkeDomain> for GatherFacts {
     }
 }
 
-/// Polls the facts until the information is available or the timeout expires. A timeout is not an
-/// error here: without a quorum there is no leader, and the consumer of the facts reports that.
+/// Polls until the missing information is available or the timeout expires. A timeout is not an
+/// error here: a swarm without a quorum never elects a leader, and later checks report that.
 async fn wait_for(
     cx: &Context<MkeDomain>,
     id: HostId,

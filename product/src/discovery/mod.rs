@@ -1,4 +1,4 @@
-//! Reads the facts of a host, before planning and after steps.
+//! Gathers facts about a host before planning, and refreshes them after steps.
 
 pub mod gather_facts;
 pub mod snapshot;
@@ -146,7 +146,8 @@ pub(crate) fn emit_fact(
 #[derive(Default)]
 struct MsrChanging(AtomicBool);
 
-/// Returns whether discovery found a running installer that restarts the MSR replicas.
+/// Returns whether discovery found a running MSR upgrade or reconfiguration, which restarts
+/// the replicas.
 pub(crate) fn is_msr_changing(run: &Run) -> bool {
     run.cache::<MsrChanging>().0.load(Ordering::Relaxed)
 }

@@ -1,5 +1,5 @@
-//! The cluster snapshot that `plan --facts` saves. It contains enough to simulate the hosts, and no
-//! secrets.
+//! The cluster snapshot saved by `plan --facts`. It contains enough detail to simulate the hosts,
+//! but no secrets.
 
 use std::collections::BTreeMap;
 

@@ -11,8 +11,8 @@ use crate::engine::versions::{has_newer, is_upgraded, outdated};
 use crate::facts::{EngineState, Facts};
 use crate::run::{Hosts, Run};
 
-/// Storage drivers, each with the first major engine version that no longer starts with it (see
-/// moby's deprecated features). Changing the driver discards the images.
+/// Removed storage drivers, each with the major engine version that dropped it (see moby's list of
+/// deprecated features). Switching to another driver discards all images.
 const REMOVED_DRIVERS: &[(&str, u64)] = &[("aufs", 24), ("overlay", 24), ("devicemapper", 23)];
 
 /// Checks the installed engines against the channel.
@@ -37,8 +37,8 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     found
 }
 
-/// Reports a new engine that is tested with the configured MKE release but not with the installed
-/// one. MKE must then be upgraded first.
+/// Reports an engine upgrade that requires upgrading MKE first, because the new engine is tested
+/// with the configured MKE release but not with the installed release.
 fn too_new(hosts: &Hosts) -> Option<Finding> {
     let run = &hosts.run;
     let compatibility = &run.inputs.compatibility;
@@ -66,7 +66,7 @@ fn too_new(hosts: &Hosts) -> Option<Finding> {
     })
 }
 
-/// Warns if the channel has newer engines that were not requested, or its versions cannot be read.
+/// Warns if an unrequested engine upgrade is available, or if the channel's versions are unknown.
 fn newer(hosts: &Hosts) -> Option<Finding> {
     let run = &hosts.run;
     let all = hosts
@@ -165,13 +165,13 @@ fn storage_driver(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
     })
 }
 
-/// Checks the administrator's own settings. Those in `mcrConfig` were validated at load time.
+/// Checks settings added manually to daemon.json. `mcrConfig` was already validated at load time.
 fn settings(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
     let text = facts.files.texts.daemon_json.as_deref().unwrap_or_default();
     let Ok(mut settings) = serde_json::from_str::<Map<String, Value>>(text) else {
         return Vec::new();
     };
-    // launchpad's own settings are about to be replaced.
+    // Skip the settings that launchpad manages, because they are about to be replaced.
     settings.retain(|key, _| !facts.files.owned.daemon_json.contains_key(key));
     let unknown = run.config.mcr.unknown_settings(&settings).into_iter();
     let finding = |(message, hint): (String, String)| {
@@ -227,8 +227,8 @@ pub(crate) fn foreign_engine(hosts: &Hosts) -> Vec<Finding> {
         .collect()
 }
 
-/// Reports a channel that has no packages for a host. The package manager would fail only after the
-/// host was changed.
+/// Reports a channel that has no packages for a host. Without this check, the installation would
+/// fail only after the host had been modified.
 pub(crate) fn missing_channel(hosts: &Hosts) -> Vec<Finding> {
     let channel = &hosts.run.config.mcr.channel;
     let compatibility = &hosts.run.inputs.compatibility;

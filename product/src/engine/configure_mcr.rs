@@ -79,8 +79,8 @@ pub(crate) fn change(run: &Run, id: HostId, facts: &Facts) -> Option<WriteDaemon
     plan_edit(run, id, facts).ok().flatten()
 }
 
-/// Returns a message and a hint if `daemon.json` needs an edit but is invalid, or if it would have
-/// an unusable setting.
+/// Returns a message and a hint if `daemon.json` needs editing but cannot be parsed, or if the
+/// resulting file would contain an unusable setting.
 pub fn problem(run: &Run, id: HostId, facts: &Facts) -> Option<(String, &'static str)> {
     const FIX_HINT: &str = "correct the file. Do not delete it: without a `data-root` that it may set, the engine does not find its data";
     let error = match plan_edit(run, id, facts) {
@@ -104,8 +104,8 @@ pub fn problem(run: &Run, id: HostId, facts: &Facts) -> Option<(String, &'static
     needed.then_some((text, FIX_HINT))
 }
 
-/// Reports an administrator's setting that makes `docker swarm init` and `join` fail. `mcrConfig`
-/// cannot contain such a setting.
+/// Reports a manually added setting that makes `docker swarm init` and `join` fail. Such settings
+/// are already rejected in `mcrConfig`.
 fn swarm_conflict_hint(facts: &Facts, text: &str) -> Option<String> {
     let settings: BTreeMap<String, Value> = serde_json::from_str(text).ok()?;
     let mut settings = settings.iter();
@@ -119,8 +119,8 @@ fn swarm_conflict_hint(facts: &Facts, text: &str) -> Option<String> {
     })
 }
 
-/// Reports a setting that a new engine's service also passes as a flag. The engine does not start
-/// if both are set.
+/// Reports a setting that a newly installed `docker.service` would also pass as a flag. The engine
+/// refuses to start if an option is set in both places.
 fn service_flag_conflict(facts: &Facts, text: &str) -> Option<(String, &'static str)> {
     let is_new = facts.engine.state == EngineState::Absent && !facts.files.has_drop_ins;
     if !is_new || facts.system.init != Init::Systemd {
@@ -137,7 +137,7 @@ fn service_flag_conflict(facts: &Facts, text: &str) -> Option<(String, &'static 
     Some((message, hint))
 }
 
-/// Validates the new settings with the host's engine, if it supports that.
+/// Asks the host's engine to validate the new settings, if it supports validation.
 async fn check(
     cx: &Context<MkeDomain>,
     id: HostId,

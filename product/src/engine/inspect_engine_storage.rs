@@ -1,4 +1,4 @@
-//! Inspects an engine's data directories before a restart with settings that could hide its data.
+//! Inspects an engine's data directories if new settings could hide existing data after a restart.
 
 use async_trait::async_trait;
 use configurer::storage::{Layout, Settings};
@@ -34,7 +34,7 @@ pub(crate) fn findings(hosts: &Hosts, id: HostId, facts: &Facts) -> Vec<Finding>
     let Some(next) = next_settings(&hosts.run, id, facts) else {
         return Vec::new();
     };
-    // If neither the engine nor its disk shows whether the host is a node, use the managers' list.
+    // If swarm membership is unknown from both the engine and the disk, check the node list.
     if facts.is_unresponsive() && facts.engine.layout.is_none() {
         let mut nodes = hosts.cluster.nodes.values();
         if !nodes.any(|node| node.hostname.eq_ignore_ascii_case(&facts.system.hostname)) {

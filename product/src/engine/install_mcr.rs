@@ -21,7 +21,7 @@ pub struct InstallMcr;
 
 #[derive(Debug, Serialize)]
 pub struct InstallEngine {
-    /// Determines the version.
+    /// The release channel, which determines the engine version.
     pub channel: String,
     pub repository: String,
     /// Distribution packages that are also installed, because the engine or MKE needs them.

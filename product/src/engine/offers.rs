@@ -30,11 +30,11 @@ struct Lookup {
 pub(crate) enum Interest {
     /// An engine may be installed from it.
     Needed,
-    /// The plan only mentions newer engines, so the timeout is short: the site may be offline.
+    /// Only used to mention newer engines in the plan. Uses a short timeout for offline sites.
     Informational,
 }
 
-/// Returns what the channel offers a host. The offer is empty if no host can reach the server.
+/// Returns the channel's offer for a host. The result is empty if no host can reach the server.
 pub(crate) async fn read(
     run: &Run,
     id: HostId,

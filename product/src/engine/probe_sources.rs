@@ -1,5 +1,5 @@
-//! Checks, before any change, that hosts can reach the repositories and registries that they need,
-//! and reads the available engine versions.
+//! Checks that hosts can reach the repositories and registries they need, and reads the available
+//! engine versions. Runs before any host is changed.
 
 use std::collections::BTreeMap;
 
@@ -38,11 +38,11 @@ fn sources(run: &Run, id: HostId, facts: &Facts) -> (Sources, BTreeMap<String, S
     let pulls = (!facts.swarm.is_member() || is_outdated)
         && run.needs_pulled_images(id, facts)
         && !has_release(run, facts);
-    // An engine with its own mirror or proxy settings connects differently from curl.
+    // A curl probe is not representative if the engine has its own mirror or proxy settings.
     let has_own_route = ["registry-mirrors", "proxies", "insecure-registries"]
         .iter()
         .any(|key| run.host_config(id).mcr_config.contains_key(*key));
-    // Images missing from a bundle have their own check. Only a custom registry may supply them.
+    // With a bundle, only a custom registry is probed. A separate check reports missing images.
     let is_outside = bundle.is_some() && !mke.has_custom_repo();
     if pulls && !has_own_route && !is_outside {
         let registry = mke.registry().unwrap_or(DOCKER_HUB);

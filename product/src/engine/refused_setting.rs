@@ -28,7 +28,7 @@ pub(crate) fn hint_for(
     }
 }
 
-/// Adds a hint to the failure of an engine start, if the engine rejected its settings.
+/// Adds a hint to an engine startup failure that was caused by invalid settings.
 pub(crate) fn with_hint(
     failure: Failure,
     text: &str,
@@ -44,7 +44,7 @@ pub(crate) fn with_hint(
     }
 }
 
-/// Returns the last line of a journal that explains why the engine did not start.
+/// Returns the last journal line that explains why the engine failed to start.
 fn error_message(output: &str) -> Option<&str> {
     let mut lines = output.lines().filter(|line| {
         line.contains("unable to configure") || line.contains("failed to start daemon")
@@ -52,8 +52,8 @@ fn error_message(output: &str) -> Option<&str> {
     lines.next_back()
 }
 
-/// Returns the setting that the error mentions: by key, by value, or by key with spaces
-/// (`invalid max concurrent downloads: -1`).
+/// Returns the key of the setting that the error refers to. Errors may quote the key, the value, or
+/// the key with spaces instead of hyphens (`invalid max concurrent downloads: -1`).
 fn mentioned_key<'s>(settings: &'s Map<String, Value>, output: &str) -> Option<&'s str> {
     let output = error_message(output)?;
     // Words in the file path must not match a setting.

@@ -37,7 +37,7 @@ pub(crate) fn scope(run: &Run, cluster: &Cluster, role: Role) -> Scope {
     }
 }
 
-/// Restarts the engine if the old version is still running: not every system's packages do so.
+/// Restarts the engine if the old version is still running, since not all packages restart it.
 /// Waits for the node to rejoin the swarm, and returns its membership.
 ///
 /// # Errors
@@ -74,8 +74,8 @@ pub(crate) async fn restart_if_outdated(
     wait_until_ready(cx, id, platform, true).await
 }
 
-/// Waits for the engine to respond and, if `has_quorum`, to rejoin the swarm. Returns its
-/// membership.
+/// Waits for the engine to respond and, if `has_quorum` is set, to rejoin the swarm. Returns the
+/// node's swarm membership.
 pub(crate) async fn wait_until_ready(
     cx: &Context<MkeDomain>,
     id: HostId,

@@ -1,4 +1,4 @@
-//! Pure functions that detect settings with which a restarted engine would not find its data.
+//! Pure functions that detect settings that would hide an engine's data after a restart.
 
 use config::Version;
 use configurer::storage::{Layout, Settings};
@@ -23,7 +23,7 @@ pub(crate) struct Change {
     to: String,
 }
 
-/// How an engine stores its data now.
+/// An engine's current storage configuration.
 struct Storage {
     root: String,
     is_remapped: bool,
@@ -31,7 +31,7 @@ struct Storage {
     has_containerd_store: bool,
 }
 
-/// Returns the data directory for the current daemon.json, for the next one, and the default.
+/// Returns the data directories under the current, the `next` and the default settings.
 pub(crate) fn roots(facts: &Facts, next: &Settings) -> Vec<String> {
     let default = facts.paths().data_root;
     let roots = [current(facts), with_flags(facts, next.clone())].map(|one| one.data_root);
@@ -64,7 +64,7 @@ pub(crate) fn changes(facts: &Facts, next: &Settings) -> Vec<Change> {
 }
 
 fn current(facts: &Facts) -> Settings {
-    // An engine with an invalid file is stopped, so its settings are inferred from its data.
+    // An engine cannot run with an invalid file. Its storage is then inferred from the disk.
     let file = Settings::of_file(facts.files.texts.daemon_json.as_deref());
     with_flags(facts, file.unwrap_or_default())
 }
@@ -80,7 +80,7 @@ fn with_flags(facts: &Facts, file: Settings) -> Settings {
 fn reported(facts: &Facts) -> Option<Storage> {
     let engine = &facts.engine;
     let root = engine.root_dir.as_deref()?;
-    // With remapped users, the engine reports the subdirectory `UID.GID`.
+    // With `userns-remap`, the engine reports the `UID.GID` subdirectory of the data directory.
     let parent = root.rsplit_once('/').filter(|_| engine.remaps_users);
     (!matches!(
         facts.swarm.state,
@@ -181,7 +181,7 @@ fn driver(facts: &Facts, now: &Storage, current: &Settings, next: &Settings) -> 
     if let Some(to) = &next.driver {
         return (to != from).then(|| change(DRIVER, from, to));
     }
-    // An engine that selected its driver automatically selects the same one again.
+    // If the engine selected its driver automatically, it keeps that driver after a restart.
     let is_removed = current.driver.is_some() || facts.engine.has_edited_settings;
     (is_removed && !DEFAULT_DRIVERS.contains(&from)).then(|| change(DRIVER, from, "overlay2"))
 }
@@ -207,7 +207,7 @@ impl Change {
         )
     }
 
-    /// Explains how to keep the setting, and how to change it safely.
+    /// Returns a hint on how to keep the current value, or change it safely.
     pub(crate) fn hint(&self, facts: &Facts) -> String {
         let Self { key, from, to } = self;
         let setting = match key.split_once('.') {
@@ -219,7 +219,7 @@ impl Change {
                 "first move the data, on one host at a time: run `{}`, move `{from}` to `{to}`, set the new \
                  value in {}, and run `{}`; then run again. Or {REPLACE}",
                 match facts.system.init {
-                    // The socket would start the engine again.
+                    // Stop the socket too, or socket activation would restart the engine.
                     Init::Systemd => "systemctl stop docker.socket docker".to_owned(),
                     _ => facts.engine_command("stop"),
                 },

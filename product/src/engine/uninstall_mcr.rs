@@ -18,15 +18,15 @@ pub struct UninstallMcr;
 
 #[derive(Debug, Serialize)]
 pub struct RemoveEngine {
-    /// Whether its data and configuration are removed, too.
+    /// Whether to also remove the engine's data and configuration.
     pub prune: bool,
-    /// Whether containerd is removed, too.
+    /// Whether to also remove containerd.
     #[serde(skip)]
     containerd: bool,
 }
 
-/// containerd is removed if launchpad installed it or `mcr.prune` is set, but never while other
-/// software has containers in it.
+/// Returns whether to remove containerd: only if launchpad installed it or `mcr.prune` is set, and
+/// never while it runs containers for other software.
 fn removes_containerd(facts: &Facts, prune: bool) -> bool {
     let is_ours = facts.files.owned.packages.contains(CONTAINERD);
     facts.system.containerd_users.is_empty() && (prune || is_ours)
@@ -91,8 +91,8 @@ impl Phase<MkeDomain> for UninstallMcr {
 
     fn predict(&self, step: &Step<&RemoveEngine>, hosts: &mut Hosts) {
         let host = &mut hosts[step.host];
-        // MKE and MSR containers and volumes are removed through the engine, so they remain if it
-        // does not respond.
+        // Only the engine can remove MKE and MSR containers and volumes, so an unresponsive engine
+        // leaves them behind.
         host.notes.has_leftover_objects = !step.change.prune && host.facts.is_unresponsive();
         let facts = &mut host.facts;
         facts.engine = Engine::default();

@@ -13,8 +13,8 @@ pub(crate) fn is_upgraded(run: &Run, id: HostId) -> bool {
     !run.config.mcr.keeps_engine && !run.host_config(id).mcrupgradeskip
 }
 
-/// Returns the engine's version if it must be upgraded: it is older than every version in the
-/// channel, or the newest version is requested and the engine is older.
+/// Returns the installed engine version if it needs an upgrade: either it predates the channel, or
+/// the newest version was requested and a newer version is available.
 pub(crate) fn outdated(run: &Run, id: HostId, facts: &Facts) -> Option<String> {
     let version = facts.engine_version().filter(|_| is_upgraded(run, id))?;
     let is_outdated = match run.config.mcr.compare(version) {

@@ -66,7 +66,7 @@ impl Certificate {
         of(self) == of(other) && self.issued < other.issued
     }
 
-    /// Returns the expiry time since the Unix epoch.
+    /// Returns the expiry time as a duration since the Unix epoch.
     pub(crate) fn expires(&self) -> Duration {
         self.expires
     }

@@ -1,4 +1,4 @@
-//! The facts of the container engine.
+//! Facts about the container engine.
 
 use phase::Known;
 use serde::Serialize;
@@ -23,8 +23,8 @@ pub struct Engine {
     /// Whether daemon.json was edited by hand after the engine started.
     #[serde(skip)]
     pub has_edited_settings: bool,
-    /// The service flags and the possible data directories. Only read if a restart may change the
-    /// data directory.
+    /// The service's flags and the candidate data directories. Only gathered if a restart could
+    /// change the data directory.
     #[serde(skip)]
     pub layout: Option<configurer::storage::Layout>,
     /// Whether the configuration files changed after the engine started.

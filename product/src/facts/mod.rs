@@ -1,4 +1,4 @@
-//! The facts of one host, gathered by one script in one round trip.
+//! Facts about a host, gathered by a single script in one round trip.
 //!
 //! Each part of the script has its own timeout and exit status. An unresponsive engine is therefore
 //! recorded as a fact: it does not block discovery, and is never mistaken for "MKE is not
@@ -36,7 +36,7 @@ pub use system::{
 
 /// The observed state of one host.
 ///
-/// Plans and events contain the paths of these fields, so the JSON form must not change.
+/// Plans and events refer to these fields by JSON path, so the serialised form must not change.
 #[derive(Debug, Clone, Default, PartialEq, Serialize)]
 pub struct Facts {
     #[serde(flatten)]
@@ -87,7 +87,7 @@ pub struct ObservedLock {
 }
 
 impl Facts {
-    /// Replaces the facts that the discovery script reports, and keeps the probed ones.
+    /// Replaces the facts from the discovery script with `seen`, preserving the probed facts.
     pub fn update(&mut self, seen: Self) {
         let probed = std::mem::take(&mut self.probed);
         *self = Self { probed, ..seen };
@@ -121,8 +121,8 @@ impl Facts {
         .map_err(|error| Failure::new(error.to_string()).hint(error.hint()))
     }
 
-    /// Returns the engine's data directory: the reported, the configured or the default one, in
-    /// that order.
+    /// Returns the data directory that the engine reports, falling back to the configured directory
+    /// and then to the default.
     pub fn engine_data(&self) -> String {
         let settings = self.files.texts.daemon_json.as_deref();
         let configured = || settings.and_then(daemon_json::data_root);
@@ -159,7 +159,7 @@ impl Facts {
         self.is_unresponsive() && self.engine.has_timed_out
     }
 
-    /// Returns the command line to `start`, `restart` or show the `status` of the engine service.
+    /// Returns the service manager command for `verb`: `start`, `restart` or `status`.
     pub fn engine_command(&self, verb: &str) -> String {
         match self.system.init {
             Init::OpenRc => format!("rc-service docker {verb}"),
@@ -182,15 +182,15 @@ impl Facts {
         self.swarm.state == SwarmState::Pending && self.node_id().is_some()
     }
 
-    /// Returns whether a manager has no leader: it has just started, an election is in progress, or
-    /// the quorum is lost. Also true if the manager cannot list its swarm.
+    /// Returns whether this manager sees no leader, as happens at startup, during an election and
+    /// after quorum loss. Also returns `true` if the manager cannot list nodes and services.
     pub fn is_without_leader(&self) -> bool {
         let error = self.swarm.error.as_deref().unwrap_or_default();
         let lacks_one = self.swarm.is_manager && error.contains("does not have a leader");
         lacks_one || self.is_rejoining() || self.cannot_list_swarm()
     }
 
-    /// Returns whether a manager reports no error, but failed to list its nodes and services.
+    /// Returns whether a manager failed to list nodes and services, but reports no swarm error.
     pub fn cannot_list_swarm(&self) -> bool {
         self.swarm.error.as_deref() == Some(swarm::SWARM_NOT_LISTED)
     }

@@ -1,4 +1,4 @@
-//! Records of the current run that no observation can show.
+//! State of the current run that cannot be observed on the hosts.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use serde::Serialize;
 /// Records the actions of this run on one host, for later steps.
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct Notes {
-    /// Refers to the MKE images.
+    /// Whether the MKE images were pulled.
     pub images_pulled: bool,
     pub msr_images_pulled: bool,
     /// Whether images were loaded from local archives.
@@ -23,10 +23,10 @@ pub struct Notes {
     /// Whether this run made a change that may affect the health of MKE.
     #[serde(skip)]
     pub mke_disturbed: bool,
-    /// Whether the MKE upgrade of the managers defers the workers.
+    /// Whether the MKE upgrade covers only the managers, deferring the workers.
     #[serde(skip)]
     pub holds_workers: bool,
-    /// The engine settings before this run changed them, if the engine was running with them.
+    /// The previous engine settings, if they were in effect when this run changed them.
     #[serde(skip)]
     pub former_settings: Option<FormerSettings>,
     #[serde(skip)]
@@ -34,14 +34,14 @@ pub struct Notes {
     /// The state of the installation or join of an MSR replica.
     #[serde(skip)]
     pub msr_install: Attempt,
-    /// Whether an unresponsive engine was uninstalled without pruning, so that its containers and
-    /// volumes remain.
+    /// Whether containers and volumes were left behind because an unresponsive engine was
+    /// uninstalled without pruning.
     #[serde(skip)]
     pub has_leftover_objects: bool,
     /// Paths that were kept when the engine's data was removed, because other software owns them.
     #[serde(skip)]
     pub foreign_data: Vec<String>,
-    /// Nodes of the swarm that this run dissolved, if they match no configured host.
+    /// Nodes that belonged to the swarm dissolved by this run, but match no configured host.
     #[serde(skip)]
     pub lost_nodes: Vec<String>,
 }

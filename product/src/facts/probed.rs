@@ -8,8 +8,8 @@ use serde::Serialize;
 use crate::archive::images::ImageFile;
 use crate::facts::Certificate;
 
-/// Facts that the discovery script does not report. Phases probe them before planning, and a
-/// refresh keeps them.
+/// Facts that the discovery script does not report. Phases probe them before planning, and they
+/// are preserved when the other facts are refreshed.
 #[derive(Debug, Clone, Default, PartialEq, Serialize)]
 pub struct Probed {
     /// The error for each unreachable package repository or registry, by URL or name. Only probed
@@ -20,8 +20,8 @@ pub struct Probed {
     /// together with [`newest_engine`](Self::newest_engine).
     #[serde(skip)]
     pub missing_channel: Option<String>,
-    /// The newest engine version in the channel for this host. Only probed for plans, and if the
-    /// engine may be installed or upgraded.
+    /// The newest engine version that the channel offers this host. Only probed for plans, or if
+    /// the engine may be installed or upgraded.
     #[serde(skip)]
     pub newest_engine: Option<String>,
     /// Whether dnf has no usable repository. Only probed if something must be installed.
@@ -37,7 +37,7 @@ pub struct Probed {
     /// on hosts with a replica.
     #[serde(skip)]
     pub msr_members: BTreeMap<String, bool>,
-    /// The certificate that the local replica serves. Only probed if one is configured for MSR.
+    /// The certificate served by the local replica. Only probed if one is configured for MSR.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub msr_certificate: Option<Certificate>,
     /// The MSR database volumes. Only probed on MSR hosts without a replica.

@@ -1,4 +1,4 @@
-//! The facts of MKE, MSR and their installers on one host.
+//! Facts about MKE, MSR and their installers on one host.
 
 use std::collections::BTreeMap;
 
@@ -14,10 +14,10 @@ pub struct MkeOnHost {
     /// The version that the manager agent service deploys. Only set on managers.
     #[serde(skip)]
     pub deployed_version: Option<String>,
-    /// The number of running MKE agents: two during the handover between versions.
+    /// The number of running MKE agents. Two agents run during the handover between versions.
     #[serde(skip)]
     pub agents: usize,
-    /// The names of the MKE containers, and of one Kubernetes container if any exists.
+    /// The names of all MKE containers, plus at most one Kubernetes container.
     pub containers: Vec<String>,
     /// The swarm services whose names start with `ucp-`. Only set on managers.
     pub services: Vec<String>,
@@ -70,8 +70,8 @@ pub struct InstallerContainer {
 }
 
 impl InstallerContainer {
-    /// Returns `unknown` for a missing label, which means that launchpad did not start the
-    /// container.
+    /// Returns the value of a label, or `unknown` if it is missing. Labels are missing if launchpad
+    /// did not start the container.
     pub fn label(&self, name: &str) -> &str {
         self.labels.get(name).map_or("unknown", String::as_str)
     }

@@ -1,4 +1,4 @@
-//! The swarm facts: the membership of the local node, and the nodes that managers list.
+//! Facts about the swarm: the local node's membership, and the node list from the managers.
 
 use std::collections::BTreeMap;
 
@@ -81,5 +81,5 @@ string_enum! {
     Reachability { Unknown = "unknown", Reachable = "reachable", Unreachable = "unreachable" }
 }
 
-/// The error of a manager whose queries for nodes or services failed.
+/// The error recorded for a manager that fails to list nodes or services.
 pub(crate) const SWARM_NOT_LISTED: &str = "cannot list the nodes and services of the swarm";

@@ -1,4 +1,4 @@
-//! The facts of the operating system: hardware, network, packages and files.
+//! Facts about the operating system: hardware, network, packages and files.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,7 +34,7 @@ pub struct System {
     /// The estimated offset of the host's clock from the local clock. Positive if it is ahead.
     #[serde(skip)]
     pub clock_skew_seconds: f64,
-    /// The margin of error of the skew, in both directions. It grows with the round-trip time.
+    /// The margin of error (±) of the clock skew. It grows with the round-trip time.
     #[serde(skip)]
     pub clock_margin_seconds: f64,
     pub init: Init,
@@ -72,7 +72,7 @@ string_enum! {
 pub struct Network {
     pub localhost_resolves: bool,
     pub addresses: Vec<InterfaceAddress>,
-    /// The interface for cluster traffic: configured, or detected by default.
+    /// The interface for cluster traffic. Detected automatically unless configured.
     pub private_interface: Option<String>,
     /// The address that other nodes use to reach this host.
     pub internal_address: String,
@@ -123,7 +123,7 @@ pub struct Files {
     /// The parse error of the ownership record.
     #[serde(skip)]
     pub unreadable_record: Option<String>,
-    /// Files that launchpad may write, and that exist but cannot be read.
+    /// Files that launchpad may need to write, but whose current contents cannot be read.
     #[serde(skip)]
     pub unreadable: Vec<&'static str>,
     /// Whether the engine's unit has drop-ins, which may change its flags.

@@ -1,4 +1,4 @@
-//! Checks of a single host that several commands share. Pure.
+//! Pure per-host checks shared by several commands.
 
 use config::{KubernetesNetwork, Role};
 use configurer::environment::TruncatedLine;
@@ -10,7 +10,7 @@ use crate::facts::{Facts, Init};
 use crate::ports::taken;
 use crate::run::Run;
 
-/// Returns the findings for a host before the port test, each with a machine-readable code.
+/// Runs the checks that precede the port test. Returns each finding with a machine-readable code.
 pub fn troubles(run: &Run, id: HostId, facts: &Facts) -> Vec<(&'static str, Finding)> {
     let found = [
         ("no-root", privilege(id, facts)),
@@ -41,7 +41,7 @@ pub(crate) fn privilege(id: HostId, facts: &Facts) -> Vec<Finding> {
     vec![Finding::error(id, message, hint)]
 }
 
-/// Reports MKE ports that another program uses, on a host without swarm and MKE.
+/// Reports MKE ports that are in use by other programs. Skips hosts that already run swarm or MKE.
 pub(crate) fn ports_in_use(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
     let is_taken_by_us =
         facts.swarm.is_member() || !facts.mke.containers.is_empty() || !facts.installers.is_empty();
@@ -87,8 +87,8 @@ pub(crate) fn pod_interfaces(run: &Run, id: HostId, facts: &Facts) -> Vec<Findin
     )]
 }
 
-/// Minimum memory of a manager and of a worker, in bytes: 8 GB and 4 GB according to the system
-/// requirements of UCP 3.2, minus the memory that such a machine reserves.
+/// Minimum memory in bytes for a manager and a worker. The UCP 3.2 system requirements specify 8 GB
+/// and 4 GB; these values allow for memory reserved by the system.
 const MIN_MEMORY: (u64, u64) = (7_500_000_000, 3_700_000_000);
 
 /// Minimum free disk space of a manager and of a worker, in bytes: 10 GB and 500 MB in `/var`.
@@ -108,7 +108,7 @@ pub(crate) fn system(id: HostId, facts: &Facts) -> Option<Finding> {
     }
 }
 
-/// Reports each file system that is not writable, once.
+/// Reports one finding for each file system that is not writable.
 pub(crate) fn file_systems<'p>(
     id: HostId,
     places: impl IntoIterator<Item = &'p Place>,
@@ -126,8 +126,8 @@ pub(crate) fn package_database(id: HostId, facts: &Facts) -> Option<Finding> {
     Some(Finding::error(id, message, hint))
 }
 
-/// Rejects proxies with OpenRC. launchpad configures them in a systemd drop-in; other init systems
-/// read a file that belongs to the engine package.
+/// Rejects proxy settings on OpenRC hosts. launchpad configures proxies in a systemd drop-in, and
+/// the equivalent file for other init systems is owned by the engine package.
 pub(crate) fn proxies(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
     let is_wanted = proxy::drop_in(&run.environment(id)).is_some();
     (is_wanted && facts.system.init == Init::OpenRc).then(|| {
@@ -211,8 +211,8 @@ pub(crate) fn kubernetes_network(run: &Run, id: HostId, facts: &Facts) -> Option
     ))
 }
 
-/// Reports an unreadable ownership record. Without it, launchpad would treat its own files as the
-/// administrator's.
+/// Reports an unreadable ownership record. Without the record, launchpad cannot distinguish its own
+/// files from the administrator's.
 pub(crate) fn record(id: HostId, facts: &Facts) -> Option<Finding> {
     let why = facts.files.unreadable_record.as_ref()?;
     Some(Finding::error(
@@ -247,7 +247,7 @@ pub(crate) fn resources(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
         ));
     }
     let disk = facts.system.machine.free_disk_bytes;
-    // A file system that is not writable has its own finding.
+    // Unwritable file systems are reported separately.
     let is_reported = facts
         .system
         .places
@@ -272,7 +272,7 @@ pub(crate) fn resources(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
     found
 }
 
-/// Only a warning, because it takes a port test to find out which ports are closed.
+/// Warns about an active firewall. Not an error, since only a port test can detect closed ports.
 pub(crate) fn firewall(id: HostId, facts: &Facts) -> Option<Finding> {
     let firewall = facts.network.firewall?;
     Some(Finding::warning(

@@ -1,4 +1,4 @@
-//! Removes everything else that launchpad owns on a host: environment variables, proxy settings,
+//! Removes launchpad's remaining changes from a host: environment variables, proxy settings,
 //! licenses, the package repository, and the ownership record.
 
 use std::collections::BTreeMap;
@@ -79,7 +79,7 @@ fn decide(facts: &Facts) -> CleanUp {
     files.extend(own_files.proxies.clone());
     files.extend(owned.own_secret_files(&facts.files.secret_hashes));
     files.extend(facts.files.leftovers.iter().cloned());
-    // Any of launchpad's files that remain in the data directory are left for a later apply.
+    // Stop tracking any files that remain in the data directory, leaving them for a later apply.
     owned.files.clear();
     owned.mke_install_flags = None;
     CleanUp {
@@ -116,8 +116,8 @@ impl Phase<MkeDomain> for CleanUpHosts {
         })
     }
 
-    /// No values: the step removes the recorded files, and uninstalling the engine shortens that
-    /// list.
+    /// Returns no values, because the list of files to remove legitimately shrinks when the engine
+    /// is uninstalled.
     fn values(&self, _: &Step<&CleanUp>, _: &Hosts) -> Value {
         Value::Null
     }

@@ -7,7 +7,7 @@ use phase::{Finding, HostId};
 use crate::facts::Facts;
 use crate::run::Hosts;
 
-/// Maximum clock skew between two hosts, in seconds. More skew disrupts certificates and raft.
+/// Maximum clock skew between two hosts, in seconds. A larger skew disrupts certificates and raft.
 const MAX_SKEW: f64 = 5.0;
 
 /// Reports duplicate host names and internal addresses.
@@ -45,7 +45,7 @@ pub(crate) fn duplicates(hosts: &Hosts) -> Vec<Finding> {
     found
 }
 
-/// Reports clock skew between hosts. The local clock serves only as the basis for the measurement.
+/// Reports clock skew between hosts. The local clock is only used as a common baseline.
 pub(crate) fn clocks(hosts: &Hosts) -> Vec<Finding> {
     let facts: Vec<(HostId, &Facts)> = hosts.facts().collect();
     let skews: Vec<f64> = facts
@@ -96,7 +96,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_reference_clock_follows_the_majority_then_the_local_clock() {
+    fn reference_clock_is_the_majority_with_ties_broken_by_local_time() {
         for (skews, right) in [
             (&[0.0, 90.0][..], 0.0),
             (&[90.0, 0.1], 0.1),

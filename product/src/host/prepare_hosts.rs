@@ -93,7 +93,7 @@ fn decide(run: &Run, id: HostId, facts: &Facts) -> Prepare {
         _ => false,
     };
     let packages = match (&facts.engine.state, &platform) {
-        // A bundle installs all packages together with the engine.
+        // With a bundle, the prerequisites are installed together with the engine.
         (EngineState::Absent, Some(platform)) if run.inputs.bundle.is_none() => {
             let missing =
                 platform.missing_packages(Needed::ForRepository, &facts.packages.installed);
@@ -185,7 +185,7 @@ impl Phase<MkeDomain> for PrepareHosts {
     }
 }
 
-/// The ownership record is written first, before the changes that it describes.
+/// Returns the step's actions. The ownership record is written before the changes it describes.
 fn actions(facts: &Facts, change: &Prepare) -> Result<Vec<Action>, Failure> {
     let platform = facts.platform()?;
     let mut actions = Vec::new();

@@ -12,8 +12,8 @@ use crate::run::failure::explain;
 /// Timeout for a reboot. The host installs a Windows feature while it boots.
 const REBOOT_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 
-/// Reboots a host unless it is already rebooting, and waits until it is up again. Fails for the
-/// host that runs launchpad.
+/// Reboots a host unless it is already rebooting, and waits for it to come back up. Refuses to
+/// reboot the machine on which launchpad is running.
 pub(crate) async fn reboot(
     cx: &Context<MkeDomain>,
     id: HostId,

@@ -111,7 +111,7 @@ impl Phase<MkeDomain> for RunHooks {
         let commands = self.commands(cx.run.host_config(id));
         for (index, text) in commands.iter().enumerate() {
             let number = index + 1;
-            // Pass the variables explicitly: this login may predate the change to /etc/environment.
+            // Pass the variables explicitly: the session may predate changes to /etc/environment.
             let environment = cx.run.environment(id).into_iter();
             let command = environment
                 .fold(

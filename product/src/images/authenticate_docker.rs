@@ -1,7 +1,7 @@
 //! Logs in to registries on the hosts that pull images.
 //!
-//! The login is private to this run and is removed at its end. The administrator's login is not
-//! changed.
+//! The credentials are private to this run and are removed when it ends. The administrator's own
+//! registry logins are not affected.
 
 use std::fmt;
 
@@ -68,7 +68,7 @@ impl Phase<MkeDomain> for AuthenticateDocker {
         })
     }
 
-    /// Recorded before the first login, so that cleanup removes the login even after a failure.
+    /// Records the login in advance, so that cleanup removes it even if the step fails.
     fn predict(&self, step: &Step<&LogIn>, hosts: &mut Hosts) {
         hosts[step.host].notes.logged_in = true;
     }
@@ -91,7 +91,7 @@ impl Phase<MkeDomain> for AuthenticateDocker {
     }
 }
 
-/// Logs a host in to registries for the duration of one run.
+/// Logs in to registries on a host for the duration of the run.
 pub(crate) async fn log_in(
     host: &Host,
     platform: &dyn Platform,

@@ -18,8 +18,8 @@ use crate::facts::Facts;
 use crate::run::cluster::Mke;
 use crate::run::{Hosts, Run};
 
-/// Returns the MKE images that a host needs. A Linux worker runs only a few: with the vendor's
-/// repositories, it gets only the images that it already has in another release.
+/// Returns the MKE images that a host needs. Linux workers run only a few of them, so with the
+/// vendor's repositories they pull only new versions of the images they already have.
 pub fn needed<'i>(run: &Run, id: HostId, facts: &Facts, images: &'i [String]) -> Vec<&'i str> {
     let repository = |image: &str| image.rsplit_once(':').map(|(name, _)| name.to_owned());
     let known: BTreeSet<_> = facts
@@ -35,7 +35,7 @@ pub fn needed<'i>(run: &Run, id: HostId, facts: &Facts, images: &'i [String]) ->
         .collect()
 }
 
-/// Returns whether a host must pull the MKE images before an install, an upgrade or its join.
+/// Returns whether a host must pull the MKE images before it installs, upgrades or joins MKE.
 pub fn needs_images(hosts: &Hosts, id: HostId) -> bool {
     let (run, cluster, host) = (&hosts.run, &hosts.cluster, &hosts[id]);
     let is_due = match &cluster.mke {
@@ -48,19 +48,19 @@ pub fn needs_images(hosts: &Hosts, id: HostId) -> bool {
     !host.notes.images_pulled && (is_upgraded || run.needs_pulled_images(id, &host.facts)) && is_due
 }
 
-/// Returns whether a host will run a release of MKE or MSR that it does not run now.
+/// Returns whether MKE or MSR will be installed or upgraded on a host.
 pub fn needs_new_images(run: &Run, id: HostId, facts: &Facts) -> bool {
     !facts.swarm.is_member() || run.has_other_release(facts) || needs_msr_images(run, id, facts)
 }
 
-/// Returns whether a host will run a version of MSR that it does not run now.
+/// Returns whether MSR will be installed or upgraded on a host.
 pub fn needs_msr_images(run: &Run, id: HostId, facts: &Facts) -> bool {
     let is_msr_host = run.role(id) == Role::Msr && run.msr().is_some();
     is_msr_host && (!facts.has_replica() || run.is_msr_outdated(facts.msr.as_ref()))
 }
 
-/// Returns whether a host has the images of the configured release, or will get them from this
-/// machine, and so needs no registry. Only the agent image is checked.
+/// Returns whether the configured release's images are available without a registry, either on the
+/// host or in a local archive. Only the agent image is checked.
 pub fn has_release(run: &Run, facts: &Facts) -> bool {
     let system = if facts.is_windows() { "-win" } else { "" };
     let agent = format!("/ucp-agent{system}:{}", run.config.mke.version);
@@ -117,7 +117,7 @@ pub fn in_repository(repository: &str, image: &str) -> String {
     format!("{repository}/{name}")
 }
 
-/// Returns the name that MKE expects for a listed image. Before 3.3.2, some are in `docker/`.
+/// Returns the name MKE expects for an image. Before MKE 3.3.2, some images are under `docker/`.
 pub fn vendor_name(listed: &str) -> String {
     let name = listed.rsplit('/').next().unwrap_or(listed);
     match listed

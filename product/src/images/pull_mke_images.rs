@@ -13,7 +13,7 @@ use crate::run::failure::explain;
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
 use crate::tool::MKE;
 
-/// Timeout for pulling all images of one host.
+/// Timeout for one host to pull all of its images.
 const PULL_TIMEOUT: Duration = Duration::from_secs(2 * 60 * 60);
 
 pub struct PullMkeImages;

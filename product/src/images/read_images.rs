@@ -1,4 +1,4 @@
-//! Lists the images that a host already has, and the local archives that it can receive.
+//! Lists the images already on a host, and the local archives available for upload to that host.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

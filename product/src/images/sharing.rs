@@ -4,9 +4,9 @@
 //! source for the others. Each copy uses one connection between two hosts, with a temporary server
 //! and one-time keys that are removed afterwards.
 //!
-//! | module | holds |
+//! | module | purpose |
 //! |---|---|
-//! | `turns` | pure scheduling: the source of each host, and which hosts wait |
+//! | `turns` | pure scheduling: assigns each host a source, or makes it wait |
 //! | `copy` | copies the images of an archive from one host to another |
 
 mod copy;
@@ -79,7 +79,7 @@ impl Sharing {
         }
     }
 
-    /// Stops using a host as a source, and waits for its copies to end: the swarm needs the ports.
+    /// Retires a host as a source and waits for its transfers, freeing the ports for the swarm.
     pub(crate) async fn leave(&self, host: HostId) {
         loop {
             let changed = self.changed.notified();
@@ -108,8 +108,8 @@ impl Sharing {
     }
 }
 
-/// A host's turn to get an archive. Dropping it before the archive is loaded records a failure and
-/// lets the next host proceed.
+/// A host's turn to receive an archive. Dropping this guard before the archive is loaded records a
+/// failure and lets the next host proceed.
 pub(crate) struct Turn<'s> {
     sharing: &'s Sharing,
     host: HostId,
@@ -134,7 +134,7 @@ impl Drop for Turn<'_> {
     }
 }
 
-/// Returns whether hosts can copy the images of an archive. Copies request images by name.
+/// Returns whether an archive can be copied between hosts, which requires all images to be named.
 pub(crate) fn is_shareable(file: &ImageFile) -> bool {
     let mut images = file.images.iter();
     images.all(|image| !image.names.is_empty() && image.names.iter().all(|name| is_plain(name)))

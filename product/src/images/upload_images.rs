@@ -94,7 +94,7 @@ impl Phase<MkeDomain> for UploadImages {
     }
 
     fn scope(&self, _: &Run, _: &Cluster) -> Scope {
-        // Uploads enforce their own concurrency limit, so that hosts that copy do not count.
+        // Uploads have their own concurrency limit, which excludes host-to-host copies.
         Scope::EachHost(Rollout::default())
     }
 

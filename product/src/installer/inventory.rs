@@ -1,4 +1,4 @@
-//! Lists a product's objects on a host, so that a cleanup removes only those of a failed step.
+//! Lists a product's Docker objects, so that cleanup removes only those created by a failed step.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -12,13 +12,13 @@ use crate::run::retry::run_with_retry;
 
 const LIST: &str = include_str!("scripts/list_objects.sh");
 
-/// Removal is retried until this timeout, because agents may create containers while they stop.
+/// Timeout for removal, which is retried because agents may create containers while shutting down.
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// The object kinds in removal order: each kind may use or recreate the later ones.
+/// Object kinds in removal order. An object may use or recreate objects of the kinds after it.
 const KINDS: [&str; 5] = ["service", "container", "volume", "config", "secret"];
 
-/// A product whose objects are listed. Its hosts run Linux.
+/// A product whose objects can be listed. Only Linux hosts are supported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Product {
     Mke,

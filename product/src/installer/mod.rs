@@ -1,8 +1,8 @@
-//! Runs vendor installers in detached containers, follows their logs, and rejoins them.
+//! Runs vendor installers in detached containers, follows their logs, and reattaches to them.
 //!
-//! A long operation runs in a container without `--rm`. Its labels hold the operation and a hash of
-//! the request. The container is removed after its log and exit status are read: by this run, or by
-//! the next run after a lost connection. The code is the same for all installers.
+//! A long operation runs in a container without `--rm`, labelled with the operation and a hash of
+//! the request. The container is removed once its log and exit status have been read. If the
+//! connection is lost, the next run does this instead. All installers share this code.
 
 pub(crate) mod inventory;
 pub mod log;
@@ -40,10 +40,10 @@ const STATUS: &str = include_str!("status.sh");
 /// `docker run`. Exits with 44 if the image is missing, because a read-only query must not pull it.
 const ASK: &str = include_str!("ask.sh");
 
-/// Starts an operation on a host, or joins it if it is already running, and waits for it to finish.
+/// Starts an operation on a host, or reattaches if it is already running, and waits for its result.
 ///
 /// The first Ctrl-C leaves the container running, because the installer would otherwise roll back.
-/// The next run rejoins it.
+/// The next run reattaches to the container.
 ///
 /// Fails on a non-zero exit status, a fatal log line or a timeout, and if a different operation is
 /// running.
@@ -295,8 +295,8 @@ async fn read_status(
     }
 }
 
-/// Removes the container. Retries after a lost connection or an engine restart, because the exit
-/// status may exist only in this run by then.
+/// Removes the container, retrying after a lost connection or an engine restart. Giving up could
+/// lose the exit status, because the container may already be gone.
 async fn remove(cx: &Context<MkeDomain>, host: HostId, tool: &Tool) -> Result<(), Failure> {
     let command = Command::change("docker")
         .args(["rm", "--force", tool.container])

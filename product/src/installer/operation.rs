@@ -1,4 +1,4 @@
-//! Describes an installer operation, and compares it with an existing container. Pure.
+//! Describes an installer operation, and compares it with an existing container. Performs no I/O.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,9 +14,9 @@ use crate::tool::{LABEL_OPERATION, LABEL_REQUEST, LABEL_VERSION, Tool};
 /// Allows an upgrade without a recent backup.
 pub const FORCE_BACKUP: &str = "--force-recent-backup";
 
-/// Starts the container. $1 is the flags as shell text. The rest precede the flags: the options of
-/// `docker run`, the image and the operation. The container's environment is read from stdin, so it
-/// does not appear in the environment or arguments of any host process.
+/// Starts the container. $1 holds the flags as shell text; the other arguments (`docker run`
+/// options, image and operation) are placed before the flags. The container's environment is read
+/// from stdin, so it does not appear in the environment or arguments of any host process.
 const START: &str = include_str!("start.sh");
 
 #[derive(Debug, Clone)]
@@ -24,7 +24,7 @@ pub struct Operation {
     pub tool: &'static Tool,
     /// `install`, `upgrade`, `uninstall-ucp`.
     pub name: &'static str,
-    /// Includes the tag.
+    /// The image reference, including the tag.
     pub image: String,
     /// The value of the version label.
     pub version: String,
@@ -35,12 +35,12 @@ pub struct Operation {
     pub deadline: Duration,
 }
 
-/// A secret, and the method that passes it to the installer.
+/// A secret, and how it is passed to the installer.
 #[derive(Debug, Clone)]
 pub enum Secret {
     /// A single-line environment variable of the container.
     Variable(&'static str, SecretString),
-    /// A multi-line variable, such as a key. It is briefly in the environment of the docker CLI,
+    /// A multi-line variable, such as a key. It is briefly present in the docker CLI's environment,
     /// which only root can read.
     Text(&'static str, SecretString),
 }
@@ -61,7 +61,7 @@ const VARIABLES: [(&str, &str); 3] = [
     ("--unlock-key", "UNLOCK_KEY"),
 ];
 
-/// Moves secrets from the MKE installer's flags into variables, if their values are literal.
+/// Converts the MKE installer's secret flags to environment variables if their values are literals.
 pub fn take_secrets(flags: &mut Flags) -> Vec<Secret> {
     let taken = VARIABLES.iter().filter_map(|(flag, variable)| {
         let value = flags.take_secret(flag)?;
@@ -103,7 +103,7 @@ impl Operation {
         }
     }
 
-    /// Returns the container as discovery would report it after the start.
+    /// Returns the container as discovery would report it once it has started.
     pub(super) fn started(&self) -> InstallerContainer {
         InstallerContainer {
             id: String::new(),
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn joins_only_the_same_operation() {
+    fn reattaches_only_to_the_same_operation() {
         let ours = operation(&["--san=a"]);
         let other = operation(&["--san=b"]);
 

@@ -21,8 +21,8 @@ use crate::run::{Cluster, Hosts, MkeDomain, Run};
 /// firewall.
 const RETEST_PERIOD: Duration = Duration::from_secs(30);
 
-/// Timeout for all retests. It is long enough for the last test to finish, because an aborted test
-/// keeps its ports open for a few seconds, and the next run would find them in use.
+/// Timeout for all retests, long enough for the last test to finish. An aborted test would keep its
+/// ports open for a few seconds, and the next run would find them in use.
 const RETEST_TIMEOUT: Duration = Duration::from_secs(300);
 
 pub struct CheckPorts;
@@ -32,7 +32,7 @@ pub struct TestPorts {
     /// The hosts whose ports are tested.
     #[serde(skip)]
     hosts: BTreeSet<HostId>,
-    /// The number of those hosts.
+    /// The number of hosts tested.
     pub tested: usize,
 }
 
@@ -128,7 +128,7 @@ impl Phase<MkeDomain> for CheckPorts {
     }
 }
 
-/// Returns all hosts as participants. Hosts that are not in `tested` only dial.
+/// Returns all hosts as participants. Hosts outside `tested` dial others, but are not tested.
 fn parties(
     cx: &Context<MkeDomain>,
     hosts: &Hosts,

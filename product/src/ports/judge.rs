@@ -1,4 +1,4 @@
-//! Derives the closed ports and the hints for opening them from the test results. Pure.
+//! Pure functions that turn test results into a list of closed ports, with hints for opening them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +9,7 @@ use crate::ports::Peer;
 use crate::ports::routes::Route;
 use crate::ports::session::HostReport;
 
-/// Messages list up to this many hosts by name, and only the number of hosts above that.
+/// Maximum number of hosts that a message lists by name. Larger groups are shown as a count.
 const MAX_NAMED_HOSTS: usize = 3;
 
 /// Ports of a host that other hosts cannot reach.
@@ -78,8 +78,8 @@ pub(super) fn judge(
     tested
 }
 
-/// Returns `None` if the result is unknown, `Some(None)` if the port is open, and otherwise how it
-/// is blocked.
+/// Returns `None` if the result is unknown, `Some(None)` if the port is open, and
+/// `Some(Some(reason))` if it is blocked.
 #[expect(clippy::option_option, reason = "three answers, each used once")]
 fn blocked(
     peers: &[Peer],
@@ -107,7 +107,7 @@ fn blocked(
             match from.rejected.get(&place) {
                 None if from.failure.is_some() => None,
                 None => Some(Some(Blocked::Dropped)),
-                // Without a test listener, the host itself refuses, so the route is open.
+                // With no test listener, a refusal comes from the host, so the port is reachable.
                 Some(why) if why == "Connection refused" && !is_ours => Some(None),
                 Some(why) => Some(Some(Blocked::Rejected(why.clone()))),
             }
@@ -125,7 +125,7 @@ fn closed(
     let mut groups: BTreeMap<(&Blocked, Option<&BTreeSet<usize>>), Vec<Port>> = BTreeMap::new();
     for (port, dialled) in ports {
         if let Some(blocked) = &dialled.blocked {
-            // Callers differ by port. Ports that are closed to all callers share a group.
+            // Ports have different callers, so group all ports that no caller could reach.
             let some = (dialled.closed_to != dialled.by).then_some(&dialled.closed_to);
             groups.entry((blocked, some)).or_default().push(*port);
         }
@@ -165,7 +165,7 @@ fn firewall_hint(firewall: Option<Firewall>, ports: &[Port]) -> String {
     }
 }
 
-/// Lists a few hosts by name, or counts many hosts by role.
+/// Describes hosts by name or, if there are many, as a count per role.
 fn describe_hosts(
     peers: &[Peer],
     places: &BTreeSet<usize>,
@@ -236,7 +236,7 @@ mod tests {
         (0..count).map(peer).collect()
     }
 
-    /// All hosts dial the last host, which listens but receives nothing.
+    /// Builds a scenario in which all hosts dial the last host, but no traffic arrives.
     fn silence(count: usize) -> (Vec<Peer>, Vec<Route>, Vec<HostReport>) {
         let (peers, to) = (peers(count), count - 1);
         let ports = vec![(TCP, true), (UDP, true)];
@@ -264,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn ports_dropped_for_all_hosts_are_one_finding() {
+    fn ports_blocked_for_all_hosts_are_grouped_into_one_finding() {
         let (peers, routes, reports) = silence(7);
 
         assert_eq!(
@@ -287,7 +287,7 @@ mod tests {
     }
 
     #[test]
-    fn a_refused_connection_means_closed_only_if_the_host_listens() {
+    fn refused_port_counts_as_closed_only_if_a_listener_was_started() {
         let (peers, routes, mut reports) = silence(2);
         reports[1].received.insert((4789, 0));
         let place = ("10.0.0.1".to_owned(), 2377);

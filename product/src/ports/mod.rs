@@ -22,7 +22,7 @@ pub use crate::ports::judge::{Closed, Untested};
 use crate::ports::routes::routes;
 use crate::run::Run;
 
-/// Hosts end a test on their own after this timeout, even if launchpad has disconnected.
+/// Hosts stop the test automatically after this timeout, even if launchpad has disconnected.
 const SESSION_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// The hosts that listen on a port.
@@ -47,7 +47,7 @@ enum For {
     Kubernetes,
     /// The pod network, if MKE manages it.
     PodNetwork,
-    /// Features that the cluster works without, such as metrics.
+    /// Non-essential features, such as metrics.
     Optional,
 }
 
@@ -86,7 +86,7 @@ struct Need {
     port: Port,
     on: On,
     by: By,
-    /// Whether the cluster cannot work without the port.
+    /// Whether the port is essential to the cluster.
     is_required: bool,
 }
 
@@ -127,7 +127,7 @@ pub(crate) fn taken(config: &Config, role: Role) -> Vec<u16> {
     tcp.map(|need| need.port.number).collect()
 }
 
-/// Ports that the cluster already requires to be open. Ports that all hosts dial come first.
+/// Ports that must be open for the cluster anyway. Those reachable from all hosts come first.
 const BETWEEN_HOSTS: [u16; 13] = [
     7946, 12376, 12379, 12380, 12381, 12382, 12383, 12384, 12385, 12386, 12387, 12388, 2377,
 ];
@@ -143,7 +143,7 @@ pub(crate) fn free_between_hosts(run: &Run, id: HostId, facts: &Facts) -> Vec<u1
     BETWEEN_HOSTS.into_iter().filter(is_free).collect()
 }
 
-/// The facts of a host that the port test needs.
+/// The host facts that the port test needs.
 #[derive(Debug, Clone)]
 struct Peer {
     id: HostId,

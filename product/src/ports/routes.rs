@@ -1,4 +1,4 @@
-//! Selects the pairs of hosts to test, and the ports for each pair. Pure.
+//! Pure functions that select the pairs of hosts to test, and the ports for each pair.
 
 use configurer::ports::Port;
 
@@ -16,8 +16,8 @@ pub(super) struct Route {
     pub(super) ports: Vec<(Port, bool)>,
 }
 
-/// Each host is dialled by all managers, and by workers that are far apart in the configuration,
-/// because adjacent hosts often share a rack.
+/// Returns the routes to test. Each host is dialled by all managers and by a sample of workers,
+/// spread across the configuration because adjacent hosts often share a rack.
 pub(super) fn routes(peers: &[Peer], needs: &[Need]) -> Vec<Route> {
     let places = |is_manager: bool| {
         let of_role = peers.iter().enumerate();
@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn a_joining_host_is_dialled_and_dials_the_managers() {
+    fn tests_routes_to_a_joining_host_and_from_it_to_the_managers() {
         let gossip = [need(Port::tcp(7946), On::All, By::All)];
         let mut peers = cluster(2, 9);
         peers[..10]

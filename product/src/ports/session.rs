@@ -22,7 +22,7 @@ use crate::run::failure::explain_briefly;
 const CONCURRENCY: usize = 64;
 /// Timeout for a host to become root and start listening.
 const START_TIMEOUT: Duration = Duration::from_secs(30);
-/// Timeout for dialling if all peers respond.
+/// Base timeout for dialling, sufficient if all peers respond.
 const DIAL_TIMEOUT: Duration = Duration::from_secs(30);
 /// Additional timeout for every 64 peers, in case they do not respond.
 const BATCH_TIMEOUT: Duration = Duration::from_secs(6);
@@ -30,7 +30,7 @@ const BATCH_TIMEOUT: Duration = Duration::from_secs(6);
 const DATAGRAM_TIMEOUT: Duration = Duration::from_secs(3);
 /// Timeout for a host to close its ports.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(15);
-/// Maximum output of a host in bytes: enough for two lines per port for a thousand hosts.
+/// Maximum output per host in bytes. Allows two lines per port in a cluster of a thousand hosts.
 const MAX_OUTPUT_BYTES: u64 = 16 << 20;
 
 /// The results that one host reported.
@@ -124,8 +124,8 @@ where
     done
 }
 
-/// Returns the ports that are free for a test listener. Discovery does not list UDP ports, so the
-/// host reports conflicts on those when it tries to listen.
+/// Returns the ports that are free for a test listener. Discovery does not list UDP ports, so UDP
+/// conflicts are only detected when the host tries to listen.
 fn free(wanted: &BTreeSet<Port>, peer: &Peer) -> BTreeSet<Port> {
     let is_free = |port: &&Port| match port.protocol {
         Protocol::Tcp => !peer.in_use.contains(&port.number),
@@ -183,8 +183,8 @@ impl Session {
             stderr: stderr.take(MAX_OUTPUT_BYTES),
             ending,
         });
-        // TCP first: a conflict reveals a concurrent test. Linux would allow binding its UDP ports
-        // again, which would steal its datagrams.
+        // Bind TCP first, so that a concurrent test is detected as a conflict. Linux would let us
+        // bind the same UDP ports, and we would steal the other test's datagrams.
         for protocol in [Protocol::Tcp, Protocol::Udp] {
             let of_it = ports.iter().filter(|port| port.protocol == protocol);
             let numbers: Vec<u16> = of_it.map(|port| port.number).collect();
@@ -247,7 +247,7 @@ impl Session {
     }
 
     /// Waits until the host reports the datagrams of all incoming routes, or the timeout expires.
-    /// The listener starts a program on the first datagram, so closing early would lose them all.
+    /// The listener only spawns its reader on the first datagram, so closing early loses all data.
     async fn receive(&mut self, incoming: Vec<&Route>, peers: &[Peer]) {
         let deadline = Instant::now() + DATAGRAM_TIMEOUT;
         for route in incoming {

@@ -1,15 +1,15 @@
-//! Storage for caches that live as long as a run. Higher-level modules define their types.
+//! Storage for per-run caches, whose types are defined by higher-level modules.
 
 use std::any::{Any, TypeId};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// The mutable state of a run, by type. Each module keeps its type private for exclusive access.
+/// Mutable per-run state, keyed by type. A module gets exclusive access by using a private type.
 #[derive(Default)]
 pub(super) struct Caches(Mutex<BTreeMap<TypeId, Arc<dyn Any + Send + Sync>>>);
 
 impl Caches {
-    /// Returns the only value of type `T`, and creates it on first use.
+    /// Returns the shared instance of `T`, creating it on first use.
     pub(super) fn get<T: Default + Send + Sync + 'static>(&self) -> Arc<T> {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let found = all.get(&TypeId::of::<T>()).cloned();

@@ -1,4 +1,4 @@
-//! The facts of the cluster as a whole, derived from those of its hosts.
+//! Cluster-wide facts, derived from the facts of all hosts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -11,7 +11,7 @@ use crate::facts::{EngineState, Facts, Node, Notes, SwarmState};
 use crate::run::Run;
 use crate::tool::{LABEL_OPERATION, LABEL_VERSION, MKE, UPGRADE_OPERATION};
 
-/// A phase sees only the hosts in its scope, so it reads facts that depend on all hosts from here.
+/// Facts that depend on all hosts. Phases need these because they see only the hosts in scope.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Cluster {
     /// The manager that runs cluster-wide commands: the raft leader, or the first configured
@@ -23,7 +23,7 @@ pub struct Cluster {
     /// The nodes that the leader lists, by node id.
     pub nodes: BTreeMap<String, Node>,
     pub mke: Mke,
-    /// The version that an installer from an earlier run is installing.
+    /// The version being installed, if an installer from an earlier run is still present.
     pub install_under_way: Option<String>,
     /// Whether a manager has an upgrade container from an earlier run.
     pub has_upgrade_under_way: bool,
@@ -37,12 +37,12 @@ pub struct Cluster {
     /// The internal addresses of all hosts.
     #[serde(skip)]
     pub addresses: Vec<IpAddr>,
-    /// Whether the MKE upgrade of the managers defers the workers.
+    /// Whether the MKE upgrade covers only the managers, deferring the workers.
     pub holds_workers: bool,
     /// Hosts that have an MSR replica, but are configured as workers.
     #[serde(skip)]
     pub workers_with_replica: BTreeSet<HostId>,
-    /// The hosts that collect packages for a bundle: one per system.
+    /// The hosts that collect packages for a bundle: one per operating system and architecture.
     #[serde(skip)]
     pub collectors: BTreeSet<HostId>,
     /// Whether this run made a change that may affect the health of MKE.
@@ -57,9 +57,9 @@ pub enum Mke {
     Absent,
     /// The managers do not respond, or have no leader.
     Unknown,
-    /// An unfinished installation has left some components.
+    /// An unfinished installation left some components behind.
     Partial,
-    /// Contains the version.
+    /// MKE is installed at the given version.
     Installed(String),
 }
 
@@ -83,7 +83,7 @@ impl Cluster {
     }
 }
 
-/// Derives the facts of the cluster from those of its hosts.
+/// Derives the cluster-wide facts from the host facts.
 pub fn summarise<D>(run: &Run, hosts: &States<D>) -> Cluster
 where
     D: Domain<Facts = Facts, Notes = Notes>,
@@ -178,9 +178,9 @@ fn listed(
     found.cloned().unwrap_or_default()
 }
 
-/// MKE is installed if a manager runs the proxy, and the swarm has the agent service that maintains
-/// it. If an engine does not respond, the state is [`Mke::Unknown`], unless another manager
-/// confirms the installation.
+/// Returns the installation state. MKE counts as installed if a manager runs the proxy and the
+/// swarm has the agent service that maintains the proxy. If an engine does not respond, the state
+/// is [`Mke::Unknown`] unless another manager confirms the installation.
 fn mke_state<'a>(mut managers: impl Iterator<Item = &'a Facts> + Clone) -> Mke {
     let has_agent = managers.clone().any(|facts| !facts.mke.services.is_empty());
     // Managers are upgraded one at a time, so the cluster's version is the lowest one.

@@ -39,7 +39,7 @@ pub struct HostAccess<'a> {
 }
 
 impl Connecting {
-    /// Uses the defaults: no secrets to redact, no dry run and no prompts.
+    /// Creates default settings: no secrets to redact, no dry run and no prompts.
     pub fn new(connector: Arc<dyn Connector>, emitter: Emitter) -> Self {
         Self {
             connector,
@@ -52,7 +52,7 @@ impl Connecting {
         }
     }
 
-    /// Connects to a configured host. Retries until an error is permanent or the deadline expires.
+    /// Connects to a configured host, retrying transient errors until the deadline expires.
     pub async fn open(
         &self,
         id: HostId,

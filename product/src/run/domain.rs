@@ -1,4 +1,4 @@
-//! The types that represent the product in the phase manager.
+//! The product-specific types that the phase manager is instantiated with.
 
 /// The product: MCR, MKE and MSR.
 pub struct MkeDomain;
@@ -15,6 +15,6 @@ pub enum Aspect {
     Membership,
     /// All facts, and the health of the MSR replicas as reported by the local replica.
     Health,
-    /// Facts that the step reads itself, because it polls them.
+    /// Facts that the step polls and updates itself, so no refresh is needed.
     Reported,
 }

@@ -1,4 +1,4 @@
-//! The options of a run that do not come from the configuration.
+//! Run options that do not come from the configuration file.
 
 use std::collections::BTreeSet;
 use std::fmt;

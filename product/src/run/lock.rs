@@ -27,13 +27,13 @@ const ACQUIRE: &str = include_str!("scripts/acquire_lock.sh");
 /// Sends a heartbeat. Argument: the run id. Prints `kept` or `lost`.
 const RENEW: &str = include_str!("scripts/renew_lock.sh");
 
-/// Timeout for one manager to renew the lock, including a reconnect. After a timeout, the other
-/// managers decide the result, and the next heartbeat retries.
+/// Timeout for one manager to renew the lock, including a reconnect. If it expires, the result
+/// depends on the other managers, and the next heartbeat tries again.
 const RENEW_TIMEOUT: Duration = Duration::from_secs(12);
 
 const FAILED: &str = "the run lock cannot be renewed";
 
-/// Argument: the run id.
+/// Releases the lock. Argument: the run id.
 const RELEASE: &str = include_str!("scripts/release_lock.sh");
 
 /// Stores the lock of one run on the discovered managers.
@@ -44,7 +44,7 @@ pub struct HostLocks {
 }
 
 impl HostLocks {
-    /// Does not acquire the lock yet.
+    /// Creates the lock store without acquiring the lock.
     pub fn new(run: Arc<Run>) -> Self {
         Self {
             run,
@@ -59,12 +59,12 @@ impl HostLocks {
             .clone()
     }
 
-    /// Returns the managers to lock, each with the last run id that discovery found on it. If any
-    /// manager is in a swarm, these are all connected managers. Otherwise, they are the first
-    /// manager and any manager with an existing lock.
+    /// Returns the managers to lock, each with the last run id that discovery found there. If a
+    /// swarm exists, all connected managers are locked. Otherwise, only the first manager and any
+    /// manager with an existing lock are.
     ///
-    /// The first manager is always included, so that runs that start before and after the creation
-    /// of the swarm exclude each other.
+    /// The first manager is always included, so that a run started before the swarm was created
+    /// still excludes a run started afterwards.
     fn holders(&self) -> Vec<(LinuxHost, Option<String>)> {
         let observed = self.run.cache::<Observed>();
         let seen = observed.0.lock().unwrap_or_else(PoisonError::into_inner);

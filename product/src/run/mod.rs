@@ -39,7 +39,7 @@ pub struct Run {
     pub inputs: RunInputs,
     pub clock: Clock,
     names: Vec<String>,
-    /// In configuration order. Each cell is set when its host connects.
+    /// Host handles in configuration order. Each cell is set when its host connects.
     hosts: Vec<OnceCell<Host>>,
     caches: Caches,
     /// The vendor installer for Windows hosts, without its content.
@@ -47,7 +47,7 @@ pub struct Run {
 }
 
 impl Run {
-    /// Does not connect to any host.
+    /// Creates a run without connecting to any host.
     pub fn new(config: Config, run_id: String, inputs: RunInputs, clock: Clock) -> Self {
         let hosts = config.hosts.iter().map(|_| OnceCell::new()).collect();
         let names = config.host_names();
@@ -139,7 +139,7 @@ impl Run {
         self.role(id) == Role::Manager
     }
 
-    /// Stores the handle of a connected host. A second handle for the same host is dropped.
+    /// Stores the handle of a connected host. Does nothing if the host already has a handle.
     pub fn connected(&self, id: HostId, host: Host) {
         drop(self.hosts[id.0].set(host));
     }

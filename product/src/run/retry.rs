@@ -24,7 +24,7 @@ const TEMPORARY: &[&str] = &[
 ];
 
 /// Retries an idempotent operation for up to a minute if managers are busy, an engine restarts, or
-/// the connection is lost. Retry events are attributed to `host`. Returns the last error.
+/// the connection is lost. Retry events are attributed to `host`. Fails with the last error.
 pub(crate) async fn retry<T, F>(
     cx: &Context<impl Domain>,
     host: HostId,

@@ -68,8 +68,8 @@ impl Run {
     /// Returns whether launchpad pulls the MKE images on a host.
     ///
     /// With the vendor's repositories, MKE pulls the images itself when a worker joins. Images from
-    /// a custom repository must already exist under the names that MKE expects. An upgrade always
-    /// needs them in advance, because MKE would pull them only after the worker is drained.
+    /// a custom repository must already exist under the names that MKE expects. Upgrades always
+    /// pull in advance, because MKE would only start pulling after the worker is drained.
     pub fn needs_pulled_images(&self, id: HostId, facts: &Facts) -> bool {
         match self.role(id) {
             Role::Manager => true,
@@ -165,8 +165,8 @@ impl Run {
             .unwrap_or(configurer::paths::LINUX.data_root)
     }
 
-    /// Returns the maximum number of unavailable workers. The default is 10% of the workers, but at
-    /// most five, a loss that a cluster should tolerate.
+    /// Returns the maximum number of unavailable workers. Defaults to 10% of the workers, capped at
+    /// five; a cluster should tolerate losing that many.
     pub fn window(&self) -> Bound {
         let configured = self.config.update.max_unavailable;
         let configured = configured.map(|share| match share {

@@ -56,7 +56,7 @@ impl UploadProgress {
         }
     }
 
-    /// Subtracts bytes that the host received from another source from the total.
+    /// Reduces the total by `bytes`, which the host received from another source.
     pub(crate) fn spare(&self, bytes: u64) {
         self.total.fetch_sub(bytes, Ordering::Relaxed);
     }

@@ -23,7 +23,7 @@ struct Careless {
     target: Target,
     changes: Option<Aspect>,
     predict: fn(&mut Facts),
-    /// If set, the values of the step differ each time it is planned.
+    /// If set, the step has different values each time it is planned.
     plans: Option<AtomicUsize>,
 }
 
@@ -115,7 +115,7 @@ async fn stopped(cluster: &Cluster, phase: Careless, reason: &str) -> usize {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_second_swarm_is_refused_in_the_plan() {
+async fn rejects_a_plan_that_would_create_a_second_swarm() {
     let cluster = installed(&["manager"]).await;
     let phase = Careless {
         disruption: Disruption::Live,
@@ -147,7 +147,7 @@ async fn refuses_to_stop_two_of_three_managers() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_running_installer_does_not_exempt_other_steps() {
+async fn quorum_check_still_applies_while_an_installer_is_running() {
     let cluster = installed(&["manager"; 3]).await;
     let installer = "docker run -d --name ucp nginx";
     for (host, script) in [(1, installer), (2, STOP)] {
@@ -173,7 +173,7 @@ async fn refuses_to_stop_two_of_three_replicas() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn data_is_removed_only_by_a_step_that_declares_it() {
+async fn steps_must_declare_data_loss() {
     let cluster = installed(&["manager", "worker"]).await;
     let remove = || careless(&[1], "rm -rf /var/lib/docker");
     let predicted = Careless {
@@ -194,7 +194,7 @@ async fn data_is_removed_only_by_a_step_that_declares_it() {
 #[tokio::test(start_paused = true)]
 async fn a_step_whose_values_differ_from_the_plan_does_not_run() {
     let cluster = installed(&["manager"]).await;
-    // The rule also applies to a planned step without disruption: it is not silently skipped.
+    // A planned step is refused, not silently skipped, even if it causes no disruption.
     for disruption in [Disruption::Live, Disruption::None] {
         let phase = Careless {
             disruption,

@@ -14,7 +14,7 @@ use rig::Command;
 use serde::Serialize;
 
 pub(crate) struct RenewEngines {
-    /// The original start time of each engine. An engine that still has this time is restarted.
+    /// The original start time of each engine. An engine is restarted if its time is unchanged.
     pub(crate) old: BTreeMap<HostId, Known<u64>>,
     /// Maximum number of workers to drain at the same time.
     pub(crate) max_unavailable: Bound,

@@ -24,7 +24,7 @@ async fn count(cluster: &Cluster, script: &str) -> usize {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_failed_uninstaller_leaves_no_container_of_mke_or_kubernetes() {
+async fn removes_mke_and_kubernetes_containers_even_if_the_uninstaller_fails() {
     let cluster = Cluster::bare();
     cluster.apply(|_| {}).await;
     // MKE is still starting containers when `apply` returns.

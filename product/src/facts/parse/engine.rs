@@ -41,7 +41,7 @@ impl Responses {
         }
     }
 
-    /// Returns the bodies of the successful responses under a path.
+    /// Returns the bodies of successful responses whose request path starts with `path`.
     fn good(&self, path: &str) -> impl Iterator<Item = &Vec<Value>> {
         let good = move |(status, at, _): &&(u16, String, Vec<Value>)| {
             *status == 200 && at.starts_with(path)
@@ -56,7 +56,7 @@ impl Responses {
         statuses.peek().is_some() && statuses.all(|status| status == 200)
     }
 
-    /// Deserialises the responses under a path. Arrays are flattened.
+    /// Deserialises the responses whose request path starts with `path`, flattening arrays.
     fn get<T: for<'de> Deserialize<'de>>(&self, path: &str) -> Vec<T> {
         let items = self.good(path).flatten().flat_map(|value| match value {
             Value::Array(items) => items.as_slice(),
@@ -73,7 +73,7 @@ fn status_line(line: &str) -> Option<(u16, &str)> {
     Some((status.parse().ok()?, path))
 }
 
-/// Fills in the facts of the engine, the swarm, MKE and MSR.
+/// Populates the engine, swarm, MKE and MSR facts.
 pub(super) fn engine(facts: &mut Facts, part: &impl Fn(&str) -> Part) {
     let responses = Responses::of(&part("engine"));
     let value: Value = responses
@@ -175,7 +175,7 @@ fn why_silent(responses: &Responses, info: &Value) -> String {
         124 | 137 if responses.has("/info") => "it does not list its containers".to_owned(),
         124 | 137 => "no answer within 20 s".to_owned(),
         127 => "the docker command is missing".to_owned(),
-        // An exit status of curl.
+        // curl's exit status for a failed connection.
         7 => "nothing listens on its socket".to_owned(),
         status => error
             .or_else(|| refused.map(|(status, path, _)| format!("status {status} for {path}")))
@@ -252,8 +252,8 @@ fn owns_settings(facts: &Facts) -> bool {
     text.is_some_and(|text| facts.files.owned.owns_file(facts.paths().daemon_json, text))
 }
 
-/// Returns whether a file was modified after the engine started. A timestamp in the future comes
-/// from another clock, and is ignored.
+/// Returns whether a file was modified after the engine started. Future timestamps are ignored,
+/// because they must have been set by a different clock.
 fn changed_after_start(file: &Part, times: Option<Times>) -> bool {
     let changed = seconds(file.first()).filter(|_| file.status == 0);
     let both = changed.zip(times);
@@ -435,8 +435,8 @@ fn mke(
     }
 }
 
-/// Derives the replica's facts from its containers. Before MSR 2.7, they had no labels, so the
-/// replica id is taken from the end of the container name.
+/// Derives the replica's facts from its containers. Containers have no labels before MSR 2.7, so
+/// the replica id is taken from the suffix of the container name.
 fn msr(containers: &[ApiContainer], ping: &Part) -> MsrOnHost {
     let own = containers.iter();
     let own = own.filter(|one| one.name().starts_with("dtr-") && !one.name().contains('.'));

@@ -1,5 +1,5 @@
-//! Parses the output of the discovery script. An unreadable part results in missing facts, not in
-//! an error.
+//! Parses the output of the discovery script. If a part cannot be parsed, its facts are left unset
+//! and no error is returned.
 
 mod engine;
 mod network;
@@ -25,7 +25,7 @@ use crate::facts::{
 pub enum ParseError {
     #[error("the discovery script ended early, after part `{last}`")]
     Truncated { last: String },
-    /// The output contains no header line of the script.
+    /// The output contains none of the script's header lines.
     #[error("the host did not print the output of the discovery script; it printed `{printed}`")]
     NoAnswer { printed: String },
     #[error("the facts are not a JSON object ({reason}); they begin with `{printed}`")]
@@ -35,7 +35,7 @@ pub enum ParseError {
     Field { name: &'static str, reason: String },
 }
 
-/// Parses the output of one host. Fails if it is truncated, or if a Windows host sent invalid JSON.
+/// Parses a host's discovery output. Fails on truncated output, or invalid JSON from Windows.
 pub fn parse(output: &str, question: &ParseContext<'_>) -> Result<Facts, ParseError> {
     let parts = parts(output, question.mark)?;
     if let Some(part) = parts.get("windows") {
@@ -240,8 +240,8 @@ fn packages(part: &Part) -> BTreeMap<String, String> {
         .collect()
 }
 
-/// Returns the package manager's error if its database is unreadable. In that case, rpm lists no
-/// packages, as on a fresh host, and its last error line contains the path of the database.
+/// Returns the package manager's error if its database is unreadable. rpm then lists no packages,
+/// just as on a fresh host, but prints the database path in its last error line.
 fn package_database_error(part: &Part) -> Option<String> {
     if matches!(part.status, 124 | 137) {
         return Some("no answer within 10 s".to_owned());
@@ -312,7 +312,7 @@ fn read_files(facts: &mut Facts, part: &impl Fn(&str) -> Part) {
     }
 }
 
-/// The data of containerd counts only if no other software uses containerd.
+/// Returns whether engine data exists. containerd's data is ignored if other software uses it.
 fn has_engine_data(directories: &Part, containerd_users: &BTreeSet<String>) -> bool {
     let has = |path: &str| directories.lines.iter().any(|line| line == path);
     has("/var/lib/docker") || has("/var/lib/containerd") && containerd_users.is_empty()

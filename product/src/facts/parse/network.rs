@@ -23,10 +23,10 @@ pub(super) fn addresses(lines: &[String]) -> Vec<InterfaceAddress> {
 
 /// Selects the private interface and the internal address.
 ///
-/// The rules are those of the Go Launchpad, without its bugs. The interface is the configured one,
-/// then that of the first route to a private network, then that of the default route. The address
-/// is the interface's first IPv4 address other than the connection address, with the connection
-/// address as the fallback. Floating addresses are used only if there is no other address.
+/// Follows the Go Launchpad's rules, minus its bugs. Uses the configured interface, falling back to
+/// the interface of the first private route, then of the default route. Picks the first IPv4
+/// address on that interface that differs from the connection address, falling back to the
+/// connection address. Floating addresses are a last resort.
 pub(super) fn internal(facts: &mut Facts, lines: &[String], question: &ParseContext<'_>) {
     let interface = question
         .private_interface
@@ -104,7 +104,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_private_route_skips_only_container_bridges() {
+    fn interface_detection_skips_only_container_bridges() {
         for (routes, interface) in [
             (
                 &[

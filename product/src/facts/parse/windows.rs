@@ -18,8 +18,8 @@ use crate::facts::{
     Facts, FileHashes, Files, Init, InterfaceAddress, Machine, Network, System, Texts,
 };
 
-/// Declares the output of `discover.ps1`. Fields are deserialised one by one, because serde's type
-/// errors do not name the field.
+/// Defines the struct for the output of `discover.ps1`. Fields are deserialised individually,
+/// because serde's type errors do not name the field.
 macro_rules! seen {
     ($($name:ident: $type:ty,)*) => {
         struct RawFacts {
@@ -186,8 +186,8 @@ fn place(seen: &RawPlace) -> Place {
     }
 }
 
-/// Formats the machine's environment variables that are configured or owned by launchpad. Other
-/// variables are left out, because they may be secret. Names are case-insensitive.
+/// Formats the machine-wide environment variables that are configured or owned by launchpad. Other
+/// variables are omitted, because they may contain secrets. Names are case-insensitive.
 fn variables(
     found: &BTreeMap<String, String>,
     question: &ParseContext<'_>,
@@ -202,8 +202,8 @@ fn variables(
     environment::to_text(found.filter(|(name, _)| known.contains(&name.to_ascii_uppercase())))
 }
 
-/// Selects the internal address: the first address of the private interface, preferably not the
-/// connection address. By default, that interface is the first one in a private network.
+/// Selects the internal address: the private interface's first address, avoiding the connection
+/// address if possible. The interface defaults to the first that is on a private network.
 ///
 /// In a swarm, the engine moves the addresses of an interface to `vEthernet (<interface>)`.
 fn network(facts: &mut Facts, seen: &[RawAddress], question: &ParseContext<'_>) {
@@ -247,7 +247,7 @@ fn network(facts: &mut Facts, seen: &[RawAddress], question: &ParseContext<'_>) 
     facts.network.private_interface = interface;
 }
 
-/// Builds the equivalent part of the Linux output, for the shared engine parser.
+/// Converts Windows facts to the equivalent Linux output part, so the engine parser can be shared.
 fn part(seen: &RawFacts, name: &str) -> Part {
     let good = |lines: Vec<String>| Part { status: 0, lines };
     let absent = Part {
@@ -279,8 +279,8 @@ fn part(seen: &RawFacts, name: &str) -> Part {
     }
 }
 
-/// Returns whether `changed` is later than the start of the engine. A timestamp in the future comes
-/// from another clock, and is ignored.
+/// Returns whether `changed` is later than the engine's start time. Future timestamps are ignored,
+/// because they must have been set by a different clock.
 fn changed_after_start(changed: Option<f64>, seen: &RawFacts) -> bool {
     let (Some(changed), Some(started)) = (changed, seen.started) else {
         return false;

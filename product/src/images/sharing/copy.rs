@@ -25,7 +25,7 @@ const SERVER_TIMEOUT: Duration = Duration::from_secs(20);
 /// Maximum number of bytes read from each output stream of the server.
 const MAX_OUTPUT: u64 = 64 << 10;
 
-/// Copies images, and returns the image ids of the receiving host by name.
+/// Copies images, and returns their ids on the receiving host, keyed by name.
 pub(super) async fn copy(
     from: &Host,
     source: &Source,
@@ -114,7 +114,7 @@ impl ImageServer {
         }
         let mut stderr = String::new();
         if last.is_empty() {
-            // The server has exited, or exits when its input is closed.
+            // Closing stdin stops the server if it has not exited already.
             let _ = self.stdin.shutdown().await;
             let _ = timeout(SERVER_TIMEOUT, self.stderr.read_to_string(&mut stderr)).await;
             last = last_lines(&stderr).pop().unwrap_or_default();

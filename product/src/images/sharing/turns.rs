@@ -5,18 +5,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use phase::HostId;
 use rig::transfer::Part;
 
-/// Concurrent copies from one source. The number of sources grows fivefold with each round.
+/// Maximum concurrent copies per source. The number of sources thus grows fivefold each round.
 const MAX_COPIES_PER_SOURCE: usize = 4;
 /// Number of sources that a host tries before it falls back to an upload.
 const MAX_COPY_ATTEMPTS: usize = 2;
-/// After this many failed copies without any success, hosts are assumed to be unable to reach each
-/// other, and all of them get uploads.
+/// If this many copies fail before any succeeds, the hosts are assumed to be unable to reach each
+/// other, and the archive is uploaded to each host instead.
 const MAX_INITIAL_FAILURES: usize = 4;
 
 /// How a host gets an archive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Route {
-    /// The host has already loaded it.
+    /// The host has already loaded the archive.
     Done,
     Upload,
     Copy(HostId),
@@ -47,7 +47,7 @@ struct Archive {
 }
 
 impl Turns {
-    /// Chooses a route for a host. `can_serve` is whether the host can then act as a source.
+    /// Chooses a route for a host. If `can_serve` is set, the host may later act as a source.
     ///
     /// An upload or a copy counts as in progress until [`Self::end`] is called.
     pub(super) fn next(&mut self, host: HostId, file: &Part, can_serve: bool) -> Route {
@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_host_gets_an_upload_and_the_others_copy() {
+    fn uploads_to_the_first_host_and_copies_to_the_rest() {
         let mut turns = Turns::default();
 
         let first = next(&mut turns, 0);
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn the_next_host_gets_an_upload_if_the_first_one_fails() {
+    fn uploads_to_the_next_host_if_the_first_upload_fails() {
         let mut turns = Turns::default();
         let route = next(&mut turns, 0);
 
@@ -181,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn a_host_that_cannot_copy_gets_an_upload() {
+    fn falls_back_to_an_upload_if_a_host_cannot_copy() {
         let mut turns = with_a_source();
         let route = next(&mut turns, 1);
         end(&mut turns, 1, route, true);
@@ -212,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn hosts_do_not_wait_for_a_host_that_cannot_serve() {
+    fn does_not_wait_for_a_host_that_cannot_be_a_source() {
         let mut turns = Turns::default();
         let file = &archive();
 
