@@ -69,7 +69,7 @@ fn usable<'a>(
     candidates(backups, run, cluster).find(|found| found.problem.is_none())
 }
 
-/// Reports the existing backup that an upgrade relies on, or else the files that are ignored.
+/// Reports the existing backup that an upgrade relies on or, if there is none, the ignored files.
 fn existing(backups: &Backups, run: &Run, cluster: &Cluster) -> Vec<Finding> {
     if let Some(ExistingBackup { file, .. }) = usable(backups, run, cluster) {
         let message = format!("the upgrade relies on the backup `{file}`, and makes no new one");

@@ -32,7 +32,7 @@ impl BackupCheck {
         self.packets.update(piece);
     }
 
-    /// Returns why the bytes so far are not a valid backup.
+    /// Returns the reason why the data received so far is not a valid backup, if any.
     pub fn problem(&self) -> Option<&'static str> {
         let Some(first) = self.first.first() else {
             return Some("it is empty");
@@ -70,7 +70,7 @@ struct Packets {
     remaining: usize,
     /// Whether another part of the same packet follows the current body.
     is_partial: bool,
-    /// Whether the message is valid, once the remaining bytes cannot affect the result.
+    /// The final result, set as soon as the remaining bytes can no longer affect it.
     verdict: Option<bool>,
 }
 
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn an_armored_message_requires_its_end_line() {
+    fn rejects_an_armored_message_without_an_end_line() {
         let message = [BEGIN, b"\n\n", &[b'x'; 1000], b"\n", END, b"\n"].concat();
         let mut with_hole = message.clone();
         with_hole[500] = 0;

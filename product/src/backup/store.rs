@@ -37,7 +37,7 @@ pub struct SavedBackup {
     pub key_file: Option<String>,
 }
 
-/// A file whose name marks it as a fresh backup.
+/// A file that appears to be a fresh backup, judging by its name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ExistingBackup {
     /// The swarm id.
@@ -53,7 +53,7 @@ pub struct ExistingBackup {
 #[derive(Clone)]
 pub struct Backups {
     pub store: Arc<dyn BackupStore>,
-    /// The files whose names mark them as fresh backups, newest first.
+    /// The files that appear to be fresh backups, judging by their names. Newest first.
     pub fresh: Vec<ExistingBackup>,
     /// A message and a hint if no backup can be stored.
     pub obstacle: Option<(String, String)>,

@@ -38,7 +38,7 @@ const PULL_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 enum AttemptError {
     /// Only this manager has failed; another one may succeed.
     Manager(Failure),
-    /// The manager lacks only the installer image, which prints the CA.
+    /// The manager is usable, but lacks the installer image that is needed to read the CA.
     NoImage(Failure),
     /// The request would fail on every manager.
     Cluster(Failure),
@@ -84,7 +84,7 @@ pub(crate) async fn fetch(run: &Run, connecting: &Connecting) -> Fetched {
         }
     }
     drop(attempts);
-    // All managers have failed. Retry those that lack only the image, one at a time.
+    // Every manager has failed. Retry the ones that only lacked the image, one at a time.
     let without_image: Vec<HostId> = errors
         .iter()
         .filter(|(_, trouble)| matches!(trouble, AttemptError::NoImage(_)))
@@ -228,7 +228,7 @@ impl Downloader<'_> {
         }
     }
 
-    /// Unpacks an archive, and renames the entries of its `kube.yml` after the cluster.
+    /// Unpacks an archive, and renames the entries in its `kube.yml` to match the cluster name.
     fn read(&self, id: HostId, archive: &[u8]) -> Result<ClientBundle, Failure> {
         let odd = |error: &(dyn std::error::Error + '_)| {
             Failure::new("the client bundle of MKE cannot be used; nothing of it is kept")

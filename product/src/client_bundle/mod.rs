@@ -26,7 +26,7 @@ pub const KUBE_YML: &str = "kube.yml";
 pub struct ClientBundle {
     /// The manager that served the bundle.
     pub manager: String,
-    /// The entries in `kube.yml` are renamed to match `access`.
+    /// The files in the bundle. The entries in `kube.yml` have been renamed to match `access`.
     pub files: Vec<File>,
     /// The parsed `kube.yml`, or `None` if the cluster has no Kubernetes.
     pub access: Option<Access>,

@@ -14,15 +14,15 @@ use zip::read::ZipFileEntry;
 use zip::result::ZipError;
 use zip::{CompressionMethod, ZipArchive, ZipReadOptions};
 
-/// MKE's bundles have 15 entries.
+/// Maximum number of archive entries. MKE's bundles have 15.
 pub const MAX_ENTRIES: usize = 256;
-/// In bytes. The largest file in MKE's bundles is about 20 KiB.
+/// Maximum size of one file, in bytes. The largest file in MKE's bundles is about 20 KiB.
 pub const MAX_FILE_SIZE: u64 = 1 << 20;
 /// Maximum total size of all files, in bytes.
 pub const MAX_BUNDLE_SIZE: u64 = 8 << 20;
 /// Maximum number of path components. MKE's paths have up to three.
 pub const MAX_DEPTH: usize = 4;
-/// In bytes. File systems do not accept longer names.
+/// Maximum length of a path component, in bytes. File systems do not accept longer names.
 const MAX_COMPONENT_LENGTH: usize = 255;
 
 pub struct File {
@@ -127,8 +127,7 @@ pub enum Refusal {
     Unreadable(#[source] io::Error),
 }
 
-/// Returns the files in the archive. A single invalid entry makes the whole archive untrusted, and
-/// is an error.
+/// Returns the files in the archive. Rejects the whole archive if any entry is invalid.
 pub fn unpack(archive: &[u8]) -> Result<Vec<File>, BundleError> {
     if archive.len() as u64 > MAX_BUNDLE_SIZE {
         return Err(BundleError::TooLarge);
@@ -196,8 +195,8 @@ fn check(entry: &ZipFileEntry<'_>) -> Result<bool, Refusal> {
         return Err(Refusal::Method(method.to_string()));
     }
     let is_named_directory = entry.name_raw().ends_with(b"/");
-    // Unix archivers store the mode in the upper 16 bits, and others leave them zero. The system
-    // that an entry declares as its origin is untrusted, so the bits are always checked.
+    // Unix archivers store the mode in the upper 16 bits; other archivers leave them zero. Always
+    // check these bits, because the entry's declared host system cannot be trusted.
     match (entry.external_attributes() >> 16) & TYPE {
         0 | PLAIN if is_named_directory => Ok(true),
         0 | PLAIN => Ok(false),

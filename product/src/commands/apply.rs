@@ -103,12 +103,12 @@ pub fn apply(connecting: Connecting, backups: Option<Backups>) -> Manager<MkeDom
 /// The kinds of damage to a cluster that affect the order of the phases.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 struct Damage {
-    /// Removes a lost manager, or the old node of a wiped host, before any other swarm change.
+    /// A lost manager or a wiped host's old node must be removed before any other swarm change.
     has_lost_node: bool,
-    /// Removes a lost MSR replica equally early.
+    /// A lost MSR replica must be removed before any other swarm change.
     has_lost_replica: bool,
-    /// Restarts engines only after the replacements have joined. Not set during an MKE upgrade,
-    /// which needs the new engines first.
+    /// Whether engine restarts are deferred until the replacement hosts have joined. Never set
+    /// during an MKE upgrade, which needs the new engines first.
     restarts_last: bool,
 }
 
@@ -142,8 +142,8 @@ fn repair(back_up: &BackUpMke, hosts: &Hosts) -> Option<Repair<MkeDomain>> {
     })
 }
 
-/// Returns the hosts whose engines must run before the rest can be planned, because their version
-/// and membership are unknown until then.
+/// Returns the hosts whose engines must be started before the rest of the run can be planned. Their
+/// engine version and swarm membership are unknown until then.
 fn first_plan(hosts: &Hosts) -> Option<FirstPlan> {
     let run = &hosts.run;
     let is_unknown =
@@ -152,7 +152,7 @@ fn first_plan(hosts: &Hosts) -> Option<FirstPlan> {
         .facts()
         .filter(|(id, facts)| run.may_change(*id) && is_unknown(facts));
     let (hanging, stopped): (Vec<_>, Vec<_>) = unknown.partition(|(_, facts)| facts.is_hanging());
-    // The quorum may depend on a member with a hanging engine until the stopped members are back.
+    // Do not restart a hung member until the stopped members are back: the quorum may depend on it.
     let is_needed = |id: HostId| {
         let role = run.role(id);
         role != Role::Worker && stopped.iter().any(|(other, _)| run.role(*other) == role)

@@ -11,8 +11,8 @@ use crate::run::connect::Connecting;
 
 /// The returned phases store the bundle in `download`.
 pub fn client_config(connecting: Connecting, download: Arc<Download>) -> Manager<MkeDomain> {
-    // The only possible change is a pull of the installer image, which prints the CA, if no manager
-    // has that image.
+    // Dry-run mode is not needed: the only change this command can make is to pull the installer
+    // image, which is required to read the CA, if no manager has it.
     let connecting = Connecting {
         dry_run: false,
         ..connecting

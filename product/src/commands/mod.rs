@@ -1,6 +1,6 @@
-//! The phases of each command, in order, and the checks that combine several subjects.
+//! The ordered phases of each command, and the checks that span several components.
 //!
-//! The folder also has the data that [`describe`] reports, the final phase of `reset`
+//! This module also contains the data that [`describe`] reports, the final phase of `reset`
 //! ([`report_leftovers`]), and the product's implementation of [`phase::Domain`] (`domain`).
 
 pub mod apply;

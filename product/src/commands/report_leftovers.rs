@@ -77,7 +77,7 @@ fn left(prune: bool, host: &HostState) -> Vec<String> {
     left
 }
 
-/// Describes the engine data that a reset keeps if `spec.mcr.prune` is off, and on which hosts.
+/// Describes the engine data that a reset keeps if `spec.mcr.prune` is off, and lists the hosts.
 pub(crate) fn kept(hosts: &Hosts) -> Option<String> {
     if hosts.run.config.mcr.prune {
         return None;
@@ -129,7 +129,7 @@ impl Phase<MkeDomain> for ReportLeftovers {
                 let names = all.entry(what).or_default();
                 names.push(hosts.run.name(id).to_owned());
             }
-            // Data of other programs is detected only when the engine's data is removed.
+            // Other programs' data is not detected until the engine's data is actually removed.
             if host.facts.has_engine_data == Known::AfterApply {
                 first.get_or_insert(id);
             }

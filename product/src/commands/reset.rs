@@ -46,7 +46,7 @@ pub fn kept(hosts: &Hosts) -> Option<String> {
     report_leftovers::kept(hosts)
 }
 
-/// Rejects a reset in advance if it would fail halfway.
+/// Rejects a reset up front if it would fail partway through.
 struct ValidateReset;
 
 impl Check<MkeDomain> for ValidateReset {
@@ -83,8 +83,8 @@ impl Check<MkeDomain> for ValidateReset {
     }
 }
 
-/// Reports running managers that are missing from the configuration, which is then probably
-/// incomplete or meant for another cluster.
+/// Reports running managers that are missing from the configuration. This usually means that the
+/// configuration is incomplete or meant for another cluster.
 fn unlisted_managers(hosts: &Hosts) -> Vec<Finding> {
     let nodes = hosts.cluster.nodes.iter();
     let managers = nodes.filter(|(_, node)| node.is_manager() && !node.is_down());

@@ -1,5 +1,5 @@
-//! Detects settings that no phase supports yet. They fail the run before any change, and are never
-//! skipped.
+//! Detects settings that no phase supports yet. Such a setting fails the run before any change is
+//! made, rather than being silently ignored.
 
 use config::Config;
 

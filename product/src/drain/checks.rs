@@ -11,7 +11,7 @@ use crate::run::Hosts;
 use crate::run::cluster::Mke;
 use crate::swarm::node_changes::LABEL_DRAINED;
 
-/// Warns if workers will be upgraded without the administrator's login, which evicting pods needs.
+/// Warns if workers will be upgraded without admin credentials, which are needed to evict pods.
 pub(crate) fn pods(hosts: &Hosts) -> Option<Finding> {
     let run = &hosts.run;
     if run.config.mcr.keeps_engine {

@@ -31,7 +31,7 @@ pub(crate) struct Kubernetes {
 
 impl Kubernetes {
     /// Logs in through a manager. Returns `None` if MKE is not installed or no credentials are
-    /// configured; validation warns about the consequences.
+    /// configured. Validation warns that pods cannot be evicted without credentials.
     ///
     /// # Errors
     ///
@@ -69,8 +69,8 @@ impl Kubernetes {
         }))
     }
 
-    /// Cordons a node, evicts its pods, and returns the status of each remaining pod. Safe to
-    /// repeat. A node that an administrator has cordoned is not annotated, so it stays cordoned.
+    /// Cordons a node, evicts its pods, and returns the status of each remaining pod. Idempotent.
+    /// A node that an administrator has cordoned is not annotated, so it stays cordoned afterwards.
     pub(crate) async fn drain(&self, node: &str) -> Result<Vec<String>, KubernetesError> {
         let Some(seen) = self.node(node).await? else {
             // MKE runs without Kubernetes, or the node is not registered there.

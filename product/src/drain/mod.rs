@@ -3,6 +3,8 @@
 //! This file coordinates both orchestrators, and `kubernetes` makes the Kubernetes API calls. The
 //! [`return_nodes`] phase recovers nodes that an interrupted run left drained. `checks` warns about
 //! drains that are incomplete or cannot evict pods.
+//! `swarm/node_changes.rs` updates the swarm node and its drain label.
+//! `maintenance/rolling_upgrade.rs` defines the sequence: cordon, drain, upgrade, wait, return.
 
 pub(crate) mod checks;
 pub(crate) mod kubernetes;
@@ -107,7 +109,7 @@ impl Node {
                 DrainScope::Everything => match self.running_tasks(cx).await {
                     Ok(tasks) => tasks,
                     Err(failure) if failure.unreachable => return Err(failure),
-                    // An election can outlast the retries of the query.
+                    // A leader election can outlast the query's retries, so keep polling.
                     Err(failure) => return Ok(Polled::NotYet(failure.to_string())),
                 },
                 DrainScope::Pods => Some(Vec::new()),
@@ -155,7 +157,7 @@ impl Node {
         }
     }
 
-    /// Undoes a drain by launchpad, and waits until Kubernetes reports the node as ready.
+    /// Reverts a drain that launchpad started, and waits until Kubernetes reports the node ready.
     ///
     /// # Errors
     ///
@@ -189,8 +191,8 @@ impl Node {
     }
 
     /// Undoes the drain, and returns the Kubernetes session. The marker label is removed last, in
-    /// the update that activates the node, because the next run finds unfinished nodes by that
-    /// label.
+    /// the same update that activates the node, because the next run relies on that label to find
+    /// nodes that are still drained.
     async fn uncordon_and_activate(
         &self,
         cx: &Context<MkeDomain>,

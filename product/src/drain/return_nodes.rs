@@ -1,5 +1,5 @@
-//! Returns nodes to service that an interrupted run left drained. This happens before any other
-//! node is drained, so that evicted workloads can be rescheduled.
+//! Reactivates nodes that an interrupted run left drained. This happens before any other node is
+//! drained, so that evicted workloads can be rescheduled.
 
 use std::fmt;
 

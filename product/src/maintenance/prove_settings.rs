@@ -1,5 +1,5 @@
-//! Tests changed engine settings by starting one engine with them before other hosts receive them.
-//! This is needed only if the engines cannot validate the settings.
+//! Tests new engine settings on one host before rolling them out to the others. This is needed only
+//! if the engines cannot validate the settings without starting.
 
 use std::collections::BTreeMap;
 use std::fmt;

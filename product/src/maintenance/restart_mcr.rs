@@ -103,13 +103,13 @@ impl Phase<MkeDomain> for RestartMcr {
         step: &Step<&RestartEngine>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
-        // There may be no quorum while other managers are down, so only the last one waits for it.
+        // Quorum may be impossible while other managers are down, so wait only after the last one.
         let is_down = |(id, facts): (HostId, &Facts)| {
             id != step.host && cx.run.is_manager(id) && facts.is_unresponsive()
         };
         let is_last = !hosts.facts().any(is_down);
         let swarm = restart(cx, step.host, hosts, is_last).await?;
-        // If a started engine has an unexpected role, the checks of the second plan report it.
+        // An engine that comes up with an unexpected role is reported by the second plan's checks.
         match swarm.is_manager && cx.run.is_manager(step.host) {
             true if is_last => health::gate(cx, step.host, hosts).await,
             true => Ok(()),
@@ -139,8 +139,8 @@ async fn restart(
     engine::restart::wait_until_ready(cx, id, platform, has_quorum).await
 }
 
-/// Explains why an engine failed to start. If this run changed its settings, restores the previous
-/// settings and restarts the engine.
+/// Explains why an engine failed to start. If this run changed the engine settings, restores the
+/// previous settings and restarts the engine.
 async fn does_not_start(
     cx: &Context<MkeDomain>,
     id: HostId,

@@ -1,7 +1,7 @@
-//! The rolling upgrade of nodes: cordon, drain, upgrade, wait, return.
+//! Rolling node upgrades: cordon, drain, upgrade, wait, and return to service.
 //!
-//! [`Rolling`] is the phase. An [`Upgrade`] supplies only the parts that differ between the engine
-//! and MKE.
+//! [`Rolling`] is the phase. An [`Upgrade`] supplies only the parts that differ between engine
+//! upgrades and MKE upgrades.
 
 use std::fmt;
 
@@ -19,7 +19,7 @@ use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 /// A node whose upgrade has failed may be broken, so it is not returned to service.
 const REPORT: Cleanup = Cleanup::Restore("report that the node stays drained");
 
-/// Upgrades the hosts with one role, within the limit on unavailable hosts.
+/// Upgrades all hosts of a given role, respecting the limit on unavailable hosts.
 pub struct Rolling<U>(pub U, pub Role);
 
 #[derive(Debug, Serialize)]
@@ -135,7 +135,7 @@ impl<U: Upgrade> Phase<MkeDomain> for Rolling<U> {
         }
     }
 
-    /// Draining changes no facts of the host: only the managers store the availability of a node.
+    /// Draining does not change the host's facts, because only managers store node availability.
     fn predict(&self, step: &Step<&Self::Change>, hosts: &mut Hosts) {
         if let NodeStep::Change(change) = step.change {
             U::predict(step.host, change, hosts);
@@ -148,7 +148,7 @@ impl<U: Upgrade> Phase<MkeDomain> for Rolling<U> {
 }
 
 impl<C> NodeStep<C> {
-    /// Returns the steps that change a node while it is drained.
+    /// Returns the steps that drain a node, apply `change`, and return the node to service.
     pub(super) fn around(host: HostId, change: C, why: &str) -> Vec<Step<Self>> {
         let drain = Step::new(host, Self::Drain, why, Disruption::Restart);
         vec![

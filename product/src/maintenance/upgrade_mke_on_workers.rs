@@ -1,5 +1,5 @@
-//! Releases held-back workers for the MKE upgrade, a few at a time. Pods are evicted first, because
-//! the new kubelet may restart all pods on the worker.
+//! Lifts the MKE upgrade hold from workers, a few at a time. Pods are evicted first, because the
+//! new kubelet may restart all pods on the worker.
 
 use std::fmt;
 use std::time::Duration;
@@ -90,7 +90,7 @@ impl Upgrade for UpgradeMkeOnWorkers {
         hosts[id].facts.mke.proxy_version = Some(change.to.clone());
     }
 
-    /// MKE upgrades a worker as soon as the label that holds it back is removed.
+    /// Removes the hold label from a worker, which makes MKE start upgrading it.
     async fn upgrade(cx: &Context<MkeDomain>, id: HostId, hosts: &Hosts) -> Result<(), Failure> {
         let node = Node::of(cx, id, hosts)?;
         let manager = cx.run.manager(node.leader)?;
@@ -120,8 +120,8 @@ impl Upgrade for UpgradeMkeOnWorkers {
     }
 }
 
-/// Checks whether a worker's upgrade is complete. The old agent stops shortly after the new agent
-/// starts, and may restore the old containers until then.
+/// Checks whether a worker's upgrade is complete. The old agent keeps running briefly after the new
+/// one starts, and may recreate the old containers during that time.
 fn is_upgraded(seen: &MkeOnHost, to: &str) -> Polled<()> {
     match seen.proxy_version.as_deref() {
         Some(version) if version != to => Polled::NotYet(format!("it runs MKE {version}")),
@@ -136,7 +136,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_worker_is_upgraded_once_its_old_agent_has_ended() {
+    fn worker_upgrade_completes_only_after_the_old_agent_exits() {
         let seen = |proxy: Option<&str>, agents| MkeOnHost {
             proxy_version: proxy.map(str::to_owned),
             agents,

@@ -27,8 +27,8 @@ pub(crate) fn mke_state(hosts: &Hosts) -> Vec<Finding> {
                 run.config.command_line("reset")
             ),
         )],
-        // The restart phase starts stopped engines that systemd manages. The state of MKE is
-        // unknown until then, so no decision about MKE is made.
+        // This is not an error if the run may bring an engine back: the restart phase starts
+        // stopped engines under systemd, and decisions about MKE are deferred until then.
         Mke::Unknown
             if run
                 .managers()
@@ -60,8 +60,8 @@ pub(crate) fn mke_state(hosts: &Hosts) -> Vec<Finding> {
     }
 }
 
-/// Returns whether this run may fix a manager's engine that does not start, by changing its
-/// settings or completing an interrupted installation.
+/// Returns whether this run might repair a manager whose engine fails to start, either by changing
+/// the engine settings or by completing an interrupted installation.
 fn may_fix_engine(hosts: &Hosts) -> bool {
     let run = &hosts.run;
     hosts.facts().any(|(id, facts)| {
@@ -70,7 +70,7 @@ fn may_fix_engine(hosts: &Hosts) -> bool {
     })
 }
 
-/// Returns the command that starts or restarts the engine. Assumes all managers are like the first.
+/// Returns the command that starts or restarts the engine, based on the first manager's platform.
 fn engine_command(hosts: &Hosts, verb: &str) -> String {
     let managers = hosts.run.managers();
     let first = managers.first().and_then(|id| hosts.facts_of(*id));
@@ -95,7 +95,7 @@ fn engine_errors(hosts: &Hosts) -> String {
     said.join("; ")
 }
 
-/// Checks that a single upgrade leads from the installed release to the configured one.
+/// Checks that the configured release can be reached from the installed one in a single upgrade.
 pub(crate) fn mke_version(hosts: &Hosts) -> Vec<Finding> {
     let (run, cluster) = (&hosts.run, &hosts.cluster);
     let wanted = &run.config.mke.version;
@@ -135,7 +135,7 @@ pub(crate) fn mke_version(hosts: &Hosts) -> Vec<Finding> {
     }
 }
 
-/// Checks the upgrade requirements. The installer would check them only after hosts were changed.
+/// Checks the upgrade requirements early, because the installer runs only after hosts have changed.
 fn upgrade(hosts: &Hosts) -> Vec<Finding> {
     let run = &hosts.run;
     let mke = &run.config.mke;
@@ -209,7 +209,7 @@ pub(crate) fn install_only_flags(hosts: &Hosts) -> Vec<Finding> {
     let Some(version) = hosts.cluster.mke_version() else {
         return Vec::new();
     };
-    // The hash is on the manager that ran the installer, which may no longer be the leader.
+    // The hash is stored on the manager that ran the installer, which may no longer be the leader.
     let recorded = hosts
         .facts()
         .find_map(|(_, facts)| facts.files.owned.mke_install_flags.as_ref());
@@ -232,8 +232,8 @@ pub(crate) fn install_only_flags(hosts: &Hosts) -> Vec<Finding> {
     )]
 }
 
-/// Reports a running installer that this run cannot join, because its operation or its arguments
-/// differ.
+/// Reports a running installer that this run cannot attach to, because it was started with a
+/// different operation or different arguments.
 pub(crate) fn running_installer(hosts: &Hosts) -> Vec<Finding> {
     let ours = [
         install_mke::operation(&hosts.run),
@@ -275,8 +275,8 @@ pub(crate) fn credentials(run: &Run) -> Vec<Finding> {
     )]
 }
 
-/// Reports an engine that is too old for MKE. The installer would reject it only after all hosts
-/// were changed.
+/// Reports an engine that is too old for MKE. Without this check, the installer would reject the
+/// engine only after every host had been changed.
 pub(crate) fn old_engine(hosts: &Hosts) -> Option<Finding> {
     let run = &hosts.run;
     let incompatibility = run.config.incompatibility(&run.inputs.compatibility)?;

@@ -1,4 +1,4 @@
-//! Joins an MKE upgrade that an earlier run left unfinished, before any other change.
+//! Completes an MKE upgrade that an earlier run left unfinished, before making any other change.
 
 use async_trait::async_trait;
 use phase::{Context, Disruption, Failure, Phase, Plan, Scope, Step, StepKind};

@@ -27,7 +27,7 @@ const SETTLE_TIMEOUT: Duration = Duration::from_secs(300);
 
 pub struct InstallMke;
 
-/// Install MKE, or join an installation in progress.
+/// Installs MKE, or attaches to an installation in progress.
 #[derive(Debug, Serialize)]
 pub struct Install {
     pub version: String,
@@ -94,7 +94,7 @@ pub fn operation(run: &Run) -> Operation {
     }
 }
 
-/// Removes line breaks, which an environment file cannot hold. A license is JSON and needs none.
+/// Removes line breaks, which environment files do not support. This is safe: a license is JSON.
 fn in_one_line(license: &SecretString) -> SecretString {
     let lines = license.expose_secret().lines().map(str::trim);
     SecretString::from(lines.collect::<String>())
@@ -181,8 +181,8 @@ impl Phase<MkeDomain> for InstallMke {
         if hosts[step.host].notes.mke_install == Attempt::NotStarted {
             let mut before = inventory::list(cx, step.host, Product::Mke).await?;
             if step.change.is_under_way {
-                // The installer has created objects before this run, and they would block the next
-                // install. Volumes and the configuration may be the user's, so they are kept.
+                // Let cleanup remove objects that the installer created before this run, as they
+                // block the next install. Keep volumes and the config, which may be the user's.
                 before.retain(|old| old.kind == "volume" || old.name == installer_config::NAME);
             }
             hosts[step.host].notes.mke_install = Attempt::Started(before);
@@ -192,7 +192,7 @@ impl Phase<MkeDomain> for InstallMke {
             installer_config::create(&manager, data).await?;
         }
         let facts = &mut hosts[step.host].facts;
-        // Write the record first: if the run is interrupted, no later run would write it.
+        // Record the flags before installing. After an interruption, no later run would do so.
         facts.files.owned.mke_install_flags = Some(cx.run.install_flags_digest());
         execute(cx, step.host, &[facts.files.owned.record()]).await?;
         let facts = &mut hosts[step.host].facts;
@@ -208,8 +208,8 @@ impl Phase<MkeDomain> for InstallMke {
         }
         result?;
         hosts[step.host].notes.mke_install = Attempt::Succeeded;
-        // Prefetch the CA, because the health check needs it while the hosts are busy joining. The
-        // health check also reports any failure to read it.
+        // Prefetch the CA: the health check needs it later, when the hosts are busy joining. Errors
+        // are ignored here, because the health check reports them.
         let (settled, _ca) = tokio::join!(settle(cx, step), cluster_ca(cx, step.host, hosts));
         hosts[step.host].facts.update(settled?);
         Ok(())

@@ -46,7 +46,7 @@ fn wanted(run: &Run) -> Option<BTreeMap<&'static str, SecretString>> {
     ]))
 }
 
-/// Returns the files that are missing or differ on a manager, with their desired hashes.
+/// Returns the files that are missing or outdated on a manager, with their expected hashes.
 fn missing(run: &Run, facts: &Facts) -> BTreeMap<String, String> {
     wanted(run)
         .unwrap_or_default()

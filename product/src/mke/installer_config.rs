@@ -19,7 +19,7 @@ const CREATE: &str = include_str!("scripts/create_config.sh");
 ///
 /// # Errors
 ///
-/// Fails if a config with this name exists that launchpad did not create, so that it is not lost.
+/// Fails rather than overwrite a config of the same name that launchpad did not create.
 pub(crate) async fn create(manager: &LinuxHost, data: SecretString) -> Result<(), Failure> {
     let command = Command::script(CREATE, Effect::Change)
         .arg(NAME)

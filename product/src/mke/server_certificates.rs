@@ -34,7 +34,7 @@ pub fn wrong_keys(config: &Config) -> Vec<WrongKey> {
     blocks.filter_map(wrong).collect()
 }
 
-/// Returns the configuration key that a part comes from. The path takes precedence over the data.
+/// Returns the configuration key that supplied `part`. A path takes precedence over inline data.
 fn name(part: &CertificatePart, path: &'static str, data: &'static str) -> &'static str {
     match part.path {
         Some(_) => path,
@@ -42,7 +42,7 @@ fn name(part: &CertificatePart, path: &'static str, data: &'static str) -> &'sta
     }
 }
 
-/// The part that causes a problem.
+/// The input that is at fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Part {
     Certificate,

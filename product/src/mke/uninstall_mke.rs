@@ -114,7 +114,7 @@ impl Phase<MkeDomain> for UninstallMke {
             let operation = operation(&cx.run, version, id);
             match installer::run(cx, step.host, &operation, facts).await {
                 Ok(()) => {}
-                // The run was interrupted. The uninstaller continues, and the next run joins it.
+                // After an interrupt, the uninstaller keeps running; the next run attaches to it.
                 Err(failure) if is_running(facts) => return Err(failure),
                 Err(failure) => cx.warn(
                     Some(step.host),
@@ -129,7 +129,7 @@ impl Phase<MkeDomain> for UninstallMke {
 
 fn operation(run: &Run, version: &str, cluster_id: &str) -> Operation {
     let mut flags = vec![format!("--id {cluster_id}"), "--purge-config".to_owned()];
-    // With this flag, the network plugin and its files belong to the user.
+    // With this flag, the user manages the network plugin and its files.
     if run.config.mke.install_flags.has("--unmanaged-cni") {
         flags.push("--unmanaged-cni".to_owned());
     }

@@ -56,8 +56,8 @@ impl fmt::Display for Upgrade {
     }
 }
 
-/// Returns whether launchpad upgrades the workers, a few at a time. With
-/// `--manual-worker-upgrade`, the user does.
+/// Returns whether launchpad upgrades the workers itself, a few at a time. With
+/// `--manual-worker-upgrade`, this is left to the user.
 pub(crate) fn releases_workers(run: &Run) -> bool {
     !run.config.mke.upgrade_flags.has(MANUAL)
 }
@@ -178,7 +178,7 @@ pub(crate) fn predict(step: &Step<&Upgrade>, hosts: &mut Hosts) {
     }
 }
 
-/// Runs or joins the installer, and verifies that every manager runs the new release.
+/// Starts or attaches to the installer, and verifies that every manager runs the new release.
 pub(crate) async fn run(
     cx: &Context<MkeDomain>,
     step: &Step<&Upgrade>,
@@ -195,7 +195,7 @@ pub(crate) async fn run(
         .installers
         .contains_key(MKE.container)
     {
-        // The installer is still running, and the next run will join it.
+        // The installer is still running, and the next run will attach to it.
         return ended;
     }
     if let Err(failure) = ended {
@@ -214,7 +214,7 @@ pub(crate) async fn run(
     release_unlisted_workers(cx, step.host, hosts).await
 }
 
-/// Removes the hold from workers that are not in the configuration, because no later phase does.
+/// Removes the upgrade hold from unlisted workers, because no later phase covers them.
 async fn release_unlisted_workers(
     cx: &Context<MkeDomain>,
     leader: HostId,
@@ -317,12 +317,12 @@ async fn wait_for_rollback(
         *last.lock().unwrap_or_else(PoisonError::into_inner) = seen;
         Ok(polled)
     });
-    // After a timeout, the last facts are the result.
+    // On timeout, return the most recent facts.
     let _ = rolled_back.await;
     last.into_inner().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Returns whether every manager runs `release`, and the swarm is not about to replace it.
+/// Returns whether every manager runs `release` and no other version is being rolled out.
 fn all_run(hosts: &Hosts, seen: &BTreeMap<HostId, Facts>, release: &str) -> bool {
     let runs_it = |facts: &Facts| {
         let deployed = facts.mke.deployed_version.as_deref();
@@ -347,7 +347,7 @@ fn releases(hosts: &Hosts, seen: &BTreeMap<HostId, Facts>) -> String {
     all.join(", ")
 }
 
-/// Waits for the rollback, and adds each manager's release to the installer's failure.
+/// Waits for the rollback, and adds each manager's release to the installer error.
 async fn explain_failure(
     cx: &Context<MkeDomain>,
     step: &Step<&Upgrade>,

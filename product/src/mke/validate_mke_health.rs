@@ -20,9 +20,9 @@ use crate::swarm::prune;
 
 /// Timeout for all managers to respond after a change or a restart.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(600);
-/// Timeout if nothing has changed. A manager that is down then is unlikely to recover by itself.
+/// Timeout if nothing has changed, in which case an unhealthy manager is unlikely to recover.
 const STEADY_TIMEOUT: Duration = Duration::from_secs(30);
-/// Maximum poll interval. A poll is only one request per manager, and all hosts are waiting.
+/// Maximum poll interval. Kept short because polls are cheap and all hosts wait for the result.
 const MAX_POLL_INTERVAL: Duration = Duration::from_secs(1);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -59,7 +59,7 @@ impl Phase<MkeDomain> for ValidateMkeHealth {
     }
 
     fn scope(&self, run: &Run, _: &Cluster) -> Scope {
-        // Finding the nodes that are removed requires the facts of all hosts.
+        // The facts of all hosts are needed to determine which nodes will be pruned.
         let checks_nodes = run.config.mke.nodes_health_retry > 0;
         Scope::Together(match checks_nodes && run.prunes() {
             true => run.ids().collect(),

@@ -30,8 +30,8 @@ pub(crate) fn configured(run: &Run) -> Option<Certificate> {
     Certificate::read(&first.ok()?)
 }
 
-/// Returns the configured certificate and a served certificate that it should replace. Returns
-/// `None` if all replicas already serve the configured certificate, or if it is the older one.
+/// Returns the configured certificate and the served certificate that it replaces. Returns `None`
+/// if all replicas already serve the configured certificate, or if the served one is newer.
 pub(crate) fn renewal(hosts: &Hosts) -> Option<(Certificate, &Certificate)> {
     let configured = configured(&hosts.run)?;
     let mut others = served_by_hosts(hosts).filter(|served| **served != configured);
@@ -45,7 +45,7 @@ fn served_by_hosts(hosts: &Hosts) -> impl Iterator<Item = &Certificate> {
         .filter_map(|(_, facts)| facts.probed.msr_certificate.as_ref())
 }
 
-/// Reports a configured certificate that is not served yet, and is outdated or expired.
+/// Reports a configured certificate that is not served yet and is either superseded or expired.
 pub(crate) fn finding(hosts: &Hosts) -> Option<Finding> {
     let configured = configured(&hosts.run)?;
     let newer = served_by_hosts(hosts).find(|served| configured.precedes(served));
@@ -94,8 +94,8 @@ pub(crate) async fn wait(
     Ok(())
 }
 
-/// Returns whether all replicas serve `wanted`, or `false` if it is `None`. Fails if a host is not
-/// connected.
+/// Returns whether all replicas serve `wanted`. Returns `false` if `wanted` is `None`, and fails if
+/// a host is not connected.
 pub(crate) async fn is_served(
     cx: &Context<MkeDomain>,
     hosts: &Hosts,
@@ -146,7 +146,7 @@ pub(crate) async fn served(host: &Host, port: u16) -> Result<Certificate, String
 async fn handshake(host: &Host, port: u16) -> Result<Certificate, String> {
     let stream = host.dial("127.0.0.1", port).await;
     let stream = stream.map_err(|error| error.to_string())?;
-    // Verification is unnecessary: the connection is closed after the handshake, and sends no data.
+    // Verification is unnecessary: no data is sent, and the connection closes after the handshake.
     let tls = rig::tls::unverified().map_err(|error| error.to_string())?;
     let name = ServerName::IpAddress(std::net::IpAddr::from([127, 0, 0, 1]).into());
     let connector = tokio_rustls::TlsConnector::from(Arc::new(tls));

@@ -117,7 +117,7 @@ fn version(hosts: &Hosts) -> Vec<Finding> {
     installed.filter_map(judge).take(1).collect()
 }
 
-/// The MSR installer needs the password of MKE's administrator to log in.
+/// Reports a missing MKE admin password, which the MSR installer needs to log in.
 fn password(hosts: &Hosts) -> Option<Finding> {
     let run = &hosts.run;
     let lacks_one = |(_, msr): (_, Option<&crate::facts::MsrOnHost>)| {
@@ -180,7 +180,7 @@ fn health(hosts: &Hosts) -> Vec<Finding> {
     msr::troubled(hosts).map(finding).collect()
 }
 
-/// Prevents a new, empty registry from replacing a registry that can be rebuilt from its volumes.
+/// Prevents installing an empty registry if the previous one can be rebuilt from its volumes.
 fn earlier_data(hosts: &Hosts) -> Vec<Finding> {
     if msr::existing(hosts).is_some() {
         return Vec::new();
@@ -232,7 +232,7 @@ fn without_images(hosts: &Hosts) -> Option<Finding> {
     ))
 }
 
-/// The MSR installer upgrades or reconfigures either all replicas or none, so all must respond.
+/// Reports an unresponsive replica: upgrades and reconfigurations require all replicas to be up.
 fn unresponsive_replica(hosts: &Hosts) -> Option<Finding> {
     let is_outdated = |(_, msr)| hosts.run.is_msr_outdated(msr);
     let change = match msr::hosts_of_msr(hosts).any(is_outdated) {

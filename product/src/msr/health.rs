@@ -34,7 +34,7 @@ pub(crate) fn login(run: &Run) -> Option<(String, SecretString)> {
     Some((username.unwrap_or_else(|| ADMIN.to_owned()), password?))
 }
 
-/// Returns whether a host is an MSR host with a replica, and the credentials for a query are known.
+/// Returns whether a host can be queried: it is an MSR host with a replica, and the login is known.
 pub(crate) fn can_ask(run: &Run, id: HostId, facts: &Facts) -> bool {
     facts.has_replica() && run.role(id) == Role::Msr && login(run).is_some()
 }
@@ -56,8 +56,8 @@ pub(crate) enum Health {
 #[derive(Deserialize)]
 struct Status {
     replica_health: BTreeMap<String, String>,
-    /// The vendor's documentation shows the issues here, but API clients read them from the system
-    /// tables.
+    /// The vendor documents the issues as a top-level field, but API clients read them from
+    /// `rethink_system_tables`.
     current_issues: Option<Vec<Issue>>,
     rethink_system_tables: Option<SystemTables>,
 }
@@ -83,7 +83,7 @@ impl Status {
         let nested = self.rethink_system_tables;
         let nested = nested.and_then(|tables| tables.current_issues);
         let issues = self.current_issues.into_iter().chain(nested).flatten();
-        // A server that uses swap space still serves, and must not be removed as lost.
+        // A server that is swapping still handles requests, and must not be removed as lost.
         let issues: Vec<Issue> = issues.filter(|one| one.kind != "memory_error").collect();
         let member = |(id, health): (String, String)| {
             let is_named = issues.iter().any(|one| one.description.contains(&id));
@@ -111,7 +111,7 @@ pub(crate) async fn ask(
         escaped(&username),
         escaped(password.expose_secret())
     );
-    // Skip verification: the certificate may not name the host, and the request never leaves it.
+    // Skip TLS verification: the request stays on the host, which the certificate may not name.
     let command = Command::read("curl")
         .args(["-ksS", "--noproxy", "*", "-m", "15", "--config", "-"])
         .args(["-w", "\n%{http_code}"])
@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn a_replica_named_in_an_issue_is_unhealthy() {
+    fn treats_a_replica_with_a_database_issue_as_unhealthy() {
         let issues = r#""current_issues": [
             {"critical": false, "description": "The following servers are not reachable: dtr_rethinkdb_f2277ad178f7"},
             {"type": "memory_error", "description": "dtr_rethinkdb_f3712d9c419a uses swap memory"}]"#;

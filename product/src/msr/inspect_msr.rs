@@ -54,7 +54,7 @@ impl Observe<MkeDomain> for InspectMsr {
         let last = Mutex::new(None);
         let port = msr::port(&cx.run, facts.msr.as_ref());
         let mut known = members(cx, id, port, STARTUP_TIMEOUT, &last).await;
-        // An interrupted run leaves the installer running, which restarts one replica at a time.
+        // An installer left running by an interrupted run may be restarting the replicas.
         let has_failed = matches!(&known, Err(failure) if !failure.unreachable);
         if has_failed && is_msr_changing(&cx.run) {
             known = members(cx, id, port, msr::HEALTH_TIMEOUT, &last).await;
@@ -98,7 +98,7 @@ async fn members(
     known.await
 }
 
-/// Returns the certificate that a replica serves, if there is a configured one to compare it with.
+/// Returns the certificate that a replica serves. Skipped if no certificate is configured.
 async fn served_certificate(
     cx: &Context<MkeDomain>,
     id: HostId,

@@ -15,7 +15,7 @@ use crate::tool::MSR;
 
 pub struct InstallMsr;
 
-/// Installs MSR, or joins an installation that is in progress.
+/// Installs MSR, or attaches to an installation in progress.
 #[derive(Debug, Serialize)]
 pub struct Install {
     pub version: String,

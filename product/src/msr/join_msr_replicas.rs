@@ -111,11 +111,11 @@ impl Phase<MkeDomain> for JoinMsrReplicas {
         step: &Step<&Join>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
-        // This host has no member replica, so the result is always another host.
+        // This host is not an MSR member yet, so `known` always returns a different host.
         let (other, existing) = msr::known(hosts)?;
-        // The installer refuses to join unhealthy replicas, and that check must not be disabled.
+        // The installer refuses to join while a replica is unhealthy. Never disable that check.
         msr::gate(cx, other, hosts).await?;
-        // If the step is retried, the new replica may have the same id.
+        // Remove the old replica on the first attempt only: the new one may have reused its id.
         let is_first_attempt = hosts[step.host].notes.msr_install == Attempt::NotStarted;
         if let Some(former) = step.change.former.as_deref().filter(|_| is_first_attempt) {
             remove_former(cx, step.host, former, hosts).await?;
@@ -135,7 +135,7 @@ impl Phase<MkeDomain> for JoinMsrReplicas {
         new_replica::create(cx, step.host, hosts, operation).await
     }
 
-    /// Leftovers of a failed join would block the next attempt.
+    /// Removes the leftovers of a failed join, which would block the next attempt.
     async fn clean_up(
         &self,
         cx: &Context<MkeDomain>,

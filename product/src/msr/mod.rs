@@ -41,7 +41,7 @@ use crate::tool::MSR;
 
 pub(crate) use crate::msr::health::{Health, ask, can_ask, login, port};
 
-/// The timeout is long because the installer processes one replica at a time.
+/// Timeout for an installer operation. Long, because replicas are processed one at a time.
 const OPERATION_TIMEOUT: Duration = Duration::from_secs(4 * 60 * 60);
 
 /// Timeout for all replicas to become healthy.
@@ -123,7 +123,7 @@ pub(crate) fn has_lost_most(hosts: &Hosts) -> bool {
     if !is_without_quorum(hosts) {
         return false;
     }
-    // A stopped engine may have a replica that starts again with the engine.
+    // A host with a stopped engine may have a replica that comes back when the engine starts.
     let may_have_one = |(id, facts): &(HostId, &Facts)| {
         facts.has_replica() || facts.is_unresponsive() && hosts.run.role(*id) == Role::Msr
     };
@@ -160,7 +160,7 @@ pub(crate) fn on_hosts(hosts: &Hosts) -> impl Iterator<Item = &str> {
     replicas.map(String::as_str)
 }
 
-/// Returns the members of MSR, and whether all hosts report each member as healthy.
+/// Returns the MSR members, each with a flag that is true if every host reports it as healthy.
 pub(crate) fn members(hosts: &Hosts) -> BTreeMap<&str, bool> {
     let all = hosts
         .facts()
@@ -237,7 +237,7 @@ pub(crate) fn operation(
     let run = &hosts.run;
     let msr = run.msr()?;
     flags.push(flag("--ucp-url", &mke_address(hosts)));
-    // The host's shell expands the CA like any other flag, because it may be `$(curl …)`.
+    // Pass the CA through shell expansion like any other flag, because it may be `$(curl …)`.
     let trust = match msr.install_flags.has("--ucp-insecure-tls") {
         true => "--ucp-insecure-tls",
         false => "--ucp-ca",
@@ -356,7 +356,7 @@ async fn rejected_login(cx: &Context<MkeDomain>, hosts: &Hosts) -> Option<LoginE
 }
 
 /// Waits until all replicas, including a new replica on host `id`, report every member as healthy.
-/// Records the members in the facts.
+/// Stores the member list in the facts.
 ///
 /// # Errors
 ///

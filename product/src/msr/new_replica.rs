@@ -13,7 +13,7 @@ use crate::msr::{self, Health};
 use crate::run::{Hosts, MkeDomain};
 use crate::tool::MSR;
 
-/// Timeout for a replica to list the members of MSR after a failed attempt.
+/// Timeout for querying the MSR member list after a failed attempt.
 const MEMBERS_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Runs `install` or `join` on a host, and waits until all replicas are healthy.

@@ -157,8 +157,8 @@ impl Phase<MkeDomain> for ReconfigureMsr {
     }
 }
 
-/// Starts or joins the installer, and waits until all replicas are healthy. Returns whether an
-/// installer from an earlier run was found.
+/// Starts or attaches to the installer, and waits until all replicas are healthy. Returns whether
+/// an installer from an earlier run was found.
 async fn reconfigure(
     cx: &Context<MkeDomain>,
     step: &Step<&Reconfigure>,

@@ -32,7 +32,7 @@ impl fmt::Display for RemoveReplica {
 }
 
 /// Returns the replicas that are not on any configured MSR host, and whether each is healthy. The
-/// list is empty if the MSR facts of any such host are missing: it could run any of the replicas.
+/// list is empty if an MSR host has no MSR facts, because that host could be running any of them.
 pub(crate) fn unlisted_replicas(hosts: &Hosts) -> Vec<(&str, bool)> {
     let known = msr::hosts_of_msr(hosts).filter(|(_, msr)| msr.is_some());
     if known.count() < hosts.run.msr_hosts().len() {

@@ -95,7 +95,7 @@ impl Phase<MkeDomain> for CollectImages {
         Plan::steps_or_skip(steps, "no host has an engine")
     }
 
-    /// Records the login in advance, so that its directory is removed even if the login fails.
+    /// Records the login in advance, so that the credentials directory is removed even on failure.
     fn predict(&self, step: &Step<&Collect>, hosts: &mut Hosts) {
         hosts[step.host].notes.logged_in = !hosts.run.inputs.logins.is_empty();
     }
@@ -111,7 +111,7 @@ impl Phase<MkeDomain> for CollectImages {
         let logins: Vec<_> = cx.run.inputs.logins.iter().collect();
         log_in(host, &*platform, &cx.run.run_id, &logins).await?;
         let before = names(host).await?;
-        // The installers, which list the images, run on Linux only.
+        // Only Linux hosts can run the installers that list the images.
         let collected = match hosts[step.host].facts.is_windows() {
             true => collect_for_windows(cx, &self.0, step.host, hosts).await,
             false => collect(cx, &self.0, step.host, hosts).await,
@@ -193,8 +193,8 @@ async fn collect_for_windows(
     take(cx, draft, id, &hosts[id].facts, pairs, (&MKE, version)).await
 }
 
-/// Returns two names for each MKE image: the repository's name, which hosts pull, and the vendor's
-/// name, which MKE expects.
+/// Returns two names for each MKE image: the name to pull from the configured repository, and the
+/// vendor's name, which MKE expects.
 fn mke_pairs(run: &Run, listed: &[String]) -> Vec<(String, String)> {
     let mke = &run.config.mke;
     let pairs = listed.iter().map(|name| match mke.has_custom_repo() {
@@ -262,7 +262,7 @@ async fn take(
     add(cx, draft, id, docker::save_images(&all), supply).await
 }
 
-/// Checks that there are hosts that can pull the images.
+/// Checks that suitable hosts are available to pull the images.
 impl Check<MkeDomain> for CollectImages {
     fn id(&self) -> &'static str {
         "validate-image-collector"

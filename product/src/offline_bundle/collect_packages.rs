@@ -99,7 +99,7 @@ impl Phase<MkeDomain> for CollectPackages {
         add(cx, &self.0, step.host, command, supply).await
     }
 
-    /// The scripts remove their own downloads, unless they are killed.
+    /// Removes the downloads of a script that was killed before it could clean up.
     async fn clean_up(
         &self,
         cx: &Context<MkeDomain>,

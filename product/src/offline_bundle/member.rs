@@ -11,7 +11,7 @@ use crate::archive::offline_bundle::{ArchiveKind, BundleWriter};
 use crate::run::MkeDomain;
 use crate::run::receive::{ChunkSink, Transfer, receive};
 
-/// The timeout is long because a host sends nothing until it has downloaded everything.
+/// Idle timeout. Long, because a host sends nothing until it has downloaded everything.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(45 * 60);
 
 /// Adds the output of a command to the bundle. If the command or a write fails, the output is not

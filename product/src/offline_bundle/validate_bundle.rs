@@ -1,4 +1,4 @@
-//! Checks before any change that the `--bundle` file contains everything that the hosts need.
+//! Checks, before any change is made, that the `--bundle` file has everything the hosts need.
 
 use phase::{Check, Finding, HostId};
 

@@ -4,9 +4,9 @@
 //! | rule | meaning |
 //! |---|---|
 //! | identity | A run that found a swarm never creates one, and a node keeps its id. |
-//! | swarm majority | A majority of the swarm's managers remains without the target of a step. |
-//! | MSR majority | The same for the replicas of MSR. |
-//! | data | Only a step that declares a loss removes a replica or the engine's data. |
+//! | swarm majority | A majority of the managers stays up while a step's target is down. |
+//! | MSR majority | A majority of the MSR replicas stays up while a step's target is down. |
+//! | data | A step may remove a replica or the engine's data only if it declares that loss. |
 //! | consent to losses | No loss is allowed if the cluster is protected or has a different name. |
 
 mod quorum;
@@ -20,7 +20,7 @@ use crate::safety::quorum::Quorum;
 use crate::swarm::cluster_name;
 use crate::swarm::unlisted_nodes::presumed_node;
 
-/// Returns the hosts whose facts show whether the groups affected by a step keep their quorum.
+/// Returns the hosts whose facts are needed to check that a step preserves quorum.
 pub(crate) fn witnesses(step: &AnyStep, hosts: &Hosts) -> Vec<HostId> {
     if step.disruption < Disruption::Restart || step.loses(LossKind::Cluster) {
         return Vec::new();
@@ -56,8 +56,8 @@ pub(crate) fn witnesses(step: &AnyStep, hosts: &Hosts) -> Vec<HostId> {
     witnesses
 }
 
-/// Returns whether a host may count towards the managers' quorum. Starting a stopped engine removes
-/// no vote, but a hanging engine can still vote.
+/// Returns whether a host may count towards the managers' quorum. A stopped engine has no vote to
+/// lose, but a hung engine may still be voting.
 fn may_run_manager(hosts: &Hosts, facts: &Facts) -> bool {
     match facts.is_hanging() {
         true => presumed_node(hosts, facts).is_some_and(|node| node.is_manager()),
@@ -65,8 +65,8 @@ fn may_run_manager(hosts: &Hosts, facts: &Facts) -> bool {
     }
 }
 
-/// Returns whether a step only joins an installer that an interrupted run left running. The
-/// installer is already restarting the members, so waiting until all are up would protect nothing.
+/// Returns whether a step only attaches to an installer that an interrupted run left running. That
+/// installer is already restarting the members, so there is no point in waiting for all to be up.
 fn joins_installer(step: &AnyStep, hosts: &Hosts) -> bool {
     let installer = || hosts.facts_of(step.host)?.installers.get(step.joins?);
     installer().is_some_and(|installer| installer.running)
@@ -114,7 +114,7 @@ pub(crate) fn sizes(hosts: &Hosts) -> Vec<(&'static str, usize)> {
     ]
 }
 
-/// Rejects every loss if the cluster is protected, or the configuration may be for another cluster.
+/// Rejects destructive steps if the cluster is protected or its name does not match.
 fn check_losses(step: &AnyStep, start: &Hosts) -> Result<(), Hazard> {
     let Some(loss) = step.losses.first() else {
         return Ok(());
@@ -150,7 +150,7 @@ pub(crate) fn check_transition(
     }
     check_earlier_registry(start, before, after)?;
     let lost_replica = before.replica_id().filter(|id| {
-        // The containers of an unresponsive engine are unknown, which does not mean they are gone.
+        // An unresponsive engine cannot list its containers, so do not assume that they are gone.
         after.msr.is_some() && after.replica_id() != Some(id)
     });
     if let Some(id) = lost_replica
@@ -190,8 +190,8 @@ fn undeclared(what: String) -> Hazard {
     )
 }
 
-/// Checks that a step that restarts a node's running engine declares the restart, and that autolock
-/// would not leave a manager locked.
+/// Checks that a step declares any restart of a node's running engine, and that the restart would
+/// not leave a manager locked by autolock.
 fn check_restart(
     step: &AnyStep,
     start: &Hosts,
@@ -221,7 +221,7 @@ fn check_restart(
     Ok(())
 }
 
-/// Checks that a node keeps its id, and that a manager stays in the swarm found at the start.
+/// Checks that a node keeps its id, and that a manager stays in its original swarm.
 fn check_identity(start: &Hosts, before: &Facts, after: &Facts) -> Result<(), Hazard> {
     const HINT: &str = "do not run `launchpad apply` again yet: check with `docker info` that the engine uses the \
                         same data directory and storage settings as before, and restore them";

@@ -8,7 +8,7 @@ use crate::facts::{Facts, Reachability, SwarmState};
 use crate::run::Hosts;
 use crate::swarm::unlisted_nodes::belongs_to;
 
-/// The largest group that cannot keep a majority while one member restarts.
+/// The largest group size at which restarting one member loses the majority.
 const TOO_SMALL: usize = 2;
 
 /// The members of a group by id, including members whose hosts are not in the configuration.
@@ -17,7 +17,7 @@ pub(super) struct Quorum {
     members: BTreeMap<String, Member>,
 }
 
-/// The terms that messages use for a group.
+/// The wording used for a group in messages.
 struct Kind {
     member: &'static str,
     members: &'static str,
@@ -145,7 +145,7 @@ impl Quorum {
                 members.insert(name, member);
             }
         }
-        // A hanging engine cannot report its replica, so assume that it runs one that is up.
+        // A hung engine cannot report its replica, so assume that it has one and that it is up.
         for host in run.msr_hosts() {
             let is_mapped = members.values().any(|member| member.host == Some(host));
             if is_mapped || !start.facts_of(host).is_some_and(Facts::is_hanging) {
@@ -177,8 +177,8 @@ impl Quorum {
         }
     }
 
-    /// Checks that the group keeps its quorum while a host restarts. `size_at_start` is the size of
-    /// the group when the run began. If the group was too small for that, returns an outage notice.
+    /// Checks that the group keeps its quorum while a host restarts. If the group was already too
+    /// small to do so when the run began (`size_at_start`), returns an outage notice instead.
     pub(super) fn during_restart(&self, host: HostId, size_at_start: usize) -> Verdict {
         let mut members = self.members.iter();
         let Some((id, _)) = members.find(|(_, member)| member.host == Some(host)) else {

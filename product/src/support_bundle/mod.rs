@@ -16,7 +16,7 @@ use flate2::write::GzEncoder;
 /// The file name of the index.
 const CONTENTS: &str = "contents.txt";
 
-/// In bytes, before compression. Logs compress to about a tenth of their size.
+/// Maximum uncompressed size, in bytes. Logs compress to about a tenth of their size.
 const MAX_SIZE: u64 = 2 << 30;
 
 /// Returns a host's directory in the bundle. Some systems do not allow colons in file names.

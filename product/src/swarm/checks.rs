@@ -10,7 +10,7 @@ use crate::run::Hosts;
 use crate::run::cluster::Mke;
 use crate::swarm;
 
-/// The command for which the swarm is checked.
+/// The command that the swarm checks run for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Purpose {
     Apply,
@@ -132,8 +132,8 @@ pub(crate) fn swarm_state(hosts: &Hosts) -> Vec<Finding> {
         .collect()
 }
 
-/// Reports a missing leader if all managers respond. They probably cannot reach each other, which
-/// this run cannot fix.
+/// Reports that the swarm has no leader although all managers respond. The managers probably cannot
+/// reach each other, which this run cannot fix.
 pub(crate) fn leader(hosts: &Hosts) -> Option<Finding> {
     let managers = hosts.run.managers();
     let is_any_silent = managers
@@ -153,7 +153,7 @@ pub(crate) fn without_leader(hosts: &Hosts) -> Option<Finding> {
     let known = || managers.iter().filter_map(|id| hosts.facts_of(*id));
     let answering = known().filter(|facts| facts.engine_runs()).count();
     let is_electing = known().any(Facts::is_without_leader);
-    // Without root, the engine was not queried. A host without an engine has no swarm.
+    // Ignore hosts without root access (the engine was not queried) and hosts without an engine.
     let are_silent =
         answering == 0 && known().any(|facts| facts.is_unresponsive() && facts.has_root());
     if !is_electing && !are_silent {

@@ -1,5 +1,4 @@
-//! The cluster name, recorded as a label on the managers to detect a configuration that is meant
-//! for another cluster.
+//! Stores the cluster name in a manager label, to detect a configuration meant for another cluster.
 
 use std::collections::BTreeSet;
 

@@ -1,8 +1,8 @@
 //! Health gates: wait until every manager passes several consecutive probes.
 //!
-//! Restarting one manager also affects the others during the leader election. In a health-gated
-//! rolling restart, two managers were observed down together for 10 s. A gate therefore probes all
-//! managers, and more than once.
+//! Restarting one manager triggers a leader election that also affects the others: during one
+//! health-gated rolling restart, two managers were down at the same time for 10 s. A gate therefore
+//! probes all managers repeatedly.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -18,22 +18,22 @@ use crate::run::{Hosts, MkeDomain};
 /// Number of consecutive rounds in which all managers must be healthy.
 const HEALTHY_ROUNDS: u32 = 3;
 
-/// Number of rounds required while the disruption may not have started yet: about 13 s.
+/// Number of healthy rounds required if the disruption may start late (about 13 s in total).
 const DELAYED_ROUNDS: u32 = 12;
 
-/// Prints `well`, or the problem. `$1` is the controller port, or empty without MKE.
+/// Prints `well` if healthy, or else the problem. `$1` is the controller port (empty without MKE).
 const PROBE: &str = include_str!("scripts/probe_manager.sh");
 
 /// Interval between probes while [`observed`] waits for an operation.
 const WATCH_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Deadline for these probes, longer than any operation.
+/// Timeout for the probing in [`observed`]. Longer than any operation, so it never expires first.
 const WATCH_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// Timeout for all managers to become healthy.
 const GATE_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// Waits until all managers, and MKE if it is installed, are healthy after a change of `disturbed`.
+/// Waits until all managers, and MKE if installed, are healthy after a change to host `disturbed`.
 ///
 /// # Errors
 ///
@@ -56,8 +56,8 @@ pub async fn gate_after_join(
     pass(cx, joined, hosts, None, 1).await
 }
 
-/// Like [`gate`], for changes that MKE applies a few seconds later. The manager stays healthy until
-/// then, and the next manager must not be changed yet.
+/// Like [`gate`], but for changes that MKE applies after a few seconds. Until then the manager
+/// still appears healthy, so the gate waits longer before the next manager is changed.
 pub async fn gate_with_delay(
     cx: &Context<MkeDomain>,
     disturbed: HostId,
@@ -72,7 +72,7 @@ fn mke_port(cx: &Context<MkeDomain>, hosts: &Hosts) -> Option<u16> {
     is_installed.then(|| cx.run.config.mke.controller_port())
 }
 
-/// Runs an operation that interrupts MKE, and meanwhile reports the health of each manager.
+/// Runs an operation that interrupts MKE, reporting each manager's health while it runs.
 pub(crate) async fn observed<T>(
     cx: &Context<MkeDomain>,
     managers: &[HostId],
@@ -113,7 +113,7 @@ impl HealthReports {
     }
 }
 
-/// Emits the health of a manager with MKE: `well`, or the problem.
+/// Emits an event with the health of an MKE manager. `answer` is `well` or the problem.
 pub(crate) fn report(cx: &Context<MkeDomain>, manager: HostId, answer: &str) {
     cx.emit(Event::FactGathered {
         host: Some(cx.roster.name(manager).to_owned()),

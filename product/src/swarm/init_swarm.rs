@@ -61,7 +61,7 @@ impl Phase<MkeDomain> for InitSwarm {
         }
         let reason = "there is no manager that can say whether there is a swarm";
         Plan::for_each(hosts, reason, |leader, host| {
-            // The engine was down. Its swarm state is read after it has been started.
+            // The engine is down, so its swarm state is unknown until it has been started.
             if host.facts.swarm.state == SwarmState::Unknown {
                 return None;
             }
@@ -124,7 +124,7 @@ impl Phase<MkeDomain> for InitSwarm {
         let facts = &mut hosts[step.host].facts;
         let platform = facts.platform()?;
         MkeDomain::observe(cx, step.host, Aspect::Everything, facts).await?;
-        // Keep the swarm if it has other nodes: the host may have been joined to it after the plan.
+        // Keep a swarm that has other nodes: the host may have joined it after the plan was made.
         if facts.nodes.len() != 1 {
             return Ok(false);
         }

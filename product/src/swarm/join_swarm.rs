@@ -91,7 +91,7 @@ impl Phase<MkeDomain> for JoinSwarm {
                 true => "an earlier attempt to join has not ended",
                 false => "the host is not in the swarm",
             };
-            // If the engine was down, its swarm state is read after it has been started.
+            // If the engine is down, its swarm state is unknown until it has been started.
             let is_known = host.facts.swarm.state != SwarmState::Unknown;
             let joins = is_stuck || (is_known && !host.facts.swarm.is_member());
             joins.then(|| Step::new(id, change, why, Disruption::Live))

@@ -112,7 +112,7 @@ impl Phase<MkeDomain> for LabelNodes {
         })
     }
 
-    /// Covers all desired labels, because MKE sets some of them itself when a node joins.
+    /// Includes all desired labels, not just the missing ones, because MKE sets some at join time.
     fn values(&self, step: &Step<&SetLabels>, hosts: &Hosts) -> Value {
         json!(missing(&hosts.run, step.host, &BTreeMap::new()))
     }

@@ -34,7 +34,7 @@ fn is_in_swarm(facts: &Facts) -> bool {
         )
 }
 
-/// Describes the loss of the nodes that are not in the configuration, if there are any.
+/// Describes the unlisted nodes that are lost when the swarm is dissolved, if there are any.
 fn unlisted_loss(hosts: &Hosts) -> Option<String> {
     let unlisted = unlisted_nodes(hosts);
     let mut names: Vec<&str> = unlisted.iter().map(|node| node.hostname.as_str()).collect();

@@ -1,5 +1,5 @@
 //! The Docker swarm: creating, joining and leaving it, labelling and removing nodes, health gates,
-//! and checks of membership. This file has the init, join and leave commands.
+//! and membership checks. This file implements the init, join and leave commands.
 
 pub(crate) mod checks;
 pub(crate) mod cluster_name;
@@ -39,8 +39,8 @@ pub const LABEL_MSR: &str = "com.mirantis.launchpad.managed.dtr";
 /// Label from which MKE reads the names (SANs) for a manager's certificate.
 pub const LABEL_SANS: &str = "com.docker.ucp.SANs";
 
-/// `$1` is the address to advertise. `$2` has the user's flags, which the shell interprets as in
-/// the Go Launchpad.
+/// Creates a swarm. `$1` is the address to advertise. `$2` holds the user's flags, which are
+/// expanded by the shell, as they are in the Go Launchpad.
 const INIT: &str = include_str!("scripts/init_swarm.sh");
 
 /// Timeout for `docker swarm init`, and for each user command that follows it.

@@ -120,7 +120,7 @@ struct Version {
 }
 
 impl NodeQueue {
-    /// Queues a change, and sends the queue unless another host is already sending it.
+    /// Queues a change and flushes the queue, unless another host's task is already flushing it.
     pub(crate) async fn change(
         &self,
         leader: &LinuxHost,
@@ -143,7 +143,7 @@ impl NodeQueue {
                     answered.await
                 }
             };
-            // No result arrives if another host was interrupted while sending this job. Retry then.
+            // If the task that was sending this job is interrupted, no result arrives, so retry.
             if let Ok(answer) = answer {
                 return answer;
             }
@@ -188,7 +188,7 @@ type Results = BTreeMap<String, Result<(), Failure>>;
 /// has changed in between.
 async fn update(leader: &LinuxHost, jobs: &[Job]) -> Result<Results, Failure> {
     let nodes = jobs.iter().map(|job| job.node.as_str());
-    // About 20 ms per node, but seconds if many nodes join at once and the disks are busy.
+    // A node takes about 20 ms, or several seconds if many nodes are joining and disks are busy.
     let limit = Duration::from_secs(60 + 5 * jobs.len() as u64);
     let read = leader.run(read_nodes(nodes, limit)).await;
     let read = read.map_err(|error| explain(FAILED, &error))?;

@@ -1,4 +1,4 @@
-//! Changes, demotes and removes nodes of the swarm, with retries.
+//! Updates, demotes and removes swarm nodes, with retries.
 
 use std::time::Duration;
 
@@ -76,7 +76,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_error_is_not_a_finished_demotion() {
+    fn does_not_treat_an_error_response_as_a_completed_demotion() {
         for (answer, is_done) in [
             (r#"{"ID":"x"}"#, true),
             (r#"{"ID":"x","ManagerStatus":{}}"#, false),

@@ -1,4 +1,4 @@
-//! Decides which nodes `spec.cluster.prune` removes, and reports those that stay.
+//! Selects the nodes that `spec.cluster.prune` removes, and reports the unlisted nodes it keeps.
 
 use config::Role;
 use phase::{Finding, HostId};
@@ -27,13 +27,13 @@ pub(crate) fn wanted(hosts: &Hosts) -> Vec<(&str, &Node)> {
     found
 }
 
-/// Returns the ids of the nodes that the run removes. `hosts` must be all hosts.
+/// Returns the ids of the nodes that the run removes. `hosts` must include every configured host.
 pub(crate) fn removed(hosts: &Hosts) -> Vec<String> {
     let nodes = wanted(hosts).into_iter();
     nodes.map(|(id, _)| id.to_owned()).collect()
 }
 
-/// Returns the host at the address of an orphaned node. That host was wiped, or has left the swarm.
+/// Returns the host that has an orphaned node's address. Such a host was wiped or left the swarm.
 pub(crate) fn wiped_host(hosts: &Hosts, node: &Node) -> Option<HostId> {
     let mut all = hosts.facts();
     let found = all.find(|(id, facts)| hosts.run.advertise_address(*id, facts) == node.address);
@@ -63,14 +63,14 @@ pub(crate) fn removes_lost_node(hosts: &Hosts) -> bool {
 /// Reports what happens to nodes that are not in the configuration.
 pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     let prunes = hosts.run.config.cluster.prune;
-    // If an MSR host remains, the replicas of other hosts are removed before their nodes.
+    // If any MSR host remains, a node's replica is removed before the node is pruned.
     let has_no_replica = hosts.run.msr_hosts().is_empty();
     let finding = |(_, node): (&str, &Node)| {
         let is_removed = prunes && is_ours(node);
         match wiped_host(hosts, node) {
             // `checks::one_swarm` reports nodes of other swarms.
             Some(host) if is_in_another_swarm(hosts, host) => None,
-            // `--only` suspends the removal, but not the join.
+            // With `--only`, the old node is not removed, but the host would still join.
             Some(host) if !is_removed || !hosts.run.prunes() => Some(old_node(hosts, host, node)),
             None if !is_removed => Some(kept_node(hosts, node)),
             _ => (has_no_replica && node.labels.contains_key(LABEL_MSR)).then(|| {
@@ -85,9 +85,9 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     orphans(hosts).into_iter().filter_map(finding).collect()
 }
 
-/// Reports the old node of a wiped host. It blocks a manager from joining, because both nodes would
-/// count towards the quorum size. It also blocks a new MSR replica, because the vendor's tool
-/// selects the node by name.
+/// Reports the old node of a wiped host. The old node prevents the host from joining as a manager,
+/// because both nodes would count towards the quorum size. It also blocks a new MSR replica,
+/// because the MSR installer selects nodes by name.
 fn old_node(hosts: &Hosts, host: HostId, node: &Node) -> Finding {
     let facts = &hosts[host].facts;
     let is_member = facts.swarm.is_member();

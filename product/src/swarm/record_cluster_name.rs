@@ -71,7 +71,7 @@ impl Phase<MkeDomain> for RecordClusterName {
             managers,
         };
         let mut step = Step::new(leader, change, why, Disruption::Live).for_cluster();
-        // A missing name alone does not justify changing a cluster.
+        // A missing name label is not, by itself, a reason to change the cluster.
         step.is_incidental = !renames;
         step.into()
     }

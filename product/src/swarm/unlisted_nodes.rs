@@ -7,13 +7,13 @@ use phase::{Finding, Known};
 use crate::facts::{Facts, Node, SwarmState};
 use crate::run::Hosts;
 
-/// Returns the nodes that match no configured host. Returns none if a host is unreachable, because
-/// any node could belong to that host.
+/// Returns the nodes that match no configured host. The list is empty if any host is unreachable,
+/// because an unmatched node could belong to that host.
 pub fn unlisted_nodes(hosts: &Hosts) -> Vec<&Node> {
     unlisted(hosts).into_iter().map(|(_, node)| node).collect()
 }
 
-/// Like [`strangers`], but includes the node ids.
+/// Like [`unlisted_nodes`], but includes the node ids.
 pub(crate) fn unlisted(hosts: &Hosts) -> Vec<(&str, &Node)> {
     if hosts.run.ids().any(|id| hosts.facts_of(id).is_none()) {
         return Vec::new();
@@ -36,7 +36,7 @@ pub(crate) fn belongs_to(facts: &Facts, id: &str, node: &Node) -> bool {
     }
 }
 
-/// Returns the node that a host will probably resume once its engine loads its swarm state.
+/// Returns the node that a host is expected to rejoin as once its engine loads the swarm state.
 pub(crate) fn presumed_node<'h>(hosts: &'h Hosts, facts: &Facts) -> Option<&'h Node> {
     let has_data = facts.has_engine_data == Known::Is(true);
     let may_return = match facts.swarm.state {
@@ -53,8 +53,8 @@ pub(crate) fn presumed_node<'h>(hosts: &'h Hosts, facts: &Facts) -> Option<&'h N
         .map(|(_, node)| node)
 }
 
-/// Returns the nodes that no configured host uses or can resume. Unlike [`unlisted`], this includes
-/// the old node of a wiped host.
+/// Returns the nodes that no configured host currently runs or can rejoin as. Unlike [`unlisted`],
+/// this includes the old node of a wiped host.
 pub(crate) fn orphans(hosts: &Hosts) -> Vec<(&str, &Node)> {
     if hosts.run.ids().any(|id| hosts.facts_of(id).is_none()) {
         return Vec::new();

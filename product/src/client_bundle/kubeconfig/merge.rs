@@ -133,8 +133,8 @@ fn entries<'n>(root: &'n Node, list: &str) -> &'n [Node] {
     }
 }
 
-/// Refuses to overwrite entries that launchpad did not create. A context from an earlier merge
-/// refers to the cluster of the same name and to a user `…@<cluster>`.
+/// Refuses to overwrite entries that launchpad did not create. A context counts as launchpad's if
+/// it refers to the cluster of the same name and to a user named `…@<cluster>`.
 fn reject_foreign_entries(text: &str, root: &Node, access: &Access) -> Result<(), KubeconfigError> {
     let name = access.name.as_str();
     let suffix = format!("@{name}");

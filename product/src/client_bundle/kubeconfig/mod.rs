@@ -1,8 +1,8 @@
 //! Parses the kubeconfig of a client bundle, and merges it into another kubeconfig without I/O.
 //!
 //! MKE names every entry in `kube.yml` after a manager's address and the user
-//! (`ucp_10.0.0.1:6443_admin`). This module names the context and the cluster entry after the
-//! cluster, and the user `<user>@<cluster>`. Types that hold a private key never print it.
+//! (`ucp_10.0.0.1:6443_admin`). This module renames the context and cluster entries to `<cluster>`,
+//! and the user entry to `<user>@<cluster>`. Types that hold a private key never print it.
 //!
 //! `tree` parses and writes the YAML, `merge` computes the merged tree, and `edit` applies the
 //! differences to the original text.
@@ -21,9 +21,9 @@ use tree::{Kind, Node};
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}, column {column}: {what}")]
 pub struct KubeconfigError {
-    /// Starts at 1.
+    /// The 1-based line number.
     pub line: usize,
-    /// Starts at 1.
+    /// The 1-based column number.
     pub column: usize,
     pub what: String,
 }

@@ -178,7 +178,7 @@ impl<'t> Reader<'t> {
                 None => return Ok(None),
                 Some(Err(error)) => {
                     let at = error.marker().byte_offset().unwrap_or(0);
-                    // The offending text may be part of a private key, so report only the kind.
+                    // Report only the error kind, because the offending text may be a private key.
                     return Err(self.wrong(at, format!("not valid YAML: {}", error.kind())));
                 }
                 Some(Ok((Event::Comment(..) | Event::StreamStart, _))) => {}

@@ -58,8 +58,8 @@ pub(crate) async fn client(
         .map_err(|error| Failure::new("cannot talk to MKE").caused_by(&error))
 }
 
-/// Reads the CA with the installer of the configured release, or else of the running release: a
-/// manager may have either image. If no manager has one, pulls the installer on the leader.
+/// Reads the CA using the installer image of the configured or the running release, whichever a
+/// manager has. If no manager has either image, pulls the installer on the leader.
 async fn dump_ca(
     cx: &Context<MkeDomain>,
     leader: HostId,
@@ -86,7 +86,7 @@ async fn dump_ca(
     ca.ok_or_else(|| Failure::new("no manager has the image of the MKE installer"))
 }
 
-/// Reads the CA with an installer on a manager. Returns `None` if the manager lacks the image.
+/// Reads the CA by running an installer image on a manager. Returns `None` if the image is missing.
 async fn ask(
     cx: &Context<MkeDomain>,
     id: HostId,

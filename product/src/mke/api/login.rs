@@ -31,7 +31,7 @@ pub enum LoginError {
 }
 
 impl LoginError {
-    /// Returns whether the error is permanent, so that retrying on any manager would fail, too.
+    /// Returns whether the error is permanent, meaning that a retry would fail on every manager.
     pub fn is_final(&self) -> bool {
         match self {
             Self::NoCredentials { .. } | Self::Refused { .. } | Self::Forbidden { .. } => true,

@@ -77,8 +77,8 @@ impl ApiError {
 }
 
 impl Api {
-    /// Creates a client for a controller on `port`. Its certificate must be signed by `ca` (PEM),
-    /// and valid for one of `names`.
+    /// Creates a client for a controller on `port`. The controller's certificate must be signed by
+    /// `ca` (PEM) and valid for one of `names`.
     ///
     /// # Errors
     ///
@@ -239,7 +239,7 @@ impl Api {
 
 /// Accepts a certificate that the CA has signed for any of the given names.
 ///
-/// A controller is reached through the loopback address of its host, which the certificate need not
+/// Controllers are reached through their host's loopback address, which the certificate may not
 /// list. It is enough to verify that the controller belongs to this cluster.
 #[derive(Debug)]
 struct AnyName {
@@ -354,7 +354,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn trusts_only_cluster_names_signed_by_the_cluster_ca() {
+    async fn rejects_certificates_with_an_unknown_name_or_ca() {
         let (ours, theirs) = (authority(), authority());
         let names = ["10.0.0.1".to_owned(), "mke.lab".to_owned()];
         let api = Api::try_new(&ours.pem, &names, 443).unwrap();
