@@ -61,7 +61,7 @@ pub(crate) use self::support::SupportBundleArguments;
 pub(crate) use self::syntax::normalise;
 pub(crate) use self::validate::{ExplainArguments, ValidateArguments};
 
-/// Install, upgrade and reset clusters of MCR, MKE and MSR
+/// Install, upgrade and reset MCR, MKE and MSR clusters
 #[derive(Debug, Parser)]
 #[command(
     name = "launchpad",
@@ -80,20 +80,20 @@ pub(crate) struct Arguments {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Create a configuration from flags, an inventory, or questions
+    /// Create a configuration from flags, an inventory or prompts
     #[command(after_help = "Example: launchpad init --hosts 10.0.0.11-10.0.0.15 --user ops")]
     Init(InitArguments),
-    /// Install or change the cluster as the configuration says
+    /// Install or change a cluster to match the configuration
     #[command(after_help = "Example: launchpad apply prod.yaml")]
     Apply(ApplyArguments),
     /// Show what `apply` would change, without changing anything
     #[command(after_help = "Example: launchpad plan prod.yaml --out prod.plan\n\n\
                             Exits with 3 if there is something to change.")]
     Plan(PlanArguments),
-    /// Save an encrypted backup of MKE on this machine
+    /// Save an encrypted MKE backup to this machine
     #[command(after_help = "Example: launchpad backup prod.yaml --backup-dir /mnt/backups")]
     Backup(BackupArguments),
-    /// Write packages and images to one file, for offline sites
+    /// Bundle packages and images for offline installation
     #[command(after_help = "Example: launchpad bundle prod.yaml --from ubuntu@jammy.example.com")]
     Bundle(BundleArguments),
     /// Remove MKE, MSR and the container runtime from all hosts
@@ -105,16 +105,16 @@ pub(crate) enum Command {
     /// List earlier runs, or remove old ones
     #[command(after_help = "Example: launchpad runs --prune --older-than 90d")]
     Runs(RunsArguments),
-    /// Write a report of a run as an HTML page
+    /// Generate an HTML report of a run
     #[command(after_help = "Example: launchpad report")]
     Report(ReportArguments),
-    /// Collect logs and the state of all hosts into one file
+    /// Collect logs and host state into an archive
     #[command(after_help = "Example: launchpad support-bundle prod.yaml")]
     SupportBundle(SupportBundleArguments),
     /// Check configurations without connecting to any host
     #[command(after_help = "Example: launchpad validate prod.yaml staging.yaml")]
     Validate(ValidateArguments),
-    /// Explain the code of a problem, with examples
+    /// Explain an error code, with examples
     #[command(after_help = "Example: launchpad explain LP-C0012")]
     Explain(ExplainArguments),
     /// Convert an old configuration to the current format
@@ -133,11 +133,11 @@ pub(crate) enum Command {
     /// Copy a file from hosts
     #[command(after_help = "Example: launchpad download --all /var/log/syslog logs/ --sudo")]
     Download(DownloadArguments),
-    /// Try `apply` or `reset` on simulated hosts
+    /// Simulate `apply` or `reset` without touching real hosts
     #[cfg(feature = "fleet")]
     #[command(after_help = "Example: launchpad rehearse prod.yaml --from installed")]
     Rehearse(RehearseArguments),
-    /// Serve simulated hosts over SSH, for tests of other tools
+    /// Serve simulated hosts over SSH for testing other tools
     #[cfg(feature = "fleet")]
     #[command(subcommand, arg_required_else_help = true)]
     Fleet(FleetCommand),
@@ -146,23 +146,23 @@ pub(crate) enum Command {
     Register(RegisterArguments),
     /// Print the JSON Schema of `launchpad.yaml`, for editors
     Schema,
-    /// Print a completion script for a shell
+    /// Print a shell completion script
     #[command(
         after_help = "Example: launchpad completion -s bash > /etc/bash_completion.d/launchpad"
     )]
     Completion(CompletionArguments),
-    /// Write the manual pages of all commands into a directory, for packages
+    /// Generate man pages for all commands
     #[command(hide = true)]
     Man(ManArguments),
-    /// Show the version and the commit of launchpad
+    /// Show the launchpad version and commit
     Version,
     /// Download a client bundle for `kubectl` and `docker`
     #[command(after_help = "Example: launchpad client-config --merge")]
     ClientConfig(ClientConfigArguments),
-    /// The older name of client-config
+    /// Legacy alias for `client-config`
     #[command(hide = true)]
     DownloadBundle(ClientConfigArguments),
-    /// Accepted for older scripts; says how to get a new version
+    /// Accepted for older scripts; explains how to upgrade launchpad
     #[command(hide = true)]
     DownloadLaunchpad,
 }

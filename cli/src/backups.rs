@@ -82,7 +82,7 @@ pub(crate) async fn prepare(
     })
 }
 
-/// Returns the backup directory, or an empty path without `--backup-dir` and a home directory.
+/// Returns the backup directory. The path is empty if neither `--backup-dir` nor a home is set.
 fn directory(world: &World, config: &Config, options: &BackupOptions) -> PathBuf {
     let of_home =
         |home: &PathBuf| report::directory::cluster_directory(home, &config.name).join("backups");
@@ -179,7 +179,7 @@ fn fresh(directory: &Path, name: &str, now: Timestamp) -> Vec<ExistingBackup> {
     found.into_iter().map(|(_, found)| found).collect()
 }
 
-/// Checks a file in the same way as a backup that is being received.
+/// Verifies a stored backup with the same checks that apply to an incoming backup.
 fn verify(path: &Path) -> io::Result<()> {
     // Opening a named pipe would block.
     if !std::fs::metadata(path)?.is_file() {
@@ -335,7 +335,7 @@ impl BackupStore for NullStore {
     }
 }
 
-/// A backup of simulated hosts whose content is discarded. Holds the MKE version.
+/// A backup made during a rehearsal. Keeps the MKE version and discards the content.
 struct DiscardedBackup(String);
 
 #[async_trait]

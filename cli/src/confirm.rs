@@ -22,7 +22,7 @@ impl Confirmer {
     }
 }
 
-/// Returns whether an answer means yes. An empty line does; EOF does not.
+/// Returns whether an answer confirms the command. An empty line counts as yes, and EOF as no.
 fn is_yes(answer: Option<&str>) -> bool {
     matches!(answer.map(str::trim), Some("" | "y" | "Y" | "yes"))
 }

@@ -14,14 +14,14 @@ use crate::world::Ask;
 /// When to prompt for confirmation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ConfirmPolicy {
-    /// Only if the plan contains a loss or a restart.
+    /// Prompt only if the plan includes data loss or a restart.
     Apply,
-    /// For every plan.
+    /// Always prompt.
     Reset,
 }
 
-/// Shows the plan and prompts while the live display is paused. Without a terminal, running the
-/// command counts as consent.
+/// Pauses the live display, shows the plan and prompts for confirmation. Without a terminal,
+/// consent is implied.
 pub(crate) struct Question {
     pub(crate) confirm_policy: ConfirmPolicy,
     pub(crate) cluster: String,

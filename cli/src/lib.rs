@@ -60,9 +60,9 @@ use crate::arguments::{Arguments, CheckCommand, Command, normalise};
 use crate::error::CliError;
 pub use crate::world::World;
 
-/// A run spawns many small tasks, and a rehearsal also runs the tasks of the simulated hosts. The C
-/// library's allocator took half of a rehearsal's time and a third more memory (`./dev bench`), and
-/// the musl allocator is slower still.
+/// A run spawns many small tasks, and a rehearsal adds those of the simulated hosts. With the libc
+/// allocator, a rehearsal spent half its time allocating and used a third more memory
+/// (`./dev bench`). The musl allocator is slower still.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

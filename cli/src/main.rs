@@ -42,8 +42,8 @@ fn main() -> ExitCode {
     ExitCode::from(status)
 }
 
-/// Disables transparent huge pages, which are mostly unused but count fully as resident memory.
-/// With 500 hosts, this cuts 142 MB to 97 MB at the same speed (Linux 6.12, 2 MiB pages).
+/// Disables transparent huge pages, which stay mostly unused but count as resident memory. With 500
+/// hosts, memory use drops from 142 MB to 97 MB with no slowdown (Linux 6.12, 2 MiB pages).
 #[cfg(target_os = "linux")]
 fn save_memory() {
     // If the kernel does not support huge pages, there is nothing to disable.

@@ -23,7 +23,7 @@ use crate::world::World;
 
 /// Timeout for the command.
 const TIMEOUT: Duration = Duration::from_secs(60);
-/// Timeout for output after the command exits. Its child processes may keep the pipes open.
+/// Grace period for reading output after the command exits. Its children may keep the pipes open.
 const LINGER: Duration = Duration::from_millis(500);
 /// Maximum output to show, in bytes.
 const MAX_OUTPUT: usize = 16 * 1024;

@@ -475,7 +475,7 @@ mod tests {
     }
 
     #[test]
-    fn copies_never_overwrite_each_other() {
+    fn backup_copies_get_unique_names() {
         let home = tempfile::tempdir().unwrap();
         let file = home.path().join("config");
 

@@ -9,7 +9,7 @@ use crate::error::CliError;
 /// Looks up an environment variable.
 type Variable<'w> = dyn Fn(&str) -> Option<&'w str> + 'w;
 
-/// Returns the logins that a run may need.
+/// Returns the registry credentials that a run may need.
 ///
 /// # Errors
 ///

@@ -1,4 +1,4 @@
-//! Saved plans. `apply --plan` executes only reviewed steps, and refuses to run otherwise.
+//! Saved plans. `apply --plan` refuses to run any step that was not reviewed.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -38,7 +38,7 @@ pub(crate) struct Reviewed {
     plan: PlanReport,
     /// Absent in files written by earlier releases.
     pins: Option<Pins>,
-    /// The command line that creates a new plan.
+    /// The command line to suggest for creating a new plan.
     #[serde(skip)]
     again: String,
 }
@@ -60,8 +60,8 @@ impl Pins {
         Self { key, digests }
     }
 
-    /// Copies the digests into the steps of `plan`. Returns `None` if they are malformed or their
-    /// number does not match.
+    /// Copies the digests into the steps of `plan`. Returns `None` if a digest is malformed or the
+    /// digest count differs from the step count.
     fn restore(&self, plan: &mut PlanReport) -> Option<()> {
         if self.digests.len() != plan.steps.len() {
             return None;
@@ -148,7 +148,7 @@ impl Reviewed {
         }
         let is_whole = match &found.pins {
             Some(pins) => pins.restore(&mut found.plan).is_some(),
-            // Releases without pins did not record targets either.
+            // Older releases recorded neither pins nor targets.
             None => found.plan.steps.iter().all(|step| step.target.is_empty()),
         };
         if !is_whole {
@@ -208,7 +208,7 @@ impl Reviewed {
         }
         let mut unused: Vec<&PlannedStep> = self.plan.steps.iter().collect();
         let is_new = |step: &&PlannedStep| {
-            // The releases that wrote these files did not record the name of the cluster.
+            // Legacy plan files predate the step that records the cluster name.
             let adds_name = step.phase == "record-cluster-name" && step.change["renames"] == false;
             let found = unused.iter().position(|old| is_same_step(old, step));
             found.map(|index| unused.remove(index)).is_none() && !adds_name
@@ -227,7 +227,7 @@ fn is_same_step(old: &PlannedStep, new: &PlannedStep) -> bool {
 /// Returns whether `new` has every key of `old` with the same value. Extra keys are allowed only at
 /// the top level of the change, not in nested maps such as labels.
 fn has_keys_of(old: &Value, new: &Value) -> bool {
-    // Phases that drain a node wrap their change.
+    // Phases that drain a node nest their change under a `change` key.
     if let (Some(old), Some(new)) = (old.get("change"), new.get("change")) {
         return has_keys_of(old, new);
     }
@@ -239,7 +239,7 @@ fn has_keys_of(old: &Value, new: &Value) -> bool {
 
 #[async_trait]
 impl Consent for Reviewed {
-    /// Rejects unreviewed steps. Steps may be missing, because an interrupted run completed them.
+    /// Rejects unreviewed steps. Reviewed steps may be absent if an interrupted run completed them.
     async fn ask(&self, plan: &PlanReport) -> Result<(), Failure> {
         let new = self.unreviewed(plan);
         if new.is_empty() {

@@ -45,11 +45,11 @@ pub(crate) struct Request<'a> {
     pub(crate) purpose: Option<Purpose>,
     /// When to prompt for confirmation, if at all.
     pub(crate) confirm_policy: Option<ConfirmPolicy>,
-    /// A saved plan. The run either follows it or changes nothing.
+    /// A saved plan. If the new plan has unreviewed steps, the run stops without executing them.
     pub(crate) reviewed: Option<Reviewed>,
     /// Command-specific inputs. [`run`] adds the inputs that all commands share.
     pub(crate) inputs: RunInputs,
-    /// The store for the backups of this run. Its passphrase is redacted, and new backups are reported.
+    /// The backup store. The run redacts the store's passphrase and reports any new backups.
     pub(crate) backups: Option<&'a Backups>,
     /// The `--notify` command, which receives the result of the run.
     pub(crate) notify: Option<&'a str>,
@@ -97,7 +97,7 @@ pub(crate) async fn run(
     build: impl FnOnce(Connecting) -> Manager<MkeDomain>,
 ) -> Result<Finished, CliError> {
     if world.is_rehearsal {
-        // Simulated hosts can pull from a registry, and would keep uploaded archives in memory.
+        // Simulated hosts would keep uploaded archives in memory, so pull from a registry instead.
         config
             .hosts
             .iter_mut()
@@ -351,8 +351,8 @@ fn open_sinks(
     })
 }
 
-/// Returns the run kind used in file names. Plans and rehearsals get their own, so that `apply.log`
-/// always belongs to a real `apply`.
+/// Returns the run kind used in file names. Plans and rehearsals have separate kinds, so that
+/// `apply.log` always belongs to a real `apply`.
 fn kind(world: &World, request: &Request<'_>) -> String {
     let kind = match (request.mode, request.command) {
         (Mode::Plan, "reset") => "reset-plan",

@@ -34,8 +34,8 @@ impl Stream {
         }
     }
 
-    /// Marks the stream as in-memory, for callers that cannot use a writer thread. Writes happen
-    /// inline and may block.
+    /// Makes writes happen inline, as for an in-memory stream, even though they may block. For
+    /// callers that cannot use a writer thread.
     #[must_use]
     pub fn write_inline(mut self) -> Self {
         self.is_terminal = false;
@@ -162,7 +162,7 @@ pub struct ConnectOptions {
 /// A connector, with the problems found while preparing it.
 pub struct Opened {
     pub connector: Arc<dyn Connector>,
-    /// Hosts whose local preparation failed, so that connecting will fail.
+    /// Hosts whose local preparation failed. Connecting to them will also fail.
     pub unprepared: Vec<Unprepared>,
     pub warnings: Vec<String>,
 }
@@ -180,9 +180,9 @@ pub struct World {
     pub home: Option<PathBuf>,
     pub current_dir: PathBuf,
     pub stdin: Box<dyn Read + Send>,
-    /// Receives data.
+    /// The stream for command output.
     pub stdout: Stream,
-    /// Receives progress messages and errors.
+    /// The stream for progress messages and errors.
     pub stderr: Stream,
     /// Returns the size of the terminal on stderr.
     pub terminal_size: Arc<dyn Fn() -> Size + Send + Sync>,
@@ -201,8 +201,8 @@ pub struct World {
     /// The original command line, shell-quoted, so that a rerun keeps the same safety flags. `None`
     /// if an argument is not UTF-8 or the command cannot be repeated.
     pub command_line: Option<String>,
-    /// Whether the hosts are simulated. If so, the run directory is the only local output, and it
-    /// is labelled as a rehearsal.
+    /// Whether the hosts are simulated. If so, the only files written are in the run directory,
+    /// which is labelled as a rehearsal.
     pub is_rehearsal: bool,
     /// Release compatibility data from `--compatibility`.
     pub compatibility: Option<Compatibility>,

@@ -11,35 +11,35 @@ use super::{
 
 #[derive(Debug, Clone, Args)]
 pub(crate) struct ApplyArguments {
-    /// Configuration file, as with `--config`
+    /// Configuration file (same as `--config`)
     #[arg(value_name = "PATH", conflicts_with = "config")]
     pub(crate) path: Option<String>,
-    /// Do not ask before restarts, upgrades and removals
+    /// Skip confirmation for restarts, upgrades and removals
     #[arg(long, short = 'y')]
     pub(crate) yes: bool,
-    /// Show what would change, without changing anything; exits with 3 if there is something to change
+    /// Show the plan without applying it; exit with 3 if changes are pending
     #[arg(long)]
     pub(crate) dry_run: bool,
-    /// Carry out the plan in this file, written by `plan --out`; stop if the cluster has changed since
+    /// Apply a plan saved by `plan --out`; fail if the cluster has changed since
     #[arg(long, value_name = "FILE", conflicts_with = "dry_run")]
     pub(crate) plan: Option<PathBuf>,
-    /// Install from this file, written by `bundle`, instead of the internet
+    /// Install offline from a file created by `bundle`
     #[arg(long, value_name = "FILE")]
     pub(crate) bundle: Option<PathBuf>,
-    /// Change only these hosts of an installed cluster; the others are checked all the same
+    /// Change only these hosts of an installed cluster; all hosts are still checked
     #[arg(long, value_name = "HOST", value_delimiter = ',')]
     pub(crate) only: Vec<String>,
-    /// Upgrade every engine to the newest release of its channel
+    /// Upgrade every engine to the latest release in its channel
     #[arg(long, num_args = 0..=1, require_equals = true,
         default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
     pub(crate) force_upgrade: Option<bool>,
-    /// If most replicas of MSR are lost for good, rebuild the registry from one that is left
+    /// Rebuild MSR from a surviving replica after a permanent loss of quorum
     #[arg(long)]
     pub(crate) repair_msr: bool,
-    /// Record `metadata.name` as the name of a cluster that has another
+    /// Rename the cluster to `metadata.name`
     #[arg(long, conflicts_with = "only")]
     pub(crate) rename: bool,
-    /// Upgrade MKE without a backup
+    /// Skip the backup before an MKE upgrade
     #[arg(long)]
     pub(crate) no_backup: bool,
     #[command(flatten)]
@@ -56,15 +56,15 @@ pub(crate) struct ApplyArguments {
     pub(crate) cluster: ClusterOptions,
     #[command(flatten)]
     pub(crate) common: Common,
-    /// Accepted for older scripts: what would be refused cannot be done yet either
+    /// Accepted for older scripts; has no effect
     #[arg(long, short = 'f', hide = true, num_args = 0..=1, require_equals = true,
         default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
     pub(crate) force: Option<bool>,
-    /// Leave what a failed phase has made
+    /// Keep the resources created by a failed phase
     #[arg(long, hide = true, num_args = 0..=1, require_equals = true,
         default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
     pub(crate) disable_cleanup: Option<bool>,
-    /// Accepted for older scripts: there is no logo
+    /// Accepted for older scripts; there is no logo
     #[arg(long, hide = true, num_args = 0..=1, require_equals = true,
         default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
     pub(crate) disable_logo: Option<bool>,
@@ -72,35 +72,35 @@ pub(crate) struct ApplyArguments {
 
 #[derive(Debug, Clone, Args)]
 pub(crate) struct PlanArguments {
-    /// Configuration file, as with `--config`
+    /// Configuration file (same as `--config`)
     #[arg(value_name = "PATH", conflicts_with = "config")]
     pub(crate) path: Option<String>,
-    /// Write the plan to a file, for `apply --plan`
+    /// Save the plan to a file for `apply --plan`
     #[arg(long, value_name = "FILE")]
     pub(crate) out: Option<PathBuf>,
-    /// Save the state of the hosts, without secrets, for `rehearse --from`
+    /// Save host facts, without secrets, for `rehearse --from`
     #[arg(long, value_name = "FILE")]
     pub(crate) facts: Option<PathBuf>,
-    /// Show the upgrades that lead from the installed release of MKE to this one, with the engines that they need
+    /// Show the upgrade path to this MKE version, with the required engine versions
     #[arg(long = "path", value_name = "VERSION", value_parser = release)]
     pub(crate) upgrade_path: Option<Version>,
-    /// Plan an installation from this file, written by `bundle`
+    /// Plan an offline installation from a file created by `bundle`
     #[arg(long, value_name = "FILE")]
     pub(crate) bundle: Option<PathBuf>,
-    /// Plan for only these hosts, as `apply --only` would change them
+    /// Limit the plan to these hosts, like `apply --only`
     #[arg(long, value_name = "HOST", value_delimiter = ',')]
     pub(crate) only: Vec<String>,
-    /// Upgrade every engine to the newest release of its channel
+    /// Upgrade every engine to the latest release in its channel
     #[arg(long, num_args = 0..=1, require_equals = true,
         default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
     pub(crate) force_upgrade: Option<bool>,
-    /// If most replicas of MSR are lost for good, rebuild the registry from one that is left
+    /// Rebuild MSR from a surviving replica after a permanent loss of quorum
     #[arg(long)]
     pub(crate) repair_msr: bool,
-    /// Record `metadata.name` as the name of a cluster that has another
+    /// Rename the cluster to `metadata.name`
     #[arg(long, conflicts_with = "only")]
     pub(crate) rename: bool,
-    /// Plan an upgrade of MKE without a backup
+    /// Skip the backup before an MKE upgrade
     #[arg(long)]
     pub(crate) no_backup: bool,
     #[command(flatten)]

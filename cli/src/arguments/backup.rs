@@ -9,17 +9,17 @@ use super::{ClusterOptions, Common, NotifyOptions};
 #[derive(Debug, Clone, Default, Args)]
 #[command(next_help_heading = "Backup options")]
 pub(crate) struct BackupOptions {
-    /// Directory for backups of MKE [default: ~/.mirantis-launchpad/cluster/NAME/backups]
+    /// Directory for MKE backups [default: ~/.mirantis-launchpad/cluster/NAME/backups]
     #[arg(long, value_name = "DIR")]
     pub(crate) backup_dir: Option<PathBuf>,
-    /// File with the passphrase of backups [default: `$MKE_BACKUP_PASSPHRASE`, or a generated key]
+    /// Backup passphrase file [default: `$MKE_BACKUP_PASSPHRASE`, or a generated key]
     #[arg(long, value_name = "FILE")]
     pub(crate) passphrase_file: Option<PathBuf>,
 }
 
 #[derive(Debug, Clone, Args)]
 pub(crate) struct BackupArguments {
-    /// Configuration file, as with `--config`
+    /// Configuration file (same as `--config`)
     #[arg(value_name = "PATH", conflicts_with = "config")]
     pub(crate) path: Option<String>,
     #[command(flatten)]

@@ -9,15 +9,15 @@ use super::{ClusterOptions, Common, HostSelection, OutputFormat};
 
 #[derive(Debug, Clone, Subcommand)]
 pub(crate) enum CheckCommand {
-    /// Test the connection to each host, the login, and the requirements of an installation
+    /// Test connectivity, login and installation requirements on each host
     Ssh(CheckSshArguments),
-    /// Test the ports that swarm and MKE need between the hosts
+    /// Test the ports that swarm and MKE need between hosts
     Ports(CheckPortsArguments),
 }
 
 #[derive(Debug, Clone, Args)]
 pub(crate) struct CheckPortsArguments {
-    /// Configuration file, as with `--config`
+    /// Configuration file (same as `--config`)
     #[arg(value_name = "PATH", conflicts_with = "config")]
     pub(crate) path: Option<String>,
     /// Output format
@@ -31,10 +31,10 @@ pub(crate) struct CheckPortsArguments {
 
 #[derive(Debug, Clone, Args)]
 pub(crate) struct CheckSshArguments {
-    /// Configuration file, as with `--config`
+    /// Configuration file (same as `--config`)
     #[arg(value_name = "PATH", conflicts_with = "config")]
     pub(crate) path: Option<String>,
-    /// Address of a host; repeat it or use commas for more [default: all hosts]
+    /// Select hosts by name or address (repeatable or comma-separated) [default: all hosts]
     #[arg(
         long = "target",
         short = 't',
@@ -43,13 +43,13 @@ pub(crate) struct CheckSshArguments {
         help_heading = "Hosts"
     )]
     pub(crate) targets: Vec<String>,
-    /// Hosts with a role: `manager`, `worker` or `msr`
+    /// Select hosts by role: `manager`, `worker` or `msr`
     #[arg(long, short = 'r', value_name = "ROLE", help_heading = "Hosts")]
     pub(crate) role: Option<String>,
-    /// Hosts with an operating system: `linux`, `windows`, or an ID of os-release such as `ubuntu`
+    /// Select hosts by OS: `linux`, `windows`, or an os-release ID such as `ubuntu`
     #[arg(long, short = 'o', value_name = "OS", help_heading = "Hosts")]
     pub(crate) os: Option<String>,
-    /// Maximum time for each host (`90s`, `2m`; 0 for no limit)
+    /// Timeout per host (`90s`, `2m`; 0 for no limit)
     #[arg(long, default_value = "90s", value_name = "TIME", value_parser = duration,
         help_heading = "Hosts")]
     pub(crate) timeout: Duration,

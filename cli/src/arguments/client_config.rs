@@ -8,10 +8,11 @@ use super::{ClusterOptions, Common, OutputFormat};
 
 #[derive(Debug, Clone, Args)]
 pub(crate) struct ClientConfigArguments {
-    /// Configuration file, as with `--config`
+    /// Configuration file (same as `--config`)
     #[arg(value_name = "CONFIG", conflicts_with = "config")]
     pub(crate) path: Option<String>,
-    /// Merge the access into a kubeconfig [default: the first of `$KUBECONFIG`, or ~/.kube/config]
+    /// Merge credentials into a kubeconfig
+    /// [default: first file in `$KUBECONFIG`, or ~/.kube/config]
     #[arg(long, value_name = "PATH", num_args = 0..=1, require_equals = true)]
     pub(crate) merge: Option<Option<PathBuf>>,
     /// Output format
@@ -21,10 +22,10 @@ pub(crate) struct ClientConfigArguments {
     pub(crate) cluster: ClusterOptions,
     #[command(flatten)]
     pub(crate) common: Common,
-    /// Accepted for older scripts: the user is that of the configuration
+    /// Accepted for older scripts; the user name is read from the configuration
     #[arg(long, hide = true, value_name = "NAME", value_parser = ignored)]
     pub(crate) username: Option<Ignored>,
-    /// Accepted for older scripts: the password is that of the configuration
+    /// Accepted for older scripts; the password is read from the configuration
     #[arg(long, alias = "Password", hide = true, value_name = "PASSWORD", value_parser = ignored)]
     pub(crate) password: Option<Ignored>,
 }

@@ -6,16 +6,16 @@ use super::{ClusterOptions, Common, OutputFormat};
 
 #[derive(Debug, Clone, Args)]
 pub(crate) struct DescribeArguments {
-    /// What to show
+    /// Report to show
     #[arg(value_enum, value_name = "REPORT")]
     pub(crate) report: Report,
-    /// Configuration file, as with `--config`
+    /// Configuration file (same as `--config`)
     #[arg(value_name = "PATH", conflicts_with = "config")]
     pub(crate) path: Option<String>,
-    /// With `config`: show secrets
+    /// Show secrets in the `config` report
     #[arg(long)]
     pub(crate) show_secrets: bool,
-    /// Output format; for `config`, `table` is YAML
+    /// Output format; `table` prints the `config` report as YAML
     #[arg(long, value_enum, default_value = "table", value_name = "FORMAT")]
     pub(crate) output: OutputFormat,
     #[command(flatten)]
@@ -26,12 +26,12 @@ pub(crate) struct DescribeArguments {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Report {
-    /// One line for each host
+    /// One row per host
     Hosts,
-    /// Version, address and health of MKE
+    /// MKE version, address and health
     Mke,
-    /// Version, address and replicas of MSR
+    /// MSR version, address and replicas
     Msr,
-    /// The configuration with all defaults, without connecting to any host
+    /// Effective configuration, including defaults; does not connect to hosts
     Config,
 }

@@ -13,9 +13,9 @@ pub(crate) enum FleetCommand {
     Up(FleetUpArguments),
     /// Run a command as root on a host, without SSH
     Exec(FleetExecArguments),
-    /// Cause a fault on a host, as the events of a scenario do
+    /// Inject a fault into a host
     Inject(FleetInjectArguments),
-    /// Show traffic and processes of hosts, and commands that are not simulated
+    /// Show host traffic, processes and unsimulated commands
     Inspect(FleetInspectArguments),
     /// Stop the SSH servers
     Down(FleetDownArguments),
@@ -23,34 +23,34 @@ pub(crate) enum FleetCommand {
 
 #[derive(Debug, Clone, Args)]
 pub(crate) struct FleetDirectory {
-    /// Directory of the fleet [default: ~/.mirantis-launchpad/fleet]
+    /// Fleet directory [default: ~/.mirantis-launchpad/fleet]
     #[arg(long, value_name = "PATH")]
     pub(crate) directory: Option<PathBuf>,
 }
 
 #[derive(Debug, Clone, Args)]
 pub(crate) struct FleetUpArguments {
-    /// Configuration file, as with `--config`
+    /// Configuration file (same as `--config`)
     #[arg(value_name = "PATH", conflicts_with = "config")]
     pub(crate) path: Option<String>,
     #[command(flatten)]
     pub(crate) directory: FleetDirectory,
-    /// What the hosts are like, and what goes wrong on them, as YAML
+    /// YAML file that describes the simulated hosts and their faults
     #[arg(long, value_name = "PATH")]
     pub(crate) scenario: Option<PathBuf>,
-    /// Seed of everything random: equal seeds give equal hosts and keys
+    /// Random seed; the same seed produces the same hosts and keys
     #[arg(long, value_name = "N")]
     pub(crate) seed: Option<u64>,
-    /// Speed of time on the hosts: `real`, `scaled=N` or `instant`
+    /// Clock speed of the hosts: `real`, `scaled=N` or `instant`
     #[arg(long, default_value = "real", value_name = "PACE", value_parser = pace)]
     pub(crate) time: fleet::listener::Pace,
-    /// State of the hosts at the start
+    /// Initial state of the hosts
     #[arg(long, value_enum, default_value = "bare", value_name = "STATE")]
     pub(crate) from: StartingPoint,
-    /// Give all hosts this address, with one port each; by default, each host has an address of its own
+    /// Serve all hosts on this address, one port each, instead of one address per host
     #[arg(long, value_name = "ADDRESS")]
     pub(crate) bind: Option<IpAddr>,
-    /// First port to try if each host has an address of its own
+    /// First port to try when each host has its own address
     #[arg(long, default_value_t = 2222, value_name = "PORT")]
     pub(crate) port: u16,
     /// Maximum number of connections
@@ -66,10 +66,10 @@ pub(crate) struct FleetUpArguments {
 pub(crate) struct FleetExecArguments {
     #[command(flatten)]
     pub(crate) directory: FleetDirectory,
-    /// Name or address of the host
+    /// Host name or address
     #[arg(value_name = "HOST")]
     pub(crate) host: String,
-    /// Command with its arguments
+    /// Command and arguments
     #[arg(last = true, required = true, value_name = "COMMAND")]
     pub(crate) command: Vec<String>,
 }
@@ -78,13 +78,13 @@ pub(crate) struct FleetExecArguments {
 pub(crate) struct FleetInjectArguments {
     #[command(flatten)]
     pub(crate) directory: FleetDirectory,
-    /// Name or address of the host
+    /// Host name or address
     #[arg(value_name = "HOST")]
     pub(crate) host: String,
-    /// Fault, as `do` of an event in a scenario: `reboot`, `cut`, `access`, …
+    /// Fault to inject (the `do` key of a scenario event): `reboot`, `cut`, `access`, …
     #[arg(value_name = "FAULT")]
     pub(crate) fault: String,
-    /// Other keys of the event, such as `for=30s` or `trouble=filtered`
+    /// Additional event keys, such as `for=30s` or `trouble=filtered`
     #[arg(value_name = "KEY=VALUE")]
     pub(crate) keys: Vec<String>,
 }
@@ -93,7 +93,7 @@ pub(crate) struct FleetInjectArguments {
 pub(crate) struct FleetInspectArguments {
     #[command(flatten)]
     pub(crate) directory: FleetDirectory,
-    /// Name or address of a host [default: all]
+    /// Host name or address [default: all]
     #[arg(value_name = "HOST")]
     pub(crate) host: Option<String>,
     /// Output format

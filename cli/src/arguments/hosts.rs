@@ -16,7 +16,7 @@ const PARALLEL: u16 = 64;
 #[derive(Debug, Clone, Default, Args)]
 #[command(next_help_heading = "Hosts")]
 pub(crate) struct HostSelection {
-    /// Name or address of a host (`db1`, `10.0.0.1:2222`, `[fd00::1]:22`, `localhost`); repeat it or use commas for more
+    /// Select hosts by name or address (`db1`, `[fd00::1]:22`); repeatable or comma-separated
     #[arg(
         long = "target",
         short = 't',
@@ -24,13 +24,13 @@ pub(crate) struct HostSelection {
         value_delimiter = ','
     )]
     pub(crate) targets: Vec<String>,
-    /// Hosts with a role: `manager`, `worker` or `msr`
+    /// Select hosts by role: `manager`, `worker` or `msr`
     #[arg(long, short = 'r', value_name = "ROLE")]
     pub(crate) role: Option<String>,
-    /// Hosts with an operating system: `linux`, `windows`, or an ID of os-release such as `ubuntu`
+    /// Select hosts by OS: `linux`, `windows`, or an os-release ID such as `ubuntu`
     #[arg(long, short = 'o', value_name = "OS")]
     pub(crate) os: Option<String>,
-    /// Only the first matching host
+    /// Use only the first matching host
     #[arg(long, short = 'f', num_args = 0..=1, require_equals = true,
         default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
     pub(crate) first: Option<bool>,
@@ -38,12 +38,11 @@ pub(crate) struct HostSelection {
     #[arg(long, short = 'A', num_args = 0..=1, require_equals = true,
         default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
     pub(crate) all: Option<bool>,
-    /// Use up to 64 (or `=N`) hosts in parallel, and continue if one fails; by default, one host at a time,
-    /// up to the first that fails
+    /// Run on up to 64 (or `=N`) hosts at once, and do not stop at the first failure
     #[arg(long, short = 'p', num_args = 0..=1, require_equals = true,
         default_missing_value = "true", value_name = "N", value_parser = parallel)]
     pub(crate) parallel: Option<u16>,
-    /// Maximum time for each host (`90s`, `30m`), connecting included
+    /// Timeout per host, including the time to connect (`90s`, `30m`)
     #[arg(long, value_name = "TIME", value_parser = duration)]
     pub(crate) timeout: Option<Duration>,
     /// Run as root
@@ -73,18 +72,17 @@ fn parallel(text: &str) -> Result<u16, String> {
 
 #[derive(Debug, Clone, Args)]
 pub(crate) struct ExecArguments {
-    /// Connect this terminal to the command, for editors, shells and questions
+    /// Attach the terminal to the command, for editors, shells and prompts
     #[arg(long, short = 'i', num_args = 0..=1, require_equals = true,
         default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
     pub(crate) interactive: Option<bool>,
-    /// Pass standard input to the command; every host gets all of it
+    /// Pass standard input to the command; each host receives a full copy
     #[arg(long)]
     pub(crate) stdin: bool,
-    /// Output format; `json` prints one object per host and line
+    /// Output format; `json` prints one line per host
     #[arg(long, value_enum, default_value = "table", value_name = "FORMAT")]
     pub(crate) output: OutputFormat,
-    /// Command with its arguments; for pipes and variables of the host, use `sh -c '…'`. Without a command, a
-    /// shell is opened on one host
+    /// Command to run; use `sh -c '…'` for pipes and remote variables. Omit to open a shell
     #[arg(trailing_var_arg = true, value_name = "COMMAND")]
     pub(crate) command: Vec<OsString>,
     #[command(flatten)]
@@ -97,16 +95,16 @@ pub(crate) struct ExecArguments {
 
 #[derive(Debug, Clone, Args)]
 pub(crate) struct UploadArguments {
-    /// Octal mode of the file on the host [default: that of the local file]
+    /// Octal mode of the remote file [default: mode of the local file]
     #[arg(long, value_name = "MODE", value_parser = mode)]
     pub(crate) mode: Option<String>,
-    /// Output format; `json` prints one object per host and line
+    /// Output format; `json` prints one line per host
     #[arg(long, value_enum, default_value = "table", value_name = "FORMAT")]
     pub(crate) output: OutputFormat,
-    /// Local file
+    /// Local file to upload
     #[arg(value_name = "FILE")]
     pub(crate) source: PathBuf,
-    /// Path on the hosts; a directory if it ends with `/`
+    /// Remote path; a trailing `/` denotes a directory
     #[arg(value_name = "PATH")]
     pub(crate) target: String,
     #[command(flatten)]
@@ -119,13 +117,13 @@ pub(crate) struct UploadArguments {
 
 #[derive(Debug, Clone, Args)]
 pub(crate) struct DownloadArguments {
-    /// Output format; `json` prints one object per host and line
+    /// Output format; `json` prints one line per host
     #[arg(long, value_enum, default_value = "table", value_name = "FORMAT")]
     pub(crate) output: OutputFormat,
-    /// Path on the hosts
+    /// Remote file to download
     #[arg(value_name = "PATH")]
     pub(crate) source: String,
-    /// Local file or directory; with several hosts, a directory that gets one directory per host
+    /// Local file or directory; with several hosts, each gets its own subdirectory
     #[arg(value_name = "FILE")]
     pub(crate) target: PathBuf,
     #[command(flatten)]

@@ -17,20 +17,20 @@ pub(crate) struct InitArguments {
         help_heading = "Cluster"
     )]
     pub(crate) kind: Option<ClusterKind>,
-    /// Name of the cluster
+    /// Cluster name
     #[arg(long, value_name = "NAME", help_heading = "Cluster")]
     pub(crate) name: Option<String>,
-    /// Version of MKE
+    /// MKE version
     #[arg(long, value_name = "VERSION", help_heading = "Cluster")]
     pub(crate) mke_version: Option<String>,
-    /// Channel of the container runtime [default: the one that fits the version of MKE]
+    /// Container runtime channel [default: the channel that matches the MKE version]
     #[arg(long, value_name = "CHANNEL", help_heading = "Cluster")]
     pub(crate) channel: Option<String>,
-    /// Hosts: `10.0.0.11`, `10.0.0.11-10.0.0.15`, `node[01-05].example.com`, `ops@10.0.0.1:2222`; repeat it or
-    /// use commas for more
+    /// Hosts or ranges (`ops@10.0.0.1:2222`, `10.0.0.11-10.0.0.15`, `node[01-05].example.com`);
+    /// repeatable or comma-separated
     #[arg(long, value_name = "HOSTS", help_heading = "Hosts")]
     pub(crate) hosts: Vec<String>,
-    /// File with one host per line, or an Ansible inventory (INI, YAML, or the JSON of `ansible-inventory --list`)
+    /// Host list (one per line) or Ansible inventory (INI, YAML or `ansible-inventory --list` JSON)
     #[arg(
         long,
         value_name = "FILE",
@@ -41,19 +41,19 @@ pub(crate) struct InitArguments {
     /// Number of managers; must be odd [default: 1, 3 or 5, depending on the number of hosts]
     #[arg(long, value_name = "N", help_heading = "Hosts")]
     pub(crate) managers: Option<usize>,
-    /// Number of hosts for MSR [default: 1 with `--kind mke+msr`]
+    /// Number of MSR hosts [default: 1 with `--kind mke+msr`]
     #[arg(long, value_name = "N", help_heading = "Hosts")]
     pub(crate) msr_hosts: Option<usize>,
-    /// Login user of the hosts
+    /// User to log in as
     #[arg(long, value_name = "NAME", help_heading = "Hosts")]
     pub(crate) user: Option<String>,
-    /// Private key for the hosts
+    /// Private key to log in with
     #[arg(long, value_name = "FILE", help_heading = "Hosts")]
     pub(crate) key: Option<String>,
-    /// Write to this file, which must not exist yet [default: launchpad.yaml on a terminal, else standard output]
+    /// File to create [default: launchpad.yaml on a terminal, otherwise standard output]
     #[arg(long, value_name = "FILE")]
     pub(crate) output: Option<PathBuf>,
-    /// Replace the file if it exists
+    /// Overwrite the output file if it exists
     #[arg(long, short = 'f', requires = "output")]
     pub(crate) force: bool,
     #[command(flatten)]
@@ -63,10 +63,10 @@ pub(crate) struct InitArguments {
 /// The products to install.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum ClusterKind {
-    /// MKE.
+    /// MKE only
     #[value(name = "mke")]
     Mke,
-    /// MKE and MSR.
+    /// MKE and MSR
     #[value(name = "mke+msr")]
     MkeAndMsr,
 }

@@ -9,10 +9,10 @@ pub(crate) struct MigrateArguments {
     /// Configuration file; `-` reads standard input [default: launchpad.yaml]
     #[arg(long, short = 'c', value_name = "PATH")]
     pub(crate) config: Option<String>,
-    /// Replace the file, and keep the old one as `PATH.bak`
+    /// Rewrite the file in place, keeping the original as `PATH.bak`
     #[arg(long, short = 'w')]
     pub(crate) write: bool,
-    /// Show the differences instead of the new text
+    /// Print a diff instead of the converted configuration
     #[arg(long)]
     pub(crate) diff: bool,
     #[command(flatten)]

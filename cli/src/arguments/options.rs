@@ -9,11 +9,11 @@ use phase::Bound;
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Common options")]
 pub(crate) struct Common {
-    /// Show remote commands, and run the vendor's installers with `--debug` [env: DEBUG]
+    /// Show remote commands and run vendor installers with `--debug` [env: DEBUG]
     #[arg(long, short = 'd', num_args = 0..=1, require_equals = true,
         default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
     pub(crate) debug: Option<bool>,
-    /// Show remote commands, their output and every fact [env: TRACE]
+    /// Show remote commands, their output and all gathered facts [env: TRACE]
     #[arg(long, alias = "dd", num_args = 0..=1, require_equals = true,
         default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
     pub(crate) trace: Option<bool>,
@@ -21,7 +21,7 @@ pub(crate) struct Common {
     #[arg(long, hide = true, num_args = 0..=1, require_equals = true,
         default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
     pub(crate) disable_telemetry: Option<bool>,
-    /// Accepted for older scripts; no license has to be accepted
+    /// Accepted for older scripts; there is no license to accept
     #[arg(long, short = 'a', hide = true, num_args = 0..=1, require_equals = true,
         default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
     pub(crate) accept_license: Option<bool>,
@@ -38,7 +38,7 @@ pub(crate) struct ClusterOptions {
     /// Configuration file; `-` reads standard input [default: launchpad.yaml]
     #[arg(long, short = 'c', value_name = "PATH")]
     pub(crate) config: Option<String>,
-    /// Ask before each remote command
+    /// Prompt before each remote command
     #[arg(long, num_args = 0..=1, require_equals = true,
         default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
     pub(crate) confirm: Option<bool>,
@@ -46,7 +46,7 @@ pub(crate) struct ClusterOptions {
     #[arg(long, num_args = 0..=1, require_equals = true,
         default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
     pub(crate) disable_redact: Option<bool>,
-    /// Run the commands of `Match exec` blocks in ssh_config; by default, such blocks do not match
+    /// Evaluate `Match exec` blocks in ssh_config; by default, they never match
     #[arg(long, num_args = 0..=1, require_equals = true,
         default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
     pub(crate) allow_match_exec: Option<bool>,
@@ -56,34 +56,35 @@ pub(crate) struct ClusterOptions {
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Run options")]
 pub(crate) struct RunOptions {
-    /// Maximum number of workers (`5` or `10%`) that are unavailable at the same time, those that are down
-    /// included [default: `spec.update.maxUnavailable`, or 10%, at least 1 and at most 5]
+    /// Maximum unavailable workers (`5` or `10%`), including any that are already down
+    /// [default: `spec.update.maxUnavailable`, or 10%, at least 1 and at most 5]
     #[arg(long, value_name = "N|%", value_parser = concurrency)]
     pub(crate) concurrency: Option<Bound>,
-    /// Maximum time to drain a worker before an upgrade [default: `spec.update.drainTimeout`, or 10m]
+    /// Timeout for draining a worker before an upgrade
+    /// [default: `spec.update.drainTimeout`, or 10m]
     #[arg(long, value_name = "TIME", value_parser = nonzero_duration)]
     pub(crate) drain_timeout: Option<Duration>,
-    /// Upgrade workers that could not be drained in time, and stop what still runs on them
+    /// Upgrade a worker even if its drain times out, stopping the remaining workloads
     #[arg(long)]
     pub(crate) force_drain: bool,
     /// Maximum number of hosts to process in parallel [default: all]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
     pub(crate) parallel_hosts: Option<u16>,
-    /// Continue without up to this many workers (`3` or `10%`) that fail or cannot be reached; the exit
-    /// status is 1 then [default: `spec.update.maxFailures`, or 0]
+    /// Skip up to this many failed or unreachable workers (`3` or `10%`); exit with 1 if any are
+    /// skipped [default: `spec.update.maxFailures`, or 0]
     #[arg(long, value_name = "N|%")]
     pub(crate) allow_unreachable: Option<Bound>,
-    /// Stop after this time (`90s`, `30m`, `1h30m`; 0 for no limit)
+    /// Timeout for the whole run (`90s`, `30m`, `1h30m`; 0 for no limit)
     #[arg(long, value_name = "TIME", value_parser = duration)]
     pub(crate) timeout: Option<Duration>,
-    /// Take over the lock of a run that has died
+    /// Take over the lock left by a dead run
     #[arg(long)]
     pub(crate) break_lock: bool,
 }
 
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct NotifyOptions {
-    /// Run this shell command at the end, also after a failure or Ctrl-C; `$LAUNCHPAD_MESSAGE` has the outcome
+    /// Shell command to run on success, failure or Ctrl-C; the outcome is in `$LAUNCHPAD_MESSAGE`
     #[arg(long, value_name = "COMMAND")]
     pub(crate) notify: Option<String>,
 }
@@ -91,16 +92,16 @@ pub(crate) struct NotifyOptions {
 /// Format of the data on stdout.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum OutputFormat {
-    /// For people.
+    /// Human-readable text
     Table,
-    /// For programs.
+    /// Machine-readable JSON
     Json,
 }
 
 /// Output options for plans.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct PlanPrinting {
-    /// Output format of the plan
+    /// Plan output format
     #[arg(long, value_enum, default_value = "table", value_name = "FORMAT")]
     pub(crate) output: OutputFormat,
     /// Show every host, step and fact in the plan

@@ -8,33 +8,33 @@ use super::{ClusterOptions, Common, ReleaseOptions, RunOptions};
 
 #[derive(Debug, Clone, Args)]
 pub(crate) struct RehearseArguments {
-    /// Configuration file, as with `--config`
+    /// Configuration file (same as `--config`)
     #[arg(value_name = "PATH", conflicts_with = "config")]
     pub(crate) path: Option<String>,
-    /// What the hosts are before the command: `bare`, `installed` (as the configuration says), the path of
-    /// another configuration, or of a file of `plan --facts` [default: bare; installed for a reset]
+    /// Initial state: `bare`, `installed`, another configuration file, or a `plan --facts` file
+    /// [default: bare; installed for a reset]
     #[arg(long, value_name = "STATE|PATH", value_parser = before)]
     pub(crate) from: Option<Before>,
-    /// The command to rehearse
+    /// Command to rehearse
     #[arg(long, value_enum, default_value = "apply", value_name = "COMMAND")]
     pub(crate) command: RehearsedCommand,
-    /// What the hosts are like, and what goes wrong on them, as YAML
+    /// YAML file that describes the simulated hosts and their faults
     #[arg(long, value_name = "PATH")]
     pub(crate) scenario: Option<PathBuf>,
-    /// Seed of everything random: equal seeds give equal rehearsals
+    /// Random seed; the same seed produces the same rehearsal
     #[arg(long, value_name = "N")]
     pub(crate) seed: Option<u64>,
-    /// Show every command that is sent to hosts
+    /// Show every command sent to the hosts
     #[arg(long)]
     pub(crate) commands: bool,
-    /// Fail if a hook needs something that is not simulated; by default, it succeeds without effect
+    /// Fail if a hook uses an unsimulated operation, instead of treating it as a no-op
     #[arg(long)]
     pub(crate) strict: bool,
-    /// Upgrade every engine to the newest release of its channel
+    /// Upgrade every engine to the latest release in its channel
     #[arg(long, num_args = 0..=1, require_equals = true,
         default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
     pub(crate) force_upgrade: Option<bool>,
-    /// If most replicas of MSR are lost for good, rebuild the registry from one that is left
+    /// Rebuild MSR from a surviving replica after a permanent loss of quorum
     #[arg(long)]
     pub(crate) repair_msr: bool,
     #[command(flatten)]
@@ -69,10 +69,10 @@ fn before(text: &str) -> Result<Before, String> {
 /// A predefined initial state for simulated hosts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum StartingPoint {
-    /// An operating system and nothing else
+    /// Only the operating system is installed
     #[value(alias = "fresh")]
     Bare,
-    /// A cluster as the configuration says
+    /// The configured cluster is already installed
     Installed,
 }
 

@@ -7,7 +7,7 @@ use clap::Args;
 /// Options for commands that check release compatibility.
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct ReleaseOptions {
-    /// YAML file with releases that this launchpad does not know, and the upgrades between them
+    /// YAML file that defines additional releases and their upgrade paths
     #[arg(long, value_name = "FILE")]
     pub(crate) compatibility: Option<PathBuf>,
 }

@@ -12,25 +12,25 @@ const DEFAULT_RETENTION: &str = "30d";
 
 #[derive(Debug, Clone, Args)]
 pub(crate) struct RunsArguments {
-    /// Show also runs that change no host: plans, reports, rehearsals
+    /// Include read-only runs: plans, reports and rehearsals
     #[arg(long)]
     pub(crate) all: bool,
-    /// Show only runs on this cluster
+    /// Show only runs of this cluster
     #[arg(long, value_name = "NAME")]
     pub(crate) cluster: Option<String>,
-    /// Remove the directories of old runs, after a question
+    /// Delete old run directories after confirmation
     #[arg(long)]
     pub(crate) prune: bool,
-    /// With --prune: remove runs that started longer ago than this (`30d`, `12h`) [default: 30d, or any age with --keep]
+    /// Prune runs older than this (`30d`, `12h`) [default: 30d, or any age with --keep]
     #[arg(long, value_name = "TIME", value_parser = age, requires = "prune")]
     pub(crate) older_than: Option<Duration>,
-    /// With --prune: keep the newest N runs of each cluster, and as many that change no host
+    /// When pruning, keep the newest N runs and the newest N read-only runs of each cluster
     #[arg(long, value_name = "N", requires = "prune")]
     pub(crate) keep: Option<usize>,
-    /// With --prune: do not ask for confirmation
+    /// Prune without confirmation
     #[arg(long, short = 'y', requires = "prune")]
     pub(crate) yes: bool,
-    /// How runs are printed
+    /// Output format
     #[arg(
         long,
         value_enum,
@@ -39,7 +39,7 @@ pub(crate) struct RunsArguments {
         conflicts_with = "prune"
     )]
     pub(crate) output: OutputFormat,
-    /// Short for --output json
+    /// Shorthand for `--output json`
     #[arg(long, conflicts_with_all = ["output", "prune"])]
     pub(crate) json: bool,
     #[command(flatten)]
@@ -59,14 +59,14 @@ impl RunsArguments {
 
 #[derive(Debug, Clone, Args)]
 pub(crate) struct ReportArguments {
-    /// The run: its id or the start of it, its directory, or an `events.jsonl`
-    /// [default: the newest that can change a host]
+    /// Run id or id prefix, run directory, or `events.jsonl` file
+    /// [default: the latest run that is not read-only]
     #[arg(value_name = "RUN")]
     pub(crate) run: Option<String>,
-    /// Choose only among runs on this cluster
+    /// Consider only runs of this cluster
     #[arg(long, value_name = "NAME")]
     pub(crate) cluster: Option<String>,
-    /// The file to write; `-` is standard output [default: `report.html` in the directory of the run]
+    /// Output file, or `-` for standard output [default: `report.html` in the run directory]
     #[arg(long, value_name = "FILE")]
     pub(crate) output: Option<PathBuf>,
     #[command(flatten)]

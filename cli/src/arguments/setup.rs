@@ -14,10 +14,10 @@ pub(crate) struct RegisterArguments {
     /// Your company
     #[arg(long, short = 'c')]
     pub(crate) company: Option<String>,
-    /// Your address
+    /// Your email address
     #[arg(long, short = 'e')]
     pub(crate) email: Option<String>,
-    /// What older scripts write behind `-a`
+    /// Values that older scripts pass after `-a`
     #[arg(hide = true)]
     pub(crate) accepted: Vec<String>,
     #[command(flatten)]
@@ -26,14 +26,14 @@ pub(crate) struct RegisterArguments {
 
 #[derive(Debug, Clone, Args)]
 pub(crate) struct CompletionArguments {
-    /// `bash`, `zsh` or `fish`, or the path of one [env: SHELL]
+    /// Shell name or path: `bash`, `zsh` or `fish` [env: SHELL]
     #[arg(long, short = 's', value_name = "SHELL")]
     pub(crate) shell: Option<String>,
 }
 
 #[derive(Debug, Clone, Args)]
 pub(crate) struct ManArguments {
-    /// The directory that the pages go into
+    /// Output directory
     #[arg(value_name = "DIRECTORY")]
     pub(crate) directory: PathBuf,
 }

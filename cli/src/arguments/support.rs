@@ -8,13 +8,13 @@ use super::{ClusterOptions, Common};
 
 #[derive(Debug, Clone, Args)]
 pub(crate) struct SupportBundleArguments {
-    /// Configuration file, as with `--config`
+    /// Configuration file (same as `--config`)
     #[arg(value_name = "PATH", conflicts_with = "config")]
     pub(crate) path: Option<String>,
-    /// The file to write [default: `launchpad-support-NAME-TIME.tar.gz` in the current directory]
+    /// Output file [default: `launchpad-support-NAME-TIME.tar.gz` in the current directory]
     #[arg(long, value_name = "FILE")]
     pub(crate) output: Option<PathBuf>,
-    /// How many lines of each log to collect
+    /// Number of lines to collect from each log
     #[arg(long, value_name = "N", default_value_t = 1000, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     pub(crate) lines: u32,
     #[command(flatten)]

@@ -9,12 +9,12 @@ pub(crate) struct ValidateArguments {
     /// Configuration files; `-` reads standard input [default: launchpad.yaml]
     #[arg(long, short = 'c', value_name = "PATH", num_args = 1..)]
     pub(crate) config: Vec<String>,
-    /// Configuration files, as with `--config`
+    /// Configuration files (same as `--config`)
     #[arg(value_name = "PATH", conflicts_with = "config")]
     pub(crate) files: Vec<String>,
     #[command(flatten)]
     pub(crate) releases: ReleaseOptions,
-    /// Output format: a text on stderr, or JSON on stdout
+    /// Output format: text on stderr, or JSON on stdout
     #[arg(long, value_enum, default_value = "table", value_name = "FORMAT")]
     pub(crate) output: OutputFormat,
     #[command(flatten)]
@@ -31,7 +31,7 @@ impl ValidateArguments {
 
 #[derive(Debug, Clone, Args)]
 pub(crate) struct ExplainArguments {
-    /// Code of a problem, such as `LP-C0012` [default: list all codes]
+    /// Error code, such as `LP-C0012` [default: list all codes]
     #[arg(value_name = "CODE")]
     pub(crate) code: Option<String>,
     #[command(flatten)]

@@ -22,7 +22,7 @@ use crate::private::{self, Staging};
 use crate::session::{self, Request};
 use crate::world::World;
 
-/// Maximum number of merge attempts if another process modifies the kubeconfig.
+/// Maximum number of attempts to merge into a kubeconfig that is being modified concurrently.
 const MAX_MERGE_ATTEMPTS: usize = 5;
 /// Maximum size of the existing kubeconfig, in bytes.
 const MAX_KUBECONFIG_SIZE: usize = 16 << 20;
@@ -231,8 +231,8 @@ struct Outcome<'a> {
 }
 
 impl Outcome<'_> {
-    /// Formats the result as text. The first line is the bundle path, for scripts. The second is
-    /// the line that scripts written for the Go Launchpad expect.
+    /// Formats the result as text. Scripts depend on the first two lines: the bundle path, and the
+    /// message that the Go Launchpad prints.
     fn text(&self) -> String {
         let quote = |path: &Path| rig::shell::show([path.to_string_lossy().as_ref()]);
         let directory = quote(self.directory);

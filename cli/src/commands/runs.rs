@@ -18,7 +18,7 @@ use crate::world::World;
 
 /// Maximum width of the table.
 const COLUMNS: usize = 80;
-/// Width of the table without the command and cluster names.
+/// Combined width of all columns except the command and the cluster name.
 const OTHER_COLUMNS: usize = 59;
 /// Width reserved for the command name if the cluster name is also long.
 const COMMAND_COLUMNS: usize = 8;
@@ -82,7 +82,7 @@ fn table(runs: &[&StoredRun]) -> String {
     let longest =
         |name: fn(&StoredRun) -> &str| runs.iter().map(|run| name(run).len()).max().unwrap_or(0);
     let room = COLUMNS - OTHER_COLUMNS;
-    // Each of the two columns may use the space that the other does not need.
+    // The command and cluster columns share the remaining width.
     let cluster = longest(|run| &run.cluster).min(room - COMMAND_COLUMNS);
     let command = longest(|run| &run.kind).min(room - cluster);
     let cluster = room - command;

@@ -26,7 +26,7 @@ use crate::{COMMIT, VERSION, limited};
 
 /// Number of recent runs to include. Read-only runs are skipped.
 const RUNS: usize = 5;
-/// Maximum size of an included run file, in bytes.
+/// Maximum size of a file included from a run directory, in bytes.
 const MAX_FILE_SIZE: usize = 100 << 20;
 
 pub(crate) async fn run(
@@ -115,7 +115,7 @@ fn add_runs(bundle: &SupportBundle, world: &World, cluster: &str, redactor: &Red
     }
 }
 
-/// Redacts secrets that the original run did not know about or logged with `--disable-redact`.
+/// Redacts secrets in a run's files. The run may have missed some or used `--disable-redact`.
 fn redacted(text: &[u8], redactor: &Redactor) -> String {
     let text = String::from_utf8_lossy(text);
     redactor.apply(&text).into_owned()

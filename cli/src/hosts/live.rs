@@ -1,4 +1,4 @@
-//! The progress line of per-host commands: the number of finished hosts and the pending hosts.
+//! The progress line for per-host commands. Counts finished hosts and lists pending hosts.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;

@@ -167,8 +167,8 @@ fn tail_lines(tail: &[u8]) -> Vec<String> {
     lines[lines.len().saturating_sub(TAIL_LINES)..].to_vec()
 }
 
-/// Returns the overall exit status: 255 if any host was unreachable, otherwise the status of a
-/// single host, or 1 if any of several hosts failed.
+/// Returns the overall exit status. This is 255 if any host was unreachable. Otherwise, a single
+/// host determines the status, and several hosts yield 1 if any of them failed.
 pub(crate) fn status(outcomes: &[Outcome]) -> u8 {
     let is_unreached =
         |outcome: &Outcome| matches!(&outcome.ended, Ended::Failed(failure) if failure.unreachable);
@@ -216,11 +216,11 @@ fn status_of(status: &ExitStatus) -> u8 {
     }
 }
 
-/// Summarizes the failures, grouping identical ones. Returns `None` if nothing failed, or if the
-/// only host exited with a status or was interrupted.
+/// Summarizes the failures, grouping identical ones. Returns `None` if nothing failed, or if
+/// there is a single host and its command exited or was interrupted.
 pub(crate) fn summary(outcomes: &[Outcome]) -> Option<String> {
     let failures: Vec<Failure> = outcomes.iter().filter_map(Outcome::failure).collect();
-    // The host printed its own output, and a user who pressed Ctrl-C needs no message.
+    // A summary would only repeat the host's own output, or the fact that the user pressed Ctrl-C.
     let needs_no_summary =
         |one: &Outcome| matches!(one.ended, Ended::Status(_) | Ended::Interrupted);
     match outcomes {

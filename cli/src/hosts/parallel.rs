@@ -39,7 +39,7 @@ impl Pace {
 pub(crate) struct HostOutcomes {
     /// One outcome per host, in selection order.
     pub(crate) outcomes: Vec<Outcome>,
-    /// Overrides the exit status of the hosts after a signal or a broken pipe.
+    /// The exit status after a signal or a broken pipe. Takes precedence over the host outcomes.
     pub(crate) status: Option<u8>,
 }
 

@@ -83,7 +83,7 @@ impl Hosts {
         };
         let emitter = Emitter::new(vec![Arc::new(progress)]);
         let connecting = Connecting {
-            // The effect of the user's commands is unknown, so they must not be blocked as changes.
+            // User commands have unknown effects, so dry-run mode would block them as changes.
             dry_run: false,
             ..ready.connecting(emitter, Mode::Observe)
         };
@@ -129,7 +129,7 @@ impl Hosts {
             .on_windows(&rig::windows::DETECT_PRIVILEGE)
             .timeout(OS_QUERY_TIMEOUT);
         let answer = host.run(command).await;
-        // Running the command has already determined the dialect.
+        // The dialect is already known from the previous command.
         let dialect = host.dialect().await;
         host.close().await;
         Some(match dialect.ok()? {

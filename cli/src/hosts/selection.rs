@@ -16,7 +16,7 @@ const MAX_LISTED_HOSTS: usize = 5;
 pub(crate) struct SelectedHost {
     /// Display name.
     pub(crate) name: String,
-    /// The address, formatted like the display name of an unnamed host.
+    /// The address, in the format used to display unnamed hosts.
     address: String,
     /// `None` for the local machine if it is not in the configuration.
     pub(crate) role: Option<Role>,
@@ -124,8 +124,8 @@ fn target_of(all: &[SelectedHost], target: &str) -> Result<SelectedHost, CliErro
     Ok(found.cloned().unwrap_or_else(SelectedHost::this_machine))
 }
 
-/// Returns the index of the host that `target` refers to, or `None` for `localhost` if it is not in
-/// the configuration.
+/// Returns the index of the host that `target` refers to. Returns `None` if the target is
+/// `localhost` and is not a configured host.
 fn index_of(all: &[SelectedHost], target: &str) -> Result<Option<usize>, CliError> {
     if target == "localhost" {
         return Ok(all.iter().position(SelectedHost::is_this_machine));

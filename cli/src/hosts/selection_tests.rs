@@ -122,7 +122,7 @@ fn a_role_filters_the_targets() {
 }
 
 #[test]
-fn an_empty_selection_stays_empty() {
+fn the_os_filter_accepts_an_empty_selection() {
     let chosen = candidates(&config(), &selection(&["fd00::4"], Some("manager"))).unwrap();
     assert_eq!(names(&chosen), [""; 0]);
 

@@ -57,7 +57,7 @@ pub(crate) fn run_as_askpass() -> Option<ExitCode> {
     let question = std::env::args_os().nth(1).unwrap_or_default();
     let question = question.to_string_lossy();
     let answered = openssh::answer(Path::new(&socket), &question, &mut io::stdout());
-    // `ssh` continues without an answer, and the parent launchpad reports any resulting error.
+    // On failure, `ssh` proceeds without an answer, and the parent process reports any error.
     Some(ExitCode::from(u8::from(answered.is_err())))
 }
 

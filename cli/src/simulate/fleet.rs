@@ -158,8 +158,8 @@ async fn up(world: &mut World, arguments: &FleetUpArguments) -> Result<u8, CliEr
     Ok(status)
 }
 
-/// Prepends the listener addresses of the managers to the SANs of MKE. This makes its certificates
-/// valid for the listeners, and makes the first name, which clients connect to, reachable.
+/// Prepends the managers' listener addresses to the MKE SANs, so that the certificates are valid
+/// for the listeners. Clients connect to the first SAN, so it must be reachable.
 fn name_listeners(config: &mut Config, bind: Bind) {
     let managers = config.hosts.iter().enumerate();
     let managers = managers.filter(|(_, host)| host.role == config::Role::Manager);
@@ -173,7 +173,7 @@ fn name_listeners(config: &mut Config, bind: Bind) {
     names.dedup();
     let flags = &mut config.mke.install_flags;
     if !flags.has("--san") {
-        // Keep the default SANs, which apply only if there is no `--san`.
+        // Passing any `--san` disables the default SANs, so add them explicitly.
         names.extend(inside);
     }
     flags.add_first("--san", &names);
@@ -396,7 +396,7 @@ async fn call_with(
         }
         Err(error) => return Err(local(format!("cannot reach the fleet in `{shown}`"))(error)),
     };
-    // This future never completes, so `select!` cannot cancel a partially read frame because of it.
+    // This future never completes, so it cannot make `select!` drop a partially read frame.
     let feed = async {
         input.feed(&mut sending).await;
         pending::<Infallible>().await

@@ -164,7 +164,7 @@ async fn start(world: &mut World, arguments: &RehearseArguments) -> Result<Start
     Ok(Start::Like(path, Box::new(loaded.config)))
 }
 
-/// Returns whether a scenario has no faults that a run would have to handle.
+/// Returns whether a scenario is free of faults.
 fn is_fault_free(scenario: &Scenario) -> bool {
     let is_disturbed = |host: &fleet::scenario::HostTraits| {
         !host.troubles.is_empty() || host.clock.is_some() || host.ssh.is_some()
@@ -199,8 +199,8 @@ fn refuse_without_change(
     Err(CliError::Usage(text))
 }
 
-/// Loads the configuration without printing warnings. Also returns its text if it is not in a file,
-/// that is, for the built-in example and for standard input.
+/// Loads the configuration without printing warnings. Also returns the configuration text if it
+/// comes from the built-in example or standard input rather than a file.
 pub(super) async fn configuration(
     world: &mut World,
     cluster: &ClusterOptions,

@@ -9,7 +9,7 @@ use rig::sessions::Sessions;
 pub(super) enum Severity {
     /// A run would fail.
     Problem,
-    /// A run would succeed, but more slowly or not in all cases.
+    /// A run would succeed, but might be slower or less reliable.
     Warning,
     /// Informational only.
     Note,
@@ -99,8 +99,8 @@ pub(super) fn access(access: &Access) -> Vec<Finding> {
     found
 }
 
-/// Checks the home directory. Problems are only warnings, because a run does not need it; only the
-/// user's own commands do.
+/// Checks the home directory. Problems are only warnings, because the directory is needed by the
+/// user's own commands but not by a run.
 fn home(place: &Place) -> Option<Finding> {
     let path = &place.path;
     let (class, what, hint) = if !place.exists {

@@ -28,7 +28,7 @@ use self::input::Input;
 use self::on_host::Job;
 use self::show::Show;
 
-/// Exit status of a shell for "command not found".
+/// The status that a shell returns for "command not found".
 const NOT_FOUND: u32 = 127;
 
 pub(crate) async fn run(world: &mut World, arguments: &ExecArguments) -> Result<u8, CliError> {

@@ -34,7 +34,7 @@ pub(super) struct Job<'a> {
     pub(super) writer: &'a Writer,
 }
 
-/// The reason why a command was cancelled.
+/// The reason a command was cancelled.
 enum Cancelled {
     TimedOut(Duration),
     Interrupted,

@@ -152,7 +152,8 @@ impl Output<'_> {
         }
     }
 
-    /// Returns the completed lines as one buffer, so that other hosts' output cannot interleave.
+    /// Returns the completed lines in one buffer, so they cannot interleave with other hosts'
+    /// output.
     fn lines(&mut self, bytes: &[u8]) -> Vec<u8> {
         let mut lines = Vec::with_capacity(bytes.len() + self.prefix.len());
         for piece in rig::observer::pieces(bytes) {

@@ -37,7 +37,7 @@ pub(super) async fn prompt_for_missing(
     }
 }
 
-/// The reason why the interview ended early.
+/// The reason the interview ended early.
 enum Aborted {
     /// There is no terminal to prompt on.
     NoTerminal,
@@ -248,9 +248,9 @@ impl PathResolver {
     }
 }
 
-/// The answer for a cluster without a load balancer.
+/// The answer that means the cluster has no load balancer.
 const ABSENT: &str = "none";
-/// The answer that leaves the hosts as a TODO.
+/// The answer that leaves a TODO in place of the host list.
 const LATER: &str = "later";
 /// The answer that leaves key selection to the agent and ssh_config.
 const NO_KEY: &str = "that of ssh";
@@ -267,8 +267,8 @@ fn is_without(
     move |host| !host.is_local && part(host).is_none()
 }
 
-/// Validates flags like answers, so that errors name the flag rather than a line in a file that
-/// does not exist yet.
+/// Validates flag values with the same rules as prompt answers, so that errors name the flag
+/// rather than a line in a file that does not exist yet.
 pub(super) fn check_flags(arguments: &InitArguments) -> Result<(), CliError> {
     type Read = fn(&str) -> Result<String, String>;
     let flags: [(&str, &Option<String>, Read); 4] = [

@@ -17,7 +17,7 @@ use crate::error::{CliError, DONE};
 use crate::private;
 use crate::world::World;
 
-/// Default output file if stdout is a terminal. Otherwise, the document name in diagnostics.
+/// Default output file if stdout is a terminal. Also names the document in diagnostics otherwise.
 const DEFAULT_NAME: &str = "launchpad.yaml";
 
 pub(crate) async fn run(world: &mut World, arguments: &InitArguments) -> Result<u8, CliError> {
@@ -37,7 +37,7 @@ pub(crate) async fn run(world: &mut World, arguments: &InitArguments) -> Result<
         starter = interview::prompt_for_missing(world, arguments, starter).await?;
     }
     let text = starter.to_yaml().map_err(usage)?;
-    // Use a relative path: a default file in the current directory needs no `--config`.
+    // Use a relative path, so that `--config` can be omitted for the default file name.
     let name = target.as_deref().map_or(Path::new(DEFAULT_NAME), |path| {
         path.strip_prefix(&world.current_dir).unwrap_or(path)
     });

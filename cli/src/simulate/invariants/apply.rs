@@ -29,7 +29,7 @@ pub(super) struct Apply {
     printed: Capture,
 }
 
-/// The simulated hosts of the configuration.
+/// The simulated hosts that correspond to the configuration.
 pub(super) struct Layout {
     /// The hosts, keyed by the name used in events.
     pub(super) hosts: BTreeMap<String, HostId>,

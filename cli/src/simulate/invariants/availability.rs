@@ -1,8 +1,8 @@
 //! Checks majorities and the limit on unavailable workers by replaying the history of each swarm.
 //!
-//! Whenever the run takes a node down, the check uses the state that the run could have known when
-//! the step started. A fault therefore excuses a lost majority only if it occurs during that step,
-//! or if the majority would be lost even without the run.
+//! When the run takes a node down, it is judged by the state it could have observed at the start of
+//! that step. A fault excuses a lost majority only if the fault occurs during the step, or if the
+//! majority would have been lost even without the run.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -20,7 +20,7 @@ use super::{Invariant, Violations};
 /// Maximum age of the facts at the start of a step.
 const FACTS_AGE: Duration = Duration::from_secs(5);
 
-/// The label that lets a later run find a node that must return to service.
+/// The label that marks a drained node, so that a later run can return it to service.
 const MARKER: &str = "com.mirantis.launchpad.drained";
 
 /// The swarms of a fleet, by index.
@@ -42,8 +42,8 @@ struct Node {
     is_manager: bool,
     down: Option<Down>,
     service: Service,
-    /// The state that the administrator intends. `None` if the node was not a working member at the
-    /// start of the run.
+    /// The scheduling state that the administrator intends. `None` if the node was not a working
+    /// member at the start of the run.
     wanted: Option<Service>,
 }
 
@@ -172,14 +172,14 @@ impl Swarm {
         }
     }
 
-    /// Returns the majorities that stopping `node` would break without an announced outage.
+    /// Describes the majorities that stopping `node` would break, except for permitted outages.
     fn lost_without(&self, node: &Node, step: Option<&Started>, now: Duration) -> Vec<String> {
         let known = step.map_or(now, |step| step.at).saturating_sub(FACTS_AGE);
         let seems_up = |node: &Node| {
             let down = node.down;
             down.is_none_or(|down| !down.is_by_run && down.since > known)
         };
-        // An announced outage is allowed only if the group started too small to keep a majority.
+        // An announced outage is allowed only if the group had at most two members at the start.
         let is_announced = step.is_some_and(|step| step.has_outage || step.is_hook);
         let is_exempt = |size: usize| size <= 2 && is_announced;
         let mut groups = Vec::new();

@@ -55,7 +55,7 @@ struct Cluster {
 
 struct Node {
     host: HostId,
-    /// The data in its engine. `None` if the host has lost its state or left the swarm.
+    /// The data in the node's engine. `None` if the host has lost its state or left the swarm.
     data: Option<BTreeSet<Data>>,
 }
 
@@ -70,7 +70,7 @@ enum Data {
 #[derive(Clone)]
 pub(super) struct Replica {
     pub(super) host: HostId,
-    /// Whether its database is stopped or missing while its engine is running.
+    /// Whether the replica's database is stopped or missing even though the engine is running.
     pub(super) is_broken: bool,
 }
 
@@ -140,7 +140,7 @@ impl Inventory {
             is_forced: true,
             with_volumes: false,
         };
-        // Ignore missing canaries: their loss was either reported or declared.
+        // Ignore missing canaries: their loss was reported as a violation or declared in the plan.
         for (swarm, cluster) in &self.clusters {
             let _ = service::remove(world, *swarm, CANARY, now);
             let _ = objects::remove(world, *swarm, Kind::Config, CANARY, now);
@@ -231,7 +231,7 @@ impl Node {
         if declares(LossKind::Data) {
             return;
         }
-        // A replica is removed through another replica, so the step may not name this host.
+        // Replica removal runs on another replica's host, so the step may not name this host.
         let may_lose_msr =
             steps.declares(LossKind::MsrReplica) || steps.declares(LossKind::Registry);
         for data in before.difference(&data_of(world, self.host)) {
@@ -252,7 +252,7 @@ impl Data {
     }
 }
 
-/// Returns all MSR replicas, if `host` runs one.
+/// Returns all MSR replicas, provided that `host` runs one of them.
 pub(super) fn replicas(world: &World, host: HostId) -> Vec<Replica> {
     let database = |host: HostId| {
         let mut containers = world.engine(host).containers.values();
@@ -322,8 +322,8 @@ fn objects_of(world: &World, swarm: usize) -> BTreeSet<String> {
     canaries.chain(kubernetes::objects(world, swarm)).collect()
 }
 
-/// Returns the id of the MKE installation, if any. The installer writes the state before it deploys
-/// the agent, so the state alone does not prove that MKE is installed.
+/// Returns the id of the MKE installation, if any. The installer writes the state config before
+/// deploying the agent, so that config alone does not prove that MKE is installed.
 fn mke_id(world: &World, swarm: usize) -> Option<String> {
     world.swarm(swarm).find_service(MKE_AGENT).ok()?;
     let state = world.swarm(swarm).find_object(Kind::Config, MKE_STATE);

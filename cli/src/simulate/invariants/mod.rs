@@ -1,8 +1,8 @@
 //! Invariants that every run must preserve, checked against the state of the simulated hosts.
 //!
 //! Convergence alone proves little, because a new empty cluster also converges. A [`Judge`]
-//! observes one command. It uses events only for the announced plan and the start time of each
-//! step; everything else comes from the state of the hosts.
+//! observes one command. It takes the announced plan and the step start times from events, and
+//! everything else from the state of the hosts.
 //!
 //! | module | contents |
 //! |---|---|

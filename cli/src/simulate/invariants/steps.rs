@@ -20,7 +20,7 @@ pub(super) struct Steps {
     latest: BTreeMap<HostId, Started>,
     /// The hooks that are running, by phase and host.
     hooks: BTreeSet<(String, String)>,
-    /// The declared losses of the steps that have started: kind and target.
+    /// The kind and target of each loss declared by a started step.
     losses: BTreeSet<(LossKind, Target)>,
 }
 
@@ -47,7 +47,7 @@ pub(super) struct Started {
     pub(super) is_hook: bool,
     /// Whether the plan announces the loss of a majority.
     pub(super) has_outage: bool,
-    /// The MSR replicas at the start of the step, if the host runs one.
+    /// The MSR replicas at the start of the step. Empty unless the host runs a replica.
     pub(super) replicas: Vec<Replica>,
 }
 

@@ -107,7 +107,7 @@ pub(crate) fn write(
     )
 }
 
-/// Maps the address of each host to the address of the bastion directly in front of it.
+/// Maps each host's address to the address of its nearest bastion.
 fn bastions(config: &Config) -> BTreeMap<&str, &str> {
     let mut all = BTreeMap::new();
     for host in &config.hosts {
@@ -323,7 +323,7 @@ fn launchpad(files: &Files, config: &Config, fleet: &Fleet, listeners: &Listener
     )
 }
 
-/// Returns the endpoint for the WinRM listener of a host, which has the default Windows settings.
+/// Returns the endpoint of a host's WinRM listener. The listener uses the Windows defaults.
 fn win_rm_outside(win_rm: &WinRmEndpoint, fleet: &Fleet, listeners: &Listeners) -> WinRmEndpoint {
     let host = fleet.world(|world| world.host_at(&win_rm.address));
     let listener = host.and_then(|host| listener_of(listeners, host));

@@ -12,7 +12,7 @@ use fleet::scenario::{Entry, HostTraits, Position, Scenario};
 /// Default profile for `winRM` hosts. The scenario can override it.
 const WINDOWS: &str = "windows-2022";
 
-/// A reason why a configuration cannot be simulated.
+/// A reason that a configuration cannot be simulated.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Problem {
     pub place: Place,
@@ -28,8 +28,8 @@ pub enum Place {
     Scenario(Option<Position>),
 }
 
-/// Builds a fleet of bare hosts and the external services for a configuration. `before` is the
-/// previous configuration, whose hosts are also created.
+/// Builds a fleet of bare hosts and the external services for a configuration. Also creates the
+/// hosts of `before`, the previous configuration.
 ///
 /// # Errors
 ///

@@ -71,8 +71,8 @@ fn traits(host: &HostSnapshot) -> Option<HostTraits> {
     serde_json::from_value(traits).ok()
 }
 
-/// Returns the configurations that reproduce the snapshot on bare hosts, in order. The first
-/// installs the cluster and the others upgrade engines. Empty if the snapshot has no cluster.
+/// Returns the configurations to apply, in order, to reproduce the snapshot on bare hosts. The
+/// first installs the cluster and the rest upgrade engines. Empty if the snapshot has no cluster.
 pub(crate) fn stages(snapshot: &Snapshot, config: &Config) -> Vec<Config> {
     let Some(mke) = snapshot
         .mke

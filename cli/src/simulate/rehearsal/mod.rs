@@ -103,8 +103,8 @@ pub async fn run(fleet: &Fleet, setting: Setting, words: &[&str]) -> u8 {
     crate::run(world(fleet, setting), arguments).await
 }
 
-/// Age of a preinstalled cluster. Right after a node joins, managers still update its object, so
-/// other updates can be rejected.
+/// Age of a preinstalled cluster. Managers keep updating a node object shortly after the node
+/// joins, which can cause concurrent updates to be rejected.
 const AGE: Duration = Duration::from_secs(600);
 
 /// Installs a cluster with the given command line, then advances the clock by `AGE`. The output of
@@ -128,7 +128,7 @@ pub(crate) async fn install(fleet: &Fleet, setting: Setting, words: &[&str]) -> 
     Ok(())
 }
 
-/// Returns the first error in the output of a command, or else its first line.
+/// Returns the first error in a command's output, or the first line if there is no error.
 pub(crate) fn first_error(text: &str) -> String {
     let error = text.lines().find_map(|line| line.split_once(" ERROR "));
     let first = error.map(|(_, error)| error).or(text.lines().next());

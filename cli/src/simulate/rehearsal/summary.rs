@@ -21,7 +21,7 @@ use crate::simulate::invariants::Violation;
 /// Width of a timeline bar, in characters.
 const BAR: usize = 40;
 
-/// Text that marks an unsimulated operation which the fleet assumed to succeed.
+/// Marker text for an unsimulated operation that was assumed to succeed.
 const ASSUMED: &str = "taken to ";
 
 /// Maximum number of distinct failures to show.
@@ -167,9 +167,9 @@ pub struct Summary {
 /// Command and traffic statistics for a host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HostCounts {
-    /// Its host name.
+    /// The hostname.
     pub name: String,
-    /// Its name in the configuration.
+    /// The name of the host in the configuration.
     pub address: String,
     pub traffic: fleet::traffic::Traffic,
     /// Number of read-only commands.
@@ -252,8 +252,8 @@ pub fn summarise(fleet: &Fleet, tape: &Tape, watch: &Watch, real: Duration) -> S
 }
 
 impl Summary {
-    /// Adds the engines that scenario events killed. Comparing the initial and final state misses
-    /// engines that were first started during this run.
+    /// Adds the engines that were killed by scenario events. Comparing the initial and final states
+    /// would miss engines that first started during this run.
     pub(crate) fn add_killed<'e>(
         &mut self,
         fleet: &Fleet,
@@ -653,7 +653,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn bars_stay_in_their_place() {
+    fn bars_have_a_fixed_width_and_are_never_empty() {
         assert_eq!(bar(0.0, 1.0).chars().filter(|one| *one == '█').count(), BAR);
         assert_eq!(bar(1.0, 1.0).chars().filter(|one| *one == '█').count(), 1);
         assert_eq!(bar(0.5, 0.5).chars().count(), BAR);

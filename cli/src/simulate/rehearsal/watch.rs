@@ -32,8 +32,8 @@ pub struct Watch {
 
 #[derive(Debug, Default)]
 struct Observations {
-    /// Whether the API responds, and since when. One entry per host, plus a last entry for the
-    /// whole cluster.
+    /// Whether the API is responding, and when that last changed. One entry per host, plus a final
+    /// entry for the whole cluster.
     states: Vec<Option<(bool, Duration)>>,
     outages: Vec<Outage>,
     first_answer: Option<Duration>,
@@ -142,7 +142,7 @@ impl Observations {
             return;
         };
         match (*state, answers) {
-            // An API that has never responded has no outage.
+            // Downtime before the first response does not count as an outage.
             (None, false) => {}
             (None, true) => {
                 *state = Some((true, now));
