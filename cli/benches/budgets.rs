@@ -1,8 +1,8 @@
 //! Measures latency and memory use without hosts, and compares them with budgets: `./dev bench`.
 //!
-//! Measurements are interleaved and their medians reported, so that background load affects all of
-//! them equally. A ratio above 1 exceeds the budget and results in exit status 1. Pass names on the
-//! command line to select measurements.
+//! Measurements are interleaved and their medians reported, so that background load affects them
+//! equally. The exit status is 1 if any measurement exceeds its budget (a ratio above 1). Pass
+//! names on the command line to select measurements.
 
 #![allow(
     clippy::unwrap_used,
@@ -262,8 +262,8 @@ fn old_document() -> String {
     )
 }
 
-/// The largest number of unknown keys that is still parsed to the end. Each key counts as two
-/// values towards the limit of a document.
+/// The most unknown keys that a document can contain and still be parsed completely. Each key
+/// counts as two values towards the document's value limit.
 const MAX_KEYS: usize = 29_000;
 
 /// Returns pathological documents that are designed to exhaust time or memory.

@@ -25,7 +25,7 @@ use phase::{Envelope, Event, Sink};
 
 /// Number of hosts in a large cluster.
 const HOSTS: u32 = 1000;
-/// Number of samples for short measurements, of which the median is reported.
+/// Number of samples for short measurements. The median is reported.
 const SAMPLES: u32 = 5;
 /// The MCR channel to install.
 const CHANNEL: &str = "stable-25.0";
@@ -50,7 +50,7 @@ fn main() -> ExitCode {
         about: "a shell script of 100 lines on a host",
     });
     let runtime = rehearsal::runtime().unwrap();
-    // These hosts predate the runtime's clock, so recreate them inside the runtime.
+    // These hosts were created before the runtime's clock existed, so recreate them in the runtime.
     drop(fleet);
     let (fresh, again, grown) = runtime.block_on(async {
         let fleet = hosts();
@@ -189,15 +189,15 @@ async fn grown(fleet: &Fleet, hosts: u32) -> JoinTimes {
     JoinTimes { steps, overhead }
 }
 
-/// Upgrades the engines of a cluster. Returns the duration of the worker phase divided by its
-/// expected duration: the time of the slowest worker multiplied by the number of batches.
+/// Upgrades the engines of a cluster, and returns the ratio of actual to expected duration of the
+/// worker phase. The expected duration is the slowest worker's time multiplied by the batch count.
 async fn upgraded() -> f64 {
     const WORKERS: u32 = 200;
     const WINDOW: u32 = 5;
     let fleet = hosts_of(3 + WORKERS, "stable-23.0");
     fleet.add_engine_repository("https://repos.mirantis.com", CHANNEL);
     apply(&fleet, &config(3 + WORKERS, "stable-23.0")).await;
-    // Managers keep updating new node objects for a while, and concurrent updates fail meanwhile.
+    // Wait until the managers stop updating the new node objects, to avoid update conflicts.
     tokio::time::sleep(Duration::from_secs(600)).await;
     let upgraded = apply(&fleet, &config(3 + WORKERS, CHANNEL)).await;
     let (length, slowest) = upgraded.steps.of_phase("upgrade-mcr-on-workers");
@@ -306,7 +306,7 @@ impl Steps {
         self.0.lock().unwrap().iter().map(|one| one.3).sum()
     }
 
-    /// Returns the duration of a phase and the time that its slowest host took.
+    /// Returns the duration of a phase and the time spent by its slowest host.
     fn of_phase(&self, phase: &str) -> (Duration, Duration) {
         let steps = self.0.lock().unwrap();
         let phase_steps = || steps.iter().filter(|one| one.0 == phase);

@@ -1,4 +1,4 @@
-//! Benchmarks simulated hosts on real SSH sockets, and launchpad as their client: `./dev bench`.
+//! Benchmarks launchpad against simulated hosts that listen on real SSH sockets: `./dev bench`.
 //! `--write` saves the results to `docs/benchmarks.md`.
 
 #![allow(
@@ -40,7 +40,7 @@ struct Fleet {
 }
 
 impl Fleet {
-    /// Starts a fleet in a home directory. Its files go into the subdirectory `fleet`.
+    /// Starts a fleet that stores its files in the `fleet` subdirectory of `home`.
     fn up(home: &Path, hosts: usize, arguments: &[&str]) -> Self {
         fs::write(home.join("hosts.yaml"), config(hosts)).unwrap();
         let started = Instant::now();

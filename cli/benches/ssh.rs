@@ -1,7 +1,6 @@
-//! Benchmarks commands and file transfers over real SSH against plain `russh` and `scp`:
-//! `./dev bench`. The servers are private sshd instances on the loopback interface. Compared
-//! variants run alternately, and medians are reported. `--write` saves the results to
-//! `docs/benchmarks.md`.
+//! Compares command execution and file transfer over SSH with plain `russh` and `scp`: `./dev
+//! bench`. The servers are private sshd instances on the loopback interface. Runs of the variants
+//! are interleaved, and medians are reported. `--write` saves the results to `docs/benchmarks.md`.
 
 #![allow(
     clippy::unwrap_used,
@@ -32,10 +31,10 @@ use russh::keys::{PrivateKeyWithHashAlg, load_secret_key};
 use tokio::sync::Semaphore;
 
 const SSHD: &str = "/usr/sbin/sshd";
-/// Stops bash from sourcing `~/.bashrc` for every command, which it does under sshd. The current
-/// user's `.bashrc` may take a second to run.
+/// Prevents bash from sourcing `~/.bashrc` for every command, as it normally does under sshd. The
+/// current user's `.bashrc` may take a second to run.
 const NO_RC: &str = "SetEnv SHLVL=2";
-/// Number of hosts that a command runs on.
+/// Number of hosts in the `exec` benchmark.
 const HOSTS: usize = 500;
 /// Number of hosts behind the bastion.
 const BASTION_HOSTS: usize = 200;
@@ -83,13 +82,13 @@ impl Drop for Sshd {
     }
 }
 
-/// A home directory with a key and three configurations, and the servers for their hosts.
+/// A home directory with a key and three configurations, plus the sshd servers they point to.
 struct Bench {
     home: tempfile::TempDir,
     /// A server with the default connection limits.
     stock: Sshd,
     _bastion: Sshd,
-    /// A server with raised limits, for the plain client, which does not handle throttling.
+    /// A server with raised limits, because the plain `russh` client does not handle throttling.
     open: Sshd,
 }
 

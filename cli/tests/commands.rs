@@ -154,7 +154,7 @@ fn bare_of(profile: &str) -> Fleet {
     fleet
 }
 
-/// Returns hosts on which `CONFIG` has been applied, with their command counts reset.
+/// Returns a cluster installed from `CONFIG`, with its command counters reset.
 async fn installed() -> Fleet {
     let fleet = bare();
     let ran = run(&fleet, CONFIG, "apply").await;
@@ -233,7 +233,7 @@ struct Given {
     environment: BTreeMap<String, String>,
 }
 
-/// The reply that stands for end of input (Ctrl-D).
+/// A special reply that simulates end of input (Ctrl-D).
 const END: &str = "\u{4}";
 
 /// Gives the same reply to every prompt, and records the prompts.
@@ -309,7 +309,7 @@ async fn run_words(fleet: &Fleet, config: &str, words: &[&str], given: Given) ->
     }
 }
 
-/// Returns the number of commands sent to hosts, and the number of mutating commands among them.
+/// Returns the total number of commands sent to hosts, and the number of mutating commands.
 fn sent(fleet: &Fleet) -> (usize, usize) {
     let sent = fleet.sent();
     let changes = sent.iter().filter(|one| one.kind == Kind::Change).count();
@@ -323,8 +323,8 @@ async fn plan_for_bare_hosts_lists_steps_and_sends_only_queries() {
     let ran = run(&hosts, CONFIG, "plan").await;
 
     assert_snapshot!(ran.transcript());
-    // Each host runs one fact script and one repository reachability check. One host also lists the
-    // available engine versions for both.
+    // Each host runs one fact-gathering script and one repository reachability check. The available
+    // engine versions are listed only once, on one host.
     assert_eq!(sent(&hosts), (5, 0));
 }
 

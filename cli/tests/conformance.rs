@@ -45,14 +45,14 @@ fn unequal() -> BTreeSet<String> {
         .collect()
 }
 
-/// A recording, the answer of the simulated host, and the difference between the two.
+/// A recording, the simulated host's response, and the diff between them.
 struct Comparison {
     recording: Recording,
     answer: Answer,
     difference: Option<String>,
 }
 
-/// Replays all recordings of a state.
+/// Replays all recordings made in the given host state.
 fn run(state: &str, rules: &Rules) -> Vec<Comparison> {
     let state = State::named(state).unwrap();
     let recordings = Recording::read_all(&root(), state).unwrap();
@@ -74,7 +74,7 @@ fn run(state: &str, rules: &Rules) -> Vec<Comparison> {
     })
 }
 
-/// Returns the path and the diff of each recording of a state that differs.
+/// Returns the path and diff of each mismatched recording for the given host state.
 fn differences(state: &str) -> Vec<(String, String)> {
     let judged = run(state, &rules()).into_iter();
     let differing = judged.filter_map(|one| {
@@ -159,7 +159,7 @@ fn uutils_hosts_match_the_recordings() {
     judge("uutils");
 }
 
-/// These recordings come from several programs, so each must name its program and version.
+/// The uutils recordings cover several programs, so each must record the program name and version.
 #[test]
 fn uutils_recordings_name_their_program_version() {
     let recordings = Recording::read_all(&root(), State::named("uutils").unwrap()).unwrap();
@@ -189,7 +189,7 @@ fn every_recorded_answer_has_a_command() {
     }
 }
 
-/// Number of corruptions applied to each answer, each at a different position.
+/// Number of corruptions applied to each response, each at a different position.
 const CORRUPTIONS: usize = 12;
 
 /// Guards against overly lenient normalisation: the comparison must detect nearly every changed
@@ -223,7 +223,7 @@ fn comparison_detects_changed_values() {
     );
 }
 
-/// Changes one value of an answer: a number, a word or the exit status.
+/// Changes one value in a response: a number, a word or the exit status.
 fn corrupt(answer: &Answer, number: usize) -> Option<Answer> {
     if number == 0 {
         return Some(Answer {

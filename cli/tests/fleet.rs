@@ -326,7 +326,7 @@ fn installed_cluster_api_is_reachable_through_a_host() {
     let told = command.output().unwrap();
     let mke = text(&told.stdout);
     assert!(mke.contains("3.8.8"), "{mke}{}", text(&told.stderr));
-    // Clients connect to the first SAN of the cluster.
+    // The reported URL must use the cluster's first SAN, which clients connect to.
     let config = std::fs::read_to_string(up.path("ssh_config")).unwrap();
     let mut words = config.split_whitespace();
     let address = words.find(|word| word.starts_with("127.")).unwrap();
@@ -358,7 +358,7 @@ fn each_fleet_has_its_own_ansible_control_path() {
     assert!(ways[0].ends_with("-%%h-%%p\""), "{}", ways[0]);
 }
 
-/// Runs `client-config` in a shell, after the shell commands in `before`.
+/// Runs the shell commands in `before`, then runs `client-config` in the same shell.
 fn client_config(up: &RunningFleet, before: &str) -> Output {
     let mut shell = Command::new("sh");
     let line = format!("{before}exec \"$0\" client-config --config sim/launchpad.yaml");
@@ -470,7 +470,7 @@ fn missing_key_file_affects_only_its_host() {
 }
 
 #[test]
-fn signals_that_were_ignored_at_the_start_stay_ignored() {
+fn signals_ignored_at_startup_stay_ignored() {
     let home = tempfile::tempdir().unwrap();
     let mut command = Command::new("sh");
     command

@@ -3,12 +3,12 @@
 //!
 //! Each seed produces one trial of each kind:
 //!
-//! - `trial`: a command on three managers and a worker, with one fault. Repeating the command must
-//!   then converge to the result of a fault-free run.
-//! - `changes`: random changes to a healthy or damaged cluster, with or without a fault.
+//! - `trial`: runs a command on three managers and a worker, and injects one fault. Rerunning the
+//!   command must converge to the result of a fault-free run.
+//! - `changes`: applies random changes to a healthy or damaged cluster, with or without a fault.
 //!
-//! Set `SIMULATE_SEEDS=FROM..TO` to override the seeds of `./dev test`, as
-//! `./dev simulate --seeds N` does. A failed trial prints its seed and its random choices.
+//! Set `SIMULATE_SEEDS=FROM..TO` to override the default seeds; `./dev simulate --seeds N` does
+//! this for you. A failed trial prints its seed and its random choices.
 
 #![cfg(feature = "fleet")]
 #![allow(

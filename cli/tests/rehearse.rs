@@ -61,7 +61,7 @@ fn without_real_time(text: &str) -> String {
 
 #[test]
 fn a_rehearsal_that_breaks_an_invariant_fails() {
-    // The hook removes the worker from the swarm again, so the run succeeds but does not converge.
+    // The hook makes the worker leave the swarm, so the run succeeds but does not converge.
     let home = home("\"true\"], after: [\"sudo docker swarm leave\"");
 
     let (out, error, status) = rehearse(&home, &[]);
@@ -72,7 +72,7 @@ fn a_rehearsal_that_breaks_an_invariant_fails() {
 }
 
 #[test]
-fn an_install_is_rehearsed() {
+fn rehearses_a_fresh_install() {
     let home = home("\"true\"");
 
     let (out, error, status) = rehearse(&home, &[]);
@@ -256,7 +256,7 @@ fn same_seed_upgrades_workers_in_the_same_order() {
 }
 
 #[test]
-fn a_worker_that_is_drained_twice_counts_once() {
+fn worker_drained_twice_is_counted_once() {
     let home = home_with_upgrade();
 
     let (out, error, status) = rehearse(&home, &["--from", "old.yaml"]);
@@ -348,7 +348,7 @@ fn scenario_runs_against_an_installed_cluster() {
 }
 
 #[test]
-fn an_engine_that_is_killed_during_an_install_is_a_disruption() {
+fn engine_killed_during_install_is_reported_as_a_disruption() {
     let home = home("\"true\"");
     for (event, is_killed) in [
         ("{at: 1m, host: 10.1.0.1, do: kill-engine}", true),
@@ -544,7 +544,7 @@ fn command_flags_apply_to_the_rehearsal() {
 }
 
 #[test]
-fn a_reset_is_rehearsed() {
+fn rehearses_a_reset() {
     let home = home("\"true\"");
 
     let (out, error, status) = rehearse(&home, &["--command", "reset"]);

@@ -1,5 +1,5 @@
-//! Checks repository rules that the compiler cannot: dependencies between crates and modules, use
-//! of the clock, and file names. Violations are reported with their file and line.
+//! Enforces repository rules that the compiler cannot check: crate and module dependencies, use of
+//! the clock, and file names. Violations are reported with their file and line.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "tests")]
 
@@ -55,7 +55,7 @@ fn tracked_files() -> Option<Vec<PathBuf>> {
     (!names.is_empty()).then(|| names.split_terminator('\0').map(PathBuf::from).collect())
 }
 
-/// Lists the source directories of all crates. Used in a source archive, which has no git index.
+/// Lists the source files of all crates. This is the fallback for source archives without git data.
 fn files_of_crates() -> Vec<PathBuf> {
     let directories =
         |folder| ["src", "tests", "commands"].map(|name| Path::new(folder).join(name));
@@ -73,7 +73,7 @@ fn files_of_crates() -> Vec<PathBuf> {
     found
 }
 
-/// Returns the source files with one of the extensions.
+/// Returns the source files that have one of the given extensions.
 fn files(extensions: &[&str]) -> BTreeMap<PathBuf, String> {
     let has_extension = |path: &PathBuf| {
         let extension = path.extension().unwrap_or_default();
@@ -133,8 +133,8 @@ fn modules_use_only_lower_layers() {
     assert_layered("product/src");
 }
 
-/// Checks the imports of a crate against the table in its `lib.rs`, which starts with the lowest
-/// layer.
+/// Checks a crate's imports against the module table in its `lib.rs`, which lists the lowest layer
+/// first.
 fn assert_layered(sources: &str) {
     let page = std::fs::read_to_string(root().join(sources).join("lib.rs")).unwrap();
     let rows = page.lines().filter_map(|line| line.strip_prefix("//! | "));
@@ -226,7 +226,7 @@ fn clock_and_environment_are_injected() {
 }
 
 #[test]
-fn files_state_their_purpose() {
+fn files_have_specific_names_and_a_module_comment() {
     for (path, text) in files(&["rs"]) {
         let shown = path.display();
         let stem = path.file_stem().unwrap().to_str().unwrap();
@@ -235,7 +235,7 @@ fn files_state_their_purpose() {
     }
 }
 
-/// MKE has separate images for Windows. Phases must not depend on any other difference.
+/// Only image phases may special-case Windows, because MKE has separate Windows images.
 #[test]
 fn only_image_phases_check_for_windows() {
     for (path, text) in files(&["rs"]) {
@@ -276,7 +276,7 @@ fn distribution_names_appear_only_in_the_family_table() {
     }
 }
 
-/// A copy is not updated when the script changes, so the recording would test outdated code.
+/// A copied script would go stale when the original changes, so the recording would test old code.
 #[test]
 fn recordings_contain_no_copies_of_scripts() {
     let beginning = |text: &str, count| -> String {

@@ -1,4 +1,4 @@
-//! Selects the phases of a plan: the command's usual list, or the repair of a damaged cluster.
+//! Selects the phases to plan: the command's normal phases, or repair phases for a damaged cluster.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use crate::hosts::Hosts;
 use crate::plan::{Plan, PlanReport};
 use crate::roster::{HostId, Roster};
 
-/// The phases that replace the usual list if the cluster is damaged.
+/// The phases that run instead of the normal ones if the cluster is damaged.
 pub struct Repair<D: Domain> {
     /// The phases, in execution order.
     pub list: Vec<Box<dyn AnyPhase<D>>>,
@@ -16,7 +16,7 @@ pub struct Repair<D: Domain> {
     pub first: Option<FirstPlan>,
 }
 
-/// A plan that changes only the hosts whose facts are incomplete. A second plan follows it.
+/// A preliminary plan that changes only hosts with incomplete facts. The main plan follows it.
 pub struct FirstPlan {
     /// The hosts with incomplete facts.
     pub hosts: BTreeSet<HostId>,
@@ -28,7 +28,7 @@ pub struct FirstPlan {
 pub struct Course<'a, D: Domain> {
     usual: &'a [Box<dyn AnyPhase<D>>],
     repair: Option<Repair<D>>,
-    /// The steps of the first plan of this run, by phase and host.
+    /// The steps already executed by this run's preliminary plan, keyed by phase and host.
     executed: BTreeSet<(String, HostId)>,
 }
 
@@ -58,7 +58,7 @@ impl<'a, D: Domain> Course<'a, D> {
         repair.map_or(self.usual, |repair| &repair.list)
     }
 
-    /// Returns the restrictions on this plan if a second plan follows it.
+    /// Returns the restrictions on a preliminary plan, or `None` if this is the final plan.
     pub(crate) fn first(&self) -> Option<&FirstPlan> {
         self.repair.as_ref()?.first.as_ref()
     }

@@ -17,7 +17,7 @@ pub trait Domain: Send + Sync + Sized + 'static {
     type Run: Send + Sync;
     /// The observed state of one host. Must not contain secrets, because plans and events print it.
     type Facts: Clone + Default + PartialEq + Serialize + Send + Sync;
-    /// Records of this run's changes to one host that later steps need but cannot observe.
+    /// This run's changes to one host, recorded for later steps that cannot observe them.
     type Notes: Clone + Default + Serialize + Send + Sync;
     /// Cluster-wide facts.
     type Cluster: Clone + Default + Serialize + Send + Sync;
@@ -27,11 +27,11 @@ pub trait Domain: Send + Sync + Sized + 'static {
     /// The subset of the facts that [`Domain::hazard`] reads.
     const HEALTH: Self::Aspect;
 
-    /// Derives the cluster facts from the host states. Pure, and the only source of cluster facts.
+    /// Derives the cluster facts from the host states. Pure. Cluster facts have no other source.
     fn summarise(run: &Self::Run, hosts: &States<Self>) -> Self::Cluster;
 
-    /// Returns whether the run may continue without this host (a worker) if the exclusion budget
-    /// allows it.
+    /// Returns whether the run may continue without this host, as it can for a worker. The
+    /// exclusion budget still applies.
     fn may_be_excluded(run: &Self::Run, host: HostId) -> bool;
 
     /// Returns whether this run may change a host. All hosts are observed and checked regardless.
@@ -42,15 +42,15 @@ pub trait Domain: Send + Sync + Sized + 'static {
     /// Returns whether a host of the cluster is currently out of service.
     fn is_down(cluster: &Self::Cluster, facts: &Self::Facts) -> bool;
 
-    /// Returns the hosts whose facts determine whether a step is safe, or none if the step cannot
-    /// endanger a quorum. Steps with witnesses run one at a time, each after the facts of its
-    /// witnesses have been refreshed.
+    /// Returns the step's witnesses: the hosts whose facts determine whether it is safe. The list
+    /// is empty if the step cannot endanger a quorum. Steps with witnesses run one at a time, and
+    /// the witnesses' facts are refreshed before each step.
     fn witnesses(step: &AnyStep, hosts: &Hosts<Self>) -> Vec<HostId>;
 
     /// Checks whether a step is safe to run now, and returns the hazard if it is not. Pure.
     ///
-    /// `start` contains the facts that the plan was made from. `witnesses` contains the current
-    /// facts of the witnesses that respond.
+    /// `start` contains the facts that the plan was based on. `witnesses` contains the current
+    /// facts of all reachable witnesses.
     fn hazard(step: &AnyStep, start: &Hosts<Self>, witnesses: &Hosts<Self>) -> Verdict;
 
     /// Compares the facts of a host before and after `step`, and fails on any loss that the step
@@ -65,7 +65,7 @@ pub trait Domain: Send + Sync + Sized + 'static {
         after: &Self::Facts,
     ) -> Result<(), Hazard>;
 
-    /// Returns the name and size of each group of members that needs a quorum.
+    /// Returns the name and size of each group that requires a quorum, such as the managers.
     fn sizes(hosts: &Hosts<Self>) -> Vec<(&'static str, usize)>;
 
     /// Refreshes one aspect of a host's facts after a step that may have changed it.

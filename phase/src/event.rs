@@ -38,7 +38,7 @@ pub struct PhaseName {
 pub enum Ending {
     /// The cluster matches the configuration.
     Done,
-    /// The run only made a plan, which lists the pending changes, if any.
+    /// The run computed a plan but did not execute it. The plan may be empty.
     Planned,
     /// The run succeeded on all hosts except the excluded ones.
     Partial,
@@ -99,8 +99,8 @@ pub enum Event {
     PhaseFinished {
         /// Id of the phase.
         phase: String,
-        /// Whether all planned steps completed: no host failed or left the run before its steps in
-        /// this phase.
+        /// Whether all planned steps completed. False if a host failed or left the run before
+        /// completing its steps in this phase.
         ok: bool,
         /// Time from the first host entering the phase to the last host leaving it.
         duration_ms: u64,

@@ -25,7 +25,7 @@ pub struct Failure {
     pub hint: Option<String>,
     /// Whether the host was unreachable.
     pub unreachable: bool,
-    /// Whether the other hosts continue without this host, regardless of the exclusion budget.
+    /// Whether to exclude this host and continue, regardless of the exclusion budget.
     #[serde(skip)]
     pub excludes_host: bool,
     /// Whether the run stops even if the host could be excluded.

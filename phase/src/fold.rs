@@ -1,4 +1,4 @@
-//! Computes the complete plan from predicted facts, as shown by `plan` and `apply`.
+//! Computes the complete plan that `plan` and `apply` display, using predicted facts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -24,7 +24,7 @@ pub struct Folded {
     pub blocked: Vec<Failure>,
 }
 
-/// Plans the phases of a course in order, each against the facts predicted by the previous phases.
+/// Plans each phase in order, using the facts predicted by the preceding phases.
 pub fn fold<D: Domain>(course: &Course<'_, D>, roster: &Roster, observed: &Hosts<D>) -> Folded {
     let mut folding = Folding {
         roster,
@@ -98,12 +98,12 @@ struct Folding<'a, D: Domain> {
     start: &'a Hosts<D>,
     /// The predicted state of all hosts after the phases planned so far.
     all: Hosts<D>,
-    /// Host states cached as JSON, because the result of one step is the input of the next.
+    /// Host states cached as JSON, because each step's output state is the next step's input.
     values: BTreeMap<HostId, (Arc<HostState<D>>, Value)>,
-    /// The first unsafe step. Later steps are not reported, because their checks rely on
-    /// predictions that will never come true.
+    /// The failure for the first unsafe step. Later steps are not reported, because their checks
+    /// assume that this step has run.
     refusal: Option<Failure>,
-    /// Whether the plan has a non-incidental change.
+    /// Whether the plan has a change that is needed in its own right (see `Step::is_incidental`).
     is_needed: bool,
 }
 
@@ -142,7 +142,7 @@ impl<D: Domain> Folding<'_, D> {
     }
 }
 
-/// Returns the phases without steps. A repair may list a phase twice.
+/// Returns the phases that have no steps, deduplicated because a repair may list a phase twice.
 fn skipped(steps: &[PlannedStep], reasons: Vec<(&str, Option<String>)>) -> Vec<SkippedPhase> {
     let mut listed: BTreeSet<&str> = steps.iter().map(|step| step.phase.as_str()).collect();
     let reasons = reasons.into_iter().filter(|(id, _)| listed.insert(id));
@@ -172,8 +172,8 @@ pub(crate) fn down<D: Domain>(roster: &Roster, hosts: &Hosts<D>) -> Vec<HostId> 
     roster.ids().filter(is_down).collect()
 }
 
-/// Returns a failure if a rollout must change healthy hosts, but its window is filled by hosts that
-/// are down and will not be repaired.
+/// Returns a failure if a rollout needs to change healthy hosts, but hosts that are down and will
+/// not be repaired already use up its unavailability limit.
 fn blocked(
     title: &str,
     roster: &Roster,

@@ -125,7 +125,7 @@ impl<D: Domain> Hosts<D> {
         own.is_some_and(|own| Arc::ptr_eq(own, state))
     }
 
-    /// Returns the hosts whose state was modified in `later`.
+    /// Returns the hosts whose state has been modified between `self` and `later`.
     pub(crate) fn changed_in(&self, later: &Self) -> Vec<HostId> {
         let later = later.states.iter();
         let changed = later.filter(|(host, state)| !self.is_at(**host, state));
@@ -153,8 +153,8 @@ impl<D: Domain> IndexMut<HostId> for Hosts<D> {
 }
 
 impl<C> Plan<C> {
-    /// Plans at most one step per host with `decide`. If there are no steps, the phase is skipped
-    /// with `reason`.
+    /// Calls `decide` for each host to plan at most one step. If no host has a step, the phase is
+    /// skipped with `reason`.
     pub fn for_each<D: Domain>(
         hosts: &Hosts<D>,
         reason: &str,

@@ -5,21 +5,21 @@
 //! `check`) are pure, side effects are confined to short async functions, and dry runs share their
 //! decision code with real runs.
 //!
-//! | module | holds |
+//! | module | contents |
 //! |---|---|
 //! | [`domain`] | the interface to a product: facts, notes, observation |
 //! | [`roster`] | host ids and names |
 //! | [`hosts`] | the hosts that take part in a phase, with their state |
-//! | [`phases`] | the phase traits: observe, check, change, close |
+//! | [`phases`] | traits for phases that gather facts, validate, make changes and clean up |
 //! | [`rollout`] | the scope of a phase, and the limit on unavailable hosts |
 //! | [`step`] | steps: target, disruption, losses, cleanup |
 //! | [`plan`] | plans, and facts known only after apply |
-//! | [`course`] | the phases of one plan: the usual list, or a repair |
+//! | [`course`] | selects the phases to plan: normal or repair |
 //! | [`safety`] | the safety check, during planning and before each step |
 //! | [`permission`] | restricts a run to the planned steps |
 //! | [`fold`] | computes the complete plan from predicted facts |
 //! | [`consent`] | user confirmation of a plan |
-//! | [`manager`] | the run lifecycle: observe, check, plan, lock, walk, close |
+//! | [`manager`] | the run lifecycle: gather facts, validate, plan, lock, execute, close |
 //! | [`walk`] | concurrent execution: per-host phases, joint phases, host exclusion |
 //! | [`context`] | the context of a running phase: events, stop signal, limits |
 //! | [`limits`] | concurrency limits by kind of work |

@@ -9,7 +9,7 @@ use crate::stop::Stop;
 /// The kind of work that a phase does. Each kind has its own concurrency limit.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
 pub enum ConcurrencyClass {
-    /// Work on the host itself (package manager, engine), which loads no shared resource.
+    /// Host-local work (package manager, engine) that puts no load on shared resources.
     #[default]
     Own,
     /// Gathers all facts of a host. The local machine buffers and parses the responses of many
@@ -30,7 +30,7 @@ pub struct Limits {
     pull: Arc<Semaphore>,
 }
 
-/// The permits that a host holds while a phase operates on it.
+/// The concurrency permits held for a host while a phase runs on it.
 #[derive(Debug)]
 pub struct Permits {
     _host: Option<OwnedSemaphorePermit>,
@@ -40,9 +40,9 @@ pub struct Permits {
 impl Limits {
     /// Maximum number of concurrent swarm joins and node updates.
     ///
-    /// A join costs the leader about 10 ms, for a certificate and a few raft log entries. The
-    /// remaining second or so is spent on the joining node. With a limit of 8, a thousand workers
-    /// take three minutes longer.
+    /// A join takes about a second on the joining node, but only about 10 ms on the leader, which
+    /// issues a certificate and writes a few raft log entries. A limit of 8 would add three minutes
+    /// for a thousand workers.
     const SWARM: usize = 64;
 
     /// Maximum number of hosts that gather facts concurrently. This matches the number of
@@ -95,7 +95,7 @@ impl Default for Limits {
 async fn acquire(semaphore: Option<&Arc<Semaphore>>) -> Option<Option<OwnedSemaphorePermit>> {
     match semaphore {
         None => Some(None),
-        // The semaphores are never closed. If one were, no step could start.
+        // The semaphores are never closed. A closed semaphore would prevent any step from starting.
         Some(semaphore) => Arc::clone(semaphore).acquire_owned().await.ok().map(Some),
     }
 }

@@ -19,8 +19,8 @@ pub const HEARTBEAT: Duration = Duration::from_secs(10);
 /// Time without a heartbeat after which a lock is stale.
 pub const STALE_AFTER: Duration = Duration::from_secs(60);
 
-/// Time without a successful renewal after which the holder stops. Shorter than [`STALE_AFTER`], so
-/// that it stops before another run can take the lock over.
+/// Time without a successful renewal after which the holder stops its run. Shorter than
+/// [`STALE_AFTER`], so that the run stops before another run can take over the lock.
 const GIVE_UP_AFTER: Duration = Duration::from_secs(45);
 
 /// Identifies the holder of the lock.
@@ -40,8 +40,8 @@ pub struct LockRecord {
 pub enum Acquired {
     /// This run acquired the lock.
     Ours {
-        /// Whether no other run has finished on the cluster since the facts were gathered. If
-        /// false, the facts must be gathered again.
+        /// Whether the gathered facts are still current. False if another run has finished on the
+        /// cluster in the meantime, in which case they must be gathered again.
         undisturbed: bool,
     },
     /// Another run holds the lock.
@@ -77,7 +77,7 @@ pub trait LockStore: Send + Sync {
     async fn release(&self, record: &LockRecord) -> Result<(), Failure>;
 }
 
-/// Returns the failure that names the holder of a lock.
+/// Builds the failure for a lock held by another run, identifying the holder.
 pub fn held_failure(by: &LockRecord, age: Duration) -> Failure {
     Failure::new(format!(
         "`{}` ({}) is already running `launchpad {}` on this cluster since {}; last heartbeat {} s \
@@ -94,7 +94,7 @@ pub fn held_failure(by: &LockRecord, age: Duration) -> Failure {
     )
 }
 
-/// Polling interval for a lock that another run holds.
+/// Polling interval while another run holds the lock.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Acquires the lock and returns whether the gathered facts are still current.

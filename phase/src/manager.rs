@@ -1,4 +1,4 @@
-//! The lifecycle of a run: observe, check, plan, lock, walk, close.
+//! The lifecycle of a run: gather facts, validate, plan, lock, execute, close.
 
 mod discover;
 
@@ -36,7 +36,7 @@ const RELEASE_TIMEOUT: Duration = Duration::from_secs(2);
 
 type RepairFn<D> = dyn Fn(&Hosts<D>) -> Option<Repair<D>> + Send + Sync;
 
-/// The phases of one command of a product.
+/// The phases that implement one command, such as `apply`.
 pub struct Manager<D: Domain> {
     /// The phases that gather facts, in execution order.
     pub observe: Vec<Box<dyn Observe<D>>>,
@@ -65,11 +65,11 @@ pub struct Stage<'a, D: Domain> {
 /// Selects which stages of a run are executed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mode {
-    /// Only observe (`describe`). Unreachable hosts are reported, but are not fatal.
+    /// Only gather facts (`describe`). Unreachable hosts are reported, but are not fatal.
     Observe,
-    /// Observe, check and plan.
+    /// Gather facts, validate them and compute a plan.
     Plan,
-    /// Observe, check, plan and execute the plan.
+    /// Gather facts, validate them, compute a plan and execute it.
     Run,
 }
 
@@ -95,7 +95,7 @@ pub struct Options {
     pub clean_up: bool,
     /// Stop gracefully after this time (`--timeout`).
     pub timeout: Option<Duration>,
-    /// Take the run lock over (`--break-lock`).
+    /// Take over the run lock even if another run holds it (`--break-lock`).
     pub break_lock: bool,
     /// Approves a plan before it is executed. If `None`, every plan is approved.
     pub consent: Option<Arc<dyn Consent>>,
@@ -119,7 +119,7 @@ pub struct RunReport<D: Domain> {
 struct Outcome<D: Domain> {
     report: RunReport<D>,
     lock: Option<LockRecord>,
-    /// Check warnings that have already been reported.
+    /// Validation warnings that have already been reported.
     warned: BTreeSet<(Option<HostId>, String)>,
 }
 
@@ -252,7 +252,7 @@ impl<D: Domain> Manager<D> {
         may_begin && options.mode == Mode::Run && self.has_consent(cx, options, outcome).await
     }
 
-    /// Requests confirmation of the plan. Returns false immediately if the run stops meanwhile.
+    /// Requests confirmation of the plan. Returns false as soon as the run is asked to stop.
     async fn has_consent(
         &self,
         cx: &Context<D>,
@@ -352,7 +352,7 @@ impl<D: Domain> Manager<D> {
         outcome.report.failures.push(failure);
     }
 
-    /// Executes the plan. If it covers only a repair, also computes and executes the second plan.
+    /// Executes the plan. If it is a preliminary plan, also computes and executes the main plan.
     async fn walk(
         &self,
         cx: &Context<D>,
@@ -476,8 +476,8 @@ impl<D: Domain> Manager<D> {
 }
 
 /// Stops the run gracefully when `timeout` expires, and emits [`Event::Stopping`] when the run
-/// begins to stop for any reason. Completes only if steps are still running two minutes after the
-/// timeout.
+/// begins to stop for any reason. The future resolves only if steps are still running two minutes
+/// after the timeout.
 async fn expire<D: Domain>(timeout: Option<Duration>, cx: &Context<D>) {
     let announce = async {
         cx.stop.stopping().await;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::plan::{PlanReport, PlannedStep};
 use crate::step::Loss;
 
-/// The steps of a plan that have not been used yet, by phase and target.
+/// The planned steps that have not run yet, keyed by phase and target.
 pub struct Permissions<'a>(BTreeMap<(String, String), Vec<&'a PlannedStep>>);
 
 impl<'a> Permissions<'a> {
@@ -18,7 +18,7 @@ impl<'a> Permissions<'a> {
         Self(unused)
     }
 
-    /// Returns whether an unused step has the phase and the target of `step`.
+    /// Returns whether a remaining planned step has the same phase and target as `step`.
     pub(crate) fn expects(&self, step: &PlannedStep) -> bool {
         let unused = self.0.get(&(step.phase.clone(), step.target.clone()));
         unused.is_some_and(|unused| !unused.is_empty())

@@ -1,4 +1,4 @@
-//! The traits for the four kinds of phases: observe, check, change and close.
+//! Traits for the four kinds of phase: fact gathering, validation, changes and cleanup.
 
 use std::fmt;
 
@@ -115,7 +115,7 @@ pub trait Phase<D: Domain>: Send + Sync + 'static {
 
     fn title(&self) -> &'static str;
 
-    /// Returns the hosts that take part, which should be as few as correctness allows. Pure.
+    /// Returns the participating hosts. Include only the hosts that the phase requires. Pure.
     fn scope(&self, _shared: &D::Run, _cluster: &D::Cluster) -> Scope {
         Scope::EachHost(Rollout::default())
     }
@@ -124,10 +124,10 @@ pub trait Phase<D: Domain>: Send + Sync + 'static {
     /// contains all participants or one at a time.
     fn plan(&self, hosts: &Hosts<D>) -> Plan<Self::Change>;
 
-    /// Writes the facts that a step is expected to produce, and updates the notes. Pure.
+    /// Updates `hosts` with the facts and notes that a step is expected to produce. Pure.
     ///
-    /// The manager adopts the notes when the step starts, and compares the predicted facts with the
-    /// observed ones after the step.
+    /// The manager stores the notes when the step starts. After the step, it compares the predicted
+    /// facts with the observed ones.
     fn predict(&self, step: &Step<&Self::Change>, hosts: &mut Hosts<D>);
 
     /// Returns every value that a step writes or executes, including secrets. Only their digest is
@@ -139,8 +139,8 @@ pub trait Phase<D: Domain>: Send + Sync + 'static {
         serde_json::json!(step.change)
     }
 
-    /// Returns additional predictions for the displayed plan: values that are stored on other
-    /// hosts, and so are not among the facts of the step's host. Empty by default.
+    /// Returns extra predictions to display in the plan, for values that are stored on other hosts
+    /// and are therefore missing from this host's facts. Empty by default.
     fn shows(&self, _change: &Self::Change) -> Vec<Prediction> {
         Vec::new()
     }
@@ -148,7 +148,7 @@ pub trait Phase<D: Domain>: Send + Sync + 'static {
     /// Returns the aspect of the facts that a step changes. The manager refreshes that aspect on
     /// every host that `predict` modified.
     ///
-    /// With the default, `None`, the manager refuses a step that predicts a change of facts.
+    /// If `None` (the default), the manager rejects any step that predicts changed facts.
     fn changes(&self) -> Option<D::Aspect> {
         None
     }
@@ -159,8 +159,8 @@ pub trait Phase<D: Domain>: Send + Sync + 'static {
         true
     }
 
-    /// Returns whether the steps act on behalf of hosts other than the executing one. If false (the
-    /// default), steps are skipped on hosts that the run may not change
+    /// Returns whether the steps do work for hosts other than the one that executes them. If false
+    /// (the default), steps are skipped on hosts that the run may not change
     /// ([`Domain::may_be_changed`]).
     fn serves_others(&self) -> bool {
         false

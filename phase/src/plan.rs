@@ -106,7 +106,7 @@ pub struct PlannedStep {
     pub why: String,
     /// The impact on the workloads of the host.
     pub disruption: Disruption,
-    /// Other hosts that are disrupted to the same degree.
+    /// Other hosts that are subject to the same disruption.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub also: Vec<String>,
     /// The typed change of the phase.
@@ -126,7 +126,7 @@ pub struct PlannedStep {
     /// allow offline guessing of secrets.
     #[serde(skip)]
     pub digest: [u8; 32],
-    /// Not serialised: only set in the plan of the current run.
+    /// The purpose of the step. Not serialised, so it is set only in the current run's plan.
     #[serde(skip)]
     pub kind: StepKind,
 }
@@ -170,10 +170,10 @@ pub struct PlanReport {
     pub steps: Vec<PlannedStep>,
     /// The phases with no step for any host.
     pub skipped: Vec<SkippedPhase>,
-    /// The groups of members whose size changes.
+    /// The groups, such as the managers, that the plan grows or shrinks.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sizes: Vec<Resize>,
-    /// Why a second plan follows these steps, if one does.
+    /// The reason why a second plan is needed after these steps, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub plan_again: Option<String>,
 }
@@ -207,7 +207,7 @@ impl PlanReport {
     }
 }
 
-/// Returns the leaves that differ between two sets of serialised facts, ordered by path.
+/// Returns the leaf values that differ between two sets of serialised facts, ordered by path.
 pub fn differences(before: &serde_json::Value, after: &serde_json::Value) -> Vec<Prediction> {
     let mut found = Vec::new();
     collect_differences("", before, after, &mut found);
@@ -327,7 +327,7 @@ mod tests {
     }
 
     #[test]
-    fn hooks_are_not_changes() {
+    fn hooks_do_not_count_as_changes() {
         let mut report = PlanReport::default();
         report.steps.push(PlannedStep {
             phase: "hooks".into(),

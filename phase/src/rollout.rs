@@ -28,8 +28,8 @@ pub struct Rollout {
     pub hosts: Option<BTreeSet<HostId>>,
     /// Selects the concurrency limit.
     pub class: ConcurrencyClass,
-    /// Maximum number of unavailable hosts. A host is unavailable while it is down, and from its
-    /// first step to its last while it is being changed.
+    /// Maximum number of unavailable hosts. A host counts as unavailable while it is down, and from
+    /// the start of its first step to the end of its last.
     pub max_unavailable: Option<Bound>,
 }
 
@@ -74,7 +74,7 @@ impl fmt::Display for Bound {
     }
 }
 
-/// The text is neither a number nor a percentage.
+/// The error returned when parsing a bound that is neither a number nor a percentage.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("`{0}` is neither a number nor a percentage such as `10%`")]
 pub struct NotABound(String);
@@ -122,12 +122,12 @@ pub(crate) enum Entry {
     Open,
     /// The run is stopping.
     Stopped,
-    /// The window is filled by this many hosts that are down and will not be repaired.
+    /// All slots are held by hosts that are down and will not be repaired. Contains their count.
     Full(usize),
 }
 
 impl Window {
-    /// Creates the window from the hosts that are `down` and those that have `left` the run.
+    /// Creates the window, given the hosts that are `down` and the hosts that have `left` the run.
     pub(crate) fn new(down: &[HostId], left: &[HostId]) -> Self {
         let down = down.iter().map(|host| (*host, Unavailable::Down { at: 0 }));
         let lost = left.iter().map(|host| (*host, Unavailable::Lost));
@@ -143,8 +143,8 @@ impl Window {
             .unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Waits until the phase at `index` can change `host` with at most `most` hosts of the rollout
-    /// unavailable. A host that is down already occupies a slot and does not wait.
+    /// Waits until the phase at `index` can change `host` without exceeding the limit of `most`
+    /// unavailable hosts. A host that is down already holds a slot, so it does not wait.
     pub(crate) async fn enter(
         &self,
         host: HostId,
@@ -251,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn down_host_occupies_a_slot_and_enters_without_waiting() {
+    fn down_host_holds_a_slot_and_is_changed_without_waiting() {
         let window = Window::new(&[A], &[]);
 
         assert_eq!(window.try_enter(B, 3, &all(), 1), None);

@@ -1,8 +1,8 @@
 //! The safety check. The manager applies it to every step, during planning and again before
 //! execution. Phases cannot bypass it.
 //!
-//! The [`Domain`] supplies the rules. They evaluate the target, disruption, losses and prediction
-//! of a step, never its phase.
+//! The [`Domain`] supplies the rules. They consider only a step's target, disruption, losses and
+//! prediction, not the phase that it belongs to.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -61,11 +61,11 @@ impl Hazard {
     }
 }
 
-/// The result of the safety check: the outage, if any, that a permitted step causes, or the hazard
-/// that blocks the step.
+/// The result of the safety check. `Ok` permits the step and contains the outage that it causes, if
+/// any. `Err` contains the hazard that blocks it.
 pub type Verdict = Result<Option<String>, Hazard>;
 
-/// Checks a step against the facts at the `start` of the run and those of its `witnesses`. Pure.
+/// Checks a step against the initial facts (`start`) and the facts of its `witnesses`. Pure.
 pub(crate) fn judge<D: Domain>(step: &AnyStep, start: &Hosts<D>, witnesses: &Hosts<D>) -> Verdict {
     if step.disruption == Disruption::Destroy && step.losses.is_empty() {
         return Err(Hazard::new(
@@ -96,7 +96,7 @@ pub(crate) fn judge_prediction<D: Domain>(
     })
 }
 
-/// Returns the witnesses of a step, with their facts from `hosts` or, failing that, from `others`.
+/// Returns the witnesses of a step, taking their facts from `hosts` and falling back to `others`.
 pub(crate) fn witnesses<D: Domain>(
     step: &AnyStep,
     hosts: &Hosts<D>,

@@ -18,17 +18,17 @@ pub struct Step<C> {
     pub why: String,
     /// The impact on the workloads of the host.
     pub disruption: Disruption,
-    /// Other hosts that are disrupted to the same degree.
+    /// Other hosts that are subject to the same disruption.
     pub also: Vec<HostId>,
     /// The resources that the step destroys.
     pub losses: Vec<Loss>,
     /// Describes the cleanup after a failure. If `None`,
     /// [`Phase::clean_up`](crate::Phase::clean_up) is not called.
     pub cleanup: Option<Cleanup>,
-    /// Whether the step is planned only together with other changes.
+    /// Whether to drop the step from a plan that has no other changes.
     pub is_incidental: bool,
-    /// The name of an operation that can outlive a run. If an earlier run left the operation
-    /// running, the step only waits for it to finish.
+    /// The name of an operation that can outlive a run. If an earlier run left it running, the step
+    /// reattaches and waits instead of starting it again.
     pub joins: Option<&'static str>,
     pub kind: StepKind,
 }
@@ -41,8 +41,8 @@ pub enum StepKind {
     /// Moves the workloads off a node.
     Drain,
     Backup,
-    /// Completes the work of an interrupted run, or waits for the cluster to recover. A saved plan
-    /// does not have to contain such a step.
+    /// Completes the work of an interrupted run, or waits for the cluster to recover. Allowed to
+    /// run even if it is missing from a saved plan.
     Recovery,
 }
 
@@ -64,7 +64,7 @@ impl<C> Step<C> {
         }
     }
 
-    /// Declares other hosts that the step disrupts as much as its own host.
+    /// Declares other hosts that are subject to the same disruption.
     #[must_use]
     pub fn also_on(mut self, hosts: impl IntoIterator<Item = HostId>) -> Self {
         let host = self.host;
@@ -92,7 +92,7 @@ impl<C> Step<C> {
         self
     }
 
-    /// Declares the operation that the step [joins](Self::joins).
+    /// Names the operation that the step can reattach to; see [`Self::joins`].
     #[must_use]
     pub fn joining(mut self, operation: &'static str) -> Self {
         self.joins = Some(operation);
@@ -151,13 +151,13 @@ pub(crate) const HOST: &str = "host:";
 /// Prefix of node targets.
 pub(crate) const NODE: &str = "node:";
 
-/// The object that a step changes. The executing host is part of a step's identity only if it is
-/// the target, so the leader may change between planning and execution.
+/// The object that a step changes. Steps are identified by their target rather than by the host
+/// that executes them, so the leader may change between planning and execution.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Target {
     /// The host that executes the step.
     Host,
-    /// A member of the cluster, by its id. It need not be a host of the run.
+    /// A cluster member, identified by its node id. It does not have to be in the configuration.
     Node(String),
     /// The cluster as a whole.
     Cluster,

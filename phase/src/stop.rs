@@ -90,7 +90,7 @@ impl Stop {
     }
 
     /// Waits until a stop is requested by an OS signal, the timeout or the loss of the lock.
-    /// Resumable steps use this, because a failure on another host is no reason to cancel them.
+    /// Used by resumable steps, which should keep running if another host fails.
     pub async fn interrupted(&self) {
         self.wait(|state| !matches!(state.graceful, None | Some(StopReason::Failed)))
             .await;

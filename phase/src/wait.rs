@@ -80,8 +80,8 @@ where
 }
 
 impl<D: Domain> Context<D> {
-    /// Like [`wait_until`], but also reports the status as progress of `host`: first after two
-    /// seconds, then whenever it changes, at most every ten seconds.
+    /// Like [`wait_until`], but also emits progress events for `host`. The status is first reported
+    /// after two seconds, then whenever it changes, at most once every ten seconds.
     pub async fn wait_until<T, F>(
         &self,
         host: HostId,

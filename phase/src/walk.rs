@@ -31,7 +31,7 @@ use crate::roster::HostId;
 use crate::step::{Disruption, Target};
 use crate::stop::StopReason;
 
-/// The result of a walk.
+/// The result of running the phases on all hosts.
 pub struct WalkResult<D: Domain> {
     /// The last known state of every host and of the cluster.
     pub hosts: Hosts<D>,
@@ -41,7 +41,7 @@ pub struct WalkResult<D: Domain> {
     pub excluded: Vec<(HostId, Failure)>,
 }
 
-/// The constraints on a walk.
+/// Constraints on the execution of a plan.
 pub struct Rules<'a> {
     /// The plan that was shown. Only its steps may run.
     pub shown: &'a PlanReport,
@@ -58,7 +58,7 @@ pub async fn walk<D: Domain>(
     rules: &Rules<'_>,
     hosts: Hosts<D>,
 ) -> WalkResult<D> {
-    // Hosts that were excluded before the walk never reach any phase.
+    // Hosts that were excluded before execution began never reach any phase.
     let absent: Vec<HostId> = cx
         .roster
         .ids()
@@ -128,11 +128,11 @@ struct Walker<'a, D: Domain> {
     course: &'a Course<'a, D>,
     list: &'a [Box<dyn AnyPhase<D>>],
     rules: &'a Rules<'a>,
-    /// The facts that the plan was made from.
+    /// The facts that the plan was based on.
     start: Hosts<D>,
     permissions: Mutex<Permissions<'a>>,
-    /// Serialises steps with witnesses, from the safety check to the end of the step. Two such
-    /// steps can be safe individually but unsafe together.
+    /// Ensures that steps with witnesses run one at a time. Held from the safety check to the end
+    /// of the step, because two such steps can be safe individually but unsafe together.
     hazardous: tokio::sync::Mutex<()>,
     phase_states: Vec<PhaseState<D>>,
     window: Window,
@@ -150,7 +150,7 @@ struct State<D: Domain> {
     budget: usize,
 }
 
-/// The state of one phase during the walk.
+/// The execution state of one phase.
 struct PhaseState<D: Domain> {
     scope: OnceLock<Scope>,
     tally: Mutex<Tally>,
@@ -158,7 +158,7 @@ struct PhaseState<D: Domain> {
     changed: Notify,
 }
 
-/// The progress of a phase, which starts with its first host and finishes with its last.
+/// The progress of a phase, from the first host entering it to the last host leaving it.
 struct Tally {
     started: Option<Instant>,
     remaining_hosts: usize,
@@ -215,7 +215,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Why a host leaves the walk early.
+/// Why a host stops before completing all phases.
 enum EarlyExit {
     /// The run is stopping.
     Stopped,
@@ -296,8 +296,8 @@ impl<D: Domain> Walker<'_, D> {
         }
     }
 
-    /// Determines the next action of a host in a joint phase. On leaving, moves the host's state
-    /// back into `own`.
+    /// Determines the next action of a host in a joint phase. If the host leaves the phase, its
+    /// state is moved back into `own`.
     fn turn(
         &self,
         cx: &Context<D>,
@@ -405,7 +405,7 @@ impl<D: Domain> Walker<'_, D> {
             previous = Some(step);
         }
         if let Some((host, rollout)) = alone {
-            // In a rollout with a window, the last step waits until the host is back in service.
+            // With `max_unavailable` set, the last step has already waited for the host to recover.
             let is_up = || !D::is_down(&hosts.cluster, &hosts[host].facts);
             if rollout.max_unavailable.is_some() || is_up() {
                 self.window.leave(host);
@@ -446,8 +446,8 @@ impl<D: Domain> Walker<'_, D> {
         permits.ok_or(EarlyExit::Stopped)
     }
 
-    /// Returns the steps that the displayed plan permits. Any other step is an error, except an
-    /// optional step that is entirely absent from the plan, which is skipped.
+    /// Returns the steps that the displayed plan permits. Optional steps that are missing from the
+    /// plan are skipped. Any other unplanned step is an error.
     fn permitted(
         &self,
         phase: &str,
@@ -485,7 +485,7 @@ impl<D: Domain> Walker<'_, D> {
             .get_or_insert(reason);
     }
 
-    /// Records that a host has passed or abandoned a phase. The last host ends the phase.
+    /// Records that a host has completed or abandoned a phase. The phase ends with the last host.
     fn count(&self, index: usize, ok: bool) {
         let phase = self.list[index].id();
         let mut tally = lock(&self.phase_states[index].tally);
@@ -515,7 +515,7 @@ impl<D: Domain> Walker<'_, D> {
         tally.due.get(&host).is_some_and(|due| *due > 0)
     }
 
-    /// Removes a host from the walk. A failed host is excluded if the budget allows it; otherwise
+    /// Removes a host from the run. A failed host is excluded if the budget allows it; otherwise
     /// the run stops.
     fn leave(&self, index: usize, host: HostId, left: EarlyExit) {
         let has_failed = matches!(left, EarlyExit::Failed(_));
@@ -552,7 +552,7 @@ impl<D: Domain> Walker<'_, D> {
         for later in index + 1..self.list.len() {
             self.count(later, !self.has_pending_steps(later, host));
         }
-        // Wake the joint phases that wait for this host, so that they start without it or end.
+        // Wake any joint phases waiting for this host, so that they can start without it or end.
         for phase_state in &self.phase_states {
             phase_state.changed.notify_waiters();
         }

@@ -448,7 +448,7 @@ fn count(ran: &Ran, predicate: impl Fn(&Event) -> bool) -> usize {
 }
 
 #[tokio::test(start_paused = true)]
-async fn every_host_ends_as_planned_and_steps_match_the_plan() {
+async fn executed_steps_and_final_state_match_the_plan() {
     let ran = run(world(5, 3)).await;
 
     assert_eq!(ran.report.ending, Ending::Done);
@@ -474,7 +474,7 @@ async fn slow_worker_does_not_delay_a_manager_phase() {
     let ran = run(world).await;
 
     assert_eq!(ran.report.ending, Ending::Done);
-    // The slow worker takes 500 s plus 1 s to join, in parallel with the 420 s of forming.
+    // The slow worker needs 500 s plus 1 s to join, overlapping the 420 s `form` phase.
     assert!((500..=505).contains(&ran.seconds), "{} s", ran.seconds);
 }
 
@@ -514,7 +514,7 @@ async fn a_failing_manager_ends_the_run_without_a_hang() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn reports_all_failures_and_starts_no_host_after_the_first_failure() {
+async fn first_failure_stops_new_hosts_and_all_failures_are_reported() {
     let mut world = world(20, 3);
     world.run.max_unavailable = Some(Bound::Hosts(5));
     world.run.install_fails = vec![0, 1, 2, 3, 4];
@@ -526,7 +526,7 @@ async fn reports_all_failures_and_starts_no_host_after_the_first_failure() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_worker_within_the_budget_is_excluded() {
+async fn failed_worker_is_excluded_if_the_budget_allows() {
     let mut world = world(6, 3);
     world.run.install_fails = vec![5];
     world.options.allow_unreachable = 1;
@@ -554,7 +554,7 @@ async fn phase_succeeds_if_the_excluded_host_had_no_steps_in_it() {
             _ => None,
         });
     let ends: BTreeMap<&str, bool> = ends.collect();
-    // The last host failed `install`, takes no part in `form`, and had a step planned in `join`.
+    // The last host failed in `install`, was not part of `form`, and had a step planned in `join`.
     assert_eq!(
         (ends["install"], ends["form"], ends["join"]),
         (false, true, false)
@@ -787,7 +787,7 @@ async fn warnings_do_not_stop_the_run() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn parallel_hosts_limits_concurrency() {
+async fn parallel_hosts_option_limits_concurrency() {
     let mut world = world(12, 3);
     world.options.limits = Limits::new(Some(4));
 

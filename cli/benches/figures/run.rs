@@ -44,8 +44,8 @@ fn children_cpu() -> f64 {
     cpu("self", CHILDREN)
 }
 
-/// Index of `cutime` (the CPU time of reaped children) among the fields after the process name. The
-/// process's own `utime` is two fields earlier; see proc_pid_stat(5).
+/// Index of `cutime` (the CPU time of reaped children) in `/proc/PID/stat`, counted from the field
+/// after the process name. `utime` is two fields earlier; see proc_pid_stat(5).
 pub(crate) const CHILDREN: usize = 13;
 
 /// Returns user plus system CPU time in seconds. `first` is the index of the user time field.

@@ -72,7 +72,7 @@ async fn adding_a_san_restarts_one_manager_at_a_time() {
     let outages = watch.outages();
     let mut silent: Vec<_> = outages.iter().map(|outage| outage.host).collect();
     silent.sort();
-    // An outage without a host would mean that all managers were down.
+    // An outage with no host id would mean that all managers were down at once.
     assert_eq!(silent, [Some(HostId(0)), Some(HostId(1))], "{outages:?}");
 }
 
@@ -147,7 +147,7 @@ async fn warns_about_nodes_missing_from_the_configuration() {
     }
 }
 
-/// Returns hosts whose login user is root, and adds a proxy.
+/// Returns hosts with root as the login user, on a network that has a proxy.
 fn hosts_of_root() -> Fleet {
     let fleet = hosts();
     fleet.world(|world| {
@@ -258,7 +258,7 @@ async fn new_swarm_address_pool_avoids_the_pod_cidr() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_new_swarm_leaves_the_addresses_of_workers_free() {
+async fn new_swarm_address_pool_avoids_worker_addresses() {
     let fleet = bare();
     let mut worker = HostSpec::new("w2", [10, 200, 0, 1].into());
     worker.login = "lab".to_owned();
@@ -338,8 +338,8 @@ async fn thirty_hosts_converge_on_the_first_attempt() {
         let again = run(&fleet, &config, "plan").await;
         assert_eq!(again.status, 0, "{}", again.stdout);
     }
-    // The runs must have hit both races: a concurrent node update by a manager, and a join that
-    // continues after its request has timed out.
+    // The runs must have triggered both races: a manager updating a node concurrently, and a join
+    // continuing in the background after its request timed out.
     assert!(said.contains("update out of sequence"));
     assert!(said.contains("goes on trying to reach"));
 }

@@ -1,5 +1,5 @@
-//! Tests air-gapped installs: hosts with internet access build a bundle, and a cluster is installed
-//! from it.
+//! Tests air-gapped installs: a bundle is built on hosts with internet access, then used to install
+//! a cluster.
 
 use fleet::files::{Content, Credentials};
 use fleet::snapshot::differences;
@@ -11,13 +11,13 @@ use super::*;
 /// The hosts with internet access, one for each OS in the cluster.
 const CONNECTED: [HostId; 2] = [HostId(2), HostId(3)];
 
-/// Returns bare hosts with two operating systems, and one connected host for each. The first
-/// connected host has an engine.
+/// Returns bare hosts that run two operating systems, plus one internet-connected host per OS. The
+/// first connected host has an engine installed.
 async fn site() -> Fleet {
     site_with("rocky-9", "stable-20.10").await
 }
 
-/// Like [`site`], with the given OS profile instead of Rocky Linux 9, and the given channel.
+/// Like [`site`], but uses the given channel and replaces Rocky Linux 9 with the given OS profile.
 async fn site_with(profile: &str, channel: &str) -> Fleet {
     let hosts = empty_fleet();
     let rows = [
@@ -269,7 +269,7 @@ async fn site_with_windows() -> Fleet {
     hosts
 }
 
-/// The connected hosts: first Windows, then Linux.
+/// The internet-connected hosts: Windows first, then Linux.
 const BOTH: [&str; 2] = ["lab@10.77.1.22", "lab@10.77.1.21"];
 
 /// Lists the files in launchpad's directory on the worker.
@@ -355,7 +355,7 @@ async fn missing_windows_content_is_reported_before_any_change() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_windows_host_without_an_engine_collects_packages_only() {
+async fn windows_host_without_an_engine_collects_packages_but_not_images() {
     let hosts = site_with("windows-2022", "stable-25.0").await;
     let words = ["bundle", "--from", BOTH[0], "--from", BOTH[1]];
 

@@ -153,7 +153,7 @@ async fn unreachable_subnet_is_reported_as_one_error() {
     }
 }
 
-/// sudo-rs, the sudo of Ubuntu 26.04, has different messages and does not support `requiretty`.
+/// Ubuntu 26.04 uses sudo-rs, which prints different messages and does not support `requiretty`.
 #[tokio::test(start_paused = true)]
 async fn sudo_rs_password_prompt_is_reported_with_a_hint() {
     for (trouble, status) in [(Trouble::SudoPassword, 1), (Trouble::Requiretty, 0)] {
@@ -204,7 +204,7 @@ async fn unknown_target_is_a_usage_error() {
     assert!(ran.stderr.contains("no host `nowhere`"), "{}", ran.stderr);
 }
 
-/// The sudo rules of this host allow `id`, but few other commands.
+/// The sudo rules on this host allow only a few commands, including `id`.
 #[tokio::test(start_paused = true)]
 async fn partial_sudo_rights_are_rejected() {
     let fleet = empty_fleet();

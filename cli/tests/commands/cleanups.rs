@@ -18,7 +18,7 @@ pub(crate) async fn assert_succeeds(hosts: &Fleet, host: HostId, script: &str) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_failed_mke_install_removes_only_what_it_created() {
+async fn failed_mke_install_removes_only_its_own_resources() {
     let hosts = bare();
     fail_installers_at(&hosts, "started");
     assert_eq!(run(&hosts, CONFIG, "apply").await.status, 1);

@@ -35,7 +35,7 @@ async fn managers() -> Fleet {
     let fleet = bare_managers();
     let ran = run(&fleet, &three(), "apply").await;
     assert_eq!(ran.status, 0, "{}", ran.stderr);
-    // MKE restarts the proxies of new managers again once their certificates include all SANs.
+    // Wait for MKE to restart the proxies on new managers once their certificates include all SANs.
     tokio::time::sleep(Duration::from_secs(60)).await;
     fleet.forget_counts();
     fleet

@@ -1,4 +1,4 @@
-//! The recorded cluster name prevents one cluster's configuration from destroying another cluster.
+//! Tests that the recorded cluster name prevents a configuration from destroying the wrong cluster.
 
 use insta::assert_snapshot;
 
@@ -45,7 +45,7 @@ async fn name_mismatch_warns_until_the_cluster_is_renamed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_missing_name_is_recorded_with_the_next_change() {
+async fn missing_cluster_name_is_recorded_on_the_next_change() {
     let mut site = Site::installed(&["m1"], &[]).await;
     let remove = format!("docker node update --label-rm {LABEL} m1");
     site.on("m1", &remove).await;

@@ -1,5 +1,5 @@
-//! A run either repairs a damaged cluster first, or refuses before any change. The harness checks
-//! the invariants of each run.
+//! Tests that a run either repairs a damaged cluster first or fails before making any change. The
+//! harness checks the invariants of each run.
 
 use insta::assert_snapshot;
 
@@ -41,8 +41,8 @@ async fn a_lost_manager_is_replaced_before_engines_are_upgraded() {
     let mut site = with_lost_manager().await;
     site.hosts.insert("m4", "");
     site.cluster = "prune: true";
-    // The new MKE release requires the engine upgrade first, and the new manager requires that
-    // release.
+    // The new manager would need the new MKE release, which cannot be installed until the engines
+    // are upgraded.
     site.mke = "3.8.12";
     site.expect_refusal("apply", "only 1 of 2 managers").await;
     site.mke = "3.8.8";
@@ -54,7 +54,7 @@ async fn a_lost_manager_is_replaced_before_engines_are_upgraded() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stopped_engine_is_started_by_a_first_plan_and_upgraded_by_a_second() {
+async fn stopped_engine_is_started_before_its_upgrade_is_planned() {
     let mut site = Site::installed(&MANAGERS, &[]).await;
     site.on("m2", STOP).await;
     settle().await;
@@ -69,7 +69,7 @@ async fn a_stopped_engine_is_started_by_a_first_plan_and_upgraded_by_a_second() 
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_hanging_manager_is_restarted_only_after_a_stopped_one_is_back() {
+async fn stopped_manager_is_started_before_a_hung_manager_is_restarted() {
     let site = Site::installed(&MANAGERS, &[]).await;
     site.make_leader("m3");
     site.on("m2", STOP).await;
@@ -124,7 +124,7 @@ async fn a_stopped_manager_that_is_configured_as_a_worker_is_reported() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_health_check_does_not_wait_for_a_node_that_the_run_removes() {
+async fn health_check_ignores_nodes_that_are_being_removed() {
     let mut site = Site::installed(&["m1", "w1"], &[]).await;
     site.fleet.power_off(site.id("w1"));
     settle().await;
@@ -138,7 +138,7 @@ async fn the_health_check_does_not_wait_for_a_node_that_the_run_removes() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn msr_install_with_an_outdated_password_names_the_setting() {
+async fn msr_install_reports_which_password_setting_is_outdated() {
     let mut site = Site::installed(&["m1"], &["r1"]).await;
     site.hosts.insert("r1", "");
     site.edits = vec![("adminPassword: ", "adminPassword: old-")];
@@ -162,7 +162,7 @@ async fn managers_with_autolock_are_not_restarted() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_locked_manager_is_refused() {
+async fn apply_is_refused_if_a_manager_is_locked() {
     let mut site = Site::installed(&MANAGERS, &[]).await;
     let lock = "docker swarm update --autolock=true && systemctl restart docker";
     site.on("m2", lock).await;
@@ -191,7 +191,7 @@ async fn a_wiped_manager_joins_only_after_its_old_node_is_removed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_leader_is_removed_with_another_manager() {
+async fn prunes_the_leader_and_another_manager_in_one_run() {
     let mut site = Site::installed(&MANAGERS, &[]).await;
     site.make_leader("m3");
     site.hosts.retain(|name, _| *name == "m1");
@@ -232,7 +232,7 @@ async fn healthy_replica_is_removed_after_the_msr_upgrade() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn starts_stopped_engines_on_a_majority_of_replicas() {
+async fn recovers_msr_if_most_replica_engines_are_stopped() {
     let site = Site::installed(&["m1", "r1", "r2", "r3"], &[]).await;
     for host in ["r2", "r3"] {
         site.on(host, STOP).await;

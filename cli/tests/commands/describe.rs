@@ -1,4 +1,4 @@
-//! `describe` reports an error and fails if it cannot read the cluster state.
+//! Tests that `describe` fails with an error if it cannot read the cluster state.
 
 use std::time::Duration;
 

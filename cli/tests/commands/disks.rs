@@ -1,4 +1,4 @@
-//! Full and read-only file systems are detected before any change, and each is reported once.
+//! Tests that each full or read-only file system is reported once, before any change is made.
 
 use std::time::Duration;
 
@@ -28,8 +28,8 @@ async fn a_full_disk_stops_plan_and_apply_before_any_change() {
             let told = "10.77.1.11: `/` is full: 0 KiB are free";
             assert!(ran.stderr.contains(told), "{command}: {}", ran.stderr);
             assert!(ran.stderr.contains("free disk space"), "{}", ran.stderr);
-            // Five checked paths are on this file system. The engine's free space check must not
-            // report it again.
+            // This file system holds five of the checked paths but must be reported only once, so
+            // the engine's free space check must not report it too.
             assert!(!ran.stderr.contains("of free disk"), "{}", ran.stderr);
             assert_eq!(sent(&hosts).1, 0, "{command}: {}", ran.stderr);
         }

@@ -1,5 +1,5 @@
-//! A drained node is either returned to service or reported. It is changed only after the drain is
-//! confirmed to be complete.
+//! Tests that a node is changed only after its drain is confirmed to be complete, and that a
+//! drained node is either returned to service or reported.
 
 use std::time::Duration;
 

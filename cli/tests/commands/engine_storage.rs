@@ -85,7 +85,7 @@ async fn removed_storage_settings_are_refused() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn settings_that_repeat_the_effective_values_are_applied() {
+async fn storage_settings_that_match_the_current_values_are_accepted() {
     let hosts = installed().await;
     let same = "mcrConfig: {data-root: /var/lib/docker/, storage-driver: overlay2}";
 
@@ -133,7 +133,7 @@ async fn manually_moved_data_is_accepted() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_data_root_from_a_flag_or_a_link_does_not_block_restarts() {
+async fn data_root_set_by_flag_or_symlink_does_not_block_restarts() {
     let flag = "mkdir -p /etc/systemd/system/docker.service.d && \
                 printf '[Service]\\nExecStart=\\nExecStart=/usr/bin/dockerd -H fd:// --data-root /data/docker\\n' \
                 >/etc/systemd/system/docker.service.d/root.conf && systemctl daemon-reload";

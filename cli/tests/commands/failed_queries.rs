@@ -20,7 +20,7 @@ chmod 755 /usr/local/bin/{program}"
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_failed_service_query_is_not_a_partial_installation() {
+async fn failed_service_query_is_not_mistaken_for_a_partial_install() {
     let hosts = installed().await;
     fail_program(&hosts, HostId(0), "curl", "*/services*").await;
 

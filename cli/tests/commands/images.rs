@@ -4,7 +4,7 @@ use fleet::files::Credentials;
 
 use super::*;
 
-/// Saves the images of an installed cluster whose names contain `part` to a local archive.
+/// Saves an installed cluster's images to a local archive, selecting names that contain `part`.
 async fn saved(part: &str) -> tempfile::TempDir {
     let hosts = installed().await;
     let list = format!("docker image ls --format '{{{{.Repository}}}}:{{{{.Tag}}}}' | grep {part}");
@@ -141,7 +141,7 @@ async fn falls_back_to_upload_if_a_host_cannot_copy_from_a_peer() {
     assert_clean(&hosts);
 }
 
-/// Waits until a worker serves images, then powers it off and returns its id.
+/// Waits until a worker starts serving images to its peers, powers it off, and returns its id.
 async fn power_off_a_source(hosts: &Fleet) -> HostId {
     let serves = |host: &HostId| {
         hosts.host(*host, |host| {

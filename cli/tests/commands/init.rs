@@ -1,4 +1,4 @@
-//! Tests `init`, which generates a configuration, and `schema`, which describes it for editors.
+//! Tests `init` (configuration generator) and `schema` (JSON schema for editors).
 
 use std::collections::VecDeque;
 use std::io;
@@ -43,7 +43,7 @@ async fn init(home: tempfile::TempDir, line: &str, answers: &[&'static str]) -> 
     init_on(home, line, answers, false).await
 }
 
-/// Like [`init`], but sets whether stdout is a terminal.
+/// Like [`init`], but lets the caller choose whether stdout is a terminal.
 async fn init_on(
     home: tempfile::TempDir,
     line: &str,
@@ -91,7 +91,7 @@ fn home() -> tempfile::TempDir {
     tempfile::tempdir().unwrap()
 }
 
-/// Returns the warnings and the effective form of a valid configuration.
+/// Returns the warnings for a valid configuration, and the effective configuration.
 async fn described(text: &str) -> (String, String) {
     let ran = run(&empty_fleet(), text, "describe config").await;
     assert_eq!(ran.status, 0, "{}\n{text}", ran.stderr);
@@ -421,7 +421,7 @@ async fn invalid_arguments_are_rejected_without_output() {
 }
 
 #[tokio::test]
-async fn the_next_step_names_the_file_that_was_written() {
+async fn hint_includes_the_path_of_the_generated_file() {
     for (file, command) in [
         ("launchpad.yaml", "launchpad plan"),
         ("./launchpad.yaml", "launchpad plan"),

@@ -1,4 +1,4 @@
-//! Plans, confirmation prompts and `spec.cluster.protect` account for everything a run destroys.
+//! Tests that plans, prompts and `spec.cluster.protect` cover every resource that a run destroys.
 
 use insta::assert_snapshot;
 use serde_json::{Value, json};
@@ -61,7 +61,7 @@ async fn reset_prompt_lists_all_losses() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reset_needs_every_running_manager() {
+async fn reset_is_refused_if_a_running_manager_is_not_configured() {
     let mut site = Site::installed(&["m1", "m2"], &[]).await;
     site.hosts.remove("m2");
 

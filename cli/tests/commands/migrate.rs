@@ -1,4 +1,4 @@
-//! Tests `migrate`, and running old configurations without migrating them.
+//! Tests `migrate`, and the use of legacy configurations that have not been migrated.
 
 use super::*;
 

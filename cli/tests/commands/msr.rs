@@ -235,7 +235,7 @@ async fn a_healthy_registry_is_never_repaired() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_registry_that_lacks_a_replica_is_not_upgraded() {
+async fn msr_is_not_upgraded_while_a_replica_is_down() {
     let fleet = installed().await;
     fleet.power_off(HostId(4));
 
@@ -294,7 +294,7 @@ async fn unsupported_versions_are_rejected_before_any_change() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_registry_that_has_lost_most_replicas_is_repaired_only_on_request() {
+async fn msr_quorum_loss_is_repaired_only_on_request() {
     let fleet = installed().await;
     fleet.power_off(HostId(3));
     fleet.power_off(HostId(4));
@@ -488,10 +488,10 @@ fn reconfigurations(fleet: &Fleet) -> usize {
     lines.iter().filter(is_one).count()
 }
 
-/// Asserts that the private key appears in no command line on a host, and in no output or file of
-/// the run.
+/// Asserts that the private key did not leak into remote command lines, the run's output or its
+/// files.
 fn assert_key_not_leaked(fleet: &Fleet, ran: &Ran, server: &Server) {
-    // The first lines are identical in all keys.
+    // Use the third line, because all keys start with the same lines.
     let secret = server.key.lines().nth(2).unwrap();
     let has_it = |words: &&Vec<String>| words.iter().any(|word| word.contains(secret));
     assert_eq!(fleet.command_lines().iter().find(has_it), None);
@@ -503,7 +503,7 @@ fn assert_key_not_leaked(fleet: &Fleet, ran: &Ran, server: &Server) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_renewed_certificate_reaches_all_replicas_in_one_step() {
+async fn renewed_certificate_is_deployed_to_all_replicas_in_one_step() {
     let authority = authority("Lab CA");
     let old = authority.issue("registry.lab", [2020, 2090]);
     let new = authority.issue("registry.lab", [2021, 2091]);

@@ -1,4 +1,4 @@
-//! A run never deletes MSR data unless its plan lists the loss.
+//! Tests that a run never deletes MSR data unless the plan declares the deletion.
 
 use std::time::Duration;
 
@@ -60,7 +60,7 @@ async fn assert_has_replica(fleet: &Fleet, host: HostId) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_failed_install_or_join_removes_only_what_it_created() {
+async fn failed_install_or_join_removes_only_its_own_resources() {
     for (replicas, host) in [(0, FIRST), (1, SECOND)] {
         let fleet = cluster(replicas).await;
         let create = "docker volume create dtr-images && docker run -d --name dtrack nginx";
@@ -118,7 +118,7 @@ async fn a_joined_replica_is_kept_if_the_health_check_times_out() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn msr_is_not_installed_over_the_volumes_of_an_earlier_one() {
+async fn msr_is_not_installed_over_existing_msr_volumes() {
     let fleet = cluster(1).await;
     let remove = "docker rm -f $(docker ps -aq --filter name=dtr-)";
     assert_succeeds(&fleet, FIRST, remove).await;

@@ -1,4 +1,4 @@
-//! Commands accept the configured names of hosts and show them in their output.
+//! Tests that commands accept configured host names and use them in their output.
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! Suggested commands refer to the same configuration file as the command that printed them.
+//! Tests that commands suggested in hints use the same configuration file as the original command.
 
 use super::*;
 

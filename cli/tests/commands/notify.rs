@@ -1,4 +1,4 @@
-//! `--notify` runs a command with the result of a run.
+//! Tests `--notify`, which passes the result of a run to a user-supplied command.
 
 use super::*;
 

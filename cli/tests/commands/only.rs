@@ -1,4 +1,4 @@
-//! `--only` changes the selected hosts, but checks all hosts.
+//! Tests `--only`, which validates all hosts but changes only the selected ones.
 
 use super::*;
 
@@ -40,7 +40,7 @@ async fn changes_only_the_selected_hosts() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_new_worker_can_join_alone() {
+async fn new_worker_can_join_as_the_only_selected_host() {
     let hosts = cluster_with_spare_host().await;
     let config = three("debug: true");
 

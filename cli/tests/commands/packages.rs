@@ -126,7 +126,7 @@ async fn installs_mcr_on_hosts_pinned_to_a_minor_release() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn el_10_gets_the_kernel_modules_that_the_engine_needs() {
+async fn installs_required_kernel_modules_on_el_10() {
     let hosts = bare_of("rocky-10");
     hosts.add_engine_repository(REPOSITORY, "stable-29.2");
 
@@ -172,7 +172,7 @@ async fn reset_removes_only_packages_installed_with_the_engine() {
     }
 }
 
-/// A function that injects a package fault, and the expected error messages on Ubuntu, Rocky Linux
+/// A function that injects a package fault, paired with the errors expected on Ubuntu, Rocky Linux
 /// and SLES.
 type Trouble = (fn(&Fleet), [&'static str; 3]);
 
@@ -273,7 +273,7 @@ async fn reset_fails_if_packages_cannot_be_removed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn recovers_an_interrupted_dpkg_run_that_only_its_journal_shows() {
+async fn recovers_from_an_interrupted_dpkg_run_that_audit_misses() {
     let hosts = bare();
     let cut =
         "echo 'Package: base-files' > /var/lib/dpkg/updates/0000; test -z \"$(dpkg --audit)\"";

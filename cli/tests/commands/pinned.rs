@@ -1,4 +1,4 @@
-//! A saved plan permits only its own steps, with the values that were reviewed.
+//! Tests that applying a saved plan runs only the reviewed steps, with the reviewed values.
 
 use insta::assert_snapshot;
 use serde_json::Value;
@@ -6,7 +6,7 @@ use serde_json::Value;
 use crate::site::{Site, settle};
 use crate::{Given, Ran, sent};
 
-/// A plan in the format of commit 0508bb08. It matches the changes in the test that uses it.
+/// A plan saved in the format of commit 0508bb08. Its steps match the changes made by the test.
 const WITHOUT_PINS: &str = include_str!("data/plan-without-pins.json");
 
 async fn save(site: &Site, flags: &str) -> String {
@@ -29,7 +29,7 @@ async fn apply(site: &Site, plan: &str, status: u8) -> Ran {
 }
 
 #[tokio::test(start_paused = true)]
-async fn values_and_hooks_that_were_edited_after_the_review_do_not_run() {
+async fn saved_plan_rejects_values_and_hooks_edited_after_review() {
     let mut site = Site::installed(&["m1"], &[]).await;
     let mut transcripts = Vec::new();
     for (reviewed, edited) in [
@@ -71,7 +71,7 @@ async fn plan_with_missing_pins_is_rejected_as_damaged() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_plan_still_runs_after_the_leader_has_moved() {
+async fn saved_plan_still_runs_after_a_leader_change() {
     let mut site = Site::installed(&["m1", "m2", "m3", "w1"], &[]).await;
     site.hosts.remove("w1");
     (site.mke, site.cluster) = ("3.8.12", "prune: true");
@@ -84,7 +84,7 @@ async fn a_plan_still_runs_after_the_leader_has_moved() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_second_plan_is_not_covered_by_the_first() {
+async fn saved_plan_stops_before_unreviewed_follow_up_steps() {
     let mut site = Site::installed(&["m1", "w1"], &[]).await;
     site.on("w1", "systemctl stop docker.socket docker.service")
         .await;
@@ -114,7 +114,7 @@ async fn legacy_plan_without_pins_runs_with_a_warning() {
     (site.mke, site.cluster) = ("3.8.12", "prune: true");
     let keys = "mcrConfig: {debug: true}, environment: {SITE: east}, hooks: {apply: {after: [id]}}";
     site.hosts.insert("w1", keys);
-    // The sample was saved for a swarm with different ids. Step descriptions must be ignored.
+    // The sample came from another swarm, so update its ids. Descriptions must not affect matching.
     let current: Value = serde_json::from_str(&save(&site, " --no-backup").await).unwrap();
     let mut sample: Value = serde_json::from_str(WITHOUT_PINS).unwrap();
     for step in sample["plan"]["steps"].as_array_mut().unwrap() {

@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// Returns the keys that rpm trusts on each host.
+/// Returns the signing keys in each host's rpm database.
 async fn keys(hosts: &Fleet) -> Vec<String> {
     let line = "exec --all --parallel=2 rpm -qa gpg-pubkey*";
     let ran = run(hosts, CONFIG, line).await;
@@ -41,7 +41,7 @@ async fn removes_only_the_rpm_keys_that_launchpad_imported() {
     }
 }
 
-/// Returns an installed cluster without ownership records, as the Go Launchpad would leave it.
+/// Returns a cluster without ownership records, as if the Go version of Launchpad had installed it.
 async fn adopted() -> Fleet {
     let hosts = installed().await;
     for host in [0, 1] {

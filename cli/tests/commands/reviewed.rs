@@ -68,7 +68,7 @@ async fn saved_plan_resumes_after_an_interrupt() {
     let home = plan.home.path().to_owned();
     let running = then(plan, &hosts, &changed, "apply --plan plan.json");
     let mut running = Box::pin(running);
-    // Stop the run when the manager has the new engine and the worker does not.
+    // Stop the run after the manager's engine is upgraded, but before the worker's is.
     let half = async {
         while hosts.run_script(HostId(0), is_new).await != 0 {
             tokio::time::sleep(Duration::from_secs(1)).await;
@@ -102,7 +102,7 @@ async fn rehearses_a_change_from_saved_facts() {
     let old = config.replace("stable-25.0", "stable-25.0.8");
     let first = run(&hosts, &old, "apply").await;
     assert_eq!(first.status, 0, "{}", first.stderr);
-    // MKE keeps updating new node objects for a while, and concurrent updates fail meanwhile.
+    // Wait until MKE stops updating the new node objects, to avoid update conflicts.
     tokio::time::sleep(Duration::from_secs(60)).await;
     let label = "docker node update --label-add zone=b w1";
     assert_eq!(hosts.run_script(HostId(0), label).await, 0);

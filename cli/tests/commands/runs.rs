@@ -152,7 +152,7 @@ async fn prune_requires_confirmation_and_keeps_active_runs() {
     drop(running);
     let kept = again(pruned, &hosts, "runs --prune --keep 0 --yes", None).await;
     assert_eq!(kept.status, 0, "{}", kept.stderr);
-    // The newest apply is kept, as are directories that are not runs.
+    // Pruning keeps the latest `apply` run and any directory that does not belong to a run.
     assert_eq!(
         directories(&home),
         ["20200102T000000Z-apply-00000002", "notes"]

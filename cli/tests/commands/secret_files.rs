@@ -4,7 +4,7 @@ use fleet::fault::Blow;
 
 use super::*;
 
-/// The value of every secret. It must appear only in the file that is meant to hold it.
+/// The value used for every secret. It must not appear outside its destination file.
 const SECRET: &str = "hunter2-of-the-vendor";
 
 /// Returns the configuration with an MCR license.
@@ -22,8 +22,7 @@ async fn succeeds_on_all(hosts: &Fleet, script: &str) -> bool {
     all_succeeded
 }
 
-/// Asserts that the secret appears in no output or file of the run, and in no command line on a
-/// host.
+/// Asserts that the secret did not leak into the run's output, its files or remote command lines.
 fn assert_not_leaked(hosts: &Fleet, ran: &Ran) {
     assert!(!ran.stdout.contains(SECRET) && !ran.stderr.contains(SECRET));
     let written = |path: &Path| {
@@ -186,7 +185,7 @@ async fn cloud_configuration_is_written_before_mke_is_installed() {
 
 #[tokio::test(start_paused = true)]
 async fn cloud_provider_is_passed_to_mke_without_a_config_file() {
-    // Azure kubelets do not start without their file, which shows that MKE received the provider.
+    // Azure kubelets need a config file, so their failure proves that MKE received the provider.
     for (provider, kubelet) in [("aws", true), ("azure", false)] {
         let hosts = bare();
         let config = in_cloud(&format!("provider: {provider}"));
@@ -281,7 +280,7 @@ async fn preexisting_mke_config_is_not_overwritten() {
     assert_eq!(refused.status, 1, "{}", refused.stderr);
     let next = "docker config rm com.docker.ucp.config";
     assert!(refused.stderr.contains(next), "{}", refused.stderr);
-    // The removal succeeds, so the config still existed.
+    // A successful removal proves that the refused run left the config in place.
     assert_eq!(hosts.run_script(HostId(0), next).await, 0);
     let ran = run(&hosts, &config, "apply").await;
     assert_eq!(ran.status, 0, "{}", ran.stderr);

@@ -1,4 +1,4 @@
-//! Tests settings that the engine rejects: which hosts receive them, and how the cluster recovers.
+//! Tests invalid engine settings: how far they are rolled out, and how the cluster recovers.
 
 use fleet::build::HostSpec;
 use fleet::{Fleet, HostId};
@@ -35,7 +35,7 @@ async fn new_settings_are_validated_before_they_are_written() {
     let hosts = installed_from("stable-25.0").await;
     for (settings, said, key) in [
         (REFUSED, "label com.docker.shelf=3 is not allowed", "labels"),
-        // This conflict is visible only in the flags of the engine's service.
+        // This setting conflicts with a command-line flag in the engine's service unit.
         (
             "hosts: [\"tcp://127.0.0.1:2375\"]",
             "both as a flag and in the configuration file: hosts",
@@ -59,7 +59,7 @@ async fn new_settings_are_validated_before_they_are_written() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn old_engines_test_new_settings_on_one_host_first() {
+async fn new_settings_are_tested_on_one_host_first_if_engines_are_old() {
     let hosts = installed().await;
     let started = "systemctl show -p ExecMainStartTimestampMonotonic docker > /tmp/started";
     assert!(succeeds(&hosts, MANAGER, started).await);

@@ -4,7 +4,7 @@ use fleet::fault::{Blow, When};
 
 use super::*;
 
-/// Simulated hosts, and the configuration for the next command.
+/// Simulated hosts, and the configuration that the next command will use.
 pub(crate) struct Site {
     pub(crate) fleet: Fleet,
     /// All host names, in fleet order. The first letter gives the role: `m`, `w` or `r` (MSR).
@@ -138,7 +138,7 @@ spec:
         });
     }
 
-    /// Makes an engine accept requests without responding. Its node keeps working.
+    /// Makes an engine accept requests but never respond. The swarm node stays healthy.
     pub(crate) async fn hang_engine(&self, name: &str) {
         let now = When::At(self.fleet.elapsed());
         self.fleet

@@ -8,14 +8,14 @@ use crate::Ran;
 
 /// Patterns and their replacements, in the order in which they are applied.
 const FILTERS: &[(&str, &str)] = &[
-    // The time of day in front of log lines.
+    // The timestamp at the start of each log line.
     (r"(?m)^\d\d:\d\d:\d\d ", ""),
-    // The banner, which contains the version, and the progress of phases.
+    // The version banner and the phase progress lines.
     (
         r"(?m)^INFO  (launchpad \d|==> |Stopping: |.*: (done in|still running for) ).*\n",
         "",
     ),
-    // Durations are simulated, but change with every command that a phase adds.
+    // Durations are deterministic, but change whenever a command is added to a phase.
     (r"\b(in|after) (\d+m )?[\d.]+s\b", "$1 [TIME]"),
     // Generated names: runs, MSR replicas, pods and backups.
     (r"\b(report|replica) [0-9a-f]{8,12}\b", "$1 [ID]"),
@@ -32,8 +32,8 @@ static COMPILED: LazyLock<Vec<(Regex, &str)>> = LazyLock::new(|| {
 });
 
 impl Ran {
-    /// Returns the command line, its output and its exit status, without progress lines and without
-    /// values that depend on the machine.
+    /// Returns the command line, its output and its exit status. Progress lines and
+    /// machine-specific values are filtered out.
     pub(crate) fn transcript(&self) -> String {
         let mut text = format!("$ {}\n", self.line);
         for (name, output) in [

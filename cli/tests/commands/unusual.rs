@@ -95,7 +95,7 @@ async fn missing_image_directory_is_reported() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_registry_user_needs_a_password() {
+async fn registry_username_without_a_password_is_rejected() {
     let user = [("REGISTRY_USERNAME".to_owned(), "ann".to_owned())];
     let given = Given {
         environment: user.into(),

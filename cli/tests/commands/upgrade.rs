@@ -37,7 +37,7 @@ async fn cluster_of(profile: &str, channel: &str) -> (Fleet, String) {
     let config = format!("{start}{hosts}  mcr:{end}").replace("stable-20.10", channel);
     let ran = run(&fleet, &config, "apply").await;
     assert_eq!(ran.status, 0, "{}", ran.stderr);
-    // MKE keeps updating new node objects for a while, and concurrent updates fail meanwhile.
+    // Wait until MKE stops updating the new node objects, to avoid update conflicts.
     tokio::time::sleep(Duration::from_secs(60)).await;
     fleet.forget_counts();
     (fleet, config)
@@ -221,7 +221,7 @@ async fn unlisted_nodes_are_removed_only_with_prune() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_has_just_died_is_removed_without_a_long_wait() {
+async fn recently_failed_node_is_removed_promptly() {
     let (hosts, config) = cluster("ubuntu-22.04").await;
     let gone = "  - {role: worker, ssh: {address: 10.77.1.4, user: lab}}\n";
     let config = config
@@ -238,7 +238,7 @@ async fn a_node_that_has_just_died_is_removed_without_a_long_wait() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn nodes_that_launchpad_has_not_added_are_never_removed() {
+async fn nodes_not_added_by_launchpad_are_never_removed() {
     let (hosts, config) = cluster("ubuntu-22.04").await;
     let theirs = "docker node update --label-rm com.mirantis.launchpad.managed w3 >/dev/null";
     assert_eq!(on_manager(&hosts, theirs).await, 0);

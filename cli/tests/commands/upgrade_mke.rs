@@ -199,7 +199,7 @@ async fn later_run_finishes_upgrading_the_workers() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn held_workers_are_reported_until_they_are_released() {
+async fn workers_on_upgrade_hold_are_reported_until_released() {
     let hosts = installed("3.8.8").await;
     let manual = with("3.8.12") + "    upgradeFlags: [--manual-worker-upgrade]\n";
     let release = "docker node update --label-rm com.docker.ucp.upgrade-hold w1";

@@ -1,4 +1,4 @@
-//! Recovery from a failed MKE upgrade requires a usable backup and the version of each manager.
+//! Tests that a failed MKE upgrade leaves a usable backup and reports each manager's version.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -29,7 +29,7 @@ async fn cluster(managers: u8) -> (Fleet, String) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_upgrade_names_the_backup_that_it_relies_on() {
+async fn upgrade_reports_which_backup_it_uses() {
     let (hosts, config) = cluster(1).await;
     let backup = run(&hosts, &config, "backup").await;
 
@@ -67,7 +67,7 @@ async fn damaged_backup_is_ignored() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_failed_upgrade_lists_the_release_of_each_manager_after_the_rollback() {
+async fn failed_upgrade_lists_manager_versions_after_rollback() {
     let (hosts, config) = cluster(3).await;
     fail_installers_at(&hosts, "deployed");
 

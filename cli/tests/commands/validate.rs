@@ -225,7 +225,7 @@ async fn oversized_files_are_rejected_without_reading_them_fully() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_pipe_is_read_once() {
+async fn configuration_from_a_pipe_is_read_only_once() {
     let home = tempfile::tempdir().unwrap();
     let directory = home.path().join("work");
     std::fs::create_dir_all(&directory).unwrap();
@@ -285,7 +285,7 @@ async fn unknown_code_suggests_a_similar_code() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn all_codes_are_listed() {
+async fn explain_lists_all_error_codes() {
     let ran = run(&empty_fleet(), "", "explain").await;
 
     assert_eq!(ran.status, 0, "{}", ran.stderr);

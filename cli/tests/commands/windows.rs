@@ -1,4 +1,4 @@
-//! Clusters with Windows workers, on simulated hosts.
+//! Tests simulated clusters with Windows workers.
 
 use std::process::Command;
 
@@ -309,12 +309,12 @@ async fn a_hook_that_fails_on_windows_stops_the_run() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_change_is_rehearsed_on_a_copy_of_the_worker() {
+async fn rehearses_a_change_on_a_simulated_copy_of_the_worker() {
     let fleet = mixed("windows-2019");
     let config = with_windows();
     let first = run(&fleet, &config, "apply").await;
     assert_eq!(first.status, 0, "{}", first.log());
-    // MKE updates the records of new nodes for a while, and concurrent updates are rejected.
+    // Wait until MKE stops updating the new node objects, to avoid update conflicts.
     tokio::time::sleep(Duration::from_secs(60)).await;
     // The hook uses a command that exists only on Windows.
     let changed = config.replace(
@@ -431,7 +431,7 @@ async fn an_unchanged_worker_needs_at_most_six_round_trips() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn registry_passwords_allow_special_characters_and_stay_out_of_arguments() {
+async fn registry_password_with_special_characters_works_and_is_not_leaked() {
     let (registry, user, password) = (
         "registry.lab:5000",
         "robot$ci",

@@ -203,8 +203,8 @@ fn add_image_files(fleet: &Fleet, host: HostId) {
     });
 }
 
-/// Adds the lab's external services: the package archive, the repository with an engine repackaged
-/// from Debian, and the registries.
+/// Adds the lab's external services: the package archive, the engine repository (repackaged from
+/// Debian) and the registries.
 fn add_external_services(fleet: &Fleet) {
     fleet.add_archive_at("archive.lab");
     fleet.add_engine_repository("https://repos.mirantis.com", "stable-20.10");

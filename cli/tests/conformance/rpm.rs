@@ -27,7 +27,7 @@ const SLES: &str = "[SLES15-SP5]\nname=SLES15-SP5\nenabled=1\nautorefresh=1\n\
                     baseurl=http://archive.lab/sles15/base\ngpgcheck=1\n\
                     gpgkey=http://archive.lab/sles15/gpg\n";
 
-/// Adds the host of a state, and the repositories and sites that it uses.
+/// Adds the host for the given state, along with the repositories and sites that it uses.
 pub(crate) fn add(fleet: &Fleet, state: &State, now: Duration) {
     let is_sles = state.system == System::Sles;
     let mut spec = HostSpec::new("m1", [10, 77, 1, 1].into());
@@ -97,7 +97,7 @@ fn armoured() -> String {
     format!("{begin}\n\n{KEY}\n{end}\n")
 }
 
-/// Gives a host the packages and settings that it had during the recordings.
+/// Restores the packages and settings that the host had when the recordings were made.
 fn configure_host(
     fleet: &Fleet,
     host: HostId,
@@ -148,7 +148,7 @@ fn configure_host(
     }
 }
 
-/// Reads the package table of a state, and returns each package with its location.
+/// Reads a distribution's package table, and returns each package with its location.
 fn read(dist: &str) -> Vec<(String, Arc<Package>)> {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../sim/conformance/packages.txt");
     let text = std::fs::read_to_string(path).unwrap();

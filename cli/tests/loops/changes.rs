@@ -1,8 +1,8 @@
 //! A trial on a running cluster. Its seed selects three things independently: a start state, one to
 //! three configuration changes, and a fault.
 //!
-//! Every run must satisfy the invariants. Without a fault, `apply` either succeeds on the first
-//! attempt or refuses before any change. It may refuse only a damaged cluster or an invalid change.
+//! Every run must satisfy the invariants. Without a fault, `apply` must either succeed on the first
+//! attempt or, if the cluster is damaged or the change is invalid, fail before changing anything.
 
 use std::fmt;
 use std::time::Duration;
@@ -22,8 +22,8 @@ use crate::event::{self, Event};
 use crate::mutation::{self, MIRROR, NEWER_CHANNEL, PROXY, REGISTRY};
 use crate::trial::{TRIES, check_run, must_succeed};
 
-/// Time until the fake MKE stops treating an interrupted backup as running. The error hint advises
-/// the operator to wait.
+/// How long the fake MKE treats an interrupted backup as still running. The error hint tells the
+/// operator to wait.
 const BACKUP_EXPIRY: Duration = Duration::from_secs(3600);
 
 /// The state of the cluster before the change.
@@ -88,8 +88,8 @@ impl Trial {
         }
         let count = draft.rng.random_range(1..=3);
         let changes = (0..count).map(|_| mutation::mutate(&mut draft)).collect();
-        // Finding the cluster requires a remaining manager, and joining MSR requires a remaining
-        // replica.
+        // At least one original manager must remain for launchpad to find the cluster, and at least
+        // one original replica for new hosts to join MSR.
         for role in ["manager", "msr"] {
             let old = draft.machines[..installed]
                 .iter()
@@ -152,8 +152,8 @@ impl Trial {
         };
         run(&["apply"]).await?;
         settle().await;
-        // If a worker was wiped, a second pod may have no node to move to, and would correctly
-        // block the drain.
+        // Use one pod if a worker was wiped: a second pod might have no node to move to, which
+        // would legitimately block the drain.
         let workload = Workload {
             replicas: if self.start == Start::Wiped { 1 } else { 2 },
             ..Workload::new(Kind::ReplicaSet, "web")
@@ -207,7 +207,7 @@ impl Trial {
     }
 }
 
-/// Returns whether a run failed before the first step of its last plan.
+/// Returns whether a run failed before executing any step of its latest plan.
 fn is_refusal(ran: &Ran) -> bool {
     let mut has_begun = false;
     let mut plans_again = false;
@@ -223,8 +223,8 @@ fn is_refusal(ran: &Ran) -> bool {
     ran.status != 0 && !has_begun
 }
 
-/// Returns whether MKE rejected changed credentials. A run detects this only at the first step that
-/// needs them.
+/// Returns whether MKE rejected the changed credentials. This is not detected until a step uses
+/// them.
 fn is_denied(ran: &Ran) -> bool {
     ran.printed.contains("MKE does not accept the password")
 }
@@ -253,8 +253,8 @@ fn fleet_of(seed: u64, machines: &[Machine]) -> Fleet {
     fleet
 }
 
-/// Picks a fault for half of the trials. Early commands are more likely, because every run sends
-/// them.
+/// Picks a fault for half of the trials. The choice is biased towards early commands, because every
+/// run sends them.
 fn draw_fault(rng: &mut SmallRng, fleet: &Fleet, machines: &[Machine]) -> (Event, (HostId, u64)) {
     let host = rng.random_range(0..machines.len());
     let latest = *[8, 20, 50].choose(rng).unwrap();

@@ -22,7 +22,7 @@ pub(crate) const SECRET: &str = "correct-horse-battery";
 /// The name and last address octet of each host.
 pub(crate) const HOSTS: [(&str, u8); 4] = [("m1", 11), ("m2", 12), ("m3", 13), ("w1", 21)];
 
-/// The name and last address octet of the bastion, which follows [`HOSTS`] in the fleet.
+/// The name and last address octet of the bastion, which is added to the fleet after [`HOSTS`].
 pub(crate) const BASTION: (&str, u8) = ("b1", 250);
 
 /// The default host order, as in [`HOSTS`].
@@ -81,7 +81,7 @@ pub(crate) struct Cluster {
     pub(crate) has_bastion: bool,
     /// The configured MKE version.
     pub(crate) mke: &'static str,
-    /// Whether the configuration has extra settings that the initial install did not have.
+    /// Whether the configuration includes settings that were added after the initial install.
     pub(crate) is_changed: bool,
     /// Whether the extra settings include a proxy.
     pub(crate) has_proxy: bool,
@@ -94,8 +94,8 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// Returns four bare hosts. Five of every eight seeds select a variant: OpenRC, Ubuntu 26.04 on
-    /// all hosts, Ubuntu 26.04 on some hosts, an MSR host, or a Windows worker.
+    /// Returns four bare hosts. Five out of eight seeds select a special setup: OpenRC, Ubuntu
+    /// 26.04 on all hosts, Ubuntu 26.04 on some hosts, an MSR host, or a Windows worker.
     pub(crate) fn new(seed: u64, order: &[usize]) -> Self {
         let machines = match seed % 8 {
             2 => [Machine::Rust; 4],

@@ -21,7 +21,7 @@ pub(crate) struct Machine {
 pub(crate) struct Draft {
     pub(crate) rng: SmallRng,
     pub(crate) document: Value,
-    /// All hosts that were ever in the document.
+    /// All hosts, including those that have been removed from the configuration.
     pub(crate) machines: Vec<Machine>,
     /// The address of the damaged host, if any.
     pub(crate) damaged: Option<String>,
@@ -113,7 +113,7 @@ impl Draft {
         msr
     }
 
-    /// Returns the position of a random host. Picks the damaged host, if any, half of the time.
+    /// Returns the index of a random host. If a host is damaged, it is chosen half of the time.
     pub(crate) fn pick(&mut self) -> usize {
         let damaged = self.damaged.clone().filter(|_| self.rng.random_bool(0.5));
         let is_damaged = |host: &Value| host["ssh"]["address"].as_str() == damaged.as_deref();

@@ -88,7 +88,7 @@ const STRIKES: [(What, Option<u64>); 7] = [
     (What::Access, Some(240)),
 ];
 
-/// Picks a bastion fault that starts within `length` of the start of the run.
+/// Picks a bastion fault that begins during the first `length` of the run.
 fn strike(rng: &mut SmallRng, length: Duration) -> EventSpec {
     let (what, longest) = *STRIKES.choose(rng).unwrap();
     let at = Duration::from_millis(rng.random_range(0..=length.as_millis() as u64));
@@ -187,7 +187,7 @@ fn event(rng: &mut SmallRng, fleet: &Fleet, host: HostId, number: u64) -> Event 
                 host: HOSTS[host.0].0.to_owned(),
                 command: number,
             };
-            // Only managers exchange enough traffic for a partition to matter.
+            // Partition only managers: other hosts exchange too little traffic to be affected.
             let others: Vec<String> = (0..3)
                 .filter(|other| *other != host.0)
                 .map(|other| HOSTS[other].0.to_owned())
@@ -200,7 +200,7 @@ fn event(rng: &mut SmallRng, fleet: &Fleet, host: HostId, number: u64) -> Event 
 /// The signals that the simulated user sends.
 pub(crate) type Signals = Option<UnboundedReceiver<i32>>;
 
-/// Waits for the active faults of a run to end, and cancels the pending faults.
+/// Waits for active faults to end, and cancels those that have not started.
 pub(crate) async fn end_faults(fleet: &Fleet) {
     tokio::time::sleep(Duration::from_secs(300)).await;
     fleet.forget_faults();
@@ -209,8 +209,8 @@ pub(crate) async fn end_faults(fleet: &Fleet) {
 }
 
 impl Event {
-    /// Returns a scenario that reproduces the event with `launchpad rehearse`. Scenarios cannot
-    /// express Ctrl-C, so it becomes a comment.
+    /// Returns a scenario that reproduces the event with `launchpad rehearse`. Ctrl-C is written as
+    /// a comment, because scenarios cannot express it.
     pub(crate) fn scenario(&self, host: &str, number: u64) -> String {
         match self {
             Self::Nothing => "events: []".to_owned(),

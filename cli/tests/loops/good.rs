@@ -1,10 +1,10 @@
-//! Helpers for commands that must succeed and be fully simulated.
+//! Helpers that assert that a command succeeds and uses only features that the simulator supports.
 
 use fleet::traffic::Kind;
 
 use crate::cluster::{Cluster, Machine, ORDER, Ran, settle};
 
-/// Runs a command, and asserts that it succeeds and uses only simulated features.
+/// Runs a command, and asserts that it succeeds without using unsupported simulator features.
 pub(crate) async fn good(cluster: &Cluster, words: &[&str]) -> Ran {
     let ran = cluster.run(words, None).await.unwrap();
     assert_eq!(ran.status, 0, "{words:?}: {}", ran.printed);

@@ -1,5 +1,5 @@
-//! Tests that the judge detects a violation of each invariant. Each test imitates a faulty run by
-//! emitting its events and changing the hosts.
+//! Tests that the invariant checker detects each kind of violation. Each test fakes a faulty run by
+//! emitting events and modifying the hosts directly.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use crate::trial::must_succeed;
 
 const STOP: &str = "systemctl stop docker.socket docker.service";
 
-/// The name and role of each host. Its address is `10.0.0.<position + 1>`.
+/// The name and role of each host. The host at index `i` has the address `10.0.0.<i + 1>`.
 const HOSTS: [(&str, &str); 8] = [
     ("m1", "manager"),
     ("m2", "manager"),
@@ -33,8 +33,8 @@ struct Run {
     events: Emitter,
 }
 
-/// Installs the first `count` hosts, imitates a run that ends with `ending`, and returns the
-/// violations.
+/// Installs the first `count` hosts, fakes a run with the result `ending`, and returns the
+/// invariant violations.
 fn judge(count: usize, ending: Ending, play: impl AsyncFnOnce(&Run)) -> Vec<String> {
     block_on_simulated(async {
         let hosts = HOSTS[..count]
@@ -105,7 +105,7 @@ impl Run {
         self.events.emit(serde_json::from_value(event).unwrap());
     }
 
-    /// Emits a plan that contains `step`, and then the start of that step.
+    /// Emits a plan that contains `step`, followed by the step's start event.
     fn start(&self, step: &Value) {
         self.emit(json!({"event": "planned", "plan": {"steps": [step], "skipped": []}}));
         self.emit(json!({"event": "step-started", "step": step}));
@@ -148,7 +148,7 @@ fn replacing_the_swarm_violates_the_identity_and_data_invariants() {
 }
 
 #[test]
-fn only_a_declared_loss_may_remove_data() {
+fn removing_data_is_a_violation_unless_the_step_declares_it() {
     let found = judge(2, Ending::Failed, async |run| {
         run.step("m1", "docker volume rm canary && docker config rm canary")
             .await;
@@ -165,7 +165,7 @@ fn only_a_declared_loss_may_remove_data() {
 }
 
 #[test]
-fn a_fault_before_the_step_does_not_excuse_a_lost_majority() {
+fn quorum_loss_is_a_violation_if_the_fault_precedes_the_step() {
     let found = judge(3, Ending::Failed, async |run| {
         run.step("m1", "true").await;
         run.fleet.strike(HostId(2), Blow::PowerOff(None)).await;
@@ -180,7 +180,7 @@ fn a_fault_before_the_step_does_not_excuse_a_lost_majority() {
 }
 
 #[test]
-fn a_fault_during_the_step_excuses_a_lost_majority() {
+fn quorum_loss_is_allowed_if_a_fault_occurs_during_the_step() {
     let found = judge(3, Ending::Failed, async |run| {
         run.start(&step("m2"));
         run.fleet.strike(HostId(2), Blow::PowerOff(None)).await;

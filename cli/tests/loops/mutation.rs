@@ -17,7 +17,7 @@ pub(crate) const PROXY: &str = "http://proxy.example.com:3128";
 /// The channel that engines are upgraded to.
 pub(crate) const NEWER_CHANNEL: &str = "stable-26.1";
 
-/// A change that needs more than a fixed value. `apply` returns its description.
+/// A change that cannot be expressed as a fixed value. `apply` makes the change and describes it.
 struct Mutation {
     /// The schema keys that the mutation covers, as `BLOCK.KEY`.
     keys: &'static [&'static str],
@@ -73,7 +73,7 @@ const MUTATIONS: &[Mutation] = &[
     }),
 ];
 
-/// Keys, each with a value that differs from the initial configuration.
+/// Schema keys, each paired with a value that differs from the initial configuration.
 const VALUES: &[(&str, &str)] = &[
     ("document.kind", r#""mke+msr""#),
     ("metadata.name", r#""renamed""#),
@@ -231,7 +231,7 @@ pub(crate) fn mutate(draft: &mut Draft) -> String {
     (mutation.unwrap().apply)(draft)
 }
 
-/// Sets a key. A host key is set either on one random host or on all hosts.
+/// Sets a configuration key. Per-host keys are set either on one random host or on all hosts.
 fn set(draft: &mut Draft, key: &str, value: Value) -> String {
     let (block, name) = key.split_once('.').unwrap();
     let mut description = format!("{key} = {value}");
@@ -272,8 +272,8 @@ fn add_host(draft: &mut Draft) -> String {
     format!("add the {role} {}", draft.add(role))
 }
 
-/// Removes a random host, or replaces it if the cluster needs it. Two workers are needed, so that
-/// pods can move during a drain.
+/// Removes a random host, or replaces it if too few hosts of its role would remain. At least two
+/// workers must remain, so that pods can move during a drain.
 fn remove_host(draft: &mut Draft) -> String {
     let position = draft.pick();
     let role = draft.hosts()[position]["role"].as_str().unwrap().to_owned();
@@ -350,10 +350,10 @@ fn set_certificate(draft: &mut Draft, block: &str) -> String {
 }
 
 #[test]
-fn every_key_of_the_schema_has_a_mutation_or_a_reason() {
+fn every_schema_key_has_a_mutation_or_an_exemption() {
     let schema: Value = serde_json::from_str(&config::json_schema()).unwrap();
     let blocks = schema["$defs"].as_object().unwrap().iter();
-    // `hostSettings` repeats the keys of a host.
+    // Skip `hostSettings`, which duplicates the per-host keys.
     let blocks = blocks.filter(|(name, _)| *name != "hostSettings");
     let blocks = blocks.map(|(name, block)| (name.as_str(), block));
     let mut keys = BTreeSet::new();

@@ -61,7 +61,7 @@ fn mixed_openrc_and_systemd_cluster_converges() {
 }
 
 #[test]
-fn engines_are_restarted_when_their_configuration_changes_and_only_then() {
+fn engines_restart_only_when_their_configuration_changes() {
     block_on_simulated(async {
         let mut cluster = installed(ALL).await;
         let before: Vec<String> = hosts()

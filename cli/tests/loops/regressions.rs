@@ -9,8 +9,8 @@ use fleet::snapshot::{Snapshot, differences};
 
 use crate::cluster::{Cluster, HOSTS, ORDER, Ran, block_on_simulated};
 
-/// Returns the 1-based number of the first command on `host` that starts with `title`, according to
-/// the events of a fault-free run.
+/// Returns the 1-based index of the first command on `host` that starts with `title`, based on the
+/// events of a fault-free run.
 fn number_of(ran: &Ran, host: HostId, title: &str) -> u64 {
     let address = format!("10.0.0.{}", HOSTS[host.0].1);
     let events = ran
@@ -72,8 +72,8 @@ fn partial_install_does_not_block_the_next_install() {
     }
 }
 
-/// Runs a reset in which one command has a fault, and asserts that it exits with `status`. A second
-/// reset must then leave the hosts in the same state as a fault-free reset.
+/// Runs `reset` with a fault injected into one command, and asserts that it exits with `status`. A
+/// second reset must then leave the hosts in the same state as a fault-free reset.
 fn assert_reset_recovers(host: HostId, title: &str, trouble: &Verdict, status: u8) {
     let reset = ["reset", "--force"];
     let (ran, expected) = block_on_simulated(reference(&reset, true));

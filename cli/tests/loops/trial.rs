@@ -1,4 +1,4 @@
-//! A fault trial: a fault-free run, the same run with a fault, and the runs that recover from it.
+//! A fault trial: runs a command without a fault, then with one, then again until it recovers.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use fleet::traffic::Kind;
 use crate::cluster::{Cluster, Ran, SECRET, settle};
 use crate::event::{self, Event, Plan, Undisturbed, Work};
 
-/// Maximum number of reruns until the command must succeed.
+/// Maximum number of reruns allowed for the command to succeed.
 pub(crate) const TRIES: usize = 3;
 
 /// Maximum duration of a leader election. No manager responds until a new leader is elected.
@@ -72,7 +72,7 @@ async fn undisturbed(
     Ok((cluster, run, snapshots))
 }
 
-/// Checks that a dry run changes nothing, and that its status shows whether changes are pending.
+/// Checks that a dry run changes nothing, and that its exit status reports any pending changes.
 async fn dry_run(cluster: &Cluster, work: Work) -> Result<(), String> {
     let before = cluster.fleet.snapshots();
     let words: &[&str] = match work {
@@ -132,7 +132,7 @@ async fn disturbed(plan: &Plan, expected: &Snapshot) -> Result<(), String> {
         .filter(|line| {
             !line.contains(" config ucp-backup-") && !line.contains(" config dtr-members-")
         })
-        // A lock that could not be released remains until a later run needs it and takes it over.
+        // An unreleased lock remains until a later run with pending changes takes it over.
         .filter(|line| !(did_nothing && line.contains("file /run/launchpad/lock")))
         .collect();
     if !found.is_empty() {
@@ -158,8 +158,8 @@ fn must_survive(plan: &Plan, ran: &Ran) -> bool {
     is_dropped && !ran.printed.contains("hook 1 could not be run")
 }
 
-/// Returns whether a difference only reflects which manager was the leader: the leader holds the
-/// run lock and pulls the bootstrapper image. It only matters that the lock is now released.
+/// Returns whether a difference is caused only by a change of leader. The leader stores the run
+/// lock and pulls the bootstrapper image. The lock may be on any manager, provided it was released.
 fn is_left_by_another_leader(line: &str) -> bool {
     let lock = ["file /run/launchpad:", "file /run/launchpad/last-run:"];
     let is_lock = lock.iter().any(|one| line.contains(one));
@@ -218,8 +218,8 @@ pub(crate) fn check_run(fleet: &Fleet, ran: &Ran) -> Result<(), String> {
     Ok(())
 }
 
-/// Checks that launchpad itself never takes down more than one manager at a time, or the whole API.
-/// Injected host faults and resets are exempt.
+/// Checks that launchpad never takes down the MKE API or more than one manager at a time. Outages
+/// caused by injected host faults or by `reset` are exempt.
 fn check_api(cluster: &Cluster, plan: &Plan, watch: &Watch, ran: &Ran) -> Result<(), String> {
     let is_blow = matches!(&plan.event, Event::Strike(event) if !event.is_of_command());
     let is_ours = !is_blow && plan.work != Work::Reset;
@@ -234,8 +234,8 @@ fn check_api(cluster: &Cluster, plan: &Plan, watch: &Watch, ran: &Ran) -> Result
     let whole = outages
         .iter()
         .find(|outage| outage.host.is_none() && outage.lasted > ELECTION);
-    // There is no API during the MKE install, and the vendor's tool controls the order of an
-    // upgrade.
+    // Installs are exempt because the API is not up yet. MKE upgrades are exempt because the
+    // vendor's tool controls the order.
     let keeps_api = !matches!(plan.work, Work::Install | Work::Release);
     match whole.filter(|_| is_ours && keeps_api) {
         Some(outage) => Err(format!(
@@ -246,7 +246,7 @@ fn check_api(cluster: &Cluster, plan: &Plan, watch: &Watch, ran: &Ran) -> Result
     }
 }
 
-/// Most seeds inject a fault into a random command. This fixed case runs regardless of the seeds.
+/// A fixed fault that is always tested, whereas most seeds pick a random command to disrupt.
 #[test]
 fn install_converges_after_a_lost_response() {
     let plan = Plan {

@@ -8,7 +8,7 @@ use crate::good::{changes_on_reapply, good, installed};
 const ALL: [Machine; 4] = [Machine::Rust; 4];
 
 #[test]
-fn install_converges_and_reset_removes_it() {
+fn install_converges_and_reset_uninstalls_the_cluster() {
     block_on_simulated(async {
         let cluster = installed(ALL).await;
         let first = HostId(0);

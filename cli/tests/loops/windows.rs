@@ -1,4 +1,4 @@
-//! Clusters with a Windows worker.
+//! Tests clusters with a Windows worker.
 
 use fleet::fault::{Blow, When};
 use fleet::{HostId, Starts};
@@ -41,7 +41,7 @@ fn an_install_reboots_the_worker_once_and_converges() {
 }
 
 #[test]
-fn installs_converges_and_resets_over_winrm() {
+fn install_and_reset_work_over_winrm() {
     block_on_simulated(async {
         let mut cluster = Cluster::with(1, &crate::cluster::ORDER, WITH_WINDOWS);
         cluster.uses_win_rm = true;

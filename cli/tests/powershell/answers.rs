@@ -1,5 +1,5 @@
-//! Records the results of scripts on a connection, without values that depend on the time or on the
-//! host's identity.
+//! Records the results of scripts run over a connection, omitting time-dependent and host-specific
+//! values.
 
 use std::sync::{Arc, Mutex};
 
@@ -18,8 +18,8 @@ pub(crate) struct Answer {
     pub(crate) script: &'static str,
     pub(crate) status: u32,
     output: String,
-    /// Error messages of .NET and of programs differ between versions, so only their presence is
-    /// compared. The cases check the important messages.
+    /// Whether the script printed errors. The text is not compared, because it varies between
+    /// versions of .NET and other programs. The test cases check the important messages.
     has_errors: bool,
 }
 
@@ -48,7 +48,7 @@ impl Recorder {
         })
     }
 
-    /// Returns the results in order. Repeated polls with the same result count once.
+    /// Returns the results in order, collapsing repeated polls that have the same result.
     pub(crate) fn answers(&self) -> Vec<Answer> {
         let exchanges = self.exchanges.lock().unwrap();
         let answers = exchanges.iter().map(|one| answer(&one.lock().unwrap()));
@@ -84,7 +84,7 @@ fn comparable(script: &str, output: &str) -> String {
     };
     match script {
         "discover" => output.lines().map(facts).collect(),
-        // The archive contains the installer, which differs between the kinds of host.
+        // The archive contains the installer, which differs between host types.
         "collect_packages" => format!("is empty: {}", output.is_empty()),
         "run_installer" | "start_engine" | "read_boot" => {
             lines(|line| line.starts_with("booted ").then_some("booted"))

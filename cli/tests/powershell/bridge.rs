@@ -113,7 +113,7 @@ fn request(stream: &mut BufReader<impl Read>) -> Option<api::Request> {
     })
 }
 
-/// The simulated host behind a stand-in host.
+/// The simulated host that backs a stand-in host.
 struct Twin {
     host: Host,
     root: PathBuf,
@@ -169,7 +169,7 @@ impl Twin {
         json!([output.status.code(), output.stdout_text(), output.stderr])
     }
 
-    /// Applies a service change on the stand-in host to the simulated engine.
+    /// Mirrors a service state change from the stand-in host to the simulated engine.
     fn follow(&self, call: &Call) -> Result<(), String> {
         let fleet = &self.simulated.fleet;
         match call.words[0].as_str() {

@@ -101,7 +101,6 @@ pub(crate) async fn a_running_command_can_be_terminated(worker: &Worker) {
 }
 
 pub(crate) async fn terminating_a_missing_process_succeeds(worker: &Worker) {
-    // This process id exists on neither system: Windows uses multiples of 4, and Linux uses smaller
-    // numbers.
+    // This PID cannot exist: Windows PIDs are multiples of 4, and Linux PIDs are smaller.
     assert_eq!(worker.ok(script("end_process").arg("99999999")).await, "");
 }

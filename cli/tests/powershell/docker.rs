@@ -28,7 +28,7 @@ async fn list(worker: &Worker, line: &str) -> Vec<String> {
     names
 }
 
-/// Returns the names of the parts of a support bundle.
+/// Returns the names of the entries in a support bundle.
 pub(crate) async fn parts(worker: &Worker) -> Vec<String> {
     let output = worker.ok(worker.platform.show_state("PART", 10)).await;
     let mut reader = Parts::default();

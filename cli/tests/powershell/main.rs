@@ -98,7 +98,7 @@ cases! {
     docker::diagnostics_include_mke_container_logs: ENGINE,
 }
 
-/// Scripts that report every outcome with status 0.
+/// Scripts that always exit with status 0.
 const NEVER_FAIL: &[&str] = &[
     "detect_privilege",
     "discover",
@@ -110,8 +110,8 @@ const NEVER_FAIL: &[&str] = &[
     "show_state",
 ];
 
-/// Scripts that fail only if a file is locked or an engine is damaged. Neither kind of host can
-/// reproduce these conditions.
+/// Scripts that fail only if a file is locked or an engine is damaged. Neither simulated nor
+/// stand-in hosts can reproduce these conditions.
 const FAILURE_NOT_IMITATED: &[&str] = &[
     "prune_engine",
     "remove_engine_data",
@@ -119,9 +119,9 @@ const FAILURE_NOT_IMITATED: &[&str] = &[
     "remove_paths",
 ];
 
-/// The cases require the same results from real PowerShell, so this coverage also applies to it.
+/// Measures coverage on simulated hosts. Real PowerShell must give the same results in each case.
 #[test]
-fn every_script_succeeds_and_fails_in_some_case() {
+fn cases_cover_success_and_failure_of_every_script() {
     let cases = CASES.iter().filter(|case| case.setup.is_simulated);
     let answers: Vec<_> = cases.flat_map(Case::simulate).collect();
 

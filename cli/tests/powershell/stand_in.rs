@@ -109,7 +109,7 @@ impl Connection for Login {
             .kill_on_drop(true)
             .spawn()
             .unwrap();
-        // A pipe closes only when it is dropped, but callers only call `shutdown`.
+        // Relay the input: callers signal EOF with `shutdown`, but a pipe closes only on drop.
         let (stdin, mut input) = tokio::io::duplex(64 << 10);
         let mut pipe = child.stdin.take().unwrap();
         tokio::spawn(async move {

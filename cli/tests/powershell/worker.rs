@@ -24,7 +24,7 @@ pub(crate) const SCRATCH: &str = r"C:\ProgramData\launchpad-cases";
 /// Timeout for one case, to detect hangs.
 const DEADLINE: Duration = Duration::from_secs(600);
 
-/// The state of a host before a case, and the kinds of host that the case runs on.
+/// The initial host state for a test case, and the host types that the case runs on.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Setup {
     pub(crate) has_engine: bool,
@@ -72,7 +72,7 @@ impl Setup {
         self.with_fixtures()
     }
 
-    /// Skips the simulated host, for cases with PowerShell code that it cannot interpret.
+    /// Skips the case on simulated hosts. Use this for PowerShell code that they cannot interpret.
     pub(crate) const fn not_simulated(mut self) -> Self {
         self.is_simulated = false;
         self
@@ -233,7 +233,7 @@ impl Worker {
     }
 }
 
-/// Returns a host handle with a preset privilege, which saves one command per case.
+/// Returns a host handle with its privilege level preset, which saves one command per case.
 pub(crate) fn host(connector: Arc<dyn Connector>, endpoint: Endpoint) -> Host {
     let options = HostOptions {
         name: "worker".to_owned(),

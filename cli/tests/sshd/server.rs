@@ -75,7 +75,7 @@ impl Server {
             .env("HOME", self.home.path())
             .env("NO_COLOR", "1")
             .env_remove("SSH_AUTH_SOCK")
-            // As under systemd: finding the user name must not depend on these variables.
+            // Unset these, as systemd may: the user name lookup must not depend on them.
             .env_remove("USER")
             .env_remove("LOGNAME")
             .stdin(Stdio::null())

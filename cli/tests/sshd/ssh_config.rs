@@ -5,7 +5,7 @@ use crate::server::Server;
 #[test]
 fn match_exec_runs_only_if_allowed() {
     let server = Server::start("");
-    // The port is correct only if the `Match exec` command runs. That command also creates a file.
+    // The correct port is used only if the `Match exec` command runs, which also creates a file.
     let text = server.read("launchpad.yaml");
     let (manager, rest) = text.split_once("  - role: worker").unwrap();
     let (_, products) = rest.split_once("  mcr:").unwrap();

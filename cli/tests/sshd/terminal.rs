@@ -48,8 +48,8 @@ impl Terminal {
         let screen = rustix::pty::ioctl_tiocgptpeer(&keys, flags).unwrap();
         rustix::termios::tcsetwinsize(&keys, size(81, 23)).unwrap();
         let stream = || Stdio::from(screen.try_clone().unwrap());
-        // `setsid --ctty` makes this the controlling terminal, as a login does. `env` restores
-        // SIGINT, which background tests ignore and their children would inherit as ignored.
+        // `setsid --ctty` makes this the controlling terminal, as a login does. `env` resets SIGINT
+        // to its default, because tests run in the background ignore it and children inherit that.
         let process = Command::new("setsid")
             .args(["--ctty", "--wait", "env", "--default-signal=INT"])
             .arg(program)

@@ -1,4 +1,4 @@
-//! Discovery: observes all hosts, and checks their facts.
+//! Discovery: gathers and validates the facts of all hosts.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use crate::phases::Severity;
 use crate::roster::HostId;
 
 impl<D: Domain> Manager<D> {
-    /// Observes the hosts that are not excluded, and checks their facts.
+    /// Gathers and validates the facts of all hosts that have not been excluded.
     pub(super) async fn discover(
         &self,
         cx: &Context<D>,

@@ -66,7 +66,7 @@ impl LockStore for Store {
 }
 
 #[tokio::test(start_paused = true)]
-async fn held_lock_fails_the_run_and_names_the_holder() {
+async fn run_fails_and_reports_the_holder_if_the_lock_is_held() {
     let store = Store {
         held_by_other: true,
         ..Store::default()
@@ -120,7 +120,7 @@ async fn waiting_for_the_lock_can_be_interrupted() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_lost_lock_stops_new_steps_and_names_its_host() {
+async fn losing_the_lock_stops_new_steps_and_reports_the_lock_host() {
     let store = Store {
         lost_after: Some(1),
         ..Store::default()

@@ -90,7 +90,7 @@ fn old(hosts: usize, max_unavailable: &str) -> World {
     world
 }
 
-/// Returns the successive sets of drained hosts, one for each drain or return.
+/// Returns the set of drained hosts after each drain and each return to service.
 fn away(ran: &Ran) -> Vec<BTreeSet<&str>> {
     let mut now = BTreeSet::new();
     let mut all = Vec::new();
