@@ -11,7 +11,7 @@ use crate::observer::printable;
 use crate::privilege::{NoPrivilege, Privilege, TRY};
 use crate::windows;
 
-/// See the comment at the top of the script for its description.
+/// The access check script. Its header comment describes it.
 const SCRIPT: &str = include_str!("access.sh");
 /// Timeout for the script. Commands in it that can hang have their own timeouts.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -31,7 +31,7 @@ pub struct Access {
     pub privilege: Result<Privilege, NoPrivilege>,
     /// The home directory, if there is one, and the requested directories.
     pub places: Vec<Place>,
-    /// Output of the login shell before the script started.
+    /// Output that the login shell printed before the script started.
     pub greeting: String,
 }
 
@@ -78,7 +78,7 @@ impl Place {
         &self.mount
     }
 
-    /// Returns the problem if the file system is read-only or full.
+    /// Returns a [`Trouble`] if the file system is read-only or full.
     pub fn trouble(&self) -> Option<Trouble> {
         let mount = self.file_system();
         let (class, message, hint) = if self.is_read_only() {
@@ -113,7 +113,7 @@ const FULL: &str = "free disk space: `df -h` and `df -i` show which file system 
 pub struct Trouble {
     /// `read-only` or `full`.
     pub class: &'static str,
-    /// Names the file system and describes the problem.
+    /// A description of the problem, including the affected file system.
     pub message: String,
     /// A suggested fix.
     pub hint: &'static str,
@@ -213,7 +213,7 @@ fn set_field(place: &mut Place, key: &str, value: &str) {
         "mount" => place.mount = printable(value),
         "device" => place.device = printable(value),
         "free_kib" => place.free_kib = value.parse().ok(),
-        // File systems that allocate inodes dynamically report 0 free of 0.
+        // File systems that allocate inodes dynamically report 0 total and 0 free.
         "inodes" => {
             place.free_inodes = value
                 .split_once(' ')
@@ -297,7 +297,7 @@ mod tests {
     }
 
     #[test]
-    fn the_script_runs_on_the_local_machine() {
+    fn access_check_succeeds_on_the_local_machine() {
         let ran = std::process::Command::new("/bin/sh")
             .args([
                 "-c",

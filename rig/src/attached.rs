@@ -17,15 +17,15 @@ use crate::observer::printable;
 use crate::privilege::Privilege;
 use crate::redact::Redactor;
 
-/// Maximum amount of standard output to buffer while waiting for the marker on standard error. This
-/// covers several SSH windows.
+/// Maximum amount of standard output to buffer while waiting for the marker on standard error.
+/// Large enough to hold several SSH channel windows.
 const READ_AHEAD: usize = 16 << 20;
 
 /// A running command.
 ///
 /// Dropping it before the command exits terminates the command and its child processes.
 pub struct Attached {
-    /// Shut this stream down to send EOF. It is already closed if the command was started without
+    /// Standard input. Shut it down to send EOF. Already closed if the command was started without
     /// input.
     pub stdin: Box<dyn AsyncWrite + Send + Unpin>,
     pub stdout: Box<dyn AsyncRead + Send + Unpin>,
@@ -60,7 +60,7 @@ impl ExitHandle {
     }
 }
 
-/// A newly opened process, and the program to send to it.
+/// A newly started process, and the program to send to it.
 pub(crate) struct Start {
     pub(crate) process: Process,
     pub(crate) connection: Arc<dyn Connection>,
@@ -114,7 +114,7 @@ impl Start {
                     Ok((before, Cursor::new(early).chain(stdout)))
                 };
                 let on_stderr = async {
-                    // The process id is on standard output.
+                    // The process id is only printed on standard output.
                     let before = skip_to_mark(&mut stderr, mark, &mut None).await;
                     drop(searching);
                     before
@@ -159,9 +159,8 @@ impl Start {
 
 /// Reads standard output until the sender of `done` is dropped.
 ///
-/// A connection delivers both output streams in one sequence, and a server can send a lot of output
-/// before the marker on standard error. If that output were not read, the marker would never
-/// arrive.
+/// A connection multiplexes both output streams, and a server can send a lot of standard output
+/// before the marker on standard error. That output must be drained, or the marker never arrives.
 async fn read_ahead(
     stdout: &mut (impl AsyncRead + Unpin),
     mut done: oneshot::Receiver<()>,
@@ -191,7 +190,7 @@ mod tests {
         let output = vec![b'x'; 1 << 20];
         let (stdout, mut to_stdout) = tokio::io::duplex(1024);
         let (stderr, mut to_stderr) = tokio::io::duplex(1024);
-        // Like a real connection, this task delivers both output streams in one sequence.
+        // Like a real connection, this task writes to the two output streams sequentially.
         let sent = [b"MARK\n", output.as_slice()].concat();
         tokio::spawn(async move {
             to_stdout.write_all(&sent).await.unwrap();

@@ -1,5 +1,5 @@
-//! Opens TCP connections from a host. If its SSH server forbids forwarding, a program on the host
-//! relays data between its standard streams and a socket.
+//! Opens TCP connections from a host. If the SSH server forbids forwarding, a relay program on the
+//! host copies data between its standard streams and a socket.
 
 use std::io;
 use std::pin::Pin;
@@ -12,7 +12,7 @@ use crate::command::{Command, Effect};
 use crate::connection::{ByteStream, ConnectionError};
 use crate::host::Host;
 
-/// Arguments: $1 address, $2 port. The first output line confirms that the relay program exists.
+/// The relay script ($1 address, $2 port). Its first line confirms that a relay program exists.
 const SCRIPT: &str = include_str!("scripts/bridge.sh");
 
 /// The line that the script prints before it starts relaying.

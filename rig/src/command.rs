@@ -1,7 +1,6 @@
-//! Commands as data: each is built from arguments, and declared as read-only or modifying.
+//! Commands, which are built from arguments and declared as read-only or modifying.
 //!
-//! `posix` and `power_shell` generate the text that is sent to a host; `dialect` selects one of
-//! them.
+//! `posix` and `power_shell` generate the text sent to a host; `dialect` chooses between them.
 
 mod clixml;
 mod dialect;
@@ -38,7 +37,7 @@ enum Body {
     Program(String),
     /// A program or shell builtin with its arguments, as typed by the user.
     Words(String),
-    /// One of launchpad's scripts, in a version for each supported shell.
+    /// A built-in script, with a version for each supported shell.
     Script {
         posix: Option<Cow<'static, str>>,
         windows: Option<&'static Script>,
@@ -81,7 +80,7 @@ pub struct Command {
     at_once: bool,
 }
 
-/// An error in encoding a command for a host.
+/// An error that occurred while encoding a command for a host.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BuildError {
     /// An argument or the input contains a NUL byte, which cannot be quoted.
@@ -148,7 +147,7 @@ impl Command {
         Self::with(Body::Script { posix, windows }, effect).title(script.name.replace('_', " "))
     }
 
-    /// Sets the script to run on Windows hosts. It receives the same arguments.
+    /// Sets the equivalent script for Windows hosts, which receives the same arguments.
     #[must_use]
     pub fn on_windows(mut self, script: &'static Script) -> Self {
         let posix = match self.body {
@@ -284,7 +283,7 @@ impl Command {
         self.effect
     }
 
-    /// Returns the text and the arguments, if this is a POSIX shell script.
+    /// Returns the script text and arguments if the command is a POSIX shell script.
     pub fn as_posix_script(&self) -> Option<(&str, &[String])> {
         match &self.body {
             Body::Script { posix, .. } => Some((posix.as_deref()?, &self.arguments)),
@@ -374,7 +373,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn neither_display_nor_debug_show_secrets() {
+    fn display_and_debug_omit_secrets() {
         let command = Command::change("docker")
             .args(["login", "--password-stdin"])
             .secret_stdin(SecretString::from("hunter2"))

@@ -1,4 +1,4 @@
-//! Errors in connecting to a host, with hints for fixing them.
+//! Connection errors, with hints for fixing them.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::protocol::winrm::WinRmError;
 
-/// An error in connecting to a host.
+/// An error that occurred while connecting to a host.
 #[derive(Debug, thiserror::Error)]
 pub enum ConnectError {
     /// DNS resolution failed.
@@ -35,7 +35,7 @@ pub enum ConnectError {
     TimedOut {
         /// `address:port`.
         target: String,
-        /// `the TCP connection`, `the SSH handshake`, `authentication`.
+        /// One of `the TCP connection`, `the SSH handshake` or `authentication`.
         stage: &'static str,
         limit: Duration,
     },
@@ -93,7 +93,7 @@ pub enum ConnectError {
         user: String,
         /// `address:port`.
         target: String,
-        /// The keys that were tried, with their origin.
+        /// The keys that were tried, and where each came from.
         tried: String,
         /// The methods that the server would accept.
         accepted: String,
@@ -113,7 +113,7 @@ pub enum ConnectError {
         left: usize,
         reason: String,
     },
-    /// The SSH agent is unusable, and the server accepts no other key.
+    /// The SSH agent is unusable, and no other key was accepted.
     #[error("{agent}, and `{user}@{target}` accepts no other key: tried {tried}")]
     Agent {
         /// The problem with the agent, including its socket path.
@@ -178,7 +178,7 @@ pub enum ConnectError {
     NoCommonAlgorithm {
         /// `address:port`.
         target: String,
-        /// `key exchange`, `host key`, `cipher`, `MAC`.
+        /// One of `key exchange`, `host key`, `cipher` or `MAC`.
         what: &'static str,
         /// The client's algorithms. Empty if the client is the system's `ssh`.
         ours: Vec<String>,
@@ -194,7 +194,7 @@ pub enum ConnectError {
         #[source]
         source: std::io::Error,
     },
-    /// A local program that the connection needs cannot be started.
+    /// A local program required for the connection cannot be started.
     #[error("cannot start the program `{program}`")]
     Program {
         program: &'static str,
@@ -221,7 +221,7 @@ pub enum ConnectError {
     #[error("cannot go through the bastion host `{bastion}`")]
     Bastion {
         bastion: String,
-        /// Shared between all hosts behind this bastion.
+        /// The underlying error, shared by all hosts behind this bastion.
         #[source]
         source: Arc<ConnectError>,
     },

@@ -53,10 +53,10 @@ impl fmt::Display for ExitStatus {
 
 /// A running remote process.
 ///
-/// Dropping it closes the streams and the channel. Whether that terminates the process depends on
-/// the protocol.
+/// Dropping the handle closes the streams and the channel. Depending on the protocol, this may also
+/// terminate the process.
 pub struct Process {
-    /// Shut this stream down to send EOF.
+    /// Standard input. Shut it down to send EOF.
     pub stdin: Box<dyn AsyncWrite + Send + Unpin>,
     pub stdout: Box<dyn AsyncRead + Send + Unpin>,
     pub stderr: Box<dyn AsyncRead + Send + Unpin>,
@@ -71,7 +71,7 @@ pub struct TerminalSize {
     pub rows: u16,
 }
 
-/// The properties of the user's terminal that a host needs.
+/// The properties of the user's terminal that are forwarded to the host.
 #[derive(Debug, Clone)]
 pub struct Terminal {
     /// The terminal type (`TERM`).
@@ -217,7 +217,7 @@ pub trait Connection: Send + Sync {
     /// Returns whether the connection appears usable. Does not contact the host.
     fn is_open(&self) -> bool;
 
-    /// Returns the details that the protocol provides.
+    /// Returns information about the connection.
     fn details(&self) -> ConnectionDetails {
         ConnectionDetails::default()
     }

@@ -72,7 +72,7 @@ pub enum CommandError {
 }
 
 impl CommandError {
-    /// Returns the command, exit status and standard error if this is [`Self::Exited`].
+    /// Returns the command, exit status and standard error of a [`Self::Exited`] error.
     pub fn exited(&self) -> Option<(&str, &ExitStatus, &str)> {
         match self {
             Self::Exited {

@@ -28,8 +28,8 @@ const TERMINATE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Returns a random marker that cannot occur in a login banner.
 ///
-/// The letter after `launchpad-` shows the command's declared effect to observers on the host: `r`
-/// for read-only, `c` for a possible change, `u` for a user-supplied command.
+/// The letter after `launchpad-` makes the command's declared effect visible on the host: `r` for
+/// read-only, `c` for a possible change, `u` for a user-supplied command.
 pub(crate) fn mark(command: &Command) -> String {
     let letter = match (command.is_user_supplied(), command.effect()) {
         (true, _) => 'u',
@@ -55,7 +55,7 @@ pub(crate) struct Exchange<'a> {
     pub(crate) show_output: bool,
 }
 
-/// The result of a command, except for its standard output.
+/// The result of a command, excluding standard output.
 pub(crate) struct Completion {
     pub(crate) status: ExitStatus,
     /// The tail of standard error, redacted.
@@ -188,16 +188,15 @@ type Stdout = BufReader<Box<dyn AsyncRead + Send + Unpin>>;
 /// A future that reads standard output up to the marker and the process id.
 type Announcement = BoxFuture<'static, std::io::Result<(Preamble, Option<u32>, Stdout)>>;
 
-/// The remote process group of a command. Dropping it terminates the group if the command has not
-/// finished.
+/// The remote process group of a command. Terminated on drop if the command has not finished.
 pub(crate) struct RemoteProcess {
     connection: Arc<dyn Connection>,
     dialect: Dialect,
     privilege: Option<Privilege>,
     /// The process id of the remote shell, once it is known.
     process_id: Option<u32>,
-    /// The pending read of the process id. It outlives a cancelled caller, because the command may
-    /// already be running.
+    /// The pending read of the process id. Stored here so that it survives cancellation, because
+    /// the command may already be running.
     announcement: Option<Announcement>,
     is_finished: bool,
 }
@@ -219,8 +218,8 @@ impl RemoteProcess {
         }
     }
 
-    /// Reads standard output up to the marker, and records the process id. Holds `exit` until then,
-    /// because dropping it closes the channel.
+    /// Reads standard output up to the marker, and records the process id. Keeps `exit` alive
+    /// during the read, because dropping it closes the channel.
     pub(crate) async fn read_process_id(
         &mut self,
         stdout: Box<dyn AsyncRead + Send + Unpin>,
@@ -304,7 +303,7 @@ async fn end_group(connection: Arc<dyn Connection>, dialect: Dialect, program: Z
 pub(crate) enum Preamble {
     /// The text before the marker.
     Mark(String),
-    /// The stream ended without a marker, after this text.
+    /// All text in the stream, if it ended without a marker.
     End(String),
 }
 

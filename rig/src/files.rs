@@ -20,7 +20,7 @@ const READ: &str = include_str!("scripts/read_file.sh");
 /// Atomically writes standard input to a file, unless the file is up to date. Arguments: $1 path,
 /// $2 mode, $3 owner, $4 SHA-256. Prints `same` or `written`.
 ///
-/// Renaming over a bind mount fails with EBUSY, so such a file is written in place.
+/// Bind-mounted files are written in place, because renaming over them fails with EBUSY.
 const WRITE: &str = include_str!("scripts/write_file.sh");
 
 /// The outcome of a write.
@@ -129,7 +129,7 @@ impl Files<'_> {
     }
 }
 
-/// Returns whether only the owner can access the file, so that its content must be redacted.
+/// Returns whether only the owner can access the file. The content of such files is redacted.
 fn looks_secret(spec: &FileSpec<'_>) -> bool {
     spec.mode.ends_with("00")
 }

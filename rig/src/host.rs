@@ -1,7 +1,7 @@
 //! The host handle, which runs commands over any kind of connection.
 //!
 //! Methods that run commands return boxed futures. With `async fn`, their deeply nested state would
-//! be part of every caller's future, and the compiler would check and generate it again in each
+//! be inlined into every caller's future, and would be type-checked and compiled again in each
 //! crate.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -30,7 +30,7 @@ use crate::redact::Redactor;
 use crate::retry::Backoff;
 use crate::windows;
 
-/// Maximum number of attempts for a read-only command if the connection is lost.
+/// Maximum number of attempts for a read-only command that fails with a lost connection.
 const MAX_READ_ATTEMPTS: u32 = 3;
 
 /// The output and exit status of a command.
@@ -40,7 +40,7 @@ pub struct Output {
     /// The tail of standard error, redacted.
     pub stderr: String,
     pub status: ExitStatus,
-    /// Output of the login shell before the command started, truncated and redacted.
+    /// Output from the login shell before the command started, truncated and redacted.
     pub greeting: String,
 }
 
@@ -69,7 +69,7 @@ pub trait Confirm: Send + Sync {
 /// Settings for a [`Host`].
 #[derive(Clone)]
 pub struct HostOptions {
-    /// Name of the host, unique in the run.
+    /// Name of the host, unique within the run.
     pub name: String,
     /// Use `sudo -n` without checking that it works (`sudooverride`).
     pub sudo_override: bool,
@@ -82,7 +82,7 @@ pub struct HostOptions {
     pub dry_run: bool,
     /// If set, called before each command (`--confirm`).
     pub confirm: Option<Arc<dyn Confirm>>,
-    /// Receives all events of the host.
+    /// Receives all events for the host.
     pub observer: Arc<dyn Observer>,
     pub redactor: Redactor,
     /// Limits shared by all hosts.
@@ -109,7 +109,7 @@ struct Inner {
     unset: StdMutex<BTreeSet<String>>,
     /// The dialect of the login shell, once it is known.
     dialect: StdMutex<Option<Dialect>>,
-    /// Whether the default shell of a Windows host turns every failure into status 1.
+    /// Whether the default shell of a Windows host reports every failure as exit status 1.
     loses_statuses: OnceCell<bool>,
     next_command: AtomicU64,
 }
@@ -200,8 +200,8 @@ impl Host {
             .unwrap_or_default()
     }
 
-    /// Removes variables from the environment of all later commands. This is needed because a
-    /// connection keeps its login environment until it is closed.
+    /// Removes variables from the environment of all subsequent commands. An open connection would
+    /// otherwise keep passing on the environment from the time of login.
     pub fn unset(&self, names: impl IntoIterator<Item = String>) {
         self.unset_variables().extend(names);
     }
@@ -211,7 +211,7 @@ impl Host {
         unset.unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Stores a privilege detection result that another script has already produced.
+    /// Caches a privilege detection result obtained by another script.
     pub fn adopt_privilege(&self, found: Result<Privilege, NoPrivilege>) {
         *self.known_privilege() = Some(found);
     }
@@ -221,7 +221,7 @@ impl Host {
         known.unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns the dialect of the host's login shell, regardless of the protocol. It is inferred
+    /// Returns the dialect of the host's login shell, for any protocol. The dialect is inferred
     /// from the server identification or, failing that, from the response to a command.
     pub async fn dialect(&self) -> Result<Dialect, CommandError> {
         if let Some(known) = *self.known_dialect() {
@@ -239,9 +239,9 @@ impl Host {
         known.unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Records the dialect based on the outcome of a command, unless it is already known. Returns
-    /// whether to resend the command, which is the case if no POSIX shell responded but PowerShell
-    /// does.
+    /// Infers the dialect from the outcome of a command, unless the dialect is already known.
+    /// Returns `true` if the command must be resent because the host turned out to run PowerShell
+    /// instead of a POSIX shell.
     async fn record_dialect(&self, dialect: Dialect, response: ShellResponse) -> bool {
         if response == ShellResponse::Understood || self.known_dialect().is_some() {
             self.known_dialect().get_or_insert(dialect);
@@ -259,8 +259,8 @@ impl Host {
         is_windows
     }
 
-    /// Returns whether the default shell of a Windows host turns every failure into status 1. The
-    /// result is cached.
+    /// Returns whether the default shell of a Windows host reports every failure as exit status 1.
+    /// The result is cached.
     fn loses_statuses(&self) -> BoxFuture<'_, Result<bool, CommandError>> {
         let ask = move || async move {
             let command = Command::windows(&windows::REPORT_STATUS, Effect::Read)
@@ -293,7 +293,7 @@ impl Host {
         })
     }
 
-    /// Detects the privilege escalation method by trying each one. The result is cached.
+    /// Detects the privilege escalation method by trying each candidate. The result is cached.
     ///
     /// Fails if no method works or the host is unreachable.
     pub async fn privilege(&self) -> Result<Privilege, CommandError> {
@@ -333,7 +333,7 @@ impl Host {
 
     /// Runs a command to completion without checking its exit status.
     ///
-    /// Fails if the command cannot be sent, times out, or its exit status is not received.
+    /// Fails if the command cannot be sent or times out, or if no exit status is received.
     pub fn run_unchecked(&self, command: Command) -> BoxFuture<'_, Result<Output, CommandError>> {
         Box::pin(async move {
             if command.effect() != Effect::Read {
@@ -342,8 +342,8 @@ impl Host {
             let mut attempt = 1;
             loop {
                 let asked = self.run_once(command.clone()).await;
-                // Read-only commands are safe to retry. Connection errors are excluded, because
-                // connecting has its own retries.
+                // Read-only commands are safe to retry. Failures to connect are not retried here,
+                // because connecting has its own retry loop.
                 let again = attempt < MAX_READ_ATTEMPTS
                 && asked.as_ref().is_err_and(|error| {
                     matches!(error, CommandError::Connection { source, .. } if source.is_lost())
@@ -389,7 +389,7 @@ impl Host {
     /// Runs a command and passes each line of standard output to `sink`, without a size limit.
     /// Lines longer than 1 MiB are split.
     ///
-    /// Fails if the command cannot be sent, times out, or its exit status is not received.
+    /// Fails if the command cannot be sent or times out, or if no exit status is received.
     pub fn stream<'a>(
         &'a self,
         command: Command,

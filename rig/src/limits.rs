@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use tokio::sync::Semaphore;
 
-/// Maximum number of concurrent sessions per host. sshd allows 10 by default; the remainder is
-/// reserved for heartbeats.
+/// Maximum number of concurrent sessions per host. sshd allows 10 by default, which leaves two for
+/// heartbeats.
 pub const SESSIONS: usize = 8;
 /// Maximum number of concurrent uploads. Each may buffer 2 MiB that the peer has not read yet.
 pub const UPLOADS: usize = 32;

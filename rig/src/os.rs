@@ -59,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reads_quoted_and_bare_values() {
+    fn parses_quoted_and_unquoted_values() {
         let release = OsRelease::parse(
             "PRETTY_NAME=\"Oracle Linux Server 9.4\"\nID=\"ol\"\nVERSION_ID='9.4'\n\
              ID_LIKE=\"fedora rhel\"\n# a comment\nBROKEN\n",
@@ -73,7 +73,7 @@ mod tests {
     }
 
     #[test]
-    fn empty_input_gives_empty_values() {
+    fn missing_fields_default_to_empty() {
         assert_eq!(OsRelease::parse(""), OsRelease::default());
     }
 }

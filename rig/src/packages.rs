@@ -1,7 +1,7 @@
 //! Package management scripts for apt, dnf or yum, and zypper.
 //!
-//! All scripts are non-interactive. If another package manager holds a lock, they report that and
-//! wait, with a timeout.
+//! All scripts are non-interactive. If another process holds the package manager's lock, they print
+//! a message and wait for the lock, up to a timeout.
 
 /// A package manager.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -14,8 +14,8 @@ pub enum Manager {
     Zypper,
 }
 
-/// Refreshes the index. `apt-get update` uses a separate lock for its lists, which
-/// `DPkg::Lock::Timeout` does not cover.
+/// Refreshes the package index. `apt-get update` takes a separate lock on the package lists, and
+/// `DPkg::Lock::Timeout` does not apply to that lock.
 const APT_UPDATE: &str = include_str!("scripts/apt_update.sh");
 
 /// Installs packages (`name` or `name=version`). Completes an interrupted dpkg run first.
@@ -28,7 +28,7 @@ const APT_REMOVE: &str = include_str!("scripts/apt_remove.sh");
 const DNF: &str = "tool=$(command -v dnf || command -v yum) || { echo 'neither dnf nor yum is \
                    there' >&2; exit 1; }\n";
 
-/// dnf reports failures of package scriptlets on standard output, so that is redirected.
+/// Redirects standard output, where dnf prints scriptlet failures, to standard error.
 const DNF_INSTALL: &str = "exec \"$tool\" install -y -q \"$@\" >&2\n";
 
 const DNF_REMOVE: &str = include_str!("scripts/dnf_remove.sh");
@@ -42,18 +42,18 @@ ZYPP_LOCK_TIMEOUT=300
 export ZYPP_LOCK_TIMEOUT
 "#;
 
-/// zypper reports errors on standard output, so that is redirected.
+/// Redirects standard output, where zypper prints its errors, to standard error.
 const ZYPPER_INSTALL: &str =
     "exec zypper --non-interactive --quiet install --auto-agree-with-licenses -- \"$@\" >&2\n";
 
-/// Passes an option without which zypper refuses to replace packages from another vendor.
+/// Installs packages and allows a vendor change, which zypper refuses by default.
 const ZYPPER_REPLACE: &str = include_str!("scripts/zypper_replace.sh");
 
 const ZYPPER_REMOVE: &str = include_str!("scripts/zypper_remove.sh");
 
 const ZYPPER_UPDATE: &str = "exec zypper --non-interactive --quiet refresh >&2\n";
 
-/// Returns the script that refreshes the index.
+/// Returns a script that refreshes the package index.
 pub fn refresh_script(manager: Manager) -> String {
     match manager {
         Manager::Apt => APT_UPDATE.to_owned(),
@@ -62,7 +62,7 @@ pub fn refresh_script(manager: Manager) -> String {
     }
 }
 
-/// Returns the script that installs its arguments.
+/// Returns a script that installs the packages passed as arguments.
 pub fn install_script(manager: Manager) -> String {
     match manager {
         Manager::Apt => APT_INSTALL.to_owned(),
@@ -71,7 +71,7 @@ pub fn install_script(manager: Manager) -> String {
     }
 }
 
-/// Returns the script that installs its arguments, and may replace packages from another vendor.
+/// Returns a script that installs the packages passed as arguments, allowing a vendor change.
 pub fn replace_script(manager: Manager) -> String {
     match manager {
         Manager::Apt | Manager::Dnf => install_script(manager),
@@ -79,8 +79,8 @@ pub fn replace_script(manager: Manager) -> String {
     }
 }
 
-/// Returns the script that removes its arguments, if they are installed. For apt, the first
-/// argument is `remove` or `purge`.
+/// Returns a script that removes the packages passed as arguments, if they are installed. For apt,
+/// the first argument must be `remove` or `purge`.
 pub fn remove_script(manager: Manager) -> String {
     match manager {
         Manager::Apt => APT_REMOVE.to_owned(),

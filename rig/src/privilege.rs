@@ -25,7 +25,8 @@ pub struct NoPrivilege {
     pub doas: Option<String>,
 }
 
-/// Tries each method by running a command, because `sudo -l` also succeeds with partial rights.
+/// The detection script. Tests each method with a real command, because `sudo -l` also succeeds if
+/// the user may only run some commands.
 ///
 /// The first output line names the method that works. If none works, the following lines contain
 /// each program's messages, prefixed with its name. The discovery script uses the same format.
@@ -34,12 +35,12 @@ pub const DETECT: &str = concat!(
     include_str!("scripts/print_privilege.sh")
 );
 
-/// [`DETECT`] without the output. Sets `$as` to the working method and `$refused` to the error
-/// messages.
+/// The part of [`DETECT`] that tests the methods. Prints nothing; sets `$as` to the working method
+/// and `$refused` to the error messages.
 pub const TRY: &str = include_str!("privilege.sh");
 
-/// The hint for missing root rights. sudo also prompts for a password if only some commands are
-/// allowed without one.
+/// The hint for missing root privileges. It asks for all commands, because sudo also prompts for a
+/// password if `NOPASSWD` covers only some of them.
 const ALL_AS_ROOT: &str = "root rights for all commands are needed, without a password: add `USER ALL=(ALL) \
                            NOPASSWD: ALL` to a file of /etc/sudoers.d, or log in as root";
 

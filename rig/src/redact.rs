@@ -1,5 +1,5 @@
-//! Removes known secrets from text. This is a second line of defence, after secret types that
-//! cannot be printed.
+//! Removes known secrets from text. This is a second line of defence; the first is storing secrets
+//! in types that cannot be printed.
 
 mod spelling;
 
@@ -13,11 +13,11 @@ use self::spelling::Secret;
 /// The replacement for a secret.
 pub const REDACTED: &str = "[REDACTED]";
 
-/// Shorter secrets are not redacted, because replacing them would garble unrelated text.
+/// Minimum length of a secret to redact. Replacing shorter strings would garble unrelated text.
 const MIN_SECRET_LENGTH: usize = 4;
 
-/// Minimum length at which a line of a multi-line secret is also redacted on its own. Logs are
-/// processed line by line.
+/// Minimum length for a line of a multi-line secret to be redacted on its own. This is needed
+/// because logs are processed line by line.
 const MIN_LINE_LENGTH: usize = 16;
 
 /// The set of secrets in a run. Cheap to clone; all clones share the same set.

@@ -70,8 +70,7 @@ pub(crate) fn without_shell(dialect: Dialect) -> &'static str {
     }
 }
 
-/// Returns a suggested fix for a login shell that did not start the interpreter, based on its
-/// output.
+/// Suggests a fix, based on the login shell's output, for an interpreter that did not start.
 pub(crate) fn of_shell(dialect: Dialect, printed: &str) -> &'static str {
     if dialect == Dialect::PowerShell {
         return "allow `powershell.exe` for this user, in full language mode: `Get-AppLockerPolicy \

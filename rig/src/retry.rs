@@ -38,8 +38,8 @@ impl Backoff {
         self.first.saturating_mul(1 << doublings).min(self.longest)
     }
 
-    /// Calls `attempt` until it succeeds. Returns the last error if it is permanent or the deadline
-    /// is reached.
+    /// Calls `attempt` until it succeeds. Stops and returns the error if the error is permanent or
+    /// the deadline is reached.
     ///
     /// `on_retry` is called before each retry. Half of each delay is random, so that hosts that
     /// failed together do not retry together.

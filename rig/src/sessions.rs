@@ -73,7 +73,7 @@ async fn end(
 ) -> Result<(), ConnectionError> {
     let sent = dialect.write(command, &mark(command), None, false);
     let program = sent.map(|sent| sent.program).unwrap_or_default();
-    // Ignore write errors: the shell may have exited already, which its exit status reports.
+    // Ignore write errors: if the shell has already exited, its exit status shows why.
     let _ = process.stdin.write_all(program.as_bytes()).await;
     let _ = process.stdin.shutdown().await;
     let mut printed = Vec::new();

@@ -5,7 +5,7 @@
 #[error("a NUL byte cannot be part of a shell word")]
 pub struct NulByte;
 
-/// Quotes one word so that any POSIX shell reads it literally. Fails if it contains a NUL byte.
+/// Quotes a word so that any POSIX shell reads it literally. Fails on a NUL byte.
 ///
 /// Quotes are always added, because a bare word could be a keyword inside a script.
 pub fn quote(text: &str) -> Result<String, NulByte> {

@@ -1,4 +1,4 @@
-//! Streams files of any size to and from a host. A file gets its final name only after its checksum
+//! Streams files of any size to and from a host. A file is moved into place only after its checksum
 //! is verified.
 
 mod feed;
@@ -23,28 +23,28 @@ use crate::windows;
 
 /// Chunk size for reading files.
 const CHUNK_SIZE: usize = 1 << 20;
-/// Maximum amount of output to keep, apart from file content.
+/// Maximum amount of script output to keep, excluding file content.
 const MAX_OUTPUT: u64 = 64 << 10;
 /// Exit status of [`UPLOAD`] on a checksum mismatch.
 const CHECKSUM_MISMATCH: u32 = 45;
 
-/// Defines two shell functions: `choose SIZE` selects a hashing program for about that many bytes,
-/// and `sum` uses it to print the SHA-256 of its input.
+/// Defines two shell functions: `choose SIZE` selects the hashing program for an input of about
+/// `SIZE` bytes, and `sum` uses that program to print the SHA-256 of standard input.
 ///
 /// GNU `sha256sum` is usually built without hardware acceleration: it takes 6.4 s for 1 GiB, while
-/// `openssl` takes 1.0 s (coreutils 9.1, OpenSSL 3.0, AMD EPYC). Below 16 MiB, starting `openssl`
-/// is not worth the cost. It is used only if it hashes empty input correctly.
+/// `openssl` takes 1.0 s (coreutils 9.1, OpenSSL 3.0, AMD EPYC). `openssl` is used only for 16 MiB
+/// or more, to offset its startup cost, and only if it hashes empty input correctly.
 const SHA256: &str = include_str!("scripts/sum_file.sh");
 
 /// Receives an upload. Arguments: $1 path, $2 file name if the path is a directory, $3 mode, $4
 /// size.
 ///
 /// The script first prints `there SUM` with the SHA-256 if a file of that size exists, and `new`
-/// otherwise. The sender replies with the line `keep` or `send`. `send` is followed by the content
-/// and a 65-byte line with its SHA-256, which the sender does not know earlier. Finally, the script
-/// prints `same` or `written`, and the path.
+/// otherwise. The sender replies `keep` or `send`. After `send` come the content and a 65-byte line
+/// with its SHA-256, which goes last because it is computed during the transfer. Finally, the
+/// script prints `same` or `written`, and the path.
 ///
-/// The temporary file is removed on every exit path. `cat` reports a full disk.
+/// The temporary file is removed on every exit path. A full disk is reported by `cat`.
 const UPLOAD: &str = include_str!("scripts/receive_file.sh");
 
 /// Prints a line with the SHA-256 and mode of the file at $1, followed by its content.
@@ -144,8 +144,8 @@ pub struct Downloaded {
 impl Files<'_> {
     /// Uploads a file, unless the host already has an identical copy.
     ///
-    /// The host verifies the checksum before it gives the file its final name. If the upload fails,
-    /// no partial file remains on the host.
+    /// The host verifies the checksum before moving the file into place. If the upload fails, no
+    /// partial file remains on the host.
     pub async fn upload(
         &self,
         file: &LocalFile,
@@ -287,7 +287,7 @@ fn elevate(command: Command, elevated: bool) -> Command {
 
 /// Runs the sender's side of the [`UPLOAD`] protocol, and returns the script's final output.
 ///
-/// If the script fails, sending stops, and its exit status reports the error.
+/// If the script fails, sending stops and the script's exit status indicates the error.
 async fn run_upload(
     mut stdin: impl AsyncWrite + Unpin,
     mut stdout: impl AsyncBufRead + Unpin,

@@ -1,19 +1,19 @@
 //! PowerShell scripts and argument quoting for Windows hosts.
 //!
-//! Every script is listed in a table with its origin. `./dev powershell` executes each script, and
-//! simulated hosts recognise scripts by their text.
+//! Every script is listed in a table, along with its provenance. `./dev powershell` executes each
+//! script, and simulated hosts recognise scripts by their text.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
-/// The origin of a script's approach.
+/// The prior art that a script is based on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Basis {
     /// The Go Launchpad has made the same calls on Windows hosts for years.
     Launchpad,
     /// Ansible uses the same approach on Windows hosts.
     Ansible,
-    /// Written for this project from documented calls. Test these scripts first on a real host.
+    /// Written for this project from API documentation. Prioritise testing these on a real host.
     New,
 }
 
@@ -55,7 +55,7 @@ macro_rules! script {
 
 /// `Get-Sum FILE` returns the SHA-256 of a file.
 pub const SUM_FILE: &str = include_str!("scripts/windows/sum_file.ps1");
-/// `Move-IntoPlace FROM TO PRIVATE` moves a finished file to its final name. `Set-Private FILE`
+/// `Move-IntoPlace FROM TO PRIVATE` renames a completed file to its destination. `Set-Private FILE`
 /// restricts access to administrators.
 pub const PLACE_FILE: &str = include_str!("scripts/windows/place_file.ps1");
 
@@ -69,8 +69,8 @@ pub const REPORT_STATUS: Script = script!("report_status", New);
 pub const INSPECT_ACCESS: Script = script!("look_at_access", New);
 /// Prints the file at $1. Exits with status 44 if it does not exist.
 pub const READ_FILE: Script = script!("read_file", Ansible);
-/// Writes a file. Arguments: $1 path, $2 mode, $3 owner, $4 SHA-256. Private modes restrict access
-/// to administrators.
+/// Writes a file. Arguments: $1 path, $2 mode, $3 owner, $4 SHA-256. An owner-only mode restricts
+/// access to administrators.
 pub const WRITE_FILE: Script = script!("write_file", New, SUM_FILE, PLACE_FILE);
 /// Removes the paths given as arguments.
 pub const REMOVE_PATHS: Script = script!("remove_paths", Launchpad);
@@ -87,7 +87,7 @@ pub const RUN_TEXT: Script = script!("run_text", Ansible);
 /// Terminates the process with id $1, and its children.
 pub const END_PROCESS: Script = script!("end_process", Launchpad);
 
-/// The scripts of this crate.
+/// All scripts defined in this crate.
 pub const SCRIPTS: &[&Script] = &[
     &START,
     &DETECT_PRIVILEGE,

@@ -95,7 +95,7 @@ pub struct OpenSshEndpoint {
     pub config_path: Option<PathBuf>,
     /// Options for `ssh -o`, usually with one value each. They override ssh_config.
     pub options: BTreeMap<String, Vec<String>>,
-    /// Whether each command uses a separate connection.
+    /// Whether to use a separate connection for each command.
     pub disable_multiplexing: bool,
 }
 
@@ -129,8 +129,8 @@ pub struct WinRmEndpoint {
 }
 
 impl WinRmEndpoint {
-    /// Returns whether the login uses a client certificate. If so, the password and `use_ntlm` are
-    /// ignored, as in the Go Launchpad.
+    /// Returns whether a client certificate is used to log in. In that case, the password and
+    /// `use_ntlm` are ignored, as in the Go Launchpad.
     pub fn uses_certificate(&self) -> bool {
         self.use_https && self.tls.client_certificate.is_some()
     }

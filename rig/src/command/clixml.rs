@@ -1,6 +1,6 @@
-//! Decodes CLIXML, the XML that PowerShell writes to standard error if that is not a terminal.
+//! Decodes CLIXML, the XML format that PowerShell uses when standard error is not a terminal.
 //!
-//! Output of other programs appears between the XML documents, unchanged.
+//! Output from other programs may appear between the XML documents and is passed through.
 
 use std::borrow::Cow;
 
@@ -18,9 +18,9 @@ const MAX_DOCUMENT: usize = 4 << 20;
 #[derive(Debug, Default)]
 pub(super) struct Decoder {
     buffer: Vec<u8>,
-    /// Whether the marker has been seen, so that documents may follow.
+    /// Whether the marker has been seen. Documents only appear after it.
     is_marked: bool,
-    /// Number of bytes of an incomplete document already searched for the closing tag.
+    /// Number of buffered bytes that have already been searched for the closing tag.
     searched: usize,
 }
 
@@ -40,7 +40,7 @@ impl Decoder {
         if is_mark { Vec::new() } else { rest }
     }
 
-    /// Consumes a marker, a document, or the text before either. Returns whether to continue.
+    /// Consumes the next marker, document or run of plain text. Returns whether to continue.
     fn step(&mut self, text: &mut Vec<u8>) -> bool {
         if self.buffer.starts_with(MARK) {
             return self.pass_mark();

@@ -1,4 +1,4 @@
-//! Encodes commands for the type of shell that a host has.
+//! Encodes commands for a host's shell.
 
 use zeroize::Zeroizing;
 
@@ -45,7 +45,7 @@ impl Dialect {
         }
     }
 
-    /// Encodes a command. If `has_input` is set, the caller sends its input after the program.
+    /// Encodes a command. `has_input` means that the caller will send input after the program.
     pub(crate) fn write(
         self,
         command: &Command,
@@ -91,8 +91,8 @@ impl Dialect {
         }
     }
 
-    /// Returns the command line for an interactive session. Empty `words` select the login shell,
-    /// for which the result may be `None`.
+    /// Returns the command line for an interactive session. If `words` is empty, the session runs
+    /// the login shell and the result may be `None`.
     pub(crate) fn in_terminal(
         self,
         words: &[String],

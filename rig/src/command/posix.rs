@@ -1,9 +1,8 @@
 //! The POSIX shell dialect: quoting, output markers, privilege escalation and termination. All
 //! shell code that wraps a [`Command`] is generated here.
 //!
-//! The login shell, whatever its type, only receives `exec /bin/sh -s`. Everything else, including
-//! secrets, is sent on standard input as one program, which the shell reads completely before
-//! executing it.
+//! The login shell only receives `exec /bin/sh -s`. Everything else, including secrets, is sent on
+//! standard input as a single program, which `/bin/sh` reads in full before executing it.
 
 use base64::Engine as _;
 use secrecy::ExposeSecret;
@@ -13,14 +12,14 @@ use super::{Body, BuildError, Command, Input, Variable};
 use crate::privilege::Privilege;
 use crate::shell;
 
-/// The command line for the login shell. It works in every type of shell.
+/// The command line for the login shell. Valid in any Unix shell.
 pub(crate) const LINE: &str = "exec /bin/sh -s";
 
 impl Command {
     /// Returns the program that is sent to `/bin/sh -s`.
     ///
     /// The program first prints a marker on both output streams, followed by its process id on
-    /// standard output. Earlier output is the login shell's greeting, and is skipped.
+    /// standard output. Anything before the marker comes from the login shell and is skipped.
     pub(crate) fn program(
         &self,
         mark: &str,
@@ -142,8 +141,8 @@ fn announce(mark: &str) -> Result<String, BuildError> {
     ))
 }
 
-/// Returns a command line that reads exactly the program from standard input and runs it. A shell
-/// that reads its own program may read ahead. All login shells parse this line the same way.
+/// Returns a command line that reads the program from standard input by length and runs it. `sh -s`
+/// could read ahead and consume the command's input. The line is valid in any login shell.
 fn read_exactly(program: &str) -> String {
     format!(
         "/bin/sh -c 'eval \"$(dd bs=1 count={} 2>/dev/null)\"'",
@@ -152,8 +151,8 @@ fn read_exactly(program: &str) -> String {
 }
 
 /// Returns the command line for an interactive user command or root shell, or `None` for the plain
-/// login shell. The text is not secret, and is passed as an argument because a terminal would echo
-/// it as input.
+/// login shell. The command contains no secrets, and is passed as an argument because the terminal
+/// would echo it if it were sent as input.
 pub(crate) fn in_terminal(
     command: Option<&String>,
     privilege: Option<Privilege>,
@@ -218,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn scripts_see_arguments_input_and_environment_in_every_shell() {
+    fn scripts_receive_arguments_input_and_environment_in_every_shell() {
         let command = Command::script(
             "printf '%s|' \"$1\" \"$2\" \"$VALUE\"; cat; echo oops >&2; exit 7",
             Effect::Read,

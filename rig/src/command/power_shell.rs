@@ -1,5 +1,5 @@
-//! The Windows PowerShell dialect. The login shell, whatever its type, receives one constant
-//! command line. As with POSIX shells, the script and its secrets are sent on standard input.
+//! The Windows PowerShell dialect. The login shell always receives the same command line. As with
+//! POSIX shells, the script and its secrets are sent on standard input.
 
 use std::fmt::Write as _;
 use std::sync::LazyLock;
@@ -22,7 +22,7 @@ use crate::windows::{self, Script};
 /// bytes.
 pub(crate) const CHUNK_SIZE: usize = 48 << 10;
 
-/// The command line for the login shell, valid in both `cmd.exe` and PowerShell. Version 5.1 writes
+/// The command line for the login shell, valid in `cmd.exe` and PowerShell. PowerShell 5.1 writes
 /// errors as XML despite the format options (PowerShell/PowerShell#5912); [`adapt`] decodes them.
 pub(crate) static LINE: LazyLock<String> = LazyLock::new(|| {
     format!(
@@ -32,8 +32,8 @@ pub(crate) static LINE: LazyLock<String> = LazyLock::new(|| {
     )
 });
 
-/// Appended to a command line if the default shell is PowerShell, which otherwise turns every
-/// failure into status 1. `cmd.exe` would treat the suffix as arguments.
+/// Suffix that preserves the exit status if the default shell is PowerShell, which otherwise
+/// reports every failure as status 1. Not valid for `cmd.exe`, which treats it as arguments.
 pub(crate) const KEEP_STATUS: &str = "; exit $LASTEXITCODE";
 
 impl Command {
@@ -130,7 +130,7 @@ pub(crate) fn plain_errors(
 }
 
 /// Decodes standard error in a separate task, so that acknowledgements are processed even if the
-/// caller only writes.
+/// caller never reads it.
 fn decoded(
     mut stderr: Box<dyn AsyncRead + Send + Unpin>,
     mut acks: Option<AckReader>,
@@ -144,7 +144,7 @@ fn decoded(
                 Some(acks) => decoder.take(&acks.take(&buffer[..length])),
                 None => decoder.take(&buffer[..length]),
             };
-            // The caller may have dropped a stream that it does not need.
+            // Ignore write errors: the caller may have dropped the stream.
             let _ = to.write_all(&piece).await;
         }
         let held = acks.map(|mut acks| acks.finish());
@@ -154,7 +154,7 @@ fn decoded(
     Box::new(text)
 }
 
-/// Appends bytes as a base64 line, which is independent of the code page.
+/// Appends bytes as a base64 line, so that the code page cannot affect them.
 pub(crate) fn push_line(text: &mut String, bytes: &[u8]) {
     // Writing to a string cannot fail.
     let _ = writeln!(text, "{}", Zeroizing::new(STANDARD.encode(bytes)).as_str());
@@ -175,7 +175,7 @@ mod tests {
     use super::*;
     use crate::command::Effect;
 
-    /// Returns the lines that a command sends, decoded.
+    /// Returns the decoded lines that are sent for a command.
     fn lines(command: &Command) -> Vec<String> {
         let program = command.power_shell_program("MARK", false).unwrap();
         let mut lines = program.lines();

@@ -1,5 +1,5 @@
-//! Flow control for the input of PowerShell, which reads lines as fast as they arrive and buffers
-//! them in memory.
+//! Flow control for PowerShell's standard input. PowerShell reads lines as fast as they arrive and
+//! buffers them in memory.
 //!
 //! `start.ps1` writes an acknowledgement to standard error after every [`BATCH`] lines that a
 //! script consumes. The sender stays at most [`WINDOW`] lines ahead.
@@ -40,14 +40,14 @@ struct Limit {
 
 impl Limit {
     fn raise(&self, by: usize) {
-        // A separate load and store are safe, because there is only one writer.
+        // The update need not be atomic, because there is only one writer.
         let lines = self.lines.load(Ordering::Acquire).saturating_add(by);
         self.lines.store(lines, Ordering::Release);
         self.sender.wake();
     }
 }
 
-/// Standard input that blocks while the window is full.
+/// A writer for standard input that blocks while the window is full.
 pub(super) struct Sender<W> {
     to: W,
     sent: usize,
@@ -81,13 +81,13 @@ impl<W: AsyncWrite + Unpin> AsyncWrite for Sender<W> {
     }
 }
 
-/// Extracts acknowledgements from standard error. Dropping it lifts the limit.
+/// Extracts acknowledgements from standard error. Dropping the reader disables flow control.
 ///
 /// An acknowledgement consists of the ACK character, the marker and `+`. A `.` instead of the `+`
 /// means that the script has exited.
 pub(super) struct AckReader {
     prefix: Vec<u8>,
-    /// The end of the previous chunk, if it could be the start of an acknowledgement.
+    /// Trailing bytes of the previous chunk that may be a partial acknowledgement.
     held: Vec<u8>,
     limit: Arc<Limit>,
 }
@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn the_sender_stays_one_window_ahead() {
+    fn sender_stays_at_most_one_window_ahead() {
         let (mut sender, mut acks) = open(Vec::new(), "M");
         assert_eq!(offer(&mut sender), WINDOW);
         assert_eq!(offer(&mut sender), WINDOW);
@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn script_exit_or_stderr_eof_lifts_the_limit() {
+    fn script_exit_or_stderr_eof_disables_flow_control() {
         let (mut sender, mut acks) = open(Vec::new(), "M");
         acks.take(b"\x06M.");
         assert_eq!(offer(&mut sender), 1000);

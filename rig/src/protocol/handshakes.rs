@@ -27,7 +27,7 @@ impl Handshakes {
         }
     }
 
-    /// Waits for a permit under both the total limit and the limit for `server`.
+    /// Acquires a permit that counts against both the total limit and the limit for `server`.
     pub(super) async fn with(&self, server: &str) -> HandshakePermit {
         let of_server = {
             let mut servers = self.servers.lock().unwrap_or_else(PoisonError::into_inner);
@@ -43,7 +43,7 @@ impl Handshakes {
         }
     }
 
-    /// Waits for a permit under the total limit only.
+    /// Acquires a permit that counts against the total limit only.
     pub(super) async fn anywhere(&self) -> HandshakePermit {
         HandshakePermit {
             _on_server: None,

@@ -6,7 +6,7 @@ use std::task::{Context, Poll};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// A stream that owns a resource until it is dropped.
+/// A stream that keeps a resource alive for its own lifetime.
 pub(super) struct Held<S, H> {
     stream: S,
     _held: H,

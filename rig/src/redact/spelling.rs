@@ -18,8 +18,8 @@ const QUOTES: [char; 3] = ['\'', '"', '\\'];
 /// Minimum length of a base64 fragment that counts as a match.
 const MIN_FRAGMENT_LENGTH: usize = 6;
 
-/// Returns the offsets of `part` in `text`. Most texts are short, and the searcher setup in
-/// `str::find` took a third of the time of a run on 1000 hosts.
+/// Returns the offsets of `part` in `text`. Avoids `str::find`: most texts are short, and its
+/// searcher setup accounted for a third of the run time with 1000 hosts.
 fn offsets<'a>(text: &'a str, part: &'a str) -> impl Iterator<Item = usize> + 'a {
     let first = part.chars().next();
     let starts = first
@@ -124,7 +124,7 @@ impl Secret {
     }
 }
 
-/// Calls `take` with the length of each encoding of `c` that `text` starts with.
+/// For each encoding of `c` at the start of `text`, calls `take` with its length.
 fn forms(text: &str, c: char, mut take: impl FnMut(usize)) {
     if text.starts_with(c) {
         take(c.len_utf8());

@@ -25,8 +25,8 @@ pub struct Part {
 impl Host {
     /// Runs a command with part of a file as its input, and returns the command's output.
     ///
-    /// `sent` is called with the number of bytes sent so far. `title` names the command in
-    /// messages. Waits for a slot under the upload limit that all hosts share.
+    /// `sent` is called with the number of bytes sent so far. `title` identifies the command in
+    /// messages. The transfer counts against the upload limit shared by all hosts.
     pub async fn feed(
         &self,
         command: Command,

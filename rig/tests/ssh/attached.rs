@@ -131,7 +131,7 @@ async fn ending_or_dropping_the_handle_kills_the_command() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_dry_run_starts_nothing() {
+async fn dry_run_does_not_start_the_command() {
     let server = Server::start();
 
     let refused = server.host_in(DryRun::Yes).attach(raw("true"), false).await;
@@ -150,7 +150,7 @@ fn in_shell(text: &str) -> [String; 3] {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn remote_terminal_follows_the_local_size() {
+async fn remote_terminal_tracks_the_local_window_size() {
     let server = Server::start();
     expect_terminal_resize(&server.host()).await;
 }

@@ -290,7 +290,7 @@ async fn logs_in_with_an_encrypted_legacy_key() {
     assert!(connected.is_ok(), "{:?}", connected.err());
 }
 
-/// A server that requires the methods a test chooses. The real sshd would use the system's PAM.
+/// A server with configurable authentication methods. A real sshd would use the system's PAM.
 #[derive(Clone)]
 struct AuthServer {
     /// The remaining required methods, in order.
@@ -357,7 +357,7 @@ fn bytes_of(text: &'static str) -> bytes::Bytes {
     bytes::Bytes::from_static(text.as_bytes())
 }
 
-/// Starts a server that requires these methods. Returns its port and a count of password attempts.
+/// Starts a server that requires the given methods. Returns its port and a password attempt count.
 async fn auth_server(wants: &[MethodKind]) -> (u16, Arc<AtomicUsize>) {
     let listener = TcpListener::bind(("127.0.0.1", 0)).await.unwrap();
     let port = listener.local_addr().unwrap().port();
@@ -461,7 +461,7 @@ async fn uses_a_password_only_if_enabled() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_wrong_password_is_not_sent_again_and_never_shown() {
+async fn wrong_password_is_neither_retried_nor_displayed() {
     let (port, seen) = auth_server(&[MethodKind::Password]).await;
     let (_home, mut options, endpoint) = keyless_client(port);
     options.passwords = Some(Arc::new(FixedPassword(SecretString::from("wrong-one"))));

@@ -14,7 +14,7 @@ use tokio::net::{TcpListener, TcpStream};
 use crate::port::ReservedPort;
 use crate::server::{Server, failed, user};
 
-/// More streams than fit on one connection to a bastion.
+/// A stream count that exceeds the capacity of one bastion connection.
 const MANY: usize = 70;
 
 /// A host and its bastion. The client uses the home directory of the bastion.
@@ -140,7 +140,7 @@ async fn detects_a_changed_host_key_behind_a_bastion() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn hosts_share_the_connections_to_their_bastion() {
+async fn hosts_share_bastion_connections() {
     let pair = Pair::start();
     let (port, count, _) = count_connections(pair.bastion.port).await;
     let bastion = SshEndpoint {
@@ -156,7 +156,7 @@ async fn hosts_share_the_connections_to_their_bastion() {
     let connected = futures_util::future::join_all(connecting).await;
 
     for connection in &connected {
-        // Both servers use the stock sshd limits, and neither may have refused a connection.
+        // No connection may be refused, even though both servers use the stock sshd limits.
         let connection = connection.as_ref().unwrap().as_ref().unwrap();
         assert!(connection.is_open());
     }

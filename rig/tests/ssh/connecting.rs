@@ -173,7 +173,7 @@ impl SshAgent {
         Self::add_with(socket, key, &[]);
     }
 
-    /// Adds a key that requires confirmation, which always fails in these tests.
+    /// Adds a key that requires confirmation. Confirmation always fails in these tests.
     pub(crate) fn confirm(socket: &Path, key: &Path) {
         Self::add_with(socket, key, &["-c"]);
     }
@@ -263,7 +263,7 @@ async fn uses_host_port_user_and_key_from_ssh_config() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn records_a_new_host_once_under_its_lookup_name() {
+async fn records_a_new_host_key_once_with_host_and_port() {
     let server = Server::start();
 
     for _ in 0..2 {
@@ -449,7 +449,7 @@ async fn disconnect_before_login_is_transient() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_closed_port_is_refused() {
+async fn connecting_to_a_closed_port_is_a_transient_error() {
     let server = Server::start();
     let closed = ReservedPort::new();
     let endpoint = SshEndpoint {

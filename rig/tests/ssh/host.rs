@@ -131,7 +131,7 @@ async fn a_gigabyte_of_output_does_not_grow_memory() {
 
     assert!(ended.status.success());
     assert_eq!(seen, 1 << 30);
-    // Windows and buffers take a few MiB. The rest allows for pages that the allocator retains.
+    // SSH windows and buffers take a few MiB. The rest is headroom for allocator overhead.
     let grown = peak.saturating_sub(before);
     assert!(grown < 48 << 20, "{} MiB", grown >> 20);
 }
@@ -199,8 +199,8 @@ pub(crate) enum Stop {
     CancelAttach,
 }
 
-/// Stops a running command, opens the gate, and asserts that the process is killed. `id` makes the
-/// command line unique. Requires a single-threaded runtime so that the clock can be advanced.
+/// Stops a running command, removes the `gate` file, and asserts that the process is killed. `id`
+/// makes the command line unique. Requires a single-threaded runtime to advance the clock.
 pub(crate) async fn expect_kill(host: Host, id: u16, stop: Stop, gate: Option<NamedTempFile>) {
     let line = format!("sleep 98{id}");
     // With a gate, the shell is not the process group leader, so only the shell receives the
@@ -242,7 +242,7 @@ pub(crate) fn runs(line: &str) -> bool {
     !found.unwrap().stdout.is_empty()
 }
 
-/// Kills the processes with this command line. They keep running after a connection is lost.
+/// Kills the processes with this command line, which would otherwise outlive a lost connection.
 pub(crate) fn end(line: &str) {
     std::process::Command::new("pkill")
         .args(["-f", "-x", line])
@@ -272,7 +272,7 @@ async fn gone(line: &str) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn lost_connection_fails_the_command_and_the_next_reconnects() {
+async fn lost_connection_fails_the_command_and_the_next_command_reconnects() {
     let server = Server::start();
     let host = server.host();
     let mark = format!("sleep 96{}", server.port);
@@ -404,8 +404,8 @@ async fn uploads_round_trip_and_are_idempotent() {
     assert_eq!((downloaded.fingerprint, downloaded.mode), (expected, 0o640));
 }
 
-/// Starts a server on which a script replaces the program `name`. `$beside` is the script's
-/// directory, which holds the `used` file.
+/// Starts a server on which the program `name` is replaced by a script. In the script, `$beside` is
+/// its own directory, which contains the `used` file.
 fn with_program(name: &str, text: &str) -> (Server, tempfile::TempDir) {
     let programs = tempfile::tempdir().unwrap();
     let path = programs.path().join(name);
@@ -578,7 +578,7 @@ async fn upload_of_a_shrinking_file_is_cleaned_up() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn dry_run_never_sends_a_change() {
+async fn dry_run_never_sends_modifying_commands() {
     let server = Server::start();
     let host = server.host_in(DryRun::Yes);
     let file = server.path("made");

@@ -29,11 +29,11 @@ impl ReservedPort {
     }
 }
 
-/// Waits until sshd is listening, which it signals by writing its `PidFile`. Removes the file for
-/// the next start.
+/// Waits for sshd to write its `PidFile`, which indicates that it is listening. Then removes the
+/// file so that a restart can be detected too.
 ///
-/// A test connection would make sshd fork, and the child can keep the listener open after sshd is
-/// killed.
+/// Probing the port instead would make sshd fork, and the child could keep the listener open after
+/// sshd is killed.
 pub(crate) fn wait_for_sshd(sshd: &mut Child, pid_file: &Path) {
     let deadline = Instant::now() + Duration::from_secs(60);
     while std::fs::remove_file(pid_file).is_err() {

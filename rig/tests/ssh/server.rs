@@ -18,8 +18,8 @@ use crate::port::{ReservedPort, wait_for_sshd};
 
 /// sshd must be started by its absolute path.
 const SSHD: &str = "/usr/sbin/sshd";
-/// Stops bash from reading `~/.bashrc` for each command, as it does under sshd. The user's file may
-/// take a second to run.
+/// Stops bash from sourcing `~/.bashrc`, which it does for every command under sshd and which can
+/// take a second.
 const NO_RC: &str = "SetEnv SHLVL=2";
 
 /// The RSA host key shared by all servers, because generating one takes a second.
@@ -107,7 +107,7 @@ impl Server {
         let _ = self.process.wait();
     }
 
-    /// Returns a path below the home directory of the client.
+    /// Returns a path inside the client's home directory.
     pub(crate) fn path(&self, name: &str) -> PathBuf {
         self.dir.path().join(name)
     }
@@ -227,7 +227,7 @@ pub(crate) fn host_options(dry_run: DryRun) -> HostOptions {
     }
 }
 
-/// Returns the user running the tests, the only account that a private sshd can always log in to.
+/// Returns the current user, the only account that an unprivileged sshd can authenticate.
 pub(crate) fn user() -> String {
     let output = Command::new("id").arg("-un").output().unwrap();
     String::from_utf8(output.stdout).unwrap().trim().to_owned()

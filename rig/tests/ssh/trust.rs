@@ -228,7 +228,7 @@ async fn unreadable_revocation_list_rejects_all_hosts() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_revoked_host_key_is_refused() {
+async fn rejects_a_revoked_host_key() {
     let server = Server::start();
     let public = fs::read_to_string(server.path("host_ed25519.pub")).unwrap();
     write_known_hosts(&server, &format!("* {public}@revoked * {public}"));

@@ -36,7 +36,7 @@ impl Certificate {
         }
     }
 
-    /// Creates a self-signed certificate with the CA flag, as `New-SelfSignedCertificate` can.
+    /// Creates a self-signed certificate with the CA flag, as `New-SelfSignedCertificate` may do.
     pub(crate) fn self_signed(names: &[&str]) -> Self {
         let key = KeyPair::generate().unwrap();
         let mut params = Self::params(names);

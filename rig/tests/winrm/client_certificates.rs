@@ -123,14 +123,14 @@ fn client() -> Certificate {
 }
 
 #[tokio::test]
-async fn logs_in_on_every_connection_if_the_handshake_requests_the_certificate() {
+async fn authenticates_every_connection_with_the_client_certificate() {
     for version in [&TLS12, &TLS13] {
         let client = client();
         let listener = Listener::start(version, client.verifier(), PASSWORD).await;
         let endpoint = Endpoint::WinRm(listener.endpoint(client.pem()));
         let connector = connector();
 
-        // The second connection could resume the TLS session of the first.
+        // Connect twice, because the second connection might resume the first TLS session.
         for _ in 0..2 {
             let connection = connector.connect(&endpoint).await.unwrap();
             let mut process = connection.exec("say hello").await.unwrap();

@@ -107,8 +107,8 @@ async fn a_silent_command_can_run_longer_than_the_operation_timeout() {
 async fn a_dropped_command_is_interrupted_and_then_terminated() {
     let peer = Peer::start().await;
 
-    // `wait` exits when interrupted, so its grace period must never expire. `stubborn` ignores the
-    // interrupt, so its grace period always expires.
+    // `wait` exits when interrupted, so it gets a grace period that never expires. `stubborn`
+    // ignores the interrupt, so it gets a short one.
     for (line, seconds, outcome) in [("wait", 600, "freed"), ("stubborn", 1, "terminated")] {
         let timeouts = WinRmTimeouts {
             interrupt_grace: Duration::from_secs(seconds),

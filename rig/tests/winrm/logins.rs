@@ -51,7 +51,7 @@ async fn basic_authentication_fails_unless_the_host_allows_it() {
 }
 
 #[tokio::test]
-async fn a_wrong_password_is_sent_once_for_all_hosts() {
+async fn wrong_password_is_sent_to_only_one_host() {
     let peers = [
         Peer::start().await,
         Peer::start().await,

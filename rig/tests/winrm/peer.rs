@@ -92,7 +92,7 @@ impl Peer {
         format!("{scheme}://127.0.0.1:{}", self.port)
     }
 
-    /// Returns how often an event occurred.
+    /// Returns the number of times an event occurred.
     pub(crate) fn count(&self, what: &str) -> usize {
         let events = self.events.lock().unwrap();
         events.iter().filter(|line| *line == what).count()

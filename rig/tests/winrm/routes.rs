@@ -14,7 +14,7 @@ use crate::peer::{Peer, connector, connector_over, failure};
 use crate::server::Server;
 
 #[tokio::test]
-async fn hosts_are_reached_through_a_bastion_host() {
+async fn connects_through_a_bastion_host() {
     let bastion = Server::start();
     let peer = Peer::start().await;
     let ssh = SshConnector::new(bastion.options());
@@ -124,7 +124,7 @@ async fn a_host_restart_marks_the_connection_as_closed() {
     }
     let started = connection.exec("hostname").await;
 
-    // Otherwise the next command would reuse the connection, and fail without any retries.
+    // The connection must be marked as closed, or the next command would reuse it and fail.
     assert!(started.is_err());
     assert!(!connection.is_open());
 }

@@ -116,7 +116,7 @@ impl Settings {
         }
     }
 
-    /// Returns the total connect timeout for all attempts. `ssh` enforces it.
+    /// Returns the total connect timeout across all attempts, as enforced by `ssh`.
     pub(super) fn connect_limit(&self) -> Duration {
         let once = self
             .connect_timeout
@@ -142,7 +142,7 @@ pub(super) fn query(endpoint: &OpenSshEndpoint) -> Vec<OsString> {
     arguments
 }
 
-/// Returns the `ssh -G` arguments with a different ssh_config file.
+/// Returns the arguments for `ssh -G`, using `config` as the ssh_config file.
 pub(super) fn query_with_config(endpoint: &OpenSshEndpoint, config: &Path) -> Vec<OsString> {
     let config_path = Some(config.to_owned());
     query(&OpenSshEndpoint {
@@ -337,7 +337,7 @@ mod tests {
     }
 
     #[test]
-    fn master_adds_defaults_for_unset_options() {
+    fn master_arguments_include_defaults_for_unset_options() {
         assert_eq!(
             master_line(&endpoint(), BARE),
             "-M -N -T -S /run/l%%d/1 -E /run/l%d/1.log -o BatchMode=yes -o LogLevel=DEBUG1 \
@@ -348,7 +348,7 @@ mod tests {
     }
 
     #[test]
-    fn master_keeps_user_options() {
+    fn master_arguments_preserve_user_options() {
         let cases = [
             ("stricthostkeychecking true", "StrictHostKeyChecking"),
             ("stricthostkeychecking false", "StrictHostKeyChecking"),
@@ -364,7 +364,7 @@ mod tests {
     }
 
     #[test]
-    fn host_key_query_includes_the_same_config_files() {
+    fn host_key_policy_query_includes_the_usual_config_files() {
         let path = Path::new("/run/l/1.log");
 
         assert_eq!(
@@ -383,7 +383,7 @@ mod tests {
     }
 
     #[test]
-    fn master_overrides_incompatible_options() {
+    fn master_arguments_override_incompatible_options() {
         let said = "remotecommand tmux attach\nforkafterauthentication yes\ncontrolpersist yes\n";
 
         let text = master_line(&endpoint(), &format!("{BARE}{said}"));

@@ -1,8 +1,8 @@
 //! Converts `ssh` diagnostics to typed errors. Performs no I/O.
 //!
-//! `ssh` writes its diagnostics to a log file, in which only one of many lines is relevant. The
-//! `ssh` for a jump host writes to stderr, which may also contain a server banner. Jump host errors
-//! are therefore only read from stderr if the log shows that the transport failed.
+//! `ssh` writes its diagnostics to a log file, where only one of many lines explains the failure.
+//! The `ssh` process for a jump host writes to stderr, which may also contain a server banner. Jump
+//! host errors are therefore only read from stderr if the log shows that the transport failed.
 
 use std::io;
 use std::path::PathBuf;
@@ -35,7 +35,7 @@ fn after<'a>(text: &'a str, mark: &str) -> Option<&'a str> {
     found.map(|(_, rest)| rest.trim())
 }
 
-/// Substrings of the log lines that describe a master's login.
+/// Substrings that identify the login-related lines in a master's log.
 const LOGIN_LINES: [&str; 5] = [
     "Authenticated to ",
     "Server accepts key: ",
@@ -44,7 +44,7 @@ const LOGIN_LINES: [&str; 5] = [
     "remote software version ",
 ];
 
-/// Returns the log lines that describe a master's login.
+/// Returns the login-related lines of a master's log.
 pub(super) fn login_lines(log: &str) -> String {
     let lines = log
         .lines()
@@ -439,7 +439,7 @@ pub(super) fn dial_reason(log: &str) -> Option<String> {
         .map(|(_, reason)| reason.trim())
         .collect();
     match reasons.as_slice() {
-        // If the reasons differ, it is unknown which one belongs to this request.
+        // With several different reasons, there is no way to tell which belongs to this request.
         [first, rest @ ..] if rest.iter().all(|reason| reason == first) => {
             Some((*first).to_owned())
         }

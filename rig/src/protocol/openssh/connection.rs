@@ -1,4 +1,4 @@
-//! An open connection. Processes and streams share one master, or each use a dedicated master.
+//! An open connection. Processes and streams either share one master or get a master each.
 
 use std::io;
 use std::pin::Pin;
@@ -240,7 +240,7 @@ async fn forward_resizes(
         let size = *sizes.borrow_and_update();
         let is_resized = resize.to(size).is_ok();
         if let Some(process) = process.filter(|_| is_resized) {
-            // The master reads the new size itself. Ignore errors: it may have exited.
+            // The master queries the new size on SIGWINCH. Ignore errors: it may have exited.
             let _ = kill_process(process, Signal::WINCH);
         }
     }
@@ -258,8 +258,8 @@ fn stream(forward: Forward, master: MasterGuard) -> Box<dyn ByteStream> {
     Box::new(Held::new(both, forward.control_connection))
 }
 
-/// Waits for a process to exit. `ssh` forwards exit codes but not signals. A missing exit code
-/// means a signal if the log reports one, and a lost connection if the master has exited.
+/// Waits for a process to exit. `ssh` forwards exit codes but not signals, so if there is no exit
+/// code, the master's state and log are used to tell a signal from a lost connection.
 async fn ended(
     mut control_connection: ControlConnection,
     master: MasterGuard,
@@ -285,7 +285,7 @@ async fn ended(
 struct Output {
     output: pipe::Receiver,
     master: Arc<MasterGuard>,
-    /// The liveness check of the master, started at EOF.
+    /// A check that the master is still alive, started on EOF.
     at_end: Option<BoxFuture<'static, Result<(), String>>>,
 }
 

@@ -16,7 +16,7 @@ use std::sync::{Mutex, PoisonError};
 /// restrictive platforms, and `ssh` temporarily appends 17 bytes.
 const MAX_PATH_LEN: usize = 104 - 17 - 12;
 
-/// The watchdog script. Reads `+ PID` and `- PID` lines, and kills the remaining processes at EOF.
+/// The watchdog script. Tracks processes via `+ PID` and `- PID` lines, and kills them at EOF.
 const WATCHDOG_SCRIPT: &str = r#"trap '' HUP INT TERM
 while read -r word id; do
     case $word in
@@ -54,8 +54,8 @@ impl Directory {
             match DirBuilder::new().mode(0o700).create(&path) {
                 Ok(()) => {
                     let watchdog = start_watchdog(&path).inspect_err(|_| {
-                        // Best effort: the directory is empty, and the spawn error is the one to
-                        // report.
+                        // Best effort: the directory is empty, and the spawn error is more
+                        // important.
                         let _ = std::fs::remove_dir(&path);
                     })?;
                     return Ok(Self {
@@ -93,14 +93,14 @@ impl Directory {
 
     fn tell(&self, word: char, process: u32) {
         let mut watchdog = self.watchdog.lock().unwrap_or_else(PoisonError::into_inner);
-        // If the watchdog has exited, there is no fallback.
+        // Ignore errors: nothing can be done if the watchdog has exited.
         let _ = watchdog.write_all(format!("{word} {process}\n").as_bytes());
     }
 }
 
 impl Drop for Directory {
     fn drop(&mut self) {
-        // The watchdog removes any leftovers.
+        // Ignore errors: the watchdog removes any leftovers.
         let _ = std::fs::remove_dir_all(&self.path);
     }
 }

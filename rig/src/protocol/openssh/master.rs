@@ -23,7 +23,7 @@ use crate::retry::Backoff;
 const MAX_LOG_READ: u64 = 256 << 10;
 /// Log size above which the log is truncated.
 const MAX_LOG_SIZE: u64 = 1 << 20;
-/// Timeout for each stage of a master's shutdown before escalating.
+/// Time to wait at each stage of a master's shutdown before escalating.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 /// Initial polling interval while waiting for the control socket.
 const FIRST_POLL_INTERVAL: Duration = Duration::from_millis(4);
@@ -120,7 +120,7 @@ impl Master {
         }))
     }
 
-    /// Attaches to a master that the user started, if it responds. That master is never terminated.
+    /// Attaches to a user-started master, if it responds. Launchpad never terminates such a master.
     pub(super) async fn attach_existing(socket: &Path) -> Option<Arc<Self>> {
         let responds = socket.exists() && mux::process_of(socket).await.is_some();
         responds.then(|| {
@@ -187,7 +187,7 @@ impl Master {
         length.map_or(0, |metadata| metadata.len())
     }
 
-    /// Returns the log from the given byte offset.
+    /// Returns the contents of the log, starting at the given byte offset.
     pub(super) fn log_from(&self, offset: u64) -> String {
         self.log
             .as_deref()
@@ -301,7 +301,7 @@ impl Running {
         }
         let process = self.child.id().and_then(|id| i32::try_from(id).ok());
         if let Some(process) = process.and_then(Pid::from_raw) {
-            // On SIGTERM, unlike SIGKILL, `ssh` also terminates its child processes.
+            // SIGTERM lets `ssh` terminate its child processes; SIGKILL does not.
             let _ = kill_process(process, Signal::TERM);
         }
         if tokio::time::timeout(SHUTDOWN_TIMEOUT, self.child.wait())
@@ -363,7 +363,7 @@ fn read(path: &Path, offset: u64) -> String {
     String::from_utf8_lossy(&open().unwrap_or_default()).into_owned()
 }
 
-/// Truncates a log that exceeds `longest` bytes. This is safe because `ssh` appends to it.
+/// Truncates a log that exceeds `longest` bytes. Safe because `ssh` opens the log in append mode.
 fn empty(path: &Path, longest: u64) {
     if path
         .metadata()

@@ -1,9 +1,9 @@
 //! SSH transport that uses the system's `ssh` client.
 //!
-//! The user's whole setup applies: all of ssh_config, smart cards, hardware keys and proxies. Each
-//! host has one `ssh` control master with a socket in a private directory. Commands and streams are
-//! requested over that socket, without spawning a process for each. The user is never prompted
-//! during a run; [`OpenSshConnector::prepare`] prompts beforehand.
+//! The user's entire SSH setup is honoured: ssh_config, smart cards, hardware keys and proxies.
+//! Each host has one `ssh` control master with a socket in a private directory. Commands and
+//! streams are opened over that socket, without spawning further processes. The user is never
+//! prompted during a run; [`OpenSshConnector::prepare`] prompts beforehand.
 //!
 //! | module | contents |
 //! |---|---|
@@ -52,7 +52,7 @@ use crate::connection::{
 
 /// Timeout for `ssh -G`, which may run user commands through `Match exec`.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(30);
-/// Default timeout for the handshake and login, once the host is reached.
+/// Default timeout for the handshake and login, excluding the TCP connection.
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(60);
 /// Timeout for a login that prompts the user.
 const PROMPT_TIMEOUT: Duration = Duration::from_secs(600);
@@ -66,13 +66,13 @@ pub struct OpenSshOptions {
     pub search_path: OsString,
     /// The environment for `ssh`, including the agent socket, home directory and display.
     pub environment: Vec<(OsString, OsString)>,
-    /// Candidate parents for the socket directory, in order of preference.
+    /// Candidate parent directories for the socket directory, in order of preference.
     pub places: Vec<PathBuf>,
     /// Maximum number of concurrent handshakes.
     pub handshakes: usize,
     /// Maximum number of concurrent unauthenticated connections to one server.
     pub handshakes_per_server: usize,
-    /// Timeout for the handshake and login, once the host is reached.
+    /// Timeout for the handshake and login, excluding the TCP connection.
     pub login: Duration,
     /// The prompt handler, or `None` to disable prompts.
     pub asking: Option<PromptHandler>,
@@ -290,7 +290,7 @@ impl Inner {
         })
     }
 
-    /// Returns the environment for `ssh`, with `changed` applied.
+    /// Returns the environment for `ssh`, with the overrides in `changed`.
     fn environment(&self, changed: &[(OsString, OsString)]) -> Vec<(OsString, OsString)> {
         let own = self.options.environment.iter();
         own.filter(|(name, _)| changed.iter().all(|(other, _)| other != name))
@@ -334,7 +334,7 @@ impl Inner {
         std::fs::write(&path, text).map_err(no_directory)?;
         let query = arguments::query_with_config(endpoint, &path);
         let settings = self.ask(program, endpoint, &query).await;
-        // If this fails, the file is removed with the directory.
+        // Ignore errors: the file is removed later along with the directory.
         let _ = std::fs::remove_file(&path);
         Ok(!settings?.asks_about_keys)
     }

@@ -29,7 +29,7 @@ const MAX_PACKET_LEN: u32 = 256 << 10;
 const ACCEPT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Timeout for requests that the master answers without contacting the host.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(10);
-/// Timeout for the host to open a session. `ssh` keep-alives usually detect a dead host sooner.
+/// Timeout for opening a session on the host. `ssh` keep-alives usually detect a dead host sooner.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(90);
 
 const HELLO: u32 = 0x0000_0001;
@@ -345,7 +345,7 @@ pub(super) async fn process_of(socket: &Path) -> Option<u32> {
     }
 }
 
-/// Requests that a master exit.
+/// Sends a terminate request to a master.
 pub(super) async fn terminate(socket: &Path) -> Result<(), MuxError> {
     let request = Packet::new(TERMINATE).number(1).finish();
     let ask = async {

@@ -1,4 +1,4 @@
-//! A pseudo-terminal that is passed to a master, which forwards its input and size to the host.
+//! A pseudo-terminal for a control master, which forwards its input and window size to the host.
 //!
 //! The user's terminal cannot be passed directly: the master runs in the background, so the kernel
 //! would stop it when it reads from that terminal.
@@ -40,8 +40,8 @@ impl Pty {
         &self.theirs
     }
 
-    /// Returns the local end. Call this after the control master has received its end. Switches to
-    /// raw mode, because the remote terminal handles echo and line editing.
+    /// Switches to raw mode, since the remote terminal handles echo and line editing, and returns
+    /// the local end. Call this after the control master has received the other end.
     pub(super) fn into_streams(self) -> io::Result<(pipe::Sender, Output, Resize)> {
         let mut modes = rustix::termios::tcgetattr(&self.theirs)?;
         modes.make_raw();

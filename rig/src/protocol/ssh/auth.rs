@@ -26,7 +26,7 @@ const KNOWN: [MethodKind; 3] = [
     MethodKind::KeyboardInteractive,
     MethodKind::Password,
 ];
-/// Maximum number of rounds, so that a server cannot prompt indefinitely.
+/// Maximum number of authentication rounds, so that a server cannot prompt indefinitely.
 const MAX_ROUNDS: usize = 16;
 /// The message that sshd sends when MaxAuthTries is reached.
 const TOO_MANY: &str = "Too many authentication failures";
@@ -154,14 +154,14 @@ struct Attempt<'a> {
     /// Number of passwords sent so far.
     given: u32,
     tried: Vec<String>,
-    /// The credential that the server accepted last.
+    /// The most recently accepted credential.
     accepted: Option<String>,
-    /// The methods that can continue, or `None` until the server reports them.
+    /// The methods that the server still allows, or `None` until it reports them.
     remaining: Option<MethodSet>,
     rsa: Option<Option<HashAlg>>,
 }
 
-/// Logs in and returns a description of the accepted credential. The error lists all attempts.
+/// Logs in and describes the accepted credential. On failure, the error lists all attempts.
 pub(super) async fn log_in(
     login: &Login<'_>,
     handle: &mut Handle<Client>,
@@ -232,7 +232,7 @@ impl Attempt<'_> {
                 self.remaining = Some(remaining_methods).filter(|methods| !methods.is_empty());
                 Next::Continue
             }
-            // The next attempt fails in the same way and reports the cause.
+            // Ignore the error: the next attempt will fail in the same way and report it.
             Err(_error) => Next::Continue,
         }
     }
@@ -302,8 +302,8 @@ impl Attempt<'_> {
         };
         let user = self.login.user;
         let result = match (&credential.certificate, &credential.signer) {
-            // A local key signs immediately, which saves a round trip. An agent or smart card may
-            // prompt the user, so its key is offered to the server before signing.
+            // Sign with a local key right away to save a round trip. An agent or smart card may
+            // prompt the user, so for those, first check that the server accepts the key.
             (None, Signer::Key(key)) => {
                 let key = PrivateKeyWithHashAlg::new(Arc::clone(key), hash);
                 let answer = self.handle.authenticate_publickey(user, key).await;
@@ -416,8 +416,8 @@ impl Attempt<'_> {
                     }
                 }
             }
-            // Respond even with empty answers: the server requires a response before another method
-            // can be tried.
+            // Respond even if the answers are empty: the server requires a response before another
+            // method can be tried.
             let respond = self
                 .handle
                 .authenticate_keyboard_interactive_respond(answers);

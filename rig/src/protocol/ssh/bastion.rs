@@ -1,9 +1,9 @@
 //! Connection pools for bastions (jump hosts).
 //!
-//! All targets with the same route share the connections to the last bastion on that route. Each
-//! connection carries many streams. When all are full, new connections are opened one at a time; if
-//! that fails, the existing ones take the extra streams. Concurrent callers share a single attempt
-//! to reach a bastion.
+//! All targets with the same route share a pool of connections to the last bastion on that route.
+//! Each connection carries many streams. When all connections are full, new ones are opened one at
+//! a time; if that fails, the existing connections are oversubscribed. Concurrent callers share a
+//! single connection attempt.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -17,8 +17,8 @@ use super::hop::Hop;
 use crate::connection::{ByteStream, ConnectError};
 use crate::protocol::held::Held;
 
-/// Number of streams per connection before another connection is opened. With a stock sshd, a
-/// single process encrypts all streams of a connection.
+/// Maximum number of streams on a connection before another is opened. A stock sshd encrypts all
+/// streams of a connection in a single process.
 const STREAMS_PER_CONNECTION: usize = 64;
 
 /// The bastion connection pools, keyed by route.
@@ -180,7 +180,7 @@ impl Bastion {
             .load(Ordering::Relaxed)
             .saturating_sub(1);
         slot.pooled.capacity.store(others, Ordering::Relaxed);
-        // If the bastion refuses even a single stream, a new connection will not help.
+        // If the bastion refused the connection's only stream, a new connection will not help.
         others > 0
     }
 

@@ -24,7 +24,7 @@ use crate::protocol::held::Held;
 
 /// Buffer size for unread data on each output stream.
 const OUTPUT_BUFFER: usize = 256 << 10;
-/// Buffer size for input, beyond which the server's window applies backpressure.
+/// Buffer size for input. Writes block once the server's window and this buffer are full.
 const INPUT_BUFFER: usize = 64 << 10;
 /// The extended data type code for stderr.
 const STDERR: u32 = 1;
@@ -60,7 +60,7 @@ impl Shared {
     }
 }
 
-/// A guard that counts a channel while it is open or opening.
+/// A guard that includes a channel in the channel count while it is open or opening.
 pub(super) struct ChannelGuard(Arc<Shared>);
 
 impl ChannelGuard {
@@ -258,7 +258,7 @@ async fn feed_bytes(mut stdin: DuplexStream, write: &ChannelWriteHalf<Msg>) {
     }
     // Free the buffer now: the command may run for a long time, on a thousand hosts at once.
     drop(buffer);
-    // The reader detects any failure.
+    // Ignore errors: the read half detects a broken channel.
     let _ = write.eof().await;
     std::future::pending::<()>().await;
 }
@@ -290,7 +290,7 @@ async fn receive(
             }
             Some(ChannelMsg::Failure) => return End::Refused,
             Some(ChannelMsg::Close) => return status.map_or(End::Closed, End::Exited),
-            // If an exit status arrived, only the close message was lost.
+            // If the exit status has arrived, the command finished and only the close is missing.
             None => return status.map_or(End::Lost, End::Exited),
             Some(_) => true,
         };

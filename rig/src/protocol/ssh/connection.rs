@@ -210,8 +210,7 @@ impl Connection for SshConnection {
     async fn close(&self) {
         self.shared.ended("it was closed here".to_owned());
         let disconnect = self.handle.disconnect(Disconnect::ByApplication, "", "");
-        // If the message is not delivered, the stream is still closed when the last channel is
-        // dropped.
+        // Ignore errors: the stream is closed anyway when the last channel is dropped.
         let _ = tokio::time::timeout(DISCONNECT_TIMEOUT, disconnect).await;
     }
 }

@@ -14,8 +14,8 @@ use crate::protocol::target;
 /// The delay between attempts, as in OpenSSH.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// Connects to the first address of a host that responds. Tries each address up to
-/// ConnectionAttempts times.
+/// Connects to the first reachable address of a host. Tries each address up to ConnectionAttempts
+/// times.
 pub(super) async fn dial(config: &HostConfig, limit: Duration) -> Result<TcpStream, ConnectError> {
     let target = target(&config.host_name, config.port);
     let end = Instant::now() + limit;

@@ -54,7 +54,7 @@ impl client::Handler for Client {
         Ok(true)
     }
 
-    /// After login, sshd announces its host keys and delays its next message until that one is
+    /// After login, sshd announces its host keys and sends nothing more until that packet is
     /// acknowledged. A bastion with no data to send delays the TCP ACK by 40 ms (see
     /// [`super::quick_ack`]), so send a keep-alive to trigger the ACK.
     async fn openssh_ext_host_keys_announced(

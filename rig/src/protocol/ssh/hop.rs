@@ -3,14 +3,14 @@
 use super::config::{JumpSpec, Proxy};
 use crate::connection::SshEndpoint;
 
-/// One host on a route, with the route to it.
+/// A host on a route, linked to the hops before it.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct Hop {
     /// The host. Its bastion is stored in `before`.
     pub(super) endpoint: SshEndpoint,
     /// Where the host is configured.
     pub(super) named_in: NamedIn,
-    /// The previous hop. If `None`, ssh_config may still specify one.
+    /// The previous hop. Even if this is `None`, ssh_config may specify a jump host.
     pub(super) before: Option<Box<Hop>>,
 }
 
@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn the_configuration_wins_over_ssh_config() {
+    fn configured_bastion_overrides_ssh_config() {
         let jumps = Proxy::Jump(vec![jump("j")]);
         let host = Hop::to(&endpoint(
             "h",
@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn hops_are_equal_only_with_the_same_route() {
+    fn hop_equality_includes_the_route() {
         let route = |first: &str| Hop::to(&endpoint("b", Some(endpoint(first, None))));
 
         assert_eq!(route("a"), route("a"));

@@ -14,12 +14,12 @@ use super::revoked;
 use super::strictness::Strictness;
 use crate::connection::ConnectError;
 
-/// An accepted host key and the source of trust.
+/// An accepted host key and the reason it is trusted.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Accepted {
     /// The key type and fingerprint.
     pub(super) key: String,
-    /// The source of trust, for display.
+    /// Why the key is trusted, for display.
     pub(super) by: String,
 }
 
@@ -182,7 +182,7 @@ impl HostKeyCheck {
     }
 
     /// Returns the known_hosts location of the certificate's CA, or `None` if the CA is not
-    /// trusted. Fails if the certificate is revoked, or if it is from a trusted CA but invalid.
+    /// trusted. Fails if the certificate is revoked, or is invalid despite having a trusted CA.
     fn verify_certificate(
         &self,
         certificate: &Certificate,
@@ -222,7 +222,7 @@ impl HostKeyCheck {
         })
     }
 
-    /// Verifies a plain key and returns the source of trust.
+    /// Verifies a plain key and returns the reason it is trusted.
     fn verify_key(&self, key: &PublicKey) -> Result<String, ConnectError> {
         let kind = key.algorithm().to_string();
         let bytes = self.bytes(key)?;
@@ -348,7 +348,7 @@ enum Judgement<'a> {
     Revoked(&'a Recorded),
     /// A different key of the same type is recorded.
     Changed(&'a Recorded),
-    /// Only keys of other types are recorded, although those types were preferred.
+    /// Only keys of other types are recorded, and the server offered none of those types.
     OtherKind(&'a Recorded),
     New,
 }

@@ -191,7 +191,7 @@ fn read(path: &Path) -> Result<Zeroizing<String>, KeyFault> {
             hint: "check the owner and the mode of the file".to_owned(),
         },
     };
-    // Blocking I/O is fine for small local files; a thread for each of a thousand hosts costs more.
+    // Small local files are read with blocking I/O, which is cheaper than a thread per host.
     let metadata = std::fs::metadata(path).map_err(|error| fault(&error))?;
     if !metadata.is_file() || metadata.len() > MAX_FILE_SIZE {
         return Err(not_a_key("it is not a key"));

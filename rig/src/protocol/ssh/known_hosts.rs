@@ -88,9 +88,9 @@ struct Answer {
 
 /// A cache of known_hosts files.
 ///
-/// A thousand new hosts append a thousand lines one by one, and matching hashed names costs one
-/// hash per line. Files are therefore parsed incrementally, and each line is compared with a given
-/// name only once.
+/// Connecting to a thousand new hosts appends a thousand lines one by one, and matching hashed
+/// names costs one hash per line. Files are therefore parsed incrementally, and each line is
+/// compared with a given name only once.
 #[derive(Debug, Default)]
 pub(super) struct KnownHosts {
     files: Mutex<HashMap<PathBuf, Read>>,
@@ -264,7 +264,7 @@ fn hash(name: &str) -> String {
     format!("|1|{}|{}", STANDARD.encode(salt), STANDARD.encode(hash))
 }
 
-/// Parses text that starts after `before` lines. Skips malformed lines, as OpenSSH does.
+/// Parses entries, offsetting line numbers by `before`. Skips malformed lines, as OpenSSH does.
 fn parse(before: usize, text: &str) -> Vec<Entry> {
     let lines = text.lines().zip(before + 1..);
     lines
@@ -366,7 +366,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_is_read_again_once_it_changes() {
+    fn reloads_a_modified_file() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("known_hosts");
         let hosts = KnownHosts::default();

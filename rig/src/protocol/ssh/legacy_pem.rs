@@ -76,7 +76,7 @@ struct Pem {
     data: Vec<u8>,
 }
 
-/// Returns the format error, if any, that makes a file unreadable with any passphrase.
+/// Returns the format error if the file is unreadable regardless of the passphrase.
 pub(super) fn fault(text: &str) -> Option<String> {
     parse(text).err()
 }

@@ -79,11 +79,11 @@ use crate::connection::{
 /// Timeouts for SSH connections.
 #[derive(Debug, Clone, Copy)]
 pub struct SshTimeouts {
-    /// Name resolution and TCP.
+    /// Timeout for name resolution and the TCP connection.
     pub connect: Duration,
-    /// From the first byte until the host key is verified.
+    /// Timeout for the handshake, from the first byte until the host key is verified.
     pub handshake: Duration,
-    /// Total for all keys. The agent may prompt the user for confirmation.
+    /// Total timeout for trying all keys. The agent may prompt the user for confirmation.
     pub authentication: Duration,
     /// The keep-alive interval. The connection is considered lost after three unanswered
     /// keep-alives.
@@ -127,7 +127,7 @@ pub struct SshOptions {
     pub environment: BTreeMap<String, String>,
     /// Whether to run `Match exec` commands.
     pub match_exec: bool,
-    /// The keys to offer if none is configured.
+    /// The default identity files, offered if no key is configured.
     pub default_identities: Vec<PathBuf>,
     /// Prompts for passphrases.
     pub passphrases: Arc<dyn AskPassphrase>,
@@ -148,7 +148,7 @@ pub type WallClock = Arc<dyn Fn() -> SystemTime + Send + Sync>;
 
 impl SshOptions {
     /// Returns options with the default paths for a home directory, and no agent, environment or
-    /// prompts. The local user ID is that of the directory's owner.
+    /// prompts. The local user ID is taken from the directory's owner.
     pub fn for_home(home: &Path, clock: WallClock) -> Self {
         let own = home.join(".ssh");
         let all = Path::new("/etc/ssh");
@@ -230,11 +230,11 @@ impl SshConnector {
         }
     }
 
-    /// Reads the configuration and keys for all hosts. Prompts once for the passphrase of each key
-    /// that will be used and that no agent holds.
+    /// Reads the configuration and keys for all hosts. Prompts once for the passphrase of each
+    /// required key, unless an agent holds that key.
     ///
-    /// Returns the problems found, reporting each key file only once. Hosts that are not listed
-    /// have passed all local checks.
+    /// Returns the problems found, reporting each key file only once. Hosts that do not appear in
+    /// the result have passed all local checks.
     pub async fn prepare(&self, endpoints: &[SshEndpoint]) -> Vec<Unprepared> {
         let mut agents = Agents::new();
         let mut done: HashSet<PathBuf> = HashSet::new();
@@ -431,7 +431,7 @@ impl Inner {
         Ok(self.config.get_or_init(|| documents))
     }
 
-    /// Connects to the agent for a host. Returns the reason if the agent does not respond.
+    /// Connects to the agent for a host. Returns an error message if the agent does not respond.
     async fn agent(&self, resolved: &Resolved) -> (Option<Agent>, Option<String>) {
         let Some(socket) = &resolved.agent_socket else {
             return (None, None);
@@ -486,7 +486,7 @@ impl Inner {
         self.options.passwords.is_some() && (methods.password || methods.keyboard_interactive)
     }
 
-    /// Prompts, before the run, for the password of a host that has no key.
+    /// Prompts for the password of a host that has no key. Called before the run.
     async fn ask_password(&self, resolved: &Resolved) {
         let ask = self.options.passwords.as_ref();
         if let Some(ask) = ask.filter(|_| self.may_use_password(resolved)) {
@@ -542,7 +542,7 @@ impl Inner {
             limit: timeouts.handshake,
             keep_alive: Some(interval).filter(|interval| !interval.is_zero()),
             missed,
-            // Detect a peer that accepts no data, even if keep-alives are disabled.
+            // Detect a peer that has stopped reading, even if keep-alives are disabled.
             write_timeout: timeouts.keep_alive.max(interval) * (missed.min(100) + 1),
             is_proxied,
         };

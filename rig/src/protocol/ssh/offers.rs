@@ -19,7 +19,7 @@ use crate::protocol::beside;
 pub(super) enum Signer {
     /// A key from a file.
     Key(Arc<PrivateKey>),
-    /// The agent, with this identity.
+    /// An identity held by the agent.
     Agent(Box<AgentIdentity>),
 }
 
@@ -316,7 +316,7 @@ fn user_certificate(path: &Path) -> Result<Certificate, String> {
     }
 }
 
-/// Returns whether an encrypted key must be unlocked because there is no alternative.
+/// Returns whether the login requires unlocking an encrypted key.
 pub(super) fn is_locked_needed(sources: &Sources, offer: &Offer) -> bool {
     match sources.named_by {
         NamedBy::Host => true,

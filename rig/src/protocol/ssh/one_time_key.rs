@@ -11,7 +11,7 @@ pub struct KeyGenerationError(#[from] ssh_key::Error);
 
 /// A key pair that is never written to the local disk.
 ///
-/// It uses a key type that hosts in FIPS mode also accept.
+/// The key type is one that hosts in FIPS mode accept.
 pub struct OneTimeKey {
     public: String,
     private: SecretString,

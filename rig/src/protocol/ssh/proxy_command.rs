@@ -32,7 +32,7 @@ impl ProxyStderr {
     /// before its stderr has been read.
     pub(super) async fn last_line(&self) -> Option<String> {
         let mut is_complete = self.0.is_complete.subscribe();
-        // A command that is still running will have printed its error by the timeout.
+        // If the command is still running, assume it prints its error before the timeout.
         let _ = tokio::time::timeout(
             STDERR_TIMEOUT,
             is_complete.wait_for(|is_complete| *is_complete),

@@ -119,7 +119,7 @@ impl<'c> Keys<'c> {
         }
     }
 
-    /// Checks a certificate section. It applies to one CA, or to all if its CA key is empty.
+    /// Checks a certificate section, which applies to one CA, or to any CA if its CA key is empty.
     fn is_certificate_in(&self, section: &mut Reader<'_>) -> io::Result<bool> {
         let by = section.string()?;
         section.string()?;

@@ -194,7 +194,7 @@ impl Route {
         through
     }
 
-    /// Wraps an error of this route's last hop as a bastion error for the hosts behind it.
+    /// Wraps an error from this route's last hop as a bastion error for the hosts behind that hop.
     pub(super) fn failed(&self, source: Arc<ConnectError>) -> ConnectError {
         ConnectError::Bastion {
             bastion: self.hop.endpoint.address.clone(),

@@ -26,8 +26,8 @@ pub(super) enum SignError {
 
 /// The key that signs an authentication request.
 ///
-/// A certificate may come from a file while the agent holds its key, so the signing key is tracked
-/// separately from the offered identity.
+/// A certificate may come from a file while its private key is in the agent, so the signing key is
+/// tracked separately from the offered identity.
 pub(super) enum SigningKey<'a> {
     Key(&'a PrivateKey),
     Agent {

@@ -42,10 +42,10 @@ enum PasswordState {
     Accepted {
         /// Number of rejections since the password was last accepted.
         refusals: u32,
-        /// The earliest retry time for each host that has since rejected the password.
+        /// The earliest retry time for each host that rejected the password after it was accepted.
         pauses: HashMap<String, Instant>,
     },
-    /// The host `by` rejected the password.
+    /// The password was rejected by the host named in `by`.
     Refused { by: String },
 }
 
@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_wrong_password_is_tried_once_for_all_hosts() {
+    async fn wrong_password_is_tried_on_only_one_host() {
         let accounts = Accounts::default();
         let secret = password("wrong");
         let first = accounts.permit("anna", &secret, "a").await.unwrap();

@@ -22,7 +22,7 @@ const MAX_LINE: usize = 8191;
 pub(super) struct WinRmConnection {
     pool: Arc<Pool>,
     shell: Mutex<Arc<Shell>>,
-    /// Held while a shell is replaced, so that concurrent commands create only one.
+    /// Held while replacing the shell, so that concurrent commands create only one new shell.
     replacing: tokio::sync::Mutex<()>,
     details: ConnectionDetails,
 }
@@ -112,7 +112,7 @@ impl WinRmConnection {
 #[async_trait]
 impl Connection for WinRmConnection {
     async fn exec(&self, line: &str) -> Result<Process, ConnectionError> {
-        // A non-interactive command is interrupted only by dropping it.
+        // A non-interactive command can only be interrupted by dropping its handle.
         let (_, interrupts) = mpsc::channel(1);
         self.start(line, interrupts).await
     }

@@ -129,8 +129,8 @@ async fn connect(address: &str, port: u16, is_https: bool) -> Result<TcpStream, 
         };
         match tokio::time::timeout(share, TcpStream::connect(one)).await {
             Ok(Ok(stream)) => {
-                // Requests consist of several writes, which must not be delayed. The connection
-                // still works if this option cannot be set.
+                // Disable Nagle's algorithm, because a request consists of several writes. The
+                // connection still works if this call fails.
                 let _ = stream.set_nodelay(true);
                 return Ok(stream);
             }

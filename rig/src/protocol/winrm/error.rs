@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use super::ntlm::ChallengeError;
 
-/// An error in connecting to a host over WinRM.
+/// An error that occurred while connecting to a host over WinRM.
 #[derive(Debug, thiserror::Error)]
 pub enum WinRmError {
     /// Nothing is listening on the port.
@@ -152,7 +152,7 @@ pub enum WinRmError {
     /// The client certificate or its key cannot be read.
     #[error("cannot use `{}` for the login with a client certificate: {reason}", path.display())]
     ClientCertificateFile { path: PathBuf, reason: String },
-    /// The listener requests client certificates after the handshake, or never.
+    /// The listener did not request a client certificate during the TLS handshake.
     #[error(
         "`{target}` did not request the client certificate during the TLS handshake, and launchpad cannot send it later"
     )]

@@ -238,8 +238,8 @@ impl HttpConnection {
         Ok(Response::from_parts(head, body.to_bytes()))
     }
 
-    /// Determines why the connection closed before a request was sent. If it failed while idle,
-    /// only the driver task has the cause.
+    /// Determines why the connection closed before a request was sent. If the connection failed
+    /// while idle, the error is only available from the driver task.
     async fn not_sent(&mut self, error: hyper::Error) -> RequestError {
         if self.has_certificate
             && let Some(driver) = self.driver.take()

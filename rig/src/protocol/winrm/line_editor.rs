@@ -77,7 +77,7 @@ impl Editor {
     }
 }
 
-/// Adds line editing to a process. Ctrl-C is sent to `interrupt`.
+/// Adds line editing to a process. Each Ctrl-C sends a message on `interrupt`.
 pub(super) fn spawn(process: Process, interrupt: mpsc::Sender<()>) -> Process {
     let (stdin, typed) = duplex(BUFFER_SIZE);
     let (shown, stdout) = duplex(BUFFER_SIZE);

@@ -55,7 +55,7 @@ use crate::connection::{
     ConnectError, Connection, ConnectionDetails, Connector, Endpoint, Unprepared,
 };
 
-/// The server identification to report. WinRM exists only on Windows, so it is constant.
+/// The reported server identification. Constant, because WinRM only runs on Windows.
 const SERVER: &str = "Microsoft-HTTPAPI/2.0";
 
 /// Timeouts for WinRM operations.
@@ -63,16 +63,16 @@ const SERVER: &str = "Microsoft-HTTPAPI/2.0";
 pub struct WinRmTimeouts {
     /// Timeout for the TLS handshake, and for the login.
     pub login: Duration,
-    /// Time that the host waits for command output before it reports that there is none.
+    /// How long the host waits for command output before returning a timeout fault.
     pub output: Duration,
     /// Operation timeout for creating a shell, starting a command and sending input.
     pub request: Duration,
     /// Operation timeout for signalling a command and deleting a shell.
     pub cleanup: Duration,
-    /// Extra time to wait for a response after the operation timeout, before the connection counts
-    /// as lost.
+    /// Extra time to wait for a response after the operation timeout, before the connection is
+    /// considered lost.
     pub slack: Duration,
-    /// Time for an interrupted command to exit before it is terminated.
+    /// Grace period for an interrupted command to exit before it is terminated.
     pub interrupt_grace: Duration,
 }
 

@@ -1,6 +1,6 @@
 //! The pool of HTTP connections to one host, with one connection per concurrent request.
 //!
-//! Authentication is per connection, so each one must log in before it carries requests.
+//! Authentication is per connection, so each connection must log in before sending requests.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -214,8 +214,7 @@ impl Pool {
         }
     }
 
-    /// Lists the offered authentication schemes that launchpad can use instead of the rejected
-    /// scheme.
+    /// Lists the schemes in `offers` that launchpad supports as alternatives to the rejected one.
     fn usable(&self, mut offers: Vec<String>) -> String {
         let other = if self.endpoint.use_ntlm {
             "Basic"

@@ -14,19 +14,19 @@ use super::shell::Shell;
 use super::soap::{self, Request, Signal};
 use crate::connection::{ConnectionError, ExitStatus, Process};
 
-/// Maximum input size per message. With encoding and envelope, this fits the default
-/// `MaxEnvelopeSizekb` of 500.
+/// Maximum input size per message. Including encoding and envelope overhead, this fits within the
+/// default `MaxEnvelopeSizekb` of 500.
 const MAX_INPUT: usize = 360_000;
 /// Maximum input size per message for hosts with a lower limit.
 const SMALL_INPUT: usize = 100_000;
 /// Buffer size of each output stream.
 const OUTPUT: usize = 256 << 10;
 
-/// Time to wait for input before polling for output. Doing both concurrently needs a second
-/// connection, and therefore a second login.
+/// Time to wait for input before polling for output. Sending and polling concurrently requires a
+/// second connection, and therefore a second login.
 const GRACE: Duration = Duration::from_millis(20);
-/// Maximum time that sending the first input chunk may delay polling for output. A command may stop
-/// reading input until its output is consumed.
+/// Maximum time to delay polling for output while the first input chunk is being sent. A command
+/// may stop reading input until its output is consumed.
 const FIRST_INPUT: Duration = Duration::from_secs(1);
 
 /// Progress of the first input chunk.
@@ -70,7 +70,7 @@ pub(super) fn spawn(shell: Arc<Shell>, command: String, interrupts: mpsc::Receiv
     }
 }
 
-/// Converts a failed request into the error of a command.
+/// Converts a failed request into a [`ConnectionError`].
 pub(super) fn explain(failure: RequestError) -> ConnectionError {
     let reason = failure.to_string();
     match failure {
@@ -128,8 +128,8 @@ impl Running {
         // The caller may have dropped the receiver in the meantime.
         let _ = sender.send(ended.map_err(explain));
         // A finished command counts against the quota until it is signalled or its shell is
-        // deleted. Release only the previous command: most shells run just one, and its release can
-        // wait for the deletion.
+        // deleted. Most shells run a single command, so defer this release to save a request, and
+        // release the previous command instead.
         if let Some(before) = self.shell.defer_release(&self.command) {
             self.signal_to(&before, Signal::Terminate).await;
         }
@@ -139,7 +139,7 @@ impl Running {
         self.signal_to(&self.command, signal).await;
     }
 
-    /// Ignores errors, because the command may have exited or the connection may be closed.
+    /// Sends a signal. Ignores errors, because the command or the connection may be gone.
     async fn signal_to(&self, command: &str, signal: Signal) {
         let request = Request::Signal {
             shell: &self.shell.id,
@@ -166,7 +166,7 @@ impl Running {
                 answer => answer?,
             };
             let output = soap::output_of(&answer)?;
-            // The caller may have dropped a stream that it does not need.
+            // Ignore write errors: the caller may have dropped either stream.
             let _ = tokio::join!(
                 stdout.write_all(&output.stdout),
                 stderr.write_all(&output.stderr)

@@ -1,4 +1,4 @@
-//! A remote WinRM shell, which contains commands and terminates them when it is deleted.
+//! A remote WinRM shell. Commands run inside a shell and are terminated when it is deleted.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -83,7 +83,7 @@ impl Drop for Shell {
     }
 }
 
-/// Ignores errors: an unreachable host deletes the shell itself after the idle timeout.
+/// Deletes a shell. Ignores errors: the host removes the shell anyway after the idle timeout.
 async fn delete(pool: &Pool, shell: &str) {
     let _ = pool.send(Request::Delete { shell }).await;
 }

@@ -10,7 +10,7 @@ use roxmltree::{Document, Node};
 const SHELL: &str = "http://schemas.microsoft.com/wbem/wsman/1/windows/shell";
 const TRANSFER: &str = "http://schemas.xmlsoap.org/ws/2004/09/transfer";
 
-/// Maximum response size. Matches the default of hosts and other clients.
+/// Maximum response size. Matches the default used by Windows and other clients.
 const MAX_RESPONSE: u32 = 153_600;
 
 /// Idle timeout of a shell. If launchpad is killed, its shells count against the user's quota until
@@ -161,7 +161,7 @@ impl Request<'_> {
     }
 }
 
-/// Returns the option set of a request. It must be in the header, or hosts ignore it.
+/// Returns the option set of a request. Hosts ignore options that are not in the SOAP header.
 fn options(request: Request<'_>) -> String {
     let options: &[(&str, &str)] = match request {
         // Request UTF-8 output, and load the profile to get the user's PATH.

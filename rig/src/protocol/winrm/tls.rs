@@ -117,8 +117,8 @@ fn from_file(path: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
 }
 
 /// Trusts certificates signed by the configured CAs, and the configured certificates themselves.
-/// `New-SelfSignedCertificate` can create a certificate with the CA flag, which the standard
-/// verifier rejects as a server certificate.
+/// The latter is needed because `New-SelfSignedCertificate` can set the CA flag, and the standard
+/// verifier rejects server certificates with that flag.
 #[derive(Debug)]
 struct Verifier {
     standard: Arc<WebPkiServerVerifier>,
@@ -137,8 +137,8 @@ impl ServerCertVerifier for Verifier {
         let checked = self
             .standard
             .verify_server_cert(certificate, others, name, ocsp, now);
-        // The CA flag is checked after the validity period and before the signature. The signature
-        // does not matter here, because the certificate itself is trusted.
+        // The standard verifier checks the validity period, then the CA flag, then the signature.
+        // Skipping the signature check is safe, because the certificate itself is trusted.
         let is_ca = matches!(
             &checked,
             Err(Error::InvalidCertificate(CertificateError::Other(why)))
@@ -301,7 +301,7 @@ fn signed_with(certificate: &[u8]) -> Option<Hash> {
 }
 
 fn hash_of(algorithm: AlgorithmIdentifierRef<'_>) -> Option<Hash> {
-    /// RSASSA-PSS, whose parameters name the hash.
+    /// The OID of RSASSA-PSS, which specifies the hash in its parameters.
     const PSS: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.1.10");
     if algorithm.oid == PSS {
         let parameters = SliceReader::new(algorithm.parameters?.value()).ok()?;

@@ -116,7 +116,7 @@ async fn runs_all_commands_with_low_max_sessions() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_host_without_multiplexing_has_a_connection_for_each_command() {
+async fn opens_a_connection_per_command_if_multiplexing_is_disabled() {
     let server = Server::with("MaxSessions 1");
     let client = Client::of(&server);
     let mut endpoint = client.endpoint();
@@ -198,7 +198,7 @@ async fn a_command_is_killed_if_its_process_id_arrives_late() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn lost_connection_fails_the_command_and_the_next_reconnects() {
+async fn lost_connection_fails_the_command_and_the_next_command_reconnects() {
     let server = Server::start();
     let client = Client::of(&server);
     let host = client.host();
@@ -225,7 +225,7 @@ async fn lost_connection_fails_the_command_and_the_next_reconnects() {
 async fn disconnects_from_an_unresponsive_host() {
     let server = Server::start();
     let client = Client::of(&server);
-    // The clock of `ssh` cannot be paused, and the limit also applies before the server is stopped.
+    // `ssh` uses real time, so the limit must be generous enough not to trigger during setup.
     let endpoint =
         client.endpoint_with(&[("ServerAliveInterval", "1"), ("ServerAliveCountMax", "15")]);
     let connection = client.connect_to(endpoint).await.unwrap();

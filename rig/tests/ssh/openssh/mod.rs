@@ -39,7 +39,7 @@ impl<'a> Client<'a> {
         client
     }
 
-    /// Writes an ssh_config that consists of `first` and the common client settings.
+    /// Writes an ssh_config that contains `first`, followed by the common client settings.
     fn configure(&self, first: &str) {
         let home = self.server.dir.path().display();
         self.configure_all(&format!(

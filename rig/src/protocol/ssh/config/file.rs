@@ -36,7 +36,7 @@ pub(super) enum Item {
 /// One argument of an `Include`.
 #[derive(Debug)]
 pub(super) enum Included {
-    /// Files that are the same for every host.
+    /// Parsed files, if the path does not depend on the host.
     Files(Vec<Document>),
     /// A path with tokens, which is resolved per host.
     Path(IncludePath),
@@ -166,7 +166,7 @@ impl Reader<'_> {
         Ok(Some(document))
     }
 
-    /// Rejects a file that other users can write to, because it can specify commands to run.
+    /// Rejects a file that other users can write to, because ssh_config can run commands.
     fn check_writers(&self, path: &Path) -> Result<(), ConnectError> {
         let place = Place {
             path: path.into(),

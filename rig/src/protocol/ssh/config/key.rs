@@ -68,7 +68,7 @@ pub(super) enum Form {
 
 const FLAG: Form = Form::OneOf(&["yes", "no", "true", "false"]);
 
-/// Keyword names in lowercase. Additional names for a key are legacy aliases.
+/// Keyword names in lowercase. If a key has several names, the extra ones are legacy aliases.
 const KEYS: &[(&str, Key, Form)] = &[
     (
         "addressfamily",

@@ -1,7 +1,7 @@
 //! Resolves the ssh_config settings for a host.
 //!
-//! [`resolve`] is a pure function from documents and a query to settings. It accesses the local
-//! system through [`World`]. The rules follow ssh_config(5).
+//! [`resolve`] is a pure function that maps documents and a query to settings. All access to the
+//! local system goes through [`World`]. The rules follow ssh_config(5).
 //!
 //! | module | contents |
 //! |---|---|
@@ -141,7 +141,7 @@ pub(super) struct HostConfig {
     pub(super) host_name: String,
     pub(super) user: String,
     pub(super) port: u16,
-    /// `None` if unset; empty for `none`.
+    /// The identity files, or `None` if unset. Empty for `IdentityFile none`.
     pub(super) identity_files: Option<Vec<PathBuf>>,
     pub(super) certificate_files: Vec<PathBuf>,
     pub(super) identities_only: bool,
@@ -198,7 +198,7 @@ fn is_address(host: &str) -> bool {
     plain.parse::<IpAddr>().is_ok()
 }
 
-/// Qualifies a short name with the first CanonicalDomains entry under which it resolves.
+/// Qualifies a short name with the first domain in CanonicalDomains for which DNS lookup succeeds.
 fn canonical(reading: &Reading<'_>, host: String) -> Result<String, ConnectError> {
     let is_direct = reading.proxy().is_none();
     let always = reading
@@ -322,8 +322,8 @@ fn agent(reading: &Reading<'_>, host_name: &str) -> Result<AgentChoice, ConnectE
     if word == "SSH_AUTH_SOCK" {
         return Ok(AgentChoice::FromEnvironment);
     }
-    // `$NAME` names a variable that holds the whole path and may be unset. `${NAME}` is expanded
-    // within a path.
+    // `$NAME` refers to a variable that holds the entire path and may be unset. `${NAME}` is
+    // expanded inside a path.
     match word.strip_prefix('$').filter(|name| !name.starts_with('{')) {
         Some(name) => Ok(match reading.query.world.variable(name) {
             Some(path) => AgentChoice::Socket(PathBuf::from(path)),
@@ -343,7 +343,7 @@ fn strictness(word: &str) -> Strictness {
     match word.to_ascii_lowercase().as_str() {
         "no" | "false" | "off" => Strictness::Off,
         "accept-new" => Strictness::AcceptNew,
-        // This includes `ask`: the user requires confirmation, and a prompt may not be possible.
+        // Treat `ask` as `yes`: it requires confirmation, and prompting may not be possible.
         _ => Strictness::Known,
     }
 }

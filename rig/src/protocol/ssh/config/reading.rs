@@ -12,8 +12,8 @@ use super::{ConfigWarning, HostQuery, pattern};
 use crate::connection::ConnectError;
 
 impl Condition {
-    /// Returns whether the condition requests a final pass. `final` counts even after a criterion
-    /// that fails, because that criterion may match in the next pass.
+    /// Returns whether the condition requests a final pass. `final` takes effect even if an earlier
+    /// criterion does not match, because that criterion may match in the final pass.
     fn names_final(&self) -> bool {
         match self {
             Self::Host(_) => false,
@@ -42,7 +42,7 @@ impl DocumentArena {
 /// The evaluation state and the settings collected so far.
 pub(super) struct Reading<'a> {
     pub(super) query: &'a HostQuery<'a>,
-    /// The name that `Host` patterns match: the alias, or the real host name in the final pass.
+    /// The name to match `Host` patterns against: the alias or, in the final pass, the host name.
     pub(super) host: String,
     pub(super) is_final: bool,
     /// Whether a `Match final` has requested another pass.
@@ -137,7 +137,7 @@ impl<'a> Reading<'a> {
         }
     }
 
-    /// Returns whether a value is ignored even if it is the first for its key.
+    /// Returns whether a setting must be ignored, even if its key has no value yet.
     fn is_ruled_out(&self, setting: &Setting) -> bool {
         match setting.key {
             Key::ProxyJump => self.first.contains_key(&Key::ProxyCommand),

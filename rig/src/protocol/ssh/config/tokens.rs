@@ -76,7 +76,7 @@ impl Tokens<'_> {
         })
     }
 
-    /// `%C`: ssh_config(5) defines it as the hash of `%l%h%p%r%j`.
+    /// Returns the value of `%C`, which ssh_config(5) defines as the hash of `%l%h%p%r%j`.
     fn connection_hash(&self) -> String {
         let all = format!(
             "{}{}{}{}{}",

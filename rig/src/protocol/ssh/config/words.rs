@@ -110,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keywords_end_at_whitespace_or_an_equal_sign() {
+    fn splits_keywords_at_whitespace_or_an_equals_sign() {
         for (line, expected) in [
             ("Port 22", Some(("Port", "22"))),
             ("\tPort\t=\t22  ", Some(("Port", "22"))),
@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn quotes_and_backslashes_keep_words_together() {
+    fn quotes_and_backslashes_prevent_word_splitting() {
         for (text, expected) in [
             ("a b", vec!["a", "b"]),
             ("\"a b\" 'c d'", vec!["a b", "c d"]),
@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn criteria_may_be_written_with_equal_signs() {
+    fn match_criteria_accept_an_equals_sign_as_separator() {
         for (text, expected) in [
             ("host a,b user c", vec!["host", "a,b", "user", "c"]),
             ("host=a user = c", vec!["host", "a", "user", "c"]),

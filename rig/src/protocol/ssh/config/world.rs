@@ -84,7 +84,7 @@ impl World for LocalMachine {
     }
 
     fn home_of(&self, user: &str) -> Option<PathBuf> {
-        // This misses users from a directory service; there is no known need to support them.
+        // Directory service users are not found this way; there is no known need to support them.
         let passwd = std::fs::read_to_string("/etc/passwd").ok()?;
         home_in(&passwd, user)
     }
@@ -117,7 +117,7 @@ fn home_in(passwd: &str, user: &str) -> Option<PathBuf> {
 }
 
 /// Returns whether `user` is the only member of `group`, given the contents of `/etc/passwd` and
-/// `/etc/group`. An unknown group may have any members, so it yields `false`.
+/// `/etc/group`. Returns `false` for an unknown group, since its members cannot be determined.
 fn is_group_of_one(passwd: &str, groups: &str, group: u32, user: u32) -> bool {
     let number = |text: Option<&str>| text.and_then(|text| text.parse::<u32>().ok());
     let users = passwd.lines().filter_map(|line| {
@@ -214,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn commands_run_once_and_only_if_allowed() {
+    fn match_exec_commands_are_cached_and_run_only_if_allowed() {
         let directory = tempfile::tempdir().unwrap();
         let count = directory.path().join("count");
         let command = format!("echo x >> {}", count.display());

@@ -1,7 +1,7 @@
 //! NTLMv2 (MS-NLMP): the three authentication messages and the session keys.
 //!
-//! Only the options of current Windows versions are supported: Unicode, extended session security
-//! and 128-bit keys. Hosts that offer less are rejected, because weaker encryption can be broken.
+//! Only the options used by current Windows versions are supported: Unicode, extended session
+//! security and 128-bit keys. Hosts without them are rejected, because weaker encryption is unsafe.
 
 mod pairs;
 mod seal;
@@ -75,7 +75,7 @@ pub(super) struct Account {
 impl Account {
     /// Parses a user name of the form `DOMAIN\user`, `user@domain` or `user`.
     pub(super) fn parse(name: &str, password: SecretString) -> Self {
-        // `user@domain` is sent unchanged, because only the domain can resolve it to an account.
+        // `user@domain` is sent unchanged, because only a domain controller can resolve it.
         let (domain, user) = name.split_once('\\').unwrap_or(("", name));
         // `.\user` is a local account. With an empty domain, the host checks local accounts first.
         let domain = if domain == "." { "" } else { domain };
@@ -95,7 +95,7 @@ impl Account {
     }
 }
 
-/// The client's values for one login. All except the time are random.
+/// The client's nonces for one login. All fields except `time` are random.
 pub(super) struct Nonces {
     pub(super) client_challenge: [u8; 8],
     pub(super) session_key: Zeroizing<[u8; 16]>,
@@ -160,7 +160,7 @@ pub(super) struct Login {
 }
 
 /// Responds to a challenge. `first` and `second` are the NEGOTIATE and CHALLENGE messages, which
-/// the message integrity code (MIC) covers.
+/// are needed to compute the message integrity code (MIC).
 pub(super) fn authenticate(
     account: &Account,
     challenge: &Challenge,

@@ -78,7 +78,7 @@ fn parses_the_code_and_message_of_a_fault() {
 }
 
 #[test]
-fn identifiers_are_random_uuids() {
+fn message_ids_are_random_uuids() {
     let (one, other) = (new_id(), new_id());
 
     assert_ne!(one, other);
