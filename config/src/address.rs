@@ -49,7 +49,7 @@ pub fn is_label(text: &str) -> bool {
 
 fn is_host_name(text: &str) -> bool {
     let is_label = |label: &str| label.len() <= 63 && is_label(label);
-    // A name that ends in a number is a mistyped address (`10.0.0.300`).
+    // Treat a name that ends in a number as a mistyped IP address (`10.0.0.300`).
     let last = text.rsplit('.').next().unwrap_or_default();
     let is_number = text.contains('.') && last.chars().all(|c| c.is_ascii_digit());
     text.len() <= 253 && text.split('.').all(is_label) && !is_number
@@ -98,7 +98,7 @@ impl Network {
         Self { address, prefix }
     }
 
-    /// Whether two networks have addresses in common.
+    /// Returns whether the two networks have any address in common.
     pub(crate) fn overlaps(self, other: Self) -> bool {
         let prefix = self.prefix.min(other.prefix);
         match (self.address, other.address) {

@@ -15,8 +15,8 @@ pub(crate) const KINDS: &[&str] = &["mke", "mke+msr"];
 
 /// The format version that a document declares.
 pub(crate) enum Version {
-    /// The current format. Also assumed if no version is declared, so that the other problems of
-    /// the document can be reported.
+    /// The current format. Also assumed if no version is declared, so that the rest of the document
+    /// can still be checked.
     Current,
     /// The format of an older release.
     Older(&'static Form),
@@ -48,8 +48,7 @@ pub(crate) fn version(root: &Node, problems: &Problems) -> Version {
     Version::Unknown
 }
 
-/// Returns the hint for an unknown version. A similar version is suggested only if it has the same
-/// digits.
+/// Returns the hint for an unknown version. Suggests only a version with the same digits.
 fn hint_for(version: &str) -> String {
     let names: Vec<&str> = FORMS
         .iter()

@@ -27,7 +27,7 @@ pub struct CertificateParts {
 pub struct CertificatePart {
     /// The source file, with `~` expanded.
     pub path: Option<PathBuf>,
-    /// The content. The file takes precedence over inline data.
+    /// The PEM content. If both a file and inline data are set, the file takes precedence.
     pub data: Option<SecretString>,
     /// Whether the path or data key is set, even if its value could not be read.
     is_given: bool,

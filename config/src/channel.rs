@@ -1,7 +1,7 @@
 //! Parses MCR channel names.
 //!
-//! `stable-25.0` provides the latest 25.0 release, `stable-25.0.14` that patch release, `stable`
-//! the latest release overall, and `stable-25.0.14/fips` the FIPS-approved builds.
+//! `stable-25.0` provides the latest 25.0 release, `stable-25.0.14` provides exactly 25.0.14, and
+//! `stable` provides the latest release. A `/fips` suffix selects the FIPS-approved builds.
 
 use std::cmp::Ordering;
 

@@ -20,22 +20,21 @@ use crate::secret;
 use crate::source::{Position, Span, Text};
 use crate::update::Update;
 
-/// Minimum value length for an environment variable to be treated as a secret based on its name.
+/// Minimum length of a secret in an environment variable that is detected by its name.
 const MIN_SECRET_LENGTH: usize = 6;
 
 /// Whether output includes secrets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Secrets {
     Masked,
-    /// Used only on explicit request.
+    /// Secrets are printed. Used only if the user explicitly requests them.
     Shown,
 }
 
-/// A cluster configuration. The sections that the current command uses are valid; see
-/// [`Reads`](crate::Reads).
+/// A cluster configuration. Only the sections that the current command uses are guaranteed to be
+/// valid; see [`Reads`](crate::Reads).
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// The cluster name.
     pub name: String,
     /// The cluster kind: `mke` or `mke+msr`.
     pub kind: String,
@@ -58,7 +57,7 @@ pub struct Config {
 pub struct Cluster {
     /// Whether to remove nodes that are not in the configuration.
     pub prune: bool,
-    /// Whether to reject every plan that includes a loss.
+    /// Whether to reject destructive plans.
     pub protect: bool,
 }
 

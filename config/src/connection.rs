@@ -185,8 +185,8 @@ fn decode_ssh(block: &Value<'_>) -> Option<SshEndpoint> {
     })
 }
 
-/// Returns `None` if the bastion is invalid: without its bastion, the address would refer to a
-/// different host.
+/// Decodes the optional bastion. Returns `None` if it is invalid, because the same address could
+/// refer to a different host when connecting directly.
 fn bastion(fields: &mut Fields<'_>) -> Option<Option<Box<SshEndpoint>>> {
     match fields.take("bastion") {
         Some(block) => decode_ssh(&block.whole()).map(|ssh| Some(Box::new(ssh))),
@@ -292,7 +292,7 @@ fn decode_win_rm(block: &Value<'_>) -> Option<WinRmEndpoint> {
         address: address?,
         user: user.unwrap_or_else(|| "Administrator".to_owned()),
         port: match port {
-            // The Go Launchpad cannot distinguish an explicit 5985 from the default.
+            // The Go Launchpad treats an explicit 5985 as the default port, so do the same.
             None | Some(5985) if use_https => 5986,
             None => 5985,
             Some(port) => port,

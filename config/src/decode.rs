@@ -98,7 +98,7 @@ impl<'c> Value<'c> {
         &self.path
     }
 
-    /// Marks the value as defaults for several blocks, which excludes per-block keys.
+    /// Marks the value as shared defaults, in which per-block keys are not allowed.
     pub(crate) fn shared(&self) -> Self {
         Self {
             is_shared: true,
@@ -106,7 +106,7 @@ impl<'c> Value<'c> {
         }
     }
 
-    /// Marks the value as a single, complete block, even if its parent is shared.
+    /// Marks the value as a regular block, even if it is nested in shared defaults.
     pub(crate) fn whole(&self) -> Self {
         Self {
             is_shared: false,
@@ -196,7 +196,7 @@ impl<'c> Value<'c> {
         self.text().map(SecretString::from)
     }
 
-    /// Parses a string with `read`. `what` describes the expected format in the error message.
+    /// Parses a string using `read`. `what` names the expected format in the error message.
     pub(crate) fn parsed<T>(&self, what: &str, read: impl FnOnce(&str) -> Option<T>) -> Option<T> {
         let text = self.text()?;
         let value = read(&text);
@@ -239,7 +239,7 @@ impl<'c> Value<'c> {
         (!is_text).then_some(scalar.text.as_str())
     }
 
-    /// Decodes a keyword into the value that `words` maps it to.
+    /// Decodes a keyword by looking it up in `words`.
     pub(crate) fn one_of<T: Copy>(&self, what: &str, words: &[(&str, T)]) -> Option<T> {
         let text = self.text()?;
         if let Some((_, value)) = words.iter().find(|(word, _)| *word == text) {
@@ -332,8 +332,8 @@ impl<'c> Value<'c> {
         self.add(self.warning(Code::PlainPassword, message).hint(hint));
     }
 
-    /// Rejects a value whose variable is empty. CI pipelines set missing secrets to an empty
-    /// string.
+    /// Rejects a value that expands to nothing because a variable is empty. CI pipelines set
+    /// missing secrets to an empty string.
     fn check_emptied(&self) {
         let written = self.node.scalar().and_then(|it| it.written.as_ref());
         if written.is_some_and(|text| is_emptied(text, self.cx.world)) {
@@ -508,7 +508,7 @@ impl<'c> Fields<'c> {
         self.is_shared
     }
 
-    /// Returns whether `key` is a per-block key in a shared mapping, where it is not allowed.
+    /// Returns whether `key` is a per-block key that appears in shared defaults.
     fn is_own(&self, key: &str) -> bool {
         let known = self.block.key(key).filter(|_| self.is_shared);
         known.is_some_and(|key| key.is_own)
@@ -529,7 +529,7 @@ impl<'c> Fields<'c> {
         Some(self.value(entry))
     }
 
-    /// Returns whether `key` is treated as unknown because it is newer than the document's format.
+    /// Returns whether `key` was added after the document's format, and so counts as unknown.
     fn is_newer(&self, key: &str) -> bool {
         let known = self.block.key(key).filter(|_| self.cx.ignores_unknown);
         known.is_some_and(|key| key.is_newer)

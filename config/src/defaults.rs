@@ -66,8 +66,8 @@ fn fill(own: &mut Node, given: &Node, is_host: bool) {
     }
 }
 
-/// Returns whether a host inherits a key that it does not set. Each host must declare its own
-/// connection type.
+/// Returns whether hosts may inherit this entry. Connection blocks are not inherited, because each
+/// host must declare its own connection type.
 fn is_inheritable(entry: &Entry) -> bool {
     let is_own = HOST.key(&entry.key).is_none_or(|key| key.is_own);
     !is_own && !CONNECTIONS.contains(&entry.key.as_str())

@@ -72,7 +72,7 @@ impl Diagnostic {
             let unparsed = problem.is_syntax.then(unparsed).flatten();
             if unparsed.is_some() && problem.code == Code::Syntax {
                 "not valid YAML".clone_into(&mut message);
-                // Keep only the hint about variables, which also applies to secrets.
+                // The hint about variables also applies to secrets. Replace any other hint.
                 let of_variable = hint.take().filter(|hint| hint.contains("${"));
                 hint = of_variable.or_else(|| Some("quote the value".to_owned()));
             }
@@ -177,7 +177,7 @@ impl Snippet {
         .cut(&shown)
     }
 
-    /// Truncates a long line to the context of the underlined range.
+    /// Truncates a long line, keeping the text around the underlined range.
     fn cut(self, shown: &[char]) -> Self {
         if shown.len() <= MAX_SNIPPET_WIDTH {
             return self;
@@ -315,12 +315,12 @@ struct Selection {
     shown: Vec<usize>,
     /// Maps a printed problem to the identical problems that are listed under it.
     folded: BTreeMap<usize, Vec<usize>>,
-    /// The number of problems that are only counted.
+    /// The number of problems that are counted but not printed.
     cut: usize,
 }
 
 impl Selection {
-    /// Selects from problems given as `(has_position, code, message)`.
+    /// Selects the problems to print. Each problem is a `(has_position, code, message)` tuple.
     fn of<'a>(problems: impl Iterator<Item = (bool, Code, &'a str)>) -> Self {
         let mut choice = Self::default();
         let mut equals: BTreeMap<(Code, &str), Vec<usize>> = BTreeMap::new();
@@ -349,8 +349,8 @@ impl From<Vec<Diagnostic>> for Diagnostics {
     }
 }
 
-/// Converts findings to diagnostics, with snippets for those that are printed. Redacts `secrets` in
-/// addition to the hidden spans of the findings.
+/// Converts findings to diagnostics, adding snippets to the problems that will be printed. Redacts
+/// both `secrets` and the spans that `findings` marks as hidden.
 pub(crate) fn tell(findings: Findings, text: &Text, secrets: &[Span]) -> Diagnostics {
     let hidden: Vec<Span> = [findings.hidden.as_slice(), secrets].concat();
     let mut places = PositionCache::new(text);

@@ -6,7 +6,7 @@
 /// The extent of the first document.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct First {
-    /// The byte offset of its end.
+    /// The byte offset at which the first document ends.
     pub(crate) end: usize,
     /// The byte offset of the next document, if any.
     pub(crate) next: Option<usize>,

@@ -122,7 +122,7 @@ fn number(value: impl ToString) -> Tree {
     Tree::Word(value.to_string())
 }
 
-/// Returns a string node, escaped so that it loads back unchanged.
+/// Returns a string node, escaped so that loading it yields the same string.
 fn plain(text: &str) -> Tree {
     Tree::Text(escaped(text))
 }
@@ -169,8 +169,8 @@ impl Writer<'_> {
         Tree::Text(REDACTED.to_owned())
     }
 
-    /// Redacts `text` if it looks like a secret or came from the environment, unless secrets are
-    /// shown.
+    /// Redacts `text` if it looks like a secret or came from the environment. Redacts nothing with
+    /// [`Secrets::Shown`].
     fn maybe_secret(&self, text: &str, path: &str) -> Tree {
         let scalar = node::value(self.root, path).and_then(Node::scalar);
         let is_foreign = scalar.is_some_and(|scalar| scalar.written.is_some());

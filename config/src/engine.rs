@@ -1,5 +1,5 @@
-//! `mcrConfig`: the engine settings in `daemon.json`, their types, and the versions that support
-//! them.
+//! The engine's `daemon.json` settings (`mcrConfig`), with their types and the engine versions that
+//! support them.
 //!
 //! Names, types and versions come from moby's `daemon/config`, versions 20.10 to 29. The engine
 //! fails to start if a setting is unknown or has the wrong type.
@@ -18,7 +18,7 @@ use crate::shown::{nearest, one_of, quoted};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Kind {
     Switch,
-    /// An integer with the given minimum.
+    /// An integer with the given minimum value.
     Whole(i32),
     Text,
     /// One of the given strings.
@@ -43,7 +43,7 @@ struct Key(&'static str, Kind, u64, u64);
 
 const NEWEST: u64 = u64::MAX;
 
-/// The last major version for which the table is complete. Later versions may still gain settings.
+/// The last major version for which the table is complete. Later versions may add settings.
 const LAST_COMPLETE: u64 = 28;
 
 const CGROUPNS_MODES: &[&str] = &["host", "private"];
@@ -154,8 +154,8 @@ const KEYS: &[Key] = &[
     Key("userns-remap", Kind::Text, 0, NEWEST),
 ];
 
-/// Flag names that the engine accepts but ignores in `daemon.json`, each with the equivalent
-/// setting.
+/// Command-line flag names that the engine accepts in `daemon.json` but ignores, each paired with
+/// the setting to use instead.
 const FLAGS: &[(&str, &str)] = &[
     ("add-runtime", "runtimes"),
     ("authorization-plugin", "authorization-plugins"),
@@ -239,8 +239,8 @@ pub fn settings_to_validate(settings: &BTreeMap<String, Json>) -> BTreeMap<Strin
                 address.is_some_and(|address| is_registry(address.trim_end_matches('/')))
             }),
             "storage-driver" => value == "overlay2",
-            // Labels may differ between hosts. Return only the rejected ones, which fail on any
-            // host.
+            // Labels may differ between hosts, so return only the labels that every engine would
+            // reject.
             "labels" => {
                 let refused = refused_labels(value);
                 return (!refused.is_empty()).then(|| (key.clone(), Json::from(refused)));
@@ -291,7 +291,7 @@ fn refused_labels(labels: &Json) -> Vec<Json> {
     refused.map(|label| Json::from(*label)).collect()
 }
 
-/// Returns a hint if the setting prevents an engine from being a swarm node.
+/// Returns a hint if the setting is incompatible with swarm mode.
 pub fn swarm_conflict_hint(key: &str, value: &Json) -> Option<&'static str> {
     match key {
         "live-restore" if *value == true => Some("remove it"),
@@ -404,7 +404,7 @@ pub(crate) fn misnamed(
         KEYS.iter().any(|known| known.0 == name && fits(known))
             || FLAGS.iter().any(|(flag, _)| *flag == name)
     };
-    // If a mapping is not itself a setting, the engine validates the keys inside it.
+    // For an object with an unknown name, the engine validates the nested keys instead.
     let is_taken = match value {
         Json::Object(inner) if !KEYS.iter().any(|known| known.0 == key) => {
             inner.keys().all(|key| is_known(key))

@@ -1,7 +1,7 @@
 //! Lists of command-line flags for the MKE installer or `docker swarm`.
 //!
 //! A flag is `--name`, `--name=value` or `--name value`. Flags are inserted into a shell command on
-//! the host, so `$(hostname -f)` works. Values that are read locally are unquoted by shell rules.
+//! the host, so `$(hostname -f)` works. When launchpad reads a value, it removes shell quoting.
 
 use std::fmt;
 
@@ -112,7 +112,7 @@ impl Flags {
         self.0.iter().map(Flag::masked).collect()
     }
 
-    /// Returns the values of secret flags, and the passwords in the URLs of other flags.
+    /// Returns the values of secret flags, and any URL passwords in the other flags.
     pub(crate) fn secrets(&self) -> Vec<&str> {
         self.0.iter().flat_map(Flag::secrets).collect()
     }
@@ -219,7 +219,7 @@ impl fmt::Debug for Flags {
     }
 }
 
-/// An open shell quote or command substitution.
+/// An unclosed shell quote or command substitution.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Open {
     Single,
@@ -365,7 +365,7 @@ mod tests {
     }
 
     #[test]
-    fn returns_all_values_or_the_first_of_a_repeated_flag() {
+    fn repeated_flag_exposes_its_first_value_and_all_values() {
         let flags = flags(&["--san=a", "--other", "--san b", "--san"]);
 
         assert_eq!(flags.values("--san"), ["a", "b"]);
@@ -412,7 +412,7 @@ mod tests {
     }
 
     #[test]
-    fn a_certificate_in_quotes_is_one_value() {
+    fn parses_a_quoted_certificate_as_one_value() {
         let pem = "-----BEGIN X-----\nb\n-----END X-----";
         for item in [
             format!("--a \"{pem}\""),
@@ -424,7 +424,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_may_be_a_separate_item() {
+    fn accepts_a_flag_value_in_the_next_list_item() {
         let flags = flags(&["--san", "a", "--debug"]);
 
         assert_eq!(flags.value("--san"), Some("a"));
@@ -450,7 +450,7 @@ mod tests {
     }
 
     #[test]
-    fn debug_output_has_no_secret() {
+    fn debug_output_redacts_secrets() {
         let flags = flags(&[
             "--admin-password=hunter2",
             "--san=a",

@@ -81,7 +81,7 @@ pub struct Host {
     /// An optional name, in addition to the address.
     pub name: Option<String>,
     pub connection: Endpoint,
-    /// The interface whose address the other nodes use.
+    /// The network interface that other nodes use to reach this host.
     pub private_interface: Option<String>,
     /// The desired settings in the engine's `daemon.json`.
     pub mcr_config: BTreeMap<String, serde_json::Value>,
@@ -106,8 +106,8 @@ impl Host {
         self.connection.address()
     }
 
-    /// Returns the address that identifies the host if no other host shares it; see
-    /// [`Config::host_addresses`](crate::Config::host_addresses).
+    /// Returns the address without a port or bastion. See
+    /// [`Config::host_addresses`](crate::Config::host_addresses) for addresses that are unique.
     pub(crate) fn plain_address(&self) -> &str {
         match &self.connection {
             Endpoint::Local => "localhost",
@@ -218,8 +218,8 @@ fn name(value: &Value<'_>) -> Option<String> {
     Some(text)
 }
 
-/// Returns the reason why `name` cannot name a host, if any. Names are used in file names, and in
-/// comma-separated command-line arguments that also accept addresses.
+/// Returns the reason why `name` is not a valid host name, if any. Names must be safe in file names
+/// and in comma-separated arguments, and must not be confused with addresses.
 fn invalid_name_reason(name: &str) -> Option<&'static str> {
     let is_inner = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
     let is_end = |c: Option<char>| c.is_some_and(|c| c.is_ascii_alphanumeric());

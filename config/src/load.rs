@@ -33,8 +33,8 @@ use crate::world::World;
 pub struct Loaded {
     pub config: Config,
     pub warnings: Vec<Diagnostic>,
-    /// The number of errors in sections that the command does not use. The invalid values are
-    /// omitted.
+    /// The number of errors in sections that the command does not use. The invalid values are left
+    /// out of the configuration.
     pub unread_errors: usize,
 }
 
@@ -51,7 +51,7 @@ pub fn load(source: Source, world: &dyn World) -> Result<Loaded, Diagnostics> {
 ///
 /// # Errors
 ///
-/// Returns all problems in the document if one of those sections has an error.
+/// Returns all problems in the document if a section that the command uses has an error.
 pub fn load_for(source: Source, world: &dyn World, reads: Reads) -> Result<Loaded, Diagnostics> {
     let text = encoding::decode(source).map_err(|problem| vec![*problem])?;
     let problems = Problems::default();
@@ -155,7 +155,7 @@ pub fn load_for(source: Source, world: &dyn World, reads: Reads) -> Result<Loade
     })
 }
 
-/// Decodes an empty mapping, as a substitute for a block that the document omits.
+/// Decodes an omitted block as if it were an empty mapping.
 fn unset<T>(world: &dyn World, decode: fn(&Value<'_>) -> Option<T>) -> Option<T> {
     let root = Node {
         span: Span::default(),
@@ -167,7 +167,7 @@ fn unset<T>(world: &dyn World, decode: fn(&Value<'_>) -> Option<T>) -> Option<T>
     decode(&Value::root(&cx, &root))
 }
 
-/// Parses a document with the rules of the releases that used its format.
+/// Parses a document, applying the parsing rules of its API version.
 pub(crate) fn read(text: &Text, problems: &Problems) -> Result<(Node, Version), Diagnostics> {
     let mut parsed = parsed(text, Duplicates::Refused)?;
     check_pasted_text(&parsed, text, problems)?;
@@ -210,7 +210,7 @@ pub(crate) fn parsed(text: &Text, duplicates: Duplicates) -> Result<Parsed, Diag
 ///
 /// # Errors
 ///
-/// Fails with only these problems if any is an error, because follow-up errors would be confusing.
+/// Fails if any check finds an error, reporting only these problems to avoid follow-on errors.
 fn check_pasted_text(parsed: &Parsed, text: &Text, problems: &Problems) -> Result<(), Diagnostics> {
     let found = Problems::default();
     let keys = parsed.problems.iter();

@@ -47,7 +47,7 @@ pub(crate) fn hint(text: &str) -> Option<String> {
     })
 }
 
-/// Builds the error for a lookalike at offset `at` that replaces a YAML syntax character.
+/// Builds the error for a lookalike at offset `at`, where a YAML syntax character was intended.
 pub(crate) fn problem(text: &Text, at: usize) -> Option<Problem> {
     let c = text.text.get(at..)?.chars().next()?;
     let kind = kind_of(c)?;
@@ -63,8 +63,8 @@ pub(crate) fn problem(text: &Text, at: usize) -> Option<Problem> {
     Some(problem.hint(hint).in_syntax())
 }
 
-/// Returns the offset of the lookalike that causes a syntax error. `line` parses a text and returns
-/// the line of its first error, if any.
+/// Returns the offset of the lookalike that causes a syntax error. The `line` callback parses its
+/// input and returns the line number of the first error, if any.
 pub(crate) fn culprit(text: &Text, line: impl Fn(&str) -> Option<usize>) -> Option<usize> {
     let found: Vec<usize> = candidates(text).take(MAX_CANDIDATES).collect();
     let failed = line(&text.text)?;
@@ -106,14 +106,14 @@ fn replaced(text: &str, places: &[usize]) -> String {
         let c = text.get(at..).and_then(|rest| rest.chars().next());
         let meant = c.and_then(kind_of).map(|kind| kind.meant);
         found.extend(meant);
-        // Full-width punctuation includes the space that follows it.
+        // A full-width colon or comma also stands in for the space after it.
         found.extend(meant.filter(|c| matches!(c, ':' | ',')).map(|_| ' '));
         from = at + c.map_or(0, char::len_utf8);
     }
     found + text.get(from..).unwrap_or_default()
 }
 
-/// Returns whether a key starts with a lookalike of indentation or of a list item's dash.
+/// Returns whether a key starts with a character that resembles indentation or a list dash.
 pub(crate) fn has_lookalike_prefix(key: &str) -> bool {
     let is_dash = |c: char| kind_of(c).is_some_and(|kind| kind.meant == '-');
     let item = key.strip_prefix(is_dash);

@@ -16,19 +16,19 @@ use crate::{channel, engine, schema};
 pub struct Mcr {
     /// The installation channel (`stable-25.0`).
     pub channel: String,
-    /// Whether to keep the installed engines, because the configuration uses an old format and does
-    /// not specify a version.
+    /// Whether to leave installed engines unchanged. Set if the configuration uses an old format
+    /// and does not specify an engine version.
     pub keeps_engine: bool,
     /// The base URL of the package repositories.
     pub repo_url: String,
     /// Fingerprints of the trusted package signing keys, in uppercase without spaces. If empty, the
-    /// vendor's published keys are trusted for the vendor's repositories.
+    /// vendor's repositories are verified against the vendor's published keys.
     pub repo_keys: Vec<String>,
     /// The Windows installer: a URL or a local path.
     pub install_url_windows: String,
     /// The SHA-256 digest of the Windows installer, in lowercase.
     pub installer_sha256: Option<String>,
-    /// The license content.
+    /// The content of the license file.
     pub license: Option<SecretString>,
     /// Whether `reset` deletes the runtime's leftover data.
     pub prune: bool,

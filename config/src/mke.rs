@@ -14,7 +14,7 @@ use crate::version::Version;
 
 /// The default image repository.
 pub(crate) const IMAGE_REPO: &str = "docker.io/mirantis";
-/// The image repository of old versions.
+/// The image repository that old MKE and MSR versions use.
 const LEGACY_IMAGE_REPO: &str = "docker.io/docker";
 
 /// MKE settings.
@@ -55,12 +55,12 @@ pub struct Cloud {
 }
 
 impl Mke {
-    /// Returns whether the images come from a repository other than the official ones.
+    /// Returns whether the images come from a custom repository.
     pub fn has_custom_repo(&self) -> bool {
         is_custom(&self.image_repo)
     }
 
-    /// Returns the registry host, following image reference rules, or `None` for Docker Hub.
+    /// Returns the registry host of the image repository, or `None` for Docker Hub.
     pub fn registry(&self) -> Option<&str> {
         registry_of(&self.image_repo)
     }

@@ -36,12 +36,12 @@ impl Msr {
         given.and_then(|port| port.parse().ok()).unwrap_or(443)
     }
 
-    /// Returns whether the images come from a repository other than the official ones.
+    /// Returns whether the images come from a custom repository.
     pub fn has_custom_repo(&self) -> bool {
         mke::is_custom(&self.image_repo)
     }
 
-    /// Returns the registry host, following image reference rules, or `None` for Docker Hub.
+    /// Returns the registry host of the image repository, or `None` for Docker Hub.
     pub fn registry(&self) -> Option<&str> {
         mke::registry_of(&self.image_repo)
     }
@@ -85,9 +85,9 @@ pub(crate) fn decode(value: &Value<'_>) -> Option<Msr> {
     })
 }
 
-/// Checks for incomplete certificate settings: MSR generates the missing parts, which then do not
-/// match the others. The CA may be omitted if all clients trust it, and a CA on its own has always
-/// been accepted.
+/// Checks for incomplete certificate settings. MSR would generate the missing parts, and they would
+/// not match the configured parts. Omitting the CA is only a warning, because clients may already
+/// trust it. Setting only the CA is allowed for backward compatibility.
 fn check_certificates(parts: &CertificateParts, block: &Value<'_>, fields: &Fields<'_>) {
     match parts.missing().as_slice() {
         [] | ["certPath", "keyPath"] => {}

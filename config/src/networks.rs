@@ -64,8 +64,8 @@ pub(crate) fn overlaps<'f>(install_flags: &'f Flags, pools: &[&'f str]) -> Vec<(
     found.collect()
 }
 
-/// Maximum prefix length of an automatically chosen pool: room for 256 default-sized swarm
-/// networks.
+/// Maximum prefix length of an automatically chosen pool. A /16 has room for 256 swarm networks of
+/// the default size.
 const MAX_POOL_PREFIX: u32 = 16;
 
 /// Returns the largest subnet of the default pool that overlaps neither the Kubernetes networks nor
@@ -94,7 +94,7 @@ pub struct KubernetesNetwork {
 }
 
 impl Config {
-    /// Returns the pod or service network of a new MKE installation that would contain `address`.
+    /// Returns the pod or service network that would contain `address` after MKE is installed.
     pub fn kubernetes_network_of(&self, address: &str) -> Option<KubernetesNetwork> {
         let host = Network::host(address.parse().ok()?);
         let has_it = |one: &KubernetesNetwork| {
@@ -113,7 +113,7 @@ impl Config {
         pool.flatten()
     }
 
-    /// Returns a pod network and a swarm address pool that overlap, if any.
+    /// Returns an overlapping pair of a pod network and a swarm address pool, if any.
     ///
     /// `live` holds the pools of the existing swarm. If it is `None`, the pools for a new swarm are
     /// checked.

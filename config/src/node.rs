@@ -7,7 +7,7 @@ use crate::source::Span;
 /// A value in the document.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Node {
-    /// The span of the value or, for an expanded alias, of the alias.
+    /// The span of the value. For an expanded alias, this is the span of the alias itself.
     pub(crate) span: Span,
     /// For an expanded alias, the span of the anchored value.
     pub(crate) origin: Option<Span>,
@@ -33,7 +33,7 @@ pub(crate) struct Scalar {
     pub(crate) written: Option<String>,
 }
 
-/// The aspects of a scalar's notation that affect its type.
+/// The quoting or tagging of a scalar, which affects its type.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Style {
     /// Unquoted: the decoder determines the type.
@@ -247,8 +247,8 @@ pub(crate) fn key_place(root: &Node, path: &str) -> Option<Span> {
     place
 }
 
-/// Returns the span to report for the last segment of `path` that exists: the value for a non-null
-/// scalar or a list item, otherwise the key.
+/// Returns the span to report for `path` or its closest existing ancestor: the value's span for
+/// non-null scalars and list items, and the key's span otherwise.
 pub(crate) fn find(root: &Node, path: &str) -> Option<Span> {
     let mut node = root;
     let mut place = None;

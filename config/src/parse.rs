@@ -149,7 +149,7 @@ struct Builder<'t> {
     dropped: Vec<Span>,
 }
 
-/// An anchored value, with the cost of copying it.
+/// An anchored value and its size, which counts toward the limits on each expansion.
 struct Anchored {
     node: Node,
     nodes: usize,
@@ -426,7 +426,7 @@ impl<'t> Builder<'t> {
         })
     }
 
-    /// Adds the entries of a `<<` merge key that the mapping does not already have.
+    /// Applies a `<<` merge key, skipping keys that the mapping already has.
     fn merge(&mut self, into: &mut Entries, key: Span, value: Node) -> Result<(), Failure> {
         let sources = match value.kind {
             Kind::List(items) => items,
@@ -519,8 +519,8 @@ impl Entries {
         replaced.map(|entry| entry.key_span)
     }
 
-    /// Adds an entry unless its key already exists, in which case the existing key's span is
-    /// returned.
+    /// Adds an entry. If the key already exists, adds nothing and returns the span of the existing
+    /// key.
     fn add(&mut self, entry: Entry) -> Option<Span> {
         if let Some(first) = self.get(&entry.key) {
             return Some(first.key_span);

@@ -10,7 +10,6 @@ use crate::msr::{self, Msr};
 use crate::schema;
 use crate::update::{self, Update};
 
-/// The default cluster name.
 const DEFAULT_NAME: &str = "launchpad-mke";
 
 /// The parts of a configuration that could be decoded.
@@ -116,8 +115,8 @@ fn spec(value: &Value<'_>) -> Option<PartialConfig> {
     })
 }
 
-/// Validates `spec.hostDefaults` directly. The defaults are already merged into the hosts, where a
-/// problem would be attributed to the first host, or missed entirely.
+/// Validates `spec.hostDefaults` on its own. If only the merged hosts were validated, a problem in
+/// the defaults would be attributed to the first host, or missed entirely.
 fn host_defaults(value: &Value<'_>) {
     let Some(mut fields) = value.fields(&schema::HOST_DEFAULTS) else {
         return;

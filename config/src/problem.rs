@@ -22,7 +22,7 @@ pub(crate) struct Problem {
     pub(crate) hint: Option<String>,
     /// The path of the value.
     pub(crate) path: Option<String>,
-    /// A related span, and the phrase that introduces its line number.
+    /// A related span, and the text to print before its line number.
     pub(crate) also: Option<(Span, &'static str)>,
     /// Whether parsing failed, in which case no tree is available to locate secrets.
     pub(crate) is_syntax: bool,
@@ -69,7 +69,7 @@ impl Problem {
         self
     }
 
-    /// Attaches a related span. `what` introduces its line number in the hint.
+    /// Attaches a related span. The hint shows `what`, followed by the span's line number.
     #[must_use]
     pub(crate) fn also(mut self, span: Span, what: &'static str) -> Self {
         self.also = Some((span, what));
@@ -105,7 +105,7 @@ pub(crate) struct Findings {
 }
 
 impl Problems {
-    /// Ignores subsequent problems with these codes.
+    /// Ignores any problems with these codes that are added later.
     pub(crate) fn ignore_codes(&self, codes: &'static [Code]) {
         self.left_out.set(codes);
     }
@@ -163,8 +163,8 @@ impl Problems {
         }
     }
 
-    /// Removes and returns the errors for which `counts` is false. Removes nothing if the storage
-    /// limit was exceeded, because the discarded errors cannot be classified.
+    /// Removes and returns the errors for which `counts` returns `false`. Removes nothing if the
+    /// storage limit was exceeded, because the errors that were not stored cannot be checked.
     pub(crate) fn take_errors(&self, counts: impl Fn(&Problem) -> bool) -> Vec<Problem> {
         if self.errors.get() > MAX_STORED {
             return Vec::new();

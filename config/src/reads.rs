@@ -11,7 +11,7 @@ use crate::source::Span;
 pub enum Reads {
     /// All sections: `apply` and `plan`.
     Everything,
-    /// Everything except secrets: `describe config`, which redacts them.
+    /// Everything except secret values: `describe config`, which redacts secrets.
     Shown,
     /// The hosts and their connection settings: `exec`, `upload`, `download`, `check`.
     Hosts,
@@ -70,8 +70,8 @@ impl Reads {
         match (code, keys) {
             (Code::NoManager, _) => matches!(self, Self::Login | Self::Removal),
             (Code::MsrWithoutSpec, _) => false,
-            // The key may be a misspelling of `hooks`, which `reset` uses. A missing connection or
-            // role is reported separately.
+            // An unknown key may be a misspelling of `hooks`, which `reset` uses. A missing
+            // connection or role is reported separately.
             (Code::UnknownKey | Code::OlderKey, [_]) => self == Self::Removal,
             (_, ["hooks", "apply", ..]) => false,
             (_, ["hooks", ..]) => self == Self::Removal,

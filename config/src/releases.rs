@@ -19,7 +19,7 @@ pub struct Incompatibility {
     pub message: String,
     /// A suggested fix.
     pub hint: String,
-    /// Whether the installer rejects the combination. If `false`, the combination is untested.
+    /// Whether the installer rejects the combination. If `false`, it is merely untested.
     pub is_refused: bool,
 }
 
@@ -112,8 +112,8 @@ fn engine_of(channel: &str) -> Option<Version> {
 }
 
 impl Mcr {
-    /// Returns the highest engine version that the channel name allows. For `25.0`, the patch
-    /// number is higher than that of any real release.
+    /// Returns the highest engine version that the channel name allows. If the name has no patch
+    /// number (`25.0`), the result sorts after every real patch release.
     pub fn newest_engine(&self) -> Option<Version> {
         engine_of(&self.channel)
     }

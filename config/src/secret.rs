@@ -10,7 +10,7 @@ use crate::source::{Span, Text};
 /// The placeholder for a redacted secret.
 pub(crate) const REDACTED: &str = "[REDACTED]";
 
-/// Substrings that identify the name of a secret.
+/// Substrings that mark a name as referring to a secret.
 const WORDS: &[&str] = &[
     "passw",
     "passphrase",
@@ -122,7 +122,7 @@ pub(crate) fn in_json<'v>(key: &str, value: &'v Json, found: &mut Vec<&'v str>) 
     }
 }
 
-/// Returns whether a secret's name precedes a value (`--password=x`, `TOKEN: x`, `--pwd x`).
+/// Returns whether the text assigns a value to a secret (`--password=x`, `TOKEN: x`, `--pwd x`).
 fn names_secret(low: &str) -> bool {
     let words = [
         "passwd",
@@ -231,8 +231,8 @@ pub(crate) fn hide(node: &Node, found: &mut Vec<Span>) {
     }
 }
 
-/// Returns the part of a line to redact if the document could not be parsed: the text after a
-/// secret's name, or the whole line if it may continue a secret from an earlier line.
+/// Returns the span to redact in a line of a document that failed to parse. This is the text after
+/// a secret's name, or the whole line if it may be part of a multi-line secret.
 pub(crate) fn unparsed(text: &Text, line: usize) -> Option<Span> {
     let (content, start) = text.line(line);
     let end = start + content.len();
@@ -249,8 +249,8 @@ pub(crate) fn unparsed(text: &Text, line: usize) -> Option<Span> {
     None
 }
 
-/// Returns the offset of the value that follows a secret's name. Quotes in the name are skipped as
-/// typos, so they do not prevent detection.
+/// Returns the offset of the value that follows a secret's name. Stray quotes in the name are
+/// ignored, so that a typo does not prevent detection.
 fn after_secret(line: &str) -> Option<usize> {
     let (mut low, mut places) = (String::new(), Vec::new());
     for (at, c) in line.char_indices().filter(|(_, c)| !"\"'".contains(*c)) {

@@ -10,7 +10,7 @@ pub(crate) fn quoted(text: &str) -> String {
     format!("`{}`", short(text))
 }
 
-/// Wraps a path in backticks. A long path is truncated at the start, as the end is more
+/// Wraps a path in backticks. Truncates a long path from the start, because the end is more
 /// informative.
 pub(crate) fn quoted_path(path: &str) -> String {
     let chars: Vec<char> = path.chars().map(visible).collect();

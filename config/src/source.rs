@@ -12,8 +12,8 @@ pub(crate) const DEFAULT_FILE: &str = "launchpad.yaml";
 /// The name of a document that was read from standard input.
 pub const STDIN: &str = "<stdin>";
 
-/// The prefix of documents that launchpad generates for simulated hosts. It suppresses the warnings
-/// about passwords and `hostKey`.
+/// The header of configurations that launchpad generates for simulated hosts. Documents with this
+/// header get no warnings about passwords or `hostKey`.
 pub const SIMULATED: &str = "# For simulated hosts";
 
 /// The raw bytes of a document, and its name for messages.
@@ -55,8 +55,8 @@ pub(crate) struct Text {
 }
 
 impl Text {
-    /// Returns the command line that runs `command` on this document, for use in hints. It includes
-    /// any non-default file name, because the command would otherwise target a different cluster.
+    /// Returns the command line that runs `command` on this document, for use in hints. Includes
+    /// any non-default file name, so that the command does not target a different cluster.
     pub(crate) fn command_line(&self, command: &str) -> String {
         let name = match self.name.as_str() {
             STDIN => "-",

@@ -60,7 +60,7 @@ pub(crate) fn without_variables(text: &str) -> String {
     expand(text, &|_| None).text
 }
 
-/// If `text` is exactly one expression, returns `Some` with the expression's optional default.
+/// Returns `None` unless `text` is a single expression. The inner option is its default value.
 pub(crate) fn only_expression(text: &str) -> Option<Option<&str>> {
     let rest = text.strip_prefix('$')?;
     if let Some(braced) = rest.strip_prefix('{') {
@@ -107,11 +107,11 @@ struct Issue {
 enum IssueKind {
     /// The variable is not set and has no default.
     Unset(String),
-    /// A required variable has no value. Holds the name and the message from the file.
+    /// A required variable has no value. Holds its name and the user-defined error message.
     Required(String, String),
     /// The closing brace is missing.
     Unclosed,
-    /// A default mixes a variable with other text, which expands in a surprising way.
+    /// A default value mixes a variable with other text, which does not expand as expected.
     Nested,
     /// The expression uses a shell operator that has never been supported.
     Operator(String),
@@ -243,8 +243,8 @@ impl Expanded {
             (Some((":-" | ":=", word)), _) if is_empty => self.word(word, at, lookup),
             (Some((_, word)), None) => self.word(word, at, lookup),
             (None, Some(value)) => {
-                // The Go Launchpad ignores the operator, so existing clusters were installed with
-                // the whole value.
+                // Ignore the operator, as the Go Launchpad does: existing clusters were installed
+                // with the unmodified value.
                 if !body.is_empty() && reason_of(body).is_none() {
                     self.issue(at, IssueKind::Operator(name.to_owned()));
                 }

@@ -22,8 +22,8 @@ pub(crate) const MANAGERS: &[&str] = &[
 /// Common names for workers in other tools.
 pub(crate) const WORKERS: &[&str] = &["worker", "workers", "agents"];
 
-/// Key names from other tools and older formats (lowercase, without dashes or underscores), each
-/// with its equivalent. Names that are specific to one block are defined in that block's schema.
+/// Key names from other tools and older formats (lowercase, without dashes or underscores), mapped
+/// to their launchpad equivalents. Block-specific names are defined in the block's schema.
 const FOREIGN: &[(&[&str], &str)] = &[
     (MANAGERS, "spec.hosts[].role: manager"),
     (&["kubecontrolplane"], "spec.hosts[].role: manager"),
@@ -153,8 +153,8 @@ pub(crate) fn hint(block: &Block, path: &str, written: &str) -> Option<String> {
     })
 }
 
-/// Looks up `written` among the block's former and alternative key names. Returns the name and
-/// hint.
+/// Looks up `written` among the block's former and alternative key names. Returns the matching name
+/// and its hint.
 pub(crate) fn former(
     block: &Block,
     written: &str,
@@ -190,8 +190,8 @@ fn elsewhere(path: &str, written: &str, places: &[String]) -> String {
     }
 }
 
-/// Returns the path of the closest matching key in another block, by distance in the tree.
-/// Returns two paths if they are equally close and in different sections of the document.
+/// Returns the path of the nearest matching key in another block, measured in tree edges. Returns
+/// two paths if there is a tie between different sections of the document.
 fn best_places(block: &Block, path: &str, is_meant: impl Fn(&str) -> bool) -> Vec<String> {
     let here = without_index(path);
     let mut found: Vec<(usize, &Placed)> = schema::all_keys()

@@ -36,7 +36,7 @@ const TEMPLATE: Cause = (
     "render it first, with the program that it was written for",
 );
 
-/// Line prefixes that identify such input.
+/// Line prefixes that indicate a template or wrapped output, each with its cause.
 const STARTS: &[(&str, Cause)] = &[
     ("```", FENCE),
     ("~~~", FENCE),
@@ -115,7 +115,7 @@ pub(crate) fn of_value(text: &str, span: Span) -> Option<Problem> {
     (is_variable && ends && !inner.contains("{{")).then(|| problem(span, TEMPLATE))
 }
 
-/// Detects an unquoted `{{`, which YAML parses as a mapping in key position.
+/// Detects an unquoted `{{`, which YAML parses as a mapping whose key is another mapping.
 pub(crate) fn of_key(text: &Text, span: Span) -> Option<Problem> {
     let start = span.start.checked_sub(1)?;
     let is_template = text.text.get(start..)?.starts_with("{{");
@@ -132,7 +132,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_whole_values_are_templates() {
+    fn detects_a_template_only_if_it_is_the_entire_value() {
         let is_template = |text| of_value(text, Span::default()).is_some();
         for text in [
             "{{ address }}",

@@ -42,7 +42,7 @@ pub enum Share {
 pub enum DrainPolicy {
     /// Return the worker to service and stop the run.
     Stop,
-    /// Return the worker to service unchanged and continue with the other workers.
+    /// Skip the update of this worker, return it to service and continue with the others.
     Skip,
     /// Stop the remaining workloads on the worker.
     Force,
@@ -51,9 +51,9 @@ pub enum DrainPolicy {
 /// Selects the engines to upgrade.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Engines {
-    /// Engines that are older than every version in the channel.
+    /// Upgrade engines that are older than every version in the channel.
     Channel,
-    /// Engines that are older than the latest version in the channel.
+    /// Upgrade engines that are older than the latest version in the channel.
     Newest,
 }
 
@@ -144,7 +144,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn shares_are_numbers_or_percentages() {
+    fn parses_a_share_as_a_count_or_percentage() {
         assert_eq!(share("5"), Some(Share::Hosts(5)));
         assert_eq!(share("10%"), Some(Share::Percent(10)));
         for text in ["", "0", "0%", "101%", "-1", "1.5", "%", "five"] {

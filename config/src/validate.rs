@@ -56,7 +56,7 @@ impl Check<'_> {
         Problem::error(code, self.span(path), message).path(path)
     }
 
-    /// Returns the path of the list item that contains `flag` and `value`, or else of the list.
+    /// Returns the path of the item that contains `flag` and `value`, falling back to `list`.
     fn flag_path(&self, list: &str, flag: &str, value: &str) -> String {
         let paths = (0..).map(|index| node::item_path(list, index));
         let mut items = paths.map_while(|path| {
@@ -88,7 +88,7 @@ impl Check<'_> {
         }
     }
 
-    /// An even number of managers tolerates no more failures than the odd number below it.
+    /// Warns about an even number of managers, because the last one adds no fault tolerance.
     fn parity(&self, config: &PartialConfig) {
         let managers = config
             .hosts
@@ -135,7 +135,7 @@ impl Check<'_> {
             let Endpoint::WinRm(win_rm) = &host.connection else {
                 continue;
             };
-            // A file that cannot be read has its own error, and does not count as missing.
+            // An unreadable file is reported separately, so do not also report it as missing.
             let path_of = |key: &str| format!("{}.winRM.{key}", host.path());
             let is_set = |key: &str| {
                 let value = node::value(self.root, &path_of(key)).filter(|value| !value.is_null());
@@ -169,7 +169,7 @@ impl Check<'_> {
         }
     }
 
-    /// Rejects duplicate hosts, which would be modified concurrently.
+    /// Rejects duplicate hosts, because the same machine would be modified twice concurrently.
     fn duplicates(&self, config: &PartialConfig) {
         let mut seen = HashMap::new();
         for host in &config.hosts {
@@ -225,8 +225,8 @@ impl Check<'_> {
             .add(problem.hint("add `spec.msr` with a `version`"));
     }
 
-    /// Warns if `kind` or `spec.msr` contradicts the host roles. As in all releases, only the roles
-    /// determine which products are installed.
+    /// Warns if `kind` or `spec.msr` contradicts the host roles. Only the roles determine which
+    /// products are installed, as in all earlier releases.
     fn kind(&self, config: &PartialConfig) {
         if !config.has_all_hosts {
             return;
@@ -271,8 +271,8 @@ impl Check<'_> {
         }
     }
 
-    /// Checks `--san` values. They are copied verbatim into certificates, where a URL never
-    /// matches.
+    /// Checks `--san` values. They are copied verbatim into certificates, so a URL would never
+    /// match a host name.
     fn names(&self, config: &PartialConfig) {
         let Some(mke) = &config.mke else { return };
         let flag = "--san";
@@ -297,7 +297,7 @@ impl Check<'_> {
     /// Checks `mcrConfig` keys. An engine fails to start with a setting that it does not support.
     fn engine_settings(&self, config: &PartialConfig) {
         let Some(mcr) = &config.mcr else { return };
-        // An engine that is kept may have any version.
+        // If the installed engine is kept, its version is unknown.
         let major = engine::major(&mcr.channel).filter(|_| !mcr.keeps_engine);
         for host in &config.hosts {
             let block = node::key_path(&host.path(), "mcrConfig");
@@ -307,7 +307,7 @@ impl Check<'_> {
                     continue;
                 };
                 let path = node::key_path(&block, key);
-                // Redact the value: the key may be the misspelled name of a secret.
+                // Redact the value, because the key may be a misspelled secret name.
                 if let Some(node) = node::value(self.root, &path) {
                     self.problems.hide_all(node);
                 }

@@ -12,9 +12,9 @@ use serde::{Serialize, Serializer};
 /// suffix is optional if the suffix starts with a letter. Build metadata after `+` does not affect
 /// the order.
 ///
-/// A pre-release sorts before its release. Suffixes are compared part by part, and digits within a
-/// part numerically, so `rc9` sorts before `rc10`. The vendor's technology previews (`tp`) sort
-/// before release candidates (`rc`).
+/// A pre-release sorts before its release. Suffixes are compared part by part, and runs of digits
+/// are compared numerically, so `rc9` sorts before `rc10`. The vendor's technology previews (`tp`)
+/// sort before release candidates (`rc`).
 #[derive(Clone)]
 pub struct Version {
     text: String,
@@ -189,7 +189,7 @@ impl PartialEq for Version {
 
 impl Eq for Version {}
 
-/// Compares suffixes part by part. The suffix that runs out of parts first sorts first.
+/// Compares suffixes part by part. If all shared parts are equal, the shorter sorts first.
 fn compare_suffixes(a: &str, b: &str) -> Ordering {
     let (mut a, mut b) = (a.split('.'), b.split('.'));
     loop {
@@ -304,7 +304,7 @@ mod tests {
     }
 
     #[test]
-    fn equal_versions_may_be_written_differently() {
+    fn equivalent_spellings_compare_equal() {
         for (a, b) in [
             ("1.0", "1.0.0"),
             ("v3.7.1", "3.7.1"),
@@ -343,7 +343,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn the_order_is_total(
+        fn version_ordering_is_total(
             texts in prop::collection::vec("[0-3](\\.[0-2]){0,2}(-?(a|tp|rc)[0-9]{0,2})?(\\.[0-9a])?", 3)
         ) {
             let found: Vec<Version> = texts.iter().filter_map(|t| Version::parse(t).ok()).collect();

@@ -16,8 +16,8 @@ pub trait World {
     /// Reads at most [`MAX_FILE_SIZE`] + 1 bytes of a file. The extra byte lets the caller detect an
     /// oversized file.
     fn read(&self, path: &Path) -> io::Result<Vec<u8>>;
-    /// Returns whether a path exists. Implementations should avoid reading it, because a pipe can
-    /// be read only once.
+    /// Returns whether a path exists. Implementations should avoid reading the file, because it may
+    /// be a pipe, which can be read only once.
     fn exists(&self, path: &Path) -> bool {
         // An unreadable file still exists; the caller reports the error when it reads the file.
         match self.read(path) {
@@ -62,7 +62,7 @@ fn names(paths: &[PathBuf]) -> String {
 ///
 /// # Errors
 ///
-/// Returns the paths that were tried if none of them exists.
+/// Fails if no file is found. The error lists the paths that were tried.
 pub fn locate(given: Option<&Path>, world: &dyn World) -> Result<PathBuf, NotFound> {
     let first = match given {
         Some(path) => path
@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn expands_only_the_home_of_the_current_user() {
+    fn expands_tilde_only_for_the_current_user() {
         let world = Files(Vec::new());
 
         assert_eq!(expand("~", &world), Ok(PathBuf::from("/home/me")));

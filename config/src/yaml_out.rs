@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn writes_blocks() {
+    fn writes_collections_in_block_style() {
         let tree = map(vec![
             ("a", Tree::Text("x y".to_owned())),
             (

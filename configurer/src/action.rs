@@ -16,7 +16,7 @@ pub enum Action {
         path: String,
         /// Octal mode (`0644`).
         mode: &'static str,
-        /// May contain secrets, such as a proxy password.
+        /// The file content, which may contain secrets such as a proxy password.
         content: SecretString,
     },
     /// Removes files. Missing files are ignored.
@@ -72,8 +72,8 @@ impl Action {
     }
 }
 
-/// Exit statuses of a successful Windows installer: `ERROR_SUCCESS_REBOOT_REQUIRED` and
-/// `ERROR_SUCCESS_REBOOT_INITIATED`.
+/// Exit statuses with which a successful Windows installer requests a reboot:
+/// `ERROR_SUCCESS_REBOOT_REQUIRED` and `ERROR_SUCCESS_REBOOT_INITIATED`.
 const REBOOT_REQUIRED: u32 = 3010;
 const REBOOT_INITIATED: u32 = 1641;
 
@@ -144,7 +144,7 @@ pub async fn carry_out(host: &Host, action: &Action) -> Result<Next, ActionError
 ///
 /// # Errors
 ///
-/// Fails if the command cannot be run, or exits with any other nonzero status.
+/// Fails if the command cannot be run, or if its status means neither success nor a reboot.
 pub async fn run(host: &Host, command: &Command) -> Result<Next, CommandError> {
     let output = host.run_unchecked(command.clone()).await?;
     let booted = Boot::read(&output.stdout_text());
@@ -167,7 +167,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_clock_adjustment_is_not_a_reboot() {
+    fn does_not_mistake_a_clock_adjustment_for_a_reboot() {
         let before = Boot::read("Installed Docker 25.0.14\r\nbooted 1795000000\r\n").unwrap();
 
         for (now, is_reboot) in [

@@ -3,7 +3,7 @@
 use crate::repository::Repository;
 use crate::sources::answers;
 
-/// The availability of a channel for one kind of host.
+/// The availability of a channel for one operating system and architecture.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Offer {
     /// The expected URL of the package index, if the server has no index for the channel.
@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn a_channel_without_a_package_index_is_missing() {
+    fn reports_a_channel_as_missing_if_it_has_no_package_index() {
         let repository = apt();
         let list = repository.list_urls[0].clone();
         let output = |statuses: [&str; 3]| {

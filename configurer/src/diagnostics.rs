@@ -37,7 +37,7 @@ impl Parts {
     pub fn end(&mut self) -> Option<Part> {
         let text = std::mem::take(&mut self.text);
         let name = self.name.take()?;
-        // The script prints a newline before each mark, to terminate a truncated line.
+        // The script prints an extra newline before each marker, in case the last line is cut off.
         let is_padded = text == "\n" || text.ends_with("\n\n");
         let text = text[..text.len() - usize::from(is_padded)].to_owned();
         Some(Part { name, text })

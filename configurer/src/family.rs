@@ -1,7 +1,7 @@
-//! The table of Linux distributions, and the lookup of a host's row.
+//! The table of supported Linux distributions, and the lookup of a host's distribution.
 //!
-//! A new release of a known distribution works without a change here, with a warning that it is
-//! untested. Source: the compatibility matrix of MKE 3.8 and MCR 25.0.
+//! A new release of a known distribution needs no change to the table, but produces a warning that
+//! it is untested. Source: the compatibility matrix of MKE 3.8 and MCR 25.0.
 
 use rig::os::OsRelease;
 use rig::packages::Manager;
@@ -15,22 +15,22 @@ pub struct Row {
     pub id: &'static str,
     /// The display name.
     pub name: &'static str,
-    /// Releases that are known to work. Each matches `VERSION_ID` exactly or up to a dot.
+    /// Releases that are known to work. Each is a `VERSION_ID` or a prefix (`9` matches `9.4`).
     pub releases: &'static [&'static str],
     pub manager: Manager,
     /// The distribution's directory in the package repository.
     pub directory: &'static str,
     /// Additional packages that the engine, MKE or launchpad requires.
     pub prerequisites: &'static [Prerequisite],
-    /// Releases for which few channels have packages.
+    /// Recent releases that are available in only a few channels.
     pub new_releases: &'static [NewRelease],
     /// Scripts that run before the engine is installed.
     pub(crate) before_install: &'static [ExtraScript],
     /// Packages that prevent the installation of the engine.
     pub(crate) conflicts: &'static [Conflict],
-    /// The last major version with Linux-PAM 1.3, which truncates long lines in `/etc/environment`.
+    /// The last major release with Linux-PAM 1.3, which truncates long `/etc/environment` lines.
     pub(crate) last_with_short_lines: u32,
-    /// Instructions for registering the host, if the distribution's repositories require that.
+    /// Instructions for registering the host, if the repositories require registration.
     pub registration: Option<&'static str>,
 }
 
@@ -42,7 +42,7 @@ pub(crate) struct ExtraScript {
     pub(crate) script: &'static str,
 }
 
-/// Packages that depend on a package that the engine replaces.
+/// Packages that block the installation because the engine replaces one of their dependencies.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Conflict {
     /// The major version of the distribution.
@@ -53,10 +53,10 @@ pub(crate) struct Conflict {
     pub(crate) needed_by: &'static [&'static str],
 }
 
-/// A release for which few channels have packages, according to the vendor's tests on 2026-11-03.
+/// A release that is available in only a few channels, according to vendor tests on 2026-11-03.
 #[derive(Debug, PartialEq, Eq)]
 pub struct NewRelease {
-    /// Matches `VERSION_ID` exactly or up to a dot.
+    /// A `VERSION_ID` or a prefix (`9` matches `9.4`).
     pub release: &'static str,
     /// The hint to show if the configured channel has no packages.
     pub hint: &'static str,
@@ -77,12 +77,12 @@ pub struct Prerequisite {
 }
 
 /// The purpose of a prerequisite. The engine's prerequisites are installed together with the
-/// engine, because each call of the package manager takes seconds.
+/// engine, because each package manager invocation takes several seconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Needed {
-    /// To fetch the key of the engine's repository.
+    /// Required to fetch the signing key of the engine's repository.
     ForRepository,
-    /// To run the engine and the products on top of it.
+    /// Required to run the engine and the products on top of it.
     ForEngine,
 }
 
@@ -145,7 +145,8 @@ const KERNEL_MODULES: ExtraScript = ExtraScript {
     script: include_str!("scripts/install_kernel_modules.sh"),
 };
 
-/// dnf refuses to install the engine alongside these packages. On later releases they use `crun`.
+/// dnf refuses to install the engine alongside these packages. Later releases are not affected,
+/// because the packages depend on `crun` there.
 const EL_CONFLICTS: &[Conflict] = &[Conflict {
     release: "8",
     replaced: "runc",
@@ -183,7 +184,7 @@ pub const ROWS: &[Row] = &[
     Row {
         id: "ubuntu",
         name: "Ubuntu",
-        // 26.04: release notes of MKE 3.9.7.
+        // Source for 26.04: the MKE 3.9.7 release notes.
         releases: &["16.04", "18.04", "20.04", "22.04", "24.04", "26.04"],
         manager: Manager::Apt,
         directory: "ubuntu",
@@ -242,7 +243,7 @@ pub struct Selection {
     pub architecture: String,
     /// Set if the release is untested or has a known caveat.
     pub warning: Option<String>,
-    /// The hint for a missing channel, if most channels have no packages for this release.
+    /// The hint to show if the channel is missing. Set only for releases that few channels support.
     pub channel_hint: Option<&'static str>,
     /// A script that runs before the engine first starts.
     pub(crate) before_start: Option<&'static ExtraScript>,
@@ -395,7 +396,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_release_works_with_a_warning() {
+    fn accepts_an_untested_release_with_a_warning() {
         let selection = select(
             &release("ubuntu", "28.04", "VERSION_CODENAME=unknown"),
             "x86_64",
@@ -410,7 +411,7 @@ mod tests {
     }
 
     #[test]
-    fn releases_with_few_channels_have_a_hint() {
+    fn provides_a_channel_hint_for_releases_with_limited_packages() {
         let of = |id: &str, version: &str| {
             let text = release(id, version, "VERSION_CODENAME=x");
             select(&text, "x86_64").unwrap()

@@ -10,8 +10,8 @@ const SERVE: &str = include_str!("scripts/serve_images.sh");
 /// Arguments: address, port.
 const COPY: &str = include_str!("scripts/copy_images.sh");
 
-/// Serves images on `address` until stdin closes. Write [`server_input`] to stdin first, then one
-/// candidate port per line until [`ServerEvent::read`] returns [`ServerEvent::Listens`].
+/// Serves images on `address` until stdin closes. The caller writes [`server_input`] to stdin, then
+/// one candidate port per line until [`ServerEvent::read`] returns [`ServerEvent::Listens`].
 pub fn serve(address: &str, images: &[String]) -> Command {
     Command::script(SERVE, Effect::Change)
         .arg(address)
@@ -20,7 +20,7 @@ pub fn serve(address: &str, images: &[String]) -> Command {
         .title("serve images to another host")
 }
 
-/// Returns the keys that [`serve`] reads first from stdin.
+/// Returns the initial stdin for [`serve`], which contains the one-time keys.
 pub fn server_input(server: &OneTimeKey, copier: &OneTimeKey) -> SecretString {
     let private = server.private().expose_secret();
     format!("{}\n{}\n\n", copier.public(), private.trim_end()).into()

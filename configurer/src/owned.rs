@@ -3,7 +3,8 @@
 //!
 //! The record stores names and hashes, never values. Anything that is not in the record is not
 //! owned, so an administrator's own changes are never removed. The record is written before the
-//! change that it describes. If that change fails, the entry is harmless: its hash does not match.
+//! change is made. If the change fails, the stale entry is harmless because its hash will not
+//! match.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -98,7 +99,7 @@ impl Owned {
         }
     }
 
-    /// Drops the engine's packages from the record after they were uninstalled.
+    /// Removes the engine's packages from the record. Call this after uninstalling them.
     pub fn remove_service_units(&mut self) {
         self.packages.clear();
     }
@@ -168,7 +169,7 @@ mod tests {
 
     /// The fixture was written by the release at commit 7d0eaf9.
     #[test]
-    fn parses_every_field_from_the_first_release() {
+    fn parses_a_record_written_by_the_first_release() {
         let text = include_str!("../tests/owned/first-release.json");
 
         let owned = Owned::parse(text).unwrap();

@@ -18,8 +18,8 @@ pub const LINUX: Paths = Paths {
     environment: "/etc/environment",
 };
 
-/// Any user can create directories in `C:\ProgramData`, so files that launchpad runs or trusts are
-/// in `C:\Program Files`, where only administrators can.
+/// Files that launchpad runs or trusts are kept in `C:\Program Files`, which only administrators
+/// can write to. `C:\ProgramData` is unsafe because any user can create directories there.
 pub const WINDOWS: Paths = Paths {
     record: r"C:\Program Files\launchpad\owned.json",
     daemon_json: r"C:\ProgramData\docker\config\daemon.json",

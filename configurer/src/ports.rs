@@ -40,7 +40,7 @@ impl fmt::Display for Port {
 /// An instruction for the script, sent as one line of stdin.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Order<'a> {
-    /// Listens on all of the ports, or on none if any port is in use.
+    /// Listens on all given ports. If any port is in use, listens on none of them.
     Listen(Protocol, &'a [u16]),
     /// Connects to ports at an address.
     Dial(&'a str, &'a [Port]),

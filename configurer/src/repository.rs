@@ -31,7 +31,7 @@ fn with_check(script: &str) -> String {
 /// Returns the script that downloads the key and converts it to a keyring. Arguments: URL, keyring,
 /// fingerprints.
 ///
-/// The download replaces the old keyring only if it consists of one or more public keys. apt then
+/// The old keyring is replaced only if the download contains public keys and nothing else. apt then
 /// verifies the repository against the keyring.
 pub(crate) fn apt_key() -> String {
     with_check(include_str!("scripts/fetch_apt_key.sh"))
@@ -98,7 +98,7 @@ pub struct EngineSource<'a> {
     pub url: &'a str,
     /// The channel (`stable-25.0`).
     pub channel: &'a str,
-    /// The accepted key fingerprints. If empty, the vendor's repository must use the vendor's keys.
+    /// The accepted key fingerprints. If empty, the vendor's keys apply to the vendor's repository.
     pub keys: &'a [String],
     /// The installer for Windows hosts.
     pub installer: &'a Installer,
@@ -169,7 +169,7 @@ pub(crate) fn repository(selection: &Selection, repo_url: &str, channel: &str) -
     }
 }
 
-/// Returns the mode for a file that contains `url`. Only root may read a URL with credentials.
+/// Returns the mode for a file that contains `url`: root-only if the URL has credentials.
 pub(crate) fn mode_of(url: &str) -> &'static str {
     if has_login(url) { "0600" } else { "0644" }
 }
@@ -191,7 +191,7 @@ fn host_of(url: &str) -> &str {
 }
 
 impl Repository {
-    /// Accepts only the keys with these fingerprints. An empty list changes nothing.
+    /// Restricts the accepted signing keys to these fingerprints. An empty list has no effect.
     #[must_use]
     pub fn signed_by(mut self, fingerprints: &[String]) -> Self {
         if !fingerprints.is_empty() {
@@ -309,7 +309,7 @@ mod tests {
     }
 
     #[test]
-    fn only_root_reads_a_repository_file_with_a_password() {
+    fn repository_file_with_a_password_is_readable_only_by_root() {
         let selection = select("ID=rocky\nVERSION_ID=9.4\n", "x86_64").unwrap();
 
         for (url, mode) in [

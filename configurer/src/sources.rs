@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Replaces the URL in the output line that reports the number of enabled dnf repositories.
+/// The marker that takes the place of the URL in the line with the dnf repository count.
 const REPOSITORIES: &str = "repositories";
 
 /// The repositories and registries that a host uses.

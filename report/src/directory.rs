@@ -141,8 +141,8 @@ impl RunDirectory {
             let target = Path::new("runs").join(&self.name).join("launchpad.log");
             self.point(&fresh, &target)?;
             std::fs::rename(&fresh, &path).inspect_err(|_| {
-                // Removing the temporary link is best effort; the rename error is the one to
-                // report.
+                // Ignore a failure to remove the temporary link, and report the rename error
+                // instead.
                 let _ = std::fs::remove_file(&fresh);
             })
         };
@@ -242,7 +242,7 @@ pub fn save_password(home: &Path, cluster: &str, password: &SecretString) -> io:
     Ok(path)
 }
 
-/// Prefix of an `apply.log` that is a text file standing in for a link.
+/// The start of `apply.log` if it is a text file rather than a symbolic link.
 const POINTER: &str = "The log of the newest apply is here: ";
 
 fn is_pointer(path: &Path) -> io::Result<bool> {
@@ -267,7 +267,7 @@ fn private(builder: &mut DirBuilder) -> &mut DirBuilder {
     builder
 }
 
-/// Calls `make` with `name`, `name-2`, `name-3` and so on, until it finds an unused name.
+/// Calls `make` with `name`, `name-2`, `name-3` and so on, until an unused name is found.
 fn first_free<T>(name: &str, make: impl Fn(&str) -> io::Result<T>) -> io::Result<(String, T)> {
     let mut tried = name.to_owned();
     let mut number = 1;

@@ -26,11 +26,11 @@ use crate::writer::{Writer, Writing};
 /// Minimum interval between two frames.
 const REFRESH: Duration = Duration::from_millis(125);
 
-/// Maximum interval between two frames of live lines, so that elapsed times keep updating.
+/// Maximum interval between redraws of the live lines, so that elapsed times keep updating.
 const TICK: Duration = Duration::from_secs(1);
 
-/// Without live lines: the duration after which a running step is reported, and the interval
-/// between these reports.
+/// Interval between progress messages for a long-running step, and the delay before the first. Used
+/// only if live lines are disabled.
 const HEARTBEAT: Duration = Duration::from_secs(30);
 
 /// Maximum number of lines queued for a blocked stream.
@@ -296,7 +296,7 @@ impl Display {
             let due = self.due(drawn_at, is_dirty, beat);
             tokio::select! {
                 biased;
-                // Both a message and a dropped sender end the loop.
+                // Stop when a message arrives or the sender is dropped.
                 _ = &mut finished => break,
                 Some(quiet) = asked.recv() => {
                     let cleared = self.clear_live_lines();
@@ -372,7 +372,7 @@ impl Display {
     fn render_frame(&mut self, with_live: bool) -> String {
         let waiting = self.queue.take();
         let with_live = with_live && self.live;
-        // Render only the live lines under the lock, because it blocks the emitter.
+        // Holding the lock blocks the emitter, so render only the live lines while it is held.
         let (started_at, live) = self.shared.read_now(|fold, now_ms| {
             let live = if with_live {
                 terminal::live_lines(fold, now_ms, (self.size)(), self.style)

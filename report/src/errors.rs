@@ -25,7 +25,7 @@ pub struct Group<'a> {
 
 /// Groups equal failures, in order of first occurrence.
 ///
-/// The comparison ignores the stderr of the command and any mention of the failure's own host.
+/// The comparison ignores the command's stderr and the name of the affected host.
 pub fn group<'a>(failures: impl IntoIterator<Item = &'a Failure>) -> Vec<Group<'a>> {
     let mut groups: Vec<Group<'a>> = Vec::new();
     let mut places = std::collections::HashMap::new();

@@ -24,9 +24,9 @@ pub struct Fold {
     pub steps: BTreeMap<(String, String), RunningStep>,
     /// Running commands, by id.
     pub commands: BTreeMap<u64, RunningCommand>,
-    /// Set if the latest event finished a step.
+    /// The step that the latest event finished, if any.
     pub ended_step: Option<EndedStep>,
-    /// Set if the latest event finished a command.
+    /// The command that the latest event finished, if any.
     pub ended_command: Option<RunningCommand>,
     /// Hosts with at least one gathered fact.
     pub observed: BTreeSet<String>,
@@ -53,10 +53,8 @@ pub struct Fold {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Run {
     pub id: String,
-    /// Version of launchpad.
     pub version: String,
     pub command: String,
-    /// Name of the cluster.
     pub cluster: String,
     /// Start time, or `None` if it could not be parsed.
     pub started_at: Option<Timestamp>,
@@ -127,9 +125,7 @@ pub struct RunningStep {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EndedStep {
-    /// Id of the phase.
     pub phase: String,
-    /// Name of the host.
     pub host: String,
     /// The description of the step, or the phase id if its start event is missing.
     pub what: String,
@@ -138,7 +134,6 @@ pub struct EndedStep {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RunningCommand {
-    /// Name of the host.
     pub host: String,
     /// The command, redacted.
     pub command: String,
@@ -160,7 +155,6 @@ pub struct Retry {
 /// The current activity of a host, for display.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Busy<'a> {
-    /// Name of the host.
     pub host: &'a str,
     /// The description of the activity.
     pub what: &'a str,
@@ -284,7 +278,7 @@ impl Fold {
                 excluded,
                 duration_ms,
             } => {
-                // A host that was excluded earlier may have been reached by a later discovery.
+                // A later discovery may have reached a host that was previously excluded.
                 self.excluded.retain(|(host, _)| excluded.contains(host));
                 self.ended = Some(Ended {
                     ending: *ending,
@@ -305,7 +299,7 @@ impl Fold {
         self.phases.iter().find(|phase| phase.id == id)
     }
 
-    /// Returns the number of hosts that have completed a phase, and the total number of its hosts.
+    /// Returns how many hosts have completed a phase, and how many take part in it.
     ///
     /// Read-only phases have no steps, so a host counts as complete once it has a gathered fact.
     pub fn hosts_completed(&self, phase: &PhaseState) -> (usize, usize) {
@@ -436,7 +430,7 @@ impl Fold {
     fn start_step(&mut self, step: &PlannedStep, at_ms: u64) {
         let phase = self.phase_mut(&step.phase);
         let steps = phase.hosts.entry(step.host.clone()).or_default();
-        // A later plan may contain more steps than the displayed one.
+        // A follow-up plan may have more steps than the plan that was displayed.
         steps.planned = steps.planned.max(steps.done + 1);
         let running = RunningStep {
             step: step.clone(),

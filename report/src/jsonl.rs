@@ -24,7 +24,7 @@ pub struct LogError {
     pub source: io::Error,
 }
 
-/// The first error across all log files of a run, so that the user gets only one warning.
+/// The first error in any log file of a run. Later errors are ignored, so the user is warned once.
 #[derive(Clone)]
 pub(crate) struct FirstError {
     first: Arc<Mutex<Option<LogError>>>,

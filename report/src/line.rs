@@ -10,12 +10,12 @@ use crate::style::{Style, Tone};
 pub enum Verbosity {
     /// Warnings and failures (`describe`).
     Quiet,
-    /// Also progress.
+    /// Adds progress messages.
     #[default]
     Normal,
-    /// Also commands.
+    /// Adds the commands that are run.
     Debug,
-    /// Also command output and all facts.
+    /// Adds command output and all facts.
     Trace,
 }
 
@@ -118,10 +118,10 @@ pub fn print_within(line: &Line, columns: usize, style: Style) -> String {
     print(&Line { text, ..*line }, Stamp::Bare, None, style)
 }
 
-/// Prefixes of lines that users copy, and that are therefore never wrapped.
+/// Prefixes of lines that are never wrapped, because users copy them.
 const COPIED: [&str; 4] = ["  log: ", "  repeat with: ", "  report: ", "    | "];
 
-/// Temporarily replaces spaces at which a line must not wrap.
+/// A temporary substitute for spaces at which a line must not wrap.
 const GUARD: char = '\u{a0}';
 
 /// Replaces the spaces between backticks with [`GUARD`].

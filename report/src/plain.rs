@@ -1,8 +1,7 @@
 //! Formats events as lines of text.
 //!
-//! Formatting is a pure function of an event and the state after it. The same lines are used for
-//! the run log, for stderr if it is not a terminal, and for the output above the live lines on a
-//! terminal.
+//! Formatting is a pure function of an event and the resulting state. The same lines are used for
+//! the run log, for redirected stderr, and for the output above the live lines on a terminal.
 
 use phase::event::Stream;
 use phase::{Disruption, Envelope, Event, PlanReport};
@@ -287,11 +286,11 @@ fn phase_finished(fold: &Fold, phase: &str, ok: bool, duration_ms: u64) -> Line 
         let text = format!("{title}: failed after {took}{}", hosts.suffix());
         return Line::new(Level::Error, text);
     }
-    // The phase itself did not fail: its hosts failed earlier, or the run was stopped.
+    // The phase itself did not fail: either its hosts failed earlier or the run was stopped.
     Line::info(format!("{title}: stopped after {took}{}", hosts.suffix()))
 }
 
-/// The number of hosts of a phase in each state.
+/// The number of hosts in each state, for one phase.
 #[derive(Debug, Default)]
 struct HostCounts {
     done: usize,

@@ -67,14 +67,14 @@ pub struct Summary {
     pub steps: usize,
     /// Steps that run user hooks.
     pub hooks: usize,
-    /// All steps except hooks, matching the count of a run. Includes steps that change nothing,
-    /// such as a registry login.
+    /// All steps except hooks, as counted in the progress of a run. Includes steps that change
+    /// nothing, such as a registry login.
     pub carried_out: usize,
     /// Hosts whose engine or containers restart.
     pub restart: usize,
     /// Hosts that reboot.
     pub reboot: usize,
-    /// Hosts that lose software or data, and members that are removed.
+    /// Hosts that lose software or data, plus cluster members that are removed.
     pub destroy: usize,
     /// Nodes that are removed.
     pub removed_nodes: usize,
@@ -119,8 +119,8 @@ impl Summary {
     }
 }
 
-/// Returns the hosts that a step changes. Removing a node changes that node, not the executing
-/// host.
+/// Returns the hosts that a step changes. For a node removal, this is the removed node rather than
+/// the host that runs the command.
 fn changed(step: &PlannedStep) -> Vec<&str> {
     match step.changes_node() {
         true => vec![&step.target],
@@ -297,7 +297,7 @@ fn by_phase(plan: &PlanReport, titles: &Titles, style: Style, detail: Detail) ->
     lines
 }
 
-/// The released ids of the phases that run hooks. Stored events identify hooks only by these.
+/// The ids of the phases that run hooks. Stored events have no other way to identify hooks.
 const HOOK_PHASES: [&str; 4] = [
     "run-before-apply-hooks",
     "run-after-apply-hooks",
@@ -355,7 +355,7 @@ fn prediction(prediction: &Prediction) -> String {
     format!("    {fact}: {from} -> {to}")
 }
 
-/// Returns the items appended to a comma-separated list, if `to` extends `from`.
+/// If `to` extends the comma-separated list `from`, returns the appended items.
 fn longer_list<'v>(from: &'v Value, to: &'v Value) -> Option<&'v str> {
     let from = from.as_str().filter(|from| !from.is_empty())?;
     to.as_str()?.strip_prefix(from)?.strip_prefix(',')

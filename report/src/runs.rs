@@ -18,7 +18,6 @@ use crate::page::read::lines;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoredRun {
     pub directory: PathBuf,
-    /// Name of the cluster.
     pub cluster: String,
     /// The command, for example `apply`, `plan` or `rehearse-apply`.
     pub kind: String,
@@ -40,7 +39,7 @@ pub struct RunSummary {
 /// The retention policy for stored runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Retention {
-    /// Runs that started longer ago than this are expired.
+    /// Runs older than this are expired.
     pub older_than: SignedDuration,
     /// Number of recent runs per cluster to keep regardless of age. Read-only runs and other runs
     /// are counted separately.
@@ -114,7 +113,7 @@ impl StoredRun {
 
 impl RunSummary {
     fn take(&mut self, line: &[u8], running: &mut BTreeMap<(String, String), bool>) {
-        // Most lines are command output, so extract only their timestamp instead of parsing them.
+        // Most lines are command output. Skip parsing them and extract only the timestamp.
         let start = String::from_utf8_lossy(&line[..line.len().min(120)]);
         let time = start.split_once("\"at_ms\":").map(|(_, rest)| rest);
         let time = time.and_then(|rest| rest.split(|char: char| !char.is_ascii_digit()).next());

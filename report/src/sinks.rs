@@ -71,7 +71,7 @@ impl Sinks {
                 .and_then(RunDirectory::report_command),
             log: log_of(options.directory.as_ref()),
         };
-        // The order matters: first the state, then the files (which may block), then the display.
+        // Order matters: update the state, write the files (which may block), then display.
         let mut sinks: Vec<Arc<dyn Sink>> = vec![Arc::new(FoldSink(Arc::clone(&shared)))];
         if let Some(directory) = &options.directory {
             sinks.extend(files(directory, &shared, &error));
@@ -148,8 +148,8 @@ fn files(directory: &RunDirectory, shared: &Arc<Shared>, error: &FirstError) -> 
     };
     let events = directory.events();
     if let Some(file) = open(&events) {
-        // The lock tells other processes that this run is in progress. It is best effort, because
-        // some file systems do not support locks.
+        // The lock signals to other processes that this run is in progress. Locking is best effort,
+        // because some file systems do not support it.
         let _ = file.try_lock();
         let file = Box::new(file);
         sinks.push(Arc::new(JsonLines::new(&events, file, error.clone())));

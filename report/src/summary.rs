@@ -86,7 +86,7 @@ fn excluded(fold: &Fold) -> Vec<Line> {
     lines
 }
 
-/// Lists the steps that were running at an immediate stop. They may still be running on the hosts.
+/// Lists the steps that a forced stop interrupted. They may still be running on the hosts.
 fn left_running(fold: &Fold, ended: &Ended) -> Vec<Line> {
     let line = |running: &crate::fold::RunningStep| {
         let elapsed = Elapsed(ended.duration_ms.saturating_sub(running.since_ms));
@@ -121,7 +121,7 @@ fn slowest(fold: &Fold, ended: &Ended) -> Vec<Line> {
         format!("Slowest steps: {}", steps.join(", ")),
         format!("Slowest hosts: {}", hosts.join(", ")),
     ];
-    // Logged at debug level, because the HTML report is the place where users read these timings.
+    // Use debug level, because the HTML report already shows these timings.
     texts
         .map(|text| Line::new(Level::Debug, printable(&text)))
         .to_vec()

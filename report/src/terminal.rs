@@ -69,7 +69,7 @@ pub fn scrolls(event: &Event, verbosity: Verbosity) -> bool {
     }
 }
 
-/// Returns up to twelve live lines, or none before and after the run.
+/// Returns up to twelve live lines. Returns no lines unless the run is in progress.
 pub fn live_lines(fold: &Fold, now_ms: u64, size: Size, style: Style) -> Vec<String> {
     let Some(run) = fold.run.as_ref().filter(|_| fold.ended.is_none()) else {
         return Vec::new();

@@ -49,7 +49,7 @@ impl Writer {
     }
 
     fn on_thread(mut inline: Inline) -> Self {
-        // Buffer only one chunk besides the one being written. Skipping frames is harmless.
+        // Buffer at most one chunk while another is being written. Skipped frames are harmless.
         let (pieces, mut incoming) = mpsc::channel::<Piece>(1);
         let (tell, ended) = oneshot::channel();
         std::thread::spawn(move || {

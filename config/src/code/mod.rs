@@ -62,7 +62,7 @@ macro_rules! codes {
 }
 
 codes! {
-    // The file.
+    // Reading the file.
     0001 Error TooLarge "the file is too large"
     0002 Error NotText "the file is neither UTF-8 nor UTF-16"
     0003 Error NulByte "the file has a NUL byte"
@@ -207,7 +207,7 @@ impl Code {
     }
 }
 
-/// Suggests a code with a nearby number, with two digits swapped, or with the closest spelling.
+/// Suggests a similar code, based on numeric distance, transposed digits or spelling.
 fn near(low: &str, digits: &str) -> Option<Code> {
     let names: Vec<String> = Code::ALL.iter().map(ToString::to_string).collect();
     let names: Vec<&str> = names.iter().map(String::as_str).collect();

@@ -82,7 +82,7 @@ impl Page {
     }
 }
 
-/// Adds a paragraph.
+/// Appends a paragraph to `out`.
 fn push(out: &mut String, paragraph: &str) {
     if !out.is_empty() {
         out.push('\n');

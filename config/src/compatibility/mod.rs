@@ -20,7 +20,7 @@ use crate::version::Version;
 pub struct Compatibility {
     /// Minor releases of MKE.
     releases: BTreeMap<(u64, u64), Release>,
-    /// Engines that were not tested with earlier MKE releases.
+    /// Minimum MKE releases that each engine version was tested with.
     engines: Vec<Tested>,
     /// Minor releases of MSR.
     registries: BTreeMap<(u64, u64), Registry>,
@@ -35,7 +35,7 @@ struct Release {
     newest: Version,
     /// The oldest engine that the installer accepts, if known.
     engine: Option<Version>,
-    /// The oldest patch of the previous minor release that can be upgraded. `None` allows any.
+    /// The oldest patch of the previous minor release to upgrade from. `None` allows any patch.
     from: Option<Version>,
     gap: Option<Gap>,
 }
@@ -57,7 +57,7 @@ struct Tested {
 /// A minor release of MSR.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Registry {
-    /// The first engine version that rejects the MSR installer, if any.
+    /// The first engine version on which the MSR installer no longer runs, if any.
     until: Option<Version>,
     /// The oldest supported engine, if known.
     engine: Option<Version>,
@@ -70,7 +70,7 @@ struct Registry {
 pub enum MsrFit {
     /// There is no known incompatibility.
     Yes,
-    /// The engine rejects the installer and must be older than this version.
+    /// The engine is too new for the MSR installer. It must be older than this version.
     NewEngine(Version),
     /// The engine must be at least this version.
     OldEngine(Version),
@@ -83,7 +83,7 @@ pub enum MsrFit {
 pub struct Hop {
     /// The target release of this step.
     pub version: Version,
-    /// The oldest engine that the release supports, if known. Engines are upgraded first.
+    /// The oldest engine that this release supports, if known. Engines are upgraded before MKE.
     pub engine: Option<Version>,
 }
 
@@ -107,7 +107,7 @@ pub enum NoPath {
         "MKE {to} is not an upgrade of MKE {from}, but a migration with a tool of its own, `mkectl`"
     )]
     OtherMajor { from: Version, to: Version },
-    /// The target has older components than the installed release.
+    /// The target ships older components than the installed release.
     #[error("MKE {from} cannot be upgraded to {to}, which has older components")]
     OldComponents {
         from: Version,
@@ -145,7 +145,7 @@ pub enum Fit {
     Yes,
     /// The vendor has tested the engine only with later MKE releases.
     Untested {
-        /// The first release that was tested.
+        /// The first MKE release that was tested with the engine.
         since: Version,
     },
     /// The installer rejects the engine as too old.
@@ -172,12 +172,12 @@ impl Compatibility {
         &SHIPPED
     }
 
-    /// Merges a file into the built-in table. Its items replace the built-in items for the same
-    /// release or engine.
+    /// Merges a user-supplied file into the built-in table. Entries in the file replace the
+    /// built-in entries for the same release or engine.
     ///
     /// # Errors
     ///
-    /// Fails with all problems found in the file.
+    /// Returns all problems in the file if it is invalid.
     pub fn load(source: Source) -> Result<Self, Diagnostics> {
         let given = file::read(source)?;
         let mut all = Self::shipped().clone();
@@ -293,7 +293,7 @@ impl Compatibility {
         self.channels.contains(version)
     }
 
-    /// For an unknown channel, suggests the closest channel that is known to have packages.
+    /// Suggests the closest known channel if `channel` is not known to have packages.
     pub fn known_channel_like(&self, channel: &str) -> Option<String> {
         let wanted = version_in(channel)?;
         if self.knows_channel(wanted) {
@@ -391,7 +391,7 @@ mod tests {
     }
 
     #[test]
-    fn patches_can_be_skipped_and_minor_releases_cannot() {
+    fn upgrade_path_skips_patches_but_not_minor_releases() {
         for (from, to, wanted) in [
             ("3.8.8", "3.8.8", ""),
             ("3.8.1", "3.8.12", "3.8.12 (MCR 23.0.1 or newer)"),

@@ -15,7 +15,7 @@ pub(crate) struct Draft {
     changes: Vec<Change>,
     /// The original API version.
     pub(super) form: &'static Form,
-    /// Whether installed engines must be kept because the document specifies no version.
+    /// Whether to leave installed engines unchanged, because no engine version is specified.
     pub(super) keeps_engine: bool,
     pub(super) purpose: Purpose,
 }
@@ -23,7 +23,7 @@ pub(crate) struct Draft {
 /// The result of a migration.
 pub(crate) struct Outcome {
     pub(crate) changes: Vec<Change>,
-    /// Whether installed engines must be kept.
+    /// Whether to leave installed engines unchanged.
     pub(crate) keeps_engine: bool,
 }
 
@@ -43,7 +43,7 @@ pub(super) fn syntactic(why: &'static str) -> Reason {
     }
 }
 
-/// Builds the reason for a semantic change, which the user is warned about.
+/// Builds the reason for a semantic change, which produces a warning.
 pub(super) fn semantic(
     why: impl Into<Cow<'static, str>>,
     hint: impl Into<Cow<'static, str>>,
@@ -176,7 +176,7 @@ impl Draft {
         self.change(Edit::Rename { path, to }, span, reason);
     }
 
-    /// Moves a value to another path, if present.
+    /// Moves the value at `from` to `to`. Does nothing if `from` does not exist.
     pub(super) fn move_value(&mut self, from: &str, to: &str, is_first: bool, reason: Reason) {
         if self.value(from).is_none() {
             return;
@@ -213,7 +213,7 @@ impl Draft {
         }
     }
 
-    /// Sets a string value and attributes it to `span` in the original text.
+    /// Sets a string value, using `span` as its location in the original text.
     pub(super) fn set(&mut self, path: &str, text: impl Into<String>, span: Span, reason: Reason) {
         let (path, text) = (path.to_owned(), text.into());
         let style = Style::Quoted;
@@ -260,7 +260,7 @@ impl Draft {
         self.set("apiVersion", name, span, syntactic("the newest form"));
     }
 
-    /// If `kind` is one of the `old` names, sets it to `mke` or `mke+msr` based on the products.
+    /// Replaces an `old` kind with `mke+msr` if the document uses MSR, or with `mke` otherwise.
     pub(super) fn kind_by_products(&mut self, old: &[&str]) {
         if self.text("kind").is_none_or(|kind| !old.contains(&kind)) {
             return;

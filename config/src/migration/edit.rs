@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use crate::node::{Entry, Kind, Node, Scalar, Step, Style, steps};
 use crate::source::Span;
 
-/// A change to a document. Paths refer to the tree at the time of the edit.
+/// A change to a document. Paths refer to the tree as it is when the edit is applied.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Edit {
     /// Renames a key in place.
@@ -73,7 +73,7 @@ impl Node {
         Self::scalar_at(String::new(), Style::Plain, Span::default())
     }
 
-    /// Creates a synthetic scalar that is attributed to `span`.
+    /// Creates a synthetic scalar with `span` as its source location.
     pub(crate) fn scalar_at(text: String, style: Style, span: Span) -> Self {
         Self {
             span,
@@ -127,7 +127,7 @@ impl Node {
         Some((entries.remove(at), at))
     }
 
-    /// Returns the mapping at a path. If missing, it is created at index `at` of its parent.
+    /// Returns the mapping at a path, creating it at index `at` of its parent if necessary.
     fn mapping(
         &mut self,
         steps: &[Step],
@@ -173,7 +173,7 @@ impl Node {
     }
 }
 
-/// Creates a synthetic entry, marked by an empty key span at the start of its value.
+/// Creates a synthetic entry. Its key has an empty span, located at the start of the value.
 fn new_entry(key: String, value: Node) -> Entry {
     let start = value.span.start;
     Entry {
@@ -194,7 +194,7 @@ fn new_mapping(span: Span) -> Node {
     }
 }
 
-/// Returns whether every existing node along `steps` has the container type that its step needs.
+/// Returns whether `steps` can be followed or created without hitting a node of the wrong type.
 fn leads_to_mappings(root: &Node, steps: &[Step]) -> bool {
     let mut node = root;
     for step in steps {

@@ -132,7 +132,7 @@ fn text(draft: &Draft, path: &str) -> Option<String> {
     draft.non_empty_text(path).map(ToOwned::to_owned)
 }
 
-/// Returns the channel with the version embedded, or `None` if the format depends on variables.
+/// Combines the channel and version into one name. Returns `None` if variables prevent that.
 fn merged(draft: &Draft, version: &str, channel: &str) -> Option<String> {
     if draft.is_unexpanded(VERSION) && only_expression(version) == Some(Some("")) {
         return None;

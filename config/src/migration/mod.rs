@@ -1,9 +1,9 @@
 //! Migrates documents from any released API version to the current one.
 //!
-//! [`FORMS`] lists the old API versions. Each has a module with the step to the next version. A
+//! [`FORMS`] lists the old API versions. Each has a module that migrates it to the next version. A
 //! step modifies the tree through a [`Draft`], which records each change as a typed edit with its
-//! source span. Unchanged values keep their spans. An error found after nine steps therefore still
-//! points at the line that the user wrote, and [`rewrite`] can preserve all unchanged text.
+//! source span. Unchanged values keep their spans, so errors point at the line that the user wrote
+//! even after many steps, and [`rewrite`] can preserve all unchanged text.
 //!
 //! Changes that affect the meaning of a document are reported as warnings when it is loaded.
 

@@ -1,4 +1,4 @@
-//! Reports migration changes in terms of the keys and lines of the original document.
+//! Reports migration changes, referring to the keys and lines of the original document.
 
 use std::collections::{HashMap, HashSet};
 
@@ -11,7 +11,7 @@ use crate::node::{Kind, Node, item_path, key_path};
 use crate::problem::Problem;
 use crate::source::{Span, Text};
 
-/// A change that a migration made, or left for the user to make.
+/// A change that was made automatically, or that the user must make manually.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Note {
     /// The line number in the original document.
@@ -114,7 +114,7 @@ pub(crate) fn warnings(
 pub(crate) fn notes(changes: &[Change], paths: &Paths, migrated: &Node, text: &Text) -> Vec<Note> {
     let new = Paths::of(migrated);
     let line = |span: Span| text.line_at(span.start) + 1;
-    // A value that is removed at one path and set at another is reported once.
+    // Report a removal and the matching insertion as a single change.
     let is_set = |change: &&Change| matches!(change.edit, Edit::Set { .. });
     let set: HashSet<Span> = changes.iter().filter(is_set).map(|it| it.span).collect();
     let is_drop = |change: &&Change| matches!(change.edit, Edit::Drop { .. });
@@ -155,7 +155,7 @@ fn target(edit: &Edit) -> Option<&str> {
     }
 }
 
-/// Groups changes by key and reason, without repeating a span.
+/// Groups changes by key and reason, dropping repeated changes to the same span.
 fn grouped<'c>(
     changes: impl IntoIterator<Item = &'c Change>,
 ) -> Vec<(&'c Change, Vec<&'c Change>)> {

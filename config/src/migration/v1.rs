@@ -43,7 +43,7 @@ pub(super) fn rename_products(draft: &mut Draft) {
     draft.version("launchpad.mirantis.com/mke/v1.1");
 }
 
-/// Notes that `privateInterface` no longer defaults to `eth0`, as it did up to 1.0.
+/// Adds a note that `privateInterface` no longer defaults to `eth0`, as it did up to 1.0.
 fn interface(draft: &mut Draft) {
     let missing = |host: &String| draft.given(&format!("{host}.privateInterface")).is_none();
     let Some(host) = draft.hosts().into_iter().find(missing) else {
@@ -53,7 +53,7 @@ fn interface(draft: &mut Draft) {
     draft.note(&host, syntactic(why));
 }
 
-/// Escapes each literal `$`, which starts a variable in later API versions.
+/// Escapes each literal `$`, because later API versions would treat it as a variable reference.
 fn escape(draft: &mut Draft) {
     for path in draft.texts("") {
         if draft.text(&path).is_some_and(|text| text.contains('$')) {

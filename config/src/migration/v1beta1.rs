@@ -19,7 +19,7 @@ pub(super) fn step(draft: &mut Draft) {
         let why = "`extraArgs` never had an effect";
         draft.drop(&at("extraArgs"), semantic(why, "remove it"));
     }
-    // The old code and its documentation spelled this key differently, and both were accepted.
+    // Old releases accepted two spellings of this key, because the code and the docs disagreed.
     let why = "the key is spelt like others";
     draft.rename("spec.engine.repoUrl", "repoURL", syntactic(why));
     draft.version("launchpad.mirantis.com/v1beta2");

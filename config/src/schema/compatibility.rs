@@ -24,7 +24,7 @@ pub(crate) static COMPATIBILITY: Block = Block {
     former: &[],
 };
 
-/// An item of `mke`.
+/// An entry in the `mke` list.
 pub(crate) static RELEASE: Block = Block {
     name: "release",
     title: "A minor release of MKE",
@@ -47,7 +47,7 @@ pub(crate) static RELEASE: Block = Block {
     former: &[],
 };
 
-/// An item of `msr`.
+/// An entry in the `msr` list.
 pub(crate) static REGISTRY: Block = Block {
     name: "msr-release",
     title: "A minor release of MSR",
@@ -65,7 +65,7 @@ pub(crate) static REGISTRY: Block = Block {
     former: &[],
 };
 
-/// The `gap` key of an item of `mke`.
+/// The `gap` block of an `mke` entry.
 pub(crate) static GAP: Block = Block {
     name: "gap",
     title: "Patches between which there is no upgrade",
@@ -77,7 +77,7 @@ pub(crate) static GAP: Block = Block {
     former: &[],
 };
 
-/// An item of `engines`.
+/// An entry in the `engines` list.
 pub(crate) static TESTED: Block = Block {
     name: "tested-engine",
     title: "An engine that was tested late",

@@ -154,8 +154,8 @@ fn strip_links(markdown: &str) -> String {
     out.replace("**", "")
 }
 
-/// Returns the schema of a string that matches `pattern` or references a variable. Unquoted numbers
-/// and booleans are also accepted.
+/// Returns a schema for strings that match `pattern` or reference a variable. Unquoted numbers and
+/// booleans are also accepted.
 fn matching(pattern: &str, is_optional: bool) -> Value {
     // An empty string is equivalent to an absent key.
     let empty = if is_optional { "|^$" } else { "" };
@@ -163,7 +163,7 @@ fn matching(pattern: &str, is_optional: bool) -> Value {
     json!({"type": ["string", "number", "boolean"], "pattern": pattern})
 }
 
-/// Returns the schema of an integer that is at least `least`, or a string that matches `pattern`.
+/// Returns a schema that accepts integers of at least `least`, and strings that match `pattern`.
 fn number_or(least: u32, pattern: &str) -> Value {
     let pattern = format!("{VARIABLE}|^$|{pattern}");
     json!({"anyOf": [

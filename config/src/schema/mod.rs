@@ -1,8 +1,8 @@
 //! Schema of launchpad.yaml: every key with its type, default, description and an example.
 //!
-//! This is the single definition of the current API version. Decoders read each mapping together
-//! with its block and are checked against that block. The JSON Schema, the reference in
-//! `docs/configuration.md` and the suggestions for unknown keys are all generated from it.
+//! This is the single source of truth for the current API version. Each decoder is checked against
+//! the block that describes its mapping. The JSON Schema, the reference in `docs/configuration.md`
+//! and the suggestions for unknown keys are all generated from this module.
 //!
 //! - `document`, `host`, `connection`, `products`: the blocks of launchpad.yaml
 //! - `compatibility`: the blocks of the `--compatibility` file
@@ -60,8 +60,8 @@ pub(crate) struct Key {
     pub(crate) support: Support,
     /// Whether the value may be null.
     pub(crate) may_be_empty: bool,
-    /// Whether the key is treated as unknown in documents for releases that ignored unknown keys.
-    /// Such documents may contain the key by coincidence.
+    /// Whether the key is treated as unknown in old documents. Old releases ignored unknown keys,
+    /// so such a document may use the same name for another purpose.
     pub(crate) is_newer: bool,
     /// Whether the value is specific to one block and therefore cannot be set as a shared default.
     pub(crate) is_own: bool,
@@ -139,7 +139,7 @@ pub(crate) enum Absent {
     Nothing,
     /// The key defaults to this YAML value.
     Value(&'static str),
-    /// The default is not a fixed value; this phrase describes it.
+    /// A description of a default that is not a fixed value.
     Described(&'static str),
 }
 

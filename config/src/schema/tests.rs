@@ -248,7 +248,7 @@ fn decoders_and_schema_reject_invalid_values() {
         }
         for yaml in values {
             let (text, path) = document(placed, &yaml);
-            // The schema rejects other values, but existing files use them and load with a warning.
+            // An unknown `replicaIDs` fails the schema, but existing files load with a warning.
             let is_only_marked = placed.key.name == "replicaIDs" && yaml == "other";
             assert_eq!(
                 errors_at(&text, &path).is_empty(),
@@ -426,7 +426,7 @@ fn documentation_examples_load_and_match_the_schema() {
             let name = path.display().to_string();
             match extension {
                 "yaml" => found.push((name, std::fs::read_to_string(path).unwrap())),
-                // The error code examples have their own tests, and half are invalid on purpose.
+                // Error code examples are tested separately, and half are deliberately invalid.
                 "md" if name.ends_with("errors.md") => {}
                 "md" => {
                     let text = std::fs::read_to_string(path).unwrap();

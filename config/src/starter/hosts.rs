@@ -13,7 +13,6 @@ const MAX_HOSTS: usize = 10_000;
 /// A host from a host list or an inventory.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ListedHost {
-    /// The host name or IP address.
     pub address: String,
     pub user: Option<String>,
     /// The SSH port.
@@ -209,7 +208,7 @@ fn letter(text: &str) -> Option<char> {
     first.filter(|_| chars.next().is_none())
 }
 
-/// Returns all addresses from `first` to `last`, which may be just an octet (`10.0.0.11-15`).
+/// Returns all addresses from `first` to `last`. `last` may be a single octet (`10.0.0.11-15`).
 fn between(first: IpAddr, last: &str) -> Option<Result<Vec<String>, StarterError>> {
     let last = match (first, last.parse::<u8>()) {
         (IpAddr::V4(first), Ok(part)) => {

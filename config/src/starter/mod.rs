@@ -1,7 +1,7 @@
 //! Generates a valid, commented starter configuration for `launchpad init`.
 //!
-//! Missing information is never guessed silently. It is marked with a `TODO` comment, which
-//! produces a warning when the file is loaded.
+//! Any value that has to be guessed is marked with a `TODO` comment, which produces a warning when
+//! the file is loaded.
 //!
 //! - `hosts`: parses addresses and address ranges
 //! - `inventory`: imports host lists and Ansible inventories
@@ -31,7 +31,6 @@ const CHANNELS: &[((u64, u64), &str)] = &[
 /// Inputs for a starter configuration. Missing values become defaults or `TODO` comments.
 #[derive(Debug, Clone, Default)]
 pub struct Starter {
-    /// The cluster name.
     pub name: Option<String>,
     pub hosts: Vec<ListedHost>,
     /// The login user for hosts that do not specify one.
@@ -108,7 +107,7 @@ pub enum StarterError {
 }
 
 /// Returns the recommended number of managers for a cluster size. The number is odd, so that a vote
-/// cannot tie, and at most five, because more managers add little.
+/// cannot tie, and at most five, because additional managers bring little benefit.
 pub fn propose_managers(hosts: usize) -> usize {
     match hosts {
         0..=2 => 1,

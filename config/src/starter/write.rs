@@ -38,7 +38,7 @@ impl Lines {
         self.line(indent, &format!("# {line}"));
     }
 
-    /// Adds a `TODO` comment. It is not wrapped, so that the load warning shows the full text.
+    /// Adds a `TODO` comment on one line, so that the warning on load shows its full text.
     fn todo(&mut self, indent: usize, text: &str) {
         self.line(indent, &format!("# TODO: {text}"));
     }
@@ -188,7 +188,7 @@ fn mke(lines: &mut Lines, starter: &Starter, assigned: &[Assigned]) {
     };
     let names = managers.iter().map(|one| one.host.address.as_str());
     let names = balancer.into_iter().chain(names);
-    // The local host may have no address in an inventory.
+    // An inventory may list the local host without an address.
     let names: Vec<&str> = names.filter(|name| !name.is_empty()).collect();
     if names.is_empty() {
         return;

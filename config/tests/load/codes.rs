@@ -51,7 +51,7 @@ pub(crate) fn complete_document(example: &Example) -> String {
     whole
 }
 
-/// Returns an invalid document for codes whose example is too large or unprintable for a page.
+/// Generates the invalid example for codes whose input is too large or unprintable to document.
 pub(crate) fn generated_example(code: Code) -> Option<Vec<u8>> {
     let aliases = |count: usize, of: &str| vec![of; count].join(", ");
     let text = match code {
@@ -72,7 +72,7 @@ pub(crate) fn generated_example(code: Code) -> Option<Vec<u8>> {
     Some(text.into_bytes())
 }
 
-/// Codes that commands report after or outside loading. The CLI tests cover them.
+/// Codes that are reported by commands rather than by the loader. The CLI tests cover them.
 pub(crate) const BY_COMMANDS: &[Code] = &[
     Code::Unreadable,
     Code::NotYet,

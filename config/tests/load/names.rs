@@ -46,7 +46,7 @@ fn rejects_a_name_that_matches_another_host() {
 }
 
 #[test]
-fn the_address_of_a_host_may_also_be_its_name() {
+fn accepts_a_name_equal_to_the_address_of_the_same_host() {
     let worker = "name: db2.example.com, ssh: {address: db2.example.com}";
 
     let config = Machine::default().config(&two("", worker));
@@ -76,7 +76,7 @@ fn rejects_invalid_and_reserved_names() {
 }
 
 #[test]
-fn a_name_that_old_releases_ignored_is_still_ignored() {
+fn ignores_the_name_key_in_old_formats_that_ignored_unknown_keys() {
     let old = "apiVersion: launchpad.mirantis.com/v1\nkind: DockerEnterprise\nspec:\n  hosts:\n  \
                - {role: manager, name: 'any thing', address: 10.0.0.1}\n  ucp: {version: 3.3.0}\n";
 

@@ -484,7 +484,7 @@ fn settings(channel: &str, lines: &str) -> Vec<String> {
     items.collect()
 }
 
-/// dockerd fails on such values with an error like
+/// dockerd rejects a value of the wrong type with an error like
 /// `cannot unmarshal string into Go struct field Config.debug of type bool`.
 #[test]
 fn rejects_engine_settings_of_the_wrong_type() {

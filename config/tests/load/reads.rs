@@ -4,7 +4,7 @@ use config::{Code, Reads, Severity, Source, load_for};
 
 use crate::codes::{BY_COMMANDS, complete_document, generated_example, machine};
 
-/// The scope that each command reads, with a letter for use in `STOPS`. In order:
+/// The sections that each command reads, with the letter that identifies it in `STOPS`. In order:
 /// `describe config`, `exec` and similar commands, `describe`, `client-config` and `reset`.
 const COMMANDS: [(char, Reads); 5] = [
     ('s', Reads::Shown),
@@ -14,8 +14,8 @@ const COMMANDS: [(char, Reads); 5] = [
     ('r', Reads::Removal),
 ];
 
-/// Errors that stop only some commands, with the letters of those commands. The result depends on
-/// the location of the error, which comes from the invalid example on the code's page.
+/// Errors that stop only some commands, each with the letters of those commands. Which commands
+/// stop depends on where the error is located in the code's invalid example.
 const STOPS: &[(Code, &str)] = &[
     (Code::Tag, "sl"),
     (Code::KeyNotText, "s"),

@@ -207,9 +207,9 @@ fn todo_comments_produce_warnings_with_line_numbers() {
     assert!(Machine::default().load(&block).unwrap().warnings.is_empty());
 }
 
-/// Earlier versions of `init` wrote such a line.
+/// Earlier versions of `init` wrote a `$schema` comment at the top of the file.
 #[test]
-fn a_schema_comment_is_not_read_as_a_variable() {
+fn does_not_expand_variables_in_a_schema_comment() {
     let text = starter("10.0.0.1").to_yaml().unwrap();
     let comment = "# yaml-language-server: $schema=https://example.com/launchpad.schema.json";
 

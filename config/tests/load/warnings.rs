@@ -278,7 +278,7 @@ fn warnings_are_reported_after_errors() {
 }
 
 #[test]
-fn warnings_never_crowd_out_errors() {
+fn prints_an_error_first_even_if_many_warnings_precede_it() {
     let hosts: String = (0..30)
         .map(|index| format!("  - {{role: worker, winRM: {{address: w{index}, password: x}}}}\n"))
         .collect();

@@ -39,7 +39,7 @@ fn loads_all_supported_encodings_and_line_endings() {
 }
 
 #[test]
-fn json_loads() {
+fn loads_json_documents() {
     let text = json!({
         "apiVersion": "launchpad.mirantis.com/mke/v1.6",
         "kind": "mke",
@@ -104,7 +104,7 @@ fn preserves_backslashes_in_windows_paths() {
 }
 
 #[test]
-fn the_first_of_several_documents_loads_with_a_warning() {
+fn loads_only_the_first_document_and_warns() {
     let text = good();
     let line = text.lines().count() + 1;
     for more in [

@@ -122,7 +122,7 @@ fn migration_preserves_the_effective_configuration() {
 }
 
 #[test]
-fn migrating_twice_changes_nothing() {
+fn migration_is_idempotent() {
     for case in cases() {
         let once = migrate(&case.before).unwrap().text;
         let twice = migrate(&once).unwrap();

@@ -26,12 +26,12 @@ const TAG: &str = include_str!("../scripts/tag_images.sh");
 /// accepts the token only as an argument.
 const JOIN: &str = include_str!("../scripts/join_swarm.sh");
 
-/// Also succeeds if the node has already left.
+/// Leaves the swarm. Succeeds even if the node has already left.
 const LEAVE: &str = include_str!("../scripts/leave_swarm.sh");
 
 const MEMBERSHIP: &str = include_str!("../scripts/read_membership.sh");
 
-/// Repeats the removal, because MKE agents can create new containers while they are stopping.
+/// Removes MKE containers repeatedly, because MKE agents can create new ones while stopping.
 const REMOVE_MKE: &str = include_str!("../scripts/remove_mke_containers.sh");
 
 const REMOVE_MSR: &str = include_str!("../scripts/remove_msr_containers.sh");
@@ -117,7 +117,7 @@ pub fn pull(login_of: Option<&str>, images: &[String]) -> Command {
         .arg(login_of.map(login_directory).unwrap_or_default())
         .args(images.iter().cloned())
         .title(format!("docker pull of {} images", images.len()));
-    // Only root can read the login. Without a login, access to the engine's socket is sufficient.
+    // Only root can read the stored credentials. An anonymous pull needs only socket access.
     match login_of {
         Some(_) => command.elevated(),
         None => command.docker(),

@@ -34,7 +34,7 @@ impl EnvironmentOps for Linux {
         }
     }
 
-    /// `pam_env` reads 1023 bytes of a line up to Linux-PAM 1.3, and 8191 bytes in later versions.
+    /// `pam_env` reads at most 1023 bytes per line in Linux-PAM 1.3 and earlier, and 8191 after.
     fn truncated_lines(&self, environment: &BTreeMap<String, String>) -> Vec<TruncatedLine> {
         let release = self.selection.release.parse().unwrap_or(u32::MAX);
         let is_old = release <= self.selection.row.last_with_short_lines;
@@ -48,7 +48,7 @@ impl EnvironmentOps for Linux {
     }
 
     fn restarts_engine_for(&self, _: &environment::Edit) -> bool {
-        // The engine reads its proxies from the drop-in, and a change there triggers the restart.
+        // The engine reads its proxies from the drop-in, so only drop-in changes need a restart.
         false
     }
 
@@ -82,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn older_releases_truncate_long_lines() {
+    fn detects_lines_that_older_releases_truncate() {
         let wanted = BTreeMap::from([("A".into(), "1,".repeat(600)), ("B".into(), "x".into())]);
         let cut = |id: &str, version: &str| {
             let lines = Linux::of(id, version).truncated_lines(&wanted);

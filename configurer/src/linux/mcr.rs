@@ -14,8 +14,8 @@ use crate::platform::{PackageConflict, PackageOps, Packages};
 use crate::proxy;
 use crate::repository::{self, EngineSource, Repository};
 
-/// The engine's packages, in installation order. The CLI is listed explicitly, because the
-/// engine's unversioned dependency on it would leave an old CLI in place.
+/// The engine's packages, in installation order. The CLI is listed explicitly, because the engine
+/// package accepts any CLI version and would not upgrade an old one.
 pub(super) const PACKAGES: &[&str] = &[CONTAINERD, "docker-ee-cli", "docker-ee"];
 
 pub const CONTAINERD: &str = "containerd.io";
@@ -29,11 +29,11 @@ const START: &str = include_str!("../scripts/start_engine.sh");
 /// Prints the engine's log if the engine failed to start.
 pub(super) const SHOW_LOG: &str = include_str!("../scripts/show_engine_log.sh");
 
-/// Distribution packages that containerd.io replaces. It conflicts with them, and its RPM also
-/// obsoletes them (`containerd.spec` and `debian/control` in docker/containerd-packaging).
+/// Distribution packages that containerd.io replaces. They are declared as conflicts, and in the
+/// RPM also as obsolete (`containerd.spec` and `debian/control` in docker/containerd-packaging).
 pub const REPLACED: &[&str] = &["containerd", "runc"];
 
-/// Makes mounts shared for an engine inside a container. On other hosts they already are.
+/// Enables shared mount propagation if the host is a container. Other hosts already have it.
 const SHARED_MOUNTS: &str = include_str!("../scripts/share_mounts.sh");
 
 /// Downloads the package index. The script's header documents its arguments and output.
@@ -155,7 +155,7 @@ pub(super) fn before_install(selection: &Selection) -> impl Iterator<Item = Acti
     selection.row.before_install.iter().map(extra)
 }
 
-/// Records the engine packages that are not yet installed as owned.
+/// Adds the engine packages to `owned`, except packages that are already installed.
 pub(super) fn own_packages(installed: &Packages, owned: &mut Owned) {
     let new = PACKAGES
         .iter()
@@ -172,7 +172,7 @@ fn share_mounts() -> Action {
 }
 
 impl Linux {
-    /// Prepends the action that shares mounts, if the host is a container.
+    /// Prepends an action that enables shared mount propagation, if the host is a container.
     pub(super) fn with_shared_mounts(&self, mut actions: Vec<Action>) -> Vec<Action> {
         if self.is_container {
             actions.insert(0, share_mounts());
@@ -228,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn ubuntu_installs_with_apt() {
+    fn installs_with_apt_on_ubuntu() {
         assert_eq!(
             installing("ubuntu", "22.04"),
             [
@@ -249,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn el_installs_with_dnf_and_only_rhel_updates_rhui() {
+    fn installs_with_dnf_on_el_and_updates_rhui_only_on_rhel() {
         let rocky = installing("rocky", "9.4");
 
         assert_eq!(
@@ -277,7 +277,7 @@ mod tests {
     }
 
     #[test]
-    fn sles_removes_its_own_docker_first() {
+    fn removes_the_distro_docker_package_before_installing_on_sles() {
         let sles = installing("sles", "15.5");
 
         assert!(sles[1].contains("remove --clean-deps docker"), "{sles:?}");
@@ -292,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn preinstalled_packages_are_not_owned() {
+    fn does_not_take_ownership_of_preinstalled_packages() {
         let linux = Linux::of("ubuntu", "22.04");
         let repository = repository(
             &linux.selection,

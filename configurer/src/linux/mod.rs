@@ -18,9 +18,9 @@ use crate::platform::{Platform, Support, SystemOps};
 use crate::proxy;
 use crate::sources::Sources;
 
-/// Probes the URLs in its arguments in parallel, each with its own timeout, and prints
-/// `<url> <status> <curl output>` for each. Skips the URLs if curl is not installed. On hosts with
-/// dnf, also prints the number of enabled repositories.
+/// Probes the URLs passed as arguments in parallel, each with its own timeout, and prints
+/// `<url> <status> <curl output>` for each. Skips the probes if curl is not installed. On hosts
+/// with dnf, also prints the number of enabled repositories.
 const PROBE: &str = include_str!("../scripts/probe_sources.sh");
 
 /// The script's header documents its input and output.

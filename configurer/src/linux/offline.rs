@@ -2,9 +2,9 @@
 //! packages with its own package manager, and the offline hosts install from that collection.
 //!
 //! Hosts differ in their installed packages, so the collection contains every dependency of the
-//! engine, and each package manager picks the missing ones. For apt, the collection is a directory
-//! with an index, protected by the bundle's hash. For dnf it includes the repository metadata, and
-//! for zypper it is a directory of packages. dnf and zypper verify the package signatures.
+//! engine, and each host installs only those it lacks. For apt, the collection is an indexed
+//! directory, protected by the bundle's hash. For dnf, it includes the repository metadata. For
+//! zypper, it is a plain directory of packages. dnf and zypper verify the package signatures.
 
 use std::time::Duration;
 
@@ -57,7 +57,7 @@ impl OfflineOps for Linux {
                 (format!("{before}{}{after}", apt_key()), text)
             }
             Manager::Dnf => (COLLECT_DNF.to_owned(), repository.text.clone()),
-            // zypper 1.13 cannot read repositories for another root.
+            // zypper 1.13 cannot read repositories when using an alternate root directory.
             Manager::Zypper if self.selection.release == "12" => return None,
             Manager::Zypper => (COLLECT_ZYPPER.to_owned(), repository.text.clone()),
         };

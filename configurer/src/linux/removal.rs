@@ -21,7 +21,7 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(300);
 /// Timeout for removing packages.
 const PACKAGES_TIMEOUT: Duration = Duration::from_secs(45 * 60);
 
-/// Timeout for the engine's other removal scripts.
+/// Timeout for the remaining engine removal scripts.
 const SHORT_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Timeout for removing launchpad's own files.
@@ -34,16 +34,16 @@ const STOP: &str = include_str!("../scripts/stop_engine.sh");
 /// Prevents apt from autoremoving containerd if it was installed as a dependency of the engine.
 const KEEP_CONTAINERD: &str = "apt-mark manual containerd.io >/dev/null 2>&1\n";
 
-/// Removes the engine's bridges and packet filter rules, and keeps all other rules. Also removes
-/// the swarm state that remains if the engine was down and could not leave, because the node would
-/// otherwise rejoin. Argument: data directory.
+/// Removes the engine's bridges and packet filter rules, leaving other rules intact. Also removes
+/// any swarm state left behind by an engine that was down and could not leave the swarm, because
+/// the node would otherwise rejoin. Argument: data directory.
 const REMOVE_TRACES: &str = include_str!("../scripts/remove_engine_traces.sh");
 
 /// Removes the data of the engine and MKE. $1 is the engine's data directory. The data of
 /// containerd is removed only if $2 is `containerd`.
 ///
-/// Only well-known paths are removed, and in the data directory only the entries that an engine
-/// creates. The paths of all other entries are printed, one per line.
+/// Only well-known paths are removed. In the data directory, entries that the engine did not create
+/// are kept, and their paths are printed one per line.
 const PRUNE: &str = include_str!("../scripts/prune_engine_data.sh");
 
 /// Clears the systemd units that the removed packages leave masked or enabled. Also removes the
@@ -129,8 +129,8 @@ impl RemovalOps for Linux {
         actions
     }
 
-    /// Removes the record and its directory last, because an existing record marks the cleanup as
-    /// unfinished.
+    /// Removes the record and its directory last, so that an interrupted cleanup can be detected by
+    /// the presence of the record.
     fn clean_up(&self, files: &[String], record: Option<&Owned>) -> Vec<Action> {
         let mut actions = self.remove_files(files);
         let mut records: &[&str] = &[];
@@ -156,9 +156,8 @@ impl Removal {
     }
 }
 
-/// Returns the packages to remove. A reset always removes the engine's own packages, even if
-/// launchpad did not install them. Of the rest, it removes owned packages, and containerd on
-/// request.
+/// Returns the packages to remove: the engine packages (even if launchpad did not install them) and
+/// all other packages that launchpad owns. containerd is included only if `containerd` is set.
 pub fn packages(containerd: bool, owned: &Owned) -> BTreeSet<&str> {
     let mut names: BTreeSet<&str> = owned.packages.iter().map(String::as_str).collect();
     names.extend(["docker-ee", "docker-ee-cli"]);

@@ -9,7 +9,7 @@ use crate::paths::{self, Paths};
 #[derive(Debug, PartialEq, Eq)]
 pub struct Capabilities {
     pub paths: &'static Paths,
-    /// Whether the vendor's installer script installs the engine, instead of a package manager.
+    /// Whether the engine is installed by the vendor's script rather than by a package manager.
     pub uses_installer: bool,
     /// Whether installing the engine may reboot the host.
     pub install_reboots: bool,

@@ -1,4 +1,4 @@
-//! Selects the platform of a host. This is the only place that does so.
+//! Selects the platform of a host. No other module makes this choice.
 
 use rig::os::OsRelease;
 

@@ -5,14 +5,14 @@ use secrecy::SecretString;
 
 /// Requests to the engine.
 pub trait DockerOps {
-    /// Logs in to a registry for one run. [`pull`](Self::pull) can use the login.
+    /// Logs in to a registry for the duration of a run, for use by [`pull`](Self::pull).
     fn log_in(&self, run: &str, login: &RegistryLogin) -> Command;
 
     /// Removes the registry logins of a run.
     fn log_out(&self, run: &str) -> Command;
 
-    /// Pulls missing images, using the registry logins of the run `login_of`, if given. The caller
-    /// sets the timeout, because it depends on the images.
+    /// Pulls missing images. `login_of` is the id of the run whose registry logins to use, if any.
+    /// The caller must set a timeout that suits the images.
     fn pull(&self, login_of: Option<&str>, images: &[String]) -> Command;
 
     /// Tags images. Each pair is an image and its new name.
@@ -20,8 +20,9 @@ pub trait DockerOps {
 
     /// Sends a join request to the engine (`POST /swarm/join`).
     ///
-    /// The request is not a secret, because its token is already redacted. Each host has its own
-    /// request, and the redactor would have to search all output for every one of them.
+    /// The request is not marked as a secret, because the token in it is already redacted. Each
+    /// host has a different request, so marking them all would slow down the redaction of all
+    /// output.
     fn join_swarm(&self, request: String) -> Command;
 
     /// Leaves the swarm, if the host is a member.

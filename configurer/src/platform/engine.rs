@@ -42,7 +42,7 @@ pub trait EngineOps: SystemOps {
 
     fn restart_engine(&self) -> Command;
 
-    /// Returns a hint for a failed restart that the settings did not cause, based on the output of
-    /// [`restart_engine`](Self::restart_engine).
+    /// Returns a hint if the output of [`restart_engine`](Self::restart_engine) shows that the
+    /// restart failed for a reason unrelated to the settings.
     fn restart_hint(&self, output: &str) -> Option<&'static str>;
 }

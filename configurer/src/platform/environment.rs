@@ -20,8 +20,8 @@ pub trait EnvironmentOps {
         owned: &mut BTreeMap<String, String>,
     ) -> Option<environment::Edit>;
 
-    /// Returns the proxy variables that commands must not inherit from the login session, because
-    /// launchpad set them and they are no longer in `wanted`. `text` holds the current variables.
+    /// Returns the proxy variables that launchpad set earlier but that are no longer in `wanted`.
+    /// Commands must not inherit them from the login session. `text` holds the current variables.
     fn outdated_proxies(
         &self,
         text: Option<&str>,

@@ -9,8 +9,8 @@ use crate::repository::{Installer, Repository};
 
 /// Offline package transfer and installation.
 pub trait OfflineOps {
-    /// Downloads the engine and all its dependencies for hosts with the same system, and writes an
-    /// archive to stdout. Returns `None` if the system does not support this. `run` is the run id.
+    /// Downloads the engine and all its dependencies for hosts with the same OS and architecture,
+    /// and writes an archive to stdout. Returns `None` if unsupported. `run` is the run id.
     fn collect_packages(&self, repository: &Repository, run: &str) -> Option<Command>;
 
     /// Unpacks an archive of collected packages from stdin.

@@ -12,7 +12,7 @@ use crate::repository::{EngineSource, Repository};
 
 /// Package installation.
 pub trait PackageOps {
-    /// Returns the prerequisites of one kind that are not installed.
+    /// Returns the missing prerequisites for the given purpose.
     fn missing_packages(&self, needed: Needed, installed: &Packages) -> Vec<&'static str>;
 
     /// Returns the installed packages that conflict with the engine.
@@ -53,8 +53,8 @@ pub type Packages = BTreeMap<String, String>;
 pub struct PackageConflict {
     /// The package names, separated by spaces.
     pub packages: String,
-    /// Their dependency that the engine replaces.
+    /// The dependency of these packages that the engine would replace.
     pub replaced: &'static str,
-    /// The command that the user can run to remove all of them.
+    /// A command that the user can run to remove the conflicting packages.
     pub removal: String,
 }

@@ -44,7 +44,7 @@ pub struct Removal {
     pub containerd: bool,
     /// The engine's data directory.
     pub data: String,
-    /// The installer that uninstalls the engine on Windows hosts that have not kept a copy.
+    /// The installer to use for uninstalling on Windows hosts that have no saved copy.
     pub installer: Installer,
 }
 

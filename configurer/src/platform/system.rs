@@ -25,8 +25,8 @@ pub trait SystemOps {
     /// [`Sources::read`] parses the output.
     fn probe(&self, sources: &Sources, environment: &BTreeMap<String, String>) -> Command;
 
-    /// Listens on ports and connects to other hosts, following the
-    /// [`Order`](crate::ports::Order)s on stdin. [`Said`](crate::ports::ListenerEvent) parses the output.
+    /// Listens on ports and connects to other hosts, following the [`Order`](crate::ports::Order)s
+    /// on stdin. [`ListenerEvent`](crate::ports::ListenerEvent) parses the output.
     ///
     /// The command exits when stdin closes or after `limit`, and leaves nothing behind. Returns
     /// `None` if the platform cannot test ports.
@@ -49,8 +49,8 @@ pub struct Support {
     pub architecture: String,
     /// A warning about this release, for the user.
     pub warning: Option<String>,
-    /// The hint for a missing channel, if most channels have no packages for this release.
+    /// The hint to show if the channel is missing. Set only for releases that few channels support.
     pub channel_hint: Option<&'static str>,
-    /// Instructions for registering the host, if the distribution's repositories require that.
+    /// Instructions for registering the host, if the repositories require registration.
     pub registration: Option<&'static str>,
 }

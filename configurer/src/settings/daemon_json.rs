@@ -7,8 +7,8 @@ use serde_json::{Map, Value};
 
 use crate::owned::{Owned, hash};
 
-/// An empty configuration. The file is kept, because its modification time shows whether the
-/// engine still needs a restart.
+/// The content of an empty configuration. The file is emptied rather than deleted, because its
+/// modification time shows whether the engine still needs a restart.
 const EMPTY: &str = "{}\n";
 
 /// A planned change to the file.
@@ -90,7 +90,7 @@ pub fn plan(
 }
 
 impl Owned {
-    /// Drops the engine's settings from the record after the file was removed.
+    /// Removes the engine's settings from the record. Call this after deleting the file.
     pub fn forget_settings(&mut self, path: &str) {
         self.daemon_json.clear();
         self.files.remove(path);

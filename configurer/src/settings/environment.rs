@@ -125,9 +125,9 @@ pub fn plan(
     Some(Edit { text, set, unset })
 }
 
-/// Formats the line for a variable. A value that starts with a quote is quoted, because `pam_env`
-/// strips one pair of quotes. So is a value with a trailing backslash, which would continue the
-/// line.
+/// Formats the line for a variable. The value is quoted if it starts with a quote, because
+/// `pam_env` strips one pair of quotes, or if it ends with a backslash, which would otherwise
+/// continue the line.
 pub(crate) fn line(name: &str, value: &str) -> String {
     if value.starts_with(['"', '\'']) || value.ends_with('\\') || value != value.trim() {
         format!("{name}=\"{value}\"")
@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn a_preexisting_value_is_not_owned() {
+    fn does_not_take_ownership_of_a_preexisting_value() {
         let mut owned = BTreeMap::new();
 
         assert_eq!(

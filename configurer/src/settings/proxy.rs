@@ -56,10 +56,10 @@ pub fn plan(
 
 /// Returns the proxy variables to pass to each command.
 ///
-/// `/etc/environment` is not sufficient. With Debian's PAM, a connection keeps the environment from
-/// its login, so the run that writes the file would not see the change. An SSH server may also not
-/// use PAM at all. Lowercase names are added, because apt reads only those, and curl ignores an
-/// uppercase `HTTP_PROXY`.
+/// `/etc/environment` is not sufficient. On Debian, PAM reads it only at login, so the run that
+/// writes the file would not see the change. Some SSH servers do not use PAM at all. Lowercase
+/// variants are added, because apt reads only lowercase names and curl ignores an uppercase
+/// `HTTP_PROXY`.
 pub fn for_commands(environment: &BTreeMap<String, String>) -> BTreeMap<String, SecretString> {
     let settings = || {
         let all = environment.iter();
@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn commands_also_get_lowercase_proxy_variables() {
+    fn adds_lowercase_proxy_variables_for_commands() {
         use secrecy::ExposeSecret as _;
         let environment = [
             ("HTTPS_PROXY", "a"),

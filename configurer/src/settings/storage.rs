@@ -82,7 +82,7 @@ impl Settings {
 pub struct Layout {
     /// The settings that the service passes as flags.
     pub flags: Settings,
-    /// The directories, by requested path.
+    /// The inspected directories, keyed by the requested path.
     pub directories: BTreeMap<String, Directory>,
 }
 
@@ -100,7 +100,7 @@ pub struct Directory {
 pub struct NodeState {
     /// Whether the state was written with `userns-remap` enabled.
     pub is_remapped: bool,
-    /// The storage drivers that have images alongside this state.
+    /// The storage drivers that have images in the same data directory.
     pub drivers: Vec<String>,
 }
 

@@ -70,7 +70,7 @@ fn plan(
 ) -> Option<Edit> {
     let text = text.unwrap_or_default();
     let known: Vec<&str> = text.lines().filter_map(name_of).collect();
-    // Keep the host's spelling of a name. If wanted names differ only in case, the last one wins.
+    // Keep the host's capitalization. If configured names differ only in case, the last one wins.
     let mut by_name = BTreeMap::new();
     for (name, value) in wanted {
         let same = known.iter().find(|known| known.eq_ignore_ascii_case(name));

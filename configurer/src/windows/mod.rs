@@ -135,7 +135,7 @@ impl Platform for Windows {}
 impl SystemOps for Windows {
     fn support(&self) -> Support {
         Support {
-            // The vendor has the same packages for all releases.
+            // The vendor's packages are the same for all Windows releases.
             system: "windows-x86_64".to_owned(),
             machine: format!("Windows Server {}", self.release),
             architecture: "x86_64".to_owned(),

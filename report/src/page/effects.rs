@@ -124,7 +124,7 @@ fn write_versions(page: &mut Markup, history: &History) {
         };
         let before = change.before.as_deref().unwrap_or("not installed");
         let hosts = row.hosts.iter().map(String::as_str).collect();
-        // Joining nodes get the cluster's MKE version, and their own version is not queried again.
+        // Nodes that join get the cluster's MKE version, and are not queried again afterwards.
         let hosts = match is_one_mke && row.component == Component::Mke {
             true => "the whole cluster".to_owned(),
             false => hosts_text(&hosts),

@@ -1,7 +1,7 @@
 //! The data for the report of a run, derived from its events.
 //!
-//! Pure. Memory use is bounded by the number of hosts and steps, because only the last output lines
-//! of failed commands are kept.
+//! This module performs no I/O. Memory use is bounded by the number of hosts and steps, because
+//! only the last output lines of failed commands are kept.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -29,9 +29,9 @@ pub struct History {
     /// The run state that the sinks also use.
     pub fold: Fold,
     pub phases: Vec<PhaseTimes>,
-    /// The started steps, in order of their start.
+    /// The steps that were started, ordered by start time.
     pub work: Vec<Work>,
-    /// The last plan, without the typed changes of the phases.
+    /// The latest plan, without the phase-specific change data.
     pub plan: Option<PlanReport>,
     /// When the plan was made, in milliseconds since the start of the run.
     pub planned_ms: Option<u64>,
@@ -64,7 +64,7 @@ pub struct PhaseTimes {
 /// A step that was started.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Work {
-    /// The step, without the typed change and the predictions.
+    /// The step, without its phase-specific change data and predictions.
     pub step: PlannedStep,
     /// Start time, in milliseconds since the start of the run.
     pub from_ms: u64,
@@ -116,7 +116,7 @@ pub struct Downtime {
     pub host: String,
     /// The first problem that was observed.
     pub what: String,
-    /// Time of that observation, in milliseconds since the start of the run.
+    /// When the problem was first observed, in milliseconds since the start of the run.
     pub from_ms: u64,
     /// When the manager was next observed to be healthy.
     pub to_ms: Option<u64>,
@@ -210,7 +210,7 @@ impl History {
         done.map(|work| work.step.host.as_str()).collect()
     }
 
-    /// Returns the versions of all components, with one row for hosts that share the same change.
+    /// Returns the versions of all components. Hosts with the same version change share a row.
     pub fn versions(&self) -> Vec<VersionRow> {
         let mut rows: BTreeMap<(Component, &Change), Vec<String>> = BTreeMap::new();
         for ((component, host), change) in &self.versions {
@@ -232,7 +232,7 @@ impl History {
         self.versions.get(&(component, host.to_owned()))
     }
 
-    /// Returns the periods in which no manager responded, after at least one had been healthy.
+    /// Returns the periods in which no manager responded, ignoring the time before any was healthy.
     /// Times are in milliseconds since the start of the run.
     pub fn outages(&self) -> Vec<(u64, u64)> {
         let end = self.duration_ms();
@@ -418,7 +418,7 @@ fn without_change(step: &PlannedStep) -> PlannedStep {
     }
 }
 
-/// Returns the version predictions of a step, except those known only after apply.
+/// Returns the versions that a step predicts, omitting any that are known only after apply.
 fn versions_of(step: &PlannedStep) -> Vec<Prediction> {
     let is_known_version =
         |one: &&Prediction| predicted_component(&one.fact).is_some() && one.to != KNOWN_AFTER_APPLY;

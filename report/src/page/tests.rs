@@ -83,7 +83,7 @@ fn page_runs_only_its_own_script() {
     );
 }
 
-/// Replaces every string in an event that can come from a host or the configuration with `text`.
+/// Sets every string in an event to `text` if it could come from a host or the configuration.
 fn replace(value: &mut Value, text: &str) {
     const KEPT: &[&str] = &[
         "event",

@@ -13,7 +13,7 @@ use crate::phrases::count;
 
 /// A phase with at most this many steps lists each step individually.
 const MAX_UNGROUPED_STEPS: usize = 12;
-/// A step that ran on at most this many hosts is listed for each host.
+/// Maximum number of hosts for which a step is listed once per host instead of grouped.
 const MAX_UNGROUPED_HOSTS: usize = 3;
 /// Maximum number of slow steps of one kind that are listed individually.
 const MAX_OUTLIERS: usize = 10;

@@ -12,7 +12,7 @@ type Extent = (usize, usize);
 
 /// An entry or item of a block collection, with its leading comments.
 pub(super) struct Chunk {
-    /// The index in the original collection, if the chunk came from there.
+    /// The index in the original collection, or `None` for a new or moved chunk.
     own: Option<usize>,
     pub(super) lead: String,
     pub(super) main: String,
@@ -73,8 +73,8 @@ impl Emitter<'_> {
         Some(self.join(chunks, &extents, column))
     }
 
-    /// Returns the keys whose values still come from merge keys. Returns `None` if the mapping has
-    /// no merge keys, or if they must be expanded.
+    /// Returns the keys that are still inherited through merge keys. Returns `None` if the mapping
+    /// has no merge keys, or if its merge keys must be expanded.
     fn inherited<'e>(
         &self,
         pairs: &[Pair],
@@ -199,7 +199,7 @@ impl Emitter<'_> {
                 continue;
             }
             let (before, start) = neighbours(extents, number);
-            // The comments of a moved entry move with that entry.
+            // A moved entry takes its comments with it.
             if !self.keys.contains(&start) {
                 left += self.lead(before, start);
             }
@@ -254,7 +254,7 @@ impl Emitter<'_> {
 
     /// Returns the comment lines directly above `start`.
     pub(super) fn lead(&self, before: Option<usize>, start: usize) -> &str {
-        // The range is reversed, and the slice empty, if the previous entry ends on the same line.
+        // If the previous entry ends on this line, the range is reversed and the slice is empty.
         self.slice(self.lead_start(before, start), self.line_start(start))
     }
 

@@ -51,7 +51,7 @@ pub(super) fn tag_of(node: &Node) -> Tag {
     }
 }
 
-/// Indexes all nodes that do not come from an alias by their source offset.
+/// Indexes nodes by source offset, skipping nodes that were expanded from an alias.
 fn places<'n>(node: &'n Node, found: &mut HashMap<(usize, Tag), &'n Node>) {
     // An aliased value is indexed at its anchor.
     if node.origin.is_some() {
@@ -305,8 +305,8 @@ impl<'a> Emitter<'a> {
         ))
     }
 
-    /// Writes a value that has no original text after its colon. Mappings are written entry by
-    /// entry, because moved entries have original text elsewhere.
+    /// Writes the text after a key's colon for a value that has no original text. Mappings are
+    /// written entry by entry, so that moved entries can reuse their original text.
     pub(super) fn fresh(&self, node: &Node, place: Place) -> Option<String> {
         match &node.kind {
             Kind::Map(entries) if !entries.is_empty() => {

@@ -69,7 +69,7 @@ impl Piece {
         }
     }
 
-    /// Returns the text for an empty value of the same type.
+    /// Returns the YAML text for an empty value of this piece's type.
     pub(super) fn emptied(&self) -> &'static str {
         match self.shape {
             Shape::Map(_) => "{}",

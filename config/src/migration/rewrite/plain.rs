@@ -18,7 +18,7 @@ pub(super) fn document(root: &Node, comments: &Comments) -> String {
     format!("{}\n", out.trim_start_matches('\n'))
 }
 
-/// Writes a value in block style after the colon of a key at `column`.
+/// Writes a value in block style. `column` is the column of its key.
 pub(super) fn block(node: &Node, column: usize, comments: &Comments, out: &mut String) {
     match &node.kind {
         Kind::Map(all) if !all.is_empty() => entries(all, column + 2, comments, out),
@@ -110,7 +110,7 @@ pub(super) fn scalar(scalar: &Scalar, is_json: bool) -> String {
     in_flow(yaml_out::text(&scalar.text), &scalar.text)
 }
 
-/// Quotes a string that contains a bracket or comma, which would end it in flow style.
+/// Quotes a string that contains a bracket or comma, because these are delimiters in flow style.
 fn in_flow(written: String, text: &str) -> String {
     let is_plain = !written.starts_with('"');
     if is_plain && text.contains([',', '[', ']', '{', '}']) {

@@ -19,7 +19,7 @@ pub(super) const ALL: &str = "all";
 pub(super) struct InventoryHost {
     /// The inventory name. Also used as the address, unless a variable overrides it.
     pub(super) name: String,
-    /// The 1-based line of the first occurrence.
+    /// The 1-based number of the line on which the host first appears.
     pub(super) line: Option<usize>,
     /// Variables set directly on the host.
     pub(super) variables: Variables,
@@ -119,8 +119,8 @@ impl Groups {
         found
     }
 
-    /// Returns the effective variables of a host. Host variables take precedence, followed by those
-    /// of the closest group.
+    /// Returns the effective variables of a host. Host variables override group variables, and
+    /// child groups override their parents.
     pub(super) fn variables(&self, host: &InventoryHost) -> Variables {
         let mut found = Variables::new();
         for name in std::iter::once(ALL).chain(self.of(host)) {

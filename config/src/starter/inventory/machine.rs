@@ -65,7 +65,7 @@ pub(super) fn machines(groups: &Groups) -> Result<Inventory, StarterError> {
     })
 }
 
-/// Formats the direct groups of a host for a note.
+/// Formats the groups that list the host directly, for use in a note.
 fn groups_of(named: &InventoryHost) -> String {
     let groups: Vec<String> = named
         .groups
@@ -94,7 +94,7 @@ struct ResolvedHost<'g> {
 }
 
 impl ResolvedHost<'_> {
-    /// Returns the protocol of the host. Fails with the connection name if it is unsupported.
+    /// Returns the host's protocol, or the name of its connection plugin if that is unsupported.
     fn connection(&self) -> Result<Protocol, String> {
         let Some(name) = self.variables.get("ansible_connection") else {
             return Ok(Protocol::Ssh);
@@ -102,7 +102,7 @@ impl ResolvedHost<'_> {
         // Plugin names may have a collection prefix, as in `ansible.netcommon.libssh`.
         match name.rsplit('.').next().unwrap_or_default() {
             "local" => Ok(Protocol::Local),
-            // Inventories use templates to choose between SSH plugins.
+            // Assume that a templated name selects one of the SSH plugins.
             plugin if SSH.contains(&plugin) || name.contains("{{") => Ok(Protocol::Ssh),
             _ => Err(name.clone()),
         }
@@ -141,7 +141,7 @@ impl ResolvedHost<'_> {
         })
     }
 
-    /// Notes that a jump host in the SSH options is not imported.
+    /// Adds a note if the SSH options configure a jump host, because it is not imported.
     fn note_bastion(&self, notes: &mut Notes) {
         let is_behind = |name: &&&str| {
             let options = self.variables.get(**name);

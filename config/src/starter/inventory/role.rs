@@ -21,7 +21,7 @@ const CLUSTER_PREFIXES: &[&str] = &[
 
 const MSR: &[&str] = &["msr", "msrs", "dtr", "dtrs", "registry"];
 
-/// Manager and worker group names that are unambiguous only if both groups exist.
+/// Pairs of group names that imply the manager and worker roles only if both groups exist.
 const PAIRS: &[(&str, &str)] = &[
     ("master", "node"),
     ("masters", "nodes"),

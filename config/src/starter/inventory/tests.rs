@@ -114,7 +114,7 @@ fn deduplicates_aliases_of_a_machine() {
     assert_eq!(notes(text), ["skipped gate (group \"nat\")"]);
 }
 
-/// Uses the same cluster as a current and a legacy kubespray inventory, and as YAML and JSON.
+/// Describes one cluster in four formats: current and legacy kubespray INI, YAML and JSON.
 #[test]
 fn all_formats_yield_the_same_machines() {
     let ini = "\
