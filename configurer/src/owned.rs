@@ -100,7 +100,7 @@ impl Owned {
     }
 
     /// Removes the engine's packages from the record. Call this after uninstalling them.
-    pub fn remove_service_units(&mut self) {
+    pub fn forget_engine(&mut self) {
         self.packages.clear();
     }
 

@@ -101,7 +101,7 @@ impl Phase<MkeDomain> for UninstallMcr {
         for name in removal::packages(step.change.containerd, &facts.files.owned) {
             facts.packages.installed.remove(name);
         }
-        facts.files.owned.remove_service_units();
+        facts.files.owned.forget_engine();
         if step.change.prune {
             // The directory remains if it is a mount point or contains files of other software.
             facts.has_engine_data = Known::AfterApply;
@@ -136,7 +136,7 @@ impl Phase<MkeDomain> for UninstallMcr {
         };
         let mut owned = facts.files.owned.clone();
         let actions = platform.remove_engine(&removal, &owned);
-        owned.remove_service_units();
+        owned.forget_engine();
         if change.prune {
             owned.forget_settings(facts.paths().daemon_json);
         }
