@@ -434,7 +434,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pipe_is_written_to_and_not_replaced() {
+    fn writes_to_a_fifo_instead_of_replacing_it() {
         let home = tempfile::tempdir().unwrap();
         let file = home.path().join("new/report.html");
         write_atomically(&file, "1", b"one").unwrap();

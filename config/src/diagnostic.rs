@@ -72,7 +72,7 @@ impl Diagnostic {
             let unparsed = problem.is_syntax.then(unparsed).flatten();
             if unparsed.is_some() && problem.code == Code::Syntax {
                 "not valid YAML".clone_into(&mut message);
-                // The hint about variables also applies to secrets. Replace any other hint.
+                // A hint could quote a secret, so use a generic one. Keep the hint about variables.
                 let of_variable = hint.take().filter(|hint| hint.contains("${"));
                 hint = of_variable.or_else(|| Some("quote the value".to_owned()));
             }

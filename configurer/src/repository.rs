@@ -96,7 +96,7 @@ pub struct Installer {
 pub struct EngineSource<'a> {
     /// The base URL of the repositories.
     pub url: &'a str,
-    /// The channel (`stable-25.0`).
+    /// The accepted key fingerprints. If empty and `url` is the vendor's, the vendor's keys are used.
     pub channel: &'a str,
     /// The accepted key fingerprints. If empty, the vendor's keys apply to the vendor's repository.
     pub keys: &'a [String],

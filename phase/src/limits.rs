@@ -45,8 +45,8 @@ impl Limits {
     /// for a thousand workers.
     const SWARM: usize = 64;
 
-    /// Maximum number of hosts that gather facts concurrently. This matches the number of
-    /// connections opened per second, so hosts queue only if other hosts are unresponsive.
+    /// Maximum number of hosts to gather facts from concurrently. About this many connections open
+    /// in one second, so the limit is reached only if unresponsive hosts hold their slots.
     pub(crate) const GATHER: usize = 256;
 
     /// Creates the limits. `parallel_hosts` is the value of `--parallel-hosts`: the maximum number

@@ -34,7 +34,6 @@ pub struct Rollout {
 }
 
 impl Rollout {
-    /// Returns whether a host takes part.
     pub(crate) fn includes(&self, host: HostId) -> bool {
         self.hosts
             .as_ref()

@@ -552,7 +552,7 @@ impl<D: Domain> Walker<'_, D> {
         for later in index + 1..self.list.len() {
             self.count(later, !self.has_pending_steps(later, host));
         }
-        // Wake any joint phases waiting for this host, so that they can start without it or end.
+        // Wake the joint phases that wait for this host. Each then starts without the host, or ends.
         for phase_state in &self.phase_states {
             phase_state.changed.notify_waiters();
         }

@@ -25,7 +25,7 @@ fn machine() -> Machine {
 const MANAGER: &str = "role: manager, ssh: {address: 10.0.0.1}";
 
 #[test]
-fn host_settings_override_role_defaults_which_override_all() {
+fn host_settings_override_role_defaults_which_override_global_defaults() {
     let defaults = "all: {ssh: {user: ops, port: 2222}, mcrConfig: {debug: true, log-opts: {max-size: 10m, max-file: 3}}}\n    \
                     worker: {ssh: {port: 2200}, mcrConfig: {log-opts: {max-size: 1m}}, sudodocker: true}";
     let worker = "role: worker, ssh: {address: 10.0.0.2, user: root}, mcrConfig: {debug: null}";

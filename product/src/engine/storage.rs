@@ -311,7 +311,7 @@ mod tests {
     }
 
     #[test]
-    fn auto_selected_driver_is_kept_unless_the_file_was_edited() {
+    fn auto_selected_driver_is_kept_unless_daemon_json_was_edited() {
         let mut facts = node("25.0.14", "btrfs", "{}");
         assert!(changed(&facts, "{}").is_empty());
 

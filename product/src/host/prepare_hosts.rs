@@ -78,7 +78,7 @@ pub(crate) fn changes_proxies(run: &Run, id: HostId, facts: &Facts) -> bool {
 fn decide(run: &Run, id: HostId, facts: &Facts) -> Prepare {
     let wanted = run.environment(id);
     let mut owned = facts.files.owned.clone();
-    // Unsupported hosts are rejected before any change.
+    // Ignore the error: the checks reject unsupported hosts before any change.
     let platform = facts.platform().ok();
     let edit = platform.as_ref().and_then(|platform| {
         let text = facts.files.texts.environment.as_deref();

@@ -114,7 +114,7 @@ pub(crate) fn sizes(hosts: &Hosts) -> Vec<(&'static str, usize)> {
     ]
 }
 
-/// Rejects destructive steps if the cluster is protected or its name does not match.
+/// Rejects destructive steps if the cluster is protected or has another name than the configured one.
 fn check_losses(step: &AnyStep, start: &Hosts) -> Result<(), Hazard> {
     let Some(loss) = step.losses.first() else {
         return Ok(());

@@ -295,7 +295,7 @@ async fn changed_host_key_is_fatal_and_has_a_hint() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn records_keys_by_host_name_and_hashes_if_configured() {
+async fn records_keys_by_host_name_and_honours_hash_known_hosts() {
     for (setting, begins) in [("no", "[localhost]:"), ("yes", "|1|")] {
         let mut server = Server::start();
         let setting = format!("HashKnownHosts {setting}\n");

@@ -29,7 +29,7 @@ impl Input {
         Self::None
     }
 
-    /// Takes ownership of standard input for the given number of hosts.
+    /// Takes ownership of standard input. Streams it to a single host, or buffers it for several.
     pub(crate) async fn open(world: &mut World, hosts: usize) -> Result<Self, CliError> {
         let stdin = std::mem::replace(&mut world.stdin, Box::new(std::io::empty()));
         if hosts == 1 {
