@@ -26,6 +26,12 @@ function Send-Event {
   if ($env:WINDOWS_HOOK) { [StandIn]::RunHook($args) }
 }
 
+# Linux removes files that are open, and Windows does not.
+if (Get-State c/locked) {
+  function Remove-Item($LiteralPath) {
+    Write-Error "The process cannot access the file '$LiteralPath' because it is being used by another process."
+  }
+}
 function Get-ChildItem {
   foreach ($one in Microsoft.PowerShell.Management\Get-ChildItem @args) {
     $one.PSObject.Properties.Add([psnoteproperty]::new('FullName', [StandIn]::Unmap($one.FullName)))

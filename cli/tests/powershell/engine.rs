@@ -10,7 +10,7 @@ use product::facts::EngineState;
 use rig::Command;
 
 use crate::simulated::{REPOSITORY, engine_of};
-use crate::worker::Worker;
+use crate::worker::{Worker, script};
 
 /// Extracts the commands from a list of actions.
 pub(crate) fn commands(actions: Vec<Action>) -> Vec<Command> {
@@ -229,4 +229,21 @@ pub(crate) async fn only_engine_data_is_removed(worker: &Worker) {
         remove().await,
         format!("{DATA_ROOT}\\mine\n{DATA_ROOT}\\yours\n")
     );
+}
+
+pub(crate) async fn removals_fail_if_a_file_is_locked(worker: &Worker) {
+    let layer = format!(r"{DATA_ROOT}\windowsfilter\layer");
+    worker.write(&layer, "").await;
+    worker.write(r"C:\locked", "yes").await;
+
+    for remove in [
+        script("remove_paths").arg(&layer),
+        script("remove_own_path").arg(&layer),
+        worker.platform.remove_engine_data(&removal()),
+        worker.prune(),
+    ] {
+        worker.fails(remove, 1, "used by another process").await;
+    }
+
+    assert!(worker.read(&layer).await.is_some());
 }

@@ -90,6 +90,7 @@ cases! {
     engine::settings_are_checked: ENGINE,
     engine::an_engine_that_does_not_start_is_reported: ENGINE.with_fixtures(),
     engine::only_engine_data_is_removed: BARE.with_fixtures(),
+    engine::removals_fail_if_a_file_is_locked: ENGINE.with_fixtures().not_simulated(),
     docker::images_are_pulled_and_tagged: ENGINE,
     docker::a_registry_login_lasts_for_one_run: ENGINE.with_fixtures(),
     docker::a_worker_joins_and_leaves_the_swarm: ENGINE.with_fixtures(),
@@ -110,9 +111,9 @@ const NEVER_FAIL: &[&str] = &[
     "show_state",
 ];
 
-/// Scripts that fail only if a file is locked or an engine is damaged. Neither simulated nor
-/// stand-in hosts can reproduce these conditions.
-const FAILURE_NOT_IMITATED: &[&str] = &[
+/// Scripts that fail only if a file is locked. Simulated hosts have no locks, so
+/// `removals_fail_if_a_file_is_locked` covers these scripts under real PowerShell.
+const FAILURE_NOT_SIMULATED: &[&str] = &[
     "prune_engine",
     "remove_engine_data",
     "remove_own_path",
@@ -133,7 +134,7 @@ fn cases_cover_success_and_failure_of_every_script() {
         if name != "report_status" && !of_script().any(|answer| answer.status == 0) {
             missing.push(format!("{name} never succeeds"));
         }
-        let can_fail = !NEVER_FAIL.contains(&name) && !FAILURE_NOT_IMITATED.contains(&name);
+        let can_fail = !NEVER_FAIL.contains(&name) && !FAILURE_NOT_SIMULATED.contains(&name);
         if can_fail && !of_script().any(|answer| answer.status != 0) {
             missing.push(format!("{name} never fails"));
         }
