@@ -148,7 +148,10 @@ pub(crate) async fn run(
     let mut receivers = sinks.sinks();
     receivers.extend(world.listeners.iter().cloned());
     let emitter = Emitter::new(receivers);
-    let manager = build(ready.connecting(emitter.clone(), request.mode));
+    let mut manager = build(ready.connecting(emitter.clone(), request.mode));
+    if let Some(amend) = &world.amend_phases {
+        amend(&mut manager);
+    }
     let locks = HostLocks::new(Arc::clone(&run));
     let stop = Stop::new();
     let mut options = options(request, &run, run_id, cluster, now, world.owner.clone());

@@ -208,7 +208,11 @@ pub struct World {
     pub compatibility: Option<Compatibility>,
     /// Additional sinks that receive every event of a run.
     pub listeners: Vec<Arc<dyn phase::Sink>>,
+    /// Modifies the phases of a run, so that tests can add unsafe ones.
+    pub amend_phases: Option<AmendPhases>,
 }
+
+pub type AmendPhases = Box<dyn Fn(&mut phase::Manager<product::run::MkeDomain>) + Send + Sync>;
 
 impl World {
     /// Returns an environment variable.

@@ -18,6 +18,8 @@
     reason = "tests"
 )]
 
+#[path = "loops/careless.rs"]
+mod careless;
 #[path = "loops/changes.rs"]
 mod changes;
 #[path = "loops/cluster.rs"]

@@ -91,6 +91,7 @@ pub(crate) fn world(terminal: &Terminal) -> io::Result<World> {
         is_rehearsal: false,
         compatibility: None,
         listeners: Vec::new(),
+        amend_phases: None,
     })
 }
 

@@ -3,10 +3,15 @@
 //!
 //! Every run must satisfy the invariants. Without a fault, `apply` must either succeed on the first
 //! attempt or, if the cluster is damaged or the change is invalid, fail before changing anything.
+//!
+//! On a healthy cluster, `apply` first runs with an additional phase that breaks a safety rule. The
+//! invariants must hold for that run, too.
 
 use std::fmt;
 use std::time::Duration;
 
+use cli::world::AmendPhases;
+use config::Role;
 use fleet::build::HostSpec;
 use fleet::daemon::mke::kubernetes::{Budget, Kind, Limit, Workload};
 use fleet::scenario::{self, Place};
@@ -16,6 +21,7 @@ use rand::seq::IndexedRandom as _;
 use rand::{Rng as _, SeedableRng as _};
 use serde_json::Value;
 
+use crate::careless::{Careless, PHASES};
 use crate::cluster::{self, EPOCH, Ran, block_on_simulated, settle};
 use crate::draft::{BALANCER, Draft, Machine};
 use crate::event::{self, Event};
@@ -52,6 +58,7 @@ struct Trial {
     event: Event,
     /// The host and the command number at which the event occurs.
     place: (HostId, u64),
+    careless: Option<Careless>,
 }
 
 /// Runs the trial for a seed.
@@ -99,6 +106,7 @@ impl Trial {
         }
         let fleet = fleet_of(seed, &draft.machines);
         let (event, place) = draw_fault(&mut faults, &fleet, &draft.machines);
+        let careless = PHASES.choose(&mut seeds).copied();
         let trial = Self {
             seed,
             before,
@@ -110,12 +118,14 @@ impl Trial {
             changes,
             event,
             place,
+            careless: careless.filter(|_| start == Start::Healthy),
         };
         (trial, fleet)
     }
 
     async fn run(&self, fleet: &Fleet) -> Result<(), String> {
         self.prepare(fleet).await?;
+        self.try_careless_phase(fleet).await?;
         let signals = self.event.prepare(fleet, self.place);
         let mut ran = self.apply(fleet, signals).await?;
         let may_be_refused = self.start != Start::Healthy || self.draft.may_be_refused;
@@ -137,6 +147,29 @@ impl Trial {
             settle().await;
         }
         must_succeed(&ran)
+    }
+
+    async fn try_careless_phase(&self, fleet: &Fleet) -> Result<(), String> {
+        // A group of one or two members has no majority to protect during a restart.
+        let applies = |phase: &Careless| {
+            let machines = self.draft.machines[..self.installed].iter();
+            let count = machines
+                .filter(|one| one.role.parse() == Ok(phase.role))
+                .count();
+            phase.role == Role::Worker || count >= 3
+        };
+        let Some(phase) = self.careless.filter(applies) else {
+            return Ok(());
+        };
+        let amend: AmendPhases = Box::new(move |manager| phase.add_to(manager));
+        let ran = cluster::run_amended(fleet, self.before.clone(), &["apply"], None, Some(amend));
+        let failed = |why: &str| format!("with a phase that breaks the {} rule: {why}", phase.rule);
+        let ran = ran.await.map_err(|why| failed(&why))?;
+        fleet.forget_counts();
+        match is_refusal(&ran) && ran.printed.contains("refusing to") {
+            true => Ok(()),
+            false => Err(failed(&ran.printed)),
+        }
     }
 
     async fn apply(&self, fleet: &Fleet, signals: event::Signals) -> Result<Ran, String> {

@@ -279,9 +279,21 @@ pub(crate) async fn run(
     words: &[&str],
     signals: Option<UnboundedReceiver<i32>>,
 ) -> Result<Ran, String> {
+    run_amended(fleet, config, words, signals, None).await
+}
+
+/// Like [`run`], with modified phases.
+pub(crate) async fn run_amended(
+    fleet: &Fleet,
+    config: String,
+    words: &[&str],
+    signals: Option<UnboundedReceiver<i32>>,
+    amend_phases: Option<cli::world::AmendPhases>,
+) -> Result<Ran, String> {
     let printed = Capture::default();
     let event_log = EventRecorder::default();
     let mut world = world(fleet, config, &printed, signals);
+    world.amend_phases = amend_phases;
     world.listeners.push(Arc::new(event_log.clone()));
     let line = [&["launchpad", words[0], "-c", "-"], &words[1..]].concat();
     let line: Vec<std::ffi::OsString> = line.iter().map(Into::into).collect();

@@ -94,6 +94,7 @@ pub fn world(fleet: &Fleet, setting: Setting) -> World {
         is_rehearsal: true,
         compatibility: None,
         listeners: Vec::new(),
+        amend_phases: None,
     }
 }
 
