@@ -21,12 +21,18 @@ pub(crate) fn logins(
     // `docker login` uses Docker Hub if the server name is empty.
     let of_mke = config.mke.registry().unwrap_or_default();
     let of_msr = config.msr.as_ref();
+    let is_from_vendor = of_msr.is_some_and(|msr| !msr.has_custom_repo());
     let of_msr = of_msr.map(|msr| msr.registry().unwrap_or_default());
     let wanted: &[(&str, &[&str])] = match of_msr {
         None => &[(of_mke, &["MKE_REGISTRY_", "REGISTRY_"])],
         Some(of_msr) if of_msr.eq_ignore_ascii_case(of_mke) => {
             &[(of_mke, &["MKE_REGISTRY_", "MSR_REGISTRY_", "REGISTRY_"])]
         }
+        // The shared credentials are for MKE's registry. Do not send them to the vendor's.
+        Some(of_msr) if !of_msr.is_empty() && is_from_vendor => &[
+            (of_mke, &["MKE_REGISTRY_", "REGISTRY_"]),
+            (of_msr, &["MSR_REGISTRY_"]),
+        ],
         Some(of_msr) => &[
             (of_mke, &["MKE_REGISTRY_", "REGISTRY_"]),
             (of_msr, &["MSR_REGISTRY_", "REGISTRY_"]),

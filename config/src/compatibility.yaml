@@ -10,13 +10,14 @@
 mke:
 # `newest` is the newest patch that is known; an upgrade over several minor releases stops there.
 # `engine` is the oldest engine that the installer accepts.
+# `endOfLife` is the day on which the vendor's support ends, for this release and all older ones.
 - {release: 3.3, newest: 3.3.4}
 - {release: 3.4, newest: 3.4.12}
 # Up to 3.5.5 this release has an older etcd than 3.4.12 has, and etcd cannot go back.
-- {release: 3.5, newest: 3.5.6, gap: {from: 3.4.12, to: 3.5.5}}
+- {release: 3.5, newest: 3.5.12, gap: {from: 3.4.12, to: 3.5.5}}
 - {release: 3.6, newest: 3.6.11, engine: 20.10.0}
-- {release: 3.7, newest: 3.7.12, engine: 20.10.0}
-- {release: 3.8, newest: 3.8.12, engine: 23.0.1}
+- {release: 3.7, newest: 3.7.25, engine: 20.10.0, endOfLife: 2025-08-29}
+- {release: 3.8, newest: 3.8.17, engine: 23.0.1}
 # `from` is the oldest patch of the minor release before it that can be upgraded; with MetalLB it is 3.8.12.
 - {release: 3.9, newest: 3.9.7, engine: 25.0.12, from: 3.8.11}
 
@@ -28,7 +29,7 @@ engines:
 # that it runs on.
 msr:
 - {release: 2.8, until: 29.0.0}
-- {release: 2.9, until: 29.0.0}
+- {release: 2.9, until: 29.0.0, endOfLife: 2027-03-24}
 - {release: 2.10, engine: 23.0.0, mke: 3.6.0}
 
 # The versions in the names of channels that have packages.

@@ -9,6 +9,9 @@ use crate::schema;
 use crate::shown::nearest;
 use crate::version::Version;
 
+/// The only repository in which the vendor publishes MSR 2.10 and newer.
+const VENDOR_REPO: &str = "registry.mirantis.com/msr";
+
 /// MSR settings.
 #[derive(Debug, Clone)]
 pub struct Msr {
@@ -38,12 +41,32 @@ impl Msr {
 
     /// Returns whether the images come from a custom repository.
     pub fn has_custom_repo(&self) -> bool {
-        mke::is_custom(&self.image_repo)
+        mke::is_custom(&self.image_repo) && self.image_repo != VENDOR_REPO
+    }
+
+    /// Returns the repository that has `version`, which may be the installed one.
+    pub fn repo_of(&self, version: &str) -> String {
+        match Version::parse(version) {
+            Ok(other) if other != self.version && !self.has_custom_repo() => {
+                image_repo(None, &other)
+            }
+            _ => self.image_repo.clone(),
+        }
     }
 
     /// Returns the registry host of the image repository, or `None` for Docker Hub.
     pub fn registry(&self) -> Option<&str> {
         mke::registry_of(&self.image_repo)
+    }
+}
+
+/// Returns the effective image repository. The vendor's examples spell out the former default, so
+/// that value also selects the default.
+fn image_repo(given: Option<String>, version: &Version) -> String {
+    let repository = mke::image_repo(given, is_legacy(version));
+    match repository == mke::IMAGE_REPO && (version.major(), version.minor()) >= (2, 10) {
+        true => VENDOR_REPO.to_owned(),
+        false => repository,
     }
 }
 
@@ -76,7 +99,7 @@ pub(crate) fn decode(value: &Value<'_>) -> Option<Msr> {
     check_certificates(&certificates, value, &fields);
     fields.finish();
     Some(Msr {
-        image_repo: mke::image_repo(given, is_legacy(&version)),
+        image_repo: image_repo(given, &version),
         version,
         install_flags,
         upgrade_flags,

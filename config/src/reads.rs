@@ -99,7 +99,9 @@ impl Reads {
             {
                 true
             }
-            (Self::Login, "mke", ["installFlags"]) => code != Code::Network,
+            (Self::Login, "mke", ["installFlags"]) => {
+                !matches!(code, Code::Network | Code::BrokenProvider)
+            }
             (Self::Login, "mke", []) => code != Code::Certificates,
             (Self::Login, "mke", [key]) => [
                 "adminUsername",

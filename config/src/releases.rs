@@ -1,5 +1,9 @@
 //! Checks that the configured MKE, MSR and MCR releases are known and compatible.
 
+use std::time::Duration;
+
+use jiff::civil::date;
+
 use crate::channel::version_in;
 use crate::compatibility::{Compatibility, Fit, MsrFit};
 use crate::config::Config;
@@ -129,6 +133,14 @@ impl Config {
     pub fn msr_incompatibility(&self, compatibility: &Compatibility) -> Option<Incompatibility> {
         let msr = self.msr.as_ref()?;
         misfit_of_msr(compatibility, msr, &self.mke, &self.mcr)
+    }
+
+    /// Describes the configured releases that are past their end of life at `now`, which is the time
+    /// since the Unix epoch.
+    pub fn ended_releases(&self, compatibility: &Compatibility, now: Duration) -> Vec<String> {
+        let today = date(1970, 1, 1).saturating_add(now);
+        let msr = self.msr.as_ref().map(|msr| &msr.version);
+        compatibility.ended(&self.mke.version, msr, today)
     }
 
     /// Returns the configured releases that are missing from the compatibility data.

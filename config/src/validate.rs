@@ -40,6 +40,7 @@ pub(crate) fn check(
     check.pod_network(config);
     check.engine_settings(config);
     check.releases(config, compatibility);
+    check.cloud_provider(config);
 }
 
 struct Check<'a> {
@@ -336,6 +337,35 @@ impl Check<'_> {
             self.problems
                 .add(problem.path(path).hint(incompatibility.hint));
         }
+    }
+
+    /// Compares the cloud provider with the MKE release.
+    fn cloud_provider(&self, config: &PartialConfig) {
+        let Some(mke) = &config.mke else { return };
+        let flag = "--cloud-provider";
+        let (provider, path) = match (mke.install_flags.value(flag), &mke.cloud) {
+            (Some(given), _) => (given, self.flag_path("spec.mke.installFlags", flag, given)),
+            (None, Some(cloud)) => (&*cloud.provider, "spec.mke.cloud.provider".to_owned()),
+            (None, None) => return,
+        };
+        let version = &mke.version;
+        let problem = match (provider, version.major(), version.minor(), version.patch()) {
+            ("aws", 3, 7, ..12) => {
+                let message = format!("the cloud provider `aws` does not work in MKE {version}");
+                let problem = self.error(Code::BrokenProvider, &path, message);
+                problem.hint("set `spec.mke.version` to 3.7.12 or newer")
+            }
+            ("azure" | "openstack", 3, 8.., _) => {
+                let message = format!(
+                    "Kubernetes has removed the built-in cloud provider `{provider}`, so MKE {version} may reject it"
+                );
+                let problem = Problem::warning(Code::RemovedProvider, self.span(&path), message);
+                let hint = "check the vendor's installation guide for this release";
+                problem.path(&path).hint(hint)
+            }
+            _ => return,
+        };
+        self.problems.add(problem);
     }
 
     /// Checks that the pod network does not overlap the swarm's address pools.

@@ -434,12 +434,12 @@ async fn summary_after_a_second_signal_counts_completed_steps() {
 }
 
 /// A CA certificate in PEM format, and its signer.
-struct Authority {
+pub(crate) struct Authority {
     certificate: String,
     issuer: Issuer<'static, KeyPair>,
 }
 
-fn authority(name: &str) -> Authority {
+pub(crate) fn authority(name: &str) -> Authority {
     let mut params = CertificateParams::new(Vec::new()).unwrap();
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     params.distinguished_name.push(DnType::CommonName, name);
@@ -451,16 +451,20 @@ fn authority(name: &str) -> Authority {
 }
 
 /// A server certificate and its key in PEM format.
-struct Server {
+pub(crate) struct Server {
     certificate: String,
     key: String,
 }
 
 impl Authority {
-    fn issue(&self, name: &str, [from, until]: [i32; 2]) -> Server {
-        let names = vec![name.to_owned(), "10.77.1.1".to_owned()];
-        let mut params = CertificateParams::new(names).unwrap();
-        params.distinguished_name.push(DnType::CommonName, name);
+    pub(crate) fn issue(&self, name: &str, years: [i32; 2]) -> Server {
+        self.issue_for(&[name, "10.77.1.1"], years)
+    }
+
+    pub(crate) fn issue_for(&self, names: &[&str], [from, until]: [i32; 2]) -> Server {
+        let all: Vec<String> = names.iter().map(ToString::to_string).collect();
+        let mut params = CertificateParams::new(all).unwrap();
+        params.distinguished_name.push(DnType::CommonName, names[0]);
         params.not_before = rcgen::date_time_ymd(from, 1, 1);
         params.not_after = rcgen::date_time_ymd(until, 1, 1);
         let key = KeyPair::generate().unwrap();
@@ -471,7 +475,7 @@ impl Authority {
     }
 
     /// Returns the YAML keys that configure a certificate.
-    fn keys(&self, server: &Server) -> String {
+    pub(crate) fn keys(&self, server: &Server) -> String {
         format!(
             "    caCertData: {:?}\n    certData: {:?}\n    keyData: {:?}\n",
             self.certificate, server.certificate, server.key
@@ -483,7 +487,8 @@ impl Authority {
 fn reconfigurations(fleet: &Fleet) -> usize {
     let lines = fleet.command_lines();
     let is_one = |words: &&Vec<String>| {
-        words.iter().any(|word| word == "run") && words.iter().any(|word| word == "reconfigure")
+        let has = |wanted: &str| words.iter().any(|word| word == wanted);
+        has("run") && has("reconfigure") && !has("--help")
     };
     lines.iter().filter(is_one).count()
 }

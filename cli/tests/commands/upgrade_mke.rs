@@ -261,7 +261,7 @@ async fn upgrade_path_lists_hosts_that_need_a_newer_engine() {
     assert_eq!(
         lines[1..],
         [
-            ["MKE 3.8.12", "23.0.1 or newer", hosts],
+            ["MKE 3.8.17", "23.0.1 or newer", hosts],
             ["MKE 3.9.7", "25.0.12 or newer", hosts],
         ],
         "{}",
@@ -285,21 +285,20 @@ async fn documented_steps_upgrade_from_3_7_to_3_9() {
     let (way, _) = way.split_once("\n## ").unwrap();
     let mut config = with("3.7.12").replace("stable-25.0", "stable-20.10");
     let hosts = installed_as(&config).await;
+    hosts.add_engine_channels(config::REPO_URL);
     let mut home = tempfile::tempdir().unwrap();
 
     for (language, text) in blocks(way) {
-        if let Some((_, channel)) = text.split_once("channel: ") {
-            config = config.replace("stable-20.10", channel.trim());
-            continue;
-        }
         if language == "yaml" {
-            let (_, version) = text.split_once("version: ").unwrap();
-            let (before, _) = config.split_once("    version: ").unwrap();
-            let (_, after) = config.split_once("    adminUsername").unwrap();
-            config = format!(
-                "{before}    version: {}\n    adminUsername{after}",
-                version.trim()
-            );
+            for key in ["channel: ", "version: "] {
+                let setting = |text: &str| {
+                    let value = text.split_once(key)?.1.split(['\n', '}']).next()?;
+                    Some(format!("{key}{value}"))
+                };
+                if let Some(new) = setting(text) {
+                    config = config.replace(&setting(&config).unwrap(), &new);
+                }
+            }
             continue;
         }
         for line in text.lines().filter_map(|line| line.strip_prefix("$ ")) {

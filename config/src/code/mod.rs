@@ -166,6 +166,9 @@ codes! {
     // Package repositories.
     0096 Error Fingerprint "this is not the fingerprint of a key"
     0097 Error Sha256 "this is not a SHA-256"
+    // Cloud providers.
+    0098 Error BrokenProvider "the cloud provider does not work in this release of MKE"
+    0099 Warning RemovedProvider "this release of MKE may not have the cloud provider"
 }
 
 /// Maximum numeric distance between an unknown code and a suggested code.
@@ -271,7 +274,7 @@ mod tests {
             ("LP-C0013x", Some(Code::AliasInItself)),
             ("LP-X0013", Some(Code::AliasInItself)),
             ("LP-C9999", None),
-            ("LP-C0098", Code::ALL.last().copied()),
+            ("LP-C0101", Code::ALL.last().copied()),
             ("LP-C0300", Some(Code::MissingKey)),
             ("LP-C0007", Some(Code::Unreadable)),
             ("-1", None),

@@ -3,6 +3,8 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use jiff::civil::Date;
+
 use super::{Compatibility, Gap, Registry, Release, Tested};
 use crate::code::Code;
 use crate::decode::{Context, Fields, Value};
@@ -74,6 +76,7 @@ fn release(value: &Value<'_>) -> Option<((u64, u64), Release)> {
     let newest = required(&mut fields, "newest", "name a release, as in `3.9.7`");
     let (engine, from) = (version(&mut fields, "engine"), version(&mut fields, "from"));
     let gap = fields.take("gap").and_then(|value| gap(&value));
+    let end_of_life = end_of_life(&mut fields);
     fields.finish();
     let release = release?;
     let release = (release.major(), release.minor());
@@ -89,6 +92,7 @@ fn release(value: &Value<'_>) -> Option<((u64, u64), Release)> {
             engine,
             from,
             gap,
+            end_of_life,
         },
     ))
 }
@@ -100,6 +104,7 @@ fn registry(value: &Value<'_>) -> Option<((u64, u64), Registry)> {
         until: version(&mut fields, "until"),
         engine: version(&mut fields, "engine"),
         mke: version(&mut fields, "mke"),
+        end_of_life: end_of_life(&mut fields),
     };
     fields.finish();
     let release = release?;
@@ -126,6 +131,16 @@ fn tested(value: &Value<'_>) -> Option<Tested> {
         engine: engine?,
         mke: mke?,
     })
+}
+
+fn end_of_life(fields: &mut Fields<'_>) -> Option<Date> {
+    let value = fields.take("endOfLife")?;
+    let date = value.text()?.parse().ok();
+    if date.is_none() {
+        let message = format!("{} is not a date such as `2027-03-24`", value.shown());
+        value.error(Code::WrongType, message);
+    }
+    date
 }
 
 fn required(fields: &mut Fields<'_>, key: &'static str, hint: &str) -> Option<Version> {

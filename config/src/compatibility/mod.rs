@@ -10,6 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::LazyLock;
 
+use jiff::civil::Date;
+
 use crate::channel::version_in;
 use crate::diagnostic::Diagnostics;
 use crate::source::Source;
@@ -38,6 +40,7 @@ struct Release {
     /// The oldest patch of the previous minor release to upgrade from. `None` allows any patch.
     from: Option<Version>,
     gap: Option<Gap>,
+    end_of_life: Option<Date>,
 }
 
 /// An unsupported upgrade range: versions at or above `from` cannot upgrade to `to` or below.
@@ -63,6 +66,7 @@ struct Registry {
     engine: Option<Version>,
     /// The oldest supported MKE release, if known.
     mke: Option<Version>,
+    end_of_life: Option<Date>,
 }
 
 /// The compatibility of an MSR release with an engine and an MKE release.
@@ -276,6 +280,23 @@ impl Compatibility {
         }
     }
 
+    /// Describes those of the given releases that are past their end of life.
+    pub(crate) fn ended(&self, mke: &Version, msr: Option<&Version>, today: Date) -> Vec<String> {
+        let of_mke = self
+            .releases
+            .iter()
+            .map(|(key, one)| (*key, one.end_of_life));
+        let of_msr = self
+            .registries
+            .iter()
+            .map(|(key, one)| (*key, one.end_of_life));
+        let msr = msr.and_then(|msr| ended("MSR", msr, of_msr, today));
+        ended("MKE", mke, of_mke, today)
+            .into_iter()
+            .chain(msr)
+            .collect()
+    }
+
     /// Returns whether a release of MKE is known to exist.
     pub(crate) fn knows_mke(&self, version: &Version) -> bool {
         let release = self.release(version);
@@ -343,6 +364,22 @@ impl Compatibility {
     }
 }
 
+/// Describes a release that is past its own end of life, or past that of a newer release.
+fn ended(
+    product: &str,
+    version: &Version,
+    dates: impl Iterator<Item = ((u64, u64), Option<Date>)>,
+    today: Date,
+) -> Option<String> {
+    let own @ (major, minor) = (version.major(), version.minor());
+    let mut dates = dates.filter_map(|(release, date)| Some((release, date?)));
+    let (release, date) = dates.find(|(release, date)| *release >= own && *date <= today)?;
+    let when = if release == own { "on" } else { "before" };
+    Some(format!(
+        "{product} {major}.{minor} reached its end of life {when} {date}"
+    ))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -399,12 +436,12 @@ mod tests {
             (
                 "3.7.1",
                 "3.9.7",
-                "3.8.12 (MCR 23.0.1 or newer), 3.9.7 (MCR 25.0.12 or newer)",
+                "3.8.17 (MCR 23.0.1 or newer), 3.9.7 (MCR 25.0.12 or newer)",
             ),
             (
                 "3.3.2",
                 "3.6.0",
-                "3.4.12, 3.5.6, 3.6.0 (MCR 20.10.0 or newer)",
+                "3.4.12, 3.5.12, 3.6.0 (MCR 20.10.0 or newer)",
             ),
         ] {
             assert_eq!(path(from, to), wanted, "{from} to {to}");
@@ -415,7 +452,7 @@ mod tests {
     fn upgrade_to_mke_3_9_requires_at_least_3_8_11() {
         assert_eq!(
             path("3.8.10", "3.9.2"),
-            "3.8.12 (MCR 23.0.1 or newer), 3.9.2 (MCR 25.0.12 or newer)"
+            "3.8.17 (MCR 23.0.1 or newer), 3.9.2 (MCR 25.0.12 or newer)"
         );
         assert_eq!(path("3.8.11", "3.9.2"), "3.9.2 (MCR 25.0.12 or newer)");
     }

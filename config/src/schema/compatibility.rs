@@ -38,6 +38,7 @@ pub(crate) static RELEASE: Block = Block {
             Kind::Version,
             "the oldest patch of the release before it that can be upgraded",
         ),
+        key("endOfLife", Kind::Text, "the day on which its support ends"),
         key(
             "gap",
             Kind::One(&GAP),
@@ -61,6 +62,7 @@ pub(crate) static REGISTRY: Block = Block {
         ),
         key("engine", Kind::Version, "the oldest engine that it runs on"),
         key("mke", Kind::Version, "the oldest MKE that it runs on"),
+        key("endOfLife", Kind::Text, "the day on which its support ends"),
     ],
     former: &[],
 };

@@ -154,6 +154,8 @@ fn reads_every_product_key() {
             "48: `installScriptRemoteDirLinux` has no effect | \
              spec.mcr.installScriptRemoteDirLinux | remove it",
             "49: `forceUpgrade` has no effect | spec.mcr.forceUpgrade | remove it",
+            "65: Kubernetes has removed the built-in cloud provider `azure`, so MKE 3.8.10 may reject it | \
+             spec.mke.cloud.provider | check the vendor's installation guide for this release",
             "70: the file contains a password as plain text | spec.msr.installFlags[2] | write \
              `${UCP_PASSWORD}`, and set the variable",
         ]

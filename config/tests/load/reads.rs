@@ -47,6 +47,7 @@ const STOPS: &[(Code, &str)] = &[
     (Code::EngineSetting, "s"),
     (Code::Fingerprint, "s"),
     (Code::Sha256, "s"),
+    (Code::BrokenProvider, "s"),
 ];
 
 #[test]

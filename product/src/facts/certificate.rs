@@ -7,7 +7,7 @@ use rig::hash::sha256;
 use rustls::pki_types::CertificateDer;
 use serde::{Serialize, Serializer};
 use x509_cert::certificate::{CertificateInner, Raw};
-use x509_cert::der::Decode as _;
+use x509_cert::der::{DateTime, Decode as _};
 
 /// The fields of a certificate that are compared or displayed.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -21,6 +21,7 @@ pub struct Certificate {
     /// Time since the Unix epoch.
     issued: Duration,
     expires: Duration,
+    first_day: String,
     last_day: String,
 }
 
@@ -46,7 +47,7 @@ impl Certificate {
         let read = CertificateInner::<Raw>::from_der(der).ok()?;
         let read = read.tbs_certificate();
         let validity = read.validity();
-        let last = validity.not_after.to_date_time();
+        let day = |at: DateTime| format!("{}-{:02}-{:02}", at.year(), at.month(), at.day());
         let subject = read.subject().to_string();
         let name = read.subject().common_name().ok().flatten();
         Some(Self {
@@ -56,7 +57,8 @@ impl Certificate {
             issuer: read.issuer().to_string(),
             issued: validity.not_before.to_unix_duration(),
             expires: validity.not_after.to_unix_duration(),
-            last_day: format!("{}-{:02}-{:02}", last.year(), last.month(), last.day()),
+            first_day: day(validity.not_before.to_date_time()),
+            last_day: day(validity.not_after.to_date_time()),
         })
     }
 
@@ -69,5 +71,13 @@ impl Certificate {
     /// Returns the expiry time as a duration since the Unix epoch.
     pub(crate) fn expires(&self) -> Duration {
         self.expires
+    }
+
+    /// Describes why the certificate is not valid at `now`, which is the time since the Unix epoch.
+    pub(crate) fn date_problem(&self, now: Duration) -> Option<String> {
+        if self.expires < now {
+            return Some("has expired".to_owned());
+        }
+        (now < self.issued).then(|| format!("is not valid before {}", self.first_day))
     }
 }

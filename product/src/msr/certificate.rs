@@ -45,7 +45,8 @@ fn served_by_hosts(hosts: &Hosts) -> impl Iterator<Item = &Certificate> {
         .filter_map(|(_, facts)| facts.probed.msr_certificate.as_ref())
 }
 
-/// Reports a configured certificate that is not served yet and is either superseded or expired.
+/// Reports a configured certificate that is not served yet and is either superseded or not valid
+/// today.
 pub(crate) fn finding(hosts: &Hosts) -> Option<Finding> {
     let configured = configured(&hosts.run)?;
     let newer = served_by_hosts(hosts).find(|served| configured.precedes(served));
@@ -60,14 +61,12 @@ pub(crate) fn finding(hosts: &Hosts) -> Option<Finding> {
     }
     let is_used = msr::existing(hosts).is_none() || renewal(hosts).is_some();
     let now = Duration::from_secs_f64(hosts.run.clock.now().max(0.0));
-    let is_over = configured.expires() < now;
-    (is_used && is_over).then(|| {
-        Finding::error(
-            None,
-            format!("the certificate for MSR has expired: {configured}"),
-            "set `spec.msr.certPath` and `spec.msr.keyPath` to a valid certificate and its key",
-        )
-    })
+    let problem = configured.date_problem(now).filter(|_| is_used)?;
+    Some(Finding::error(
+        None,
+        format!("the certificate for MSR {problem}: {configured}"),
+        "set `spec.msr.certPath` and `spec.msr.keyPath` to a valid certificate and its key",
+    ))
 }
 
 /// Waits until all replicas serve `wanted`, and records the certificate in the facts.

@@ -22,6 +22,7 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     found.extend(certificate::finding(hosts));
     found.extend(reconfigure_msr::finding(hosts));
     found.extend(parity(hosts));
+    found.extend(local_storage(hosts));
     found.extend(ports(hosts));
     found.extend(only_on_unlisted_nodes(hosts));
     found.extend(earlier_data(hosts));
@@ -211,6 +212,23 @@ fn parity(hosts: &Hosts) -> Option<Finding> {
                 count - 1
             ),
             "use an odd number of hosts with the role `msr`",
+        )
+    })
+}
+
+/// Warns if replicas are added without shared storage. This cannot be an error, because object
+/// storage is configured in MSR itself.
+fn local_storage(hosts: &Hosts) -> Option<Finding> {
+    let flags = &hosts.run.msr()?.install_flags;
+    let is_shared = flags.has("--nfs-storage-url") || flags.has("--dtr-storage-volume");
+    let adds =
+        msr::hosts_of_msr(hosts).any(|(_, msr)| msr.is_some_and(|msr| msr.replica.is_none()));
+    (adds && !is_shared && hosts.run.msr_hosts().len() > 1).then(|| {
+        Finding::warning(
+            None,
+            "without shared storage, each MSR replica keeps images on its own disk, and pulls from the others fail",
+            "for a new registry, add `--nfs-storage-url` to `spec.msr.installFlags`. Otherwise, make sure that MSR's \
+             settings name NFS or object storage",
         )
     })
 }

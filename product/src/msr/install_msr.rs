@@ -8,7 +8,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use crate::installer::operation::{Found, Operation};
-use crate::msr::{self, ReplicaIdSequence, new_replica};
+use crate::msr::{self, ReplicaIdSequence, certificate, new_replica};
 use crate::run::cluster::Mke;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::tool::MSR;
@@ -129,7 +129,12 @@ impl Phase<MkeDomain> for InstallMsr {
         if let Some(operation) = &mut operation {
             operation.secrets.extend(msr::certificates(&cx.run));
         }
-        new_replica::create(cx, step.host, hosts, operation).await
+        new_replica::create(cx, step.host, hosts, operation).await?;
+        // The installer ignores variables that it does not know, and generates a certificate.
+        match certificate::configured(&cx.run) {
+            Some(wanted) => certificate::wait(cx, step.host, hosts, &wanted).await,
+            None => Ok(()),
+        }
     }
 
     async fn clean_up(

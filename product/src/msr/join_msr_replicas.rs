@@ -81,7 +81,7 @@ impl Phase<MkeDomain> for JoinMsrReplicas {
                     let host = hosts.run.name(id);
                     step.losing(
                         LossKind::Data,
-                        format!("the volumes of the former MSR replica {former} on {host}"),
+                        format!("the volumes of the former MSR replica {former} on {host}, except its images"),
                     )
                 }
                 None => step,
@@ -147,7 +147,8 @@ impl Phase<MkeDomain> for JoinMsrReplicas {
     }
 }
 
-/// Removes the containers and volumes of a replica that is no longer a member of MSR.
+/// Removes the containers and volumes of a replica that is no longer a member of MSR. Keeps the
+/// volume with its images: without shared storage, that is the only copy.
 async fn remove_former(
     cx: &Context<MkeDomain>,
     id: HostId,
@@ -158,7 +159,10 @@ async fn remove_former(
         let message = format!("the replica {former} is a member of MSR again, and is not replaced");
         return Err(Failure::new(message).hint("run the same command again"));
     }
-    let is_of_former = |object: &Object| new_replica::replica_of(object) == Some(former);
+    let is_of_former = |object: &Object| {
+        let holds_images = object.kind == "volume" && object.name.starts_with("dtr-registry-");
+        new_replica::replica_of(object) == Some(former) && !holds_images
+    };
     let removed = inventory::remove(cx, id, Product::Msr, is_of_former).await;
     removed.map(drop)
 }

@@ -53,6 +53,8 @@ const LOGIN_TIMEOUT: Duration = Duration::from_secs(10);
 pub(crate) const CLEANUP: Cleanup =
     Cleanup::Remove("remove the containers and volumes that the installer has created");
 
+const CERTIFICATE_VARIABLES: [&str; 3] = ["MSR_CA", "MSR_CERT", "MSR_KEY"];
+
 /// The flags in `installFlags` that configure the connection to MKE. They apply to every operation.
 const CONNECTION_FLAGS: [&str; 5] = [
     "--ucp-url",
@@ -249,7 +251,7 @@ pub(crate) fn operation(
     Some(Operation {
         tool: &MSR,
         name,
-        image: MSR.image(&msr.image_repo, version),
+        image: MSR.image(&msr.repo_of(version), version),
         version: version.to_owned(),
         flags,
         secrets: Vec::new(),
@@ -257,24 +259,27 @@ pub(crate) fn operation(
     })
 }
 
-/// Returns MSR's configured certificates and key as secrets for the installer.
-pub(crate) fn certificates(run: &Run) -> impl Iterator<Item = Secret> {
+/// Returns MSR's configured CA, certificate and key, each with its variable name.
+fn certificate_parts(run: &Run, names: [&'static str; 3]) -> impl Iterator<Item = Secret> {
     let parts = run.msr().map(|msr| &msr.certificates);
-    let text = |data: Option<&SecretString>| data.cloned();
-    let parts = parts.map(|parts| {
-        [
-            ("MSR_CA", text(parts.ca.data.as_ref())),
-            ("MSR_CERT", text(parts.cert.data.as_ref())),
-            ("MSR_KEY", text(parts.key.data.as_ref())),
-        ]
-    });
-    let parts = parts.into_iter().flatten();
-    parts.filter_map(|(name, text)| Some(Secret::Text(name, text?)))
+    let parts = parts
+        .into_iter()
+        .flat_map(|all| [&all.ca, &all.cert, &all.key]);
+    let named = names.into_iter().zip(parts);
+    named.filter_map(|(name, part)| Some(Secret::Text(name, part.data.clone()?)))
+}
+
+/// Returns MSR's configured certificates and key as secrets for the installer. The vendor's
+/// references disagree on the names of the variables, so both sets are passed.
+pub(crate) fn certificates(run: &Run) -> impl Iterator<Item = Secret> {
+    let older = certificate_parts(run, ["DTR_CA", "DTR_CERT", "DTR_KEY"]);
+    certificate_parts(run, CERTIFICATE_VARIABLES).chain(older)
 }
 
 /// Returns the configured values that are passed to the installer, for [`phase::Phase::values`].
 pub(crate) fn values(run: &Run) -> serde_json::Value {
-    let certificates: Vec<_> = certificates(run).map(|secret| secret.exposed()).collect();
+    let certificates = certificate_parts(run, CERTIFICATE_VARIABLES);
+    let certificates: Vec<_> = certificates.map(|secret| secret.exposed()).collect();
     let values = run.msr().map(|msr| {
         let flags = [&msr.install_flags, &msr.upgrade_flags].map(Flags::shell_words);
         (msr.version.as_str(), &msr.image_repo, flags, certificates)

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::flags::{Environment, FAULTS, Flag, Flags};
+use crate::flags::{Environment, FAULTS, Flag, Flags, Takes};
 use crate::msr;
 use crate::msr::task::{TASKS, Task};
 
@@ -269,6 +269,9 @@ impl Command {
         let Some(((_, operation), rest)) = found else {
             return Err(no_topic(word));
         };
+        if asks_for_help(rest) {
+            return Err(options(*operation));
+        }
         let flags = Flags::parse(&operation.flags(), rest, environment);
         flags
             .map(|flags| Self {
@@ -291,6 +294,9 @@ impl Command {
         };
         let found = TASKS.iter().find(|(name, _)| name == word);
         let (_, task) = found.ok_or_else(|| no_topic(word))?;
+        if asks_for_help(rest) {
+            return Err(options(Operation::Msr(*task)));
+        }
         let flags = Flags::parse(&task.flags(), rest, environment);
         let flags = flags.map_err(|misuse| Usage {
             unknown_flag: misuse.unknown_flag().map(str::to_owned),
@@ -300,6 +306,33 @@ impl Command {
             operation: Operation::Msr(*task),
             flags,
         })
+    }
+}
+
+/// Returns whether a command line only asks for the flags of an operation.
+pub fn asks_for_help(arguments: &[String]) -> bool {
+    arguments.last().is_some_and(|last| last == "--help")
+}
+
+/// Lists the flags of an operation, in the layout of the vendor's command reference.
+fn options(operation: Operation) -> Usage {
+    let line = |flag: &Flag| {
+        let value = if flag.takes == Takes::Nothing {
+            ""
+        } else {
+            " value"
+        };
+        let short = flag.short.map(|short| format!(", -{short}{value}"));
+        format!("\n   --{}{value}{}", flag.name, short.unwrap_or_default())
+    };
+    let lines: String = operation.flags().iter().map(line).collect();
+    Usage {
+        text: format!(
+            "USAGE:\n   {} [command options]\n\nOPTIONS:{lines}",
+            operation.name()
+        ),
+        status: 0,
+        unknown_flag: None,
     }
 }
 

@@ -22,6 +22,7 @@
 //!
 //! - exit status 1 behind a fatal line, and the lines of `join`, `upgrade`, `remove` and `destroy`;
 //! - other unknown flags end as that of `images` does;
+//! - the certificate is read from `DTR_CA`, `DTR_CERT` and `DTR_KEY`, as in older references; newer ones say `MSR_*`;
 //! - `install` refuses a cluster that has a replica;
 //! - `reconfigure` restarts one replica after the other, has to have the version of the replicas, and refuses a
 //!   certificate without its key;

@@ -477,6 +477,11 @@ impl Registry {
     /// Returns an image of MKE, as far as the registry has it.
     fn mke(&self, reference: &Reference, tag: &str) -> Option<Image> {
         let image = image_of_mke(&reference.path, tag).filter(|_| self.has_all_of_mke)?;
+        // The vendor publishes MSR 2.10 only in its own registry.
+        let is_msr = reference.path.starts_with("mirantis/dtr");
+        if reference.domain == "docker.io" && is_msr && tag.starts_with("2.10.") {
+            return None;
+        }
         let Some(own) = &self.own else {
             return Some(image);
         };

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use fake_mke::command::{Seed, Usage};
+use fake_mke::command::{Seed, Usage, asks_for_help};
 use fake_mke::msr::PROGRAM;
 use fake_mke::{Command, Environment, Machine};
 use rand::Rng as _;
@@ -121,7 +121,7 @@ pub(crate) fn launch(world: &mut World, host: HostId, id: &str, is_msr: bool, no
 
 fn is_bootstrapper(words: &[String]) -> bool {
     let first = words.first().map(String::as_str);
-    matches!(first, Some("install" | "upgrade" | "uninstall-ucp"))
+    matches!(first, Some("install" | "upgrade" | "uninstall-ucp")) && !asks_for_help(words)
 }
 
 pub(crate) fn due(world: &mut World, host: HostId, id: &str, run: u32, at: Duration) {

@@ -274,7 +274,9 @@ async fn an_installer_older_than_2_10_is_refused_by_engine_29() {
         cluster.wait(120).await;
 
         let words = format!("install {MKE} --ucp-node h1");
+        cluster.fleet.add_registry("registry.mirantis.com");
         let script = bootstrapper(&words).replace("2.9.28", msr);
+        let script = script.replace("mirantis/dtr:2.10", "registry.mirantis.com/msr/dtr:2.10");
         let ran = cluster.sh(1, &script).await;
 
         let said = "client version 1.24 is too old. Minimum supported API version is 1.40";
