@@ -72,6 +72,8 @@ mod next_steps;
 mod notify;
 #[path = "commands/only.rs"]
 mod only;
+#[path = "commands/outages.rs"]
+mod outages;
 #[path = "commands/packages.rs"]
 mod packages;
 #[path = "commands/pinned.rs"]
@@ -108,6 +110,8 @@ mod upgrade_mke;
 mod upgrade_recovery;
 #[path = "commands/validate.rs"]
 mod validate;
+#[path = "commands/vendor.rs"]
+mod vendor;
 #[path = "commands/windows.rs"]
 mod windows;
 #[path = "commands/winrm.rs"]

@@ -61,6 +61,8 @@ pub enum Renewed {
     Gone {
         /// The host that stored the lock.
         host: String,
+        /// Whether the host has rebooted since the run began.
+        has_rebooted: bool,
     },
 }
 
@@ -163,11 +165,17 @@ async fn renew(
         let next_try = Instant::now() + Duration::from_secs(2);
         match tokio::time::timeout_at(give_up, store.renew(record)).await {
             Ok(Ok(Renewed::Kept)) => return Ok(()),
-            Ok(Ok(Renewed::Gone { host })) => {
-                let message = "the run lock is gone: another run has taken it over, or the host was \
-                               rebooted";
-                let hint =
-                    "wait until the host is up and no other run is under way, then run again";
+            Ok(Ok(Renewed::Gone { host, has_rebooted })) => {
+                let (message, hint) = match has_rebooted {
+                    true => (
+                        "the host has rebooted, which ended its steps and removed the run lock",
+                        "run the same command again",
+                    ),
+                    false => (
+                        "the run lock is gone: another run has taken it over",
+                        "wait until no other run is under way, then run again",
+                    ),
+                };
                 return Err(Failure::new(message).on_host(&host).hint(hint));
             }
             Ok(Err(failure)) if Instant::now() < give_up => {

@@ -253,8 +253,7 @@ fn lock_lost_in_a_reboot_is_reported() {
     });
 
     assert_eq!(ran.status, 1, "{}", ran.printed);
-    let told =
-        "10.0.0.11: the run lock is gone: another run has taken it over, or the host was rebooted";
+    let told = "10.0.0.11: the host has rebooted";
     assert!(ran.printed.contains(told), "{}", ran.printed);
 }
 

@@ -54,6 +54,7 @@ impl LockStore for Store {
         let times = self.renewed.fetch_add(1, Ordering::SeqCst) + 1;
         Ok(match self.lost_after {
             Some(limit) if times > limit => Renewed::Gone {
+                has_rebooted: false,
                 host: "m1".to_owned(),
             },
             _ => Renewed::Kept,

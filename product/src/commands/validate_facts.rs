@@ -40,6 +40,8 @@ impl Check<MkeDomain> for ValidateFacts {
         found.extend(engine::checks::foreign_engine(hosts));
         found.extend(engine::checks::missing_channel(hosts));
         found.extend(mke::checks::old_engine(hosts));
+        found.extend(mke::checks::end_of_life(&hosts.run));
+        found.extend(mke::certificate_checks::findings(hosts));
         found.extend(engine::checks::without_repositories(hosts));
         found.extend(engine::checks::conflicting_packages(hosts));
         found.extend(swarm::checks::swarm_state(hosts));

@@ -19,6 +19,9 @@ pub struct MkeOnHost {
     pub agents: usize,
     /// The names of all MKE containers, plus at most one Kubernetes container.
     pub containers: Vec<String>,
+    /// An MKE container that started less than ten minutes ago.
+    #[serde(skip)]
+    pub recently_started: Option<String>,
     /// The swarm services whose names start with `ucp-`. Only set on managers.
     pub services: Vec<String>,
     /// The HTTP status of `/_ping` on this host, if the controller responded.
@@ -70,6 +73,12 @@ pub struct InstallerContainer {
 }
 
 impl InstallerContainer {
+    /// Returns whether the installer died without reaching a result. The engine reports 255 after a
+    /// power loss, and 137 or 143 if it stopped the container.
+    pub fn was_killed(&self) -> bool {
+        !self.running && matches!(self.exit_code, 137 | 143 | 255)
+    }
+
     /// Returns the value of a label, or `unknown` if it is missing. Labels are missing if launchpad
     /// did not start the container.
     pub fn label(&self, name: &str) -> &str {

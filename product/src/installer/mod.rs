@@ -4,6 +4,7 @@
 //! the request. The container is removed once its log and exit status have been read. If the
 //! connection is lost, the next run does this instead. All installers share this code.
 
+mod help;
 pub(crate) mod inventory;
 pub mod log;
 pub mod operation;
@@ -12,7 +13,7 @@ use std::collections::VecDeque;
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use phase::{Context, Failure, HostId, Polled, Polling, wait_until};
+use phase::{Context, Failure, HostId, Polled, Polling, StopReason, wait_until};
 use rig::Host;
 use rig::command::{Command, Effect};
 use rig::redact::REDACTED;
@@ -56,6 +57,17 @@ pub async fn run(
     let host = cx.run.host(host_id)?;
     let name = operation.tool.container;
     let mut found = operation.compare(facts.installers.get(name));
+    if facts
+        .installers
+        .get(name)
+        .is_some_and(InstallerContainer::was_killed)
+    {
+        // There is no result to collect, so the operation starts again.
+        found = Found::EndedOther;
+    }
+    if found != Found::Same {
+        help::check_flags(cx, (host_id, host), operation, facts).await;
+    }
     if found == Found::Nothing {
         match start(host, operation, facts).await {
             Ok(()) => {}
@@ -78,13 +90,42 @@ pub async fn run(
             return Err(running_other(operation.tool, facts.installers.get(name)));
         }
     }
+    finish(cx, host_id, operation, facts).await
+}
+
+/// Reads the log of an operation that has ended, and removes its container. Returns the failure of
+/// the operation itself, if any.
+pub(crate) async fn collect(
+    cx: &Context<MkeDomain>,
+    host_id: HostId,
+    operation: &Operation,
+    facts: &mut Facts,
+) -> Result<Option<Failure>, Failure> {
+    let exists = |facts: &Facts| facts.installers.contains_key(operation.tool.container);
+    if !exists(facts) {
+        return Ok(None);
+    }
+    match finish(cx, host_id, operation, facts).await {
+        Err(failure) if exists(facts) => Err(failure),
+        result => Ok(result.err()),
+    }
+}
+
+/// Follows the existing container of an operation to its end, removes it, and returns the result.
+async fn finish(
+    cx: &Context<MkeDomain>,
+    host_id: HostId,
+    operation: &Operation,
+    facts: &mut Facts,
+) -> Result<(), Failure> {
+    let host = cx.run.host(host_id)?;
     let status = tokio::select! {
         status = follow(cx, host_id, host, operation) => status,
-        () = cx.stop.interrupted() => return Err(left_running(operation)),
+        () = cx.stop.interrupted() => return Err(left_running(cx, operation)),
     };
     let (status, transcript) = status?;
     remove(cx, host_id, operation.tool).await?;
-    facts.installers.remove(name);
+    facts.installers.remove(operation.tool.container);
     conclude(operation, status, &transcript)
 }
 
@@ -202,10 +243,14 @@ fn conclude(operation: &Operation, status: i64, transcript: &Transcript) -> Resu
     }))
 }
 
-fn left_running(operation: &Operation) -> Failure {
+fn left_running(cx: &Context<MkeDomain>, operation: &Operation) -> Failure {
     let Operation { tool, name, .. } = operation;
-    Failure::new(format!("{tool} is still running: {name}"))
-        .hint("run the same command again to pick up where it left off")
+    let message = match cx.stop.reason() {
+        // A reboot removes the lock and ends the installer.
+        Some(StopReason::LockLost) => format!("stopped waiting for {tool}: {name}"),
+        _ => format!("{tool} is still running: {name}"),
+    };
+    Failure::new(message).hint("run the same command again to pick up where it left off")
 }
 
 fn running_other(tool: &Tool, found: Option<&InstallerContainer>) -> Failure {

@@ -77,7 +77,7 @@ pub enum Found {
     Nothing,
     /// The container belongs to the same operation: follow it to the end.
     Same,
-    /// A different operation has finished: remove its container, then start.
+    /// A different operation has finished, or an operation was killed: remove its container, then start.
     EndedOther,
     /// A different operation is running: fail.
     RunningOther,

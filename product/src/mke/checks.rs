@@ -1,11 +1,14 @@
 //! Checks that MKE can be installed or upgraded as configured.
 
+use std::time::Duration;
+
 use config::{Hop, Version};
 use phase::{Finding, HostId};
 
 use crate::engine::{configure_mcr, versions};
 use crate::facts::{EngineState, Facts};
 use crate::installer::operation::{Found, Operation};
+use crate::mke::finish_mke_upgrade::unfinished_upgrade;
 use crate::mke::{hops, install_mke, upgrade_mke};
 use crate::run::cluster::Mke;
 use crate::run::{Hosts, Run};
@@ -14,7 +17,8 @@ use crate::tool::{LABEL_OPERATION, LABEL_VERSION, MKE};
 
 pub(crate) fn mke_state(hosts: &Hosts) -> Vec<Finding> {
     let (run, cluster) = (&hosts.run, &hosts.cluster);
-    let under_way = cluster.install_under_way.is_some();
+    // During an upgrade, a manager has no proxy for a while.
+    let under_way = cluster.install_under_way.is_some() || unfinished_upgrade(hosts).is_some();
     match &cluster.mke {
         Mke::Partial if !under_way => vec![Finding::error(
             cluster.leader,
@@ -127,7 +131,9 @@ pub(crate) fn mke_version(hosts: &Hosts) -> Vec<Finding> {
                     way.join(", then ")
                 ),
                 format!(
-                    "set `spec.mke.version: {}`, and apply that first",
+                    "set `spec.mke.version` to the newest patch of {}.{}, at least {}, and apply that first",
+                    first.version.major(),
+                    first.version.minor(),
                     first.version
                 ),
             )]
@@ -283,6 +289,15 @@ pub(crate) fn old_engine(hosts: &Hosts) -> Option<Finding> {
     let is_installed = hosts.cluster.mke != Mke::Absent;
     (incompatibility.is_refused && !is_installed)
         .then(|| Finding::error(None, incompatibility.message, incompatibility.hint))
+}
+
+/// Warns about configured releases that the vendor no longer supports.
+pub(crate) fn end_of_life(run: &Run) -> Vec<Finding> {
+    let now = Duration::from_secs_f64(run.clock.now().max(0.0));
+    let ended = run.config.ended_releases(&run.inputs.compatibility, now);
+    let hint = "it gets no more security fixes: plan an upgrade to a newer release";
+    let warning = |message| Finding::warning(None, message, hint);
+    ended.into_iter().map(warning).collect()
 }
 
 /// Warns that the managers' addresses are used if no `--san` is given, as in the Go Launchpad.

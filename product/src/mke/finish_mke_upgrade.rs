@@ -1,7 +1,7 @@
 //! Completes an MKE upgrade that an earlier run left unfinished, before making any other change.
 
 use async_trait::async_trait;
-use phase::{Context, Disruption, Failure, Phase, Plan, Scope, Step, StepKind};
+use phase::{Context, Disruption, Failure, HostId, Phase, Plan, Scope, Step, StepKind};
 use serde_json::Value;
 
 use crate::installer::operation::Found;
@@ -10,6 +10,18 @@ use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::tool::MKE;
 
 pub struct FinishMkeUpgrade;
+
+/// Returns the host that has the installer of the configured upgrade from an earlier run.
+pub(crate) fn unfinished_upgrade(hosts: &Hosts) -> Option<HostId> {
+    if !hosts.cluster.has_upgrade_under_way {
+        return None;
+    }
+    let operation = upgrade_mke::operation(&hosts.run, &hosts.cluster);
+    let (host, _) = hosts
+        .facts()
+        .find(|(_, facts)| operation.compare(facts.installers.get(MKE.container)) == Found::Same)?;
+    Some(host)
+}
 
 #[async_trait]
 impl Phase<MkeDomain> for FinishMkeUpgrade {
@@ -31,14 +43,13 @@ impl Phase<MkeDomain> for FinishMkeUpgrade {
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<Upgrade> {
-        let operation = upgrade_mke::operation(&hosts.run, &hosts.cluster);
-        let mut found = hosts.facts().filter(|(_, facts)| {
-            operation.compare(facts.installers.get(MKE.container)) == Found::Same
-        });
-        let Some((host, _)) = found.next() else {
+        let Some(host) = unfinished_upgrade(hosts) else {
             return Plan::skip("no upgrade of MKE is under way");
         };
-        let installed = hosts.cluster.mke_version().unwrap_or("?");
+        let installed = hosts
+            .cluster
+            .mke_version()
+            .unwrap_or(hosts.run.config.mke.version.as_str());
         let change = upgrade_mke::change(hosts, installed);
         let why = "the upgrade that an earlier run has started is not finished";
         let step = Step::new(host, change, why, Disruption::Restart);

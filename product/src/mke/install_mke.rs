@@ -4,7 +4,10 @@ use std::fmt;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use phase::{Cleanup, Context, Disruption, Failure, Phase, Plan, Polled, Polling, Scope, Step};
+use phase::{
+    Cleanup, Context, Disruption, Failure, HostId, LossKind, Phase, Plan, Polled, Polling, Scope,
+    Step,
+};
 use secrecy::{ExposeSecret, SecretString};
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -19,7 +22,7 @@ use crate::mke::api::ca::cluster_ca;
 use crate::mke::installer_config;
 use crate::run::cluster::Mke;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
-use crate::tool::MKE;
+use crate::tool::{LABEL_OPERATION, LABEL_VERSION, MKE};
 
 const INSTALL_TIMEOUT: Duration = Duration::from_secs(60 * 60);
 /// Timeout for `ucp-proxy` to appear after the installer has exited.
@@ -36,18 +39,45 @@ pub struct Install {
     /// The flags, without secrets.
     pub flags: Vec<String>,
     pub is_under_way: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub earlier_attempt: Option<Earlier>,
+}
+
+/// What to do about an install that failed while no run was following it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Earlier {
+    /// It had not deployed the agent, so MKE has never run: remove its remains and install again.
+    Remove,
+    /// It had deployed the agent. MKE may have been in use since, so it is never removed.
+    Keep,
+}
+
+/// Decides what to do about a failed install on the leader, if there is one.
+fn earlier_attempt(hosts: &Hosts, facts: &Facts) -> Option<Earlier> {
+    let found = facts.installers.get(MKE.container)?;
+    let has_failed = !found.running && found.exit_code != 0;
+    if !has_failed || found.label(LABEL_OPERATION) != "install" {
+        return None;
+    }
+    match hosts.cluster.mke {
+        Mke::Unknown => None,
+        Mke::Absent | Mke::Partial if facts.mke.services.is_empty() => Some(Earlier::Remove),
+        Mke::Absent | Mke::Partial | Mke::Installed(_) => {
+            let wanted = hosts.run.config.mke.version.as_str();
+            (found.label(LABEL_VERSION) == wanted).then_some(Earlier::Keep)
+        }
+    }
 }
 
 impl fmt::Display for Install {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.is_under_way {
-            write!(
-                f,
-                "join the install of MKE {} that is under way",
-                self.version
-            )
-        } else {
-            write!(f, "install MKE {}", self.version)
+        let version = &self.version;
+        match (self.earlier_attempt, self.is_under_way) {
+            (Some(Earlier::Remove), _) => write!(f, "clean up, and install MKE {version}"),
+            (Some(Earlier::Keep), _) => write!(f, "wait until MKE {version} runs"),
+            (None, true) => write!(f, "join the install of MKE {version} that is under way"),
+            (None, false) => write!(f, "install MKE {version}"),
         }
     }
 }
@@ -122,8 +152,9 @@ impl Phase<MkeDomain> for InstallMke {
         };
         let operation = operation(&hosts.run);
         let found = operation.compare(facts.installers.get(MKE.container));
-        let is_under_way = found == Found::Same;
-        if !is_under_way {
+        let earlier_attempt = earlier_attempt(hosts, facts);
+        let is_under_way = found == Found::Same && earlier_attempt.is_none();
+        if !is_under_way && earlier_attempt.is_none() {
             match &hosts.cluster.mke {
                 Mke::Absent => {}
                 Mke::Installed(version) => {
@@ -139,15 +170,24 @@ impl Phase<MkeDomain> for InstallMke {
             image: operation.image,
             flags: operation.flags,
             is_under_way,
+            earlier_attempt,
         };
-        let why = if is_under_way {
-            "the installer of an earlier run is there"
-        } else {
-            "MKE is not installed"
+        let why = match (earlier_attempt, is_under_way) {
+            (Some(_), _) => "the installer of an earlier run did not finish",
+            (None, true) => "the installer of an earlier run is there",
+            (None, false) => "MKE is not installed",
         };
         let step = Step::new(leader, change, why, Disruption::Live).for_cluster();
-        step.on_failure(Cleanup::Remove("remove what the installer has created"))
-            .into()
+        let cleanup = Cleanup::Remove("remove what the installer has created");
+        match earlier_attempt {
+            Some(Earlier::Keep) => step,
+            Some(Earlier::Remove) => step.on_failure(cleanup).losing(
+                LossKind::Data,
+                "the containers, configs and secrets of the unfinished MKE (`ucp-*`, `com.docker.ucp.*`)",
+            ),
+            None => step.on_failure(cleanup),
+        }
+        .into()
     }
 
     fn values(&self, _: &Step<&Install>, hosts: &Hosts) -> Value {
@@ -178,12 +218,19 @@ impl Phase<MkeDomain> for InstallMke {
     ) -> Result<(), Failure> {
         let manager = cx.run.manager(step.host)?;
         let operation = operation(&cx.run);
+        if step.change.earlier_attempt == Some(Earlier::Keep) {
+            return keep(cx, step, &operation, hosts).await;
+        }
         if hosts[step.host].notes.mke_install == Attempt::NotStarted {
+            if step.change.earlier_attempt == Some(Earlier::Remove) {
+                inventory::remove(cx, step.host, Product::Mke, is_left_by_installer).await?;
+                hosts[step.host].facts.installers.remove(MKE.container);
+            }
             let mut before = inventory::list(cx, step.host, Product::Mke).await?;
             if step.change.is_under_way {
                 // Let cleanup remove objects that the installer created before this run, as they
-                // block the next install. Keep volumes and the config, which may be the user's.
-                before.retain(|old| old.kind == "volume" || old.name == installer_config::NAME);
+                // block the next install.
+                before.retain(|old| !is_left_by_installer(old));
             }
             hosts[step.host].notes.mke_install = Attempt::Started(before);
         }
@@ -198,13 +245,8 @@ impl Phase<MkeDomain> for InstallMke {
         let facts = &mut hosts[step.host].facts;
         let result = installer::run(cx, step.host, &operation, facts).await;
         let is_over = !facts.installers.contains_key(MKE.container);
-        if config.is_some()
-            && is_over
-            && let Err(error) = installer_config::remove(&manager).await
-        {
-            let name = installer_config::NAME;
-            let warning = format!("the swarm config `{name}` is still there: {error}");
-            cx.warn(Some(step.host), warning, None);
+        if config.is_some() && is_over {
+            remove_config(cx, step.host).await?;
         }
         result?;
         hosts[step.host].notes.mke_install = Attempt::Succeeded;
@@ -238,6 +280,52 @@ impl Phase<MkeDomain> for InstallMke {
         let is_new = |object: &Object| !before.contains(object);
         inventory::remove(cx, step.host, Product::Mke, is_new).await
     }
+}
+
+/// Returns whether an object of an earlier install can be removed. Volumes and the config may be
+/// the user's.
+fn is_left_by_installer(object: &Object) -> bool {
+    object.kind != "volume" && object.name != installer_config::NAME
+}
+
+/// Reads the log of the failed installer, which may have a generated password, and waits for MKE.
+async fn keep(
+    cx: &Context<MkeDomain>,
+    step: &Step<&Install>,
+    operation: &Operation,
+    hosts: &mut Hosts,
+) -> Result<(), Failure> {
+    let reset = cx.run.config.command_line("reset");
+    let hint = format!(
+        "check that all pods in `kube-system` start. If not, and the cluster is not in use yet, `{reset}` destroys \
+         it, so that you can install again"
+    );
+    let facts = &mut hosts[step.host].facts;
+    if let Some(failure) = installer::collect(cx, step.host, operation, facts).await? {
+        let message = format!(
+            "the installer of an earlier run deployed MKE, but did not finish ({failure}): MKE is kept"
+        );
+        cx.warn(Some(step.host), message, Some(&hint));
+    }
+    if cx.run.config.mke.config_data.is_some() {
+        remove_config(cx, step.host).await?;
+    }
+    facts.update(
+        settle(cx, step)
+            .await
+            .map_err(|failure| failure.hint(hint))?,
+    );
+    Ok(())
+}
+
+/// Removes the configuration that was created for the installer. A failure is only a warning.
+async fn remove_config(cx: &Context<MkeDomain>, id: HostId) -> Result<(), Failure> {
+    if let Err(error) = installer_config::remove(&cx.run.manager(id)?).await {
+        let name = installer_config::NAME;
+        let warning = format!("the swarm config `{name}` is still there: {error}");
+        cx.warn(Some(id), warning, None);
+    }
+    Ok(())
 }
 
 /// Waits until the leader runs the configured version of `ucp-proxy`, and returns its facts.

@@ -56,6 +56,11 @@ fn missing(run: &Run, facts: &Facts) -> BTreeMap<String, String> {
         .collect()
 }
 
+/// Returns whether the run changes any of a manager's certificate files.
+pub(crate) fn is_outdated(run: &Run, facts: &Facts) -> bool {
+    !missing(run, facts).is_empty()
+}
+
 /// Returns whether the run changes a manager's CA certificate.
 pub(crate) fn replaces_ca(run: &Run, facts: &Facts) -> bool {
     missing(run, facts).contains_key("ca.pem")

@@ -2,6 +2,7 @@
 //! cloud configuration, the checks before and after a change, and a client for its API.
 
 pub mod api;
+pub(crate) mod certificate_checks;
 pub(crate) mod certificates;
 pub(crate) mod checks;
 pub mod configure_cloud_provider;

@@ -13,9 +13,15 @@ use crate::installer;
 use crate::installer::operation::Operation;
 use crate::mke::remains;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
-use crate::tool::MKE;
+use crate::tool::{MKE, Tool};
 
 const UNINSTALL_TIMEOUT: Duration = Duration::from_secs(20 * 60);
+
+/// The vendor's reference mounts the log directory for this operation only.
+const UNINSTALLER: Tool = Tool {
+    volumes: &[MKE.volumes[0], "/var/log:/var/log"],
+    ..MKE
+};
 
 pub struct UninstallMke;
 
@@ -134,7 +140,7 @@ fn operation(run: &Run, version: &str, cluster_id: &str) -> Operation {
         flags.push("--unmanaged-cni".to_owned());
     }
     Operation {
-        tool: &MKE,
+        tool: &UNINSTALLER,
         name: "uninstall-ucp",
         image: MKE.image(&run.config.mke.image_repo, version),
         version: version.to_owned(),

@@ -17,7 +17,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use crate::discovery::{emit_versions, gather};
-use crate::facts::Facts;
+use crate::facts::{Facts, InstallerContainer};
 use crate::installer;
 use crate::installer::operation::{FORCE_BACKUP, Operation, Secret, take_secrets};
 use crate::run::cluster::Mke;
@@ -188,7 +188,7 @@ pub(crate) async fn run(
     let operation = operation(&cx.run, &hosts.cluster);
     let managers = managers(hosts);
     let facts = &mut hosts[step.host].facts;
-    let upgrade = installer::run(cx, step.host, &operation, facts);
+    let upgrade = run_installer(cx, step.host, &operation, facts);
     let ended = health::observed(cx, &managers, upgrade).await;
     if hosts[step.host]
         .facts
@@ -212,6 +212,31 @@ pub(crate) async fn run(
         cx.warn(None, message, Some(&hint));
     }
     release_unlisted_workers(cx, step.host, hosts).await
+}
+
+/// Runs the installer, unless it was killed after it had deployed the new agents. These complete
+/// the upgrade by themselves, and the installer would refuse to start again.
+async fn run_installer(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    operation: &Operation,
+    facts: &mut Facts,
+) -> Result<(), Failure> {
+    let was_killed = facts
+        .installers
+        .get(MKE.container)
+        .is_some_and(InstallerContainer::was_killed);
+    if !was_killed || facts.mke.deployed_version.as_ref() != Some(&operation.version) {
+        return installer::run(cx, id, operation, facts).await;
+    }
+    installer::collect(cx, id, operation, facts).await?;
+    let message = "the MKE installer was killed after it had deployed the new release, so its final checks did not run";
+    cx.warn(
+        Some(id),
+        message,
+        Some("after this run, check that all pods in `kube-system` start"),
+    );
+    Ok(())
 }
 
 /// Removes the upgrade hold from unlisted workers, because no later phase covers them.

@@ -11,6 +11,7 @@ use phase::{
 use secrecy::ExposeSecret;
 use serde::{Deserialize, Serialize};
 
+use crate::facts::Facts;
 use crate::mke::api::login::{Credentials, LoginError, log_in};
 use crate::mke::api::{Api, ca};
 use crate::run::cluster::Mke;
@@ -76,12 +77,8 @@ impl Phase<MkeDomain> for ValidateMkeHealth {
         if all_answer && !cluster.is_disturbed {
             return Plan::skip("MKE answered on every manager when the facts were gathered");
         }
-        let restarts = managers(hosts).any(|id| {
-            let facts = &hosts[id].facts;
-            let age = facts.engine.age_seconds;
-            facts.mke.ping != Some(200)
-                && age.is_none_or(|age| age < RECOVERY_TIMEOUT.as_secs_f64())
-        });
+        let mut unhealthy = managers(hosts).filter(|id| hosts[*id].facts.mke.ping != Some(200));
+        let restarts = unhealthy.any(|id| starting(&hosts[id].facts).is_some());
         let change = WaitForMke {
             node_rounds: hosts.run.config.mke.nodes_health_retry,
             limit: match cluster.is_disturbed || restarts {
@@ -119,6 +116,14 @@ impl Phase<MkeDomain> for ValidateMkeHealth {
     ) -> Result<(), Failure> {
         let api = ca::client(cx, step.host, hosts).await?;
         let managers: Vec<HostId> = managers(hosts).collect();
+        for &id in managers.iter().filter(|_| !hosts.cluster.is_disturbed) {
+            let facts = &hosts[id].facts;
+            if let Some(reason) = starting(facts).filter(|_| facts.mke.ping != Some(200)) {
+                let message =
+                    format!("MKE does not answer yet, and {reason}: waiting up to 10 minutes");
+                cx.warn(Some(id), message, None);
+            }
+        }
         let what = "MKE to answer on every manager";
         let polling = Polling {
             longest: MAX_POLL_INTERVAL,
@@ -141,6 +146,16 @@ impl Phase<MkeDomain> for ValidateMkeHealth {
         }
         Ok(())
     }
+}
+
+/// Returns the reason to expect that MKE is still starting on a manager.
+fn starting(facts: &Facts) -> Option<String> {
+    if let Some(name) = &facts.mke.recently_started {
+        return Some(format!("`{name}` started less than 10 minutes ago"));
+    }
+    // The agent may not have started any container yet.
+    let is_new = facts.engine.age_seconds.is_some_and(|age| age < 60.0);
+    is_new.then(|| "the engine has just started".to_owned())
 }
 
 fn managers(hosts: &Hosts) -> impl Iterator<Item = HostId> {

@@ -59,6 +59,18 @@ impl HostLocks {
             .clone()
     }
 
+    /// Returns whether a manager reports a boot id that discovery has not seen.
+    async fn has_rebooted(&self, host: &LinuxHost) -> bool {
+        let command = Command::read("cat").arg("/proc/sys/kernel/random/boot_id");
+        let Ok(output) = host.run(command.timeout(RENEW_TIMEOUT).at_once()).await else {
+            return false;
+        };
+        let observed = self.run.cache::<Observed>();
+        let seen = observed.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let boot_id = output.stdout_text();
+        seen.values().all(|facts| facts.boot_id != boot_id.trim())
+    }
+
     /// Returns the managers to lock, each with the last run id that discovery found there. If a
     /// swarm exists, all connected managers are locked. Otherwise, only the first manager and any
     /// manager with an existing lock are.
@@ -135,8 +147,9 @@ impl LockStore for HostLocks {
         for (host, result) in futures_util::future::join_all(renewals).await {
             let failure = match result {
                 Ok(Ok(output)) if output.stdout_text().trim() == "lost" => {
+                    let has_rebooted = self.has_rebooted(host).await;
                     let host = host.name().to_owned();
-                    return Ok(Renewed::Gone { host });
+                    return Ok(Renewed::Gone { host, has_rebooted });
                 }
                 Ok(Ok(_)) => {
                     answered = true;
@@ -243,6 +256,7 @@ struct LockFacts {
     is_in_swarm: bool,
     /// Whether the host had a lock, even a stale one.
     is_locked: bool,
+    boot_id: String,
 }
 
 #[derive(Default)]
@@ -254,6 +268,7 @@ pub(crate) fn record(run: &Run, id: HostId, facts: &Facts) {
         last_run: facts.last_run.clone(),
         is_in_swarm: facts.swarm.is_manager,
         is_locked: facts.lock.is_some(),
+        boot_id: facts.system.boot_id.clone(),
     };
     let observed = run.cache::<Observed>();
     let mut observed = observed.0.lock().unwrap_or_else(PoisonError::into_inner);

@@ -352,6 +352,19 @@ impl ApiContainer {
         self.state == "running"
     }
 
+    /// Returns whether the status shows a start within the last ten minutes.
+    fn has_just_started(&self) -> bool {
+        match self.status.split(' ').collect::<Vec<_>>()[..] {
+            ["Up", "Less", ..] | ["Up", "About", "a", ..] | ["Up", _, "second" | "seconds", ..] => {
+                true
+            }
+            ["Up", minutes, "minutes", ..] => {
+                minutes.parse().is_ok_and(|minutes: u32| minutes < 10)
+            }
+            _ => false,
+        }
+    }
+
     /// Returns whether the container is a task of an MKE agent service.
     fn is_agent(&self) -> bool {
         ["ucp-agent", "ucp-worker-agent"]
@@ -426,6 +439,10 @@ fn mke(
         proxy_version: proxy.map(|one| tag(named.unwrap_or(&one.image))),
         deployed_version,
         agents,
+        recently_started: containers
+            .iter()
+            .find(|one| one.name().starts_with("ucp-") && one.has_just_started())
+            .map(|one| one.name().to_owned()),
         containers: names,
         services,
         ping: ping

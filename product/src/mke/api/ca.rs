@@ -42,20 +42,25 @@ pub(crate) async fn client(
     hosts: &Hosts,
 ) -> Result<Api, Failure> {
     let ca = cluster_ca(cx, leader, hosts).await?;
-    let mut names = cx.run.sans();
+    Api::try_new(&ca, &names(hosts), cx.run.config.mke.controller_port())
+        .map_err(|error| Failure::new("cannot talk to MKE").caused_by(&error))
+}
+
+/// Returns all names and addresses in the cluster.
+pub(crate) fn names(hosts: &Hosts) -> Vec<String> {
+    let mut names = hosts.run.sans();
     for (_, facts) in hosts.facts() {
         names.push(facts.network.internal_address.clone());
         names.push(facts.system.hostname.clone());
     }
-    for id in cx.run.managers() {
-        names.push(cx.run.host_config(id).address().to_owned());
+    for id in hosts.run.managers() {
+        names.push(hosts.run.host_config(id).address().to_owned());
     }
     for node in hosts.cluster.nodes.values() {
         names.push(node.address.clone());
         names.push(node.hostname.clone());
     }
-    Api::try_new(&ca, &names, cx.run.config.mke.controller_port())
-        .map_err(|error| Failure::new("cannot talk to MKE").caused_by(&error))
+    names
 }
 
 /// Reads the CA using the installer image of the configured or the running release, whichever a

@@ -1,0 +1,157 @@
+//! Tests behaviour that follows from the vendor's documentation of MKE and MSR.
+
+use super::site::{Site, assert_has, settle};
+use super::*;
+use crate::msr::authority;
+
+#[tokio::test(start_paused = true)]
+async fn adding_replicas_without_shared_storage_warns() {
+    const WARNING: &str = "on its own disk";
+    let mut site = Site::installed(&["m1", "r1"], &["r2", "r3"]).await;
+    assert!(!site.expect("plan", 0).await.stderr.contains(WARNING));
+    site.hosts.extend([("r2", ""), ("r3", "")]);
+
+    assert_has(&site.expect("plan", 3).await.stderr, WARNING);
+
+    let nfs = "2.9.27, installFlags: ['--nfs-storage-url=nfs://10.77.1.9/msr']";
+    site.edits.push(("2.9.27", nfs));
+    assert!(!site.expect("plan", 3).await.stderr.contains(WARNING));
+}
+
+#[tokio::test(start_paused = true)]
+async fn replacing_a_forgotten_replica_keeps_its_images() {
+    let mut site = Site::installed(&["m1", "r1", "r2", "r3"], &[]).await;
+    site.on("r3", "docker volume ls -q | grep ^dtr-registry- >/images")
+        .await;
+    site.fleet.power_off(site.id("r3"));
+    settle().await;
+    site.hosts.remove("r3");
+    site.expect("apply", 0).await;
+    site.fleet.power_on(site.id("r3")).await;
+    settle().await;
+    site.hosts.insert("r3", "");
+
+    let ran = site.expect("apply", 0).await;
+
+    assert_has(&ran.stderr, "which MSR no longer knows");
+    site.on("r3", "docker volume inspect $(cat /images)").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn msr_2_10_comes_from_the_vendors_registry() {
+    let mut site = Site::installed(&["m1", "r1", "r2", "r3", "r4"], &[]).await;
+    site.fleet.add_registry("registry.mirantis.com");
+    site.fleet.keep_command_lines();
+    // The lost replica is removed first, with the installer of 2.9.
+    site.fleet.power_off(site.id("r3"));
+    settle().await;
+    site.hosts.remove("r3");
+    site.msr = "2.10.0, imageRepo: docker.io/mirantis";
+    // These credentials are for Docker Hub.
+    let credentials = [("REGISTRY_USERNAME", "me"), ("REGISTRY_PASSWORD", "pw-1")];
+    let given = Given {
+        environment: credentials.map(|(a, b)| (a.into(), b.into())).into(),
+        ..Given::default()
+    };
+
+    site.expect_with(given, "apply", 0).await;
+
+    let lines = site.fleet.command_lines();
+    let was_run = |parts: [&str; 2]| {
+        let mut lines = lines.iter();
+        lines.any(|words| parts.iter().all(|part| words.iter().any(|one| one == part)))
+    };
+    assert!(was_run(["docker.io/mirantis/dtr:2.9.27", "remove"]));
+    assert!(was_run(["registry.mirantis.com/msr/dtr:2.10.0", "upgrade"]));
+    assert!(!was_run(["login", "registry.mirantis.com"]));
+}
+
+#[tokio::test(start_paused = true)]
+async fn releases_past_their_end_of_life_warn() {
+    let hosts = bare();
+    let plan = async |version| run(&hosts, &CONFIG.replace("3.8.8", version), "plan").await;
+
+    let old = plan("3.7.25").await.stderr;
+    assert_has(&old, "MKE 3.7 reached its end of life on 2025-08-29");
+    assert_has(
+        &plan("3.6.11").await.stderr,
+        "MKE 3.6 reached its end of life",
+    );
+    assert!(!plan("3.8.8").await.stderr.contains("end of life"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn cloud_providers_are_compared_with_the_release() {
+    let hosts = bare();
+    for (version, setting, status, expected) in [
+        ("3.7.10", "cloud: {provider: aws}", 2, "LP-C0098"),
+        ("3.7.12", "cloud: {provider: aws}", 0, ""),
+        ("3.9.7", "cloud: {provider: openstack}", 0, "LP-C0099"),
+    ] {
+        let config = format!("{}    {setting}\n", CONFIG.replace("3.8.8", version));
+
+        let ran = run(&hosts, &config, "validate").await;
+
+        let output = ran.stdout + &ran.stderr;
+        assert_eq!(ran.status, status, "{output}");
+        assert_eq!(output.contains("LP-C009"), !expected.is_empty(), "{output}");
+        assert_has(&output, expected);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn uninstaller_can_write_to_the_log_directory() {
+    let site = Site::installed(&["m1"], &[]).await;
+    site.fleet.keep_command_lines();
+
+    site.expect("reset --force", 0).await;
+
+    let lines = site.fleet.command_lines();
+    let mut lines = lines.iter().map(|words| words.join(" "));
+    assert!(lines.any(|line| line.contains("/var/log:/var/log") && line.contains("uninstall-ucp")));
+}
+
+#[tokio::test(start_paused = true)]
+async fn flags_that_the_installer_does_not_list_warn() {
+    let mut site = Site::installed(&["m1"], &[]).await;
+    site.mke = "3.8.12, upgradeFlags: [--force-minimums, --force-everything=s3cr3t]";
+
+    let ran = site.expect("apply", 1).await;
+
+    let warning = "the help of the MKE installer does not list `--force-everything` for `upgrade`";
+    assert_has(&ran.stderr, warning);
+    assert_eq!(ran.stderr.matches("does not list").count(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn unusable_mke_certificates_reach_no_manager() {
+    let (ca, other) = (authority("Lab CA"), authority("Other CA"));
+    let site = Site::installed(&["m1"], &[]).await;
+    let with = |keys: String| {
+        let keys = keys.trim().replace("\n    ", ", ");
+        site.config().replace("mke: {", &format!("mke: {{{keys}, "))
+    };
+    let valid = [2020, 2090];
+    for (server, expected) in [
+        (ca.issue("mke.lab", [2020, 2021]), "has expired"),
+        (
+            ca.issue("mke.lab", [2080, 2090]),
+            "not valid before 2080-01-01",
+        ),
+        (other.issue("mke.lab", valid), "is not signed by the CA"),
+        (ca.issue_for(&["other.lab"], valid), "none of the names"),
+    ] {
+        site.fleet.forget_counts();
+
+        let ran = run(&site.fleet, &with(ca.keys(&server)), "apply").await;
+
+        assert_eq!((ran.status, sent(&site.fleet).1), (1, 0), "{}", ran.stderr);
+        assert_has(&ran.stderr, expected);
+    }
+
+    let config = with(ca.keys(&ca.issue("mke.lab", valid)));
+    let config = config.replace("--san=", "--san=mke.lab, --san=ui.lab, --san=");
+    let ran = run(&site.fleet, &config, "apply").await;
+    assert_eq!(ran.status, 0, "{}", ran.stderr);
+    assert_has(&ran.stderr, "is not valid for `ui.lab`");
+}
