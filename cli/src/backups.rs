@@ -1,6 +1,5 @@
 //! Local storage for MKE backups: one file per backup, plus a key file if the key was generated.
 
-use std::fs::Permissions;
 use std::io::{self, Write as _};
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
@@ -18,8 +17,8 @@ use tempfile::NamedTempFile;
 
 use crate::arguments::BackupOptions;
 use crate::error::CliError;
-use crate::limited;
-use crate::private::{PRIVATE, create_private_dirs};
+use crate::private::{PRIVATE, create_private_dirs, temp_file_beside};
+use crate::reading;
 use crate::signals::interruptible;
 use crate::world::World;
 
@@ -100,25 +99,19 @@ async fn passphrase(
 ) -> Result<Option<SecretString>, CliError> {
     if let Some(path) = &options.passphrase_file {
         let shown = path.display();
-        let text = limited::read_file(&world.current_dir.join(path), MAX_PASSPHRASE_LEN);
-        let text = text.map_err(|source| CliError::Local {
-            what: format!("cannot read the passphrase in `{shown}`"),
-            source,
-        })?;
-        let text = String::from_utf8(text)
-            .ok()
-            .filter(|text| text.len() <= MAX_PASSPHRASE_LEN);
-        let line = text
-            .as_deref()
-            .map(|text| text.trim_end_matches(['\n', '\r']));
-        return match line {
-            Some(line) if !line.is_empty() && !line.contains('\n') => {
-                Ok(Some(SecretString::from(line)))
-            }
-            _ => Err(CliError::Usage(format!(
+        let text = reading::text(world, "the passphrase in", path, MAX_PASSPHRASE_LEN).await?;
+        let line = text.trim_end_matches(['\n', '\r']);
+        if line.is_empty() || line.contains('\n') {
+            return Err(CliError::Usage(format!(
                 "`{shown}` has to hold the passphrase and nothing else, in one line"
-            ))),
-        };
+            )));
+        }
+        if line.trim() != line {
+            world.say(&format!(
+                "warning: the passphrase in `{shown}` begins or ends with a space, which is part of it"
+            ));
+        }
+        return Ok(Some(SecretString::from(line)));
     }
     if let Some(text) = world.var(PASSPHRASE).filter(|text| !text.is_empty()) {
         return Ok(Some(SecretString::from(text)));
@@ -242,14 +235,12 @@ impl BackupStore for DirectoryStore {
         create_private_dirs(&self.directory).map_err(io::Error::other)?;
         let made = time((self.now)());
         let name = format!("{}-mke-{version}-{made}-{cluster}{EXTENSION}", self.cluster);
-        let temporary = tempfile::Builder::new()
-            .prefix(&format!(".{name}-"))
-            .permissions(Permissions::from_mode(PRIVATE))
-            .tempfile_in(&self.directory)?;
+        let place = self.directory.join(name);
+        let temporary = temp_file_beside(&place)?;
         Ok(Box::new(PendingBackup {
             file: tokio::fs::File::from_std(temporary.reopen()?),
             temporary,
-            place: self.directory.join(name),
+            place,
             version: version.to_owned(),
             key: self.has_own_key.then(|| self.passphrase.clone()),
             kept: Arc::clone(&self.kept),

@@ -7,7 +7,6 @@ use product::mke::server_certificates;
 
 use crate::arguments::{ClusterOptions, ReleaseOptions};
 use crate::error::CliError;
-use crate::limited;
 use crate::reading;
 use crate::world::World;
 
@@ -23,7 +22,7 @@ pub(crate) async fn load(
 }
 
 /// Reads the `--compatibility` file, which is used to validate the configuration.
-pub(crate) fn read_compatibility(
+pub(crate) async fn read_compatibility(
     world: &mut World,
     options: &ReleaseOptions,
 ) -> Result<(), CliError> {
@@ -31,11 +30,8 @@ pub(crate) fn read_compatibility(
         return Ok(());
     };
     let name = path.display().to_string();
-    let text = limited::read_file(&world.current_dir.join(path), config::MAX_DOCUMENT_SIZE)
-        .map_err(|source| CliError::Local {
-            what: format!("cannot read `{name}`"),
-            source,
-        })?;
+    let text = reading::text(world, "the releases", path, config::MAX_DOCUMENT_SIZE);
+    let text = text.await?.into_bytes();
     let loaded = Compatibility::load(config::Source { name, text });
     world.compatibility = Some(loaded.map_err(CliError::Config)?);
     Ok(())

@@ -11,9 +11,9 @@
 //! | `backups` | local storage for MKE backups and their keys |
 //! | `commands` | one file per command |
 //! | `hosts` | per-host commands: selection, concurrency, results |
-//! | `reading` | reads the configuration from a file or standard input |
+//! | `reading` | reads the configuration and other input files |
 //! | `registries` | registry credentials from the environment |
-//! | `limited` | size-limited reads |
+//! | `destination` | writes the files of output flags |
 //! | `signals` | signal handling for blocking operations |
 //! | `configuration` | loads the configuration for a command |
 //! | `session` | assembles a run: connections, inputs, sinks, lock, signals |
@@ -34,9 +34,9 @@ mod configuration;
 mod confirm;
 mod connecting;
 mod consent;
+mod destination;
 pub mod error;
 mod hosts;
-mod limited;
 mod notify;
 mod output;
 mod private;
@@ -100,7 +100,7 @@ async fn dispatch(mut world: World, arguments: Vec<OsString>) -> u8 {
         Command::Migrate(arguments) => commands::migrate::run(&mut world, &arguments).await,
         Command::Describe(arguments) => commands::describe::run(&mut world, &arguments).await,
         Command::Runs(arguments) => commands::runs::run(&mut world, &arguments).await,
-        Command::Report(arguments) => commands::report::run(&mut world, &arguments),
+        Command::Report(arguments) => commands::report::run(&mut world, &arguments).await,
         Command::SupportBundle(arguments) => {
             commands::support_bundle::run(&mut world, &arguments).await
         }

@@ -5,7 +5,9 @@
 
 use std::fs::{DirBuilder, File, OpenOptions, Permissions};
 use std::io::{self, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _, PermissionsExt as _};
+use std::os::unix::fs::{
+    DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown,
+};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
@@ -17,6 +19,10 @@ use tempfile::NamedTempFile;
 const STALE_AFTER: Duration = Duration::from_secs(3600);
 /// Maximum number of symbolic links to follow.
 const MAX_LINKS: usize = 32;
+/// Maximum size of a file that is edited in place.
+const MAX_EDITED_SIZE: usize = 16 << 20;
+/// The name prefix of temporary files.
+const TEMPORARY: &str = ".launchpad-partial-";
 
 /// A failed operation on a local file or directory.
 #[derive(Debug, thiserror::Error)]
@@ -76,12 +82,56 @@ fn create_file(path: &Path, mode: u32, content: &[u8]) -> io::Result<()> {
     file.sync_all()
 }
 
-/// Creates a temporary file next to `place`, for an atomic rename. The file is deleted on drop
-/// unless it is persisted.
+/// Creates an owner-only temporary file next to `place`, and removes those that killed runs left
+/// in that directory. The file is deleted on drop unless it is persisted.
+///
+/// Each temporary file is locked while it is open, so an unlocked one has no owner.
 pub(crate) fn temp_file_beside(place: &Path) -> io::Result<NamedTempFile> {
-    tempfile::Builder::new()
-        .prefix(".launchpad-")
-        .tempfile_in(place.parent().unwrap_or_else(|| Path::new("/")))
+    let directory = place.parent().unwrap_or_else(|| Path::new("/"));
+    for entry in std::fs::read_dir(directory)?.flatten() {
+        let is_one = entry.file_name().to_string_lossy().starts_with(TEMPORARY);
+        if is_one && entry.file_type().is_ok_and(|kind| kind.is_file()) {
+            remove_if_unlocked(&entry.path());
+        }
+    }
+    let create = || {
+        let temporary = tempfile::Builder::new()
+            .prefix(TEMPORARY)
+            .tempfile_in(directory)?;
+        // If the file system has no locks, other runs cannot lock the file either.
+        let _ = temporary.as_file().lock();
+        io::Result::Ok(temporary)
+    };
+    // Another run may remove the file before it is locked.
+    let temporary = create()?;
+    if temporary.path().exists() {
+        Ok(temporary)
+    } else {
+        create()
+    }
+}
+
+/// Removes a file unless a process holds a lock on it.
+pub(crate) fn remove_if_unlocked(path: &Path) {
+    let Ok(file) = File::open(path) else { return };
+    // If the opened file is no longer at `path`, the path may belong to a newer one.
+    let is_in_place = || Some(file.metadata().ok()?.ino() == path.metadata().ok()?.ino());
+    if file.try_lock().is_ok() && is_in_place() == Some(true) {
+        remove(path);
+    }
+}
+
+/// Replaces `place` with a temporary file, which takes over the owner of the old file.
+pub(crate) fn persist(temporary: NamedTempFile, place: &Path) -> io::Result<()> {
+    if let Ok(old) = std::fs::metadata(place) {
+        // Only root may give a file away.
+        let _ = fchown(temporary.as_file(), Some(old.uid()), Some(old.gid()));
+    }
+    temporary.as_file().sync_all()?;
+    temporary
+        .persist(place)
+        .map(drop)
+        .map_err(|error| error.error)
 }
 
 /// A temporary directory that will replace `target`. It is removed with its contents on drop.
@@ -207,58 +257,36 @@ pub(crate) fn resolve_links(path: &Path) -> Result<PathBuf, PrivateError> {
     Err(cannot("follow", &path)(error))
 }
 
-/// Reads a file, or returns `None` if it does not exist.
+/// Reads a file that is to be edited, or returns `None` if it does not exist.
 pub(crate) fn read(path: &Path) -> Result<Option<Vec<u8>>, PrivateError> {
-    match std::fs::read(path) {
+    match textfile::read_bytes(path, MAX_EDITED_SIZE) {
         Ok(content) => Ok(Some(content)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(cannot("read", path)(error)),
     }
 }
 
-/// Replaces a file if its content still equals `was`. Returns whether the file was replaced.
+/// Replaces a file if its content still equals `was`, and keeps its owner and mode. Returns whether
+/// the file was replaced.
 pub(crate) fn replace_file(
     path: &Path,
-    id: &str,
-    mode: u32,
     was: Option<&[u8]>,
     content: &[u8],
 ) -> Result<bool, PrivateError> {
-    let parent = path.parent().unwrap_or(Path::new("."));
-    create_private_dirs(parent)?;
-    let name = path.file_name().unwrap_or_default().to_string_lossy();
-    let fresh = parent.join(format!(".{name}.new-{id}"));
-    let written = create_file(&fresh, mode, content).map_err(cannot("write", &fresh));
-    let replaced = written.and_then(|()| {
-        if read(path)?.as_deref() != was {
-            return Ok(false);
+    create_private_dirs(path.parent().unwrap_or(Path::new(".")))?;
+    let temporary = temp_file_beside(path).and_then(|mut temporary| {
+        temporary.write_all(content)?;
+        if let Ok(old) = std::fs::metadata(path) {
+            temporary.as_file().set_permissions(old.permissions())?;
         }
-        std::fs::rename(&fresh, path).map_err(cannot("replace", path))?;
-        Ok(true)
+        Ok(temporary)
     });
-    if !matches!(replaced, Ok(true)) {
-        remove(&fresh);
+    let temporary = temporary.map_err(cannot("write", path))?;
+    if read(path)?.as_deref() != was {
+        return Ok(false);
     }
-    replaced
-}
-
-/// Writes an owner-only file atomically. Devices and pipes are written to directly.
-pub(crate) fn write_atomically(path: &Path, id: &str, content: &[u8]) -> Result<(), PrivateError> {
-    let place = resolve_links(path)?;
-    if std::fs::metadata(&place).is_ok_and(|found| !found.is_file() && !found.is_dir()) {
-        let opened = OpenOptions::new().write(true).open(&place);
-        let written = opened.and_then(|mut file| file.write_all(content));
-        return written.map_err(cannot("write", path));
-    }
-    let parent = place.parent().unwrap_or(Path::new("."));
-    create_private_dirs(parent)?;
-    let name = place.file_name().unwrap_or_default().to_string_lossy();
-    let fresh = parent.join(format!(".{name}.new-{id}"));
-    let written = create_file(&fresh, PRIVATE, content).map_err(cannot("write", &fresh));
-    written.and_then(|()| {
-        let renamed = std::fs::rename(&fresh, &place).map_err(cannot("replace", path));
-        renamed.inspect_err(|_| remove(&fresh))
-    })
+    persist(temporary, path).map_err(cannot("replace", path))?;
+    Ok(true)
 }
 
 /// Writes an owner-only file. An existing file is removed first, so its mode is not inherited.
@@ -423,10 +451,10 @@ mod tests {
         let home = tempfile::tempdir().unwrap();
         let file = home.path().join(".kube/config");
 
-        assert!(replace_file(&file, "1", PRIVATE, None, b"one").unwrap());
-        assert!(!replace_file(&file, "1", PRIVATE, None, b"two").unwrap());
-        assert!(!replace_file(&file, "1", PRIVATE, Some(b"other"), b"two").unwrap());
-        assert!(replace_file(&file, "1", PRIVATE, Some(b"one"), b"three").unwrap());
+        assert!(replace_file(&file, None, b"one").unwrap());
+        assert!(!replace_file(&file, None, b"two").unwrap());
+        assert!(!replace_file(&file, Some(b"other"), b"two").unwrap());
+        assert!(replace_file(&file, Some(b"one"), b"three").unwrap());
 
         assert_eq!(std::fs::read(&file).unwrap(), b"three");
         assert_eq!(names(file.parent().unwrap()), ["config"]);
@@ -434,28 +462,16 @@ mod tests {
     }
 
     #[test]
-    fn writes_to_a_fifo_instead_of_replacing_it() {
+    fn removes_temporary_files_of_killed_runs_only() {
         let home = tempfile::tempdir().unwrap();
-        let file = home.path().join("new/report.html");
-        write_atomically(&file, "1", b"one").unwrap();
-        write_atomically(&file, "2", b"two").unwrap();
-        assert_eq!(
-            (std::fs::read(&file).unwrap(), mode(&file)),
-            (b"two".to_vec(), 0o600)
-        );
-        assert_eq!(names(file.parent().unwrap()), ["report.html"]);
-        assert!(write_atomically(home.path(), "3", b"x").is_err());
+        let place = home.path().join("plan.json");
+        let in_use = temp_file_beside(&place).unwrap();
+        let (file, abandoned) = temp_file_beside(&place).unwrap().keep().unwrap();
+        file.unlock().unwrap();
 
-        let pipe = home.path().join("pipe");
-        rustix::fs::mkfifoat(CWD, &pipe, rustix::fs::Mode::RWXU).unwrap();
-        let reader = std::thread::spawn({
-            let pipe = pipe.clone();
-            move || std::fs::read(pipe).unwrap()
-        });
-        write_atomically(&pipe, "1", b"through").unwrap();
+        drop(temp_file_beside(&place).unwrap());
 
-        assert_eq!(reader.join().unwrap(), b"through");
-        assert_eq!(names(home.path()), ["new", "pipe"]);
+        assert!(in_use.path().exists() && !abandoned.exists());
     }
 
     #[test]

@@ -1,12 +1,17 @@
-//! Reads a configuration from a file or standard input, with a size limit.
+//! Reads the input files of a command, and keeps its outputs from replacing them.
 
+use std::collections::BTreeSet;
+use std::fs::File;
 use std::io;
-use std::path::Path;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
 
 use config::Source;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
 
 use crate::error::CliError;
-use crate::limited::{self, read_file};
 use crate::signals::interruptible;
 use crate::world::World;
 
@@ -19,7 +24,7 @@ pub(crate) async fn read(
     if given == Some("-") {
         let stdin = std::mem::replace(&mut world.stdin, Box::new(io::empty()));
         let text = interruptible(world, move || {
-            limited::read(stdin, config::MAX_DOCUMENT_SIZE)
+            textfile::read_start(stdin, config::MAX_DOCUMENT_SIZE)
         })
         .await?
         .map_err(|source| CliError::Local {
@@ -31,12 +36,10 @@ pub(crate) async fn read(
     }
     let path = config::locate(given.map(Path::new), world)?;
     let full = world.current_dir.join(&path);
-    // Reading from a pipe (`<(command)`) may block.
-    let text = if full.is_file() {
-        read_file(&full, config::MAX_DOCUMENT_SIZE)
-    } else {
-        interruptible(world, move || read_file(&full, config::MAX_DOCUMENT_SIZE)).await?
-    };
+    let text = blocking(world, &full, |path| {
+        textfile::read_start(File::open(path)?, config::MAX_DOCUMENT_SIZE)
+    });
+    let text = text.await?;
     let text = text.map_err(|source| CliError::Read {
         path: path.clone(),
         source,
@@ -49,4 +52,80 @@ pub(crate) async fn read(
         },
         name,
     ))
+}
+
+/// Reads a text file of at most `limit` bytes. `what` describes it, as in "the plan".
+pub(crate) async fn text(
+    world: &mut World,
+    what: &str,
+    path: &Path,
+    limit: usize,
+) -> Result<String, CliError> {
+    let full = world.current_dir.join(path);
+    let text = blocking(world, &full, move |path| textfile::read(path, limit)).await?;
+    let what = format!("cannot read {what} `{}`", path.display());
+    text.map_err(|source| match source.kind() {
+        io::ErrorKind::FileTooLarge | io::ErrorKind::InvalidData => {
+            CliError::Usage(format!("{what}: {source}"))
+        }
+        _ => CliError::Local { what, source },
+    })
+}
+
+/// Runs `read` on an input. A pipe (`<(command)`) may block, so a signal ends the wait for it.
+async fn blocking<T: Send + 'static>(
+    world: &mut World,
+    path: &Path,
+    read: impl FnOnce(&Path) -> T + Send + 'static,
+) -> Result<T, CliError> {
+    world.files.claim(path);
+    if path.is_file() {
+        return Ok(read(path));
+    }
+    let path = path.to_owned();
+    interruptible(world, move || read(&path)).await
+}
+
+/// Parses a JSON file whose format number is in `key`. A newer format is reported before anything
+/// else, because it may lack any field.
+pub(crate) fn versioned<T: DeserializeOwned>(
+    text: &str,
+    key: &str,
+    format: u32,
+) -> Result<T, String> {
+    let value: Value = serde_json::from_str(text).map_err(|error| error.to_string())?;
+    match value[key].as_u64() {
+        Some(found) if found == u64::from(format) => {
+            serde_json::from_value(value).map_err(|error| error.to_string())
+        }
+        Some(found) if found > u64::from(format) => {
+            Err("it was written by a newer launchpad".to_owned())
+        }
+        Some(_) | None => Err(format!("it has no valid `{key}`")),
+    }
+}
+
+/// The local files that a command reads or writes.
+#[derive(Debug, Default)]
+pub struct UsedFiles(Mutex<BTreeSet<FileId>>);
+
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum FileId {
+    /// The device and the inode, which all links to a file share.
+    Existing(u64, u64),
+    New(PathBuf),
+}
+
+impl UsedFiles {
+    /// Records a file. Returns false if it is already in use.
+    pub(crate) fn claim(&self, path: &Path) -> bool {
+        let id = match std::fs::metadata(path) {
+            Ok(found) if path.is_absolute() => FileId::Existing(found.dev(), found.ino()),
+            Ok(_) | Err(_) => FileId::New(path.components().collect()),
+        };
+        self.0
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .insert(id)
+    }
 }

@@ -14,15 +14,14 @@ use serde_json::Value;
 use sha2::Sha256;
 
 use crate::error::CliError;
-use crate::limited::read_file;
-use crate::private;
+use crate::reading;
 use crate::world::World;
 
 /// Version of the file format.
 const FORMAT: u32 = 1;
 
 /// Maximum size of a plan file, in bytes. A plan for 1000 bare hosts is 10 MB.
-const MAX_FILE_SIZE: usize = 256 << 20;
+const MAX_FILE_SIZE: usize = 64 << 20;
 
 /// Maximum number of differences to list.
 const MAX_LISTED_STEPS: usize = 5;
@@ -77,19 +76,6 @@ fn keyed(key: &str, step: &PlannedStep) -> [u8; 32] {
     mac.chain_update(step.digest).finalize().into_bytes().into()
 }
 
-/// Atomically writes a value as JSON to an owner-only file.
-pub(crate) fn write(world: &World, path: &Path, value: &impl Serialize) -> Result<(), CliError> {
-    let place = private::resolve_links(&world.current_dir.join(path))?;
-    let was = private::read(&place)?;
-    let text = serde_json::to_vec_pretty(value).map_err(|error| CliError::Local {
-        what: format!("cannot write `{}`", path.display()),
-        source: error.into(),
-    })?;
-    let id = (world.run_id)();
-    private::replace_file(&place, &id, private::PRIVATE, was.as_deref(), &text)?;
-    Ok(())
-}
-
 impl Reviewed {
     /// Prepares a plan for saving.
     pub(crate) fn new(run: &Run, plan: PlanReport) -> Self {
@@ -116,30 +102,22 @@ impl Reviewed {
     }
 
     /// Reads a saved plan and checks that it belongs to this cluster.
-    pub(crate) fn read(world: &mut World, path: &Path, config: &Config) -> Result<Self, CliError> {
+    pub(crate) async fn read(
+        world: &mut World,
+        path: &Path,
+        config: &Config,
+    ) -> Result<Self, CliError> {
         let (shown, cluster) = (path.display(), &config.name);
-        let text = read_file(&world.current_dir.join(path), MAX_FILE_SIZE);
-        let text = text.map_err(|source| CliError::Local {
-            what: format!("cannot read the plan `{shown}`"),
-            source,
-        })?;
+        let text = reading::text(world, "the plan", path, MAX_FILE_SIZE).await?;
         let usage = |message: String| Err(CliError::Usage(message));
-        if text.len() > MAX_FILE_SIZE {
-            return usage(format!("`{shown}` is too large for a plan"));
-        }
-        let mut found: Self = match serde_json::from_slice(&text) {
+        let mut found: Self = match reading::versioned(&text, "format", FORMAT) {
             Ok(found) => found,
-            Err(error) => {
+            Err(why) => {
                 return usage(format!(
-                    "`{shown}` is not a plan written by `launchpad plan --out`: {error}"
+                    "cannot use `{shown}` as a plan of `launchpad plan --out`: {why}"
                 ));
             }
         };
-        if found.format != FORMAT {
-            return usage(format!(
-                "`{shown}` was written by a newer version of launchpad"
-            ));
-        }
         if found.cluster != *cluster {
             return usage(format!(
                 "`{shown}` is a plan for the cluster `{}`, not for `{cluster}`",

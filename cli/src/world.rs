@@ -16,6 +16,8 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::sync::watch;
 
+pub use crate::reading::UsedFiles;
+
 /// A shared output stream with serialized writes.
 #[derive(Clone)]
 pub struct Stream {
@@ -206,6 +208,8 @@ pub struct World {
     pub is_rehearsal: bool,
     /// Release compatibility data from `--compatibility`.
     pub compatibility: Option<Compatibility>,
+    /// The files that the command has used so far.
+    pub files: UsedFiles,
     /// Additional sinks that receive every event of a run.
     pub listeners: Vec<Arc<dyn phase::Sink>>,
     /// Modifies the phases of a run, so that tests can add unsafe ones.
@@ -270,7 +274,8 @@ impl config::World for World {
     }
 
     fn read(&self, path: &Path) -> io::Result<Vec<u8>> {
-        crate::limited::read_file(path, config::MAX_FILE_SIZE)
+        self.files.claim(path);
+        textfile::read_start(std::fs::File::open(path)?, config::MAX_FILE_SIZE)
     }
 
     fn exists(&self, path: &Path) -> bool {
@@ -282,6 +287,8 @@ impl config::World for World {
 
     fn mode(&self, path: &Path) -> Option<u32> {
         use std::os::unix::fs::PermissionsExt as _;
+        // The loader asks for the mode of SSH keys, which are read later.
+        self.files.claim(path);
         let metadata = std::fs::metadata(path).ok()?;
         Some(metadata.permissions().mode() & 0o7777)
     }

@@ -52,6 +52,8 @@ mod engine_storage;
 mod exec;
 #[path = "commands/failed_queries.rs"]
 mod failed_queries;
+#[path = "commands/files.rs"]
+mod files;
 #[path = "commands/images.rs"]
 mod images;
 #[path = "commands/init.rs"]

@@ -9,8 +9,9 @@ use std::path::{Path, PathBuf};
 /// Each crate's directory, and the workspace crates that it may depend on. Tests may use any crate.
 const MAY_USE: &[(&str, &[&str])] = &[
     ("rig/endpoint", &[]),
-    ("config", &["endpoint"]),
-    ("rig", &["endpoint"]),
+    ("textfile", &[]),
+    ("config", &["endpoint", "textfile"]),
+    ("rig", &["endpoint", "textfile"]),
     ("configurer", &["config", "rig"]),
     ("phase", &[]),
     ("product", &["config", "rig", "configurer", "phase"]),
@@ -29,6 +30,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "phase",
             "product",
             "report",
+            "textfile",
             "fake-mke",
             "fleet",
             "hosts",

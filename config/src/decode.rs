@@ -8,6 +8,7 @@ use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 
 use secrecy::SecretString;
+use textfile::NotText;
 
 use crate::code::Code;
 use crate::diagnostic::unknown;
@@ -372,14 +373,13 @@ impl<'c> Value<'c> {
         }
     }
 
-    /// Like [`Self::file`], but requires UTF-8 content.
+    /// Like [`Self::file`], but decodes the content as text.
     pub(crate) fn text_file(&self) -> Option<(PathBuf, SecretString)> {
         let (path, content) = self.file()?;
-        match String::from_utf8(content) {
+        match textfile::decode(&content) {
             Ok(text) => Some((path, SecretString::from(text))),
-            Err(error) => {
-                let at = error.utf8_error().valid_up_to();
-                let message = format!("{} is not a text (byte {at})", self.full_path());
+            Err(NotText { fault, line, .. }) => {
+                let message = format!("{} {fault} in line {line}", self.full_path());
                 let problem = self.wrong(Code::FileNotText, message);
                 self.add(problem.hint("name a file in UTF-8, as PEM and TOML are"));
                 None

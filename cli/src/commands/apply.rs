@@ -19,15 +19,16 @@ use crate::session::{self, Request};
 use crate::world::World;
 
 pub(crate) async fn run(world: &mut World, arguments: &ApplyArguments) -> Result<u8, CliError> {
-    configuration::read_compatibility(world, &arguments.releases)?;
+    configuration::read_compatibility(world, &arguments.releases).await?;
     let config = configuration::load(world, &arguments.cluster, Reads::Everything).await?;
     let backups = match arguments.no_backup {
         true => None,
         false => Some(prepare(world, &config, &arguments.backup, Prompt::Never).await?),
     };
-    let reviewed = arguments.plan.as_deref();
-    let reviewed = reviewed.map(|path| Reviewed::read(world, path, &config));
-    let reviewed = reviewed.transpose()?;
+    let reviewed = match arguments.plan.as_deref() {
+        Some(path) => Some(Reviewed::read(world, path, &config).await?),
+        None => None,
+    };
     let bundle = bundle::open(world, arguments.bundle.as_deref()).await?;
     let request = Request {
         run: Some(&arguments.run),

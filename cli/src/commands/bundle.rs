@@ -13,9 +13,9 @@ use tokio::sync::Mutex;
 
 use crate::arguments::BundleArguments;
 use crate::configuration;
+use crate::destination::Destination;
 use crate::error::CliError;
 use crate::hosts::selection::split_target;
-use crate::private::temp_file_beside;
 use crate::session::{self, Request};
 use crate::signals::interruptible;
 use crate::world::World;
@@ -31,14 +31,8 @@ pub(crate) async fn run(world: &mut World, arguments: &BundleArguments) -> Resul
     config.hosts = collectors;
     let place = arguments.out.clone();
     let place = place.unwrap_or_else(|| PathBuf::from(format!("{}-bundle.tar", config.name)));
-    let place = world.current_dir.join(place);
-    let cannot_write = |source| CliError::Local {
-        what: format!("cannot write `{}`", place.display()),
-        source,
-    };
-    let temporary = temp_file_beside(&place).map_err(cannot_write)?;
-    let file = temporary.reopen().map_err(cannot_write)?;
-    let draft = Arc::new(Mutex::new(BundleWriter::new(file)));
+    let output = Destination::open(world, &place)?;
+    let draft = Arc::new(Mutex::new(BundleWriter::new(output.file()?)));
     let request = Request {
         mode: Mode::Run,
         purpose: Some(Purpose::Install),
@@ -51,15 +45,13 @@ pub(crate) async fn run(world: &mut World, arguments: &BundleArguments) -> Resul
     let phases = |connecting| collect(connecting, &draft);
     let finished = session::run(world, &request, config, phases).await?;
     if finished.report.ending == Ending::Done {
-        let contents = draft.lock().await.finish().await.map_err(cannot_write)?;
-        let kept = temporary.persist(&place);
-        kept.map_err(|error| cannot_write(error.error))?;
-        let shown = place.display();
+        let contents = draft.lock().await.finish().await;
+        let contents = contents.map_err(|error| output.error(error))?;
         for content in &contents {
             let megabytes = content.size.div_ceil(1_000_000);
             world.say(&format!("{} ({megabytes} MB)", content.supply));
         }
-        world.print(&format!("{shown}\n"))?;
+        output.commit_and_print(world).await?;
     }
     Ok(session::status(&finished.report))
 }
@@ -128,6 +120,7 @@ pub(crate) async fn open(
         return Ok(None);
     };
     let path = world.current_dir.join(path);
+    world.files.claim(&path);
     world.say(&format!("verifying the bundle `{}`", path.display()));
     let opened = interruptible(world, move || OfflineBundle::open(&path)).await?;
     let opened = opened.map_err(|error| {

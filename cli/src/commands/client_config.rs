@@ -24,8 +24,6 @@ use crate::world::World;
 
 /// Maximum number of attempts to merge into a kubeconfig that is being modified concurrently.
 const MAX_MERGE_ATTEMPTS: usize = 5;
-/// Maximum size of the existing kubeconfig, in bytes.
-const MAX_KUBECONFIG_SIZE: usize = 16 << 20;
 
 pub(crate) async fn run(
     world: &mut World,
@@ -71,7 +69,7 @@ pub(crate) async fn run(
     staging.swap()?;
     let merged = match &kubeconfig {
         None => None,
-        Some(path) => Some(merge_into(path, bundle, &id).inspect_err(|_| {
+        Some(path) => Some(merge_into(path, bundle).inspect_err(|_| {
             world.say(&format!("the bundle itself is in `{}`", target.display()));
         })?),
     };
@@ -152,20 +150,11 @@ struct Existing {
 
 fn existing(path: &Path) -> Result<Existing, CliError> {
     let content = private::read(path)?;
-    let refuse = |why: &str| {
-        let path = path.display();
-        Err(CliError::Usage(format!(
-            "cannot merge into `{path}`: {why}"
-        )))
-    };
-    let bytes = content.clone().unwrap_or_default();
-    if bytes.len() > MAX_KUBECONFIG_SIZE {
-        return refuse("it is too large for a kubeconfig");
-    }
-    match String::from_utf8(bytes) {
-        Ok(text) => Ok(Existing { content, text }),
-        Err(_) => refuse("it is not UTF-8, so it is not a kubeconfig"),
-    }
+    let text = textfile::decode(content.as_deref().unwrap_or_default());
+    let text = text.map_err(|error| {
+        CliError::Usage(format!("cannot merge into `{}`: {error}", path.display()))
+    })?;
+    Ok(Existing { content, text })
 }
 
 fn merge_error(path: &Path, error: &kubeconfig::KubeconfigError) -> CliError {
@@ -176,9 +165,9 @@ fn merge_error(path: &Path, error: &kubeconfig::KubeconfigError) -> CliError {
     ))
 }
 
-fn merge_into(path: &Path, bundle: &ClientBundle, id: &str) -> Result<Merge, CliError> {
+fn merge_into(path: &Path, bundle: &ClientBundle) -> Result<Merge, CliError> {
     match &bundle.access {
-        Some(access) => merge(path, access, id),
+        Some(access) => merge(path, access),
         None => Err(CliError::Usage(
             "this cluster has no Kubernetes, so there is nothing to merge: remove `--merge`"
                 .to_owned(),
@@ -194,7 +183,7 @@ struct Merge {
 }
 
 /// Merges the cluster credentials into a kubeconfig. Retries if another process modifies the file.
-fn merge(path: &Path, access: &Access, id: &str) -> Result<Merge, CliError> {
+fn merge(path: &Path, access: &Access) -> Result<Merge, CliError> {
     for _ in 0..MAX_MERGE_ATTEMPTS {
         let Existing { content, text } = existing(path)?;
         let merged = kubeconfig::merge(&text, access).map_err(|error| merge_error(path, &error))?;
@@ -203,7 +192,7 @@ fn merge(path: &Path, access: &Access, id: &str) -> Result<Merge, CliError> {
             false => None,
         };
         let fresh = merged.text.expose_secret().as_bytes();
-        if private::replace_file(path, id, private::PRIVATE, content.as_deref(), fresh)? {
+        if private::replace_file(path, content.as_deref(), fresh)? {
             return Ok(Merge {
                 path: path.to_owned(),
                 current: merged.current,

@@ -140,8 +140,7 @@ fn write(
     })?;
     let mode = metadata.permissions().mode() & 0o777;
     let copy = private::keep_copy(&path, mode, bytes)?;
-    let id = (world.run_id)();
-    let replaced = private::replace_file(&path, &id, mode, Some(bytes), migrated.text.as_bytes());
+    let replaced = private::replace_file(&path, Some(bytes), migrated.text.as_bytes());
     if !matches!(replaced, Ok(true)) {
         private::remove(&copy);
     }

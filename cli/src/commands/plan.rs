@@ -9,20 +9,22 @@ use product::discovery::snapshot::Snapshot;
 use product::mke::hops::{HopRow, hops};
 use product::run::RunInputs;
 use report::Table;
+use serde::Serialize;
 
 use crate::arguments::{OutputFormat, PlanArguments, on};
 use crate::backups::{Prompt, prepare};
 use crate::commands::bundle;
 use crate::configuration;
+use crate::destination::Destination;
 use crate::error::CliError;
 use crate::hosts::selection;
 use crate::output;
-use crate::reviewed::{self, Reviewed};
+use crate::reviewed::Reviewed;
 use crate::session::{self, Request};
 use crate::world::World;
 
 pub(crate) async fn run(world: &mut World, arguments: &PlanArguments) -> Result<u8, CliError> {
-    configuration::read_compatibility(world, &arguments.releases)?;
+    configuration::read_compatibility(world, &arguments.releases).await?;
     if let Some(to) = &arguments.upgrade_path {
         return path(world, arguments, to).await;
     }
@@ -32,6 +34,12 @@ pub(crate) async fn run(world: &mut World, arguments: &PlanArguments) -> Result<
         false => Some(prepare(world, &config, &arguments.backup, Prompt::Never).await?),
     };
     let bundle = bundle::open(world, arguments.bundle.as_deref()).await?;
+    let [facts, out] = [&arguments.facts, &arguments.out].map(|path| {
+        path.as_deref()
+            .map(|path| Destination::open(world, path))
+            .transpose()
+    });
+    let (facts, out) = (facts?, out?);
     let request = Request {
         run: Some(&arguments.run),
         mode: Mode::Plan,
@@ -50,17 +58,34 @@ pub(crate) async fn run(world: &mut World, arguments: &PlanArguments) -> Result<
     };
     let phases = |connecting| apply(connecting, backups.clone());
     let finished = session::run(world, &request, config, phases).await?;
-    if let Some(path) = &arguments.facts {
-        reviewed::write(world, path, &Snapshot::of(&finished.report.hosts))?;
+    let status = session::status(&finished.report);
+    if finished.report.ending != Ending::Planned {
+        return Ok(status);
     }
-    if finished.report.ending == Ending::Planned {
+    if !facts.iter().chain(&out).any(Destination::is_stdout) {
         output::print_plan(world, &finished, &arguments.print)?;
-        if let Some(path) = &arguments.out {
-            let plan = finished.report.plan.clone();
-            reviewed::write(world, path, &Reviewed::new(&finished.run, plan))?;
-        }
     }
-    Ok(session::status(&finished.report))
+    match facts {
+        Some(_) if !finished.report.excluded.is_empty() => {
+            world.say("warning: the facts are not saved, because hosts are missing");
+        }
+        Some(facts) => save(world, facts, &Snapshot::of(&finished.report.hosts)).await?,
+        None => {}
+    }
+    if let Some(out) = out {
+        let plan = finished.report.plan.clone();
+        save(world, out, &Reviewed::new(&finished.run, plan)).await?;
+    }
+    Ok(status)
+}
+
+async fn save(
+    world: &mut World,
+    to: Destination,
+    value: &(impl Serialize + Sync),
+) -> Result<(), CliError> {
+    let text = serde_json::to_vec_pretty(value).map_err(|error| to.error(error.into()))?;
+    to.write(world, &text).await
 }
 
 /// Shows the upgrade path from the installed MKE release to `to`.

@@ -1,7 +1,7 @@
 //! `launchpad report`: writes a single-page HTML report of a run.
 
 use std::fs::File;
-use std::io::BufReader;
+use std::io::{self, BufReader, Write as _};
 use std::path::{Path, PathBuf};
 
 use report::page::{History, RunStatus, events, html};
@@ -9,27 +9,25 @@ use report::runs::{StoredRun, is_in_progress};
 
 use super::runs::all;
 use crate::arguments::ReportArguments;
+use crate::destination::Destination;
 use crate::error::{self, CliError};
-use crate::private;
+use crate::signals::interruptible;
 use crate::world::World;
 
 /// Default name of the report in the run directory.
 const NAME: &str = "report.html";
 
-pub(crate) fn run(world: &mut World, arguments: &ReportArguments) -> Result<u8, CliError> {
+const MAX_EVENTS_SIZE: u64 = 900 << 20;
+
+pub(crate) async fn run(world: &mut World, arguments: &ReportArguments) -> Result<u8, CliError> {
     let path = find(world, arguments)?;
-    let page = page(&path)?;
-    match &arguments.output {
-        Some(output) if output.as_os_str() == "-" => world.print(&page)?,
-        output => {
-            let beside = path.with_file_name(NAME);
-            let output = output
-                .as_ref()
-                .map_or(beside, |output| world.current_dir.join(output));
-            private::write_atomically(&output, &(world.run_id)(), page.as_bytes())?;
-            world.print(&format!("{}\n", output.display()))?;
-        }
-    }
+    world.files.claim(&path);
+    let beside = path.with_file_name(NAME);
+    let page = interruptible(world, move || page(&path)).await??;
+    let output = Destination::open(world, arguments.output.as_ref().unwrap_or(&beside))?;
+    let written = output.file()?.write_all(page.as_bytes());
+    written.map_err(|error| output.error(error))?;
+    output.commit_and_print(world).await?;
     Ok(error::DONE)
 }
 
@@ -40,6 +38,11 @@ pub(crate) fn page(path: &Path) -> Result<String, CliError> {
         source,
     };
     let file = File::open(path).map_err(unreadable)?;
+    if file.metadata().map_err(unreadable)?.len() > MAX_EVENTS_SIZE {
+        return Err(unreadable(io::Error::other(
+            "it is larger than the limit of 900 MiB",
+        )));
+    }
     let mut history = History::default();
     let understood = events(BufReader::new(file), |envelope| history.apply(envelope));
     let understood = understood.map_err(unreadable)?;

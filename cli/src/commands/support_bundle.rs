@@ -14,15 +14,17 @@ use report::runs::StoredRun;
 use rig::redact::Redactor;
 
 use super::{report as reports, runs};
+use crate::COMMIT;
+use crate::VERSION;
 use crate::arguments::SupportBundleArguments;
 use crate::configuration;
 use crate::connecting::redactor;
+use crate::destination::Destination;
 use crate::error::{self, CliError};
 use crate::output;
-use crate::private::temp_file_beside;
 use crate::session::{self, Finished, Request};
+use crate::signals::interruptible;
 use crate::world::World;
-use crate::{COMMIT, VERSION, limited};
 
 /// Number of recent runs to include. Read-only runs are skipped.
 const RUNS: usize = 5;
@@ -42,19 +44,20 @@ pub(crate) async fn run(
     );
     let place = arguments.output.clone();
     let place = place.unwrap_or_else(|| PathBuf::from(format!("{name}.tar.gz")));
-    let place = world.current_dir.join(place);
-    let cannot_write = |source| CliError::Local {
-        what: format!("cannot write `{}`", place.display()),
-        source,
-    };
-    let temporary = temp_file_beside(&place).map_err(cannot_write)?;
-    let file = temporary.reopen().map_err(cannot_write)?;
+    let output = Destination::open(world, &place)?;
+    let file = output.file()?;
     let made = u64::try_from(now.as_second()).unwrap_or(0);
     let bundle = Arc::new(SupportBundle::new(file, &name, arguments.lines, made));
 
     let redactor = redactor(&arguments.cluster, &config, &[]);
     add_configuration(&bundle, &config);
-    add_runs(&bundle, world, &config.name, &redactor);
+    match runs::all(world) {
+        Ok(all) => {
+            let (bundle, cluster) = (Arc::clone(&bundle), config.name.clone());
+            interruptible(world, move || add_runs(&bundle, &all, &cluster, &redactor)).await?;
+        }
+        Err(_) => bundle.record_missing("runs", "there is no home directory"),
+    }
     let request = Request::observing("support-bundle", &arguments.common, &arguments.cluster);
     let phases = |connecting| support(connecting, Arc::clone(&bundle));
     let finished = session::run(world, &request, config, phases).await?;
@@ -62,16 +65,14 @@ pub(crate) async fn run(
         return Ok(session::status(&finished.report));
     }
     add_hosts(&bundle, &finished);
-    let (count, missing) = bundle.finish().map_err(cannot_write)?;
-    let kept = temporary.persist(&place);
-    kept.map_err(|error| cannot_write(error.error))?;
+    let (count, missing) = bundle.finish().map_err(|error| output.error(error))?;
     for (name, reason) in &missing {
         world.say(&format!("warning: {name} is not complete: {reason}"));
     }
     world.say(&format!(
         "{count} files, listed in `contents.txt`. Known secrets are redacted; names and addresses are not."
     ));
-    world.print(&format!("{}\n", place.display()))?;
+    output.commit_and_print(world).await?;
     Ok(error::DONE)
 }
 
@@ -82,11 +83,7 @@ fn add_configuration(bundle: &SupportBundle, config: &Config) {
 }
 
 /// Adds the most recent runs of the cluster, each with its report.
-fn add_runs(bundle: &SupportBundle, world: &World, cluster: &str, redactor: &Redactor) {
-    let Ok(all) = runs::all(world) else {
-        bundle.record_missing("runs", "there is no home directory");
-        return;
-    };
+fn add_runs(bundle: &SupportBundle, all: &[StoredRun], cluster: &str, redactor: &Redactor) {
     let is_wanted = |run: &&StoredRun| run.cluster == cluster && !run.reads_only();
     for run in all.iter().filter(is_wanted).take(RUNS) {
         let name = run
@@ -96,13 +93,7 @@ fn add_runs(bundle: &SupportBundle, world: &World, cluster: &str, redactor: &Red
             .to_string_lossy();
         for file in ["launchpad.log", "events.jsonl"] {
             let member = format!("runs/{name}/{file}");
-            match limited::read_file(&run.directory.join(file), MAX_FILE_SIZE) {
-                Ok(text) if text.len() > MAX_FILE_SIZE => {
-                    bundle.record_missing(
-                        &member,
-                        &format!("larger than {} MB", MAX_FILE_SIZE >> 20),
-                    );
-                }
+            match textfile::read_bytes(&run.directory.join(file), MAX_FILE_SIZE) {
                 Ok(text) => bundle.add(&member, redacted(&text, redactor).as_bytes()),
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 Err(error) => bundle.record_missing(&member, &error.to_string()),

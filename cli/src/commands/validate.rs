@@ -16,7 +16,7 @@ struct Checked {
 }
 
 pub(crate) async fn run(world: &mut World, arguments: &ValidateArguments) -> Result<u8, CliError> {
-    configuration::read_compatibility(world, &arguments.releases)?;
+    configuration::read_compatibility(world, &arguments.releases).await?;
     let paths = arguments.paths();
     if paths.iter().filter(|path| **path == "-").count() > 1 {
         let message = "standard input can be read only once: pass `-` once";

@@ -90,6 +90,7 @@ pub(crate) fn world(terminal: &Terminal) -> io::Result<World> {
         command_line: None,
         is_rehearsal: false,
         compatibility: None,
+        files: cli::world::UsedFiles::default(),
         listeners: Vec::new(),
         amend_phases: None,
     })

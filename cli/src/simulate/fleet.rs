@@ -89,7 +89,7 @@ async fn up(world: &mut World, arguments: &FleetUpArguments) -> Result<u8, CliEr
     let mut config = loaded.config;
     let bind = arguments.bind.map_or(Bind::EachItsOwn, Bind::All);
     name_listeners(&mut config, bind);
-    let scenario = rehearse::scenario(world, arguments.scenario.as_deref())?;
+    let scenario = rehearse::scenario(world, arguments.scenario.as_deref()).await?;
     let listener = take_directory(&files).await?;
     let simulation = Simulation::start(arguments.time)
         .await

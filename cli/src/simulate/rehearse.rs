@@ -15,7 +15,6 @@ use crate::arguments::{
 };
 use crate::configuration;
 use crate::error::{self, CliError};
-use crate::limited::read_file;
 use crate::reading;
 use crate::simulate::invariants::Judge;
 use crate::simulate::rehearsal::{self, Place, Problem, Setting, Summary, Tape, Watch, copied};
@@ -55,11 +54,11 @@ enum Start {
 }
 
 pub(crate) async fn run(world: &mut World, arguments: &RehearseArguments) -> Result<u8, CliError> {
-    configuration::read_compatibility(world, &arguments.releases)?;
+    configuration::read_compatibility(world, &arguments.releases).await?;
     // The rehearsed command prints the warnings.
     let (Loaded { config, .. }, text) = configuration(world, &arguments.cluster).await?;
-    let mut scenario = scenario(world, arguments.scenario.as_deref())?;
-    let start = start(world, arguments).await?;
+    let mut scenario = scenario(world, arguments.scenario.as_deref()).await?;
+    let start = start(world, arguments, &config).await?;
     if let Start::Copied(_, snapshot) = &start {
         copied::describe(snapshot, &mut scenario);
     }
@@ -125,7 +124,11 @@ pub(crate) async fn run(world: &mut World, arguments: &RehearseArguments) -> Res
 }
 
 /// Returns the initial state. The default is bare for `apply` and installed for `reset`.
-async fn start(world: &mut World, arguments: &RehearseArguments) -> Result<Start, CliError> {
+async fn start(
+    world: &mut World,
+    arguments: &RehearseArguments,
+    config: &Config,
+) -> Result<Start, CliError> {
     let path = match (&arguments.from, arguments.command) {
         (Some(Before::State(StartingPoint::Bare)), _) | (None, RehearsedCommand::Apply) => {
             return Ok(Start::Bare);
@@ -140,12 +143,8 @@ async fn start(world: &mut World, arguments: &RehearseArguments) -> Result<Start
             "`--from` takes `bare`, `installed`, a configuration or saved facts, and there is no file `{path}`"
         )));
     }
-    let text = read_file(&world.current_dir.join(&path), MAX_SNAPSHOT_SIZE);
-    let text = text.map_err(|source| CliError::Local {
-        what: format!("cannot read `{path}`"),
-        source,
-    })?;
-    match copied::read(&text) {
+    let text = reading::text(world, "the file", Path::new(&path), MAX_SNAPSHOT_SIZE).await?;
+    match copied::read(&text, config) {
         Ok(None) => {}
         Ok(Some(snapshot)) if snapshot.mke.is_none() => return Ok(Start::Bare),
         Ok(Some(snapshot)) => return Ok(Start::Copied(path, Box::new(snapshot))),
@@ -225,25 +224,55 @@ pub(super) async fn configuration(
             return Ok((loaded, None));
         }
     };
-    let text = String::from_utf8_lossy(&source.text).into_owned();
+    let text = textfile::decode_lossy(&source.text);
     let loaded = config::load(source, world).map_err(CliError::Config)?;
     Ok((loaded, Some(text)))
 }
 
 /// Reads the scenario file, or returns the default scenario if there is no path.
-pub(super) fn scenario(world: &World, path: Option<&Path>) -> Result<Scenario, CliError> {
+pub(super) async fn scenario(world: &mut World, path: Option<&Path>) -> Result<Scenario, CliError> {
     let Some(path) = path else {
         return Ok(Scenario::default());
     };
-    let text = std::fs::read_to_string(world.current_dir.join(path)).map_err(|error| {
-        let path = path.display();
-        CliError::Usage(format!("cannot read the scenario `{path}`: {error}"))
+    let text = reading::text(world, "the scenario", path, config::MAX_DOCUMENT_SIZE).await;
+    let text = text.map_err(|error| match error {
+        CliError::Local { what, source } => CliError::Usage(format!("{what}: {source}")),
+        error => error,
     })?;
-    Scenario::parse(&text).map_err(|error| {
-        let position = Scenario::default().position_of(&error);
-        let file = file_of(Some(path));
-        CliError::Config(vec![in_scenario(&file, position, error.to_string())].into())
-    })
+    let invalid = |position, message| {
+        CliError::Config(vec![in_scenario(&file_of(Some(path)), position, message)].into())
+    };
+    let scenario = Scenario::parse(&text)
+        .map_err(|error| invalid(Scenario::default().position_of(&error), error.to_string()))?;
+    excess(&scenario).map_or(Ok(scenario), |message| Err(invalid(None, message)))
+}
+
+/// Describes the first count in a scenario that exceeds its limit.
+fn excess(scenario: &Scenario) -> Option<String> {
+    let processors = scenario
+        .hosts
+        .iter()
+        .filter_map(|host| host.processors)
+        .max();
+    let pods = scenario
+        .workloads
+        .iter()
+        .map(|one| one.replicas.unwrap_or(1));
+    let counts = [
+        ("`random-events`", scenario.random_events as usize, 1000),
+        (
+            "`processors`",
+            processors.unwrap_or(0) as usize,
+            copied::MAX_PROCESSORS as usize,
+        ),
+        (
+            "the sum of `replicas`",
+            pods.fold(0, usize::saturating_add),
+            10_000,
+        ),
+    ];
+    let (name, count, limit) = counts.into_iter().find(|(_, count, limit)| count > limit)?;
+    Some(format!("{name} is {count}, and the limit is {limit}"))
 }
 
 /// Returns the display name of a scenario file.

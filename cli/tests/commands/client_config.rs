@@ -439,6 +439,7 @@ async fn merges_credentials_into_a_kubeconfig() {
     std::fs::create_dir(path.parent().unwrap()).unwrap();
     let mine = "# mine\napiVersion: v1\nkind: Config\ncurrent-context: other # stays\n";
     std::fs::write(&path, mine).unwrap();
+    std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o640)).unwrap();
 
     let first = run_in(home, &hosts, CONFIG, "client-config --merge").await;
     let once = read(&path);
@@ -454,7 +455,7 @@ async fn merges_credentials_into_a_kubeconfig() {
     assert_eq!((keys(&once), keys(&twice)), (1, 1), "{twice}");
     assert_ne!(once, twice);
     let mode = std::fs::metadata(&path).unwrap().permissions().mode() & 0o777;
-    assert_eq!(mode, 0o600);
+    assert_eq!(mode, 0o640);
 }
 
 #[tokio::test(start_paused = true)]

@@ -51,7 +51,7 @@ async fn saved_plan_runs_unchanged_or_not_at_all() {
     let missing = then(wrong, &hosts, &changed, "apply --plan launchpad.yaml").await;
     assert_eq!(missing.status, 2, "{}", missing.stderr);
     assert!(
-        missing.stderr.contains("is not a plan"),
+        missing.stderr.contains("as a plan of"),
         "{}",
         missing.stderr
     );

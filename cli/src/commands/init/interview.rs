@@ -9,7 +9,7 @@ use config::{
     DEFAULT_MKE, Inventory, LoadBalancer, Source, Starter, compatible_channel, propose_managers,
 };
 
-use super::{hosts_of_inventory, inventory};
+use super::{MAX_INVENTORY_SIZE, hosts_of_inventory};
 use crate::arguments::InitArguments;
 use crate::error::CliError;
 use crate::signals::interruptible;
@@ -106,7 +106,10 @@ impl Interview<'_> {
             if text == LATER {
                 Ok(Inventory::default())
             } else if path.is_file() {
-                inventory(&path).map_err(|error| error.text())
+                let unreadable = |error: String| format!("cannot read `{text}`: {error}");
+                let text = textfile::read(&path, MAX_INVENTORY_SIZE);
+                let text = text.map_err(|error| unreadable(error.to_string()))?;
+                config::parse_inventory(&text).map_err(|error| unreadable(error.to_string()))
             } else {
                 let hosts = config::parse_hosts(text).map_err(|error| error.to_string())?;
                 Ok(Inventory {

@@ -13,12 +13,15 @@ use config::{
 };
 
 use crate::arguments::{ClusterKind, InitArguments};
+use crate::destination::Destination;
 use crate::error::{CliError, DONE};
-use crate::private;
+use crate::reading;
 use crate::world::World;
 
 /// Default output file if stdout is a terminal. Also names the document in diagnostics otherwise.
 const DEFAULT_NAME: &str = "launchpad.yaml";
+
+const MAX_INVENTORY_SIZE: usize = 16 << 20;
 
 pub(crate) async fn run(world: &mut World, arguments: &InitArguments) -> Result<u8, CliError> {
     let target = match arguments.output.as_deref() {
@@ -32,7 +35,7 @@ pub(crate) async fn run(world: &mut World, arguments: &InitArguments) -> Result<
         check_target(path, arguments.force)?;
     }
     interview::check_flags(arguments)?;
-    let mut starter = from_flags(world, arguments)?;
+    let mut starter = from_flags(world, arguments).await?;
     if starter.hosts.is_empty() {
         starter = interview::prompt_for_missing(world, arguments, starter).await?;
     }
@@ -43,7 +46,13 @@ pub(crate) async fn run(world: &mut World, arguments: &InitArguments) -> Result<
     });
     let loaded = load(world, name.display().to_string(), &text)?;
     match &target {
-        Some(path) => write(world, path, &text, arguments.force)?,
+        Some(path) => {
+            // The file may have appeared during the prompts.
+            check_target(path, arguments.force)?;
+            Destination::open(world, path)?
+                .write(world, text.as_bytes())
+                .await?;
+        }
         None => world.print(&text)?,
     }
     world.say(&final_message(world, target.as_deref(), &loaded));
@@ -56,7 +65,10 @@ fn usage(error: impl ToString) -> CliError {
 
 /// Fails if the file exists and must not be replaced, or if its directory is missing.
 fn check_target(path: &Path, may_replace: bool) -> Result<(), CliError> {
-    if !may_replace && path.symlink_metadata().is_ok() {
+    let is_special = path
+        .metadata()
+        .is_ok_and(|found| !found.is_file() && !found.is_dir());
+    if !may_replace && !is_special && path.symlink_metadata().is_ok() {
         return Err(already_exists(path));
     }
     match path.parent() {
@@ -76,9 +88,12 @@ fn already_exists(path: &Path) -> CliError {
 }
 
 /// Returns the configuration values supplied by flags.
-fn from_flags(world: &mut World, arguments: &InitArguments) -> Result<Starter, CliError> {
+async fn from_flags(world: &mut World, arguments: &InitArguments) -> Result<Starter, CliError> {
     let hosts = match &arguments.inventory {
-        Some(path) => hosts_of_inventory(world, inventory(&world.current_dir.join(path))?),
+        Some(path) => {
+            let inventory = inventory(world, path).await?;
+            hosts_of_inventory(world, inventory)
+        }
         None => config::parse_hosts(&arguments.hosts.join(",")).map_err(usage)?,
     };
     if hosts.is_empty() && (arguments.inventory.is_some() || !arguments.hosts.is_empty()) {
@@ -150,19 +165,15 @@ fn hosts_of_inventory(world: &mut World, inventory: Inventory) -> Vec<ListedHost
 }
 
 /// Reads an inventory file.
-fn inventory(path: &Path) -> Result<Inventory, CliError> {
-    if path.is_dir() {
+async fn inventory(world: &mut World, path: &Path) -> Result<Inventory, CliError> {
+    if world.current_dir.join(path).is_dir() {
         return Err(usage(format!(
             "the inventory `{}` is a directory: run `ansible-inventory -i DIRECTORY --list > hosts.json`, \
              and use that file",
             path.display()
         )));
     }
-    let local = |source| CliError::Local {
-        what: format!("cannot read the inventory `{}`", path.display()),
-        source,
-    };
-    let text = std::fs::read_to_string(path).map_err(local)?;
+    let text = reading::text(world, "the inventory", path, MAX_INVENTORY_SIZE).await?;
     config::parse_inventory(&text)
         .map_err(|error| usage(format!("cannot read `{}`: {error}", path.display())))
 }
@@ -181,26 +192,6 @@ fn load(world: &World, name: String, text: &str) -> Result<Loaded, CliError> {
         text: text.as_bytes().to_vec(),
     };
     config::load(source, &WithPassword(world)).map_err(CliError::Config)
-}
-
-fn write(world: &World, path: &Path, text: &str, may_replace: bool) -> Result<(), CliError> {
-    let path = private::resolve_links(path)?;
-    let was = if may_replace {
-        private::read(&path)?
-    } else {
-        None
-    };
-    let id = (world.run_id)();
-    if private::replace_file(
-        &path,
-        &id,
-        private::PRIVATE,
-        was.as_deref(),
-        text.as_bytes(),
-    )? {
-        return Ok(());
-    }
-    Err(already_exists(&path))
 }
 
 /// Returns the final message: the output path and the next steps.

@@ -69,7 +69,9 @@ impl Apply {
         };
         let mut world = rehearsal::world(fleet, setting);
         world.is_rehearsal = run.is_rehearsal;
-        configuration::read_compatibility(&mut world, &arguments.releases).ok()?;
+        configuration::read_compatibility(&mut world, &arguments.releases)
+            .await
+            .ok()?;
         let loaded = configuration::load_quietly(&mut world, &arguments.cluster, Reads::Everything);
         Some(Self {
             config: loaded.await.ok()?.config,

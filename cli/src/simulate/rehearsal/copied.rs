@@ -7,30 +7,35 @@ use fleet::Fleet;
 use fleet::profile::release;
 use fleet::scenario::{HostTraits, Scenario};
 use product::discovery::snapshot::{FORMAT, HostSnapshot, Snapshot};
-use serde_json::{Value, json};
+use serde_json::json;
 
 /// Assumed used disk space, in bytes. This is roughly what an MKE node needs.
 const USED: u64 = 12_000_000_000;
+
+/// Maximum number of processors of a simulated host.
+pub(crate) const MAX_PROCESSORS: u64 = 1024;
 
 /// Parses a snapshot. Returns `None` if the text is not a snapshot.
 ///
 /// # Errors
 ///
-/// Fails if the snapshot is malformed or has another format version.
-pub(crate) fn read(text: &[u8]) -> Result<Option<Snapshot>, String> {
-    let Ok(value) = serde_json::from_slice::<Value>(text) else {
+/// Fails if the snapshot is malformed, has a newer format, or describes other hosts.
+pub(crate) fn read(text: &str, config: &Config) -> Result<Option<Snapshot>, String> {
+    // A configuration can be JSON, too. A damaged snapshot may not be.
+    let is_json = text.trim_start().starts_with('{');
+    if !is_json || !text.contains("\"snapshot\"") || text.contains("\"apiVersion\"") {
         return Ok(None);
-    };
-    match value.get("snapshot") {
-        None => return Ok(None),
-        Some(format) if *format != FORMAT => {
-            return Err("it was written by another version of launchpad".to_owned());
-        }
-        Some(_) => {}
     }
-    serde_json::from_value(value)
-        .map(Some)
-        .map_err(|error| error.to_string())
+    let snapshot: Snapshot = crate::reading::versioned(text, "snapshot", FORMAT)?;
+    let configured: BTreeSet<&str> = config.hosts.iter().map(Host::address).collect();
+    if !snapshot
+        .hosts
+        .iter()
+        .any(|host| configured.contains(host.address.as_str()))
+    {
+        return Err("none of its hosts is in the configuration".to_owned());
+    }
+    Ok(Some(snapshot))
 }
 
 /// Adds the operating system and hardware of each real host to the scenario, unless the scenario
@@ -57,9 +62,9 @@ fn traits(host: &HostSnapshot) -> Option<HostTraits> {
         "host": host.address,
         "os": os,
         "architecture": if host.architecture == "aarch64" { "arm64" } else { "amd64" },
-        "disk": (host.free_disk_bytes + USED).to_string(),
+        "disk": host.free_disk_bytes.saturating_add(USED).to_string(),
         "memory": host.memory_bytes.to_string(),
-        "processors": host.processors,
+        "processors": host.processors.min(MAX_PROCESSORS),
         "fips": host.is_fips,
     });
     if host.selinux_enforcing {

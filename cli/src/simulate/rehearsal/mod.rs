@@ -23,13 +23,15 @@ use rig::Endpoint;
 use secrecy::SecretString;
 use tokio::sync::mpsc::unbounded_channel;
 
+use crate::error;
+use crate::world::{
+    Ask, Capture, ConnectOptions, Connections, NoTerminal, Opened, Stream, UsedFiles, World,
+};
+
 pub use assumed::assumed;
 pub use build::{Place, Problem, fleet_of};
 pub use summary::{Summary, Tape, summarise};
 pub use watch::{Outage, Watch};
-
-use crate::error;
-use crate::world::{Ask, Capture, ConnectOptions, Connections, NoTerminal, Opened, Stream, World};
 
 /// The configuration of the built-in example.
 pub const EXAMPLE: &str = include_str!("example.yaml");
@@ -93,6 +95,7 @@ pub fn world(fleet: &Fleet, setting: Setting) -> World {
         command_line: None,
         is_rehearsal: true,
         compatibility: None,
+        files: UsedFiles::default(),
         listeners: Vec::new(),
         amend_phases: None,
     }

@@ -36,7 +36,6 @@ pub struct Inventory {
 ///
 /// Fails on the first invalid line.
 pub fn parse_inventory(text: &str) -> Result<Inventory, StarterError> {
-    let text = text.trim_start_matches('\u{FEFF}');
     let groups = match Format::of(text)? {
         Format::Lines => ini::read(text),
         Format::Yaml => tree::yaml(text),

@@ -24,7 +24,7 @@ fn notes(text: &str) -> Vec<String> {
 
 #[test]
 fn parses_one_host_per_line() {
-    let text = "\u{FEFF}10.0.0.1\r\n\n# x\n10.0.0.2-3 # it's two\nops@a:22\nfd00::\n";
+    let text = "10.0.0.1\r\n\n# x\n10.0.0.2-3 # it's two\nops@a:22\nfd00::\n";
 
     assert_eq!(
         machines(text),

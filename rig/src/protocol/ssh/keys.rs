@@ -16,7 +16,7 @@ use crate::connection::ConnectError;
 use crate::protocol::beside;
 
 /// Maximum size of a key file.
-const MAX_FILE_SIZE: u64 = 1 << 20;
+const MAX_FILE_SIZE: usize = 1 << 20;
 /// Maximum number of passphrase attempts.
 const PASSPHRASE_ATTEMPTS: u32 = 3;
 
@@ -193,11 +193,11 @@ fn read(path: &Path) -> Result<Zeroizing<String>, KeyFault> {
     };
     // Small local files are read with blocking I/O, which is cheaper than a thread per host.
     let metadata = std::fs::metadata(path).map_err(|error| fault(&error))?;
-    if !metadata.is_file() || metadata.len() > MAX_FILE_SIZE {
+    if !metadata.is_file() || metadata.len() > MAX_FILE_SIZE as u64 {
         return Err(not_a_key("it is not a key"));
     }
-    let bytes = std::fs::read(path).map_err(|error| fault(&error))?;
-    match String::from_utf8(bytes) {
+    let bytes = textfile::read_bytes(path, MAX_FILE_SIZE).map_err(|error| fault(&error))?;
+    match textfile::decode(&Zeroizing::new(bytes)) {
         Ok(text) => Ok(Zeroizing::new(text)),
         Err(_binary) => Err(not_a_key("it is not a key in a text format")),
     }

@@ -58,6 +58,8 @@ pub(super) struct Recorded {
     pub(super) key: Vec<u8>,
 }
 
+pub(super) const MAX_FILE_SIZE: usize = 64 << 20;
+
 /// File metadata for detecting changes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Stamp {
@@ -71,7 +73,7 @@ struct Stamp {
 struct Read {
     stamp: Stamp,
     /// The contents at the last read.
-    text: Vec<u8>,
+    text: String,
     entries: Vec<Entry>,
     /// Cached lookups, keyed by host name.
     answers: HashMap<String, Answer>,
@@ -132,8 +134,12 @@ impl KnownHosts {
             .create(true)
             .mode(0o600)
             .open(path)?;
+        let is_file = file.metadata()?.is_file();
+        if is_file && textfile::is_utf16(&textfile::read_start(&file, 1)?) {
+            return Err(io::Error::other("it is in UTF-16: save it as UTF-8"));
+        }
         let mut line = String::new();
-        if file.metadata()?.is_file() && !ends_with_newline(&mut file)? {
+        if is_file && !ends_with_newline(&mut file)? {
             line.push('\n');
         }
         let name = name.to_lowercase();
@@ -165,7 +171,7 @@ fn load<'r>(
         Slot::Vacant(slot) => slot.insert(Read::new(&stamp)),
     };
     if read.stamp != stamp || read.text.is_empty() {
-        read.update(stamp, std::fs::read(path)?);
+        read.update(stamp, textfile::read_lossy(path, MAX_FILE_SIZE)?);
     }
     Ok(Some(read))
 }
@@ -174,7 +180,7 @@ impl Read {
     fn new(stamp: &Stamp) -> Self {
         Self {
             stamp: stamp.clone(),
-            text: Vec::new(),
+            text: String::new(),
             entries: Vec::new(),
             answers: HashMap::new(),
         }
@@ -182,14 +188,13 @@ impl Read {
 
     /// Updates the cache with the file's current contents. If the file was only appended to, parses
     /// only the new lines.
-    fn update(&mut self, stamp: Stamp, text: Vec<u8>) {
-        if !text.starts_with(&self.text) || !self.text.ends_with(b"\n") {
+    fn update(&mut self, stamp: Stamp, text: String) {
+        if !text.starts_with(&self.text) || !self.text.ends_with('\n') {
             *self = Self::new(&stamp);
         }
-        let lines = self.text.iter().filter(|byte| **byte == b'\n').count();
+        let lines = self.text.matches('\n').count();
         let new = text.get(self.text.len()..).unwrap_or_default();
-        self.entries
-            .extend(parse(lines, &String::from_utf8_lossy(new)));
+        self.entries.extend(parse(lines, new));
         self.stamp = stamp;
         self.text = text;
     }

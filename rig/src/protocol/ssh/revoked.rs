@@ -24,7 +24,8 @@ pub(super) fn revoking<'f>(
 ) -> Result<Option<&'f Path>, (PathBuf, io::Error)> {
     for path in files {
         let failed = |error| (path.clone(), error);
-        let bytes = std::fs::read(path).map_err(failed)?;
+        let bytes =
+            textfile::read_bytes(path, super::known_hosts::MAX_FILE_SIZE).map_err(failed)?;
         let is_revoked = if bytes.starts_with(MAGIC) {
             Keys::of(offered).and_then(|keys| keys.are_in(&bytes))
         } else {
@@ -40,7 +41,7 @@ pub(super) fn revoking<'f>(
 /// Returns whether a list of public keys contains the key or the CA that signed it.
 fn is_listed(bytes: &[u8], offered: &PublicKeyOrCertificate) -> io::Result<bool> {
     let keys = Keys::of(offered)?;
-    let text = String::from_utf8_lossy(bytes);
+    let text = textfile::decode_lossy(bytes);
     let lines = text.lines().map(str::trim);
     for line in lines.filter(|line| !line.is_empty() && !line.starts_with('#')) {
         let Ok(listed) = PublicKey::from_openssh(line) else {

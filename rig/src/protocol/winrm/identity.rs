@@ -19,6 +19,8 @@ use zeroize::Zeroizing;
 
 use super::WinRmError;
 
+pub(super) const MAX_PEM_SIZE: usize = 4 << 20;
+
 /// Reads the client certificate and its key. Returns `None` if no certificate is configured.
 ///
 /// Fails if a file cannot be read or parsed, or if the key does not match the certificate.
@@ -53,8 +55,9 @@ pub(super) fn load(tls: &WinRmTls) -> Result<Option<Arc<CertifiedKey>>, WinRmErr
 }
 
 fn read(path: &Path) -> Result<Zeroizing<Vec<u8>>, WinRmError> {
-    let content = std::fs::read(path).map_err(|error| unusable(path, error))?;
-    Ok(Zeroizing::new(content))
+    let content =
+        textfile::read_lossy(path, MAX_PEM_SIZE).map_err(|error| unusable(path, error))?;
+    Ok(Zeroizing::new(content.into_bytes()))
 }
 
 fn unusable(path: &Path, reason: impl std::fmt::Display) -> WinRmError {

@@ -111,8 +111,9 @@ fn verifying(tls: &WinRmTls) -> Result<ClientConfig, WinRmError> {
 }
 
 fn from_file(path: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
-    let text = std::fs::read(path).map_err(|error| error.to_string())?;
-    let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&text).collect();
+    let text = textfile::read_lossy(path, super::identity::MAX_PEM_SIZE);
+    let text = text.map_err(|error| error.to_string())?;
+    let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text.as_bytes()).collect();
     certificates.map_err(|error| error.to_string())
 }
 

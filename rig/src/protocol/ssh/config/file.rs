@@ -12,6 +12,8 @@ use super::words::{criteria_words, split_keyword, words};
 use super::world::World;
 use crate::connection::ConnectError;
 
+const MAX_FILE_SIZE: usize = 16 << 20;
+
 /// Maximum `Include` nesting depth.
 const DEPTH: usize = 16;
 /// The system-wide configuration directory.
@@ -142,8 +144,8 @@ impl Reader<'_> {
         path: &Path,
         position: &Position<'_>,
     ) -> Result<Option<Document>, ConnectError> {
-        let bytes = match std::fs::read(path) {
-            Ok(bytes) => bytes,
+        let text = match textfile::read_lossy(path, MAX_FILE_SIZE) {
+            Ok(text) => text,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             Err(source) => {
                 return Err(ConnectError::File {
@@ -158,7 +160,7 @@ impl Reader<'_> {
             line,
         };
         let mut document = Document::default();
-        for (index, line) in String::from_utf8_lossy(&bytes).lines().enumerate() {
+        for (index, line) in text.lines().enumerate() {
             if let Some(item) = self.item(line, place(index + 1), position)? {
                 document.items.push(item);
             }

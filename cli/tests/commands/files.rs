@@ -1,0 +1,228 @@
+//! Tests that all commands read and write local files in the same way.
+
+use std::os::unix::fs::FileTypeExt as _;
+
+use super::site::assert_has;
+use super::*;
+
+/// Returns a home directory whose working directory has the given files.
+fn home_with(files: &[(&str, &[u8])]) -> tempfile::TempDir {
+    let home = tempfile::tempdir().unwrap();
+    std::fs::create_dir(home.path().join("work")).unwrap();
+    for (name, content) in files {
+        std::fs::write(home.path().join("work").join(name), content).unwrap();
+    }
+    home
+}
+
+fn read(ran: &Ran, name: &str) -> String {
+    std::fs::read_to_string(ran.home.path().join("work").join(name)).unwrap()
+}
+
+/// Returns the text as Windows programs save it.
+fn windows_encodings(text: &str) -> [Vec<u8>; 2] {
+    let text = format!("\u{FEFF}{}", text.replace('\n', "\r\n"));
+    let wide = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    [text.into(), wide]
+}
+
+const READERS: [&str; 7] = [
+    "init --user ops --inventory file",
+    "rehearse --scenario file",
+    "rehearse --from file",
+    "apply --plan file",
+    "backup --passphrase-file file",
+    "client-config --merge=file",
+    "plan --compatibility file",
+];
+
+#[tokio::test(start_paused = true)]
+async fn files_saved_on_windows_are_read() {
+    let hosts = installed().await;
+    let saved = run(&hosts, CONFIG, "plan --out plan --facts facts").await;
+    let upgrade = CONFIG.replace("stable-20.10", "stable-25.0");
+    let texts = [
+        "10.0.0.1\n10.0.0.2\n",
+        "seed: 3\n",
+        &read(&saved, "facts"),
+        &read(&saved, "plan"),
+        "open-sesame\n",
+        "kind: Config\n",
+        "channels: [20.10]\n",
+    ];
+    hosts.keep_command_lines();
+    for (line, text) in READERS.into_iter().zip(texts) {
+        for bytes in windows_encodings(text) {
+            let config = if line.contains("--from") {
+                &upgrade
+            } else {
+                CONFIG
+            };
+
+            let ran = run_in(home_with(&[("file", &bytes)]), &hosts, config, line).await;
+
+            assert_eq!(ran.status, 0, "{line}: {}", ran.stderr);
+        }
+    }
+    let words = hosts.command_lines().concat();
+    assert!(!words.iter().any(|word| word.contains('\u{FEFF}')));
+}
+
+#[tokio::test(start_paused = true)]
+async fn oversized_and_binary_files_are_refused_with_the_cause() {
+    for line in READERS {
+        let home = home_with(&[]);
+        let file = std::fs::File::create(home.path().join("work/file")).unwrap();
+        file.set_len(1 << 40).unwrap();
+        assert_has(
+            &run_in(home, &bare(), CONFIG, line).await.stderr,
+            "larger than",
+        );
+
+        let home = home_with(&[("file", b"\x1b[2J\xff")]);
+        let ran = run_in(home, &bare(), CONFIG, line).await;
+        assert_has(&ran.stderr, "not valid UTF-8");
+        assert!(!ran.stderr.contains('\x1b'));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn refusals_name_the_cause() {
+    let other = br#"{"snapshot": 1, "cluster": "other", "mke": null, "hosts": []}"#;
+    for (line, content, cause) in [
+        (
+            "apply --plan file",
+            &br#"{"format": 2}"#[..],
+            "written by a newer launchpad",
+        ),
+        (
+            "rehearse --from file",
+            br#"{"snapshot": 2}"#,
+            "written by a newer launchpad",
+        ),
+        (
+            "rehearse --from file",
+            br#"{"snapshot": 1, "clu"#,
+            "cannot use the facts",
+        ),
+        ("rehearse --from file", other, "none of its hosts"),
+        (
+            "rehearse --scenario file",
+            b"random-events: 4000000000",
+            "limit is 1000",
+        ),
+        (
+            "rehearse --scenario file",
+            b"hosts: [{host: m1, processors: 4000000000}]",
+            "limit is",
+        ),
+        (
+            "backup --passphrase-file file",
+            b"open-sesame \n",
+            "begins or ends with a space",
+        ),
+    ] {
+        let ran = run_in(home_with(&[("file", content)]), &bare(), CONFIG, line).await;
+
+        assert_has(&ran.stderr, cause);
+    }
+}
+
+const WRITERS: [&str; 4] = [
+    "plan --out",
+    "plan --facts",
+    "support-bundle --output",
+    "bundle --from 10.77.1.1 --out",
+];
+
+#[tokio::test(start_paused = true)]
+async fn outputs_never_replace_inputs() {
+    let hosts = bare();
+    let config = format!("{CONFIG}    licenseFilePath: license\n");
+    for writer in WRITERS {
+        for output in ["launchpad.yaml", "link", "license"] {
+            let home = home_with(&[("license", b"{}")]);
+            std::os::unix::fs::symlink("launchpad.yaml", home.path().join("work/link")).unwrap();
+
+            let ran = run_in(home, &hosts, &config, &format!("{writer} {output}")).await;
+
+            assert_eq!(ran.status, 2, "{writer} {output}: {}", ran.stderr);
+            assert_eq!(read(&ran, "launchpad.yaml"), config);
+            assert_eq!(read(&ran, "license"), "{}");
+        }
+    }
+    assert_eq!(
+        run(&hosts, CONFIG, "plan --out a --facts ./a").await.status,
+        2
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_dash_is_standard_output() {
+    for (line, key) in [("plan --out -", "format"), ("plan --facts -", "snapshot")] {
+        let ran = run(&bare(), CONFIG, line).await;
+
+        let printed: serde_json::Value = serde_json::from_str(&ran.stdout).unwrap();
+        assert_eq!(printed[key], 1);
+        assert!(!ran.home.path().join("work/-").exists());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn pipes_are_written_to_and_not_replaced() {
+    for writer in &WRITERS[..3] {
+        let home = home_with(&[]);
+        let pipe = home.path().join("work/pipe");
+        rustix::fs::mkfifoat(rustix::fs::CWD, &pipe, rustix::fs::Mode::RWXU).unwrap();
+        let reader = std::thread::spawn({
+            let pipe = pipe.clone();
+            move || std::fs::read(pipe).unwrap()
+        });
+
+        let _ran = run_in(home, &bare(), CONFIG, &format!("{writer} pipe")).await;
+
+        assert!(std::fs::metadata(&pipe).unwrap().file_type().is_fifo());
+        assert!(reader.join().unwrap().len() > 100);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_plan_leaves_the_old_files() {
+    let home = home_with(&[("plan", b"old"), ("facts", b"old")]);
+    let hosts = bare();
+    hosts.host(HostId(0), |host| host.sshd = Sshd::Down);
+
+    let ran = run_in(home, &hosts, CONFIG, "plan --out plan --facts facts").await;
+
+    assert_eq!(ran.status, 1, "{}", ran.stderr);
+    assert_eq!([read(&ran, "plan"), read(&ran, "facts")], ["old"; 2]);
+    let files = std::fs::read_dir(ran.home.path().join("work")).unwrap();
+    assert_eq!(files.count(), 3);
+}
+
+#[tokio::test]
+async fn a_signal_ends_commands_that_wait_for_a_pipe() {
+    for line in [
+        "report ./pipe",
+        "init --inventory pipe",
+        "apply --plan pipe",
+    ] {
+        let home = home_with(&[]);
+        let pipe = home.path().join("work/pipe");
+        rustix::fs::mkfifoat(rustix::fs::CWD, &pipe, rustix::fs::Mode::RWXU).unwrap();
+        // The command reads for as long as the pipe is open for writing.
+        let _open = std::fs::File::options().read(true).write(true).open(pipe);
+        let (send, signals) = tokio::sync::mpsc::unbounded_channel();
+        send.send(2).unwrap();
+        let given = Given {
+            home: Some(home),
+            signals: Some(signals),
+            ..Given::default()
+        };
+
+        let words: Vec<&str> = line.split(' ').collect();
+        let ran = run_words(&bare(), CONFIG, &words, given).await;
+
+        assert_eq!(ran.status, 130, "{line}: {}", ran.stderr);
+    }
+}
