@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use config::{Config, Endpoint};
-use phase::{Emitter, Mode};
+use phase::{Emitter, Mode, Redaction};
 use product::run::RegistryLogin;
 use product::run::connect::Connecting;
 use rig::connection::Unprepared;
@@ -66,6 +66,12 @@ impl Ready {
     /// Adds a secret to the redactor.
     pub(crate) fn hide(&self, secret: &SecretString) {
         self.redactor.add(secret);
+    }
+
+    /// Returns the redaction for events and plans. It includes secrets that are added later.
+    pub(crate) fn redaction(&self) -> Redaction {
+        let redactor = self.redactor.clone();
+        Redaction::new(move |text| redactor.apply(text))
     }
 
     /// Returns the factory for host handles. Host events are sent to `emitter`.

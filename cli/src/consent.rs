@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use phase::{Consent, Disruption, Failure, PlanReport};
+use phase::{Consent, Disruption, Failure, PlanReport, Redaction};
 use product::commands::apply::upgrades_without_backup;
 use report::fold::Titles;
 use report::plan::Detail;
@@ -28,6 +28,7 @@ pub(crate) struct Question {
     pub(crate) titles: Titles,
     pub(crate) ask: Arc<dyn Ask>,
     pub(crate) display: PauseHandle,
+    pub(crate) redaction: Redaction,
 }
 
 /// Returns a warning if the plan upgrades MKE without making a backup.
@@ -51,7 +52,9 @@ impl Consent for Question {
             ConfirmPolicy::Apply => (format!("Apply this plan to `{cluster}`?"), "--yes"),
             ConfirmPolicy::Reset => (format!("Destroy the cluster `{cluster}`?"), "--force"),
         };
-        let shown = report::plan::text(plan, &self.titles, Style::Plain, Detail::Short);
+        let mut shown = plan.clone();
+        self.redaction.plan(&mut shown);
+        let shown = report::plan::text(&shown, &self.titles, Style::Plain, Detail::Short);
         let question = format!("{shown}\n{}{question} [y/N] ", without_backup(plan));
         let _quiet = self.display.hold().await;
         let ask = Arc::clone(&self.ask);

@@ -10,6 +10,7 @@ use std::process::{Command, ExitStatus, Stdio};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::time::Duration;
 
+use config::Config;
 use phase::Ending;
 use report::elapsed::Elapsed;
 use report::errors::one_line;
@@ -30,6 +31,7 @@ const MAX_OUTPUT: usize = 16 * 1024;
 /// Variables with launchpad's own secrets, which are not passed to the command.
 const SECRETS: &[&str] = &[
     "LAUNCHPAD_SSH_PASSWORD",
+    config::PASSWORD_VARIABLE,
     "MKE_BACKUP_PASSPHRASE",
     "REGISTRY_PASSWORD",
     "MKE_REGISTRY_PASSWORD",
@@ -37,9 +39,15 @@ const SECRETS: &[&str] = &[
 ];
 
 /// Runs the command in the user's shell and prints its output. A failure is only a warning.
-pub(crate) async fn notify(world: &mut World, line: &str, finished: &FinishReport, status: u8) {
+pub(crate) async fn notify(
+    world: &mut World,
+    line: &str,
+    config: &Config,
+    finished: &FinishReport,
+    status: u8,
+) {
     let mut environment = world.environment.clone();
-    environment.retain(|name, _| !SECRETS.contains(&name.as_str()));
+    environment.retain(|name, _| !SECRETS.contains(&name.as_str()) && !config.is_own_secret(name));
     environment.extend(outcome(finished, status));
     let shell = world.var("SHELL").filter(|shell| shell.starts_with('/'));
     let mut command = Command::new(shell.unwrap_or("/bin/sh"));

@@ -147,7 +147,8 @@ pub(crate) async fn run(
     let sinks = open_sinks(world, request, &cluster, &run_id, now);
     let mut receivers = sinks.sinks();
     receivers.extend(world.listeners.iter().cloned());
-    let emitter = Emitter::new(receivers);
+    let redaction = ready.redaction();
+    let emitter = Emitter::new(receivers).redacting(redaction.clone());
     let mut manager = build(ready.connecting(emitter.clone(), request.mode));
     if let Some(amend) = &world.amend_phases {
         amend(&mut manager);
@@ -164,6 +165,7 @@ pub(crate) async fn run(
             titles: Titles::new(&manager.phases()),
             ask: Arc::clone(&world.ask),
             display: sinks.holder(),
+            redaction,
         }));
     }
     let stage = Stage {
@@ -193,7 +195,7 @@ pub(crate) async fn run(
         print_backups(world, backups);
     }
     if let Some(command) = request.notify {
-        notify(world, command, &finished, status(&report)).await;
+        notify(world, command, &run.config, &finished, status(&report)).await;
     }
     let style = Style::wanted(
         world.stdout.is_terminal,

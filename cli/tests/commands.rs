@@ -80,6 +80,8 @@ mod outages;
 mod packages;
 #[path = "commands/pinned.rs"]
 mod pinned;
+#[path = "commands/planted_secrets.rs"]
+mod planted_secrets;
 #[path = "commands/ports.rs"]
 mod ports;
 #[path = "commands/registries.rs"]

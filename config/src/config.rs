@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use endpoint::Endpoint;
-use secrecy::SecretString;
+use secrecy::{ExposeSecret as _, SecretString};
 
 use crate::address;
 use crate::code::Code;
@@ -17,11 +17,9 @@ use crate::msr::Msr;
 use crate::node::{self, Node};
 use crate::problem::Problem;
 use crate::secret;
+use crate::secret_values::{self, Embedded};
 use crate::source::{Position, Span, Text};
 use crate::update::Update;
-
-/// Minimum length of a secret in an environment variable that is detected by its name.
-const MIN_SECRET_LENGTH: usize = 6;
 
 /// Whether output includes secrets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -68,6 +66,7 @@ pub(crate) struct Document {
     pub(crate) root: Node,
     /// The spans to redact in messages.
     pub(crate) hidden: Vec<Span>,
+    pub(crate) embedded: Embedded,
 }
 
 impl fmt::Debug for Document {
@@ -125,7 +124,13 @@ impl Config {
         let whole = whole.into_iter().flatten().chain(keys).chain(cloud);
         let mut found: Vec<SecretString> = whole.cloned().collect();
 
+        found.extend(self.document.embedded.values.iter().cloned());
+
         let mut texts = secret::passwords(&mcr.repo_url);
+        let files = mke.cloud.iter().map(|cloud| &cloud.config_data);
+        for file in files.chain([&mke.config_data]).flatten() {
+            texts.extend(secret_values::in_file(file.expose_secret()));
+        }
         let flags = [
             &mcr.swarm_install_flags,
             &mke.install_flags,
@@ -138,7 +143,7 @@ impl Config {
             for (name, value) in &host.environment {
                 match secret::is_secret_variable(name) {
                     // Short values, as in `USE_AUTH: yes`, are not secrets.
-                    true if value.len() >= MIN_SECRET_LENGTH => texts.push(value),
+                    true if value.len() >= secret_values::MIN_LENGTH => texts.push(value),
                     _ => texts.extend(secret::passwords(value)),
                 }
             }
@@ -149,6 +154,11 @@ impl Config {
         texts.dedup();
         found.extend(texts.into_iter().map(SecretString::from));
         found
+    }
+
+    /// Returns whether an environment variable supplies one of launchpad's own passwords or licenses.
+    pub fn is_own_secret(&self, variable: &str) -> bool {
+        self.document.embedded.own_variables.contains(variable)
     }
 
     /// Returns the managers in configuration order.

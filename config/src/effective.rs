@@ -16,6 +16,7 @@ use crate::mke::Mke;
 use crate::msr::{Msr, ReplicaIds};
 use crate::node::{self, Node};
 use crate::secret::{self, REDACTED};
+use crate::secret_values::MIN_LENGTH;
 use crate::update::{ENGINES, POLICIES, Share, Update};
 use crate::yaml_out::{self, Tree};
 
@@ -66,8 +67,28 @@ fn tree(config: &Config, secrets: Secrets) -> Tree {
     root.put("apiVersion", plain(api::CURRENT));
     root.put("kind", plain(&config.kind));
     root.put("metadata", metadata.done());
-    root.put("spec", spec.done());
+    let mut spec = spec.done();
+    if secrets == Secrets::Masked {
+        mask(&mut spec, &config.document.embedded.values);
+    }
+    root.put("spec", spec);
     root.done()
+}
+
+/// Redacts the secrets that are part of other values.
+fn mask(tree: &mut Tree, secrets: &[SecretString]) {
+    match tree {
+        Tree::Text(text) | Tree::Noted(text, _) => {
+            for secret in secrets.iter().map(SecretString::expose_secret) {
+                if secret.len() >= MIN_LENGTH && text.contains(secret) {
+                    *text = text.replace(secret, REDACTED);
+                }
+            }
+        }
+        Tree::Word(_) => {}
+        Tree::List(items) => items.iter_mut().for_each(|item| mask(item, secrets)),
+        Tree::Map(entries) => entries.iter_mut().for_each(|(_, item)| mask(item, secrets)),
+    }
 }
 
 fn update(update: &Update) -> Tree {

@@ -49,6 +49,7 @@
 //! - `problem`: collection of problems and their spans
 //! - `diagnostic`: rendering of problems
 //! - `secret`: detection of secrets for redaction
+//! - `secret_values`: secrets inside other values, and in variables
 //! - `shown`: formatting of user input in messages
 
 mod address;
@@ -85,6 +86,7 @@ mod releases;
 mod scalar;
 mod schema;
 mod secret;
+mod secret_values;
 mod shown;
 mod source;
 mod starter;

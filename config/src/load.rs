@@ -22,6 +22,7 @@ use crate::partial;
 use crate::problem::{Problem, Problems};
 use crate::reads::Reads;
 use crate::secret;
+use crate::secret_values::Embedded;
 use crate::source::{SIMULATED, Source, Span, Text};
 use crate::substitute::substitute;
 use crate::unrendered;
@@ -136,7 +137,13 @@ pub fn load_for(source: Source, world: &dyn World, reads: Reads) -> Result<Loade
     let findings = problems.finish();
     let hidden = [findings.hidden.as_slice(), &secrets].concat();
     let warnings = tell(findings, &text, &secrets).items;
-    let document = Arc::new(Document { text, root, hidden });
+    let embedded = Embedded::find(&root, world);
+    let document = Arc::new(Document {
+        text,
+        root,
+        hidden,
+        embedded,
+    });
     let config = Config {
         name,
         kind,

@@ -5,6 +5,7 @@
 use serde_json::Value as Json;
 
 use crate::node::{Entry, Kind, Node};
+use crate::secret_values::in_text;
 use crate::source::{Span, Text};
 
 /// The placeholder for a redacted secret.
@@ -117,7 +118,7 @@ pub(crate) fn in_json<'v>(key: &str, value: &'v Json, found: &mut Vec<&'v str>) 
         }
         Json::Array(items) => items.iter().for_each(|item| in_json(key, item, found)),
         Json::String(text) if is_secret_name(key) => found.push(text),
-        Json::String(text) => found.extend(passwords(text)),
+        Json::String(text) => found.extend(passwords(text).into_iter().chain(in_text(text))),
         Json::Null | Json::Bool(_) | Json::Number(_) => {}
     }
 }

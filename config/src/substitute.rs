@@ -57,7 +57,12 @@ pub(crate) fn is_emptied(text: &str, world: &dyn World) -> bool {
 
 /// Expands `text` as if no variable were set, leaving only literal text and defaults.
 pub(crate) fn without_variables(text: &str) -> String {
-    expand(text, &|_| None).text
+    expand_with(text, &|_| None)
+}
+
+/// Expands `text`, ignoring invalid expressions.
+pub(crate) fn expand_with(text: &str, lookup: Lookup<'_>) -> String {
+    expand(text, lookup).text
 }
 
 /// Returns `None` unless `text` is a single expression. The inner option is its default value.

@@ -10,7 +10,9 @@ use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use crate::failure::Failure;
+use crate::output_limit::OutputLimit;
 use crate::plan::{PlanReport, PlannedStep};
+use crate::redaction::Redaction;
 
 /// An event with its sequence number and timestamp.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -228,10 +230,12 @@ pub trait Sink: Send + Sync {
     fn receive(&self, envelope: &Envelope);
 }
 
-/// Assigns sequence numbers to events and dispatches them to the sinks.
+/// Redacts events, limits the output of hosts, assigns sequence numbers, and dispatches the events
+/// to the sinks.
 #[derive(Clone)]
 pub struct Emitter {
     inner: Arc<EmitterInner>,
+    pub(crate) redaction: Redaction,
 }
 
 struct EmitterInner {
@@ -246,6 +250,7 @@ struct Numbering {
     finished: bool,
     /// Number of successful steps.
     steps_done: u64,
+    limit: OutputLimit,
 }
 
 impl Emitter {
@@ -258,13 +263,20 @@ impl Emitter {
         };
         Self {
             inner: Arc::new(inner),
+            redaction: Redaction::default(),
         }
+    }
+
+    #[must_use]
+    pub fn redacting(self, redaction: Redaction) -> Self {
+        Self { redaction, ..self }
     }
 
     /// Dispatches an event to every sink. All sinks see events in the same order.
     ///
     /// Events after [`Event::RunFinished`] are dropped.
-    pub fn emit(&self, event: Event) {
+    pub fn emit(&self, mut event: Event) {
+        self.redaction.event(&mut event);
         let mut numbering = self
             .inner
             .next
@@ -275,15 +287,18 @@ impl Emitter {
         }
         numbering.finished = matches!(event, Event::RunFinished { .. });
         numbering.steps_done += u64::from(matches!(event, Event::StepFinished { ok: true, .. }));
-        let envelope = Envelope {
-            index: numbering.next,
-            at_ms: self.elapsed_ms(),
-            event,
-        };
-        numbering.next += 1;
-        for sink in &self.inner.sinks {
-            sink.receive(&envelope);
-        }
+        let Numbering { next, limit, .. } = &mut *numbering;
+        limit.admit(event, |event| {
+            let envelope = Envelope {
+                index: *next,
+                at_ms: self.elapsed_ms(),
+                event,
+            };
+            *next += 1;
+            for sink in &self.inner.sinks {
+                sink.receive(&envelope);
+            }
+        });
     }
 
     /// Returns the number of successful steps. Accurate even if the run is aborted mid-step.

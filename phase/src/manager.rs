@@ -443,6 +443,12 @@ impl<D: Domain> Manager<D> {
         mode: Mode,
     ) -> RunReport<D> {
         let mut report = outcome.report;
+        let redaction = &cx.emitter.redaction;
+        redaction.plan(&mut report.plan);
+        let excluded = report.excluded.iter_mut().map(|(_, failure)| failure);
+        excluded
+            .chain(&mut report.failures)
+            .for_each(|failure| redaction.failure(failure));
         report.stopped = cx.stop.reason();
         let interrupted = matches!(
             report.stopped,

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use phase::HostId;
+use secrecy::{ExposeSecret as _, SecretString};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
@@ -65,24 +66,27 @@ pub struct NodeSnapshot {
 
 impl Snapshot {
     pub fn of(hosts: &Hosts) -> Self {
+        let secrets = hosts.run.config.secrets();
         Self {
             snapshot: FORMAT,
             cluster: hosts.run.config.name.clone(),
             mke: hosts.cluster.mke_version().map(str::to_owned),
             hosts: hosts
                 .facts()
-                .map(|(id, facts)| host(hosts, id, facts))
+                .map(|(id, facts)| host(hosts, id, facts, &secrets))
                 .collect(),
         }
     }
 }
 
-fn host(hosts: &Hosts, id: HostId, facts: &Facts) -> HostSnapshot {
+fn host(hosts: &Hosts, id: HostId, facts: &Facts, secrets: &[SecretString]) -> HostSnapshot {
     let text = facts.files.texts.daemon_json.as_deref().unwrap_or_default();
     let settings: Map<String, Value> = serde_json::from_str(text).unwrap_or_default();
-    let (withheld, settings): (Vec<_>, Vec<_>) = settings
-        .into_iter()
-        .partition(|(key, value)| config::holds_secret(key, value));
+    let (withheld, settings): (Vec<_>, Vec<_>) = settings.into_iter().partition(|(key, value)| {
+        let text = value.to_string();
+        let has_known = secrets.iter().any(|one| text.contains(one.expose_secret()));
+        has_known || config::holds_secret(key, value)
+    });
     let channel = facts.files.texts.repository.as_deref();
     let channel = channel.and_then(configurer::repository::channel_of);
     HostSnapshot {

@@ -87,7 +87,9 @@ impl Operation {
     /// Returns all inputs of the installer, for [`phase::Phase::values`].
     pub fn values(&self) -> serde_json::Value {
         let secrets: Vec<_> = self.secrets.iter().map(Secret::exposed).collect();
-        serde_json::json!([self.name, self.image, self.flags, secrets])
+        // A saved plan also runs with `--debug`.
+        let flags = Vec::from_iter(self.flags.iter().filter(|flag| *flag != "--debug"));
+        serde_json::json!([self.name, self.image, flags, secrets])
     }
 
     pub fn compare(&self, found: Option<&InstallerContainer>) -> Found {

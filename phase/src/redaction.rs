@@ -1,0 +1,91 @@
+//! Removes secrets from events and plans, before any output sees them.
+//!
+//! Only free text is redacted. Ids and host names are kept, because programs match on them, and a
+//! weak password such as `admin` or `install` could be part of one.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use serde_json::Value;
+
+use crate::event::Event;
+use crate::failure::Failure;
+use crate::plan::{PlanReport, PlannedStep};
+
+type Replace = dyn Fn(&str) -> Cow<'_, str> + Send + Sync;
+
+/// A function that replaces the secrets in a text. The default replaces nothing.
+#[derive(Clone, Default)]
+pub struct Redaction(Option<Arc<Replace>>);
+
+impl Redaction {
+    pub fn new(replace: impl Fn(&str) -> Cow<'_, str> + Send + Sync + 'static) -> Self {
+        Self(Some(Arc::new(replace)))
+    }
+
+    pub(crate) fn event(&self, event: &mut Event) {
+        match event {
+            Event::Planned { plan } => self.plan(plan),
+            Event::StepStarted { step } => self.step(step),
+            Event::FactGathered { value, .. } => self.value(value),
+            Event::Failed { failure } | Event::Excluded { failure, .. } => self.failure(failure),
+            Event::Warning { message, hint, .. } => self.texts(hint.iter_mut().chain([message])),
+            Event::PhaseSkipped { reason: text, .. }
+            | Event::Progress { message: text, .. }
+            | Event::Retrying { error: text, .. } => self.texts([text]),
+            // The connection has redacted these, before it removed control characters.
+            Event::CommandStarted { .. }
+            | Event::OutputLine { .. }
+            | Event::CommandFinished { .. } => {}
+            Event::RunStarted { .. }
+            | Event::PhaseStarted { .. }
+            | Event::PhaseFinished { .. }
+            | Event::StepFinished { .. }
+            | Event::CleanedUp { .. }
+            | Event::Stopping { .. }
+            | Event::RunFinished { .. } => {}
+        }
+    }
+
+    /// Redacts a plan. The digests of its steps still cover the real values.
+    pub fn plan(&self, plan: &mut PlanReport) {
+        plan.steps.iter_mut().for_each(|step| self.step(step));
+        self.texts(plan.skipped.iter_mut().map(|one| &mut one.reason));
+    }
+
+    fn step(&self, step: &mut PlannedStep) {
+        self.texts([&mut step.what, &mut step.why]);
+        self.texts(step.losses.iter_mut().map(|loss| &mut loss.what));
+        self.value(&mut step.change);
+        for prediction in &mut step.predicts {
+            self.value(&mut prediction.from);
+            self.value(&mut prediction.to);
+        }
+    }
+
+    pub(crate) fn failure(&self, failure: &mut Failure) {
+        self.texts([&mut failure.message]);
+        self.texts(failure.causes.iter_mut().chain(&mut failure.hint));
+        if let Some(command) = &mut failure.command {
+            self.texts(command.stderr_tail.iter_mut().chain([&mut command.command]));
+        }
+    }
+
+    fn value(&self, value: &mut Value) {
+        match value {
+            Value::String(text) => self.texts([text]),
+            Value::Array(items) => items.iter_mut().for_each(|item| self.value(item)),
+            Value::Object(entries) => entries.values_mut().for_each(|item| self.value(item)),
+            Value::Null | Value::Bool(_) | Value::Number(_) => {}
+        }
+    }
+
+    fn texts<'t>(&self, texts: impl IntoIterator<Item = &'t mut String>) {
+        let Some(replace) = &self.0 else { return };
+        for text in texts {
+            if let Cow::Owned(redacted) = replace(text) {
+                *text = redacted;
+            }
+        }
+    }
+}
