@@ -15,6 +15,7 @@ use crate::http::{Answer, Body, Request};
 use crate::image::Release;
 use crate::kubernetes::{self, Call};
 use crate::password::{derive, is_equal, mac};
+use crate::sessions::Sessions;
 use crate::state::ClusterState;
 
 /// What a controller serves.
@@ -35,7 +36,9 @@ pub struct Site {
 pub struct Controller {
     site: Site,
     seed: Seed,
-    sessions: u64,
+    /// The number of tokens and ids created so far.
+    serial: u64,
+    sessions: Sessions,
 }
 
 /// How a request goes on.
@@ -99,6 +102,7 @@ enum Route {
     Ping,
     Ca,
     Login,
+    Logout,
     Bundle,
     Backup,
     Backups,
@@ -114,6 +118,7 @@ const ROUTES: &[(&str, &str, Access, Route)] = &[
     ("/_ping", "GET, HEAD", Access::Public, Route::Ping),
     ("/ca", "GET, HEAD", Access::Public, Route::Ca),
     ("/auth/login", "POST", Access::Public, Route::Login),
+    ("/id/logout", "POST", Access::Users, Route::Logout),
     (
         "/api/clientbundle",
         "GET, POST",
@@ -143,8 +148,14 @@ impl Controller {
         Self {
             site,
             seed,
-            sessions: 0,
+            serial: 0,
+            sessions: Sessions::default(),
         }
+    }
+
+    /// Returns the administrator's sessions.
+    pub fn sessions(&self) -> &Sessions {
+        &self.sessions
     }
 
     /// Takes a request.
@@ -181,6 +192,10 @@ impl Controller {
             Route::Ping => Handling::Ask(Question::Health),
             Route::Ca => Handling::Answer(Answer::text(200, self.site.ca.as_str())),
             Route::Login => Handling::Answer(self.log_in(&request.body)),
+            Route::Logout => {
+                self.sessions.end(token(request));
+                Handling::Answer(Answer::text(204, ""))
+            }
             Route::Bundle => Handling::Ask(Question::Certificate(request.host.clone())),
             Route::Backup => self.back_up(&request.body),
             Route::Backups => Handling::Ask(Question::Backups(None)),
@@ -238,9 +253,10 @@ impl Controller {
         if !is_admin {
             return Answer::error(401, "UNAUTHORIZED", "invalid username or password");
         }
-        self.sessions += 1;
-        let nonce = hex::encode(&derive(self.seed, &format!("session {}", self.sessions))[..16]);
+        self.serial += 1;
+        let nonce = hex::encode(&derive(self.seed, &format!("session {}", self.serial))[..16]);
         let token = format!("{nonce}.{}", self.sign(&nonce));
+        self.sessions.touch(&token);
         Answer::json(200, &json!({ "auth_token": token }))
     }
 
@@ -252,8 +268,8 @@ impl Controller {
             let answer = Answer::error(400, "INVALID_JSON", "fileName and hostPath are needed");
             return Handling::Answer(answer);
         };
-        self.sessions += 1;
-        let id = backup::id(self.seed, &format!("backup {}", self.sessions));
+        self.serial += 1;
+        let id = backup::id(self.seed, &format!("backup {}", self.serial));
         let logs = body["includeLogs"].as_bool().unwrap_or(true);
         let logs = format!("--include-logs={logs}");
         let mut arguments = vec!["backup", "--file", file, &logs];
@@ -284,15 +300,13 @@ impl Controller {
     }
 
     /// Returns whether somebody is who they have to be; a token of any controller will do.
-    fn knows(&self, request: &Request) -> bool {
-        let token = request.authorization.as_deref().unwrap_or_default();
-        let token = token
-            .strip_prefix("Bearer ")
-            .and_then(|token| token.split_once('.'));
+    fn knows(&mut self, request: &Request) -> bool {
+        let token = token(request);
         let is_ours = |(nonce, signature): (&str, &str)| {
             is_equal(self.sign(nonce).as_bytes(), signature.as_bytes())
         };
-        request.has_certificate || token.is_some_and(is_ours)
+        let is_signed = token.split_once('.').is_some_and(is_ours);
+        request.has_certificate || is_signed && self.sessions.touch(token)
     }
 
     fn sign(&self, nonce: &str) -> String {
@@ -326,6 +340,12 @@ impl Controller {
         });
         Answer::with(200, Body::Archive(entries))
     }
+}
+
+/// Returns the bearer token of a request, which is empty if there is none.
+fn token(request: &Request) -> &str {
+    let header = request.authorization.as_deref().unwrap_or_default();
+    header.strip_prefix("Bearer ").unwrap_or_default()
 }
 
 /// Returns whether a path is one of the engine's API, as its clients write them: `/v1.41/nodes`.

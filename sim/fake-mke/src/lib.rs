@@ -28,6 +28,7 @@
 //! | [`fault`] | faults that tests can inject |
 //! | [`log`] | log line formats |
 //! | [`image`] | image names |
+//! | [`sessions`] | the login sessions of the administrator |
 //! | [`state`] | the cluster state that is stored in the swarm |
 //! | [`certificate`] | CAs and certificates |
 //! | [`password`] | salted hashes and generated secrets |
@@ -75,6 +76,7 @@ pub mod mailbox;
 pub mod msr;
 mod operation;
 pub mod password;
+pub mod sessions;
 pub mod stage;
 pub mod state;
 pub mod wire;

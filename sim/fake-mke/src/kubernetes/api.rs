@@ -39,6 +39,9 @@ pub fn is_path(path: &str) -> bool {
 impl Kubernetes {
     /// Answers a request of the administrator.
     pub fn answer(&mut self, call: &Call) -> Answer {
+        if let Some(upstream) = &self.upstream {
+            return upstream.0(&call.request, &self.kubelets());
+        }
         let minor = version::minor(&call.release);
         self.route(&call.request, minor)
             .unwrap_or_else(Answer::from)
@@ -67,6 +70,15 @@ impl Kubernetes {
                     );
                     let node = self.patch_node(name, kind, &request.body, is_dry_run)?;
                     Ok(Answer::json(200, &node.document(minor)))
+                }
+                "DELETE" => self.delete_node(name),
+                _ => Err(unknown(request)),
+            },
+            ("GET", ["apis", "coordination.k8s.io", "v1", rest @ ..]) => match rest {
+                ["namespaces", "kube-node-lease", "leases", name] => {
+                    let node = self.nodes.get(*name);
+                    let node = node.ok_or_else(|| Failure::not_found("leases", name))?;
+                    Ok(Answer::json(200, &node.lease(self.now)))
                 }
                 _ => Err(unknown(request)),
             },
@@ -207,7 +219,7 @@ fn resources(minor: u32) -> Value {
     json!({
         "kind": "APIResourceList", "groupVersion": "v1",
         "resources": [
-            resource("nodes", "Node", false, &["get", "list", "patch"]),
+            resource("nodes", "Node", false, &["delete", "get", "list", "patch"]),
             resource("pods", "Pod", true, &["delete", "get", "list"]),
             eviction,
         ],

@@ -111,8 +111,10 @@ impl Kubernetes {
             match workload.kind {
                 Kind::ReplicaSet => {
                     let active = pods.filter(|pod| pod.end.is_none()).count();
+                    let node = workload.nodes.first().filter(|_| workload.is_pinned);
+                    let node = node.filter(|node| self.nodes.contains_key(*node));
                     for _ in active..workload.replicas {
-                        self.create(&workload, None, None);
+                        self.create(&workload, None, node.cloned());
                     }
                 }
                 Kind::StatefulSet => {
@@ -133,7 +135,7 @@ impl Kubernetes {
                     }
                 }
                 Kind::File => self.mirror(&workload),
-                Kind::Job | Kind::Nothing => {}
+                Kind::Job | Kind::RunningJob | Kind::Nothing => {}
             }
         }
     }

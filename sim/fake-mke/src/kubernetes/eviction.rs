@@ -77,6 +77,10 @@ impl Kubernetes {
         let Some(pod) = self.pods.get(&key) else {
             return Err(Failure::not_found("pods", name));
         };
+        let wanted = eviction["deleteOptions"]["preconditions"]["uid"].as_str();
+        if wanted.is_some_and(|uid| uid != pod.uid()) {
+            return Err(Failure::conflict("pods", name));
+        }
         if !ignores_budgets(pod) {
             if self.budgets_of(pod).len() > 1 {
                 return Ok(several_budgets());
@@ -174,14 +178,14 @@ fn ignores_budgets(pod: &Pod) -> bool {
     pod.end.is_some() || matches!(pod.phase, Phase::Succeeded | Phase::Pending)
 }
 
-/// The API server hands this out as what it has created, so that only the body says that it failed.
+/// Refuses the eviction of a pod that several budgets select.
 fn several_budgets() -> Answer {
     let status = json!({
         "kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Failure", "code": 500,
         "message": "This pod has more than one PodDisruptionBudget, which the eviction subresource \
                     does not support.",
     });
-    Answer::json(201, &status)
+    Answer::json(500, &status)
 }
 
 /// Nothing can be created in a namespace that is being deleted, not even an eviction.

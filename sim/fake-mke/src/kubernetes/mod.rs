@@ -11,12 +11,14 @@
 //! | `budget` | disruption budgets |
 //! | `controllers` | what happens by itself |
 //! | `eviction` | evicting and deleting pods |
+//! | `kubelet` | kubelets and their leases |
 //! | `list` | selectors and chunks of lists |
 //! | `node` | nodes |
 //! | `patch` | patches of nodes |
 //! | `pod` | pods |
 //! | `status` | what the API server says when it refuses |
 //! | `store` | keeping it in the swarm |
+//! | `upstream` | forwarding to a real API server |
 //! | `version` | which Kubernetes a release of MKE has |
 //! | `workload` | what runs pods |
 //!
@@ -26,8 +28,7 @@
 //!
 //! - An eviction that a budget forbids has no `Retry-After`. Only a budget that was just created or
 //!   changed has one, of 10 s.
-//! - A pod with several budgets is refused in a body with code 500, below the HTTP status 201.
-//!   Clients have to read the body.
+//! - A pod with several budgets is refused with the HTTP status 500 (seen with 1.20 and 1.34).
 //!
 //! MKE's API reference says that its API serves the resources of Kubernetes, too, under the addresses
 //! of the web interface. `ucp-controller` publishes both ports, 443 and 6443 (seen with UCP 3.2.0).
@@ -36,20 +37,24 @@
 //! - The paths are those of Kubernetes, and the token of `/auth/login` is good for them.
 //! - An installation with `--swarm-only` answers 404. It has none of the images of Kubernetes.
 //! - A node that leaves the swarm is `NotReady` until it is removed from the swarm.
+//! - MKE then deletes the node, unless it is cordoned. This is the worst case for a client: a new
+//!   host of the same name starts cordoned.
 //!
-//! Not simulated: port 6443, users other than the administrator, watches, and the labels that choose
+//! Not simulated: users other than the administrator, watches, and the labels that choose
 //! the orchestrator of a node.
 
 mod api;
 mod budget;
 mod controllers;
 mod eviction;
+mod kubelet;
 mod list;
 mod node;
 mod patch;
 mod pod;
 mod status;
 pub(crate) mod store;
+mod upstream;
 mod version;
 mod workload;
 
@@ -60,6 +65,7 @@ use serde::{Deserialize, Serialize};
 
 pub use api::{Call, is_path};
 pub use budget::{Budget, Limit};
+pub use kubelet::Kubelet;
 pub use node::Member;
 pub use store::{Exchange, exchange};
 pub use workload::{Kind, Place, Workload};
@@ -67,6 +73,7 @@ pub use workload::{Kind, Place, Workload};
 use budget::Kept;
 use node::Node;
 use pod::Pod;
+use upstream::Upstream;
 
 /// What a cluster keeps of Kubernetes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -85,6 +92,12 @@ pub struct Kubernetes {
     budgets: BTreeMap<String, Kept>,
     /// Namespaces that are being deleted.
     ending: BTreeSet<String>,
+    /// The nodes whose kubelets a test has stopped, and when.
+    stopped: BTreeMap<String, Duration>,
+    /// Members of the swarm whose nodes were deleted. A kubelet registers only when it starts.
+    deleted: BTreeSet<String>,
+    #[serde(skip)]
+    upstream: Option<Upstream>,
 }
 
 impl Kubernetes {
@@ -99,6 +112,9 @@ impl Kubernetes {
             workloads: system.map(|one| (one.key(), one)).collect(),
             budgets: BTreeMap::new(),
             ending: BTreeSet::new(),
+            stopped: BTreeMap::new(),
+            deleted: BTreeSet::new(),
+            upstream: None,
         }
     }
 
@@ -137,6 +153,12 @@ impl Kubernetes {
             self.end(&pod, None);
         }
         self.reconcile();
+    }
+
+    /// Marks a namespace as terminating, as if its controller were stuck: its pods keep running, and
+    /// their evictions are refused.
+    pub fn stall_namespace(&mut self, namespace: &str) {
+        self.ending.insert(namespace.to_owned());
     }
 
     /// Returns whether the node of a host has reported already.

@@ -7,8 +7,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::Kubernetes;
+use super::status::{Failure, success};
 use super::workload::Place;
 use crate::engine;
+use crate::http::Answer;
 use crate::log::timestamp;
 
 /// How long a kubelet may be silent before its node is not ready (`--node-monitor-grace-period`).
@@ -49,9 +51,9 @@ impl Member {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Node {
     pub(super) name: String,
-    address: String,
+    pub(super) address: String,
     pub(super) is_manager: bool,
-    created: Duration,
+    pub(super) created: Duration,
     pub(super) is_unschedulable: bool,
     pub(super) annotations: BTreeMap<String, String>,
     /// Labels that somebody has added.
@@ -226,10 +228,32 @@ impl Kubernetes {
                 *host = member;
             }
         }
-        self.nodes.retain(|name, _| hosts.contains_key(name));
+        self.deleted.retain(|name| hosts.contains_key(name));
+        self.nodes.retain(|name, node| {
+            let is_member = hosts.contains_key(name);
+            if !is_member {
+                node.silent_since.get_or_insert(self.now);
+            }
+            is_member || node.is_unschedulable
+        });
+        hosts.retain(|name, _| !self.deleted.contains(name));
         for (name, member) in hosts {
-            self.report(name, member);
+            let stopped = self.stopped.get(&name).copied();
+            let member = Member {
+                silent_since: stopped.or(member.silent_since),
+                ..member.clone()
+            };
+            self.report(name, &member);
         }
+    }
+
+    pub(super) fn delete_node(&mut self, name: &str) -> Result<Answer, Failure> {
+        let node = self.nodes.remove(name);
+        node.ok_or_else(|| Failure::not_found("nodes", name))?;
+        self.deleted.insert(name.to_owned());
+        self.next_revision();
+        self.reconcile();
+        Ok(success(200))
     }
 
     /// Takes note of how a member is.

@@ -61,11 +61,15 @@ impl Pod {
         key(&self.namespace, &self.name)
     }
 
+    pub(super) fn uid(&self) -> String {
+        uid("pod", &self.key(), self.created)
+    }
+
     /// Returns it as the API shows it.
     pub(super) fn document(&self, workload: &Workload, is_ready: bool) -> Value {
         let mut metadata = json!({
             "name": self.name, "namespace": self.namespace,
-            "uid": uid("pod", &self.key(), self.created),
+            "uid": self.uid(),
             "resourceVersion": self.revision.to_string(),
             "creationTimestamp": timestamp(self.created.as_secs()),
             "labels": workload.labels,
@@ -119,7 +123,7 @@ impl Pod {
             Kind::ReplicaSet => ("apps/v1", "ReplicaSet"),
             Kind::StatefulSet => ("apps/v1", "StatefulSet"),
             Kind::DaemonSet => ("apps/v1", "DaemonSet"),
-            Kind::Job => ("batch/v1", "Job"),
+            Kind::Job | Kind::RunningJob => ("batch/v1", "Job"),
             Kind::File => ("v1", "Node"),
             Kind::Nothing => return None,
         };

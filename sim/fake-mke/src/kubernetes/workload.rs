@@ -18,6 +18,8 @@ pub enum Kind {
     DaemonSet,
     /// A Job whose pods are completed.
     Job,
+    /// A Job without retries whose pods are still running.
+    RunningJob,
     /// Nothing: a pod that ends is gone.
     Nothing,
     /// A file of the kubelet. The API shows a mirror of the pod.
@@ -43,6 +45,8 @@ pub struct Workload {
     pub has_empty_dir: bool,
     /// Whether a pod that has ended stays until somebody removes its finalizer. Nobody does.
     pub has_finalizer: bool,
+    /// Whether its pods require the first of `nodes`, and tolerate that it is cordoned.
+    pub is_pinned: bool,
     /// How long a pod may take to end (`terminationGracePeriodSeconds`).
     pub grace: Duration,
     /// How long it takes to end, if it may.
@@ -76,6 +80,7 @@ impl Workload {
             nodes: Vec::new(),
             has_empty_dir: false,
             has_finalizer: false,
+            is_pinned: false,
             grace: Duration::from_secs(30),
             ends_in: Duration::from_secs(2),
             starts_in: Duration::from_secs(3),

@@ -132,6 +132,23 @@ fn a_session_is_good_on_every_controller() {
 }
 
 #[test]
+fn eleventh_login_ends_the_least_recently_used_session() {
+    let mut controller = controller(1);
+    let tokens: Vec<String> = (0..10).map(|_| token(&mut controller)).collect();
+    let of = |token: &str, method, path| Request {
+        authorization: Some(format!("Bearer {token}")),
+        ..request(method, path)
+    };
+    status(&mut controller, &of(&tokens[0], "GET", "/nodes"));
+
+    token(&mut controller);
+    let logout = status(&mut controller, &of(&tokens[2], "POST", "/id/logout"));
+
+    let nodes = |index: usize| status(&mut controller, &of(&tokens[index], "GET", "/nodes"));
+    assert_eq!((logout, [0, 1, 2, 3].map(nodes)), (204, [0, 401, 401, 0]));
+}
+
+#[test]
 fn a_certificate_of_the_cluster_is_as_good_as_a_session() {
     let mut request = request("GET", "/info");
     request.has_certificate = true;

@@ -529,7 +529,7 @@ fn a_new_budget_asks_for_ten_seconds() {
 }
 
 #[test]
-fn several_budgets_are_an_error_that_only_the_body_tells() {
+fn several_budgets_are_an_internal_error() {
     let mut cluster = Cluster::new();
     let pod = cluster.web(3, &["w2"]).remove(0);
     for name in ["one", "two"] {
@@ -541,11 +541,40 @@ fn several_budgets_are_an_error_that_only_the_body_tells() {
 
     let (status, answer) = cluster.evict(&pod);
 
-    assert_eq!((status, answer["code"].as_u64()), (201, Some(500)));
+    assert_eq!((status, answer["code"].as_u64()), (500, Some(500)));
     assert_eq!(answer["status"], "Failure");
     assert_eq!(cluster.kubernetes.pods_on("w2").len(), 3);
     cluster.kubernetes.unprotect("default", "two");
     assert_eq!(cluster.evict(&pod).1["status"], "Success");
+}
+
+#[test]
+fn eviction_with_the_uid_of_another_pod_is_a_conflict() {
+    let mut cluster = Cluster::new();
+    let pod = cluster.web(1, &["w2"]).remove(0);
+    let name = pod.strip_prefix("default/").unwrap();
+    let mut body = eviction("policy/v1", name);
+    body["deleteOptions"] = json!({ "preconditions": { "uid": "another" } });
+
+    let target = format!("/api/v1/namespaces/default/pods/{name}/eviction");
+
+    assert_eq!(cluster.ask("POST", &target, &body).0, 409);
+}
+
+#[test]
+fn lease_is_renewed_only_while_the_kubelet_runs() {
+    let mut cluster = Cluster::new();
+    let lease = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/w2";
+    let first = cluster.get(lease);
+
+    cluster.wait(10);
+    let second = cluster.get(lease);
+    cluster.kubernetes.stop_kubelet("w2");
+    cluster.wait(30);
+
+    assert_ne!(first, second);
+    assert_eq!(cluster.get(lease), second);
+    assert_eq!(cluster.condition("w2").0, "True");
 }
 
 #[test]

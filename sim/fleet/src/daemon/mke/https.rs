@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use fake_mke::http::Answer;
+use fake_mke::sessions::Sessions;
 use fake_mke::wire;
 use http_body_util::Full;
 use hyper::body::Incoming;
@@ -16,7 +17,7 @@ use rustls::ServerConfig;
 use tokio::io::DuplexStream;
 use tokio_rustls::TlsAcceptor;
 
-use super::serve::{Listener, TAKES, handle, listener, target, with};
+use super::serve::{Listener, TAKES, handle, kubernetes_listener, listener, ports, target, with};
 use crate::daemon::clock::enter;
 use crate::engine::container::Status;
 use crate::handle::Fleet;
@@ -44,6 +45,14 @@ pub async fn https(
     answer.ok_or_else(|| "Connection reset by peer".to_owned())
 }
 
+/// Returns the sessions that the controller of a manager has seen, or `None` if it does not listen.
+pub fn sessions(fleet: &Fleet, manager: HostId) -> Option<Sessions> {
+    enter(fleet, |world, now| {
+        let listener = listener(world, manager, *ports(world, manager, now).first()?, now)?;
+        with(world, &listener, |one| one.controller.sessions().clone())
+    })
+}
+
 /// Waits while a controller is held.
 async fn hold(fleet: &Fleet, listener: &Listener) {
     loop {
@@ -65,7 +74,8 @@ async fn hold(fleet: &Fleet, listener: &Listener) {
 pub fn dial(fleet: &Fleet, from: HostId, address: &str, port: u16) -> Option<DuplexStream> {
     let (listener, tls) = enter(fleet, |world, now| {
         let target = target(world, from, address)?;
-        let listener = listener(world, target, port, now)?;
+        let listener = listener(world, target, port, now)
+            .or_else(|| kubernetes_listener(world, target, port, now))?;
         let tls = with(world, &listener, |serving| {
             if serving.tls.is_none() {
                 serving.tls = wire::tls(&serving.site).ok().map(Arc::new);

@@ -5,6 +5,7 @@ use std::time::Duration;
 use fake_mke::controller::{Handling, Question, Told};
 use fake_mke::engine::{Action, Connect, Identity, Part, Refusal};
 use fake_mke::http::Answer;
+use fake_mke::kubernetes::is_path;
 
 use super::{act, kubernetes, view};
 use crate::daemon::{api, around};
@@ -17,12 +18,17 @@ use crate::world::World;
 /// How long an exchange takes that needs a look at the engine.
 pub(crate) const TAKES: Duration = Duration::from_millis(40);
 
+/// The port of the Kubernetes API server.
+const KUBERNETES_PORT: u16 = 6443;
+
 /// A controller that listens.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Listener {
     pub(crate) host: HostId,
     pub(crate) container: String,
     is_held: bool,
+    /// Whether the client has connected to the port of Kubernetes, not to that of the controller.
+    is_kubernetes: bool,
 }
 
 /// Returns the host that an address leads to from another.
@@ -49,10 +55,26 @@ pub(crate) fn listener(world: &World, host: HostId, port: u16, now: Duration) ->
                 host,
                 container: id.clone(),
                 is_held: status == Status::Paused,
+                is_kubernetes: false,
             });
         }
     }
     None
+}
+
+/// Returns the controller that serves the port of Kubernetes on a host, if `port` is that port.
+pub(crate) fn kubernetes_listener(
+    world: &mut World,
+    host: HostId,
+    port: u16,
+    now: Duration,
+) -> Option<Listener> {
+    let controller = listener(world, host, *ports(world, host, now).first()?, now)?;
+    let is_swarm_only = with(world, &controller, |one| one.site.state.is_swarm_only)?;
+    (port == KUBERNETES_PORT && !is_swarm_only).then_some(Listener {
+        is_kubernetes: true,
+        ..controller
+    })
 }
 
 /// Returns the ports on which controllers of a host listen.
@@ -172,7 +194,11 @@ pub(crate) fn handle(
     now: Duration,
 ) -> Option<Answer> {
     let host = world.hosts.get(listener.host.0)?;
-    if let Some(wrong) = host.api_answers.get(&request.path) {
+    if listener.is_kubernetes && !is_path(&request.path) {
+        return Some(Answer::text(404, "404 page not found\n"));
+    }
+    let wrong = host.api_answers.get(&request.path);
+    if let Some(wrong) = wrong.filter(|_| !listener.is_kubernetes) {
         return Some(Answer::text(wrong.status, wrong.text.as_str()));
     }
     let handling = with(world, listener, |serving| serving.controller.begin(request))?;
