@@ -22,6 +22,8 @@ use insta::assert_snapshot;
 use secrecy::SecretString;
 use tokio::sync::mpsc::UnboundedReceiver;
 
+#[path = "commands/access.rs"]
+mod access;
 #[path = "commands/addresses.rs"]
 mod addresses;
 #[path = "commands/apply.rs"]
@@ -56,6 +58,8 @@ mod failed_queries;
 mod files;
 #[path = "commands/images.rs"]
 mod images;
+#[path = "commands/inactive_workers.rs"]
+mod inactive_workers;
 #[path = "commands/init.rs"]
 mod init;
 #[path = "commands/losses.rs"]

@@ -232,7 +232,7 @@ impl<D: Domain> Manager<D> {
         self.close(cx, outcome).await;
     }
 
-    /// Computes and emits a plan. Returns whether it is non-empty, safe and confirmed.
+    /// Computes and emits a plan. Returns whether it is non-empty, safe, feasible and confirmed.
     async fn is_approved(
         &self,
         cx: &Context<D>,
@@ -249,7 +249,30 @@ impl<D: Domain> Manager<D> {
         for failure in folded.blocked {
             self.refuse(cx, outcome, failure);
         }
-        may_begin && options.mode == Mode::Run && self.has_consent(cx, options, outcome).await
+        may_begin
+            && self.is_feasible(cx, outcome).await
+            && options.mode == Mode::Run
+            && self.has_consent(cx, options, outcome).await
+    }
+
+    /// Checks what the steps of the plan need. Returns false as soon as the run is asked to stop.
+    async fn is_feasible(&self, cx: &Context<D>, outcome: &mut Outcome<D>) -> bool {
+        for check in &self.checks {
+            let cx = Context {
+                phase: check.id(),
+                ..cx.clone()
+            };
+            let checked = tokio::select! {
+                biased;
+                () = cx.stop.stopping() => return false,
+                checked = check.check_plan(&cx, &outcome.report.hosts, &outcome.report.plan) => checked,
+            };
+            if let Err(failure) = checked {
+                self.refuse(&cx, outcome, failure.in_phase(check.id()));
+                return false;
+            }
+        }
+        true
     }
 
     /// Requests confirmation of the plan. Returns false as soon as the run is asked to stop.

@@ -10,7 +10,7 @@ use crate::domain::Domain;
 use crate::failure::Failure;
 use crate::hosts::{HostState, Hosts};
 use crate::limits::ConcurrencyClass;
-use crate::plan::{Plan, Prediction};
+use crate::plan::{Plan, PlanReport, Prediction};
 use crate::rollout::{Rollout, Scope};
 use crate::roster::HostId;
 use crate::step::Step;
@@ -90,7 +90,8 @@ impl Finding {
     }
 }
 
-/// A pure check of the gathered facts. The findings of all checks are reported together.
+/// A check of the gathered facts. The findings of all checks are reported together.
+#[async_trait]
 pub trait Check<D: Domain>: Send + Sync + 'static {
     /// Id of the phase, for example `validate-facts`.
     fn id(&self) -> &'static str;
@@ -98,8 +99,19 @@ pub trait Check<D: Domain>: Send + Sync + 'static {
     /// Title of the phase, for example "Validate facts".
     fn title(&self) -> &'static str;
 
-    /// Returns all findings.
+    /// Returns all findings. Pure.
     fn check(&self, hosts: &Hosts<D>) -> Vec<Finding>;
+
+    /// Checks what the steps of a plan will need, such as a login. May query hosts, but must not
+    /// change them. Called for every safe, non-empty plan, before it is confirmed.
+    async fn check_plan(
+        &self,
+        _cx: &Context<D>,
+        _hosts: &Hosts<D>,
+        _plan: &PlanReport,
+    ) -> Result<(), Failure> {
+        Ok(())
+    }
 }
 
 /// A phase that changes hosts. `plan` selects the steps, `predict` computes the effect of a step,

@@ -43,7 +43,7 @@ async fn failed_uncordon_is_reported_and_retried_by_the_next_run() {
         while watched.run_script(WORKER, HAS_OLD_ENGINE).await == 0 {
             tokio::time::sleep(Duration::from_millis(200)).await;
         }
-        answer(&watched, "/auth/login", 503, Some(outage));
+        answer(&watched, "/api/v1/nodes/w1", 503, Some(outage));
     });
 
     let failed = run(&hosts, &config, "apply").await;

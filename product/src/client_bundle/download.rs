@@ -21,7 +21,7 @@ use crate::discovery::gather;
 use crate::facts::{EngineState, Facts};
 use crate::images::pull::pull;
 use crate::installer;
-use crate::mke::api::login::{Credentials, ErrorResponse, LoginError, log_in};
+use crate::mke::api::login::{Credentials, ErrorResponse, LoginError, log_in, log_out};
 use crate::mke::api::{Api, ApiError};
 use crate::run::Run;
 use crate::run::connect::Connecting;
@@ -150,8 +150,10 @@ impl Downloader<'_> {
             .map_err(|error| AttemptError::Manager(api_failure(&error)))?;
         let _guard = self.login_lock.lock().await;
         let token = self.log_in(&api, host).await?;
-        let archive = download(&api, host, &token).await?;
-        self.read(id, &archive).map_err(AttemptError::Manager)
+        let archive = download(&api, host, &token).await;
+        // The bundle does not depend on the session, which expires if the logout fails.
+        let _ = log_out(&api, host, &token).await;
+        self.read(id, &archive?).map_err(AttemptError::Manager)
     }
 
     /// Pulls the installer image on a manager, and retries the download.

@@ -33,6 +33,7 @@ use crate::maintenance::restart_mcr::RestartMcr;
 use crate::maintenance::rolling_upgrade::Rolling;
 use crate::maintenance::upgrade_mcr::UpgradeMcr;
 use crate::maintenance::upgrade_mke_on_workers::UpgradeMkeOnWorkers;
+use crate::mke::api::session::LogOut;
 use crate::mke::configure_cloud_provider::ConfigureCloudProvider;
 use crate::mke::finish_mke_upgrade::FinishMkeUpgrade;
 use crate::mke::install_mke::InstallMke;
@@ -72,7 +73,7 @@ pub(crate) fn observe(connecting: Connecting, facts_for: Use) -> Vec<Box<dyn Obs
 
 /// Returns the phases that clean up at the end of every run.
 pub(crate) fn closing() -> Vec<Box<dyn Closing<MkeDomain>>> {
-    vec![Box::new(CloseConnection)]
+    vec![Box::new(CloseConnection), Box::new(LogOut)]
 }
 
 pub fn apply(connecting: Connecting, backups: Option<Backups>) -> Manager<MkeDomain> {

@@ -1,11 +1,13 @@
 //! Checks the facts against the configuration: versions, swarms, address pools, and required
 //! changes that no phase supports yet.
 
-use phase::{Check, Finding};
+use async_trait::async_trait;
+use phase::{Check, Context, Failure, Finding, PlanReport};
 
-use crate::commands::{selection, windows_checks};
+use crate::commands::{selection, validate_access, windows_checks};
 use crate::drain;
 use crate::engine::{self};
+use crate::maintenance::upgrade_mke_on_workers;
 use crate::mke::{self};
 use crate::msr;
 use crate::run::{Hosts, MkeDomain};
@@ -14,6 +16,7 @@ use crate::swarm::{self, cluster_name, prune};
 
 pub struct ValidateFacts;
 
+#[async_trait]
 impl Check<MkeDomain> for ValidateFacts {
     fn id(&self) -> &'static str {
         "validate-facts"
@@ -31,6 +34,9 @@ impl Check<MkeDomain> for ValidateFacts {
         found.extend(mke::checks::held_back(hosts));
         found.extend(drain::checks::left_drained(hosts));
         found.extend(drain::checks::pods(hosts));
+        found.extend(drain::checks::removals(hosts));
+        found.extend(drain::checks::inactive(hosts));
+        found.extend(upgrade_mke_on_workers::findings(hosts));
         found.extend(engine::checks::findings(hosts));
         found.extend(mke::checks::install_only_flags(hosts));
         found.extend(mke::checks::running_installer(hosts));
@@ -51,5 +57,14 @@ impl Check<MkeDomain> for ValidateFacts {
         found.extend(msr::checks::findings(hosts));
         found.extend(windows_checks::findings(hosts));
         found
+    }
+
+    async fn check_plan(
+        &self,
+        cx: &Context<MkeDomain>,
+        hosts: &Hosts,
+        plan: &PlanReport,
+    ) -> Result<(), Failure> {
+        validate_access::check(cx, hosts, plan).await
     }
 }

@@ -1,20 +1,23 @@
-//! Warns about drains that are incomplete or cannot evict pods.
+//! Reports drains that are incomplete, cannot evict pods, or affect inactive nodes.
 
+use config::DrainPolicy;
 use phase::{Finding, HostId};
 
 use crate::drain::RETURN_HINT;
+use crate::drain::kubernetes::Kubernetes;
 use crate::engine::versions::outdated;
-use crate::facts::{Facts, NodeState};
+use crate::facts::{Availability, Facts, NodeState};
 use crate::mke::api::login::Credentials;
 use crate::mke::upgrade_mke;
 use crate::run::Hosts;
 use crate::run::cluster::Mke;
-use crate::swarm::node_changes::LABEL_DRAINED;
+use crate::swarm::node_changes::{LABEL_DRAINED, chosen_availability};
+use crate::swarm::prune;
 
 /// Warns if workers will be upgraded without admin credentials, which are needed to evict pods.
 pub(crate) fn pods(hosts: &Hosts) -> Option<Finding> {
     let run = &hosts.run;
-    if run.config.mcr.keeps_engine {
+    if run.config.mcr.keeps_engine || !Kubernetes::is_installed(hosts) {
         return None;
     }
     let is_drained =
@@ -32,6 +35,53 @@ pub(crate) fn pods(hosts: &Hosts) -> Option<Finding> {
             "set `spec.mke.adminUsername` and `spec.mke.adminPassword`",
         )
     })
+}
+
+/// Reports running nodes that would be removed with their pods, because there are no credentials.
+pub(crate) fn removals(hosts: &Hosts) -> Vec<Finding> {
+    if !Kubernetes::is_installed(hosts) || Kubernetes::is_used(hosts) {
+        return Vec::new();
+    }
+    let set = "set `spec.mke.adminUsername` and `spec.mke.adminPassword`";
+    let nodes = prune::wanted(hosts).into_iter();
+    let running = nodes.filter(|(_, node)| !prune::is_gone(hosts, node));
+    let findings = running.map(|(_, node)| {
+        let message = format!(
+            "pods cannot be moved off the node `{}` before it is removed: that needs a login to MKE",
+            node.hostname
+        );
+        match hosts.run.drain_policy() {
+            DrainPolicy::Force => Finding::warning(None, message, set),
+            DrainPolicy::Stop | DrainPolicy::Skip => {
+                let hint = format!("{set}, or pass `--force-drain` to remove the node with its pods");
+                Finding::error(None, message, hint)
+            }
+        }
+    });
+    findings.collect()
+}
+
+/// Names the paused and drained workers whose engines will be upgraded.
+pub(crate) fn inactive(hosts: &Hosts) -> Vec<Finding> {
+    let run = &hosts.run;
+    let finding = |(id, facts): (HostId, &Facts)| {
+        let node = hosts.cluster.nodes.get(facts.node_id()?)?;
+        let availability = chosen_availability(node);
+        let is_upgraded = run.may_change(id) && outdated(run, id, facts).is_some();
+        (is_upgraded && !run.is_manager(id) && availability != Availability::Active).then(|| {
+            let message = format!(
+                "the node `{}` has the availability `{availability}`: it is drained for the engine \
+                 upgrade, and has that availability again afterwards",
+                node.hostname
+            );
+            Finding::warning(
+                id,
+                message,
+                "to keep its engine, set `mcrupgradeskip: true` on this host",
+            )
+        })
+    };
+    hosts.facts().filter_map(finding).collect()
 }
 
 /// Warns about nodes that an earlier run drained and that cannot return to service yet.

@@ -1,226 +1,270 @@
-//! Cordons nodes and evicts pods through MKE's Kubernetes API.
+//! A client for the parts of MKE's Kubernetes API that a drain needs.
 
 use std::time::Duration;
 
 use hyper::Method;
 use phase::failure::chain;
 use phase::{Context, Failure, HostId, Polled, Polling};
-use secrecy::{ExposeSecret, SecretString};
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use crate::mke::api::login::{Credentials, log_in};
-use crate::mke::api::{Answer, Api, ApiError, ca};
+use crate::drain::objects::{CORDONED, KubeNode, Pod};
+use crate::mke::api::login::Credentials;
+use crate::mke::api::session::{Session, SessionError};
+use crate::mke::api::{Answer, ca};
 use crate::run::cluster::Mke;
-use crate::run::linux_host::LinuxHost;
 use crate::run::{Hosts, MkeDomain};
 
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
+/// Total timeout for connecting. MKE can take minutes to recover after an engine restart.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// Total timeout for logging in. MKE can take minutes to recover after an engine restart.
-const LOGIN_TIMEOUT: Duration = Duration::from_secs(300);
+const CONNECT_HINT: &str = "see `docker ps -a` on the managers. If MKE was installed without \
+    Kubernetes, add `--swarm-only` to `spec.mke.installFlags`";
 
-/// The annotation on nodes that launchpad has cordoned, and must uncordon later.
-const CORDONED: &str = "com.mirantis.launchpad.cordoned";
+const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
 
-/// An API session, authenticated as the administrator.
+/// The API, authenticated as the administrator.
 pub(crate) struct Kubernetes {
-    api: Api,
-    manager: LinuxHost,
-    token: SecretString,
-}
-
-impl Kubernetes {
-    /// Logs in through a manager. Returns `None` if MKE is not installed or no credentials are
-    /// configured. Validation warns that pods cannot be evicted without credentials.
-    ///
-    /// # Errors
-    ///
-    /// Fails if MKE does not respond, or rejects the credentials.
-    pub(crate) async fn connect(
-        cx: &Context<MkeDomain>,
-        leader: HostId,
-        hosts: &Hosts,
-    ) -> Result<Option<Self>, Failure> {
-        let Ok(credentials) = Credentials::of(&cx.run.config.mke) else {
-            return Ok(None);
-        };
-        // Without a raft leader the state of MKE is unknown, and the node may still have pods.
-        if matches!(hosts.cluster.mke, Mke::Absent | Mke::Partial) {
-            return Ok(None);
-        }
-        let manager = cx.run.manager(leader)?;
-        let api = ca::client(cx, leader, hosts).await?;
-        let (polling, what) = (
-            Polling::until(LOGIN_TIMEOUT),
-            "MKE's administrator to log in",
-        );
-        let token = cx.wait_until(leader, what, polling, || async {
-            match log_in(&api, &manager, credentials, REQUEST_TIMEOUT).await {
-                Ok(token) => Ok(Polled::Done(token)),
-                Err(error) if error.is_final() => Err(error.explain("cannot log in to Kubernetes")),
-                Err(error) => Ok(Polled::NotYet(chain(&error))),
-            }
-        });
-        let token = token.await?;
-        Ok(Some(Self {
-            api,
-            manager,
-            token,
-        }))
-    }
-
-    /// Cordons a node, evicts its pods, and returns the status of each remaining pod. Idempotent.
-    /// A node that an administrator has cordoned is not annotated, so it stays cordoned afterwards.
-    pub(crate) async fn drain(&self, node: &str) -> Result<Vec<String>, KubernetesError> {
-        let Some(seen) = self.node(node).await? else {
-            // MKE runs without Kubernetes, or the node is not registered there.
-            return Ok(Vec::new());
-        };
-        if seen["spec"]["unschedulable"] != true {
-            let mark = json!({
-                "metadata": { "annotations": { CORDONED: "true" } },
-                "spec": { "unschedulable": true },
-            });
-            self.patch(node, &mark).await?;
-        }
-        let version = self.eviction_version().await?;
-        let path = format!("/api/v1/pods?fieldSelector=spec.nodeName%3D{node}");
-        let pods = self.call(Method::GET, &path, None).await?;
-        let pods = pods.get("items").ok_or(KubernetesError::Unreadable)?;
-        let mut left = Vec::new();
-        for pod in pods.as_array().into_iter().flatten() {
-            if !needs_eviction(pod) {
-                continue;
-            }
-            let text = |key: &str| pod["metadata"][key].as_str().unwrap_or_default();
-            let (space, name) = (text("namespace"), text("name"));
-            if pod["metadata"]["deletionTimestamp"].is_string() {
-                left.push(format!("the pod {space}/{name} is ending"));
-                continue;
-            }
-            if let Some(why) = self.evict(space, name, version).await? {
-                left.push(format!("the pod {space}/{name} stays: {why}"));
-            } else {
-                left.push(format!("the pod {space}/{name} is ending"));
-            }
-        }
-        Ok(left)
-    }
-
-    /// Uncordons a node if launchpad cordoned it. Returns whether the node is ready.
-    pub(crate) async fn return_to_service(&self, node: &str) -> Result<bool, KubernetesError> {
-        let Some(seen) = self.node(node).await? else {
-            return Ok(true);
-        };
-        if seen["metadata"]["annotations"][CORDONED].is_string() {
-            let mark = json!({
-                "metadata": { "annotations": { CORDONED: null } },
-                "spec": { "unschedulable": null },
-            });
-            self.patch(node, &mark).await?;
-        }
-        let mut conditions = seen["status"]["conditions"]
-            .as_array()
-            .into_iter()
-            .flatten();
-        Ok(conditions.any(|one| one["type"] == "Ready" && one["status"] == "True"))
-    }
-
-    async fn node(&self, node: &str) -> Result<Option<Value>, KubernetesError> {
-        match self
-            .call(Method::GET, &format!("/api/v1/nodes/{node}"), None)
-            .await
-        {
-            Ok(seen) => Ok(Some(seen)),
-            Err(KubernetesError::Refused { status: 404, .. }) => Ok(None),
-            Err(error) => Err(error),
-        }
-    }
-
-    async fn patch(&self, node: &str, change: &Value) -> Result<Value, KubernetesError> {
-        let path = format!("/api/v1/nodes/{node}");
-        let body = Some(("application/merge-patch+json", change));
-        self.call(Method::PATCH, &path, body).await
-    }
-
-    /// Returns the version of the `policy` API group for evictions. Kubernetes 1.22 added `v1`.
-    async fn eviction_version(&self) -> Result<&'static str, KubernetesError> {
-        let resources = self.call(Method::GET, "/api/v1", None).await?;
-        let mut all = resources["resources"].as_array().into_iter().flatten();
-        let eviction = all.find(|one| one["name"] == "pods/eviction");
-        Ok(match eviction.is_some_and(|one| one["version"] == "v1") {
-            true => "v1",
-            false => "v1beta1",
-        })
-    }
-
-    /// Requests the eviction of a pod. Returns the reason if the request is refused.
-    async fn evict(
-        &self,
-        space: &str,
-        name: &str,
-        version: &str,
-    ) -> Result<Option<String>, KubernetesError> {
-        let path = format!("/api/v1/namespaces/{space}/pods/{name}/eviction");
-        let eviction = json!({
-            "apiVersion": format!("policy/{version}"),
-            "kind": "Eviction",
-            "metadata": { "name": name, "namespace": space },
-        });
-        let body = Some(("application/json", &eviction));
-        match self.call(Method::POST, &path, body).await {
-            // 404: the pod is already gone.
-            Ok(_) | Err(KubernetesError::Refused { status: 404, .. }) => Ok(None),
-            // 429: a disruption budget blocks the eviction. 500: several budgets match the pod.
-            Err(KubernetesError::Refused {
-                status: 429 | 500,
-                said,
-            }) => Ok(Some(said)),
-            Err(error) => Err(error),
-        }
-    }
-
-    async fn call(
-        &self,
-        method: Method,
-        path: &str,
-        body: Option<(&str, &Value)>,
-    ) -> Result<Value, KubernetesError> {
-        let token = self.token.expose_secret();
-        let body = body.map(|(kind, value)| (kind, value.to_string().into()));
-        let answer = self
-            .api
-            .call(&self.manager, method, path, token, body, REQUEST_TIMEOUT)
-            .await?;
-        read(&answer)
-    }
+    session: Session,
+    port: u16,
+    /// The version of the `policy` API group for evictions. Kubernetes 1.22 added `v1`.
+    eviction_version: String,
 }
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum KubernetesError {
     #[error("Kubernetes does not answer")]
-    Api(#[from] ApiError),
+    Session(#[from] SessionError),
     /// The response is not a JSON object of the expected form, such as a proxy's error page.
     #[error("Kubernetes sent an unexpected answer")]
-    Unreadable,
+    Unreadable(#[from] serde_json::Error),
     #[error("Kubernetes refuses with status {status}: {said}")]
     Refused {
         /// The status code in the body, or else the HTTP status.
         status: u16,
         said: String,
     },
+    #[error("no node in Kubernetes matches the name `{0}` or the addresses of its host")]
+    UnknownNode(String),
 }
 
-/// Parses a response. The body can report a failure despite a successful HTTP status, for example
-/// if several disruption budgets match an evicted pod.
-fn read(answer: &Answer) -> Result<Value, KubernetesError> {
-    let body: Value = serde_json::from_slice(&answer.body).unwrap_or_default();
+#[derive(Deserialize)]
+struct List<T> {
+    items: Vec<T>,
+}
+
+#[derive(Deserialize)]
+struct Resources {
+    resources: Vec<Value>,
+}
+
+impl Kubernetes {
+    /// Returns whether drains use Kubernetes: the cluster has it, and credentials are configured.
+    /// Validation reports missing credentials.
+    pub(crate) fn is_used(hosts: &Hosts) -> bool {
+        Self::is_installed(hosts) && Credentials::of(&hosts.run.config.mke).is_ok()
+    }
+
+    pub(crate) fn is_installed(hosts: &Hosts) -> bool {
+        // Without a raft leader the state of MKE is unknown, and the node may still have pods.
+        let has_mke = !matches!(hosts.cluster.mke, Mke::Absent | Mke::Partial);
+        has_mke && !hosts.run.config.mke.install_flags.has("--swarm-only")
+    }
+
+    /// Connects through a manager. Returns `None` if drains do not use Kubernetes.
+    pub(crate) async fn connect(
+        cx: &Context<MkeDomain>,
+        manager: HostId,
+        hosts: &Hosts,
+    ) -> Result<Option<Self>, Failure> {
+        if !Self::is_used(hosts) {
+            return Ok(None);
+        }
+        let connected = Self::connect_within(cx, manager, hosts, CONNECT_TIMEOUT);
+        connected.await.map(Some)
+    }
+
+    /// Waits until the API responds on the controller's port, or else on the port of Kubernetes.
+    ///
+    /// # Errors
+    ///
+    /// Fails if neither port responds, or if MKE rejects the credentials.
+    pub(crate) async fn connect_within(
+        cx: &Context<MkeDomain>,
+        manager: HostId,
+        hosts: &Hosts,
+        timeout: Duration,
+    ) -> Result<Self, Failure> {
+        let api = ca::client(cx, manager, hosts).await?;
+        let session = Session::try_new(&cx.run, api, manager)?;
+        let mke = &cx.run.config.mke;
+        let own = mke.install_flags.value("--kube-apiserver-port");
+        let own = own.and_then(|port| port.parse().ok()).unwrap_or(6443);
+        let what = "Kubernetes to answer";
+        let found = cx.wait_until(manager, what, Polling::until(timeout), || async {
+            match session.ensure_login().await {
+                Ok(()) => {}
+                Err(error) if error.is_final() => return Err(error.explain("cannot log in to MKE")),
+                Err(error) => return Ok(Polled::NotYet(chain(&error))),
+            }
+            let mut problems = Vec::new();
+            for port in [mke.controller_port(), own] {
+                match eviction_version(&session, port).await {
+                    Ok(version) => return Ok(Polled::Done((port, version))),
+                    Err(error) => problems.push(format!("port {port}: {}", chain(&error))),
+                }
+            }
+            Ok(Polled::NotYet(problems.join("; ")))
+        });
+        let (port, eviction_version) = found.await.map_err(|mut failure| {
+            failure.hint.get_or_insert_with(|| CONNECT_HINT.to_owned());
+            failure
+        })?;
+        Ok(Self {
+            session,
+            port,
+            eviction_version,
+        })
+    }
+
+    /// Returns the node of a host.
+    pub(super) async fn find(
+        &self,
+        hostname: &str,
+        addresses: &[String],
+    ) -> Result<KubeNode, KubernetesError> {
+        // The list of a large cluster has many megabytes, so try the usual name first.
+        let path = format!("/api/v1/nodes/{}", hostname.to_lowercase());
+        match self.get::<KubeNode>(&path).await {
+            Ok(node) if node.has_address(addresses) && node.is_ready() => return Ok(node),
+            Ok(_) | Err(KubernetesError::Refused { status: 404, .. }) => {}
+            Err(error) => return Err(error),
+        }
+        let mut all = self.nodes().await?;
+        let found = KubeNode::position(&all, hostname, addresses);
+        let found = found.ok_or_else(|| KubernetesError::UnknownNode(hostname.to_owned()))?;
+        Ok(all.swap_remove(found))
+    }
+
+    pub(super) async fn nodes(&self) -> Result<Vec<KubeNode>, KubernetesError> {
+        Ok(self.get::<List<_>>("/api/v1/nodes").await?.items)
+    }
+
+    /// Returns the pods of a node, except those that a drain ignores.
+    pub(super) async fn pods(&self, node: &KubeNode) -> Result<Vec<Pod>, KubernetesError> {
+        let name = &node.metadata.name;
+        let path = format!("/api/v1/pods?fieldSelector=spec.nodeName%3D{name}");
+        let mut pods = self.get::<List<Pod>>(&path).await?.items;
+        pods.retain(|pod| !pod.is_ignored());
+        Ok(pods)
+    }
+
+    /// Returns when the kubelet last renewed the lease of a node. It does so every 10 s.
+    pub(super) async fn heartbeat(&self, node: &KubeNode) -> Result<String, KubernetesError> {
+        let path = format!("{LEASES}/{}", node.metadata.name);
+        let lease: Value = self.get(&path).await?;
+        Ok(String::deserialize(&lease["spec"]["renewTime"])?)
+    }
+
+    /// Cordons a node. A node that an administrator has cordoned is not annotated, so it stays
+    /// cordoned afterwards.
+    pub(super) async fn cordon(&self, node: &KubeNode) -> Result<(), KubernetesError> {
+        if node.is_cordoned() {
+            return Ok(());
+        }
+        self.patch(node, json!("true"), json!(true)).await
+    }
+
+    /// Uncordons a node if launchpad cordoned it.
+    pub(super) async fn uncordon(&self, node: &KubeNode) -> Result<(), KubernetesError> {
+        if !node.is_cordoned_by_launchpad() {
+            return Ok(());
+        }
+        self.patch(node, Value::Null, Value::Null).await
+    }
+
+    /// Requests the eviction of a pod. The precondition protects a newer pod of the same name.
+    pub(super) async fn evict(&self, pod: &Pod) -> Result<(), KubernetesError> {
+        let (space, name) = (&pod.metadata.namespace, &pod.metadata.name);
+        let path = format!("/api/v1/namespaces/{space}/pods/{name}/eviction");
+        let eviction = json!({
+            "apiVersion": format!("policy/{}", self.eviction_version),
+            "kind": "Eviction",
+            "metadata": { "name": name, "namespace": space },
+            "deleteOptions": { "preconditions": { "uid": pod.metadata.uid } },
+        });
+        self.send(Method::POST, &path, "application/json", &eviction)
+            .await
+    }
+
+    /// Deletes a node. Succeeds if it is already gone.
+    pub(super) async fn delete(&self, node: &KubeNode) -> Result<(), KubernetesError> {
+        let path = format!("/api/v1/nodes/{}", node.metadata.name);
+        let options = json!({ "preconditions": { "uid": node.metadata.uid } });
+        let deleted = self.send(Method::DELETE, &path, "application/json", &options);
+        match deleted.await {
+            Err(KubernetesError::Refused { status: 404, .. }) => Ok(()),
+            deleted => deleted,
+        }
+    }
+
+    async fn patch(
+        &self,
+        node: &KubeNode,
+        annotation: Value,
+        unschedulable: Value,
+    ) -> Result<(), KubernetesError> {
+        let path = format!("/api/v1/nodes/{}", node.metadata.name);
+        let patch = json!({
+            "metadata": { "annotations": { CORDONED: annotation } },
+            "spec": { "unschedulable": unschedulable },
+        });
+        self.send(Method::PATCH, &path, "application/merge-patch+json", &patch)
+            .await
+    }
+
+    async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, KubernetesError> {
+        read(
+            &self
+                .session
+                .call(self.port, Method::GET, path, None)
+                .await?,
+        )
+    }
+
+    async fn send(
+        &self,
+        method: Method,
+        path: &str,
+        content_type: &str,
+        body: &Value,
+    ) -> Result<(), KubernetesError> {
+        let body = Some((content_type, body.to_string().into()));
+        let answer = self.session.call(self.port, method, path, body).await?;
+        read::<serde_json::Map<String, Value>>(&answer).map(drop)
+    }
+}
+
+/// Reads the version of evictions from the list of resources, which also shows that the port serves
+/// Kubernetes.
+async fn eviction_version(session: &Session, port: u16) -> Result<String, KubernetesError> {
+    let list: Resources = read(&session.call(port, Method::GET, "/api/v1", None).await?)?;
+    let mut all = list.resources.iter();
+    let eviction = all.find(|one| one["name"] == "pods/eviction");
+    let version = eviction.and_then(|one| one["version"].as_str());
+    Ok(version.unwrap_or("v1beta1").to_owned())
+}
+
+/// Parses a response. A failure in the body counts even if the HTTP status reports success.
+fn read<T: DeserializeOwned>(answer: &Answer) -> Result<T, KubernetesError> {
+    let body = match serde_json::from_slice::<Value>(&answer.body) {
+        Err(error) if answer.status.is_success() => return Err(error.into()),
+        body => body.unwrap_or_default(),
+    };
     let is_refused = body["kind"] == "Status" && body["status"] == "Failure";
     if answer.status.is_success() && !is_refused {
-        return match body.is_object() {
-            true => Ok(body),
-            false => Err(KubernetesError::Unreadable),
-        };
+        return Ok(serde_json::from_value(body)?);
     }
     let code = body["code"].as_u64().and_then(|code| code.try_into().ok());
     let cause = body["details"]["causes"][0]["message"].as_str();
@@ -233,47 +277,11 @@ fn read(answer: &Answer) -> Result<Value, KubernetesError> {
     })
 }
 
-/// Returns whether a pod must be evicted before the engine is replaced. DaemonSet pods and static
-/// pods belong to the node. Pods without a controller would not be recreated, so they stay and
-/// restart with the engine.
-fn needs_eviction(pod: &Value) -> bool {
-    let metadata = &pod["metadata"];
-    let is_over = ["Succeeded", "Failed"]
-        .iter()
-        .any(|phase| pod["status"]["phase"] == *phase);
-    let is_mirror = metadata["annotations"]["kubernetes.io/config.mirror"].is_string();
-    let mut owners = metadata["ownerReferences"].as_array().into_iter().flatten();
-    let owner = owners.find(|owner| owner["controller"] == true);
-    !is_over && !is_mirror && owner.is_some_and(|owner| owner["kind"] != "DaemonSet")
-}
-
 #[cfg(test)]
 mod tests {
     use hyper::StatusCode;
 
     use super::*;
-
-    #[test]
-    fn evicts_only_pods_that_can_be_rescheduled() {
-        let owned =
-            |kind: &str| json!({ "ownerReferences": [{ "kind": kind, "controller": true }] });
-        let mirror = json!({
-            "annotations": { "kubernetes.io/config.mirror": "x" },
-            "ownerReferences": [{ "kind": "Node", "controller": true }],
-        });
-        for (metadata, phase, goes) in [
-            (owned("ReplicaSet"), "Running", true),
-            (owned("StatefulSet"), "Pending", true),
-            (owned("Job"), "Succeeded", false),
-            (owned("DaemonSet"), "Running", false),
-            (mirror, "Running", false),
-            (json!({}), "Running", false),
-        ] {
-            let pod = json!({ "metadata": metadata, "status": { "phase": phase } });
-
-            assert_eq!(needs_eviction(&pod), goes, "{pod}");
-        }
-    }
 
     #[test]
     fn detects_a_failure_in_the_body_of_a_2xx_response() {
@@ -283,7 +291,7 @@ mod tests {
                 .into(),
         };
 
-        let refused = read(&answer).unwrap_err().to_string();
+        let refused = read::<Value>(&answer).unwrap_err().to_string();
 
         assert_eq!(
             refused,

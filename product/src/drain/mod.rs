@@ -1,22 +1,29 @@
 //! Drains nodes in the swarm and in Kubernetes, and returns them to service.
 //!
-//! This file coordinates both orchestrators, and `kubernetes` makes the Kubernetes API calls. The
-//! [`return_nodes`] phase recovers nodes that an interrupted run left drained. `checks` warns about
-//! drains that are incomplete or cannot evict pods.
+//! This file coordinates both orchestrators. `eviction` evicts the pods of a node, `kubernetes` is
+//! the API client, and `objects` has its nodes and pods. The [`return_nodes`] phase recovers nodes
+//! that an interrupted run left drained. `checks` and `preflight` find problems before any change.
 //! `swarm/node_changes.rs` updates the swarm node and its drain label.
 //! `maintenance/rolling_upgrade.rs` defines the sequence: cordon, drain, upgrade, wait, return.
 
 pub(crate) mod checks;
+mod eviction;
 pub(crate) mod kubernetes;
+mod objects;
+pub(crate) mod preflight;
 pub mod return_nodes;
 
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use config::DrainPolicy;
+use phase::failure::chain;
 use phase::{Cleanup, Context, Failure, HostId, Polled, Polling};
 use rig::{Command, Effect};
 
+use crate::drain::eviction::Eviction;
 use crate::drain::kubernetes::{Kubernetes, KubernetesError};
+use crate::drain::objects::KubeNode;
 use crate::run::retry::run_with_retry;
 use crate::run::{Hosts, MkeDomain};
 use crate::swarm::node_changes::Change;
@@ -32,6 +39,9 @@ const MAX_LISTED: usize = 3;
 /// every 10 s, and the networks must come up first.
 const READY_TIMEOUT: Duration = Duration::from_secs(300);
 
+/// Timeout for deleting a removed node in Kubernetes.
+const DELETE_TIMEOUT: Duration = Duration::from_secs(60);
+
 /// The cleanup of a step that drains a node.
 pub(crate) const RETURN: Cleanup = Cleanup::Restore("return the node to service");
 
@@ -45,6 +55,9 @@ pub enum DrainScope {
     Everything,
     /// Pods only. Swarm services, including MKE's own, keep running.
     Pods,
+    /// Like `Everything`, for a node that does not come back. Pods without a controller block this
+    /// drain, because they would be lost.
+    Removal,
 }
 
 pub(crate) struct Node {
@@ -53,26 +66,33 @@ pub(crate) struct Node {
     /// The swarm node id.
     pub(crate) id: String,
     pub(crate) hostname: String,
+    /// The addresses that identify the node in Kubernetes.
+    addresses: Vec<String>,
 }
 
 impl Node {
     /// Returns the node of a host. Fails if there is no swarm, or the host is not a member.
-    pub(crate) fn of(
-        cx: &Context<MkeDomain>,
-        host: HostId,
-        hosts: &Hosts,
-    ) -> Result<Self, Failure> {
+    pub(crate) fn of(host: HostId, hosts: &Hosts) -> Result<Self, Failure> {
         let facts = &hosts[host].facts;
         let leader = hosts.cluster.leader;
         let leader = leader.ok_or_else(|| Failure::new("there is no swarm"))?;
-        let name = cx.roster.name(host);
+        let name = hosts.run.name(host);
         let id = facts.node_id();
         let id = id.ok_or_else(|| Failure::new(format!("{name} is not a node of the swarm")))?;
-        Ok(Self {
+        let mut node = Self::listed(leader, id, &facts.system.hostname, hosts);
+        node.addresses.push(facts.network.internal_address.clone());
+        Ok(node)
+    }
+
+    /// Returns a node that the managers list. Its host need not be in the configuration.
+    pub(crate) fn listed(leader: HostId, id: &str, hostname: &str, hosts: &Hosts) -> Self {
+        let listed = hosts.cluster.nodes.get(id);
+        Self {
             leader,
             id: id.to_owned(),
-            hostname: facts.system.hostname.clone(),
-        })
+            hostname: hostname.to_owned(),
+            addresses: listed.iter().map(|node| node.address.clone()).collect(),
+        }
     }
 
     /// Stops scheduling on the node, and marks it so that a later run can return it to service.
@@ -82,12 +102,11 @@ impl Node {
         host: HostId,
         scope: DrainScope,
     ) -> Result<(), Failure> {
-        let manager = cx.run.manager(self.leader)?;
         let change = match scope {
-            DrainScope::Everything => Change::Drain,
+            DrainScope::Everything | DrainScope::Removal => Change::Drain,
             DrainScope::Pods => Change::Mark,
         };
-        nodes::change(cx, host, &self.id, &manager, &change).await
+        self.change(cx, host, &change).await
     }
 
     /// Moves the node's workloads to other nodes. Events are attributed to `host`.
@@ -104,24 +123,27 @@ impl Node {
         kubernetes: Option<&Kubernetes>,
     ) -> Result<(), Failure> {
         let polling = Polling::until(cx.run.drain_timeout());
+        let eviction = kubernetes.map(|kubernetes| Eviction::new(kubernetes, self, scope));
         let emptied = cx.wait_until(host, "the node to be empty", polling, || async {
             let tasks = match scope {
-                DrainScope::Everything => match self.running_tasks(cx).await {
-                    Ok(tasks) => tasks,
-                    Err(failure) if failure.unreachable => return Err(failure),
-                    // A leader election can outlast the query's retries, so keep polling.
-                    Err(failure) => return Ok(Polled::NotYet(failure.to_string())),
-                },
+                DrainScope::Everything | DrainScope::Removal => {
+                    match self.running_tasks(cx).await {
+                        Ok(tasks) => tasks,
+                        Err(failure) if failure.unreachable => return Err(failure),
+                        // A leader election can outlast the query's retries, so keep polling.
+                        Err(failure) => return Ok(Polled::NotYet(failure.to_string())),
+                    }
+                }
                 DrainScope::Pods => Some(Vec::new()),
             };
             // Tasks on a node that is down cannot be stopped; they are rescheduled elsewhere.
             let Some(tasks) = tasks else {
                 return Ok(Polled::Done(()));
             };
-            let mut left = match kubernetes {
-                Some(kubernetes) => match kubernetes.drain(&self.name()).await {
+            let mut left = match &eviction {
+                Some(eviction) => match eviction.poll(cx, host).await {
                     Ok(left) => left,
-                    Err(error) => return Ok(Polled::NotYet(describe_error(&error))),
+                    Err(error) => return Ok(Polled::NotYet(chain(&error))),
                 },
                 None => Vec::new(),
             };
@@ -157,7 +179,7 @@ impl Node {
         }
     }
 
-    /// Reverts a drain that launchpad started, and waits until Kubernetes reports the node ready.
+    /// Returns a changed node to service, once its kubelet has shown that it still runs.
     ///
     /// # Errors
     ///
@@ -168,56 +190,134 @@ impl Node {
         host: HostId,
         hosts: &Hosts,
     ) -> Result<(), Failure> {
-        let kubernetes = self.uncordon_and_activate(cx, host, hosts).await;
-        let kubernetes = kubernetes.map_err(|mut failure| {
-            let message = format!("cannot return the node `{}` to service", self.hostname);
-            let cause = std::mem::replace(&mut failure.message, message);
-            failure.causes.insert(0, cause);
-            failure.hint.get_or_insert_with(|| RETURN_HINT.to_owned());
-            failure
-        })?;
-        let Some(kubernetes) = kubernetes else {
-            return Ok(());
+        let returned = async {
+            let kubernetes = Kubernetes::connect(cx, self.leader, hosts).await?;
+            if let Some(kubernetes) = &kubernetes {
+                // MKE's agent looks after the kubelet, and does not run on a drained node.
+                self.change(cx, host, &Change::Restore).await?;
+                self.wait_for_kubelet(cx, host, kubernetes).await?;
+            }
+            self.release(cx, host, kubernetes.as_ref()).await
         };
-        let what = format!("the node `{}` to be ready in Kubernetes", self.hostname);
-        cx.wait_until(host, &what, Polling::until(READY_TIMEOUT), || async {
-            Ok(match kubernetes.return_to_service(&self.name()).await {
-                Ok(true) => Polled::Done(()),
-                Ok(false) => Polled::NotYet("its kubelet has not reported it yet".to_owned()),
-                Err(error) => Polled::NotYet(describe_error(&error)),
-            })
-        })
-        .await
+        returned.await.map_err(|failure| self.not_returned(failure))
     }
 
-    /// Undoes the drain, and returns the Kubernetes session. The marker label is removed last, in
-    /// the same update that activates the node, because the next run relies on that label to find
-    /// nodes that are still drained.
-    async fn uncordon_and_activate(
+    /// Reverts the drain of a node that was not changed.
+    pub(crate) async fn undo_drain(
         &self,
         cx: &Context<MkeDomain>,
         host: HostId,
         hosts: &Hosts,
-    ) -> Result<Option<Kubernetes>, Failure> {
-        let kubernetes = Kubernetes::connect(cx, self.leader, hosts).await?;
-        if let Some(kubernetes) = &kubernetes {
+    ) -> Result<(), Failure> {
+        let returned = async {
+            let kubernetes = Kubernetes::connect(cx, self.leader, hosts).await?;
+            self.release(cx, host, kubernetes.as_ref()).await
+        };
+        returned.await.map_err(|failure| self.not_returned(failure))
+    }
+
+    /// Deletes a removed node in Kubernetes, so that a new host of that name does not start cordoned.
+    /// A node that may belong to another host is only uncordoned. A failure is a warning.
+    pub(crate) async fn forget(
+        &self,
+        cx: &Context<MkeDomain>,
+        kubernetes: &Kubernetes,
+        hosts: &Hosts,
+    ) {
+        let is_own = |node: &KubeNode| {
+            let mut names = hosts.facts().map(|(_, facts)| &facts.system.hostname);
+            node.has_address(&self.addresses) && !names.any(|name| node.has_name(name))
+        };
+        let what = format!("Kubernetes to delete the node `{}`", self.hostname);
+        let polling = Polling::until(DELETE_TIMEOUT);
+        let deleted = cx.wait_until(self.leader, &what, polling, || async {
+            Ok(done_or_unknown(match self.find(kubernetes).await {
+                Ok(node) if is_own(&node) => kubernetes.delete(&node).await,
+                Ok(node) => kubernetes.uncordon(&node).await,
+                Err(error) => Err(error),
+            }))
+        });
+        if let Err(failure) = deleted.await {
+            let hint =
+                "if `kubectl get nodes` still lists it, delete it with `kubectl delete node`";
+            cx.warn(None, failure.to_string(), Some(hint));
+        }
+    }
+
+    /// Waits until the node is ready, and its lease was renewed during this wait. `Ready` alone
+    /// outlasts a dead kubelet for longer than an upgrade can take.
+    async fn wait_for_kubelet(
+        &self,
+        cx: &Context<MkeDomain>,
+        host: HostId,
+        kubernetes: &Kubernetes,
+    ) -> Result<(), Failure> {
+        let first = OnceLock::new();
+        let poll = || async {
+            let node = self.find(kubernetes).await?;
+            let heartbeat = kubernetes.heartbeat(&node).await?;
+            Ok::<_, KubernetesError>(if *first.get_or_init(|| heartbeat.clone()) == heartbeat {
+                Polled::NotYet("its kubelet has not renewed its lease".to_owned())
+            } else if node.is_ready() {
+                Polled::Done(())
+            } else {
+                Polled::NotYet("its kubelet reports that it is not ready".to_owned())
+            })
+        };
+        let is_forced = cx.run.drain_policy() == DrainPolicy::Force;
+        let what = "the node to be ready in Kubernetes";
+        let ready = cx.wait_until(host, what, Polling::until(READY_TIMEOUT), || async {
+            Ok(match poll().await {
+                Ok(polled) => polled,
+                Err(KubernetesError::UnknownNode(_)) if is_forced => Polled::Done(()),
+                Err(error) => Polled::NotYet(chain(&error)),
+            })
+        });
+        let hint = format!("see `docker logs ucp-kubelet` on the node; {RETURN_HINT}");
+        ready.await.map_err(|failure| failure.hint(hint))
+    }
+
+    /// Uncordons the node, and restores its availability. The marker label is removed last, because
+    /// the next run relies on it to find nodes that are still drained.
+    async fn release(
+        &self,
+        cx: &Context<MkeDomain>,
+        host: HostId,
+        kubernetes: Option<&Kubernetes>,
+    ) -> Result<(), Failure> {
+        if let Some(kubernetes) = kubernetes {
             let what = "Kubernetes to uncordon the node";
             let uncordoned = cx.wait_until(host, what, Polling::until(READY_TIMEOUT), || async {
-                Ok(match kubernetes.return_to_service(&self.name()).await {
-                    Ok(_) => Polled::Done(()),
-                    Err(error) => Polled::NotYet(describe_error(&error)),
-                })
+                Ok(done_or_unknown(match self.find(kubernetes).await {
+                    Ok(node) => kubernetes.uncordon(&node).await,
+                    Err(error) => Err(error),
+                }))
             });
             uncordoned.await?;
         }
-        let manager = cx.run.manager(self.leader)?;
-        nodes::change(cx, host, &self.id, &manager, &Change::Return).await?;
-        Ok(kubernetes)
+        self.change(cx, host, &Change::Return).await
     }
 
-    /// Returns the node's name in Kubernetes.
-    fn name(&self) -> String {
-        self.hostname.to_lowercase()
+    fn not_returned(&self, mut failure: Failure) -> Failure {
+        let message = format!("cannot return the node `{}` to service", self.hostname);
+        let cause = std::mem::replace(&mut failure.message, message);
+        failure.causes.insert(0, cause);
+        failure.hint.get_or_insert_with(|| RETURN_HINT.to_owned());
+        failure
+    }
+
+    /// Updates the swarm node. Events are attributed to `host`.
+    pub(crate) async fn change(
+        &self,
+        cx: &Context<MkeDomain>,
+        host: HostId,
+        change: &Change,
+    ) -> Result<(), Failure> {
+        nodes::change(cx, host, &self.id, &cx.run.manager(self.leader)?, change).await
+    }
+
+    async fn find(&self, kubernetes: &Kubernetes) -> Result<KubeNode, KubernetesError> {
+        kubernetes.find(&self.hostname, &self.addresses).await
     }
 
     /// Returns the tasks running on the node, or `None` if the node is down.
@@ -235,11 +335,12 @@ impl Node {
     }
 }
 
-fn describe_error(error: &KubernetesError) -> String {
-    Failure::new(error.to_string())
-        .caused_by(error)
-        .causes
-        .join(": ")
+/// Converts the result of a request that is unnecessary if Kubernetes does not know the node.
+fn done_or_unknown(result: Result<(), KubernetesError>) -> Polled<()> {
+    match result {
+        Ok(()) | Err(KubernetesError::UnknownNode(_)) => Polled::Done(()),
+        Err(error) => Polled::NotYet(chain(&error)),
+    }
 }
 
 fn summarise(left: &[String]) -> String {

@@ -1,4 +1,4 @@
-//! Reactivates nodes that an interrupted run left drained. This happens before any other node is
+//! Restores nodes that an interrupted run left drained. This happens before any other node is
 //! drained, so that evicted workloads can be rescheduled.
 
 use std::fmt;
@@ -9,9 +9,9 @@ use serde::Serialize;
 use serde_json::Value;
 
 use crate::drain;
-use crate::facts::{Availability, NodeState};
+use crate::facts::NodeState;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
-use crate::swarm::node_changes::LABEL_DRAINED;
+use crate::swarm::node_changes::{LABEL_DRAINED, chosen_availability};
 
 pub struct ReturnNodes;
 
@@ -71,8 +71,8 @@ impl Phase<MkeDomain> for ReturnNodes {
         let nodes = &mut hosts[step.host].facts.nodes;
         for (id, _) in &step.change.nodes {
             if let Some(node) = nodes.get_mut(id) {
+                node.availability = chosen_availability(node);
                 node.labels.remove(LABEL_DRAINED);
-                node.availability = Availability::Active;
             }
         }
     }
@@ -92,11 +92,7 @@ impl Phase<MkeDomain> for ReturnNodes {
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
         for (id, hostname) in &step.change.nodes {
-            let node = drain::Node {
-                leader: step.host,
-                id: id.clone(),
-                hostname: hostname.clone(),
-            };
+            let node = drain::Node::listed(step.host, id, hostname, hosts);
             node.return_to_service(cx, step.host, hosts).await?;
         }
         Ok(())

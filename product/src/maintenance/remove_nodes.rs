@@ -36,12 +36,8 @@ pub struct RemoveNode {
 }
 
 impl RemoveNode {
-    fn seen_by(&self, leader: HostId) -> drain::Node {
-        drain::Node {
-            leader,
-            id: self.node.clone(),
-            hostname: self.hostname.clone(),
-        }
+    fn seen_by(&self, leader: HostId, hosts: &Hosts) -> drain::Node {
+        drain::Node::listed(leader, &self.node, &self.hostname, hosts)
     }
 }
 
@@ -145,15 +141,18 @@ impl Phase<MkeDomain> for RemoveNodes {
             nodes::change(cx, leader, node, &manager, &Change::Demote).await?;
             nodes::wait_for_demotion(cx, leader, node).await?;
         }
-        if !step.change.is_down {
-            let node = step.change.seen_by(leader);
+        if step.change.is_down {
+            nodes::remove(cx, leader, node).await?;
+        } else {
+            let node = step.change.seen_by(leader, hosts);
             let kubernetes = Kubernetes::connect(cx, leader, hosts).await?;
-            node.cordon(cx, leader, DrainScope::Everything).await?;
-            node.drain(cx, leader, DrainScope::Everything, kubernetes.as_ref())
+            node.cordon(cx, leader, DrainScope::Removal).await?;
+            node.drain(cx, leader, DrainScope::Removal, kubernetes.as_ref())
                 .await?;
-        }
-        nodes::remove(cx, leader, node).await?;
-        if !step.change.is_down {
+            nodes::remove(cx, leader, &node.id).await?;
+            if let Some(kubernetes) = &kubernetes {
+                node.forget(cx, kubernetes, hosts).await;
+            }
             let message = format!(
                 "the node `{}` was removed from the cluster; the engine on its host still has the \
                  swarm's state",
@@ -175,9 +174,7 @@ impl Phase<MkeDomain> for RemoveNodes {
         step: &Step<&RemoveNode>,
         hosts: &mut Hosts,
     ) -> Result<bool, Failure> {
-        let node = step.change.seen_by(step.host);
-        node.return_to_service(cx, step.host, hosts)
-            .await
-            .map(|()| true)
+        let node = step.change.seen_by(step.host, hosts);
+        node.undo_drain(cx, step.host, hosts).await.map(|()| true)
     }
 }

@@ -72,7 +72,7 @@ impl<U: Upgrade> Phase<MkeDomain> for Rolling<U> {
         let host = step.host;
         match step.change {
             NodeStep::Drain => {
-                let node = Node::of(cx, host, hosts)?;
+                let node = Node::of(host, hosts)?;
                 let kubernetes = Kubernetes::connect(cx, node.leader, hosts).await?;
                 node.cordon(cx, host, U::SCOPE).await?;
                 node.drain(cx, host, U::SCOPE, kubernetes.as_ref()).await
@@ -82,7 +82,7 @@ impl<U: Upgrade> Phase<MkeDomain> for Rolling<U> {
                 U::wait(cx, host, change, hosts).await
             }
             NodeStep::Return => {
-                Node::of(cx, host, hosts)?
+                Node::of(host, hosts)?
                     .return_to_service(cx, host, hosts)
                     .await
             }
@@ -97,10 +97,8 @@ impl<U: Upgrade> Phase<MkeDomain> for Rolling<U> {
     ) -> Result<bool, Failure> {
         match step.change {
             NodeStep::Drain => {
-                let node = Node::of(cx, step.host, hosts)?;
-                node.return_to_service(cx, step.host, hosts)
-                    .await
-                    .map(|()| true)
+                let node = Node::of(step.host, hosts)?;
+                node.undo_drain(cx, step.host, hosts).await.map(|()| true)
             }
             NodeStep::Change(_) => {
                 let name = &hosts[step.host].facts.system.hostname;

@@ -5,19 +5,18 @@ use std::fmt;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use config::Role;
-use phase::{Context, Domain as _, Failure, HostId, Plan, Polled, Polling};
+use config::{Role, Version};
+use phase::{Context, Domain as _, Failure, Finding, HostId, Plan, Polled, Polling};
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::drain::{DrainScope, Node};
-use crate::facts::{Facts, MkeOnHost};
+use crate::facts::{self, Availability, Facts, MkeOnHost};
 use crate::maintenance::rolling_upgrade::{NodeStep, Upgrade};
 use crate::mke::upgrade_mke;
 use crate::msr;
 use crate::run::{Aspect, Hosts, MkeDomain};
-use crate::swarm::node_changes::{Change, LABEL_HELD};
-use crate::swarm::nodes;
+use crate::swarm::node_changes::{Change, LABEL_HELD, chosen_availability};
 
 /// Timeout for MKE to upgrade one worker, including its image pulls.
 const UPGRADE_TIMEOUT: Duration = Duration::from_secs(20 * 60);
@@ -41,15 +40,93 @@ impl fmt::Display for ReleaseWorker {
     }
 }
 
-/// Returns whether a worker is held back, or will be once the managers are upgraded.
-fn is_held(hosts: &Hosts, facts: &Facts) -> bool {
-    let node = facts.node_id().and_then(|id| hosts.cluster.nodes.get(id));
+/// Returns whether a worker lacks the configured release of MKE once the managers have it.
+fn is_behind(hosts: &Hosts, facts: &Facts) -> bool {
     let is_worker = facts.swarm.is_member() && !facts.swarm.is_manager;
     // After a rollback, the label remains on workers that run the same version as the managers.
     let wanted = hosts.run.config.mke.version.as_str();
     let is_old = facts.mke.proxy_version.as_deref() != Some(wanted);
-    let has_label = is_old && node.is_some_and(|node| node.labels.contains_key(LABEL_HELD));
-    is_worker && (has_label || hosts.cluster.holds_workers)
+    // A worker also stays behind if its upgrade fails after the label was removed.
+    let has_missed =
+        hosts.cluster.mke_version() == Some(wanted) && hosts.run.has_other_release(facts);
+    is_worker && (is_old && has_hold(hosts, facts) || has_missed || hosts.cluster.holds_workers)
+}
+
+fn has_hold(hosts: &Hosts, facts: &Facts) -> bool {
+    let node = facts.node_id().and_then(|id| hosts.cluster.nodes.get(id));
+    node.is_some_and(|node| node.labels.contains_key(LABEL_HELD))
+}
+
+/// Returns a host's node if an administrator has paused or drained it. MKE upgrades a node through a
+/// swarm task, which cannot start there.
+fn inactive_node<'h>(hosts: &'h Hosts, facts: &Facts) -> Option<&'h facts::Node> {
+    let node = hosts.cluster.nodes.get(facts.node_id()?)?;
+    (chosen_availability(node) != Availability::Active).then_some(node)
+}
+
+/// Reports the workers that stay behind, and refuses another upgrade while a worker has missed the
+/// last one. `mke::checks` does the latter for workers with the hold label.
+pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
+    let (run, cluster) = (&hosts.run, &hosts.cluster);
+    let Some(installed) = cluster.mke_version() else {
+        return Vec::new();
+    };
+    let is_upgrade = cluster.outdated_mke(run).is_some();
+    let mut found = Vec::new();
+    let mut missed = Vec::new();
+    for (id, facts) in hosts
+        .facts()
+        .filter(|(_, facts)| facts.swarm.is_member() && !facts.swarm.is_manager)
+    {
+        let name = facts.system.hostname.as_str();
+        if let Some(node) =
+            inactive_node(hosts, facts).filter(|_| is_upgrade || is_behind(hosts, facts))
+        {
+            found.push(inactive_finding(id, node));
+        }
+        let is_older = |own: &&str| Version::parse(own).ok() < Version::parse(installed).ok();
+        let own = facts.mke.proxy_version.as_deref().filter(is_older);
+        let Some(own) = own.filter(|_| !has_hold(hosts, facts) && !cluster.has_upgrade_under_way)
+        else {
+            continue;
+        };
+        if is_upgrade {
+            missed.push(name);
+        } else if !upgrade_mke::releases_workers(run) {
+            let message =
+                format!("the node `{name}` still runs MKE {own}, although it is not held back");
+            found.push(Finding::warning(
+                id,
+                message,
+                "see `docker ps -a` on the worker",
+            ));
+        }
+    }
+    if !missed.is_empty() {
+        found.push(Finding::error(
+            None,
+            format!(
+                "the upgrade to MKE {installed} is not finished: {} still to be upgraded",
+                missed.join(", ")
+            ),
+            format!("set `spec.mke.version: {installed}`, and apply that first"),
+        ));
+    }
+    found
+}
+
+fn inactive_finding(id: HostId, node: &facts::Node) -> Finding {
+    let (name, availability) = (&node.hostname, chosen_availability(node));
+    Finding::warning(
+        id,
+        format!(
+            "MKE cannot be upgraded on the node `{name}` while its availability is `{availability}`"
+        ),
+        format!(
+            "when the node may run tasks again, run `docker node update --availability active {name}` \
+             on a manager, then run `apply` again"
+        ),
+    )
 }
 
 #[async_trait]
@@ -77,8 +154,9 @@ impl Upgrade for UpgradeMkeOnWorkers {
             };
             NodeStep::around(id, change, "the managers have a newer release")
         };
-        let held = hosts.facts().filter(|(_, facts)| is_held(hosts, facts));
-        let steps = held.flat_map(steps).collect();
+        let behind = hosts.facts().filter(|(_, facts)| is_behind(hosts, facts));
+        let due = behind.filter(|(_, facts)| inactive_node(hosts, facts).is_none());
+        let steps = due.flat_map(steps).collect();
         Plan::steps_or_skip(steps, "no worker waits for an upgrade of MKE")
     }
 
@@ -92,9 +170,7 @@ impl Upgrade for UpgradeMkeOnWorkers {
 
     /// Removes the hold label from a worker, which makes MKE start upgrading it.
     async fn upgrade(cx: &Context<MkeDomain>, id: HostId, hosts: &Hosts) -> Result<(), Failure> {
-        let node = Node::of(cx, id, hosts)?;
-        let manager = cx.run.manager(node.leader)?;
-        nodes::change(cx, id, &node.id, &manager, &Change::Release).await
+        Node::of(id, hosts)?.change(cx, id, &Change::Release).await
     }
 
     async fn wait(

@@ -4,15 +4,15 @@ use std::fmt;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use hyper::Method;
 use phase::failure::chain;
 use phase::{
     Context, Disruption, Failure, HostId, Phase, Plan, Polled, Polling, Scope, Step, StepKind,
 };
-use secrecy::ExposeSecret;
 use serde::{Deserialize, Serialize};
 
 use crate::facts::Facts;
-use crate::mke::api::login::{Credentials, LoginError, log_in};
+use crate::mke::api::session::{Session, SessionError};
 use crate::mke::api::{Api, ca};
 use crate::run::cluster::Mke;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
@@ -142,7 +142,7 @@ impl Phase<MkeDomain> for ValidateMkeHealth {
         managers.iter().for_each(|id| report(cx, *id, "well"));
         mark_healthy(hosts);
         if step.change.node_rounds > 0 {
-            nodes_ready(cx, step, &api).await?;
+            nodes_ready(cx, step, api).await?;
         }
         Ok(())
     }
@@ -219,12 +219,10 @@ struct Status {
 async fn nodes_ready(
     cx: &Context<MkeDomain>,
     step: &Step<&WaitForMke>,
-    api: &Api,
+    api: Api,
 ) -> Result<(), Failure> {
-    let host = cx.run.host(step.host)?;
-    let refused =
-        |error: LoginError| error.explain("cannot ask MKE for its nodes (`nodesHealthRetry`)");
-    let credentials = Credentials::of(&cx.run.config.mke).map_err(refused)?;
+    let session = Session::try_new(&cx.run, api, step.host)?;
+    let port = cx.run.config.mke.controller_port();
     let rounds = step.change.node_rounds;
     let deadline = (Duration::from_secs(10) * rounds).max(Duration::from_secs(30));
     cx.wait_until(
@@ -232,21 +230,11 @@ async fn nodes_ready(
         "every node to be ready",
         Polling::until(deadline),
         || async {
-            let token = match log_in(api, host, credentials, REQUEST_TIMEOUT).await {
-                Ok(token) => token,
-                Err(error) if error.is_final() => return Err(refused(error)),
-                Err(error) => return Ok(Polled::NotYet(chain(&error))),
-            };
-            let nodes = match api
-                .get(
-                    host,
-                    "/nodes",
-                    Some(token.expose_secret()),
-                    REQUEST_TIMEOUT * 3,
-                )
-                .await
-            {
+            let nodes = match session.call(port, Method::GET, "/nodes", None).await {
                 Ok(answer) => serde_json::from_slice::<Vec<ApiNode>>(&answer.body).ok(),
+                Err(SessionError::Login(error)) if error.is_final() => {
+                    return Err(error.explain("cannot ask MKE for its nodes (`nodesHealthRetry`)"));
+                }
                 Err(error) => return Ok(Polled::NotYet(chain(&error))),
             };
             Ok(

@@ -33,7 +33,7 @@ use crate::facts::{Facts, MsrOnHost, MsrProblem, NodeState};
 use crate::installer;
 use crate::installer::operation::{Operation, Secret};
 use crate::mke::api::ca::{self, cluster_ca};
-use crate::mke::api::login::{Credentials, LoginError, log_in};
+use crate::mke::api::login::{Credentials, LoginError, verify};
 use crate::msr::health::{last_error_line, no_password};
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::LABEL_MSR;
@@ -46,8 +46,6 @@ const OPERATION_TIMEOUT: Duration = Duration::from_secs(4 * 60 * 60);
 
 /// Timeout for all replicas to become healthy.
 pub(crate) const HEALTH_TIMEOUT: Duration = Duration::from_secs(600);
-
-const LOGIN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The cleanup of a step that creates a replica.
 pub(crate) const CLEANUP: Cleanup =
@@ -356,7 +354,7 @@ async fn rejected_login(cx: &Context<MkeDomain>, hosts: &Hosts) -> Option<LoginE
     let leader = hosts.cluster.leader?;
     let api = ca::client(cx, leader, hosts).await.ok()?;
     let credentials = Credentials { username, password };
-    let result = log_in(&api, cx.run.host(leader).ok()?, credentials, LOGIN_TIMEOUT).await;
+    let result = verify(&api, cx.run.host(leader).ok()?, credentials).await;
     result.err().filter(LoginError::is_final)
 }
 

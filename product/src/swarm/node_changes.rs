@@ -13,6 +13,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 use tokio::sync::oneshot;
 
+use crate::facts::{self, Availability};
 use crate::run::failure::explain;
 use crate::run::linux_host::LinuxHost;
 
@@ -24,22 +25,35 @@ const UPDATE: &str = include_str!("scripts/update_nodes.sh");
 
 const FAILED: &str = "cannot change the node";
 
-/// Label of a node that launchpad has drained and will reactivate.
+/// Label of a node that launchpad has drained and will return to service. The value is the previous
+/// availability: `pause`, `drain`, or `true` for an active node.
 pub(crate) const LABEL_DRAINED: &str = "com.mirantis.launchpad.drained";
 
 /// Label of workers that keep their MKE release while the managers are upgraded.
 pub(crate) const LABEL_HELD: &str = "com.docker.ucp.upgrade-hold";
 
+/// Returns the availability that the administrator has chosen, disregarding a drain by launchpad.
+pub(crate) fn chosen_availability(node: &facts::Node) -> Availability {
+    let label = node.labels.get(LABEL_DRAINED);
+    match label.filter(|_| node.availability == Availability::Drain) {
+        None => node.availability.clone(),
+        Some(label) if label == "pause" => Availability::Pause,
+        Some(label) if label == "drain" => Availability::Drain,
+        Some(_) => Availability::Active,
+    }
+}
+
 /// A change to a node's spec. All other fields are preserved.
 #[derive(Debug, Clone)]
 pub(crate) enum Change {
     Label(BTreeMap<String, String>),
-    /// Drains the node and sets [`LABEL_DRAINED`] in one update. Skips nodes that an administrator
-    /// has drained or paused.
+    /// Drains the node and sets [`LABEL_DRAINED`] in one update.
     Drain,
-    /// Sets only [`LABEL_DRAINED`], before pods are evicted. Skips the same nodes as `Drain`.
+    /// Sets only [`LABEL_DRAINED`], before pods are evicted.
     Mark,
-    /// Reactivates a node that has [`LABEL_DRAINED`], and removes the label.
+    /// Restores the availability that [`LABEL_DRAINED`] records, and keeps the label.
+    Restore,
+    /// Like `Restore`, but removes the label.
     Return,
     /// Removes [`LABEL_HELD`], so that MKE upgrades the worker.
     Release,
@@ -54,35 +68,45 @@ impl Change {
         if !labels.is_object() {
             *labels = Value::Object(Map::new());
         }
-        let is_marked = labels.get(LABEL_DRAINED).is_some();
+        let mark = labels.get(LABEL_DRAINED).cloned();
+        let availability = before.get("Availability").and_then(Value::as_str);
         match self {
             Self::Label(wanted) => {
                 for (key, value) in wanted {
                     labels[key] = Value::from(value.as_str());
                 }
             }
-            Self::Drain if before.get("Availability") == Some(&Value::from("active")) => {
-                labels[LABEL_DRAINED] = Value::from("true");
-                spec.insert("Availability".to_owned(), Value::from("drain"));
-            }
-            Self::Mark if before.get("Availability") == Some(&Value::from("active")) => {
-                labels[LABEL_DRAINED] = Value::from("true");
+            Self::Drain | Self::Mark => {
+                if mark.is_none() || availability != Some("drain") {
+                    let inactive = availability.filter(|now| *now != "active");
+                    labels[LABEL_DRAINED] = Value::from(inactive.unwrap_or("true"));
+                }
+                if matches!(self, Self::Drain) {
+                    spec.insert("Availability".to_owned(), Value::from("drain"));
+                }
             }
             Self::Release => {
                 labels
                     .as_object_mut()
                     .map(|labels| labels.remove(LABEL_HELD));
             }
-            Self::Return if is_marked => {
-                labels
-                    .as_object_mut()
-                    .map(|labels| labels.remove(LABEL_DRAINED));
-                spec.insert("Availability".to_owned(), Value::from("active"));
+            Self::Restore | Self::Return => {
+                let Some(mark) = mark else { return false };
+                if let (Self::Return, Some(labels)) = (self, labels.as_object_mut()) {
+                    labels.remove(LABEL_DRAINED);
+                }
+                // Any other availability has been restored already, or was set by an administrator.
+                if availability == Some("drain") {
+                    let inactive = mark.as_str().filter(|was| ["pause", "drain"].contains(was));
+                    spec.insert(
+                        "Availability".to_owned(),
+                        inactive.unwrap_or("active").into(),
+                    );
+                }
             }
             Self::Demote => {
                 spec.insert("Role".to_owned(), Value::from("worker"));
             }
-            Self::Drain | Self::Mark | Self::Return => return false,
         }
         *spec != before
     }
@@ -279,7 +303,7 @@ x3 8 {"Availability":"drain","Labels":{"a":"b c"}}
     }
 
     #[test]
-    fn reactivates_only_nodes_that_launchpad_drained() {
+    fn restores_the_availability_from_before_the_drain() {
         let applied = |change: Change, spec: &str| {
             let mut spec: Map<String, Value> = serde_json::from_str(spec).unwrap();
             let is_changed = change.apply(&mut spec);
@@ -293,11 +317,16 @@ x3 8 {"Availability":"drain","Labels":{"a":"b c"}}
         let without_pods = marked.replace("drain\"", "active\"");
         assert_eq!(applied(Change::Mark, active).unwrap(), without_pods);
         assert_eq!(applied(Change::Return, &without_pods).unwrap(), active);
+        for availability in ["pause", "drain"] {
+            let inactive = active.replace("active", availability);
+            let drained = applied(Change::Drain, &inactive).unwrap();
+            assert_eq!(drained, marked.replace("true", availability));
+            assert_eq!(applied(Change::Return, &drained).unwrap(), inactive);
+        }
+        assert_eq!(applied(Change::Restore, marked).unwrap(), without_pods);
         for (change, spec) in [
-            (Change::Drain, r#"{"Availability":"drain","Labels":{}}"#),
-            (Change::Drain, r#"{"Availability":"pause","Labels":{}}"#),
             (Change::Drain, marked),
-            (Change::Mark, r#"{"Availability":"drain","Labels":{}}"#),
+            (Change::Mark, marked),
             (Change::Return, r#"{"Availability":"drain","Labels":{}}"#),
             (Change::Return, active),
         ] {

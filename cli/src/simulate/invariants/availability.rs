@@ -76,9 +76,15 @@ impl Availability {
             for (id, node) in &mut swarm.nodes {
                 let real = &real.nodes[id];
                 node.service.scheduling = real.availability;
-                let wanted = match real.labels.contains_key(MARKER) {
-                    true => IN_SERVICE,
-                    false => node.service,
+                let out_of_service = |scheduling| Service {
+                    scheduling,
+                    ..IN_SERVICE
+                };
+                let wanted = match real.labels.get(MARKER).map(String::as_str) {
+                    Some("pause") => out_of_service(Scheduling::Pause),
+                    Some("drain") => out_of_service(Scheduling::Drain),
+                    Some(_) => IN_SERVICE,
+                    None => node.service,
                 };
                 let is_listed = layout.hosts.values().any(|host| *host == node.host);
                 let is_member = inventory.was_member(index, id);

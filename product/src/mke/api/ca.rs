@@ -5,6 +5,7 @@ use std::time::Duration;
 use phase::{Context, Failure, HostId};
 use secrecy::ExposeSecret;
 
+use crate::facts::Facts;
 use crate::images::pull::pull;
 use crate::installer;
 use crate::mke::api::Api;
@@ -63,26 +64,56 @@ pub(crate) fn names(hosts: &Hosts) -> Vec<String> {
     names
 }
 
+/// Reads and caches the CA, unless that requires pulling an image. Returns whether the CA is known.
+pub(crate) async fn load_without_pull(
+    cx: &Context<MkeDomain>,
+    leader: HostId,
+    hosts: &Hosts,
+) -> Result<bool, Failure> {
+    let cached = cx.run.cache::<ClusterCa>();
+    if !cached.0.initialized()
+        && let Some(ca) = find_ca(cx, leader, hosts).await?
+    {
+        cached.0.get_or_init(|| async { ca }).await;
+    }
+    Ok(cached.0.initialized())
+}
+
 /// Reads the CA using the installer image of the configured or the running release, whichever a
-/// manager has. If no manager has either image, pulls the installer on the leader.
+/// manager has. Returns `None` if no manager has either image.
+async fn find_ca(
+    cx: &Context<MkeDomain>,
+    leader: HostId,
+    hosts: &Hosts,
+) -> Result<Option<String>, Failure> {
+    let wanted = cx.run.mke_installer();
+    let running = hosts.cluster.mke_version();
+    let running = running.map(|version| MKE.image(&cx.run.config.mke.image_repo, version));
+    let running = running.filter(|running| *running != wanted);
+    let may_answer = |id: &HostId| hosts.facts_of(*id).is_none_or(Facts::engine_runs);
+    let others = cx.run.managers().into_iter().filter(|id| *id != leader);
+    let others = others.filter(may_answer);
+    let managers: Vec<HostId> = std::iter::once(leader).chain(others).collect();
+    for image in std::iter::once(&wanted).chain(&running) {
+        for id in &managers {
+            if let Some(ca) = ask(cx, *id, hosts, image).await? {
+                return Ok(Some(ca));
+            }
+        }
+    }
+    Ok(None)
+}
+
+/// Reads the CA. If no manager has an installer image, pulls one on the leader.
 async fn dump_ca(
     cx: &Context<MkeDomain>,
     leader: HostId,
     hosts: &Hosts,
 ) -> Result<String, Failure> {
-    let wanted = cx.run.mke_installer();
-    let running = hosts.cluster.mke_version();
-    let running = running.map(|version| MKE.image(&cx.run.config.mke.image_repo, version));
-    let running = running.filter(|running| *running != wanted);
-    let others = cx.run.managers().into_iter().filter(|id| *id != leader);
-    let managers: Vec<HostId> = std::iter::once(leader).chain(others).collect();
-    for image in std::iter::once(&wanted).chain(&running) {
-        for id in &managers {
-            if let Some(ca) = ask(cx, *id, hosts, image).await? {
-                return Ok(ca);
-            }
-        }
+    if let Some(ca) = find_ca(cx, leader, hosts).await? {
+        return Ok(ca);
     }
+    let wanted = cx.run.mke_installer();
     let logged_in = hosts.get(leader).is_some_and(|known| known.notes.logged_in);
     let host = cx.run.host(leader)?;
     let image = std::slice::from_ref(&wanted);

@@ -1,15 +1,18 @@
-//! Logs in to MKE as the configured administrator.
+//! Logs in to MKE, and out again.
 
 use std::time::Duration;
 
 use config::Mke;
-use hyper::StatusCode;
+use hyper::{Method, StatusCode};
 use phase::Failure;
 use rig::Host;
 use secrecy::{ExposeSecret, SecretString};
 use serde::Deserialize;
 
 use crate::mke::api::{Answer, Api, ApiError};
+
+/// Timeout for a logout, and for the login of [`verify`].
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Maximum displayed length of an MKE error message, in characters.
 const MAX_MESSAGE_LENGTH: usize = 200;
@@ -163,6 +166,48 @@ pub async fn log_in(
         StatusCode::FORBIDDEN => Err(LoginError::Forbidden { username }),
         _ => Err(LoginError::Status(ErrorResponse::of(&answer))),
     }
+}
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum LogoutError {
+    #[error("MKE answered the logout with {0}")]
+    Status(ErrorResponse),
+    #[error("cannot log out of MKE")]
+    Api(#[from] ApiError),
+}
+
+impl LogoutError {
+    /// Returns whether a retry would fail, too.
+    pub(crate) fn is_final(&self) -> bool {
+        matches!(self, Self::Status(response) if response.status.is_client_error())
+    }
+}
+
+/// Ends a session. Succeeds if it has already ended.
+pub(crate) async fn log_out(
+    api: &Api,
+    host: &Host,
+    token: &SecretString,
+) -> Result<(), LogoutError> {
+    let (path, token) = ("/id/logout", token.expose_secret());
+    let answer = api.call(host, Method::POST, path, token, None, REQUEST_TIMEOUT);
+    let answer = answer.await?;
+    match answer.status.is_success() || answer.status == StatusCode::UNAUTHORIZED {
+        true => Ok(()),
+        false => Err(LogoutError::Status(ErrorResponse::of(&answer))),
+    }
+}
+
+/// Checks credentials by logging in and out.
+pub(crate) async fn verify(
+    api: &Api,
+    host: &Host,
+    credentials: Credentials<'_>,
+) -> Result<(), LoginError> {
+    let token = log_in(api, host, credentials, REQUEST_TIMEOUT).await?;
+    // The credentials are valid even if the logout fails. The session then expires.
+    let _ = log_out(api, host, &token).await;
+    Ok(())
 }
 
 #[cfg(test)]

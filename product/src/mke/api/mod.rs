@@ -6,6 +6,7 @@
 
 pub(crate) mod ca;
 pub mod login;
+pub(crate) mod session;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -123,6 +124,15 @@ impl Api {
     pub fn addressed_as(mut self, authority: String) -> Self {
         self.authority = authority;
         self
+    }
+
+    /// Returns a client for another port of the same hosts.
+    pub(crate) fn on_port(&self, port: u16) -> Self {
+        Self {
+            tls: Arc::clone(&self.tls),
+            port,
+            authority: format!("127.0.0.1:{port}"),
+        }
     }
 
     /// Sends a GET request to the controller on `host`.

@@ -1,0 +1,204 @@
+//! The nodes and pods of the Kubernetes API, as far as a drain reads them.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+
+/// The annotation on nodes that launchpad has cordoned, and must uncordon later.
+pub(super) const CORDONED: &str = "com.mirantis.launchpad.cordoned";
+
+#[derive(Debug, Deserialize)]
+pub(crate) struct KubeNode {
+    pub(super) metadata: Metadata,
+    #[serde(default)]
+    spec: NodeSpec,
+    #[serde(default)]
+    status: Status,
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Pod {
+    pub(super) metadata: Metadata,
+    #[serde(default)]
+    spec: PodSpec,
+    #[serde(default)]
+    status: Status,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Metadata {
+    pub(super) name: String,
+    pub(super) uid: String,
+    #[serde(default)]
+    pub(super) namespace: String,
+    #[serde(default)]
+    annotations: BTreeMap<String, IgnoredAny>,
+    #[serde(default)]
+    owner_references: Vec<Owner>,
+    deletion_timestamp: Option<String>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Owner {
+    kind: String,
+    controller: Option<bool>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct NodeSpec {
+    unschedulable: bool,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct PodSpec {
+    volumes: Vec<BTreeMap<String, IgnoredAny>>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct Status {
+    phase: String,
+    addresses: Vec<Address>,
+    conditions: Vec<Condition>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Address {
+    address: String,
+}
+
+#[derive(Debug, Deserialize)]
+struct Condition {
+    #[serde(rename = "type")]
+    kind: String,
+    status: String,
+}
+
+impl KubeNode {
+    /// Returns the position of a host's node in `all`, or `None` if no single node fits best.
+    ///
+    /// Addresses count most, because a cloud provider can name nodes, and hosts can be renamed. A
+    /// renamed host leaves its old node behind, so a ready node is preferred.
+    pub(super) fn position(all: &[Self], hostname: &str, addresses: &[String]) -> Option<usize> {
+        let rank = |node: &Self| {
+            let (has_address, has_name) = (node.has_address(addresses), node.has_name(hostname));
+            (has_address || has_name).then_some((has_address, node.is_ready(), has_name))
+        };
+        let best = all.iter().filter_map(rank).max()?;
+        let mut found = (0..all.len()).filter(|index| rank(&all[*index]) == Some(best));
+        found.next().filter(|_| found.next().is_none())
+    }
+
+    pub(super) fn has_name(&self, hostname: &str) -> bool {
+        self.metadata.name.eq_ignore_ascii_case(hostname)
+    }
+
+    pub(super) fn has_address(&self, addresses: &[String]) -> bool {
+        let mut own = self.status.addresses.iter();
+        own.any(|one| addresses.contains(&one.address))
+    }
+
+    /// Returns the `Ready` condition. It stays true for up to 50 s after the kubelet has died.
+    pub(super) fn is_ready(&self) -> bool {
+        let mut conditions = self.status.conditions.iter();
+        conditions.any(|one| one.kind == "Ready" && one.status == "True")
+    }
+
+    pub(super) fn is_cordoned(&self) -> bool {
+        self.spec.unschedulable
+    }
+
+    pub(super) fn is_cordoned_by_launchpad(&self) -> bool {
+        self.metadata.annotations.contains_key(CORDONED)
+    }
+}
+
+impl Pod {
+    /// Returns whether a drain ignores the pod: it has finished, or belongs to its node.
+    pub(super) fn is_ignored(&self) -> bool {
+        let annotations = &self.metadata.annotations;
+        matches!(self.status.phase.as_str(), "Succeeded" | "Failed")
+            || annotations.contains_key("kubernetes.io/config.mirror")
+            || self.controller() == Some("DaemonSet")
+    }
+
+    /// Returns the kind of the controller. A pod without one is not recreated after an eviction.
+    pub(super) fn controller(&self) -> Option<&str> {
+        let mut owners = self.metadata.owner_references.iter();
+        let owner = owners.find(|owner| owner.controller == Some(true));
+        owner.map(|owner| owner.kind.as_str())
+    }
+
+    pub(super) fn is_terminating(&self) -> bool {
+        self.metadata.deletion_timestamp.is_some()
+    }
+
+    pub(super) fn has_empty_dir(&self) -> bool {
+        let mut volumes = self.spec.volumes.iter();
+        volumes.any(|volume| volume.contains_key("emptyDir"))
+    }
+}
+
+impl fmt::Display for Pod {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}/{}", self.metadata.namespace, self.metadata.name)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn ignores_finished_pods_and_those_of_the_node() {
+        for (kind, annotation, phase, is_ignored) in [
+            ("ReplicaSet", "a", "Running", false),
+            ("StatefulSet", "a", "Pending", false),
+            ("Job", "a", "Succeeded", true),
+            ("DaemonSet", "a", "Running", true),
+            ("Node", "kubernetes.io/config.mirror", "Running", true),
+        ] {
+            let metadata = json!({
+                "name": "p", "uid": "1", "annotations": { annotation: "x" },
+                "ownerReferences": [{ "kind": kind, "controller": true }],
+            });
+            let pod = json!({ "metadata": metadata, "status": { "phase": phase } });
+
+            let pod: Pod = serde_json::from_value(pod).unwrap();
+
+            assert_eq!(pod.is_ignored(), is_ignored, "{kind}");
+        }
+    }
+
+    #[test]
+    fn finds_a_node_by_address_before_name() {
+        let node = |(name, address, ready): &(&str, &str, &str)| {
+            let status = json!({
+                "addresses": [{ "address": address }],
+                "conditions": [{ "type": "Ready", "status": ready }],
+            });
+            let node = json!({ "metadata": { "name": name, "uid": "1" }, "status": status });
+            serde_json::from_value::<KubeNode>(node).unwrap()
+        };
+        for (nodes, expected) in [
+            ([("w1", "other", "True"), ("ip-1", "own", "True")], Some(1)),
+            ([("w1", "own", "Unknown"), ("new", "own", "True")], Some(1)),
+            ([("w1", "other", "True"), ("w2", "other", "True")], Some(0)),
+            ([("a", "own", "True"), ("b", "own", "True")], None),
+            ([("a", "other", "True"), ("b", "other", "True")], None),
+        ] {
+            let all: Vec<KubeNode> = nodes.iter().map(node).collect();
+
+            let found = KubeNode::position(&all, "W1", &["own".to_owned()]);
+
+            assert_eq!(found, expected, "{nodes:?}");
+        }
+    }
+}
