@@ -62,6 +62,8 @@ mod images;
 mod inactive_workers;
 #[path = "commands/init.rs"]
 mod init;
+#[path = "commands/kubernetes/mod.rs"]
+mod kubernetes;
 #[path = "commands/losses.rs"]
 mod losses;
 #[path = "commands/migrate.rs"]
