@@ -53,10 +53,13 @@ fn rehearse(home: &TempDir, words: &[&str]) -> (String, String, i32) {
     (text(stdout), text(stderr), status.code().unwrap())
 }
 
-/// Removes the line that reports wall-clock time.
+/// Removes the line that reports wall-clock time, and the amounts of traffic. Those include
+/// timestamps, whose length depends on when the rehearsal starts.
 fn without_real_time(text: &str) -> String {
     let lines = text.lines().filter(|line| !line.contains("rehearsed in"));
-    lines.collect::<Vec<_>>().join("\n")
+    let text = lines.collect::<Vec<_>>().join("\n");
+    let traffic = regex::Regex::new(r"[\d.]+ KiB").unwrap();
+    traffic.replace_all(&text, "[SIZE]").into_owned()
 }
 
 #[test]
