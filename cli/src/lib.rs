@@ -21,6 +21,7 @@
 //! | `connecting` | connection setup: keys and secret redaction |
 //! | `simulate` | simulated hosts: `rehearse` and `fleet` |
 //! | `private` | atomic writes of owner-only files and directories |
+//! | `kubeconfig` | the files and the lock of `client-config --merge` |
 //! | `notify` | runs the `--notify` command |
 //! | `reviewed` | the saved plan of `apply --plan` |
 //! | `confirm` | the prompt before each remote command |
@@ -37,6 +38,7 @@ mod consent;
 mod destination;
 pub mod error;
 mod hosts;
+mod kubeconfig;
 mod notify;
 mod output;
 mod private;

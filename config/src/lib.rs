@@ -42,6 +42,7 @@
 //! - `suggest`: suggestions for unknown keys
 //!
 //! Generation:
+//! - [`yaml`]: the parser and the quoting rules, for editing other files
 //! - `starter`: an initial configuration for a list of hosts
 //!
 //! Diagnostics:
@@ -97,6 +98,7 @@ mod update;
 mod validate;
 mod version;
 mod world;
+pub mod yaml;
 mod yaml_out;
 
 pub use address::is_label;

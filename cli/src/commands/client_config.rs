@@ -1,12 +1,13 @@
 //! `launchpad client-config`: downloads an MKE client bundle and can merge it into a kubeconfig.
 
-use std::path::{Path, PathBuf};
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::SystemTime;
 
 use config::{Code, Config, Reads, Role};
 use jiff::Timestamp;
-use product::client_bundle::kubeconfig::{self, Access, CurrentContext};
+use product::client_bundle::kubeconfig::{Access, CurrentContext};
 use product::client_bundle::{ClientBundle, Download, KUBE_YML};
 use product::commands::client_config::client_config;
 use product::mke::api::login::Credentials;
@@ -17,13 +18,11 @@ use serde_json::{Value, json};
 use crate::arguments::{ClientConfigArguments, OutputFormat};
 use crate::configuration;
 use crate::error::{self, CliError};
+use crate::kubeconfig::{Kubeconfigs, Merge};
 use crate::output;
-use crate::private::{self, Staging};
+use crate::private::Staging;
 use crate::session::{self, Request};
 use crate::world::World;
-
-/// Maximum number of attempts to merge into a kubeconfig that is being modified concurrently.
-const MAX_MERGE_ATTEMPTS: usize = 5;
 
 pub(crate) async fn run(
     world: &mut World,
@@ -42,13 +41,9 @@ pub(crate) async fn run(
         ));
     };
     // Report local problems before requesting a bundle.
-    let kubeconfig = match &arguments.merge {
-        Some(given) => Some(kubeconfig_path(world, &home, given.as_deref())?),
-        None => None,
-    };
-    if let Some(path) = &kubeconfig {
-        kubeconfig::check(&existing(path)?.text).map_err(|error| merge_error(path, &error))?;
-    }
+    let kubeconfigs = arguments.merge.as_ref();
+    let kubeconfigs = kubeconfigs.map(|given| Kubeconfigs::locate(world, &home, given.as_deref()));
+    kubeconfigs.iter().try_for_each(Kubeconfigs::check)?;
     let id = (world.run_id)();
     let target = bundle_directory(&home, &config.name, &user);
     let staging = Staging::create(&target, &id, SystemTime::from((world.now)()))?;
@@ -67,14 +62,13 @@ pub(crate) async fn run(
         staging.add(&file.path, file.content.expose_secret())?;
     }
     staging.swap()?;
-    let merged = match &kubeconfig {
+    let merged = match &kubeconfigs {
         None => None,
-        Some(path) => Some(merge_into(path, bundle).inspect_err(|_| {
+        Some(files) => Some(merge_into(world, files, bundle).await.inspect_err(|_| {
             world.say(&format!("the bundle itself is in `{}`", target.display()));
         })?),
     };
-    // The file that `kubectl` reads by default.
-    let default_path = kubeconfig_path(world, &home, None).ok();
+    let default = Kubeconfigs::locate(world, &home, None);
     let result = Outcome {
         bundle,
         directory: &target,
@@ -84,7 +78,7 @@ pub(crate) async fn run(
             .valid_until()
             .and_then(|at| Timestamp::from_second(at).ok()),
         now: (world.now)(),
-        is_default_kubeconfig: default_path.is_some() && default_path == kubeconfig,
+        is_default_kubeconfig: kubeconfigs.is_some_and(|files| files.has_first_of(&default)),
     };
     world.print(&match arguments.output {
         OutputFormat::Table => result.text(),
@@ -121,89 +115,27 @@ fn credentials(config: &Config) -> Result<String, CliError> {
     }
 }
 
-/// Returns the kubeconfig to merge into: the given path, the first entry of `$KUBECONFIG`, or
-/// `~/.kube/config`, in that order.
-fn kubeconfig_path(world: &World, home: &Path, given: Option<&Path>) -> Result<PathBuf, CliError> {
-    let path = match given {
-        Some(path) => match path.strip_prefix("~") {
-            // The shell does not expand `~` after `=`.
-            Ok(rest) => home.join(rest),
-            Err(_) => path.to_owned(),
-        },
-        None => {
-            let listed = world.var("KUBECONFIG").unwrap_or_default();
-            let mut listed = std::env::split_paths(listed);
-            let first = listed.find(|path| !path.as_os_str().is_empty());
-            first.unwrap_or_else(|| home.join(".kube").join("config"))
-        }
-    };
-    let path = private::resolve_links(&world.current_dir.join(path))?;
-    // Remove `.` components, because the path is displayed.
-    Ok(path.components().collect())
-}
-
-/// The current content of a kubeconfig.
-struct Existing {
-    content: Option<Vec<u8>>,
-    text: String,
-}
-
-fn existing(path: &Path) -> Result<Existing, CliError> {
-    let content = private::read(path)?;
-    let text = textfile::decode(content.as_deref().unwrap_or_default());
-    let text = text.map_err(|error| {
-        CliError::Usage(format!("cannot merge into `{}`: {error}", path.display()))
-    })?;
-    Ok(Existing { content, text })
-}
-
-fn merge_error(path: &Path, error: &kubeconfig::KubeconfigError) -> CliError {
-    let (path, what) = (path.display(), &error.what);
-    let (line, column) = (error.line, error.column);
-    CliError::Usage(format!(
-        "cannot merge into `{path}:{line}:{column}`: {what}"
-    ))
-}
-
-fn merge_into(path: &Path, bundle: &ClientBundle) -> Result<Merge, CliError> {
-    match &bundle.access {
-        Some(access) => merge(path, access),
-        None => Err(CliError::Usage(
+async fn merge_into(
+    world: &mut World,
+    files: &Kubeconfigs,
+    bundle: &ClientBundle,
+) -> Result<Merge, CliError> {
+    let Some(access) = &bundle.access else {
+        return Err(CliError::Usage(
             "this cluster has no Kubernetes, so there is nothing to merge: remove `--merge`"
                 .to_owned(),
-        )),
+        ));
+    };
+    let merged = files.merge(world, access).await?;
+    if merged
+        .path
+        .metadata()
+        .is_ok_and(|found| found.mode() & 0o077 != 0)
+    {
+        let chmod = rig::shell::show(["chmod", "600", &merged.path.to_string_lossy()]);
+        world.say(&format!("warning: other users can read the key in the kubeconfig; to prevent that, run `{chmod}`"));
     }
-}
-
-/// The result of a merge.
-struct Merge {
-    path: PathBuf,
-    current: CurrentContext,
-    copy: Option<PathBuf>,
-}
-
-/// Merges the cluster credentials into a kubeconfig. Retries if another process modifies the file.
-fn merge(path: &Path, access: &Access) -> Result<Merge, CliError> {
-    for _ in 0..MAX_MERGE_ATTEMPTS {
-        let Existing { content, text } = existing(path)?;
-        let merged = kubeconfig::merge(&text, access).map_err(|error| merge_error(path, &error))?;
-        let copy = match merged.is_rewritten {
-            true => Some(private::keep_copy(path, private::PRIVATE, text.as_bytes())?),
-            false => None,
-        };
-        let fresh = merged.text.expose_secret().as_bytes();
-        if private::replace_file(path, content.as_deref(), fresh)? {
-            return Ok(Merge {
-                path: path.to_owned(),
-                current: merged.current,
-                copy,
-            });
-        }
-    }
-    Err(CliError::Usage(format!(
-        "cannot merge into `{}`: another program keeps changing it",
-        path.display()
-    )))
+    Ok(merged)
 }
 
 /// The result of the command, for output.
@@ -298,10 +230,7 @@ fn describe_merge(merged: &Merge, access: &Access) -> String {
         }
     };
     let copy = match &merged.copy {
-        Some(copy) => format!(
-            "; its comments were removed, and the original is in `{}`",
-            copy.display()
-        ),
+        Some(copy) => format!("; the original is in `{}`", copy.display()),
         None => String::new(),
     };
     format!(

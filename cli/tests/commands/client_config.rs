@@ -618,3 +618,114 @@ async fn hanging_login_times_out_within_a_minute() {
         assert!(ran.stderr.contains(part), "{part}: {}", ran.stderr);
     }
 }
+
+/// Runs `client-config --merge` with two files in `KUBECONFIG`, of which only the second exists.
+async fn merge_before(second: &str) -> Ran {
+    let home = tempfile::tempdir().unwrap();
+    std::fs::write(home.path().join("second"), second).unwrap();
+    let given = Given {
+        home: Some(home),
+        environment: [("KUBECONFIG".into(), "../first:../second".into())].into(),
+        ..Given::default()
+    };
+    run_words(
+        &installed().await,
+        CONFIG,
+        &["client-config", "--merge"],
+        given,
+    )
+    .await
+}
+
+#[tokio::test(start_paused = true)]
+async fn merge_hides_nothing_in_later_files() {
+    let kept = merge_before("kind: Config\ncurrent-context: b\n").await;
+    let clash = merge_before("clusters:\n- {name: toy, cluster: {server: 'https://b'}}\n").await;
+
+    assert!(kept.stdout.contains("still `b`"), "{}", kept.stdout);
+    assert!(!read(&kept.home.path().join("first")).contains("current-context"));
+    assert!(
+        clash.stderr.contains("second:2:3`: a cluster named"),
+        "{}",
+        clash.stderr
+    );
+    assert!(!clash.home.path().join("first").exists());
+}
+
+#[tokio::test(start_paused = true)]
+async fn merge_respects_the_lock_of_kubectl_but_not_that_of_a_killed_run() {
+    let hosts = installed().await;
+    for (lock, status) in [("", 1), ("launchpad\n", 0)] {
+        let home = tempfile::tempdir().unwrap();
+        std::fs::write(home.path().join("config.lock"), lock).unwrap();
+
+        let ran = run_in(home, &hosts, CONFIG, "client-config --merge=~/config").await;
+
+        assert_eq!(ran.status, status, "{}", ran.stderr);
+        assert_eq!(ran.home.path().join("config").exists(), status == 0);
+        assert_eq!(ran.home.path().join("config.lock").exists(), status != 0);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn merge_refuses_a_read_only_file() {
+    let home = tempfile::tempdir().unwrap();
+    let path = home.path().join("config");
+    std::fs::write(&path, "kind: Config\n").unwrap();
+    std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o400)).unwrap();
+
+    let ran = run_in(
+        home,
+        &installed().await,
+        CONFIG,
+        "client-config --merge=~/config",
+    )
+    .await;
+
+    assert!(ran.stderr.contains("it is read-only"), "{}", ran.stderr);
+}
+
+#[tokio::test(start_paused = true)]
+#[ignore = "needs real Kubernetes: ./dev kubernetes"]
+async fn real_kubectl_shares_a_file_with_merges() {
+    let releases = PathBuf::from(std::env::var_os("KUBERNETES_RELEASES").unwrap());
+    for release in ["1.20", "1.34"] {
+        let (hosts, home) = (installed().await, tempfile::tempdir().unwrap());
+        let path = home.path().join("config");
+        let kubectl = |line: &str| {
+            let mut command =
+                std::process::Command::new(releases.join(release).join("bin/kubectl"));
+            let command = command
+                .env("KUBECONFIG", &path)
+                .arg("config")
+                .args(line.split(' '));
+            let output = command.output().unwrap();
+            assert!(output.status.success(), "{line}: {output:?}");
+            String::from_utf8(output.stdout).unwrap()
+        };
+        kubectl("set-cluster mine --server=https://127.0.0.1:1");
+        kubectl("set-credentials mine --token=mine");
+        kubectl("set-context mine --cluster=mine --user=mine");
+        kubectl("use-context mine");
+        let mine = kubectl("view --raw --minify");
+        std::fs::write(&path, format!("# a comment\n{}", read(&path))).unwrap();
+
+        let first = run_in(home, &hosts, CONFIG, "client-config --merge=~/config").await;
+        assert!(read(&path).starts_with("# a comment\n"), "{}", first.stderr);
+        // This rewrites the whole file.
+        kubectl("set-context toy --namespace=web");
+        let second = run_in(first.home, &hosts, CONFIG, "client-config --merge=~/config").await;
+
+        assert_eq!(second.status, 0, "{}", second.stderr);
+        assert!(!path.with_added_extension("bak").exists());
+        assert_eq!(kubectl("view --raw --minify"), mine);
+        let ours = kubectl("view --raw --minify --context=toy");
+        for part in [
+            "namespace: web",
+            "server: https://10.77.1.1:6443",
+            "client-key-data",
+        ] {
+            assert!(ours.contains(part), "{part}: {ours}");
+        }
+    }
+}

@@ -143,6 +143,8 @@ impl Downloader<'_> {
         let facts = gather(self.run, id).await.map_err(AttemptError::Manager)?;
         let version = installed(&facts, &self.run.config).map_err(AttemptError::Manager)?;
         let ca = self.ca(host, &facts, version).await?;
+        // A swarm without a quorum reports no id. Its entries are then recognised by their address.
+        let swarm = facts.cluster_id().unwrap_or(&self.run.config.name);
         let api = self.api(id, &facts, &ca).map_err(AttemptError::Manager)?;
         // Ping before taking the lock, so that an unresponsive manager does not block the others.
         api.get(host, "/_ping", None, PING_TIMEOUT)
@@ -153,7 +155,8 @@ impl Downloader<'_> {
         let archive = download(&api, host, &token).await;
         // The bundle does not depend on the session, which expires if the logout fails.
         let _ = log_out(&api, host, &token).await;
-        self.read(id, &archive?).map_err(AttemptError::Manager)
+        self.read(id, swarm, &archive?)
+            .map_err(AttemptError::Manager)
     }
 
     /// Pulls the installer image on a manager, and retries the download.
@@ -231,7 +234,7 @@ impl Downloader<'_> {
     }
 
     /// Unpacks an archive, and renames the entries in its `kube.yml` to match the cluster name.
-    fn read(&self, id: HostId, archive: &[u8]) -> Result<ClientBundle, Failure> {
+    fn read(&self, id: HostId, swarm: &str, archive: &[u8]) -> Result<ClientBundle, Failure> {
         let odd = |error: &(dyn std::error::Error + '_)| {
             Failure::new("the client bundle of MKE cannot be used; nothing of it is kept")
                 .caused_by(error)
@@ -242,7 +245,7 @@ impl Downloader<'_> {
         let mut access = None;
         if let Some(file) = files.iter_mut().find(|file| file.name() == KUBE_YML) {
             let text = file.text().unwrap_or_default();
-            let found = Access::parse(text, name, user).map_err(|error| {
+            let found = Access::parse(text, name, swarm, user).map_err(|error| {
                 let mut failure = odd(&error);
                 failure.causes.insert(0, format!("`{KUBE_YML}`"));
                 failure

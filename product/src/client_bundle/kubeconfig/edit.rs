@@ -5,8 +5,9 @@
 
 use std::ops::Range;
 
+use config::yaml::{Key, Kind, Node};
+
 use crate::client_bundle::kubeconfig::tree;
-use crate::client_bundle::kubeconfig::tree::{Key, Kind, Node};
 
 /// Replaces `range` with `text`.
 struct Edit {
@@ -97,7 +98,10 @@ fn change_list(text: &str, list: &Node, items: &[Node], wanted: &[Node]) -> Opti
             text: tree::item(new, indent),
         });
     }
-    let dash = column(text, list.start)?;
+    // The list starts at its dash only if it is indented more than its key.
+    let before = text[..items.first()?.start].lines().rev();
+    let mut dashes = before.filter(|line| line.trim_start().starts_with('-'));
+    let dash = dashes.next()?.find('-')?;
     let pad = " ".repeat(dash);
     let more: Vec<String> = wanted
         .iter()

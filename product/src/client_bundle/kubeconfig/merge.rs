@@ -1,8 +1,9 @@
 //! Merges a cluster's entries into an existing kubeconfig, and preserves everything else.
 
+use config::yaml::{Kind, Node};
 use secrecy::SecretString;
 
-use crate::client_bundle::kubeconfig::tree::{Kind, Node};
+use crate::client_bundle::kubeconfig::ownership::{self, Owner};
 use crate::client_bundle::kubeconfig::{Access, KubeconfigError, edit, tree};
 
 /// The top-level lists of named entries in a kubeconfig.
@@ -22,15 +23,16 @@ pub enum CurrentContext {
 pub struct Merged {
     pub text: SecretString,
     pub current: CurrentContext,
-    /// Whether the file had to be regenerated, which preserves values and order but not comments.
-    pub is_rewritten: bool,
+    /// Whether the original must be kept: an unmarked entry was replaced, or the file had to be
+    /// regenerated, which preserves values and order but not comments.
+    pub needs_copy: bool,
 }
 
 impl std::fmt::Debug for Merged {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Merged")
             .field("current", &self.current)
-            .field("is_rewritten", &self.is_rewritten)
+            .field("needs_copy", &self.needs_copy)
             .finish_non_exhaustive()
     }
 }
@@ -38,37 +40,54 @@ impl std::fmt::Debug for Merged {
 /// Merges `access` into a kubeconfig. Replaces the entries of an earlier merge, sets the current
 /// context if it is unset, and preserves everything else, including comments.
 ///
+/// `elsewhere` is the current context of the other files that `kubectl` reads.
+///
 /// # Errors
 ///
-/// Fails if the text is not a kubeconfig, has a context or cluster of the same name that launchpad
-/// did not create, or uses YAML features that cannot be round-tripped.
-pub fn merge(existing: &str, access: &Access) -> Result<Merged, KubeconfigError> {
-    let Some(root) = tree::parse(existing)? else {
-        use secrecy::ExposeSecret as _;
-        // A file without a document may still contain comments.
-        let mut text = existing.trim_end().to_owned();
-        if !text.is_empty() {
-            text.push('\n');
-        }
-        text.push_str(access.document().expose_secret());
-        return Ok(Merged {
-            text: text.into(),
-            current: CurrentContext::Set,
-            is_rewritten: false,
-        });
+/// Fails if the text is not a kubeconfig, or has an entry of the same name that launchpad did not
+/// create for this cluster.
+pub fn merge(
+    existing: &str,
+    access: &Access,
+    elsewhere: Option<CurrentContext>,
+) -> Result<Merged, KubeconfigError> {
+    let parsed = tree::parse(existing)?;
+    let root = match &parsed {
+        Some(root) => root.clone(),
+        None => Node::map([
+            ("apiVersion", Node::word("v1")),
+            ("kind", Node::word("Config")),
+        ]),
     };
     check_tree(existing, &root)?;
-    reject_foreign_entries(existing, &root, access)?;
+    let replaced = ownership::replaced(&root, access);
+    if let Some((kind, entry, _)) = replaced.iter().find(|one| one.2 == Owner::Foreign) {
+        let what = format!(
+            "a {kind} named `{}` exists that launchpad did not create for this cluster: rename or \
+             delete it, or merge into another file with `--merge=PATH`",
+            tree::shown(entry.text_at("name").unwrap_or_default())
+        );
+        return Err(KubeconfigError::at(existing, entry.start, what));
+    }
     let current = match root.text_at("current-context") {
-        None | Some("") => CurrentContext::Set,
+        None | Some("") => elsewhere.unwrap_or(CurrentContext::Set),
         Some(name) if name == access.name => CurrentContext::Already,
         Some(name) => CurrentContext::Kept(name.to_owned()),
     };
     let wanted = wanted(&root, access, &current);
+    let edited = match parsed {
+        Some(_) => edit::splice(existing, &root, &wanted),
+        // A file without a document may still contain comments.
+        None => Some(
+            format!("{}\n{}", existing.trim_end(), tree::document(&wanted))
+                .trim_start()
+                .to_owned(),
+        ),
+    };
     let is_as_wanted = |text: &String| matches!(tree::parse(text), Ok(Some(found)) if found.has_same_value(&wanted));
-    let edited = edit::splice(existing, &root, &wanted).filter(is_as_wanted);
+    let edited = edited.filter(is_as_wanted);
     Ok(Merged {
-        is_rewritten: edited.is_none(),
+        needs_copy: edited.is_none() || replaced.iter().any(|one| one.2 == Owner::Presumed),
         text: edited.unwrap_or_else(|| tree::document(&wanted)).into(),
         current,
     })
@@ -100,7 +119,11 @@ pub(super) fn check_tree(text: &str, root: &Node) -> Result<(), KubeconfigError>
             Some(_) | None => {}
         }
     }
-    if root.at("kind").is_none() && LISTS.iter().all(|list| root.at(list).is_none()) {
+    let is_empty = matches!(&root.kind, Kind::Map(entries) if entries.is_empty());
+    let has_known_key = ["kind", "apiVersion", "current-context"]
+        .iter()
+        .any(|key| root.at(key).is_some());
+    if !is_empty && !has_known_key && LISTS.iter().all(|list| root.at(list).is_none()) {
         return no_kubeconfig(root);
     }
     for list in LISTS {
@@ -126,66 +149,32 @@ pub(super) fn named<'n>(root: &'n Node, list: &str, name: &str) -> Option<&'n No
         .find(|entry| entry.text_at("name") == Some(name))
 }
 
-fn entries<'n>(root: &'n Node, list: &str) -> &'n [Node] {
+pub(super) fn entries<'n>(root: &'n Node, list: &str) -> &'n [Node] {
     match root.at(list).map(|value| &value.kind) {
         Some(Kind::List(entries)) => entries,
         Some(Kind::Scalar { .. } | Kind::Map(_)) | None => &[],
     }
 }
 
-/// Refuses to overwrite entries that launchpad did not create. A context counts as launchpad's if
-/// it refers to the cluster of the same name and to a user named `…@<cluster>`.
-fn reject_foreign_entries(text: &str, root: &Node, access: &Access) -> Result<(), KubeconfigError> {
-    let name = access.name.as_str();
-    let suffix = format!("@{name}");
-    let is_ours = |user: Option<&str>| user.is_some_and(|user| user.ends_with(&suffix));
-    let context = named(root, "contexts", name);
-    let cluster = named(root, "clusters", name);
-    let (list, entry) = match (context, cluster) {
-        (Some(entry), _) => {
-            let context = entry.at("context");
-            let leads_to = |key| context.and_then(|context| context.text_at(key));
-            if leads_to("cluster") == Some(name) && is_ours(leads_to("user")) {
-                return Ok(());
-            }
-            ("context", entry)
-        }
-        (None, Some(entry)) => {
-            let mut users = entries(root, "users").iter();
-            if users.any(|user| is_ours(user.text_at("name"))) {
-                return Ok(());
-            }
-            ("cluster", entry)
-        }
-        (None, None) => return Ok(()),
-    };
-    let what = format!(
-        "a {list} named `{}` exists that launchpad did not create: rename it, or merge into \
-         another file with `--merge=PATH`",
-        tree::shown(name)
-    );
-    Err(KubeconfigError::at(text, entry.start, what))
-}
-
 /// Returns the merged tree.
 fn wanted(root: &Node, access: &Access, current: &CurrentContext) -> Node {
     let mut wanted = root.clone();
-    put(&mut wanted, "clusters", access.cluster_entry());
-    put(&mut wanted, "contexts", context(root, access));
+    let old = |list, key| named(root, list, &access.name)?.at(key);
+    put(
+        &mut wanted,
+        "clusters",
+        access.cluster_entry(old("clusters", "cluster")),
+    );
+    put(
+        &mut wanted,
+        "contexts",
+        access.context_entry(old("contexts", "context")),
+    );
     put(&mut wanted, "users", access.user_entry());
     if *current == CurrentContext::Set {
         wanted.set("current-context", Node::text(&access.name));
     }
     wanted
-}
-
-/// Returns the context entry, preserving a namespace that the user has set.
-fn context(root: &Node, access: &Access) -> Node {
-    let old = named(root, "contexts", &access.name).and_then(|entry| entry.at("context"));
-    match old.map(|context| &context.kind) {
-        Some(Kind::Map(kept)) => access.context_entry(kept),
-        Some(Kind::Scalar { .. } | Kind::List(_)) | None => access.context_entry(&[]),
-    }
 }
 
 /// Replaces the list entry of the same name, or appends `entry` if there is none.

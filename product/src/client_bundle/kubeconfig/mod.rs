@@ -4,19 +4,20 @@
 //! (`ucp_10.0.0.1:6443_admin`). This module renames the context and cluster entries to `<cluster>`,
 //! and the user entry to `<user>@<cluster>`. Types that hold a private key never print it.
 //!
-//! `tree` parses and writes the YAML, `merge` computes the merged tree, and `edit` applies the
-//! differences to the original text.
+//! `tree` parses and writes the YAML, `ownership` protects the entries of others, `merge` computes
+//! the merged tree, and `edit` applies the differences to the original text.
 
 mod edit;
 mod merge;
+mod ownership;
 mod tree;
 
 use std::fmt;
 
+use config::yaml::{Kind, Node};
 use secrecy::SecretString;
 
 pub use merge::{CurrentContext, Merged, check, merge};
-use tree::{Kind, Node};
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}, column {column}: {what}")]
@@ -48,6 +49,8 @@ pub struct Access {
     pub user: String,
     /// The address of the Kubernetes API.
     pub server: String,
+    /// The id of the swarm.
+    id: String,
     cluster: Node,
     credentials: Node,
 }
@@ -64,7 +67,12 @@ impl Access {
     /// # Errors
     ///
     /// Fails if the text is not a kubeconfig, or its current context refers to missing entries.
-    pub fn parse(kube_yml: &str, cluster: &str, user: &str) -> Result<Self, KubeconfigError> {
+    pub fn parse(
+        kube_yml: &str,
+        cluster: &str,
+        id: &str,
+        user: &str,
+    ) -> Result<Self, KubeconfigError> {
         let wrong = |place: usize, what: String| KubeconfigError::at(kube_yml, place, what);
         let Some(root) = tree::parse(kube_yml)? else {
             return Err(wrong(0, "the file is empty".to_owned()));
@@ -97,6 +105,7 @@ impl Access {
             name: cluster.to_owned(),
             user: format!("{user}@{cluster}"),
             server,
+            id: id.to_owned(),
             cluster: entry,
             credentials,
         })
@@ -106,8 +115,8 @@ impl Access {
     pub fn document(&self) -> SecretString {
         let root = Node::map([
             ("apiVersion", Node::word("v1")),
-            ("clusters", list(self.cluster_entry())),
-            ("contexts", list(self.context_entry(&[]))),
+            ("clusters", list(self.cluster_entry(None))),
+            ("contexts", list(self.context_entry(None))),
             ("current-context", Node::text(&self.name)),
             ("kind", Node::word("Config")),
             ("preferences", Node::map([])),
@@ -116,24 +125,46 @@ impl Access {
         tree::document(&root).into()
     }
 
-    fn cluster_entry(&self) -> Node {
-        let name = Node::text(&self.name);
-        Node::map([("cluster", self.cluster.clone()), ("name", name)])
+    /// Returns the cluster entry. Keeps settings of the `old` one, such as `proxy-url`.
+    fn cluster_entry(&self, old: Option<&Node>) -> Node {
+        // `kubectl` rejects these together with the CA data.
+        let mut body = without(old, &["certificate-authority", "insecure-skip-tls-verify"]);
+        if let Kind::Map(entries) = &self.cluster.kind {
+            entries
+                .iter()
+                .for_each(|(key, value)| body.set(&key.name, value.clone()));
+        }
+        Node::map([
+            ("cluster", ownership::mark(body, &self.id)),
+            ("name", Node::text(&self.name)),
+        ])
     }
 
     fn user_entry(&self) -> Node {
-        let name = Node::text(&self.user);
-        Node::map([("name", name), ("user", self.credentials.clone())])
+        let body = ownership::mark(self.credentials.clone(), &self.id);
+        Node::map([("name", Node::text(&self.user)), ("user", body)])
     }
 
-    /// Returns the context entry, including the additional keys in `kept`.
-    fn context_entry(&self, kept: &[(tree::Key, Node)]) -> Node {
-        let mut context = Node::synthetic(Kind::Map(kept.to_vec()));
-        context.set("cluster", Node::text(&self.name));
-        context.set("user", Node::text(&self.user));
-        let name = Node::text(&self.name);
-        Node::map([("context", context), ("name", name)])
+    /// Returns the context entry. Keeps settings of the `old` one, such as `namespace`.
+    fn context_entry(&self, old: Option<&Node>) -> Node {
+        let mut body = without(old, &[]);
+        body.set("cluster", Node::text(&self.name));
+        body.set("user", Node::text(&self.user));
+        Node::map([
+            ("context", ownership::mark(body, &self.id)),
+            ("name", Node::text(&self.name)),
+        ])
     }
+}
+
+/// Returns a copy of a mapping without some keys. Anything else gives an empty mapping.
+fn without(map: Option<&Node>, keys: &[&str]) -> Node {
+    let mut entries = match map.map(|map| &map.kind) {
+        Some(Kind::Map(entries)) => entries.clone(),
+        Some(Kind::Scalar { .. } | Kind::List(_)) | None => Vec::new(),
+    };
+    entries.retain(|(key, _)| !keys.contains(&key.name.as_str()));
+    Node::synthetic(Kind::Map(entries))
 }
 
 fn list(entry: Node) -> Node {

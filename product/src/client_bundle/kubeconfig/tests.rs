@@ -55,23 +55,23 @@ users:
 ";
 
 fn access() -> Access {
-    Access::parse(KUBE_YML, "toy", "admin").unwrap()
+    Access::parse(KUBE_YML, "toy", "id1", "admin").unwrap()
 }
 
 fn newer() -> Access {
     let text = KUBE_YML
         .replace("S0VZ", "TkVX")
         .replace("10.77.1.1", "10.77.1.9");
-    Access::parse(&text, "toy", "admin").unwrap()
+    Access::parse(&text, "toy", "id1", "admin").unwrap()
 }
 
 fn merged(existing: &str) -> (String, Merged) {
-    let merged = merge(existing, &access()).unwrap();
+    let merged = merge(existing, &access(), None).unwrap();
     (merged.text.expose_secret().to_owned(), merged)
 }
 
 fn refused(existing: &str) -> String {
-    merge(existing, &access()).unwrap_err().to_string()
+    merge(existing, &access(), None).unwrap_err().to_string()
 }
 
 #[test]
@@ -79,40 +79,27 @@ fn entries_are_named_after_the_cluster() {
     let access = access();
 
     assert_eq!(access.server, "https://10.77.1.1:6443");
-    assert_eq!(
-        access.document().expose_secret(),
-        "apiVersion: v1
-clusters:
-- cluster:
-    certificate-authority-data: Q0E=
-    server: https://10.77.1.1:6443
-  name: toy
-contexts:
-- context:
-    cluster: toy
-    user: admin@toy
-  name: toy
-current-context: toy
-kind: Config
-preferences: {}
-users:
-- name: admin@toy
-  user:
-    client-certificate-data: Q0VSVA==
-    client-key-data: S0VZ
-"
-    );
+    let text = access.document().expose_secret().to_owned();
+    for part in [
+        "  name: toy\n",
+        "    user: admin@toy\n",
+        "current-context: toy\n",
+        "- name: admin@toy\n",
+    ] {
+        assert!(text.contains(part), "{part}: {text}");
+    }
+    assert_eq!(text.matches("cluster-id: id1\n").count(), 3);
     assert!(!format!("{access:?}").contains("S0VZ"));
 }
 
 #[test]
 fn ambiguous_names_are_quoted() {
-    let access = Access::parse(KUBE_YML, "1.10", "no: #x\\y").unwrap();
+    let access = Access::parse(KUBE_YML, "1.10", "id1", "no: #x\\y").unwrap();
     let text = access.document().expose_secret().to_owned();
 
     assert!(text.contains("name: \"1.10\"\n"), "{text}");
     assert!(text.contains("name: \"no: #x\\\\y@1.10\"\n"), "{text}");
-    assert!(Access::parse(&text, "toy", "admin").is_ok());
+    assert!(Access::parse(&text, "toy", "id1", "admin").is_ok());
 }
 
 #[test]
@@ -132,7 +119,7 @@ fn rejects_an_incomplete_kube_yml() {
         ("kind: Config", "kind: mke", "no kubeconfig"),
         ("    user: ucp_", "    user: x_", "`users` has no"),
     ] {
-        let error = Access::parse(&KUBE_YML.replace(from, to), "toy", "admin").unwrap_err();
+        let error = Access::parse(&KUBE_YML.replace(from, to), "toy", "id1", "admin").unwrap_err();
 
         assert!(error.what.contains(what), "{from}: {error}");
     }
@@ -140,15 +127,13 @@ fn rejects_an_incomplete_kube_yml() {
 
 #[test]
 fn merging_into_an_empty_file_writes_a_standalone_kubeconfig() {
-    for empty in ["", "\n", "# mine\n", "---\n"] {
+    for empty in ["", "\n", "# mine\n", "---\n", "null\n", "{}"] {
         let (text, merged) = merged(empty);
 
         assert_eq!(merged.current, CurrentContext::Set);
-        assert!(
-            text.ends_with(access().document().expose_secret()),
-            "{text}"
-        );
-        assert!(merge(&text, &access()).is_ok(), "{text}");
+        assert!(Access::parse(&text, "x", "id1", "y").is_ok(), "{text}");
+        assert_eq!(text.contains("# mine"), empty.contains("# mine"));
+        assert!(merge(&text, &access(), None).is_ok(), "{text}");
     }
 }
 
@@ -157,7 +142,7 @@ fn merge_preserves_existing_lines() {
     let (text, merged) = merged(KEPT);
 
     assert_eq!(merged.current, CurrentContext::Kept("old".to_owned()));
-    assert!(!merged.is_rewritten);
+    assert!(!merged.needs_copy);
     let mut left = text.lines();
     for line in KEPT.lines() {
         assert!(left.any(|found| found == line), "{line}: {text}");
@@ -166,7 +151,7 @@ fn merge_preserves_existing_lines() {
         text.contains("  - cluster:\n      certificate-authority-data: Q0E=\n"),
         "{text}"
     );
-    assert!(text.ends_with("    client-key-data: S0VZ\n# the end\n") || text.contains("S0VZ"));
+    assert!(text.ends_with("name: launchpad\n# the end\n"), "{text}");
 }
 
 #[test]
@@ -174,7 +159,7 @@ fn merge_is_idempotent_and_updates_only_its_own_entries() {
     let (once, _) = merged(KEPT);
 
     let (twice, _) = merged(&once);
-    let renewed = merge(&once, &newer()).unwrap();
+    let renewed = merge(&once, &newer(), None).unwrap();
 
     assert_eq!(twice, once);
     let renewed = renewed.text.expose_secret();
@@ -213,8 +198,8 @@ fn sets_the_current_context_only_if_unset() {
         let (text, merged) = merged(missing);
 
         assert_eq!(merged.current, CurrentContext::Set, "{missing}");
-        assert!(!merged.is_rewritten, "{missing}: {text}");
-        let access = Access::parse(&text, "x", "y").unwrap();
+        assert!(!merged.needs_copy, "{missing}: {text}");
+        let access = Access::parse(&text, "x", "id1", "y").unwrap();
         assert_eq!(access.server, "https://10.77.1.1:6443");
     }
     let (once, _) = merged("kind: Config\n");
@@ -230,8 +215,8 @@ fn merges_into_every_form_of_empty_list() {
     ] {
         let (text, merged) = merged(empty);
 
-        assert!(!merged.is_rewritten, "{empty:?}: {text:?}");
-        assert!(Access::parse(&text, "x", "y").is_ok(), "{text}");
+        assert!(!merged.needs_copy, "{empty:?}: {text:?}");
+        assert!(Access::parse(&text, "x", "id1", "y").is_ok(), "{text}");
     }
 }
 
@@ -244,7 +229,7 @@ fn rewrites_a_json_file_in_block_style() {
 
     let (text, merged) = merged(json);
 
-    assert!(merged.is_rewritten);
+    assert!(merged.needs_copy);
     for line in [
         "- name: \"on\"",
         "    server: https://x:1",
@@ -255,7 +240,7 @@ fn rewrites_a_json_file_in_block_style() {
     ] {
         assert!(text.contains(&format!("{line}\n")), "{line}: {text}");
     }
-    assert!(!merge(&text, &access()).unwrap().is_rewritten);
+    assert!(!merge(&text, &access(), None).unwrap().needs_copy);
 }
 
 #[test]
@@ -276,16 +261,8 @@ fn rejects_an_invalid_kubeconfig_with_line_and_column() {
             "line 3, column 3: this entry of `users` has no name",
         ),
         (
-            "kind: Config\nkind: Config\n",
-            "line 2, column 1: `kind` is given twice",
-        ),
-        (
             "kind: Config\n---\nkind: Config\n",
             "line 2, column 1: the file has more than one YAML document",
-        ),
-        (
-            "a: &x {}\nkind: Config\nb: *x\n",
-            "line 3, column 4: aliases (`*…`) are not supported here",
         ),
     ] {
         assert_eq!(refused(text), wanted, "{text}");
@@ -294,17 +271,108 @@ fn rejects_an_invalid_kubeconfig_with_line_and_column() {
     assert!(refused("kind: \"Config\n").contains("not valid YAML"));
 }
 
+/// The entries of a release without marks, after the user has added a proxy.
+const UNMARKED: &str = "kind: Config
+clusters:
+- cluster:
+    certificate-authority-data: Q0E=
+    proxy-url: http://proxy
+    server: https://10.77.1.1:6443
+  name: toy
+contexts:
+- context: {cluster: toy, user: admin@toy}
+  name: toy
+users:
+- name: admin@toy
+  user: {client-key-data: T0xE}
+";
+
+#[test]
+fn unmarked_entries_are_recognised_by_their_ca() {
+    let (text, merged) = merged(UNMARKED);
+
+    assert!(merged.needs_copy);
+    assert!(
+        text.contains("proxy-url") && !text.contains("T0xE"),
+        "{text}"
+    );
+    assert!(!merge(&text, &newer(), None).unwrap().needs_copy);
+}
+
 #[test]
 fn does_not_overwrite_foreign_entries_of_the_same_name() {
-    let context = "kind: Config\ncontexts:\n- name: toy\n  context: {cluster: kind, user: kind}\n";
-    let cluster = "kind: Config\nclusters:\n- name: toy\n  cluster: {server: https://x}\n";
-    let left_over = format!("{cluster}users:\n- name: bob@toy\n  user: {{}}\n");
+    let other = "contexts:\n- context: {cluster: other, user: admin@toy}\n  name: other\n";
+    let second_cluster = merged("").0.replace("id1", "id2");
+    for (text, kind) in [
+        (UNMARKED.replace("Q0E=", "T1RIRVI="), "cluster"),
+        (
+            UNMARKED.replace("cluster: toy,", "cluster: other,"),
+            "context",
+        ),
+        (UNMARKED.replace("contexts:\n", other), "user"),
+        (
+            "users:\n- name: admin@toy\n  user: {token: x}\n".to_owned(),
+            "user",
+        ),
+        (second_cluster.replace("10.77.1.1", "10.88.1.1"), "cluster"),
+    ] {
+        let error = refused(&text);
 
-    for (text, what) in [(context, "context"), (cluster, "cluster")] {
-        let wanted = format!("line 3, column 3: a {what} named `toy` exists");
-        assert!(refused(text).starts_with(&wanted), "{}", refused(text));
+        assert!(
+            error.contains(&format!("a {kind} named")),
+            "{text}: {error}"
+        );
     }
-    assert!(merge(&left_over, &access()).is_ok());
+    // The cluster was reinstalled at the same address.
+    assert!(merged(&second_cluster).1.needs_copy);
+}
+
+#[test]
+fn keeps_comments_in_the_layout_of_kubectl() {
+    for text in [
+        format!("# mine\n{KUBE_YML}"),
+        format!("# mine\n{KUBE_YML}---\n"),
+        format!("# mine\n{KUBE_YML}kind: Config\n"),
+        format!("# mine\n{KUBE_YML}a: &x {{b: c}}\nd: *x\n"),
+    ] {
+        let (edited, merged) = merged(&text);
+
+        assert!(
+            !merged.needs_copy && edited.starts_with("# mine\n"),
+            "{edited}"
+        );
+    }
+}
+
+proptest::proptest! {
+    #![proptest_config(proptest::test_runner::Config {
+        rng_seed: proptest::test_runner::RngSeed::Fixed(1),
+        failure_persistence: None,
+        cases: 1000,
+        ..Default::default()
+    })]
+
+    #[test]
+    fn damaged_files_are_refused_or_keep_their_entries(
+        at in 0..KEPT.len(),
+        removed in 0..4_usize,
+        inserted in "[-:#&*\\[\\]{},'\"|> \n\té]{0,3}",
+    ) {
+        let text = format!("{}{inserted}{}", &KEPT[..at], &KEPT[(at + removed).min(KEPT.len())..]);
+        let Ok(merged) = merge(&text, &access(), None) else {
+            return Ok(());
+        };
+
+        let [before, after] = [&text, merged.text.expose_secret()].map(|text| tree::parse(text).unwrap());
+        let (Some(before), Some(after)) = (before, after) else {
+            return Ok(());
+        };
+        for list in ["clusters", "contexts", "users"] {
+            let (old, new) = (merge::entries(&before, list), merge::entries(&after, list));
+            assert_eq!(new.len(), old.len() + 1, "{text}");
+            assert!(old.iter().zip(new).all(|(old, new)| old.has_same_value(new)), "{text}");
+        }
+    }
 }
 
 #[test]
