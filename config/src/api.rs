@@ -60,7 +60,16 @@ fn hint_for(version: &str) -> String {
             .filter(char::is_ascii_digit)
             .collect::<String>()
     };
-    match nearest(version, &names).filter(|near| digits(near) == digits(version)) {
+    // Releases before mke/v1.1 had no `mke/` in their versions.
+    let with_product = version
+        .rsplit_once('/')
+        .map(|(group, number)| format!("{group}/mke/{number}"));
+    let known = names
+        .iter()
+        .copied()
+        .find(|name| with_product.as_deref() == Some(name));
+    match known.or_else(|| nearest(version, &names).filter(|near| digits(near) == digits(version)))
+    {
         Some(near) => format!("did you mean `{near}`? The newest is `{CURRENT}`"),
         None => format!(
             "use `{CURRENT}`; if the file is for a newer release of launchpad, use that release"
@@ -74,7 +83,7 @@ pub(crate) fn kind(root: &Node, problems: &Problems) -> Option<String> {
     let (kind, span) = text(root, "kind", hint, problems)?;
     if !KINDS.contains(&kind.as_str()) {
         let hint = match nearest(&kind, KINDS) {
-            Some(near) => format!("did you mean `{near}`?"),
+            Some(near) => format!("did you mean `{near}`? Use {}", one_of(KINDS)),
             None => format!("use {}", one_of(KINDS)),
         };
         let message = format!("unknown kind {}", quoted(&kind));

@@ -13,6 +13,7 @@ use crate::problem::{Findings, Problem};
 use crate::secret::{self, REDACTED};
 use crate::shown::{quoted, visible};
 use crate::source::{Position, PositionCache, Span, Text};
+use crate::substitute::only_expression;
 
 /// Maximum number of problems printed per document.
 const MAX_PRINTED: usize = 20;
@@ -64,29 +65,28 @@ pub struct Diagnostics {
 impl Diagnostic {
     /// Builds a diagnostic with a source snippet, redacting the `hidden` spans.
     pub(crate) fn of(problem: Problem, text: &Text, hidden: &[Span]) -> Self {
-        let mut message = problem.message.clone();
         let mut hint = problem.hint.clone();
         let snippet = problem.span.map(|span| {
             let line = text.line_at(span.start);
             let unparsed = || secret::unparsed(text, line);
             let unparsed = problem.is_syntax.then(unparsed).flatten();
             if unparsed.is_some() && problem.code == Code::Syntax {
-                "not valid YAML".clone_into(&mut message);
-                // A hint could quote a secret, so use a generic one. Keep the hint about variables.
-                let of_variable = hint.take().filter(|hint| hint.contains("${"));
-                hint = of_variable.or_else(|| Some("quote the value".to_owned()));
+                hint.get_or_insert_with(|| "quote the value".to_owned());
             }
             if problem.severity == Severity::Error && problem.code != Code::Lookalike {
                 hint = lookalike::hint(text.slice(span)).or(hint.take());
             }
-            let hidden: Vec<Span> = hidden.iter().copied().chain(unparsed).collect();
+            let hidden = hidden.iter().copied().chain(unparsed);
+            // The name of a variable is no secret, but a default could be.
+            let is_name = problem.code == Code::VariableNotSet
+                && only_expression(text.slice(span).trim_matches(['"', '\''])) == Some(None);
+            let hidden: Vec<Span> = match is_name {
+                true => hidden.flat_map(|mask| outside(mask, span)).collect(),
+                false => hidden.collect(),
+            };
             Snippet::of(text, line, span, &hidden)
         });
-        let problem = Problem {
-            message,
-            hint,
-            ..problem
-        };
+        let problem = Problem { hint, ..problem };
         Self {
             snippet: snippet.filter(|snippet| !snippet.line.trim().is_empty()),
             ..Self::brief(problem, &mut PositionCache::new(text))
@@ -198,6 +198,21 @@ impl Snippet {
             .min(MAX_SNIPPET_WIDTH.saturating_sub(start).max(1));
         Self { line, start, width }
     }
+}
+
+/// Returns the parts of `mask` before and after `shown`, except single characters such as quotes.
+fn outside(mask: Span, shown: Span) -> impl Iterator<Item = Span> {
+    let before = Span {
+        end: mask.end.min(shown.start),
+        ..mask
+    };
+    let after = Span {
+        start: mask.start.max(shown.end),
+        ..mask
+    };
+    [before, after]
+        .into_iter()
+        .filter(move |part| *part == mask || part.start + 1 < part.end)
 }
 
 /// Sorts spans and merges overlapping ones.

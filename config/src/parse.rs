@@ -18,10 +18,15 @@ use crate::unrendered;
 
 /// Maximum nesting depth of lists and mappings.
 pub(crate) const MAX_DEPTH: usize = 64;
-/// Maximum number of values in a document after alias expansion.
-pub(crate) const MAX_NODES: usize = 60_000;
+/// Maximum number of hosts in a configuration.
+pub(crate) const MAX_HOSTS: usize = 5000;
+/// Maximum number of values in a document after alias expansion. `init` writes up to 13 per host.
+pub(crate) const MAX_NODES: usize = 14 * MAX_HOSTS;
 /// Maximum number of bytes that alias expansion may add.
 const MAX_ALIAS_BYTES: usize = 16 << 20;
+
+const PEM_HINT: &str = "the lines of a certificate or key must be indented more than their key or dash. Indent \
+                        them, or name a file with `caCertPath`, `certPath` or `keyPath`";
 
 /// A document tree and the problems found while parsing it.
 pub(crate) struct Parsed {
@@ -97,11 +102,27 @@ fn explained(mut problem: Failure, text: &Text) -> Failure {
     {
         return Box::new(problem);
     }
+    if is_in_unindented_pem(text, line) {
+        problem.hint = Some(PEM_HINT.to_owned());
+    }
     // In a flow mapping, an unquoted value that contains `${` ends at the brace.
     if problem.hint.is_none() && text.line(line).0.contains("${") {
         problem.hint = Some("quote a text with `${…}` in it".to_owned());
     }
     problem
+}
+
+/// Returns whether a line is within or just after a PEM block whose lines are not indented.
+fn is_in_unindented_pem(text: &Text, line: usize) -> bool {
+    let is_body = |content: &str| content.len() >= 16 && !content.contains([' ', '\t', ':']);
+    let mut lines = (0..=line).rev().take(200).map(|index| text.line(index).0);
+    let begin = lines.position(|content| content.contains("-----BEGIN "));
+    begin.is_some_and(|distance| {
+        let first = line - distance + 1;
+        let ends_earlier =
+            (first..line.saturating_sub(1)).any(|index| text.line(index).0.contains("-----END "));
+        is_body(text.line(first).0) && !ends_earlier
+    })
 }
 
 /// Returns the line of the first YAML syntax error, if any.
@@ -187,8 +208,10 @@ fn scan_failure(error: &ScanError) -> Failure {
                 .hint("quote a text that starts with `*`")
         }
         ErrorKind::RecursionLimitExceeded => too_deep(place),
+        // Do not name the character, which may be the start of a secret.
         ErrorKind::UnexpectedCharacter { .. } => {
-            invalid().hint("quote a text that starts with a special character")
+            Problem::error(Code::Syntax, place, "not valid YAML: unexpected character")
+                .hint("quote a text that starts with a special character")
         }
         ErrorKind::MappingValueNotAllowed => {
             invalid().hint("check the indentation, and quote a text that has `: ` in it")
@@ -264,7 +287,11 @@ impl<'t> Builder<'t> {
         if self.nodes > MAX_NODES {
             let message =
                 format!("the configuration has more than {MAX_NODES} values, aliases expanded");
-            return Err(fail(Code::TooManyValues, place, message));
+            let hint =
+                format!("the limit is {MAX_HOSTS} hosts, and fewer if each has many settings");
+            return Err(Box::new(
+                Problem::error(Code::TooManyValues, place, message).hint(hint),
+            ));
         }
         Ok(())
     }

@@ -13,6 +13,7 @@ use crate::flags::Flags;
 use crate::host::{Host, Role};
 use crate::networks::{POD_FLAG, POOL_FLAG, free_pool, networks_of, new_pools, overlaps};
 use crate::node::{self, Node};
+use crate::parse::MAX_HOSTS;
 use crate::partial::PartialConfig;
 use crate::problem::{Problem, Problems};
 use crate::releases;
@@ -27,6 +28,7 @@ pub(crate) fn check(
     compatibility: &Compatibility,
 ) {
     let check = Check { root, problems };
+    check.size(config);
     check.manager(config);
     check.parity(config);
     check.windows(config);
@@ -77,6 +79,16 @@ impl Check<'_> {
         match scalar.and_then(|scalar| scalar.written.as_ref()) {
             Some(written) => quoted(written),
             None => quoted(&format!("{flag}={value}")),
+        }
+    }
+
+    fn size(&self, config: &PartialConfig) {
+        let count = config.hosts.len();
+        if count > MAX_HOSTS {
+            let message =
+                format!("the configuration has {count} hosts, and the limit is {MAX_HOSTS}");
+            self.problems
+                .add(self.error(Code::TooManyValues, "spec.hosts", message));
         }
     }
 
@@ -178,8 +190,9 @@ impl Check<'_> {
                 continue;
             };
             let message = format!(
-                "host {} of the list is the same as host {}: equal address, port and bastion",
+                "host {} of the list, {}, is the same as host {}: equal address, port and bastion",
                 host.index + 1,
+                quoted(host.address()),
                 first.index + 1
             );
             let line = "remove one of them; the other one is in line";

@@ -343,3 +343,48 @@ async fn invalid_server_certificate_is_rejected_before_connecting() {
         }
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn messages_name_what_is_wrong() {
+    let pem = "--force-minimums]\n    upgradeFlags:\n    - --ca=-----BEGIN CERTIFICATE-----\n\
+               MIIBszCCAVmgAwIBAgIUQ2VydGlmaWNhdGVCb2R5T25l\nMIIBszCCAVmgAwIBAgIUQ2VydGlmaWNhdGVCb2R5VHdv\n\
+               -----END CERTIFICATE-----";
+    let mut transcripts = Vec::new();
+    for (from, to) in [
+        ("10.77.1.11", "10.77.1.1"),
+        ("kind: mke", "kind: mkee"),
+        ("/mke/v1.6", "/v1.4"),
+        ("--force-minimums]", pem),
+        ("${PASSWORD}", "\"start-${UNSET}\""),
+    ] {
+        let ran = run(&crate::bare(), &CONFIG.replace(from, to), "validate").await;
+        transcripts.push(ran.transcript());
+    }
+
+    insta::assert_snapshot!(transcripts.join("\n"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn init_and_validate_have_the_same_limit() {
+    let init = async |last| {
+        let line = format!("init --user ops --key /k --hosts n[0001-{last}].example.com:2222");
+        run(&crate::bare(), CONFIG, &line).await
+    };
+
+    let (most, more) = (init(5000).await, init(5001).await);
+
+    assert_eq!(most.status, 0, "{}", most.stderr);
+    assert!(more.stderr.contains("5000"), "{}", more.stderr);
+    let one_more = "  hosts:\n  - {role: worker, ssh: {address: 10.0.0.1}}\n";
+    let ran = run(
+        &bare(),
+        &most.stdout.replacen("  hosts:\n", one_more, 1),
+        "validate",
+    )
+    .await;
+    assert!(
+        ran.transcript().contains("the limit is 5000"),
+        "{}",
+        ran.stderr
+    );
+}

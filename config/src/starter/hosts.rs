@@ -6,9 +6,7 @@ use std::net::IpAddr;
 use super::StarterError;
 use crate::address;
 use crate::host::Role;
-
-/// Maximum number of hosts in a list.
-const MAX_HOSTS: usize = 10_000;
+use crate::parse::MAX_HOSTS;
 
 /// A host from a host list or an inventory.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -301,8 +299,8 @@ mod tests {
             ("a:0", "the port is no number"),
             ("a,b,a", "it is in the list twice"),
             ("me:pw@a", "without a password"),
-            ("10.0.0.0-10.255.0.0", "more than 10000 hosts"),
-            ("n[0-99]-[0-99]-[0-99]", "more than 10000 hosts"),
+            ("10.0.0.0-10.255.0.0", "more than 5000 hosts"),
+            ("n[0-99]-[0-99]-[0-99]", "more than 5000 hosts"),
         ] {
             let message = parse_hosts(text).unwrap_err().to_string();
             assert!(message.contains(why), "{text}: {message}");
