@@ -102,6 +102,8 @@ pub struct Request<'a> {
     pub method: &'a str,
     /// The header `Authorization`.
     pub authorization: Option<&'a str>,
+    /// The header `X-Registry-Auth`, with which clients pass a login to an engine.
+    pub registry_auth: Option<&'a str>,
     /// The header `Content-Type`.
     pub content_type: Option<&'a str>,
     /// The body.
@@ -113,6 +115,7 @@ impl Request<'_> {
     pub const GET: Self = Self {
         method: "GET",
         authorization: None,
+        registry_auth: None,
         content_type: None,
         body: b"",
     };

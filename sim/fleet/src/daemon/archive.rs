@@ -214,11 +214,21 @@ pub fn load(
         // One that was saved here does what it did.
         let saved = world.engines.saved.get(&image.id).map(Arc::clone);
         let image = saved.unwrap_or_else(|| Arc::new(image));
-        keep(world, host, &image, now)?;
+        let problem = match keep(world, host, &image, now) {
+            // With the image store of containerd, the engine keeps the name and reports success
+            // (`daemon/containerd/image_exporter.go` of moby).
+            Err(problem) if major(&world.engine(host).version) >= 29 => {
+                world.engine_mut(host).images.loaded(&image);
+                Some(problem)
+            }
+            kept => kept.map(|()| None)?,
+        };
         ids.push(format!("Loaded image ID: {}", image.id));
         has_tags = !tags.is_empty();
         for tag in tags {
             lines.extend(name(world, host, &image, &tag));
+            let failed = problem.iter();
+            lines.extend(failed.map(|problem| format!("Error unpacking image {tag}: {problem}")));
         }
         events::image(world, host, (&image.id, &image.id), "load", now);
     }

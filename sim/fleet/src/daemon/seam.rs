@@ -296,7 +296,11 @@ pub async fn ask(
         target: url.path.clone(),
         body: request.body.to_vec(),
     };
-    let answer = socket::send(fleet, host, &asked).await?;
+    let image = url.path.strip_prefix("/distribution/");
+    let answer = match image.and_then(|rest| rest.strip_suffix("/json")) {
+        Some(image) => socket::look_up(fleet, host, image, request.registry_auth).await?,
+        None => socket::send(fleet, host, &asked).await?,
+    };
     Some(Page {
         status: answer.status,
         body: answer.body,

@@ -2,14 +2,19 @@
 
 use std::time::Duration;
 
+use base64::prelude::{BASE64_URL_SAFE, Engine as _};
 use fake_mke::engine::Refusal;
+use serde_json::{Value, json};
 
 use super::api::{
     HANGS, Request, Response, TAKES, check_version, get, init, is_true, join, node_to_update,
     taken_apart, update_node, version_of,
 };
 use super::clock::enter;
+use super::pull;
 use super::swarm::membership;
+use crate::engine::image::Reference;
+use crate::engine::registry::Login;
 use crate::handle::Fleet;
 use crate::ids::HostId;
 
@@ -57,6 +62,44 @@ pub async fn send(fleet: &Fleet, host: HostId, request: &Request) -> Option<Resp
             }
         }
     })?;
+    tokio::time::sleep(took).await;
+    Some(response)
+}
+
+/// Answers `GET /distribution/IMAGE/json`: the engine asks the registry for an image without
+/// pulling it. An `auth` that cannot be decoded counts as no login.
+pub(super) async fn look_up(
+    fleet: &Fleet,
+    host: HostId,
+    image: &str,
+    auth: Option<&str>,
+) -> Option<Response> {
+    wait_while_it_hangs(fleet, host).await;
+    let login = auth.and_then(|auth| {
+        let fields: Value = serde_json::from_slice(&BASE64_URL_SAFE.decode(auth).ok()?).ok()?;
+        Some(Login {
+            username: fields["username"].as_str()?.to_owned(),
+            password: fields["password"].as_str()?.to_owned(),
+        })
+    });
+    let Ok(reference) = Reference::parse(image) else {
+        let refusal = Refusal::new(400, "invalid reference format");
+        return Some(Response::refused(&refusal));
+    };
+    let found = enter(fleet, |world, _| {
+        let is_running = world.engine(host).is_running;
+        is_running.then(|| pull::digest(world, host, &reference, login.as_ref()))
+    })?;
+    let (took, response) = match found {
+        Ok((digest, took)) => {
+            let body = json!({ "Descriptor": { "digest": digest } });
+            (took, Response::text(&format!("{body}\n")))
+        }
+        Err(trouble) => {
+            let refusal = Refusal::new(500, trouble.message);
+            (trouble.took, Response::refused(&refusal))
+        }
+    };
     tokio::time::sleep(took).await;
     Some(response)
 }

@@ -434,19 +434,20 @@ impl Registry {
             )
         };
         let tag = reference.tag.as_deref().unwrap_or("latest");
-        if let Some(repository) = self.repositories.get(&reference.path) {
-            let is_private =
-                repository.is_private || !self.users.is_empty() && reference.domain != "docker.io";
-            if is_private && !is_user {
-                // Docker Hub does not tell whether there is such a repository; others do.
-                return Err(match reference.domain.as_str() {
-                    "docker.io" => denied(),
-                    domain => format!(
-                        "Head \"https://{domain}/v2/{}/manifests/{tag}\": no basic auth credentials",
-                        reference.path
-                    ),
-                });
-            }
+        let repository = self.repositories.get(&reference.path);
+        let is_private = repository.is_some_and(|repository| repository.is_private)
+            || !self.users.is_empty() && reference.domain != "docker.io";
+        if is_private && !is_user {
+            // Docker Hub does not tell whether there is such a repository; others do.
+            return Err(match reference.domain.as_str() {
+                "docker.io" => denied(),
+                domain => format!(
+                    "Head \"https://{domain}/v2/{}/manifests/{tag}\": no basic auth credentials",
+                    reference.path
+                ),
+            });
+        }
+        if let Some(repository) = repository {
             let found = match &reference.digest {
                 Some(digest) => {
                     let mut images = repository.tags.values();

@@ -400,6 +400,7 @@ async fn transfer(
         format!("Basic {}", base64::prelude::BASE64_STANDARD.encode(user))
     });
     let authorization = header("authorization").or(basic);
+    let registry_auth = header("x-registry-auth");
     let implied = match (args.only_head, &args.data) {
         (true, _) => "HEAD",
         (false, Some(_)) => "POST",
@@ -408,6 +409,7 @@ async fn transfer(
     let request = Request {
         method: args.method.as_deref().unwrap_or(implied),
         authorization: authorization.as_deref(),
+        registry_auth: registry_auth.as_deref(),
         content_type: content_type.as_deref(),
         body,
     };

@@ -50,6 +50,8 @@ pub(super) struct Args {
     pub(super) places: Places,
     /// How many seconds a lock is waited for.
     pub(super) lock_timeout: u64,
+    /// A further configuration file.
+    pub(super) config: Option<String>,
 }
 
 fn apt_get(invocation: &mut Invocation) -> BoxFuture<'_, u8> {
@@ -126,6 +128,7 @@ fn parse(arguments: &[String]) -> Result<Args, String> {
             | "--force-yes"
             | "-m"
             | "--fix-missing" => {}
+            "-c" | "--config-file" => args.config = Some(words.next().ok_or("-c")?.clone()),
             "-o" | "--option" => option(&mut args, words.next().ok_or("-o")?)?,
             word => match word
                 .strip_prefix("-o")

@@ -55,12 +55,16 @@ pub(super) async fn update(invocation: &mut Invocation, args: &Args) -> u8 {
     if let Some(status) = lock::needs_root(invocation, lock::Which::Lists) {
         return status;
     }
-    let held = match lock::take(invocation, lock::Which::Lists, 0).await {
-        Ok(held) => held,
-        Err(holder) => {
-            invocation.print("Reading package lists...\n");
-            return lock::complain(invocation, lock::Which::Lists, &holder);
-        }
+    // Each directory of lists has its own lock.
+    let held = match args.places.lists {
+        Some(_) => None,
+        None => match lock::take(invocation, lock::Which::Lists, 0).await {
+            Ok(held) => Some(held),
+            Err(holder) => {
+                invocation.print("Reading package lists...\n");
+                return lock::complain(invocation, lock::Which::Lists, &holder);
+            }
+        },
     };
     if let Some(status) = place::lacking(invocation, args.places.lists.as_deref(), "List") {
         return status;
@@ -71,6 +75,10 @@ pub(super) async fn update(invocation: &mut Invocation, args: &Args) -> u8 {
             invocation.complain(&said);
             return 100;
         }
+    };
+    let fetches_lists = match fetches_lists(invocation, args) {
+        Ok(fetches_lists) => fetches_lists,
+        Err(line) => return invocation.not_simulated(&format!("configuration `{line}`")),
     };
     let own = super::architecture(invocation);
     let started = invocation.fleet.elapsed();
@@ -85,6 +93,9 @@ pub(super) async fn update(invocation: &mut Invocation, args: &Args) -> u8 {
             Fetched::Local(list, line) => {
                 shown.push_str(&line.replace("Get:", &format!("Get:{number}")));
                 indexes.push(list);
+            }
+            Fetched::Lists(..) if !fetches_lists => {
+                shown.push_str(&format!("Get:{number} {url} {suite} InRelease [2412 B]\n"));
             }
             Fetched::Lists(lists, _) if is_known(invocation, &lists, &args.places) => {
                 shown.push_str(&format!("Hit:{number} {url} {suite} InRelease\n"));
@@ -127,14 +138,8 @@ pub(super) async fn update(invocation: &mut Invocation, args: &Args) -> u8 {
             }
         }
     }
-    if let Some(directory) = &args.places.lists {
-        invocation.host(|host| {
-            let lists = Arc::make_mut(&mut host.packages.lists);
-            lists.insert(directory.clone(), Arc::new(indexes));
-        });
-    } else {
-        invocation.host(|host| host.packages.indexes = Arc::new(indexes));
-        remember(invocation, &sources);
+    if fetches_lists {
+        keep(invocation, &args.places, &sources, indexes);
     }
     let time = invocation.fleet.elapsed() - started;
     if args.quiet < 2 {
@@ -153,6 +158,37 @@ pub(super) async fn update(invocation: &mut Invocation, args: &Args) -> u8 {
     }
     drop(held);
     finish(invocation, &warnings, &errors)
+}
+
+/// Returns whether the configuration file leaves any list to fetch. The error is an unknown line.
+fn fetches_lists(invocation: &Invocation, args: &Args) -> Result<bool, String> {
+    let Some(path) = &args.config else {
+        return Ok(true);
+    };
+    let text = invocation.host(|host| host.files.text(path));
+    let mut fetches = true;
+    for line in text.ok_or_else(|| path.clone())?.lines() {
+        match line {
+            "#clear Acquire::IndexTargets;" => fetches = false,
+            // Simulated hosts have no hooks.
+            "#clear APT::Update;" => {}
+            other => return Err(other.to_owned()),
+        }
+    }
+    Ok(fetches)
+}
+
+/// Stores the fetched lists.
+fn keep(invocation: &mut Invocation, places: &Places, sources: &[Source], indexes: Vec<Index>) {
+    if let Some(directory) = &places.lists {
+        invocation.host(|host| {
+            let lists = Arc::make_mut(&mut host.packages.lists);
+            lists.insert(directory.clone(), Arc::new(indexes));
+        });
+    } else {
+        invocation.host(|host| host.packages.indexes = Arc::new(indexes));
+        remember(invocation, sources);
+    }
 }
 
 /// Returns whether lists are those that the host has.
@@ -444,7 +480,34 @@ pub(super) fn sources(files: &Files, places: &Places) -> Result<Vec<Source>, Str
             read_stanzas(&path, &text, &mut all)?;
         }
     }
+    check_keyrings(&all)?;
     Ok(all)
+}
+
+/// Fails if two entries for one suite of a repository name different keyrings. As in apt 2.6, the
+/// scheme does not count, and entries without a keyring may come first.
+fn check_keyrings(all: &[Source]) -> Result<(), String> {
+    let place = |source: &Source| {
+        let url = source.url.rsplit("://").next().map(str::to_owned);
+        (url, source.suite.clone())
+    };
+    for (index, first) in all.iter().enumerate() {
+        let Some(keyring) = &first.keyring else {
+            continue;
+        };
+        let mut later = all[index..].iter();
+        let differs = |one: &&Source| place(one) == place(first) && one.keyring != first.keyring;
+        if let Some(other) = later.find(differs) {
+            return Err(format!(
+                "E: Conflicting values set for option Signed-By regarding source {}/ {}: {keyring} != \
+                 {}\nE: The list of sources could not be read.\n",
+                first.url,
+                first.suite,
+                other.keyring.as_deref().unwrap_or_default()
+            ));
+        }
+    }
+    Ok(())
 }
 
 fn read_lines(path: &str, text: &str, all: &mut Vec<Source>) -> Result<(), String> {
