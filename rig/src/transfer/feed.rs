@@ -1,10 +1,11 @@
 //! Streams a local file to the standard input of a command, without storing it on the host or
 //! loading it into memory.
 
-use std::io;
-use std::path::PathBuf;
+use std::fs::File;
+use std::io::{self, Read, Seek as _, SeekFrom};
+use std::path::{Path, PathBuf};
 
-use tokio::io::{AsyncReadExt as _, AsyncSeekExt as _, AsyncWriteExt as _};
+use tokio::io::AsyncWriteExt as _;
 
 use super::{CHUNK_SIZE, TransferError, read_text};
 use crate::attached::Attached;
@@ -34,7 +35,24 @@ impl Host {
         part: &Part,
         sent: &(dyn Fn(u64) + Send + Sync),
     ) -> Result<String, TransferError> {
-        let name = part.path.display().to_string();
+        let open = |mut file: File| {
+            file.seek(SeekFrom::Start(part.start))?;
+            Ok(file.take(part.size))
+        };
+        self.feed_through(command, title, &part.path, open, sent)
+            .await
+    }
+
+    /// Like [`feed`](Self::feed), with the reader that `open` makes of the file, such as a decoder.
+    pub async fn feed_through<R: Read + Send + 'static>(
+        &self,
+        command: Command,
+        title: &str,
+        path: &Path,
+        open: impl FnOnce(File) -> io::Result<R>,
+        sent: &(dyn Fn(u64) + Send + Sync),
+    ) -> Result<String, TransferError> {
+        let name = path.display().to_string();
         let failed = |source| TransferError::Command {
             path: name.clone(),
             source,
@@ -45,10 +63,8 @@ impl Host {
         };
         // The semaphore is never closed.
         let _upload = self.shared_limits().uploads.acquire().await.ok();
-        let mut file = tokio::fs::File::open(&part.path).await.map_err(local)?;
-        let start = std::io::SeekFrom::Start(part.start);
-        file.seek(start).await.map_err(local)?;
-        let mut file = file.take(part.size);
+        let file = tokio::fs::File::open(path).await.map_err(local)?;
+        let mut reader = open(file.into_std().await).map_err(local)?;
         let attached = self
             .attach(command.title(title), true)
             .await
@@ -60,12 +76,13 @@ impl Host {
             mut ending,
         } = attached;
         let send = async {
-            let mut piece = vec![0; CHUNK_SIZE];
             let mut total = 0;
             loop {
-                let length = file.read(&mut piece).await?;
+                let piece;
+                (reader, piece) = read_chunk(reader).await?;
+                let length = piece.len();
                 // Ignore write errors: if the command has exited, its status shows why.
-                if length == 0 || stdin.write_all(&piece[..length]).await.is_err() {
+                if length == 0 || stdin.write_all(&piece).await.is_err() {
                     break;
                 }
                 total += length as u64;
@@ -89,4 +106,16 @@ impl Host {
             })),
         }
     }
+}
+
+/// Reads the next chunk on a blocking thread. The chunk is empty at the end.
+async fn read_chunk<R: Read + Send + 'static>(mut reader: R) -> io::Result<(R, Vec<u8>)> {
+    let read = move || {
+        let mut piece = Vec::with_capacity(CHUNK_SIZE);
+        (&mut reader)
+            .take(CHUNK_SIZE as u64)
+            .read_to_end(&mut piece)?;
+        Ok((reader, piece))
+    };
+    tokio::task::spawn_blocking(read).await?
 }
