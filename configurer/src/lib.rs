@@ -12,6 +12,7 @@
 //! | [`owned`] | the record of the files, settings and packages that launchpad owns on a host |
 //! | `settings` | `daemon.json`, storage settings, environment variables, proxies, secret files |
 //! | [`repository`], [`channel`] | the engine's package repository, and the versions in a channel |
+//! | [`holds`], [`package_sources`] | held packages, and the repositories that a host already has |
 //! | [`sources`], [`ports`] | connectivity to repositories, registries and other hosts |
 //! | [`image_copies`] | commands that copy images between hosts |
 //! | [`diagnostics`] | the parser for the logs and state of a host |
@@ -21,9 +22,11 @@ pub mod action;
 pub mod channel;
 pub mod diagnostics;
 pub mod family;
+pub mod holds;
 pub mod image_copies;
 mod linux;
 pub mod owned;
+pub mod package_sources;
 pub mod paths;
 pub mod platform;
 pub mod ports;

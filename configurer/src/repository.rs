@@ -12,7 +12,7 @@ use crate::family::Selection;
 pub(crate) const KEYRING: &str = "/usr/share/keyrings/mirantis-archive-keyring.gpg";
 
 /// The host name of the vendor's repositories.
-const VENDOR: &str = "repos.mirantis.com";
+pub(crate) const VENDOR: &str = "repos.mirantis.com";
 
 /// The vendor's signing keys for apt and rpm packages. Source: "Install MCR on Ubuntu" (MCR 29) and
 /// "Install MCR on Oracle Linux" (MCR 23.0).

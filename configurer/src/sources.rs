@@ -2,6 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::package_sources::Problems;
+use crate::repository::Repository;
+
 /// The marker that takes the place of the URL in the line with the dnf repository count.
 const REPOSITORIES: &str = "repositories";
 
@@ -10,6 +13,8 @@ const REPOSITORIES: &str = "repositories";
 pub struct Sources {
     /// The URLs that must be reachable.
     pub places: BTreeSet<String>,
+    /// The repository that the run will add to the package manager. Checking it requires root.
+    pub repository: Option<Repository>,
 }
 
 /// The result of probing the sources from one host.
@@ -19,6 +24,8 @@ pub struct Seen {
     pub unreachable: BTreeMap<String, String>,
     /// Whether dnf has no enabled repository.
     pub lacks_repositories: bool,
+    /// The problems of the package manager with [`Sources::repository`] and its other repositories.
+    pub packages: Problems,
 }
 
 impl Sources {
@@ -29,7 +36,9 @@ impl Sources {
             let (status, output) = answers.get(url.as_str())?;
             Some((url.clone(), probe_error(status, output)?))
         });
+        let repository = self.repository.as_ref();
         Seen {
+            packages: repository.map_or_else(Problems::default, |own| Problems::parse(text, own)),
             unreachable: unreachable.collect(),
             lacks_repositories: answers.get(REPOSITORIES) == Some(&("0", "0")),
         }
@@ -70,6 +79,7 @@ mod tests {
     fn a_registry_that_requires_a_login_is_reachable() {
         let sources = Sources {
             places: ["a", "b", "c", "d"].map(str::to_owned).into(),
+            repository: None,
         };
 
         let seen = sources.read(

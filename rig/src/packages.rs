@@ -54,6 +54,9 @@ const ZYPPER_REMOVE: &str = include_str!("scripts/zypper_remove.sh");
 const ZYPPER_UPDATE: &str = "exec zypper --non-interactive --quiet refresh >&2\n";
 
 /// Returns a script that refreshes the package index.
+///
+/// apt succeeds even if a server is unreachable. Optional arguments make this an error if it
+/// matters: a part of the URL of a required repository (may be empty), then the packages to install.
 pub fn refresh_script(manager: Manager) -> String {
     match manager {
         Manager::Apt => APT_UPDATE.to_owned(),

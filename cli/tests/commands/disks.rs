@@ -82,3 +82,34 @@ async fn reset_can_be_planned_on_a_full_disk() {
 
     assert_eq!(ran.status, 3, "{}", ran.stderr);
 }
+
+#[tokio::test(start_paused = true)]
+async fn mcr_29_warns_if_images_would_not_be_stored_below_data_root() {
+    let hosts = bare();
+    hosts.add_engine_repository("https://repos.mirantis.com", "stable-29.2");
+    let mount = "mkdir /var/lib/docker; mount -t tmpfs none /var/lib/docker";
+    assert_eq!(hosts.run_script(WORKER, mount).await, 0);
+    let new = CONFIG
+        .replace("stable-20.10", "stable-29.2")
+        .replace("3.8.8", "3.9.7");
+    let off = "user: lab}\n    mcrConfig: {features: {containerd-snapshotter: false}}\n";
+    let classic = new.replace("user: lab}\n", off);
+
+    for (config, warns) in [(new.as_str(), true), (&classic, false), (CONFIG, false)] {
+        let ran = run(&hosts, config, "plan").await;
+
+        let text = format!("{}{}", ran.stdout, ran.stderr);
+        assert_eq!(ran.status, 3, "{text}");
+        assert_eq!(text.contains("/var/lib/containerd"), warns, "{text}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn warns_before_an_install_with_different_data_roots() {
+    let own = "1.11, user: lab}\n    mcrConfig: {data-root: /data/docker}\n";
+
+    let ran = run(&bare(), &CONFIG.replace("1.11, user: lab}\n", own), "plan").await;
+
+    let text = format!("{}{}", ran.stdout, ran.stderr);
+    assert!(text.contains("the same `data-root`"), "{text}");
+}

@@ -5,6 +5,9 @@ use std::sync::Arc;
 
 use super::*;
 
+#[path = "packages/history.rs"]
+mod history;
+
 const REPOSITORY: &str = "https://repos.mirantis.com";
 
 fn with_channel(channel: &str) -> String {

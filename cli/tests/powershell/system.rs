@@ -135,7 +135,10 @@ pub(crate) async fn sources_and_channels_are_probed(worker: &Worker) {
         (&[good, missing, unknown], &[missing, unknown]),
     ] {
         let places = places.iter().map(|url| (*url).to_owned()).collect();
-        let sources = Sources { places };
+        let sources = Sources {
+            places,
+            repository: None,
+        };
 
         let seen = sources.read(&worker.ok(worker.platform.probe(&sources, &direct)).await);
 
@@ -171,6 +174,7 @@ pub(crate) async fn probes_use_the_configured_proxy(worker: &Worker) {
     ];
     let sources = Sources {
         places: places.into(),
+        repository: None,
     };
     let environment = [
         ("HTTPS_PROXY", "me:p%40ss@proxy.test:3128"),

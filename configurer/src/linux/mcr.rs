@@ -10,13 +10,14 @@ use super::Linux;
 use crate::action::Action;
 use crate::family::{ExtraScript, Needed, Selection};
 use crate::owned::{Owned, hash};
+use crate::package_sources::place;
 use crate::platform::{PackageConflict, PackageOps, Packages};
 use crate::proxy;
 use crate::repository::{self, EngineSource, Repository};
 
 /// The engine's packages, in installation order. The CLI is listed explicitly, because the engine
 /// package accepts any CLI version and would not upgrade an old one.
-pub(super) const PACKAGES: &[&str] = &[CONTAINERD, "docker-ee-cli", "docker-ee"];
+pub const PACKAGES: &[&str] = &[CONTAINERD, "docker-ee-cli", "docker-ee"];
 
 pub const CONTAINERD: &str = "containerd.io";
 
@@ -86,7 +87,7 @@ impl PackageOps for Linux {
 
     fn install_packages(&self, packages: &[&str]) -> Vec<Action> {
         let manager = self.selection.row.manager;
-        refresh_and_run(manager, install_script(manager), packages)
+        refresh_and_run(manager, "", install_script(manager), packages)
     }
 
     fn repository(&self, source: &EngineSource<'_>) -> Repository {
@@ -132,17 +133,29 @@ impl PackageOps for Linux {
         );
         let mut packages = self.missing_packages(Needed::ForEngine, installed);
         packages.extend(PACKAGES);
-        actions.extend(refresh_and_run(manager, install, &packages));
+        let base = place(repository.first_url.trim_end_matches("/gpg"));
+        let required = format!("{base}/dists/");
+        actions.extend(refresh_and_run(manager, &required, install, &packages));
         actions.extend(self.selection.before_start.map(extra));
         actions.push(start());
         self.with_shared_mounts(actions)
     }
 }
 
-fn refresh_and_run(manager: Manager, script: String, packages: &[&str]) -> Vec<Action> {
+/// `required` is a part of the URL of a repository that must respond, or empty.
+fn refresh_and_run(
+    manager: Manager,
+    required: &str,
+    script: String,
+    packages: &[&str],
+) -> Vec<Action> {
     let refresh = refresh_script(manager);
+    let arguments = match manager {
+        Manager::Apt => [&[required], packages].concat(),
+        Manager::Dnf | Manager::Zypper => Vec::new(),
+    };
     vec![
-        Action::script("refresh the package index", refresh, &[], TIMEOUT),
+        Action::script("refresh the package index", refresh, &arguments, TIMEOUT),
         Action::script("install packages", script, packages, TIMEOUT),
     ]
 }
@@ -239,7 +252,10 @@ mod tests {
                  DD911E995A64A202E85907D6BC14F10B6D085F96] \
                  printf 'url = %s\\n' \"$1\" | curl -K - -fsSL --retry 3 --connect-timeout 20 --max-time 120 -o \"$temp/key\"",
                 "write /etc/apt/sources.list.d/mirantis.sources",
-                "refresh the package index [] said=$(apt-get update -q 2>&1) && exit 0",
+                "refresh the package index [repos.mirantis.com/ubuntu/dists/ \
+                 apt-utils socat iputils-ping containerd.io docker-ee-cli docker-ee] \
+                 said=$(apt-get update -q 2>&1) && break ; \
+                 *) apt-get install -s -q \"$@\" >/dev/null 2>&1 && exit 0 ;;",
                 "install packages \
                  [apt-utils socat iputils-ping containerd.io docker-ee-cli docker-ee] \
                  exec apt-get install -y -q -o DPkg::Lock::Timeout=300 \\",

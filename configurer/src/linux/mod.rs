@@ -10,6 +10,7 @@ pub mod removal;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use rig::packages::Manager;
 use rig::{Command, Effect};
 
 use crate::family::Selection;
@@ -22,6 +23,9 @@ use crate::sources::Sources;
 /// `<url> <status> <curl output>` for each. Skips the probes if curl is not installed. On hosts
 /// with dnf, also prints the number of enabled repositories.
 const PROBE: &str = include_str!("../scripts/probe_sources.sh");
+
+/// The script's header documents its arguments and output.
+const INSPECT_PACKAGE_SOURCES: &str = include_str!("../scripts/inspect_package_sources.sh");
 
 /// The script's header documents its input and output.
 const TEST_PORTS: &str = include_str!("../scripts/test_ports.sh");
@@ -57,10 +61,23 @@ impl SystemOps for Linux {
     }
 
     fn probe(&self, sources: &Sources, environment: &BTreeMap<String, String>) -> Command {
-        let command = Command::script(PROBE, Effect::Read)
+        let command = match &sources.repository {
+            None => Command::script(PROBE, Effect::Read),
+            Some(repository) => {
+                let is_apt = self.selection.row.manager == Manager::Apt;
+                // Both scripts run at the same time. The pipe keeps their output apart.
+                let script = format!(
+                    "(\nshift 2\n{PROBE}) | {{\n(\n{INSPECT_PACKAGE_SOURCES}) </dev/null || exit\ncat\n}}\n"
+                );
+                Command::script(script, Effect::Read)
+                    .args([repository.path, if is_apt { &repository.text } else { "" }])
+                    .elevated()
+            }
+        };
+        let command = command
             .args(sources.places.iter().cloned())
             .title("probe repositories and registries")
-            .timeout(Duration::from_secs(60))
+            .timeout(Duration::from_secs(150))
             .sensitive_output();
         proxy::with(command, environment)
     }

@@ -6,8 +6,8 @@ use config::{Fit, Role, Version};
 use phase::{Finding, HostId};
 use serde_json::{Map, Value};
 
-use crate::engine::storage;
 use crate::engine::versions::{has_newer, is_upgraded, outdated};
+use crate::engine::{disk_checks, package_checks, storage};
 use crate::facts::{EngineState, Facts};
 use crate::run::{Hosts, Run};
 
@@ -15,8 +15,19 @@ use crate::run::{Hosts, Run};
 /// deprecated features). Switching to another driver discards all images.
 const REMOVED_DRIVERS: &[(&str, u64)] = &[("aufs", 24), ("overlay", 24), ("devicemapper", 23)];
 
-/// Checks the installed engines against the channel.
+/// Checks the engines, their packages and their disks.
 pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
+    let mut found = installed_engines(hosts);
+    for (id, facts) in hosts.facts() {
+        found.extend(package_checks::findings(&hosts.run, id, facts));
+        found.extend(disk_checks::image_store(&hosts.run, id, facts));
+    }
+    found.extend(disk_checks::data_roots(hosts));
+    found
+}
+
+/// Checks the installed engines against the channel.
+fn installed_engines(hosts: &Hosts) -> Vec<Finding> {
     let run = &hosts.run;
     if run.config.mcr.keeps_engine {
         return Vec::new();

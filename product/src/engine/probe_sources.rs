@@ -6,11 +6,10 @@ use std::collections::BTreeMap;
 use async_trait::async_trait;
 use configurer::channel::Offer;
 use configurer::sources::{Seen, Sources};
-use futures_util::future::try_join;
 use phase::{Context, Failure, HostId, Observe};
 
 use crate::engine::offers::{self, Interest};
-use crate::engine::versions::{is_upgraded, needs_engine};
+use crate::engine::versions::{installs_packages, is_upgraded, needs_engine};
 use crate::facts::Facts;
 use crate::images::has_release;
 use crate::run::failure::explain;
@@ -49,7 +48,10 @@ fn sources(run: &Run, id: HostId, facts: &Facts) -> (Sources, BTreeMap<String, S
         names.insert(format!("https://{registry}/v2/"), registry.to_owned());
     }
     let places = names.keys().cloned().collect();
-    (Sources { places }, names)
+    let uses_packages = !facts.capabilities().uses_installer && facts.has_root();
+    let repository = (uses_packages && bundle.is_none() && installs_packages(run, id, facts))
+        .then(|| platform.repository(&run.engine_source()));
+    (Sources { places, repository }, names)
 }
 
 /// Returns the reason to read the channel for a host, if any.
@@ -77,7 +79,7 @@ async fn probe(
     facts: &Facts,
     sources: &Sources,
 ) -> Result<Seen, Failure> {
-    if sources.places.is_empty() {
+    if *sources == Sources::default() {
         return Ok(Seen::default());
     }
     let environment = cx.run.environment(id);
@@ -108,7 +110,7 @@ impl Observe<MkeDomain> for ProbeSources {
         id: HostId,
         facts: &mut Facts,
     ) -> Result<(), Failure> {
-        let (sources, names) = sources(&cx.run, id, facts);
+        let (first, _) = sources(&cx.run, id, facts);
         let is_bundled = cx.run.inputs.bundle.is_some();
         if facts.capabilities().uses_installer && !is_bundled && needs_engine(&cx.run, id, facts) {
             // Report a missing installer file before anything is changed.
@@ -124,23 +126,28 @@ impl Observe<MkeDomain> for ProbeSources {
                 missing: None,
             })
         };
-        let offer = async {
-            if is_bundled {
-                return Ok(bundled().unwrap_or_default());
+        let mut seen = probe(cx, id, known, &first).await?;
+        let offer = match interest(&cx.run, id, known) {
+            _ if is_bundled => bundled().unwrap_or_default(),
+            // If a source is unreachable, the run stops. Do not wait for more timeouts.
+            Some(interest) if seen.unreachable.is_empty() => {
+                offers::read(&cx.run, id, known, interest).await?
             }
-            match interest(&cx.run, id, known) {
-                Some(interest) => offers::read(&cx.run, id, known, interest).await,
-                None => Ok(Offer::default()),
-            }
+            Some(_) | None => Offer::default(),
         };
-        let (offer, seen) = try_join(offer, probe(cx, id, known, &sources)).await?;
+        facts.probed.missing_channel = offer.missing;
+        facts.probed.newest_engine = offer.newest;
+        // With `--force-upgrade`, only the offer shows whether the host needs an engine.
+        let (sources, names) = sources(&cx.run, id, facts);
+        if sources != first {
+            seen = probe(cx, id, facts, &sources).await?;
+        }
         for (url, problem) in seen.unreachable {
             let name = names.get(&url).cloned().unwrap_or(url);
             facts.probed.unreachable_sources.insert(name, problem);
         }
-        facts.probed.missing_channel = offer.missing;
-        facts.probed.newest_engine = offer.newest;
         facts.probed.lacks_repositories = seen.lacks_repositories;
+        facts.probed.package_sources = seen.packages;
         Ok(())
     }
 }

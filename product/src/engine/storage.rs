@@ -8,7 +8,7 @@ use crate::facts::{Facts, Init, SwarmState};
 const DEFAULT_DRIVERS: [&str; 3] = ["overlay2", "overlayfs", "windowsfilter"];
 
 /// The first major version that uses the containerd image store by default.
-const CONTAINERD_STORE_SINCE: u64 = 29;
+pub(crate) const CONTAINERD_STORE_SINCE: u64 = 29;
 
 const DATA_ROOT: &str = "data-root";
 const USERNS_REMAP: &str = "userns-remap";

@@ -3,16 +3,17 @@
 use std::fmt;
 
 use async_trait::async_trait;
+use configurer::holds::{self, Held, Hold};
 use configurer::mcr::CONTAINERD;
 use configurer::removal::{self, Removal};
 use configurer::repository::Installer;
-use phase::{Context, Disruption, Failure, Known, LossKind, Phase, Plan, Step};
+use phase::{Context, Disruption, Failure, Finding, HostId, Known, LossKind, Phase, Plan, Step};
 use serde::Serialize;
 
 use crate::facts::{Engine, EngineState, Facts, Swarm};
 use crate::host::actions::execute_with_progress;
 use crate::run::failure::explain;
-use crate::run::{Aspect, Hosts, MkeDomain};
+use crate::run::{Aspect, Hosts, MkeDomain, Run};
 
 pub struct UninstallMcr;
 
@@ -30,6 +31,22 @@ pub struct RemoveEngine {
 fn removes_containerd(facts: &Facts, prune: bool) -> bool {
     let is_ours = facts.files.owned.packages.contains(CONTAINERD);
     facts.system.containerd_users.is_empty() && (prune || is_ours)
+}
+
+/// Reports held packages that a reset would remove. The reset would otherwise fail after it has
+/// destroyed the cluster.
+pub fn held_packages(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
+    let containerd = removes_containerd(facts, run.config.mcr.prune);
+    let mut removed = removal::packages(containerd, &facts.files.owned);
+    let packages = &facts.packages;
+    removed.retain(|name| {
+        packages.installed.contains_key(*name) || packages.broken.iter().any(|one| one == name)
+    });
+    let prevents = |hold: &Hold, _: &str| hold.locked_version().is_none();
+    let Held { packages, release } = holds::held(&packages.holds, &removed, prevents)?;
+    let message = format!("the reset would remove packages that are held: {packages}");
+    let hint = format!("to allow the removal, {release} on the host");
+    Some(Finding::error(id, message, hint))
 }
 
 impl fmt::Display for RemoveEngine {
@@ -62,7 +79,8 @@ impl Phase<MkeDomain> for UninstallMcr {
                 && (facts.has_engine_data == Known::Is(true)
                     || facts.files.hashes.daemon_json.is_some());
             // Recorded packages that are no longer installed indicate an interrupted reset.
-            let was_interrupted = !facts.files.owned.packages.is_empty();
+            let owned = &facts.files.owned;
+            let was_interrupted = !owned.packages.is_empty();
             let packages = removal::packages(false, &facts.files.owned);
             let has_packages = packages
                 .iter()

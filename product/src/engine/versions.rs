@@ -36,3 +36,9 @@ pub(crate) fn has_newer(facts: &Facts) -> bool {
 pub(crate) fn needs_engine(run: &Run, id: HostId, facts: &Facts) -> bool {
     facts.engine.state == EngineState::Absent || outdated(run, id, facts).is_some()
 }
+
+/// Returns whether the run installs the packages of the engine on a host, also to complete an
+/// interrupted installation.
+pub(crate) fn installs_packages(run: &Run, id: HostId, facts: &Facts) -> bool {
+    run.may_change(id) && (needs_engine(run, id, facts) || !facts.packages.broken.is_empty())
+}

@@ -97,6 +97,8 @@ while [ ! -d "$data" ]; do
 done
 set -- "$data"
 for place in /var/lib /etc /tmp /; do [ ! -d $place ] || set -- "$@" $place; done
+# A new engine may store its images there.
+if [ -d /var/lib/containerd ] && ! command -v dockerd >/dev/null; then set -- "$@" /var/lib/containerd; fi
 text=
 for place; do
   if [ -w "$place" ]; then access=rw; else access=ro; fi
@@ -142,10 +144,18 @@ set -f
 # Where dpkg itself is a package of rpm, its database is empty.
 if ! command -v dpkg-query >/dev/null || [ ! -s /var/lib/dpkg/status ]; then
   slow packages 10 rpm -qa --qf '%{NAME} %{EPOCHNUM}:%{VERSION}-%{RELEASE} installed\n' $packages
+  # The settings of dnf, yum and zypper that prevent changes of packages.
+  text=$(
+    grep -Hs '^[^#! ]' /etc/dnf/plugins/versionlock.list /etc/yum/pluginconf.d/versionlock.list
+    grep -HsE '^(solvable_name:|exclude(pkgs)? *=)' /etc/dnf/dnf.conf /etc/zypp/locks
+  )
+  [ -z "$text" ] || say package-locks 0
 else
   # It complains of each pattern that fits nothing, with status 1; 2 is a database that it cannot read.
-  text=$(timeout -k 2 10 dpkg-query -W -f '${Package} ${Version} ${db:Status-Status}\n' $packages 2>/dev/null </dev/null)
+  text=$(timeout -k 2 10 dpkg-query -W -f '${Package} ${Version} ${db:Status-Status} ${db:Status-Want}\n' $packages 2>/dev/null </dev/null)
   status=$?
+  # Of the selection states, only `hold` matters.
+  text=$(printf '%s' "$text" | sed -E 's/ (install|deinstall|purge|unknown)$//')
   if [ $status = 2 ]; then text=$(dpkg-query -W dpkg 2>&1 </dev/null); elif [ $status = 1 ]; then status=0; fi
   say packages $status
 fi

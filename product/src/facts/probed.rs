@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use configurer::package_sources::Problems;
 use serde::Serialize;
 
 use crate::archive::images::ImageFile;
@@ -27,6 +28,9 @@ pub struct Probed {
     /// Whether dnf has no usable repository. Only probed if something must be installed.
     #[serde(skip)]
     pub lacks_repositories: bool,
+    /// The problems with the host's package repositories. Only probed if something must be installed.
+    #[serde(skip)]
+    pub package_sources: Problems,
     /// The ids of the engine's images, by name. Only probed if the host needs images.
     #[serde(skip)]
     pub images: BTreeMap<String, String>,

@@ -105,6 +105,9 @@ pub struct Packages {
     /// Engine packages whose installation was interrupted.
     #[serde(rename = "broken_packages")]
     pub broken: Vec<String>,
+    /// The rules of the package manager that prevent changes of packages.
+    #[serde(skip)]
+    pub holds: Vec<configurer::holds::Hold>,
 }
 
 /// The files that launchpad may write, and its record of them.

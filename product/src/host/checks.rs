@@ -226,13 +226,23 @@ pub(crate) fn record(id: HostId, facts: &Facts) -> Option<Finding> {
     ))
 }
 
+pub(crate) fn min_disk(role: Role) -> u64 {
+    match role {
+        Role::Manager => MIN_DISK.0,
+        Role::Worker | Role::Msr => MIN_DISK.1,
+    }
+}
+
+pub(crate) fn gigabytes(bytes: u64) -> String {
+    format!("{}.{} GB", bytes / 1_000_000_000, bytes / 100_000_000 % 10)
+}
+
 pub(crate) fn resources(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
-    let (role, min_memory, min_disk) = match run.role(id) {
-        Role::Manager => ("manager", MIN_MEMORY.0, MIN_DISK.0),
-        Role::Worker | Role::Msr => ("worker", MIN_MEMORY.1, MIN_DISK.1),
+    let (role, min_memory) = match run.role(id) {
+        Role::Manager => ("manager", MIN_MEMORY.0),
+        Role::Worker | Role::Msr => ("worker", MIN_MEMORY.1),
     };
-    let gigabytes =
-        |bytes: u64| format!("{}.{} GB", bytes / 1_000_000_000, bytes / 100_000_000 % 10);
+    let min_disk = min_disk(run.role(id));
     let mut found = Vec::new();
     let memory = facts.system.machine.memory_bytes;
     if memory > 0 && memory < min_memory {

@@ -9,6 +9,7 @@ mod windows;
 use std::collections::{BTreeMap, BTreeSet};
 
 use configurer::Owned;
+use configurer::holds::Hold;
 use configurer::paths::LINUX;
 use configurer::ports::Firewall;
 use phase::Known;
@@ -84,6 +85,7 @@ pub fn parse(output: &str, question: &ParseContext<'_>) -> Result<Facts, ParseEr
             installed: packages(&part("packages")),
             database_error: package_database_error(&part("packages")),
             broken: broken_packages(&part("packages")),
+            holds: holds(&part("packages"), &part("package-locks")),
         },
         has_engine_data: Known::Is(has_data),
         last_run: part("last-run").good().first().cloned(),
@@ -240,6 +242,16 @@ fn packages(part: &Part) -> BTreeMap<String, String> {
         .collect()
 }
 
+/// The end of the line of a package that apt holds.
+const HELD: &str = " hold";
+
+fn holds(packages: &Part, locks: &Part) -> Vec<Hold> {
+    let held = packages.good().iter().filter(|line| line.ends_with(HELD));
+    let held = held.filter_map(|line| line.split(' ').next().map(Hold::of_apt));
+    held.chain(locks.good().iter().flat_map(|line| Hold::parse(line)))
+        .collect()
+}
+
 /// Returns the package manager's error if its database is unreadable. rpm then lists no packages,
 /// just as on a fresh host, but prints the database path in its last error line.
 fn package_database_error(part: &Part) -> Option<String> {
@@ -265,7 +277,7 @@ fn broken_packages(part: &Part) -> Vec<String> {
     part.good()
         .iter()
         .filter_map(|line| {
-            let mut words = line.split_whitespace();
+            let mut words = line.trim_end_matches(HELD).split_whitespace();
             let (name, status) = (words.next()?, words.next_back()?);
             is_broken(status).then(|| name.to_owned())
         })

@@ -1,0 +1,177 @@
+//! Tests hosts with a history: held packages, other repository files, and unreachable mirrors.
+
+use fleet::network::Condition;
+
+use super::*;
+
+const WORKER: HostId = HostId(1);
+
+/// Returns an installed cluster whose repository also has the channel `stable-25.0`.
+async fn upgradable(profile: &str) -> Fleet {
+    let hosts = bare_of(profile);
+    hosts.add_engine_repository(REPOSITORY, "stable-25.0");
+    succeeds(&hosts, CONFIG, "apply").await;
+    hosts
+}
+
+async fn succeeds(hosts: &Fleet, config: &str, line: &str) -> Ran {
+    let ran = run(hosts, config, line).await;
+    assert_eq!(ran.status, 0, "{}", ran.stderr);
+    ran
+}
+
+async fn on_worker(hosts: &Fleet, script: &str) {
+    assert_eq!(hosts.run_script(WORKER, script).await, 0, "{script}");
+}
+
+/// Asserts that a command stops before any change, and prints all of `parts`.
+async fn refused(hosts: &Fleet, config: &str, line: &str, parts: &[&str]) {
+    hosts.forget_counts();
+    let ran = run(hosts, config, line).await;
+    assert_eq!((ran.status, sent(hosts).1), (1, 0), "{}", ran.stderr);
+    for part in parts {
+        assert!(ran.stderr.contains(part), "{part}: {}", ran.stderr);
+    }
+}
+
+fn set_mirror(hosts: &Fleet, condition: Condition) {
+    hosts.world(|world| {
+        let site = world.network.sites.get_mut("archive.example.com");
+        site.unwrap().condition = condition;
+    });
+}
+
+#[tokio::test(start_paused = true)]
+async fn held_packages_stop_an_upgrade_until_the_hint_is_followed() {
+    for (profile, hold, release) in [
+        ("ubuntu-22.04", "apt-mark hold", "apt-mark unhold"),
+        ("rocky-9", "dnf versionlock add", "dnf versionlock delete"),
+        ("sles-15.5", "zypper addlock", "zypper removelock"),
+    ] {
+        let hosts = upgradable(profile).await;
+        on_worker(&hosts, "mkdir -p /etc/dnf/plugins").await;
+        on_worker(&hosts, &format!("{hold} containerd.io docker-ee")).await;
+        let (new, hint) = (
+            with_channel("stable-25.0"),
+            format!("{release} containerd.io docker-ee"),
+        );
+
+        succeeds(&hosts, CONFIG, "apply").await;
+        refused(&hosts, &new, "apply --yes", &["10.77.1.11: ", &hint]).await;
+        let others = run(&hosts, &new, "plan --only 10.77.1.1").await;
+        assert_eq!(others.status, 3, "{}", others.stderr);
+        on_worker(&hosts, &hint).await;
+        succeeds(&hosts, &new, "apply --yes").await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn holds_of_other_packages_do_not_stop_an_upgrade() {
+    let hosts = upgradable("ubuntu-22.04").await;
+    on_worker(&hosts, "apt-mark hold socat curl").await;
+
+    succeeds(&hosts, &with_channel("stable-25.0"), "apply --yes").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn excluded_packages_stop_an_install() {
+    let hosts = bare_of("rocky-9");
+    on_worker(&hosts, "echo 'exclude=kernel* docker*' >>/etc/dnf/dnf.conf").await;
+
+    let hint = "remove `docker*` from `exclude` in /etc/dnf/dnf.conf";
+    refused(&hosts, CONFIG, "apply", &[hint]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_version_lock_allows_installing_the_locked_release_again() {
+    let hosts = upgradable("rocky-9").await;
+    let lock = "mkdir -p /etc/dnf/plugins; dnf versionlock add docker-ee containerd.io";
+    on_worker(&hosts, lock).await;
+    succeeds(&hosts, CONFIG, "reset --force").await;
+
+    let new = with_channel("stable-25.0");
+    refused(&hosts, &new, "apply", &["versionlock delete docker-ee`"]).await;
+    succeeds(&hosts, CONFIG, "apply").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_second_apt_source_with_another_keyring_stops_an_upgrade() {
+    for (name, text) in [
+        (
+            "docker-ee.list",
+            "deb [arch=amd64 signed-by=/etc/apt/engine.gpg] https://repos.mirantis.com/ubuntu/ jammy stable-20.10",
+        ),
+        (
+            "vendor.sources",
+            "Types: deb\nURIs: https://repos.mirantis.com/ubuntu\nSuites: jammy\n\
+             Components: stable-20.10\nSigned-By: /etc/apt/engine.gpg",
+        ),
+    ] {
+        let hosts = upgradable("ubuntu-22.04").await;
+        let path = format!("/etc/apt/sources.list.d/{name}");
+        let adopt = format!(
+            "rm /etc/apt/sources.list.d/mirantis.sources && echo '{text}' >{path} &&
+             mv /usr/share/keyrings/mirantis-archive-keyring.gpg /etc/apt/engine.gpg"
+        );
+        on_worker(&hosts, &adopt).await;
+        let (new, hint) = (
+            with_channel("stable-25.0"),
+            format!("mv {path} {path}.disabled"),
+        );
+
+        succeeds(&hosts, CONFIG, "apply").await;
+        refused(&hosts, &new, "apply --yes", &["10.77.1.11: ", &hint]).await;
+        on_worker(&hosts, &hint).await;
+        succeeds(&hosts, &new, "apply --yes").await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_second_rpm_repository_with_newer_engines_stops_an_install() {
+    for (profile, path, directory) in [
+        ("rocky-9", "/etc/yum.repos.d/mcr.repo", "rocky/9"),
+        ("sles-15.5", "/etc/zypp/repos.d/mcr.repo", "sles/15"),
+    ] {
+        let hosts = bare_of(profile);
+        hosts.add_engine_repository(REPOSITORY, "stable-25.0");
+        let text = format!("[mcr]\nbaseurl={REPOSITORY}/{directory}/$basearch/stable-25.0");
+        on_worker(&hosts, &format!("echo '{text}' >{path}")).await;
+
+        refused(&hosts, CONFIG, "apply", &[path, "`stable-25.0`"]).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_unreachable_mirror_stops_an_install_that_needs_its_packages() {
+    for script in ["true", "apt-get remove -y -q curl"] {
+        let hosts = bare();
+        on_worker(&hosts, script).await;
+        set_mirror(&hosts, Condition::Down);
+
+        let parts = ["10.77.1.11", "archive.example.com", "Connection refused"];
+        refused(&hosts, CONFIG, "apply", &parts).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_unreachable_mirror_is_a_warning_if_no_package_is_missing() {
+    let hosts = upgradable("ubuntu-22.04").await;
+    set_mirror(&hosts, Condition::Down);
+
+    let ran = succeeds(&hosts, &with_channel("stable-25.0"), "apply --yes").await;
+
+    assert!(ran.stderr.contains("archive.example.com"), "{}", ran.stderr);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_refresh_that_fails_during_the_run_is_reported() {
+    let hosts = bare();
+    let script = "sed -i s/archive.example.com/gone.example.com/ /etc/apt/sources.list";
+    let hook = format!("user: lab}}\n    hooks: {{apply: {{before: [sudo {script}]}}}}");
+
+    let ran = run(&hosts, &CONFIG.replace("user: lab}", &hook), "apply").await;
+
+    assert_eq!(ran.status, 1, "{}", ran.stderr);
+    let cause = "Could not resolve 'gone.example.com'";
+    assert!(ran.stderr.contains(cause), "{}", ran.stderr);
+}

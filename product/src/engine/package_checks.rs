@@ -1,0 +1,133 @@
+//! Checks that the package manager of a host can make the changes of the plan.
+
+use std::cmp::Ordering;
+use std::collections::BTreeSet;
+
+use configurer::family::Needed;
+use configurer::holds::{self, Held, Hold};
+use configurer::mcr;
+use configurer::package_sources::{Conflict, Problems, Reason};
+use phase::{Finding, HostId};
+use rig::shell;
+
+use crate::engine::versions::installs_packages;
+use crate::facts::{EngineState, Facts};
+use crate::run::Run;
+
+const UNREACHABLE_HINT: &str = "run `apt-get update` on the host. Check its sources, its route and DNS, \
+                                and the proxies in `environment` and in /etc/apt/apt.conf.d";
+
+/// Reports what would stop the install or upgrade of the engine on a host.
+pub(crate) fn findings(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
+    if !installs_packages(run, id, facts) {
+        return Vec::new();
+    }
+    let missing = prerequisites(facts);
+    let problems = &facts.probed.package_sources;
+    let mut found = Vec::from_iter(held(run, id, facts, &missing));
+    found.extend(problems.conflicts.iter().map(|one| conflict(id, one)));
+    // These have their own findings, usually with the same cause.
+    if facts.probed.unreachable_sources.is_empty() && facts.probed.missing_channel.is_none() {
+        found.extend(refresh(id, problems, &missing));
+    }
+    found
+}
+
+/// Returns the packages of the distribution that the run installs.
+fn prerequisites(facts: &Facts) -> Vec<&'static str> {
+    // Another check rejects hosts with an unsupported platform.
+    let Ok(platform) = facts.platform() else {
+        return Vec::new();
+    };
+    let installed = &facts.packages.installed;
+    let mut missing = platform.missing_packages(Needed::ForEngine, installed);
+    if facts.engine.state == EngineState::Absent {
+        missing.extend(platform.missing_packages(Needed::ForRepository, installed));
+    }
+    missing
+}
+
+fn held(run: &Run, id: HostId, facts: &Facts, missing: &[&str]) -> Option<Finding> {
+    let is_installed = |name: &str| facts.packages.installed.contains_key(name);
+    let replaced = mcr::REPLACED.iter().filter(|name| is_installed(name));
+    let changed = mcr::PACKAGES.iter().chain(replaced).chain(missing);
+    let changed: BTreeSet<&str> = changed.copied().collect();
+    let prevents = |hold: &Hold, name: &str| {
+        let Some(locked) = hold.locked_version() else {
+            return true;
+        };
+        let newest = facts.probed.newest_engine.as_deref();
+        let is_engine = name.starts_with("docker-ee");
+        match is_installed(name) {
+            true if is_engine => !newest.is_some_and(|newest| holds::matches(locked, newest)),
+            true => facts.engine.state != EngineState::Absent,
+            // A new install takes the locked version, if the channel has it.
+            false => is_engine && run.config.mcr.compare(locked).is_some_and(Ordering::is_ne),
+        }
+    };
+    let Held { packages, release } = holds::held(&facts.packages.holds, &changed, prevents)?;
+    let mut hint = format!("to allow the change, {release} on the host");
+    if facts.engine_version().is_some() {
+        hint.push_str("; to keep its engine, set `mcrupgradeskip: true` for it");
+    }
+    let message = format!("installing MCR would change packages that are held: {packages}");
+    Some(Finding::error(id, message, hint))
+}
+
+fn conflict(id: HostId, conflict: &Conflict) -> Finding {
+    let path = &conflict.path;
+    let message = match &conflict.reason {
+        Reason::Keyring => format!(
+            "{path} has the repository of the engine with other signing options; apt would reject \
+             all sources after launchpad adds its own"
+        ),
+        Reason::Id => {
+            format!("{path} has a repository with the id `mirantis`, which launchpad uses")
+        }
+        Reason::Channel(channel) => format!(
+            "{path} has the channel `{channel}`, which could provide a newer engine than \
+             `spec.mcr.channel`"
+        ),
+    };
+    let hint = match conflict.has_others {
+        true => format!("remove that entry from {path} on the host"),
+        false => {
+            let command = shell::show(["mv", path, &format!("{path}.disabled")]);
+            format!("run `{command}` as root on the host")
+        }
+    };
+    Finding::error(
+        id,
+        message,
+        format!("{hint}; launchpad then adds its own file"),
+    )
+}
+
+/// Reports the repositories that apt cannot read. This is only a warning if the run needs nothing
+/// from them: hosts without internet access often keep their default sources.
+fn refresh(id: HostId, problems: &Problems, missing: &[&str]) -> Option<Finding> {
+    // The CA certificates are installed together with curl.
+    let is_repaired = |error: &str| missing.contains(&"curl") && error.contains("ertificate");
+    if let Some(failed) = problems
+        .engine
+        .as_ref()
+        .filter(|one| !is_repaired(&one.error))
+    {
+        let message = format!(
+            "apt cannot read the repository of the engine: {}",
+            failed.error
+        );
+        return Some(Finding::error(id, message, UNREACHABLE_HINT));
+    }
+    let failed = problems.system.as_ref()?;
+    if !missing.is_empty() && !failed.has_answer {
+        let (names, error) = (missing.join(", "), &failed.error);
+        let message = format!("apt reaches no repository that could provide {names}: {error}");
+        return Some(Finding::error(id, message, UNREACHABLE_HINT));
+    }
+    let message = format!("apt cannot read a repository of the host: {}", failed.error);
+    Some(match failed.is_fatal {
+        true => Finding::error(id, message, UNREACHABLE_HINT),
+        false => Finding::warning(id, message, UNREACHABLE_HINT),
+    })
+}
