@@ -4,6 +4,7 @@
 mod canary;
 mod clients;
 mod damaged;
+mod history;
 
 use std::time::Duration;
 
@@ -39,6 +40,7 @@ pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     damaged::change_data_root(scene).await?;
     scene.moment("after-data-root").await?;
     canaries.check(scene, "after a changed data-root").await?;
+    history::second_source_and_hold(scene).await?;
 
     let leader = leader(scene).await?;
     let [stopped, lost] = followers(scene, &leader)?;

@@ -14,7 +14,7 @@ use crate::lab::{Config, Host, cluster};
 use crate::talk::seconds;
 
 /// How long a run may take to refuse.
-const REFUSING: Duration = Duration::from_secs(40);
+pub(super) const REFUSING: Duration = Duration::from_secs(40);
 
 /// Adds `data-root` to the settings of every running engine, which is refused.
 pub(super) async fn change_data_root(scene: &mut Scene) -> Result<()> {
@@ -123,7 +123,11 @@ async fn wait_for_replacement(manager: &Host) -> Result<Vec<String>> {
 }
 
 /// Applies a configuration that has to be refused, and checks that no host has changed.
-async fn check_refused(scene: &mut Scene, config: &Config, refusal: &Refusal<'_>) -> Result<()> {
+pub(super) async fn check_refused(
+    scene: &mut Scene,
+    config: &Config,
+    refusal: &Refusal<'_>,
+) -> Result<()> {
     let path = scene.save(config)?;
     let before = Before::of(&scene.lab.hosts).await?;
     refused(scene, &["apply", "-c", &path], refusal).await?;
