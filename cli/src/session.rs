@@ -108,9 +108,10 @@ pub(crate) async fn run(
     if let Some(purpose) = request.purpose {
         refuse_unsupported(&config, purpose)?;
     }
-    let logins = match request.purpose {
-        Some(Purpose::Install) => crate::registries::logins(&|name| world.var(name), &config)?,
-        Some(Purpose::Removal) | None => Vec::new(),
+    // A backup may have to pull the installer.
+    let logins = match request.purpose == Some(Purpose::Install) || request.backups.is_some() {
+        true => crate::registries::logins(&|name| world.var(name), &config)?,
+        false => Vec::new(),
     };
     let connections: Vec<Endpoint> = config
         .hosts

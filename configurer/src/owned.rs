@@ -46,6 +46,9 @@ pub struct Owned {
     /// Engine packages that launchpad installed.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub packages: BTreeSet<String>,
+    /// Fingerprints of the archives in `imageDir` that the engine has received or did not need.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub image_archives: BTreeSet<String>,
     /// Hash of the flags that MKE was installed with.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mke_install_flags: Option<String>,
@@ -99,9 +102,10 @@ impl Owned {
         }
     }
 
-    /// Removes the engine's packages from the record. Call this after uninstalling them.
+    /// Removes the engine's packages and images from the record. Call this after uninstalling it.
     pub fn forget_engine(&mut self) {
         self.packages.clear();
+        self.image_archives.clear();
     }
 
     /// Returns the secret files that are owned and unmodified. `seen` maps the path of each

@@ -77,3 +77,28 @@ async fn backup_fails_early_without_mke_or_a_usable_directory() {
     assert!(said.contains("is not a directory"), "{said}");
     assert_eq!(sent(&hosts).1, 0, "{said}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn backup_uses_the_installed_image_after_image_repo_has_changed() {
+    let hosts = installed().await;
+    let moved = "version: 3.8.8\n    imageRepo: registry.example.net/mirantis";
+
+    let ran = run(&hosts, &CONFIG.replace("version: 3.8.8", moved), "backup").await;
+
+    assert_eq!(ran.status, 0, "{}", ran.stderr);
+}
+
+#[tokio::test(start_paused = true)]
+async fn backup_loads_a_collected_installer_from_image_dir() {
+    let images = crate::images::saved("/ucp:").await;
+    let hosts = installed().await;
+    let collect = "docker rmi mirantis/ucp:3.8.8";
+    assert_eq!(hosts.run_script(fleet::HostId(0), collect).await, 0);
+    let own = format!("user: lab}}\n    imageDir: {}", images.path().display());
+    let moved = "version: 3.8.8\n    imageRepo: registry.example.net/mirantis";
+    let config = CONFIG.replace("user: lab}", &own);
+
+    let ran = run(&hosts, &config.replace("version: 3.8.8", moved), "backup").await;
+
+    assert_eq!(ran.status, 0, "{}", ran.stderr);
+}

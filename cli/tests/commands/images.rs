@@ -4,8 +4,11 @@ use fleet::files::Credentials;
 
 use super::*;
 
+#[path = "images/directory.rs"]
+mod directory;
+
 /// Saves an installed cluster's images to a local archive, selecting names that contain `part`.
-async fn saved(part: &str) -> tempfile::TempDir {
+pub(super) async fn saved(part: &str) -> tempfile::TempDir {
     let hosts = installed().await;
     let list = format!("docker image ls --format '{{{{.Repository}}}}:{{{{.Tag}}}}' | grep {part}");
     let save = format!("docker save -o /tmp/all.tar $({list}) && chmod 644 /tmp/all.tar");

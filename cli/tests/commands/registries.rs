@@ -13,7 +13,12 @@ fn config() -> String {
 }
 
 /// Runs a command with extra environment variables.
-async fn run_with(hosts: &Fleet, config: &str, line: &str, variables: &[(&str, &str)]) -> Ran {
+pub(super) async fn run_with(
+    hosts: &Fleet,
+    config: &str,
+    line: &str,
+    variables: &[(&str, &str)],
+) -> Ran {
     let variables = variables.iter();
     let given = Given {
         environment: variables
@@ -157,4 +162,117 @@ async fn missing_image_is_reported_and_not_retried() {
     let lines = hosts.command_lines();
     let pulls = lines.iter().filter(|words| words.ends_with(&pull)).count();
     assert_eq!(pulls, 2, "once a host");
+}
+
+const LOGIN: [(&str, &str); 2] = [
+    ("REGISTRY_USERNAME", "ann"),
+    ("REGISTRY_PASSWORD", "s3cret-of-ann"),
+];
+
+#[tokio::test(start_paused = true)]
+async fn msr_hosts_log_in_to_the_registry_of_msr() {
+    let hosts = msr::hosts();
+    hosts.add_private_registry(REGISTRY, "ann", "s3cret-of-ann");
+    let repository = format!("version: 2.9.28\n    imageRepo: {REGISTRY}/msr");
+    let config = msr::CONFIG.replace("version: 2.9.28", &repository);
+    let login = [
+        ("MSR_REGISTRY_USERNAME", "ann"),
+        ("MSR_REGISTRY_PASSWORD", "s3cret-of-ann"),
+    ];
+
+    let plan = run_with(&hosts, &config, "plan --output json", &login).await;
+    let installed = run_with(&hosts, &config, "apply", &login).await;
+
+    assert!(!plan.stdout.contains("log in to \""), "{}", plan.stdout);
+    assert_eq!(installed.status, 0, "{}", installed.stderr);
+
+    // The removal of a replica needs the installer, which the kubelet has collected.
+    for host in 2..5 {
+        let collect = format!("docker rmi {REGISTRY}/msr/dtr:2.9.28");
+        assert_eq!(hosts.run_script(HostId(host), &collect).await, 0);
+    }
+    let smaller = config.replace(
+        "  - role: msr\n    ssh: {address: 10.77.1.23, user: lab}\n",
+        "",
+    ) + "  cluster: {prune: true}\n";
+    let removed = run_with(&hosts, &smaller, "apply --yes", &login).await;
+    assert_eq!(removed.status, 0, "{}", removed.stderr);
+    let is_forgotten = "[ -z \"$(ls /run/launchpad | grep docker)\" ]";
+    assert_eq!(hosts.run_script(HostId(2), is_forgotten).await, 0);
+}
+
+/// Returns a cluster that was installed from a private registry, and its configuration.
+async fn installed_with_login() -> (Fleet, String) {
+    let hosts = bare();
+    hosts.add_engine_repository("https://repos.mirantis.com", "stable-25.0");
+    hosts.add_private_registry(REGISTRY, "ann", "s3cret-of-ann");
+    let config = config().replace("stable-20.10", "stable-25.0");
+    let ran = run_with(&hosts, &config, "apply", &LOGIN).await;
+    assert_eq!(ran.status, 0, "{}", ran.stderr);
+    hosts.forget_counts();
+    (hosts, config)
+}
+
+/// Removes the installer from the manager, as the kubelet does if the disk fills up.
+async fn collect_installer(hosts: &Fleet) {
+    let list = "docker image ls --format '{{.Repository}}:{{.Tag}}' | grep /ucp:";
+    let script = format!("docker rmi -f $({list})");
+    assert_eq!(hosts.run_script(HostId(0), &script).await, 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_wrong_login_stops_an_upgrade_before_any_change() {
+    let (hosts, config) = installed_with_login().await;
+    let new = config.replace("3.8.8", "3.8.12");
+    let wrong = [LOGIN[0], ("REGISTRY_PASSWORD", "wr0ng-of-ann")];
+    hosts.keep_command_lines();
+
+    let refused = run_with(&hosts, &new, "apply --yes", &wrong).await;
+
+    let status = (refused.status, sent(&hosts).1);
+    assert_eq!(status, (1, 0), "{}", refused.stderr);
+    for part in ["/ucp:3.8.12", "unauthorized", "REGISTRY_PASSWORD"] {
+        assert!(refused.stderr.contains(part), "{part}: {}", refused.stderr);
+    }
+    let lines = format!("{:?}", hosts.command_lines());
+    assert!(!lines.contains("X-Registry-Auth"), "{lines}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_backup_logs_in_and_pulls_a_collected_installer() {
+    let (hosts, config) = installed_with_login().await;
+    let new = config.replace("3.8.8", "3.8.12");
+
+    for (config, line) in [(&config, "backup"), (&new, "apply --yes")] {
+        collect_installer(&hosts).await;
+
+        let ran = run_with(&hosts, config, line, &LOGIN).await;
+
+        assert_eq!(ran.status, 0, "{line}: {}", ran.stderr);
+        on_all(&hosts, "! ls /run/launchpad | grep docker").await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_missing_backup_image_stops_only_an_upgrade_with_a_backup() {
+    let (hosts, config) = installed_with_login().await;
+    collect_installer(&hosts).await;
+    hosts.world(|world| {
+        let registries = &mut world.engines.registries;
+        registries.registry(REGISTRY).has_all_of_mke = false;
+        for name in ["ucp", "ucp-agent"] {
+            let path = format!("team-a/mirror/mke/{name}");
+            let image = fleet::engine::registry::image_of_mke(&path, "3.8.12").unwrap();
+            registries.add(&format!("{REGISTRY}/{path}:3.8.12"), image);
+        }
+    });
+    let new = config.replace("3.8.8", "3.8.12");
+
+    let refused = run_with(&hosts, &new, "apply --yes", &LOGIN).await;
+
+    let status = (refused.status, sent(&hosts).1);
+    assert_eq!(status, (1, 0), "{}", refused.stderr);
+    assert!(refused.stderr.contains("/ucp:3.8.8"), "{}", refused.stderr);
+    let plan = run_with(&hosts, &new, "apply --dry-run --no-backup", &LOGIN).await;
+    assert_eq!(plan.status, 3, "{}", plan.stderr);
 }

@@ -90,8 +90,8 @@ pub(crate) static HOST: Block = Block {
         key(
             "imageDir",
             Kind::Path,
-            "directory with archives of images (`*.tar`, `*.gz`, as `docker save` writes them) that are loaded into \
-             the engine of the host before it joins, and before MKE is upgraded",
+            "directory with archives of images (`*.tar`, `*.gz`, `*.xz`, `*.zst`, as `docker save` writes them) that \
+             are loaded into the engine of the host if it lacks their images",
         )
         .example("./images"),
         switch(

@@ -8,6 +8,7 @@ use std::time::Duration;
 use rig::{Command, Effect};
 
 use super::Linux;
+pub use super::image_lookup::{UnavailableImage, look_up_images, unavailable_images};
 use crate::platform::DockerOps;
 pub use crate::platform::RegistryLogin;
 

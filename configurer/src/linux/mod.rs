@@ -3,6 +3,7 @@
 pub mod docker;
 mod engine;
 mod environment;
+mod image_lookup;
 pub mod mcr;
 mod offline;
 pub mod removal;

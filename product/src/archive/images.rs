@@ -1,19 +1,16 @@
-//! Reads the `docker save` archives in a local directory, and lists their images.
+//! Reads an archive of `docker save`, and lists its images.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
-use std::io::{self, Read, Seek};
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::io::{self, Read};
+use std::path::PathBuf;
 use std::time::Duration;
 
-use flate2::read::MultiGzDecoder;
 use rig::transfer::Part;
 use serde::Deserialize;
-use tokio::sync::OnceCell;
 
-/// The archives in a directory, loaded on first use.
-pub(crate) type ImageFiles = Arc<OnceCell<Arc<Vec<ImageFile>>>>;
+use crate::archive::compression::Compression;
+use crate::archive::image_directory::Listed;
 
 /// Timeout for a host to receive and load one archive.
 pub(crate) const LOAD_TIMEOUT: Duration = Duration::from_secs(6 * 60 * 60);
@@ -23,12 +20,38 @@ const MANIFEST: &str = "manifest.json";
 /// Maximum size of the manifest in bytes. A hundred images take about 50 KB.
 const MAX_MANIFEST_BYTES: u64 = 16 << 20;
 
+/// Maximum size of an image configuration in bytes. Larger members are layers.
+const MAX_CONFIG_BYTES: u64 = 1 << 20;
+
 /// An archive written by `docker save`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ImageFile {
     /// The location of the archive: a whole file, or a part of a bundle.
     pub part: Part,
     pub images: Vec<SavedImage>,
+    /// The [fingerprint](Listed::fingerprint), if the archive is in an `imageDir`.
+    pub fingerprint: Option<String>,
+    /// The decompressed size, if this machine has to decompress the archive for the engine.
+    pub decompressed_bytes: Option<u64>,
+}
+
+impl ImageFile {
+    /// Returns the number of bytes that are sent to a host.
+    pub fn bytes(&self) -> u64 {
+        self.decompressed_bytes.unwrap_or(self.part.size)
+    }
+
+    /// Returns whether the archive has an image with this name.
+    pub fn has(&self, name: &str) -> bool {
+        let mut names = self.images.iter().flat_map(|image| &image.names);
+        names.any(|one| one == plain_name(name))
+    }
+
+    /// Returns whether any image is for this platform, or does not name one.
+    pub fn runs_on(&self, platform: &str) -> bool {
+        let mut all = self.images.iter().map(|image| image.platform.as_deref());
+        all.any(|one| one.is_none_or(|one| one == platform))
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -37,6 +60,8 @@ pub struct SavedImage {
     pub names: Vec<String>,
     /// The SHA-256 of the image configuration, which engines use as the image id.
     pub id: String,
+    /// The operating system and architecture (`linux/amd64`), if the archive names them.
+    pub platform: Option<String>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -55,7 +80,9 @@ pub enum ImageFileError {
         #[source]
         source: serde_json::Error,
     },
-    #[error("there is no `*.tar` and no `*.gz` in `{}`", .0.display())]
+    #[error("`{}` is incomplete: it lacks the layer `{layer}`", path.display())]
+    Incomplete { path: PathBuf, layer: String },
+    #[error("there is no `*.tar`, `*.gz`, `*.xz` or `*.zst` in `{}`", .0.display())]
     Empty(PathBuf),
 }
 
@@ -64,101 +91,126 @@ pub enum ImageFileError {
 struct ManifestEntry {
     config: String,
     repo_tags: Option<Vec<String>>,
+    layers: Option<Vec<String>>,
 }
 
-/// Reads all archives in a directory, non-recursively. Fails at the first invalid archive.
-pub fn read(directory: &Path) -> Result<Vec<ImageFile>, ImageFileError> {
-    let unreadable = |path: &Path| {
-        let path = path.to_owned();
-        move |source| ImageFileError::Read { path, source }
-    };
-    let entries = std::fs::read_dir(directory).map_err(unreadable(directory))?;
-    let mut paths = Vec::new();
-    for entry in entries {
-        let path = entry.map_err(unreadable(directory))?.path();
-        let ending = path.extension().and_then(|ending| ending.to_str());
-        if matches!(ending, Some("tar" | "gz" | "tgz")) && path.is_file() {
-            paths.push(path);
-        }
-    }
-    paths.sort();
-    if paths.is_empty() {
-        return Err(ImageFileError::Empty(directory.to_owned()));
-    }
-    paths.into_iter().map(open).collect()
+#[derive(Deserialize)]
+struct ImageConfig {
+    os: String,
+    architecture: String,
 }
 
-fn open(path: PathBuf) -> Result<ImageFile, ImageFileError> {
-    let listed = (|| {
+/// What one pass over an archive has found.
+#[derive(Default)]
+struct Scan {
+    manifest: Option<Vec<u8>>,
+    members: BTreeSet<String>,
+    /// The platform in each image configuration, by member name.
+    platforms: BTreeMap<String, String>,
+}
+
+/// The contents of an archive.
+pub(crate) struct Contents {
+    pub(crate) images: Vec<SavedImage>,
+    /// A layer that the manifest names and the archive lacks. With the containerd image store,
+    /// `docker save` can write such archives (moby/moby#49473), and `docker load` accepts them.
+    pub(crate) missing_layer: Option<String>,
+}
+
+/// Reads an archive of an `imageDir`. A compressed archive is read completely.
+pub fn open(listed: &Listed) -> Result<ImageFile, ImageFileError> {
+    let path = listed.path.clone();
+    let read = || {
         let mut file = File::open(&path)?;
         let size = file.metadata()?.len();
-        let mut magic = [0; 2];
-        let is_compressed = file.read_exact(&mut magic).is_ok() && magic == [0x1f, 0x8b];
-        file.rewind()?;
-        let list = match is_compressed {
-            true => find_manifest(tar::Archive::new(MultiGzDecoder::new(file)).entries()?),
+        let compression = Compression::detect(&mut file)?;
+        if compression == Compression::None {
             // Seeking skips the layers without reading them.
-            false => find_manifest(tar::Archive::new(file).entries_with_seek()?),
-        };
-        io::Result::Ok((size, list?))
-    })();
-    let (size, list) = match listed {
-        Ok(listed) => listed,
+            let found = scan(tar::Archive::new(file).entries_with_seek()?)?;
+            return Ok((size, None, found));
+        }
+        // The remaining limit shows how many bytes were read.
+        let mut reader = compression.decompress(file).take(u64::MAX);
+        let found = scan(tar::Archive::new(&mut reader).entries()?)?;
+        io::copy(&mut reader, &mut io::sink())?;
+        let decompressed = (!compression.is_loadable()).then(|| u64::MAX - reader.limit());
+        io::Result::Ok((size, decompressed, found))
+    };
+    let (size, decompressed_bytes, found) = match read() {
+        Ok(read) => read,
         Err(source) => return Err(ImageFileError::Read { path, source }),
     };
-    let Some(list) = list else {
-        return Err(ImageFileError::NoList(path));
-    };
-    let images = match parse_manifest(&list) {
-        Ok(images) => images,
+    let contents = match found.contents() {
+        Ok(Some(contents)) => contents,
+        Ok(None) => return Err(ImageFileError::NoList(path)),
         Err(source) => return Err(ImageFileError::List { path, source }),
     };
-    let part = Part {
-        path,
-        start: 0,
-        size,
-    };
-    Ok(ImageFile { part, images })
+    if let Some(layer) = contents.missing_layer {
+        return Err(ImageFileError::Incomplete { path, layer });
+    }
+    Ok(ImageFile {
+        part: Part {
+            path,
+            start: 0,
+            size,
+        },
+        images: contents.images,
+        fingerprint: Some(listed.fingerprint.clone()),
+        decompressed_bytes,
+    })
 }
 
-/// Lists the images in an uncompressed archive. Returns `None` if it has no manifest.
-pub(crate) fn images_in(archive: impl Read) -> io::Result<Option<Vec<SavedImage>>> {
-    let list = find_manifest(tar::Archive::new(archive).entries()?)?;
-    Ok(list.map(|list| parse_manifest(&list)).transpose()?)
+/// Reads an uncompressed archive. Returns `None` if it has no manifest.
+pub(crate) fn contents_of(archive: impl Read) -> io::Result<Option<Contents>> {
+    Ok(scan(tar::Archive::new(archive).entries()?)?.contents()?)
 }
 
-fn parse_manifest(list: &[u8]) -> serde_json::Result<Vec<SavedImage>> {
-    let images: Vec<ManifestEntry> = serde_json::from_slice(list)?;
-    let images = images.into_iter().map(|image| {
-        // `<id>.json`, or `blobs/sha256/<id>`.
-        let file = image.config.rsplit('/').next().unwrap_or_default();
-        let names = image.repo_tags.unwrap_or_default();
-        SavedImage {
-            names: names
-                .iter()
-                .map(|name| plain_name(name).to_owned())
-                .collect(),
-            id: file.trim_end_matches(".json").to_owned(),
-        }
-    });
-    Ok(images.collect())
-}
-
-fn find_manifest<R: Read>(entries: tar::Entries<'_, R>) -> io::Result<Option<Vec<u8>>> {
+fn scan<R: Read>(entries: tar::Entries<'_, R>) -> io::Result<Scan> {
+    let mut found = Scan::default();
     for entry in entries {
         let entry = entry?;
-        if entry
-            .path_bytes()
-            .strip_prefix(b"./")
-            .unwrap_or(&entry.path_bytes())
-            == MANIFEST.as_bytes()
-        {
-            let mut list = Vec::new();
-            entry.take(MAX_MANIFEST_BYTES).read_to_end(&mut list)?;
-            return Ok(Some(list));
+        let name = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
+        let name = name.trim_start_matches("./").to_owned();
+        if name == MANIFEST || entry.size() <= MAX_CONFIG_BYTES {
+            let mut bytes = Vec::new();
+            entry.take(MAX_MANIFEST_BYTES).read_to_end(&mut bytes)?;
+            if name == MANIFEST {
+                found.manifest = Some(bytes);
+            } else if let Ok(ImageConfig { os, architecture }) = serde_json::from_slice(&bytes) {
+                let platform = format!("{os}/{architecture}");
+                found.platforms.insert(name.clone(), platform);
+            }
         }
+        found.members.insert(name);
     }
-    Ok(None)
+    Ok(found)
+}
+
+impl Scan {
+    fn contents(&self) -> serde_json::Result<Option<Contents>> {
+        let Some(manifest) = &self.manifest else {
+            return Ok(None);
+        };
+        let entries: Vec<ManifestEntry> = serde_json::from_slice(manifest)?;
+        let mut layers = entries
+            .iter()
+            .flat_map(|entry| entry.layers.iter().flatten());
+        let missing = layers.find(|layer| !self.members.contains(layer.trim_start_matches("./")));
+        let images = entries.iter().map(|entry| {
+            // `<id>.json`, or `blobs/sha256/<id>`.
+            let file = entry.config.rsplit('/').next().unwrap_or_default();
+            let names = entry.repo_tags.iter().flatten();
+            SavedImage {
+                names: names.map(|name| plain_name(name).to_owned()).collect(),
+                id: file.trim_end_matches(".json").to_owned(),
+                platform: self.platforms.get(&entry.config).cloned(),
+            }
+        });
+        Ok(Some(Contents {
+            images: images.collect(),
+            missing_layer: missing.cloned(),
+        }))
+    }
 }
 
 /// Strips the default registry and namespace from an image name.
@@ -182,6 +234,11 @@ mod tests {
     use std::io::Write as _;
 
     use super::*;
+    use crate::archive::image_directory::list;
+
+    fn read(directory: &std::path::Path) -> Result<Vec<ImageFile>, ImageFileError> {
+        list(directory)?.archives.iter().map(open).collect()
+    }
 
     fn archive(files: &[(&str, &str)]) -> Vec<u8> {
         let mut archive = tar::Builder::new(Vec::new());
@@ -216,6 +273,7 @@ mod tests {
         let found = |names: &[&str], id: &str| SavedImage {
             names: names.iter().map(ToString::to_string).collect(),
             id: id.to_owned(),
+            platform: None,
         };
         assert_eq!(
             images,
@@ -233,6 +291,13 @@ mod tests {
             ),
             ("a.tar", archive(&[(MANIFEST, "{}")]), "list of images"),
             ("a.tar.gz", vec![0x1f, 0x8b, 0, 1], "cannot read"),
+            ("a.tar.xz", b"\xfd7zXZ\0\0".to_vec(), "cannot read"),
+            ("a.tar.zst", vec![0x28, 0xb5, 0x2f, 0xfd, 0], "cannot read"),
+            (
+                "a.tar",
+                archive(&[(MANIFEST, &OLD.replace("[]", "[\"x/layer.tar\"]"))]),
+                "lacks the layer `x/layer.tar`",
+            ),
             ("a.txt", Vec::new(), "there is no `*.tar`"),
         ] {
             let directory = tempfile::tempdir().unwrap();

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use tokio::io::{AsyncSeekExt as _, AsyncWriteExt as _};
 
-use crate::archive::images::{ImageFile, images_in};
+use crate::archive::images::{ImageFile, contents_of};
 
 const MANIFEST: &str = "launchpad-bundle.json";
 
@@ -168,6 +168,21 @@ impl BundleWriter {
         self.sum.update(piece);
         self.size += piece.len() as u64;
         self.file.write_all(piece).await
+    }
+
+    /// Returns what the current archive of images lacks, if anything. The file must be readable.
+    pub async fn missing_part(&mut self) -> io::Result<Option<String>> {
+        let (start, size) = (self.end + BLOCK, self.size);
+        self.file.seek(SeekFrom::Start(start)).await?;
+        // The clone shares its position with the file.
+        let file = self.file.try_clone().await?.into_std().await;
+        let read = move || contents_of(io::BufReader::with_capacity(1 << 20, file).take(size));
+        let contents = tokio::task::spawn_blocking(read).await??;
+        self.file.seek(SeekFrom::Start(start + size)).await?;
+        Ok(match contents {
+            Some(contents) => contents.missing_layer,
+            None => Some("manifest.json".to_owned()),
+        })
     }
 
     /// Finishes the current archive, and adds it to the manifest.
@@ -371,18 +386,20 @@ fn members(path: &Path) -> io::Result<(Vec<Member>, Option<Vec<u8>>)> {
             .iter()
             .any(|start| file.starts_with(start))
         {
-            true => images_in(&mut reader).ok().flatten(),
+            true => contents_of(&mut reader).ok().flatten(),
             false => None,
         };
         io::copy(&mut reader, &mut io::sink())?;
         let sha256 = hex::encode(reader.sum.finalize());
-        let images = images.map(|images| ImageFile {
+        let images = images.map(|contents| ImageFile {
             part: Part {
                 path: path.to_owned(),
                 start,
                 size,
             },
-            images,
+            images: contents.images,
+            fingerprint: None,
+            decompressed_bytes: None,
         });
         members.push(Member {
             file,
@@ -460,13 +477,31 @@ mod tests {
 
     /// Builds an archive with one image.
     fn saved(id: &str) -> Vec<u8> {
-        let list = format!(r#"[{{"Config":"{id}.json","RepoTags":null,"Layers":[]}}]"#);
+        with_layers(id, "[]")
+    }
+
+    fn with_layers(id: &str, layers: &str) -> Vec<u8> {
+        let list = format!(r#"[{{"Config":"{id}.json","RepoTags":null,"Layers":{layers}}}]"#);
         let mut archive = tar::Builder::new(Vec::new());
         let mut header = header("manifest.json", list.len() as u64).unwrap();
         archive
             .append_data(&mut header, "manifest.json", list.as_bytes())
             .unwrap();
         archive.into_inner().unwrap()
+    }
+
+    #[tokio::test]
+    async fn detects_an_archive_without_a_layer() {
+        let mut writer = BundleWriter::new(tempfile::tempfile().unwrap());
+        for (layers, missing) in [("[]", None), (r#"["x"]"#, Some("x"))] {
+            writer.begin().await.unwrap();
+            writer.write(&with_layers("a", layers)).await.unwrap();
+
+            let found = writer.missing_part().await.unwrap();
+
+            assert_eq!(found.as_deref(), missing);
+            writer.end(images("x86_64")).await.unwrap();
+        }
     }
 
     #[tokio::test]

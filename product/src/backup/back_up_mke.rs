@@ -8,6 +8,7 @@ use phase::{
 };
 use serde::Serialize;
 
+use crate::backup::image;
 use crate::backup::store::{Backups, ExistingBackup};
 use crate::backup::stream::take;
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
@@ -32,7 +33,7 @@ pub enum BackupReason {
 pub struct BackUp {
     /// The installed release. Only the same release can restore the backup.
     pub version: String,
-    /// The installer image.
+    /// The installer image that is pulled if no manager and no archive has one of this release.
     pub image: String,
 }
 
@@ -147,11 +148,12 @@ impl Phase<MkeDomain> for BackUpMke {
     ) -> Result<(), Failure> {
         let backups = self.backups.as_ref();
         let backups = backups.ok_or_else(|| Failure::new("backups are switched off"))?;
-        let BackUp { version, image } = step.change;
-        let selinux = hosts[step.host].facts.system.selinux_enforcing;
+        let version = &step.change.version;
+        let (manager, image) = image::provide(cx, hosts, step.host, version).await?;
+        let selinux = hosts[manager].facts.system.selinux_enforcing;
         let store = &*backups.store;
         let cluster = id_of(&hosts.cluster).to_owned();
-        let kept = take(cx, step.host, image, (&cluster, version), selinux, store).await?;
+        let kept = take(cx, manager, &image, (&cluster, version), selinux, store).await?;
         cx.progress(step.host, format!("the backup is in `{}`", kept.file));
         Ok(())
     }
@@ -178,7 +180,11 @@ impl Check<MkeDomain> for BackUpMke {
             )],
             Some(None) if self.reason == BackupReason::Request => Vec::new(),
             Some(None) | None => match &self.backups {
-                Some(backups) => existing(backups, &hosts.run, &hosts.cluster),
+                Some(backups) => {
+                    let mut found = existing(backups, &hosts.run, &hosts.cluster);
+                    found.extend(due.and_then(|(version, _)| image::finding(hosts, version)));
+                    found
+                }
                 None => Vec::new(),
             },
         }

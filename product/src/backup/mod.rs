@@ -3,5 +3,6 @@
 
 pub mod back_up_mke;
 pub mod check;
+mod image;
 pub mod store;
 pub(crate) mod stream;

@@ -9,6 +9,7 @@ use serde_json::{Map, Value};
 use crate::engine::versions::{has_newer, is_upgraded, outdated};
 use crate::engine::{disk_checks, package_checks, storage};
 use crate::facts::{EngineState, Facts};
+use crate::images::availability;
 use crate::run::{Hosts, Run};
 
 /// Removed storage drivers, each with the major engine version that dropped it (see moby's list of
@@ -321,6 +322,7 @@ pub(crate) fn sources(id: HostId, facts: &Facts) -> Vec<Finding> {
                 unreachable_hint(source, error),
             )
         })
+        .chain(availability::findings(id, facts))
         .collect()
 }
 

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use crate::engine::refused_setting;
 use crate::facts::{EngineState, Facts, SwarmState, text_hash};
 use crate::host::actions::execute_with_progress;
-use crate::run::upload::{UploadProgress, upload};
+use crate::host::upload::{Input, UploadProgress, upload};
 use crate::run::{Aspect, Hosts, MkeDomain, Run};
 
 pub struct InstallMcr;
@@ -137,7 +137,8 @@ pub(crate) async fn install(
         let receive = platform.receive_packages(&cx.run.run_id);
         let failed = "cannot send the packages of the bundle";
         let sent = UploadProgress::new(packages.size);
-        upload(cx, id, receive, "receive packages", packages, &sent, failed).await?;
+        let input = Input::Part(packages);
+        upload(cx, id, receive, "receive packages", input, &sent, failed).await?;
         let installer = cx.run.engine_source().installer;
         platform.install_received_engine(
             &cx.run.run_id,

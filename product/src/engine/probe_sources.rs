@@ -8,10 +8,12 @@ use configurer::channel::Offer;
 use configurer::sources::{Seen, Sources};
 use phase::{Context, Failure, HostId, Observe};
 
+use crate::engine::configure_mcr;
 use crate::engine::offers::{self, Interest};
 use crate::engine::versions::{installs_packages, is_upgraded, needs_engine};
 use crate::facts::Facts;
-use crate::images::has_release;
+use crate::host::prepare_hosts::changes_proxies;
+use crate::images::{availability, has_release};
 use crate::run::failure::explain;
 use crate::run::{MkeDomain, Run};
 
@@ -101,7 +103,9 @@ impl Observe<MkeDomain> for ProbeSources {
     }
 
     fn is_needed(&self, run: &Run, id: HostId, facts: &Facts) -> bool {
-        interest(run, id, facts).is_some() || sources(run, id, facts).0 != Sources::default()
+        interest(run, id, facts).is_some()
+            || sources(run, id, facts).0 != Sources::default()
+            || availability::is_needed(run, id, facts)
     }
 
     async fn observe(
@@ -148,6 +152,12 @@ impl Observe<MkeDomain> for ProbeSources {
         }
         facts.probed.lacks_repositories = seen.lacks_repositories;
         facts.probed.package_sources = seen.packages;
+        // The engine can only answer for its current proxies and mirrors.
+        let keeps_settings = !changes_proxies(&cx.run, id, facts)
+            && configure_mcr::change(&cx.run, id, facts).is_none();
+        if keeps_settings && facts.probed.unreachable_sources.is_empty() {
+            availability::probe(&cx.run, id, facts).await?;
+        }
         Ok(())
     }
 }

@@ -80,7 +80,7 @@ impl Phase<MkeDomain> for UninstallMcr {
                     || facts.files.hashes.daemon_json.is_some());
             // Recorded packages that are no longer installed indicate an interrupted reset.
             let owned = &facts.files.owned;
-            let was_interrupted = !owned.packages.is_empty();
+            let was_interrupted = !owned.packages.is_empty() || !owned.image_archives.is_empty();
             let packages = removal::packages(false, &facts.files.owned);
             let has_packages = packages
                 .iter()

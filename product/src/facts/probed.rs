@@ -3,9 +3,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use configurer::docker::UnavailableImage;
 use configurer::package_sources::Problems;
 use serde::Serialize;
 
+use crate::archive::image_directory::Listing;
 use crate::archive::images::ImageFile;
 use crate::facts::Certificate;
 
@@ -31,12 +33,25 @@ pub struct Probed {
     /// The problems with the host's package repositories. Only probed if something must be installed.
     #[serde(skip)]
     pub package_sources: Problems,
+    /// The images of an upgrade that the host cannot pull.
+    #[serde(skip)]
+    pub unavailable_images: Vec<UnavailableImage>,
+    /// The installer of the installed MKE release, if the host lacks it and cannot pull it. Only
+    /// probed before an upgrade.
+    #[serde(skip)]
+    pub unavailable_backup_image: Option<UnavailableImage>,
     /// The ids of the engine's images, by name. Only probed if the host needs images.
     #[serde(skip)]
     pub images: BTreeMap<String, String>,
     /// The local image archives that can be uploaded to the host. Probed together with `images`.
     #[serde(skip)]
     pub image_files: Arc<Vec<ImageFile>>,
+    /// The files in the host's `imageDir`.
+    #[serde(skip)]
+    pub image_directory: Option<Arc<Listing>>,
+    /// The archives in `imageDir` that are for another operating system or architecture.
+    #[serde(skip)]
+    pub foreign_image_files: Vec<ImageFile>,
     /// Whether each replica is healthy, by id, as reported by the replica on this host. Only probed
     /// on hosts with a replica.
     #[serde(skip)]

@@ -7,3 +7,4 @@ pub(crate) mod conflicts;
 pub mod prepare_hosts;
 pub(crate) mod reboot;
 pub mod run_hooks;
+pub(crate) mod upload;

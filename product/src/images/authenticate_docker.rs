@@ -6,15 +6,15 @@
 use std::fmt;
 
 use async_trait::async_trait;
-use config::Role;
 use configurer::Platform;
-use phase::{Context, Disruption, Failure, Phase, Plan, Step};
+use phase::{Context, Disruption, Failure, HostId, Phase, Plan, Step};
 use rig::Host;
 use serde::Serialize;
 
-use crate::images::needs_images;
+use crate::images::{login_for, needs_images, needs_msr_images};
 use crate::run::failure::explain_or;
 use crate::run::{Hosts, MkeDomain, RegistryLogin};
+use crate::tool::MSR;
 
 pub struct AuthenticateDocker;
 
@@ -37,6 +37,30 @@ fn name(login: &RegistryLogin) -> &str {
     }
 }
 
+/// Returns the registries that a host pulls from in this run, if there are credentials for them.
+fn registries(hosts: &Hosts, id: HostId) -> Vec<String> {
+    let (run, host) = (&hosts.run, &hosts[id]);
+    let of_mke = needs_images(hosts, id).then(|| run.mke_installer());
+    let pulls_msr = !host.notes.msr_images_pulled && needs_msr_images(run, id, &host.facts);
+    let of_msr = run.msr().filter(|_| pulls_msr);
+    let of_msr = of_msr.map(|msr| MSR.image(&msr.image_repo, &msr.version));
+    // A host that gets MSR from archives may not reach the registry.
+    let is_archived = |image: &String| {
+        host.facts
+            .probed
+            .image_files
+            .iter()
+            .any(|file| file.has(image))
+    };
+    let images = of_mke
+        .into_iter()
+        .chain(of_msr.filter(|image| !is_archived(image)));
+    let logins = images.filter_map(|image| login_for(run, &image));
+    let mut names: Vec<String> = logins.map(|login| name(login).to_owned()).collect();
+    names.dedup();
+    names
+}
+
 #[async_trait]
 impl Phase<MkeDomain> for AuthenticateDocker {
     type Change = LogIn;
@@ -54,17 +78,11 @@ impl Phase<MkeDomain> for AuthenticateDocker {
         if logins.is_empty() {
             return Plan::skip("no registry credentials are given");
         }
-        let of_mke = hosts.run.config.mke.registry().unwrap_or_default();
         Plan::for_each(hosts, "nothing has to be pulled", |id, _| {
-            // Only MSR hosts need access to the registry of the MSR images.
-            let is_of_msr = hosts.run.role(id) == Role::Msr;
-            let logins = logins.iter();
-            let logins = logins.filter(|login| is_of_msr || login.server == of_mke);
-            let change = LogIn {
-                registries: logins.map(|login| name(login).to_owned()).collect(),
-            };
+            let registries = registries(hosts, id);
             let why = "images have to be pulled";
-            needs_images(hosts, id).then(|| Step::new(id, change, why, Disruption::None))
+            let step = |registries| Step::new(id, LogIn { registries }, why, Disruption::None);
+            (!registries.is_empty()).then(|| step(registries))
         })
     }
 

@@ -2,11 +2,13 @@
 //! hosts. This file decides which hosts need images, and maps image names between repositories.
 
 pub mod authenticate_docker;
+pub(crate) mod availability;
 pub mod list_mke_images;
 pub(crate) mod pull;
 pub mod pull_mke_images;
 pub mod read_images;
 pub(crate) mod sharing;
+mod unpacking;
 pub mod upload_images;
 
 use std::collections::BTreeSet;
@@ -14,9 +16,11 @@ use std::collections::BTreeSet;
 use config::Role;
 use phase::HostId;
 
+use crate::archive::images::plain_name;
 use crate::facts::Facts;
 use crate::run::cluster::Mke;
-use crate::run::{Hosts, Run};
+use crate::run::{Hosts, RegistryLogin, Run};
+use crate::tool::MKE;
 
 /// Returns the MKE images that a host needs. Linux workers run only a few of them, so with the
 /// vendor's repositories they pull only new versions of the images they already have.
@@ -73,6 +77,29 @@ pub fn has_release(run: &Run, facts: &Facts) -> bool {
         .flat_map(|image| &image.names)
         .chain(facts.probed.images.keys());
     names.any(|name| name.ends_with(&agent))
+}
+
+/// Returns whether an image is on a host, or in one of its local archives.
+pub(crate) fn is_at_hand(facts: &Facts, image: &str) -> bool {
+    let mut files = facts.probed.image_files.iter();
+    facts.probed.images.contains_key(plain_name(image)) || files.any(|file| file.has(image))
+}
+
+/// Returns the names under which a host may have the installer of an MKE release, the configured
+/// one first. Other repositories are not trusted: the installer gets access to the engine.
+pub(crate) fn installer_names(run: &Run, version: &str) -> [String; 3] {
+    [&run.config.mke.image_repo, "mirantis", "docker"].map(|from| MKE.image(from, version))
+}
+
+/// Returns the credentials for the registry of an image or a repository, if there are any.
+pub(crate) fn login_for<'r>(run: &'r Run, image: &str) -> Option<&'r RegistryLogin> {
+    let server = image.split('/').next().filter(|first| {
+        let is_host = first.contains(['.', ':']) || *first == "localhost";
+        is_host && !matches!(*first, "docker.io" | "index.docker.io")
+    });
+    let server = server.unwrap_or_default();
+    let mut logins = run.inputs.logins.iter();
+    logins.find(|login| login.server.eq_ignore_ascii_case(server))
 }
 
 /// Extracts the image names from the installer's output, ignoring other lines.

@@ -3,15 +3,23 @@
 use std::time::Duration;
 
 use configurer::docker;
-use phase::Failure;
+use phase::{Failure, HostId};
 use rig::{Command, Host};
 
+use crate::archive::images::plain_name;
+use crate::facts::Facts;
+use crate::images::authenticate_docker::log_in;
+use crate::images::login_for;
+use crate::images::read_images::list_images;
 use crate::run::Run;
-use crate::run::failure::explain_or;
+use crate::run::failure::{explain, explain_or};
 use crate::tool::Tool;
 
 /// The error code that an engine reports if a registry limits the request rate.
 const RATE_LIMIT_ERROR: &str = "toomanyrequests";
+
+/// Timeout for pulling the image of an installer.
+const INSTALLER_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 
 /// Pulls missing images to a Linux host, using this run's login if `logged_in` is set.
 pub(crate) async fn pull(
@@ -24,6 +32,33 @@ pub(crate) async fn pull(
 ) -> Result<(), Failure> {
     let login_of = logged_in.then_some(run.run_id.as_str());
     run_command(host, tool, docker::pull(login_of, images).timeout(limit)).await
+}
+
+/// Pulls the image of an installer to a Linux host if it is missing. Does not depend on
+/// `authenticate-docker`: a login is made for this pull only, and removed afterwards.
+pub(crate) async fn pull_installer(
+    run: &Run,
+    id: HostId,
+    facts: &Facts,
+    tool: &Tool,
+    image: &str,
+) -> Result<(), Failure> {
+    let (host, images) = (run.host(id)?, [image.to_owned()]);
+    let pull = |login_of| docker::pull(login_of, &images).timeout(INSTALLER_TIMEOUT);
+    let Some(login) = login_for(run, image) else {
+        return run_command(host, tool, pull(None)).await;
+    };
+    if list_images(host).await?.contains_key(plain_name(image)) {
+        return Ok(());
+    }
+    let (platform, session) = (facts.platform()?, format!("{}-installer", run.run_id));
+    let pulled = async {
+        log_in(host, &*platform, &session, &[login]).await?;
+        run_command(host, tool, pull(Some(&session))).await
+    };
+    let pulled = pulled.await;
+    let removed = host.run(platform.log_out(&session)).await.map(drop);
+    pulled.and(removed.map_err(|error| explain("the registry login could not be removed", &error)))
 }
 
 /// Runs a pull command. A failure names the image and includes the registry's error.

@@ -1,19 +1,22 @@
 //! Lists the images already on a host, and the local archives available for upload to that host.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use async_trait::async_trait;
 use configurer::docker;
-use phase::{Context, Failure, HostId, Observe};
+use phase::{Context, Failure, Finding, HostId, Observe};
+use rig::Host;
+use tokio::sync::OnceCell;
 
-use crate::archive;
-use crate::archive::images::{ImageFile, ImageFiles, SavedImage, names_and_ids};
-use crate::facts::{EngineState, Facts};
+use crate::archive::image_directory::{self, Listed, Listing};
+use crate::archive::images::{self, ImageFile, ImageFileError, names_and_ids};
+use crate::facts::Facts;
 use crate::images::needs_new_images;
 use crate::run::failure::explain;
-use crate::run::{MkeDomain, Run};
+use crate::run::{Hosts, MkeDomain, Run};
 
 pub struct ReadImages;
 
@@ -28,13 +31,10 @@ impl Observe<MkeDomain> for ReadImages {
     }
 
     fn is_needed(&self, run: &Run, id: HostId, facts: &Facts) -> bool {
-        let may_have_some =
-            facts.engine.state == EngineState::Running && run.needs_pulled_images(id, facts);
-        match needs_new_images(run, id, facts) {
-            true => has_files(run, id) || may_have_some,
-            // A node that has just joined does not run MKE yet, so its release is unknown.
-            false => has_files(run, id) && facts.mke.proxy_version.is_none(),
-        }
+        let may_have_some = facts.engine_runs() && run.needs_pulled_images(id, facts);
+        run.host_config(id).image_dir.is_some()
+            || run.inputs.bundle.is_some() && may_need_all(run, id, facts)
+            || may_have_some && needs_new_images(run, id, facts)
     }
 
     async fn observe(
@@ -43,59 +43,185 @@ impl Observe<MkeDomain> for ReadImages {
         id: HostId,
         facts: &mut Facts,
     ) -> Result<(), Failure> {
-        if let Some(directory) = &cx.run.host_config(id).image_dir {
-            facts.probed.image_files = files(&cx.run, directory).await?;
+        let run = &cx.run;
+        let needs_all = may_need_all(run, id, facts);
+        let listing = match listing(run, id).await {
+            // A running node does not depend on the directory, which this machine may lack.
+            Err(failure) if !needs_all => {
+                if !run
+                    .cache::<Cache>()
+                    .has_warned
+                    .swap(true, Ordering::Relaxed)
+                {
+                    let message = format!("{}: {}", failure.message, failure.causes.join(": "));
+                    cx.warn(None, message, failure.hint.as_deref());
+                }
+                None
+            }
+            listing => listing?,
+        };
+        let recorded = &facts.files.owned.image_archives;
+        let is_new = |listed: &Listed| !recorded.contains(&listed.fingerprint);
+        let listed = || listing.iter().flat_map(|listing| &listing.archives);
+        let has_new = listed().any(is_new);
+        let wanted: Vec<&Listed> = listed().filter(|one| needs_all || is_new(one)).collect();
+        let (mut files, foreign) = open(run, facts, &wanted).await?;
+        if needs_all {
+            files.extend(bundled(run, id, facts));
         }
-        if facts.is_windows() {
-            let is_for_windows = |image: &SavedImage| {
-                let mut names = image.names.iter();
-                names.any(|name| name.contains("-win:"))
-            };
-            let files = Arc::make_mut(&mut facts.probed.image_files);
-            files.retain(|file| file.images.iter().any(is_for_windows));
+        if facts.engine_runs() && (needs_new_images(run, id, facts) || has_new) {
+            facts.probed.images = list_images(run.host(id)?).await?;
         }
-        if let Some(bundle) = &cx.run.inputs.bundle
-            && let Ok(platform) = facts.platform()
-        {
-            let machine = platform.support().machine;
-            let images = bundle.images(cx.run.role(id), &machine);
-            Arc::make_mut(&mut facts.probed.image_files).extend(images.cloned());
-        }
-        if facts.engine.state == EngineState::Running && needs_new_images(&cx.run, id, facts) {
-            let listed = cx.run.host(id)?.run(docker::list_images()).await;
-            let listed = listed.map_err(|error| explain("cannot list the images", &error))?;
-            facts.probed.images = names_and_ids(&listed.stdout_text());
-        }
+        facts.probed.image_files = Arc::new(files);
+        facts.probed.foreign_image_files = foreign;
+        facts.probed.image_directory = listing;
         Ok(())
     }
 }
 
-/// Returns whether this machine may have image archives for a host.
-fn has_files(run: &Run, id: HostId) -> bool {
-    run.host_config(id).image_dir.is_some() || run.inputs.bundle.is_some()
+/// Returns whether a host may need archives that it has received before. Otherwise, images that
+/// the kubelet has removed since are not loaded again.
+fn may_need_all(run: &Run, id: HostId, facts: &Facts) -> bool {
+    // A node that has just joined does not run MKE yet, so its release is unknown.
+    needs_new_images(run, id, facts) || facts.mke.proxy_version.is_none()
 }
 
-#[derive(Default)]
-struct Directories(Mutex<BTreeMap<PathBuf, ImageFiles>>);
+/// Returns the ids of the images on a host, by name.
+pub(crate) async fn list_images(host: &Host) -> Result<BTreeMap<String, String>, Failure> {
+    let listed = host.run(docker::list_images()).await;
+    let listed = listed.map_err(|error| explain("cannot list the images", &error))?;
+    Ok(names_and_ids(&listed.stdout_text()))
+}
 
-/// Reads the archives in a directory. The result is cached for all hosts.
-async fn files(run: &Run, directory: &Path) -> Result<Arc<Vec<ImageFile>>, Failure> {
+/// Returns all archives for a host, from its `imageDir` and from the bundle.
+pub(crate) async fn all_archives(
+    run: &Run,
+    id: HostId,
+    facts: &Facts,
+) -> Result<Vec<ImageFile>, Failure> {
+    let listing = listing(run, id).await?;
+    let listed: Vec<&Listed> = listing.iter().flat_map(|one| &one.archives).collect();
+    let (mut files, _) = open(run, facts, &listed).await?;
+    files.extend(bundled(run, id, facts));
+    Ok(files)
+}
+
+/// Names the files in each `imageDir` that are not loaded into any host.
+pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
+    let mut listings: BTreeMap<&Path, (&Listing, BTreeSet<String>)> = BTreeMap::new();
+    let mut foreign: BTreeMap<&Path, &ImageFile> = BTreeMap::new();
+    for (_, facts) in hosts.facts() {
+        if let Some(listing) = &facts.probed.image_directory {
+            let entry = listings.entry(&listing.directory);
+            let (_, platforms) = entry.or_insert_with(|| (listing, BTreeSet::new()));
+            platforms.insert(platform(facts));
+        }
+        let files = facts.probed.foreign_image_files.iter();
+        foreign.extend(files.map(|file| (file.part.path.as_path(), file)));
+    }
+    let mut found = Vec::new();
+    for (listing, platforms) in listings.into_values() {
+        if !listing.ignored.is_empty() {
+            let (directory, names) = (listing.directory.display(), listing.ignored.join("`, `"));
+            let message = format!("these entries of `{directory}` are not loaded: `{names}`");
+            let hint = "`imageDir` takes files named `*.tar`, `*.gz`, `*.xz` or `*.zst`, and no subdirectories";
+            found.push(Finding::warning(None, message, hint));
+        }
+        let files = listing.archives.iter();
+        let files = files.filter_map(|listed| foreign.get(listed.path.as_path()));
+        let unused = files.filter(|file| !platforms.iter().any(|one| file.runs_on(one)));
+        found.extend(unused.map(|file| other_platform(file, &platforms)));
+    }
+    found
+}
+
+fn other_platform(file: &ImageFile, platforms: &BTreeSet<String>) -> Finding {
+    let theirs = file.images.iter().find_map(|one| one.platform.as_deref());
+    let ours: Vec<&str> = platforms.iter().map(String::as_str).collect();
+    let message = format!(
+        "`{}` has images for {}, and is not loaded: the hosts are {}",
+        file.part.path.display(),
+        theirs.unwrap_or("no platform"),
+        ours.join(", ")
+    );
+    let hint = "pull the images with `docker pull --platform` for these hosts, and save them again";
+    Finding::warning(None, message, hint)
+}
+
+/// Returns the platform of a host as images name it (`linux/amd64`).
+fn platform(facts: &Facts) -> String {
+    let os = if facts.is_windows() {
+        "windows"
+    } else {
+        "linux"
+    };
+    match facts.system.architecture.to_lowercase().as_str() {
+        "x86_64" => format!("{os}/amd64"),
+        "aarch64" => format!("{os}/arm64"),
+        other => format!("{os}/{other}"),
+    }
+}
+
+fn bundled(run: &Run, id: HostId, facts: &Facts) -> Vec<ImageFile> {
+    let (Some(bundle), Ok(platform)) = (&run.inputs.bundle, facts.platform()) else {
+        return Vec::new();
+    };
+    let machine = platform.support().machine;
+    bundle.images(run.role(id), &machine).cloned().collect()
+}
+
+type Cells<T> = Mutex<BTreeMap<PathBuf, Arc<OnceCell<T>>>>;
+
+/// Each directory and each archive is read once for all hosts.
+#[derive(Default)]
+struct Cache {
+    listings: Cells<Arc<Listing>>,
+    files: Cells<ImageFile>,
+    has_warned: AtomicBool,
+}
+
+async fn listing(run: &Run, id: HostId) -> Result<Option<Arc<Listing>>, Failure> {
+    let Some(directory) = &run.host_config(id).image_dir else {
+        return Ok(None);
+    };
+    let path = directory.clone();
+    let list = move || image_directory::list(&path).map(Arc::new);
+    let cache = run.cache::<Cache>();
+    cached(&cache.listings, directory, list).await.map(Some)
+}
+
+/// Reads archives. Returns those for the platform of the host, and the others.
+async fn open(
+    run: &Run,
+    facts: &Facts,
+    archives: &[&Listed],
+) -> Result<(Vec<ImageFile>, Vec<ImageFile>), Failure> {
+    let (cache, platform) = (run.cache::<Cache>(), platform(facts));
+    let mut files = Vec::new();
+    for listed in archives {
+        let owned = (*listed).clone();
+        files.push(cached(&cache.files, &listed.path, move || images::open(&owned)).await?);
+    }
+    Ok(files.into_iter().partition(|file| file.runs_on(&platform)))
+}
+
+async fn cached<T: Clone + Send + 'static>(
+    cells: &Cells<T>,
+    path: &Path,
+    read: impl FnOnce() -> Result<T, ImageFileError> + Send + 'static,
+) -> Result<T, Failure> {
     let cell = {
-        let opened = run.cache::<Directories>();
-        let mut known = opened.0.lock().unwrap_or_else(PoisonError::into_inner);
-        Arc::clone(known.entry(directory.to_owned()).or_default())
+        let mut cells = cells.lock().unwrap_or_else(PoisonError::into_inner);
+        Arc::clone(cells.entry(path.to_owned()).or_default())
     };
     let read = || async {
-        let path = directory.to_owned();
-        // Compressed archives must be read in full.
-        let read = tokio::task::spawn_blocking(move || archive::images::read(&path)).await;
         let what = "cannot use the images in `imageDir`";
+        let read = tokio::task::spawn_blocking(read).await;
         let read = read.map_err(|error| Failure::new(what).caused_by(&error))?;
-        let files = read.map_err(|error| {
+        read.map_err(|error| {
             let hint = "put archives there that `docker save` has written, or remove `imageDir`";
             Failure::new(what).caused_by(&error).hint(hint)
-        })?;
-        Ok(Arc::new(files))
+        })
     };
     cell.get_or_try_init(read).await.cloned()
 }

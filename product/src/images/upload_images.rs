@@ -14,10 +14,12 @@ use tokio::time::Instant;
 
 use crate::archive::images::{ImageFile, LOAD_TIMEOUT, SavedImage};
 use crate::facts::Facts;
+use crate::host::actions::execute;
+use crate::host::upload::{Input, UploadProgress, megabytes, upload};
 use crate::images::needs_new_images;
 use crate::images::sharing::{Route, Sharing, Source, is_shareable};
+use crate::images::unpacking::check_unpacked;
 use crate::ports::free_between_hosts;
-use crate::run::upload::{UploadProgress, megabytes, upload};
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
 
 pub struct UploadImages;
@@ -53,12 +55,15 @@ impl fmt::Display for LoadImages {
     }
 }
 
+/// Engines that use the containerd image store report other image ids than archives do.
+fn knows_ids(facts: &Facts) -> bool {
+    facts.engine.storage_driver.as_deref() != Some("overlayfs")
+}
+
 fn has_image(facts: &Facts, image: &SavedImage) -> bool {
-    // Engines that use the containerd image store report different image ids.
-    let knows_ids = facts.engine.storage_driver.as_deref() != Some("overlayfs");
     let is_present = |name: &String| {
         let id = facts.probed.images.get(name);
-        id.is_some_and(|id| !knows_ids || *id == image.id)
+        id.is_some_and(|id| !knows_ids(facts) || *id == image.id)
     };
     !image.names.is_empty() && image.names.iter().all(is_present)
 }
@@ -68,14 +73,21 @@ fn change(hosts: &Hosts, id: HostId, facts: &Facts) -> Option<LoadImages> {
     // A node whose engine has just started does not run MKE yet, so its release is unknown.
     let is_upgraded = facts.mke.proxy_version.is_none()
         && (cluster.holds_workers || cluster.outdated_mke(run).is_some());
-    if !is_upgraded && !needs_new_images(run, id, facts) {
-        return None;
-    }
-    let lacks_some = |file: &&ImageFile| file.images.iter().any(|image| !has_image(facts, image));
-    let files: Vec<&ImageFile> = facts.probed.image_files.iter().filter(lacks_some).collect();
+    let needs_all = is_upgraded || needs_new_images(run, id, facts);
+    let is_due = |file: &&ImageFile| {
+        let lacks_some = file.images.iter().any(|image| !has_image(facts, image));
+        match &file.fingerprint {
+            // A name alone does not show that the host has this version of an image.
+            Some(new) if !facts.files.owned.image_archives.contains(new) => {
+                lacks_some || !knows_ids(facts)
+            }
+            Some(_) | None => needs_all && lacks_some,
+        }
+    };
+    let files: Vec<&ImageFile> = facts.probed.image_files.iter().filter(is_due).collect();
     (!files.is_empty()).then(|| LoadImages {
         images: files.iter().map(|file| file.images.len()).sum(),
-        bytes: files.iter().map(|file| file.part.size).sum(),
+        bytes: files.iter().map(|file| file.bytes()).sum(),
         files: files.iter().map(|file| file.part.path.clone()).collect(),
         parts: files.into_iter().map(|file| file.part.clone()).collect(),
     })
@@ -133,11 +145,27 @@ impl Phase<MkeDomain> for UploadImages {
         for file in facts.probed.image_files.iter().filter(is_wanted) {
             match is_shareable(file) && facts.capabilities().shares_images {
                 true => get(cx, step.host, facts, file, &sent).await?,
-                false => load(cx, step.host, &file.part, &sent).await?,
+                false => load(cx, step.host, file, &sent).await?,
             }
         }
-        Ok(())
+        record(cx, step.host, &mut hosts[step.host].facts).await
     }
+}
+
+/// Records the archives of `imageDir` on the host, so that later runs do not read them again.
+async fn record(cx: &Context<MkeDomain>, id: HostId, facts: &mut Facts) -> Result<(), Failure> {
+    let Some(listing) = &facts.probed.image_directory else {
+        return Ok(());
+    };
+    let mut owned = facts.files.owned.clone();
+    let archives = listing.archives.iter();
+    owned.image_archives = archives.map(|one| one.fingerprint.clone()).collect();
+    if owned != facts.files.owned {
+        let action = facts.platform()?.record(&owned);
+        execute(cx, id, &[action]).await?;
+        facts.files.owned = owned;
+    }
+    Ok(())
 }
 
 /// Uploads an archive from this machine, or copies its images from a host that has them.
@@ -162,17 +190,17 @@ async fn get(
             }
         };
         let Some(turn) = turn else {
-            sent.spare(file.part.size);
+            sent.spare(file.bytes());
             return Ok(());
         };
         let Route::Copy(from) = turn.route else {
-            load(cx, id, &file.part, sent).await?;
+            load(cx, id, file, sent).await?;
             turn.loaded();
             return Ok(());
         };
         match copy(cx, from, id, facts, file).await {
             Ok(()) => {
-                sent.spare(file.part.size);
+                sent.spare(file.bytes());
                 turn.loaded();
                 return Ok(());
             }
@@ -191,7 +219,7 @@ async fn copy(
     facts: &Facts,
     file: &ImageFile,
 ) -> Result<(), Failure> {
-    let (started, size) = (Instant::now(), megabytes(file.part.size));
+    let (started, size) = (Instant::now(), megabytes(file.bytes()));
     let (name, source) = (file.part.path.display(), cx.roster.name(from));
     cx.progress(to, format!("copies `{name}` ({size} MB) from {source}"));
     let run = &cx.run;
@@ -212,21 +240,27 @@ async fn copy(
     Ok(())
 }
 
-async fn load(
+/// Uploads an archive from this machine into the engine of a host.
+pub(crate) async fn load(
     cx: &Context<MkeDomain>,
     id: HostId,
-    part: &Part,
+    file: &ImageFile,
     sent: &UploadProgress,
 ) -> Result<(), Failure> {
+    let part = &file.part;
     let title = format!("docker load of `{}`", part.path.display());
     let failed = "cannot load images from this machine";
-    let loading = upload(cx, id, docker::load_images(), &title, part, sent, failed);
-    let loaded = tokio::time::timeout(LOAD_TIMEOUT, loading).await;
-    loaded.unwrap_or_else(|_| {
-        Err(Failure::new(format!(
+    let source = match file.decompressed_bytes {
+        Some(_) => Input::Decompressed(&part.path),
+        None => Input::Part(part),
+    };
+    let loading = upload(cx, id, docker::load_images(), &title, source, sent, failed);
+    let Ok(printed) = tokio::time::timeout(LOAD_TIMEOUT, loading).await else {
+        return Err(Failure::new(format!(
             "{title} did not finish within 6 hours"
-        )))
-    })
+        )));
+    };
+    check_unpacked(cx.run.host(id)?, file, &printed?).await
 }
 
 #[cfg(test)]
@@ -238,6 +272,7 @@ mod tests {
         let image = SavedImage {
             names: vec!["mirantis/ucp:3.8.8".to_owned()],
             id: "abc".to_owned(),
+            platform: None,
         };
         let mut facts = Facts::default();
         let name = "mirantis/ucp:3.8.8".to_owned();

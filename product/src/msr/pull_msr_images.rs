@@ -124,8 +124,10 @@ pub(crate) async fn pull_tool(
     hosts: &Hosts,
     operation: Option<&Operation>,
 ) -> Result<(), Failure> {
-    let image = operation.map(|operation| std::slice::from_ref(&operation.image));
-    pull(cx, id, hosts, image.unwrap_or_default()).await
+    let Some(operation) = operation else {
+        return Ok(());
+    };
+    pull::pull_installer(&cx.run, id, &hosts[id].facts, &MSR, &operation.image).await
 }
 
 /// Pulls only the images that the host does not have.

@@ -31,10 +31,19 @@ pub(crate) async fn add(
     };
     let mut member = Member { draft, taken: None };
     let ended = receive(cx, id, command, &transfer, &mut member).await?;
-    match member.taken {
-        Some(mut draft) if ended.status.success() => draft.end(supply).await.map_err(cannot_write),
-        Some(_) | None => Err(Failure::new(&failed).command(ended.as_failed(failed))),
+    let Some(mut draft) = member.taken.filter(|_| ended.status.success()) else {
+        return Err(Failure::new(&failed).command(ended.as_failed(failed)));
+    };
+    if matches!(supply, ArchiveKind::Images { .. }) {
+        let checked = draft.missing_part().await;
+        if let Some(part) = checked.map_err(|error| Failure::new(&failed).caused_by(&error))? {
+            let message = format!("{failed}: the archive of `docker save` lacks `{part}`");
+            let hint =
+                "name a host with `--from` whose engine does not use the containerd image store";
+            return Err(Failure::new(message).hint(hint));
+        }
     }
+    draft.end(supply).await.map_err(cannot_write)
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "what `map_err` calls")]

@@ -1,11 +1,12 @@
 //! Checks, before any change is made, that the `--bundle` file has everything the hosts need.
+//! Also names the files in `imageDir` that are not loaded.
 
 use phase::{Check, Finding, HostId};
 
 use crate::archive::offline_bundle::OfflineBundle;
 use crate::engine::versions::needs_engine;
 use crate::facts::Facts;
-use crate::images::{has_release, needs_msr_images, needs_new_images};
+use crate::images::{has_release, needs_msr_images, needs_new_images, read_images};
 use crate::run::{Hosts, MkeDomain, Run};
 
 pub struct ValidateBundle;
@@ -21,14 +22,15 @@ impl Check<MkeDomain> for ValidateBundle {
 
     fn check(&self, hosts: &Hosts) -> Vec<Finding> {
         let run = &hosts.run;
+        let unused = read_images::findings(hosts);
         let Some(bundle) = &run.inputs.bundle else {
-            return Vec::new();
+            return unused;
         };
         let found = hosts.facts().flat_map(|(id, facts)| {
             let packages = packages(run, bundle, id, facts);
             packages.into_iter().chain(images(run, bundle, id, facts))
         });
-        found.collect()
+        found.chain(unused).collect()
     }
 }
 

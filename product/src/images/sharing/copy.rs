@@ -18,6 +18,7 @@ use tokio::time::timeout;
 
 use crate::archive::images::{ImageFile, LOAD_TIMEOUT, names_and_ids};
 use crate::images::sharing::Source;
+use crate::images::unpacking::check_unpacked;
 use crate::run::failure::{explain_briefly, last_lines};
 
 /// Timeout for the server to start, and to stop.
@@ -43,7 +44,7 @@ pub(super) async fn copy(
     let copied = timeout(LOAD_TIMEOUT, to.run(command)).await;
     serving.end().await;
     match copied {
-        Ok(Ok(_)) => {}
+        Ok(Ok(output)) => check_unpacked(to, file, &output.stdout_text()).await?,
         Ok(Err(error)) => {
             let said = error
                 .exited()

@@ -1,0 +1,164 @@
+//! Tests which files of `imageDir` are loaded into which hosts, and when.
+
+use super::*;
+use crate::windows::{mixed, with_windows};
+
+const WORKER: HostId = HostId(1);
+
+/// Writes an archive with one image for a platform such as `linux/amd64`.
+fn write_archive(path: &Path, image: &str, platform: &str) {
+    let (os, architecture) = platform.split_once('/').unwrap();
+    let layer = format!("files of {}", path.display());
+    let config = serde_json::json!({
+        "architecture": architecture,
+        "os": os,
+        "rootfs": { "type": "layers", "diff_ids": [format!("sha256:{}", rig::hash::sha256(&layer))] },
+    });
+    let config = config.to_string();
+    let name = format!("{}.json", rig::hash::sha256(&config));
+    let list =
+        serde_json::json!([{ "Config": name, "RepoTags": [image], "Layers": ["layer.tar"] }]);
+    let mut archive = tar::Builder::new(std::fs::File::create(path).unwrap());
+    for (name, text) in [
+        (name.as_str(), config),
+        ("layer.tar", layer),
+        ("manifest.json", list.to_string()),
+    ] {
+        let mut header = tar::Header::new_gnu();
+        header.set_size(text.len() as u64);
+        let added = archive.append_data(&mut header, name, text.as_bytes());
+        added.unwrap();
+    }
+    archive.finish().unwrap();
+}
+
+/// Returns a directory with an archive of `shop/web:1`.
+fn shop() -> tempfile::TempDir {
+    let images = tempfile::tempdir().unwrap();
+    write_archive(&images.path().join("web.tar"), "shop/web:1", "linux/amd64");
+    images
+}
+
+fn with_directory(config: &str, images: &tempfile::TempDir) -> String {
+    let own = format!("user: lab}}\n    imageDir: {}", images.path().display());
+    config.replace("user: lab}", &own)
+}
+
+fn has(hosts: &Fleet, host: HostId, image: &str) -> bool {
+    hosts.world(|world| world.engine(host).images.find(image).is_some())
+}
+
+async fn apply(hosts: &Fleet, config: &str) -> Ran {
+    let ran = run(hosts, config, "apply").await;
+    assert_eq!(ran.status, 0, "{}", ran.stderr);
+    ran
+}
+
+/// Installs a cluster, and waits until MKE runs on all of its nodes.
+async fn settled(hosts: Fleet, config: &str) -> Fleet {
+    apply(&hosts, config).await;
+    tokio::time::sleep(Duration::from_secs(600)).await;
+    hosts
+}
+
+/// `xz` and `zstd` wrote the files. Each has two streams, and one of zstd is a skippable frame.
+#[tokio::test(start_paused = true)]
+async fn archives_compressed_with_xz_and_zstd_are_loaded() {
+    let images = tempfile::tempdir().unwrap();
+    let write = |name: &str, bytes: &[u8]| std::fs::write(images.path().join(name), bytes).unwrap();
+    write("a.tar.xz", include_bytes!("../data/image.tar.xz"));
+    write("b.tar.zst", include_bytes!("../data/image.tar.zst"));
+    let hosts = bare();
+
+    apply(&hosts, &with_directory(CONFIG, &images)).await;
+
+    assert!(has(&hosts, WORKER, "shop/xz:1") && has(&hosts, WORKER, "shop/zst:1"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn other_files_are_named_once_and_macos_metadata_is_skipped() {
+    let images = shop();
+    for name in ["._web.tar", ".DS_Store", "db.tar.bz2", "notes.txt"] {
+        std::fs::write(images.path().join(name), "x").unwrap();
+    }
+    std::fs::create_dir(images.path().join("old")).unwrap();
+
+    let ran = apply(&bare(), &with_directory(CONFIG, &images)).await;
+
+    let named = "`db.tar.bz2`, `notes.txt`, `old`";
+    assert!(ran.stderr.contains(named), "{}", ran.stderr);
+    assert!(!ran.stderr.contains("._web"), "{}", ran.stderr);
+    assert!(!ran.stderr.contains("DS_Store"), "{}", ran.stderr);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_archive_for_another_architecture_is_named_and_not_loaded() {
+    let images = shop();
+    write_archive(&images.path().join("arm.tar"), "shop/arm:1", "linux/arm64");
+    let hosts = bare();
+
+    let ran = apply(&hosts, &with_directory(CONFIG, &images)).await;
+
+    let told = "arm.tar` has images for linux/arm64";
+    assert!(ran.stderr.contains(told), "{}", ran.stderr);
+    assert!(has(&hosts, WORKER, "shop/web:1") && !has(&hosts, WORKER, "shop/arm:1"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn new_archives_are_loaded_into_linux_and_windows_nodes() {
+    let hosts = settled(mixed("windows-2022"), &with_windows()).await;
+    let images = shop();
+    write_archive(
+        &images.path().join("iis.tar"),
+        "shop/iis:1",
+        "windows/amd64",
+    );
+    let config = with_directory(&with_windows(), &images);
+
+    let ran = apply(&hosts, &config).await;
+
+    assert!(has(&hosts, HostId(0), "shop/web:1") && has(&hosts, WORKER, "shop/iis:1"));
+    assert!(!ran.stderr.contains("is not loaded"), "{}", ran.stderr);
+    assert_eq!(run(&hosts, &config, "plan").await.status, 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn collected_images_are_not_loaded_again_until_the_archive_changes() {
+    let images = shop();
+    let config = with_directory(CONFIG, &images);
+    let hosts = settled(bare(), &config).await;
+    assert_eq!(hosts.run_script(WORKER, "docker rmi shop/web:1").await, 0);
+    hosts.forget_counts();
+
+    apply(&hosts, &config).await;
+    assert_eq!(sent(&hosts), (2, 0));
+
+    std::fs::rename(images.path().join("web.tar"), images.path().join("w.tar")).unwrap();
+    apply(&hosts, &config).await;
+    assert!(has(&hosts, WORKER, "shop/web:1"));
+
+    assert_eq!(run(&hosts, &config, "reset --force").await.status, 0);
+    on_all(&hosts, "test ! -e /var/lib/launchpad").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_load_that_cannot_unpack_an_image_fails_and_is_repeated() {
+    let hosts = bare();
+    hosts.add_engine_repository("https://repos.mirantis.com", "stable-29.2");
+    let config = CONFIG
+        .replace("stable-20.10", "stable-29.2")
+        .replace("3.8.8", "3.9.7");
+    let hosts = settled(hosts, &config).await;
+    let images = shop();
+    let config = with_directory(&config, &images);
+    let mount = "mount -t tmpfs -o ro none /var/lib/docker/overlay2";
+    assert_eq!(hosts.run_script(WORKER, mount).await, 0);
+
+    let failed = run(&hosts, &config, "apply").await;
+
+    assert_eq!(failed.status, 1, "{}", failed.stderr);
+    let told = "Error unpacking image shop/web:1";
+    assert!(failed.stderr.contains(told), "{}", failed.stderr);
+    assert!(!has(&hosts, WORKER, "shop/web:1"));
+    assert_eq!(run(&hosts, &config, "plan").await.status, 3);
+}

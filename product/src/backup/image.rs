@@ -1,0 +1,77 @@
+//! Provides the installer image that makes a backup.
+//!
+//! No container uses this image, so the kubelet may have removed it. The backup also runs before
+//! the phases that load and pull images.
+
+use phase::{Context, Failure, Finding, HostId};
+
+use crate::archive::images::plain_name;
+use crate::host::upload::UploadProgress;
+use crate::images::pull::pull_installer;
+use crate::images::read_images::{all_archives, list_images};
+use crate::images::upload_images::load;
+use crate::images::{availability, installer_names};
+use crate::run::{Hosts, MkeDomain};
+use crate::tool::MKE;
+
+/// Returns a manager that has the installer of a release, and the name of the image there. If no
+/// manager has it, the leader loads it from a local archive, or else pulls it.
+pub(super) async fn provide(
+    cx: &Context<MkeDomain>,
+    hosts: &Hosts,
+    leader: HostId,
+    version: &str,
+) -> Result<(HostId, String), Failure> {
+    let names = installer_names(&cx.run, version);
+    let others = hosts.facts().filter(|(id, facts)| {
+        *id != leader && facts.swarm.is_manager && facts.mke.ping == Some(200)
+    });
+    let others: Vec<HostId> = others.map(|(id, _)| id).collect();
+    for id in std::iter::once(leader).chain(others) {
+        let images = list_images(cx.run.host(id)?).await?;
+        let is_present = |name: &&String| images.contains_key(plain_name(name));
+        if let Some(name) = names.iter().find(is_present) {
+            return Ok((id, name.clone()));
+        }
+    }
+    let facts = &hosts[leader].facts;
+    let archives = all_archives(&cx.run, leader, facts)
+        .await
+        .unwrap_or_else(|failure| {
+            cx.warn(Some(leader), failure.message, failure.hint.as_deref());
+            Vec::new()
+        });
+    for file in archives {
+        if let Some(name) = names.iter().find(|name| file.has(name)) {
+            load(cx, leader, &file, &UploadProgress::new(file.bytes())).await?;
+            return Ok((leader, name.clone()));
+        }
+    }
+    let [configured, ..] = names;
+    cx.progress(leader, format!("pulling `{configured}`"));
+    pull_installer(&cx.run, leader, facts, &MKE, &configured).await?;
+    Ok((leader, configured))
+}
+
+/// Reports that [`provide`] would fail before an upgrade.
+pub(super) fn finding(hosts: &Hosts, version: &str) -> Option<Finding> {
+    let leader = hosts.cluster.leader?;
+    let image = hosts
+        .get(leader)?
+        .facts
+        .probed
+        .unavailable_backup_image
+        .as_ref()?;
+    let names = installer_names(&hosts.run, version);
+    let mut managers = hosts.facts().filter(|(id, _)| hosts.run.is_manager(*id));
+    let is_present = managers.any(|(_, facts)| {
+        let images = &facts.probed.images;
+        names
+            .iter()
+            .any(|name| images.contains_key(plain_name(name)))
+    });
+    let hint = "put the image into the registry of `spec.mke.imageRepo` or into `imageDir`, or check \
+                the login (`REGISTRY_USERNAME`, `REGISTRY_PASSWORD`)";
+    (!is_present)
+        .then(|| availability::finding(leader, image, "the backup before the upgrade", hint))
+}

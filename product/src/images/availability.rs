@@ -1,0 +1,112 @@
+//! Checks, before any change, that a registry has the images of an upgrade and of its backup.
+//!
+//! Only hosts with a running engine can ask. For other hosts, `probe-sources` tests that the
+//! registry responds.
+
+use config::Version;
+use configurer::docker::{self, UnavailableImage};
+use phase::{Failure, Finding, HostId};
+
+use crate::facts::Facts;
+use crate::images::{installer_names, is_at_hand, login_for, needs_msr_images};
+use crate::run::Run;
+use crate::run::failure::explain;
+use crate::tool::{MKE, MSR};
+
+/// Returns whether [`probe`] has anything to ask for.
+pub(crate) fn is_needed(run: &Run, id: HostId, facts: &Facts) -> bool {
+    !for_upgrade(run, id, facts).is_empty() || for_backup(run, facts).is_some()
+}
+
+/// Records the required images that the host lacks and cannot pull.
+pub(crate) async fn probe(run: &Run, id: HostId, facts: &mut Facts) -> Result<(), Failure> {
+    facts.probed.unavailable_images = look_up(run, id, &for_upgrade(run, id, facts)).await?;
+    let backup = Vec::from_iter(for_backup(run, facts));
+    facts.probed.unavailable_backup_image = look_up(run, id, &backup).await?.pop();
+    // The query may bypass the mirrors that a pull uses.
+    let settings = facts.files.texts.daemon_json.as_deref();
+    if settings.is_some_and(|text| text.contains("registry-mirrors")) {
+        let probed = &mut facts.probed;
+        let all = probed.unavailable_images.iter_mut();
+        for image in all.chain(&mut probed.unavailable_backup_image) {
+            image.is_certain = false;
+        }
+    }
+    Ok(())
+}
+
+/// Reports the first image of an upgrade that a host cannot get.
+pub(crate) fn findings(id: HostId, facts: &Facts) -> Option<Finding> {
+    let all = &facts.probed.unavailable_images;
+    let image = all.iter().find(|one| one.is_certain).or(all.first())?;
+    let hint = "check `version` and `imageRepo` of the product, and the login (`REGISTRY_USERNAME`, \
+                `REGISTRY_PASSWORD`), or provide the images with `imageDir` or `--bundle`";
+    Some(finding(id, image, "this run", hint))
+}
+
+/// Reports an image that `user` needs.
+pub(crate) fn finding(id: HostId, image: &UnavailableImage, user: &str, hint: &str) -> Finding {
+    let (name, error) = (&image.image, &image.error);
+    let message = |verb| format!("{user} needs `{name}`, and the host {verb} pull it: {error}");
+    match image.is_certain {
+        true => Finding::error(id, message("cannot"), hint),
+        false => Finding::warning(id, message("may be unable to"), hint),
+    }
+}
+
+/// Returns the installed release of MKE, if the host is the leader and MKE will be upgraded.
+fn outdated_on_leader<'f>(run: &Run, facts: &'f Facts) -> Option<&'f str> {
+    let installed = facts.mke.proxy_version.as_deref()?;
+    let is_outdated = Version::parse(installed).ok()? < run.config.mke.version;
+    (facts.swarm.is_leader && is_outdated).then_some(installed)
+}
+
+/// Returns the images that stand for a new release, if the host has to pull them. The complete
+/// list is only known after the installer was pulled.
+fn for_upgrade(run: &Run, id: HostId, facts: &Facts) -> Vec<String> {
+    let mke = &run.config.mke;
+    let mut images = Vec::new();
+    // `validate-bundle` reports what a bundle lacks.
+    let is_bundled = run.inputs.bundle.is_some();
+    if outdated_on_leader(run, facts).is_some() && (!is_bundled || mke.has_custom_repo()) {
+        images.push(run.mke_installer());
+        images.push(format!("{}/ucp-agent:{}", mke.image_repo, mke.version));
+    }
+    let asks = facts.engine_runs() && !facts.is_windows() && run.may_change(id) && !is_bundled;
+    let msr = run
+        .msr()
+        .filter(|_| asks && needs_msr_images(run, id, facts));
+    images.extend(msr.map(|msr| MSR.image(&msr.image_repo, &msr.version)));
+    images.retain(|image| !is_at_hand(facts, image));
+    images
+}
+
+fn for_backup(run: &Run, facts: &Facts) -> Option<String> {
+    let installed = outdated_on_leader(run, facts)?;
+    let names = installer_names(run, installed);
+    let has_it = names.iter().any(|name| is_at_hand(facts, name));
+    (!has_it).then(|| MKE.image(&run.config.mke.image_repo, installed))
+}
+
+/// Looks up images of one registry.
+async fn look_up(
+    run: &Run,
+    id: HostId,
+    images: &[String],
+) -> Result<Vec<UnavailableImage>, Failure> {
+    let Some(first) = images.first() else {
+        return Ok(Vec::new());
+    };
+    let login = login_for(run, first);
+    let output = run
+        .host(id)?
+        .run(docker::look_up_images(images, login))
+        .await;
+    let output =
+        output.map_err(|error| explain("cannot look up images in the registry", &error))?;
+    Ok(docker::unavailable_images(
+        images,
+        login,
+        &output.stdout_text(),
+    ))
+}
