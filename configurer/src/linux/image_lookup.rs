@@ -17,7 +17,7 @@ const LOOK_UP: &str = include_str!("../scripts/look_up_images.sh");
 const DENIED: &[&str] = &["unauthorized", "denied", "no basic auth"];
 
 /// Other errors that a pull would have, too.
-const PERMANENT: &[&str] = &["manifest unknown", "not found", "no such host", "x509:"];
+const PERMANENT: &[&str] = &["manifest unknown", "not found", "dial tcp", "x509:"];
 
 /// An image that the engine could not find.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -38,11 +38,16 @@ for file; do
   case $file in "$own" | /etc/apt/sources.list) ;; *) [ ! -f "$file" ] || cp "$file" "$dir/system/" ;; esac
 done
 umask 022
-refresh() {
-  timeout -k 2 60 apt-get update -q -c "$dir/apt.conf" -o Acquire::Retries=1 -o Acquire::http::Timeout=10 \
+update() {
+  timeout -k 2 60 apt-get update -q -c "$dir/apt.conf" -o Acquire::Retries=0 -o Acquire::http::Timeout=10 \
     -o "Dir::State::lists=$dir/$1.lists" -o "Dir::Etc::sourceparts=$dir/$1" -o "Dir::Etc::sourcelist=$2" \
     -o Dir::Cache::pkgcache= -o Dir::Cache::srcpkgcache= </dev/null >"$dir/$1.said" 2>&1
   printf '\n= %s\n' $? >>"$dir/$1.said"
+}
+# Many hosts ask at the same moment, so a failure is retried once. Old releases of apt do not retry.
+refresh() {
+  update "$@"
+  if grep -q 'Failed to fetch' "$dir/$1.said"; then update "$@"; fi
 }
 refresh system /etc/apt/sources.list &
 refresh engine /dev/null
