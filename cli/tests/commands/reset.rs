@@ -167,3 +167,28 @@ fn pruning() -> String {
         "{channel: stable-20.10, prune: true}",
     )
 }
+
+#[tokio::test(start_paused = true)]
+async fn held_packages_stop_a_reset_until_the_hint_is_followed() {
+    for (profile, hold, release) in [
+        ("ubuntu-22.04", "apt-mark hold", "apt-mark unhold"),
+        ("sles-15.5", "zypper addlock", "zypper removelock"),
+    ] {
+        let (hosts, worker) = (crate::bare_of(profile), fleet::HostId(1));
+        assert_eq!(run(&hosts, CONFIG, "apply").await.status, 0);
+        let hold = format!("{hold} docker-ee socat");
+        assert_eq!(hosts.run_script(worker, &hold).await, 0);
+        hosts.forget_counts();
+
+        let refused = run(&hosts, CONFIG, "reset --force").await;
+
+        let status = (refused.status, crate::sent(&hosts).1);
+        assert_eq!(status, (1, 0), "{}", refused.stderr);
+        let hint = format!("{release} docker-ee");
+        let quoted = format!("`{hint}`");
+        assert!(refused.stderr.contains(&quoted), "{}", refused.stderr);
+        assert_eq!(hosts.run_script(worker, &hint).await, 0);
+        let reset = run(&hosts, CONFIG, "reset --force").await;
+        assert_eq!(reset.status, 0, "{}", reset.stderr);
+    }
+}

@@ -9,7 +9,7 @@ use phase::{Check, Finding, Manager};
 use crate::commands::apply::{closing, observe};
 use crate::commands::report_leftovers::{self, ReportLeftovers};
 use crate::discovery::gather_facts::Use;
-use crate::engine::uninstall_mcr::UninstallMcr;
+use crate::engine::uninstall_mcr::{UninstallMcr, held_packages};
 use crate::host::checks::{file_systems, package_database, privilege, system};
 use crate::host::clean_up_hosts::CleanUpHosts;
 use crate::host::run_hooks::{HookStage, RunHooks};
@@ -64,6 +64,7 @@ impl Check<MkeDomain> for ValidateReset {
             found.extend(system(id, facts));
             found.extend(privilege(id, facts));
             found.extend(package_database(id, facts));
+            found.extend(held_packages(&hosts.run, id, facts));
             // A full file system is acceptable, because the reset frees space.
             let closed = facts
                 .system

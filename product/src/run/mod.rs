@@ -13,7 +13,6 @@ pub mod lock;
 pub(crate) mod receive;
 pub mod retry;
 mod settings;
-pub(crate) mod upload;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
