@@ -89,10 +89,37 @@ async fn oversized_and_binary_files_are_refused_with_the_cause() {
 #[tokio::test(start_paused = true)]
 async fn refusals_name_the_cause() {
     let other = br#"{"snapshot": 1, "cluster": "other", "mke": null, "hosts": []}"#;
+    let bundle = |name: &str, content: &[u8]| {
+        let mut header = tar::Header::new_gnu();
+        header.as_old_mut().name[..name.len()].copy_from_slice(name.as_bytes());
+        header.set_size(content.len() as u64);
+        header.set_cksum();
+        let mut archive = tar::Builder::new(Vec::new());
+        archive.append(&header, content).unwrap();
+        archive.into_inner().unwrap()
+    };
+    let newer = bundle("launchpad-bundle.json", br#"{"format": 2}"#);
+    let escaping = bundle("packages/a.tar", &bundle("../../tmp/escaped", b""));
     for (line, content, cause) in [
         (
+            "plan --bundle file",
+            &newer[..],
+            "written by a newer launchpad",
+        ),
+        (
+            "plan --bundle file",
+            &escaping,
+            "leaves the archive's folder",
+        ),
+        ("plan --bundle file", b"\x1f\x8b\x08", "it is compressed"),
+        (
+            "plan --bundle file",
+            &b"\x1b[2J".repeat(200),
+            "not a tar archive",
+        ),
+        (
             "apply --plan file",
-            &br#"{"format": 2}"#[..],
+            br#"{"format": 2}"#,
             "written by a newer launchpad",
         ),
         (

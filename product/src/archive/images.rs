@@ -11,6 +11,7 @@ use serde::Deserialize;
 
 use crate::archive::compression::Compression;
 use crate::archive::image_directory::Listed;
+use crate::archive::members::{self, Member};
 
 /// Timeout for a host to receive and load one archive.
 pub(crate) const LOAD_TIMEOUT: Duration = Duration::from_secs(6 * 60 * 60);
@@ -126,12 +127,15 @@ pub fn open(listed: &Listed) -> Result<ImageFile, ImageFileError> {
         let compression = Compression::detect(&mut file)?;
         if compression == Compression::None {
             // Seeking skips the layers without reading them.
-            let found = scan(tar::Archive::new(file).entries_with_seek()?)?;
+            let mut found = Scan::default();
+            members::read_seeking(file, |member, content: &mut dyn Read| {
+                found.add(member, content)
+            })?;
             return Ok((size, None, found));
         }
         // The remaining limit shows how many bytes were read.
         let mut reader = compression.decompress(file).take(u64::MAX);
-        let found = scan(tar::Archive::new(&mut reader).entries()?)?;
+        let found = scan(&mut reader)?;
         io::copy(&mut reader, &mut io::sink())?;
         let decompressed = (!compression.is_loadable()).then(|| u64::MAX - reader.limit());
         io::Result::Ok((size, decompressed, found))
@@ -162,31 +166,33 @@ pub fn open(listed: &Listed) -> Result<ImageFile, ImageFileError> {
 
 /// Reads an uncompressed archive. Returns `None` if it has no manifest.
 pub(crate) fn contents_of(archive: impl Read) -> io::Result<Option<Contents>> {
-    Ok(scan(tar::Archive::new(archive).entries()?)?.contents()?)
+    Ok(scan(archive)?.contents()?)
 }
 
-fn scan<R: Read>(entries: tar::Entries<'_, R>) -> io::Result<Scan> {
+fn scan(archive: impl Read) -> io::Result<Scan> {
     let mut found = Scan::default();
-    for entry in entries {
-        let entry = entry?;
-        let name = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
-        let name = name.trim_start_matches("./").to_owned();
-        if name == MANIFEST || entry.size() <= MAX_CONFIG_BYTES {
-            let mut bytes = Vec::new();
-            entry.take(MAX_MANIFEST_BYTES).read_to_end(&mut bytes)?;
-            if name == MANIFEST {
-                found.manifest = Some(bytes);
-            } else if let Ok(ImageConfig { os, architecture }) = serde_json::from_slice(&bytes) {
-                let platform = format!("{os}/{architecture}");
-                found.platforms.insert(name.clone(), platform);
-            }
-        }
-        found.members.insert(name);
-    }
+    members::read(archive, |member, content: &mut dyn Read| {
+        found.add(member, content)
+    })?;
     Ok(found)
 }
 
 impl Scan {
+    fn add(&mut self, Member { name, size, .. }: Member, content: &mut dyn Read) -> io::Result<()> {
+        if name == MANIFEST || size <= MAX_CONFIG_BYTES {
+            let mut bytes = Vec::new();
+            content.take(MAX_MANIFEST_BYTES).read_to_end(&mut bytes)?;
+            if name == MANIFEST {
+                self.manifest = Some(bytes);
+            } else if let Ok(ImageConfig { os, architecture }) = serde_json::from_slice(&bytes) {
+                self.platforms
+                    .insert(name.clone(), format!("{os}/{architecture}"));
+            }
+        }
+        self.members.insert(name);
+        Ok(())
+    }
+
     fn contents(&self) -> serde_json::Result<Option<Contents>> {
         let Some(manifest) = &self.manifest else {
             return Ok(None);

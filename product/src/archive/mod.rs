@@ -3,4 +3,5 @@
 pub(crate) mod compression;
 pub mod image_directory;
 pub mod images;
+mod members;
 pub mod offline_bundle;

@@ -15,7 +15,9 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use tokio::io::{AsyncSeekExt as _, AsyncWriteExt as _};
 
+use crate::archive::compression::Compression;
 use crate::archive::images::{ImageFile, contents_of};
+use crate::archive::members;
 
 const MANIFEST: &str = "launchpad-bundle.json";
 
@@ -246,7 +248,9 @@ pub enum BundleError {
         #[source]
         source: serde_json::Error,
     },
-    /// The format version is unknown, or the manifest has too many entries.
+    #[error("the bundle `{}` was written by a newer launchpad", .0.display())]
+    Newer(PathBuf),
+    /// The format version is invalid, or the manifest has too many entries.
     #[error("the bundle `{}` has a format that this version of launchpad does not know", .0.display())]
     Format(PathBuf),
     /// An archive does not match its manifest entry.
@@ -278,6 +282,11 @@ impl OfflineBundle {
             source,
         })?;
         let manifest = manifest.ok_or_else(|| BundleError::NoManifest(path.to_owned()))?;
+        // A newer format may lack any field.
+        let format = serde_json::from_slice::<serde_json::Value>(&manifest).unwrap_or_default();
+        if format["format"].as_u64() > Some(FORMAT.into()) {
+            return Err(BundleError::Newer(path.to_owned()));
+        }
         let manifest: Manifest =
             serde_json::from_slice(&manifest).map_err(|source| BundleError::Manifest {
                 path: path.to_owned(),
@@ -296,7 +305,7 @@ impl OfflineBundle {
             let Some(member) = found else {
                 return Err(BundleError::Damaged {
                     path: path.to_owned(),
-                    file: content.file,
+                    file: content.file.escape_debug().to_string(),
                 });
             };
             let part = Part {
@@ -362,32 +371,41 @@ impl OfflineBundle {
 
 /// Hashes all members. The manifest is returned separately.
 fn members(path: &Path) -> io::Result<(Vec<Member>, Option<Vec<u8>>)> {
-    let mut archive = tar::Archive::new(File::open(path)?);
+    let mut file = File::open(path)?;
+    if Compression::detect(&mut file)? != Compression::None {
+        return Err(io::Error::other("it is compressed: decompress it first"));
+    }
     let (mut members, mut manifest) = (Vec::new(), None);
-    for entry in archive.entries()? {
-        let mut entry = entry?;
-        let file = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
-        let (start, size) = (entry.raw_file_position(), entry.size());
+    members::read(file, |member, entry: &mut dyn Read| {
+        let members::Member {
+            name: file,
+            start,
+            size,
+        } = member;
         if file == MANIFEST {
             let mut text = Vec::new();
             entry.take(MAX_MANIFEST_BYTES).read_to_end(&mut text)?;
             manifest = Some(text);
-            continue;
+            return Ok(());
         }
         if members.len() == MAX_ARCHIVES {
             return Err(io::Error::other("it has too many members"));
         }
         let mut reader = HashingReader {
-            source: &mut entry,
+            source: entry,
             sum: Sha256::new(),
         };
-        // Ignore parse errors: the hash check reports a damaged archive.
-        let images = match [IMAGES_DIR, WINDOWS_IMAGES_DIR]
+        let has_images = [IMAGES_DIR, WINDOWS_IMAGES_DIR]
             .iter()
-            .any(|start| file.starts_with(start))
-        {
-            true => contents_of(&mut reader).ok().flatten(),
-            false => None,
+            .any(|start| file.starts_with(start));
+        let images = match has_images {
+            true => contents_of(&mut reader),
+            false => members::read(&mut reader, |_, _: &mut dyn Read| Ok(())).map(|()| None),
+        };
+        let images = match images {
+            Err(error) if members::is_refusal(&error) => return Err(error),
+            // The hash check reports a damaged archive.
+            images => images.ok().flatten(),
         };
         io::copy(&mut reader, &mut io::sink())?;
         let sha256 = hex::encode(reader.sum.finalize());
@@ -408,7 +426,8 @@ fn members(path: &Path) -> io::Result<(Vec<Member>, Option<Vec<u8>>)> {
             sha256,
             images,
         });
-    }
+        Ok(())
+    })?;
     Ok((members, manifest))
 }
 
