@@ -175,3 +175,12 @@ async fn a_refresh_that_fails_during_the_run_is_reported() {
     let cause = "Could not resolve 'gone.example.com'";
     assert!(ran.stderr.contains(cause), "{}", ran.stderr);
 }
+
+#[tokio::test(start_paused = true)]
+async fn workers_are_upgraded_after_managers_with_selinux() {
+    let hosts = upgradable("rocky-9").await;
+    let config = CONFIG.replace("stable-20.10", "stable-25.0");
+    succeeds(&hosts, &config, "apply --only 10.77.1.1").await;
+
+    succeeds(&hosts, &config, "apply").await;
+}

@@ -1,19 +1,17 @@
 //! Obtains the CA for verifying the certificates of MKE's controllers.
 
-use std::time::Duration;
+use std::borrow::Cow;
 
 use phase::{Context, Failure, HostId};
 use secrecy::ExposeSecret;
 
+use crate::discovery::gather;
 use crate::facts::Facts;
-use crate::images::pull::pull;
+use crate::images::pull::pull_installer;
 use crate::installer;
 use crate::mke::api::Api;
 use crate::run::{Hosts, MkeDomain};
 use crate::tool::MKE;
-
-/// Timeout for pulling the installer image.
-const PULL_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 
 #[derive(Default)]
 struct ClusterCa(tokio::sync::OnceCell<String>);
@@ -114,10 +112,8 @@ async fn dump_ca(
         return Ok(ca);
     }
     let wanted = cx.run.mke_installer();
-    let logged_in = hosts.get(leader).is_some_and(|known| known.notes.logged_in);
-    let host = cx.run.host(leader)?;
-    let image = std::slice::from_ref(&wanted);
-    pull(&cx.run, host, &MKE, logged_in, image, PULL_TIMEOUT).await?;
+    let facts = facts_of(cx, leader, hosts).await?;
+    pull_installer(&cx.run, leader, &facts, &MKE, &wanted).await?;
     let ca = ask(cx, leader, hosts, &wanted).await?;
     ca.ok_or_else(|| Failure::new("no manager has the image of the MKE installer"))
 }
@@ -129,8 +125,7 @@ async fn ask(
     hosts: &Hosts,
     image: &str,
 ) -> Result<Option<String>, Failure> {
-    let known = hosts.get(id);
-    let selinux = known.is_some_and(|known| known.facts.system.selinux_enforcing);
+    let selinux = facts_of(cx, id, hosts).await?.system.selinux_enforcing;
     let host = cx.run.host(id)?;
     let answer = installer::ask(host, &MKE, image, selinux, &["dump-certs", "--ca"]).await?;
     let Some(text) = answer else {
@@ -139,5 +134,17 @@ async fn ask(
     match text.find("-----BEGIN CERTIFICATE-----") {
         Some(start) => Ok(Some(text[start..].to_owned())),
         None => Err(Failure::new("the MKE installer printed no CA certificate")),
+    }
+}
+
+/// Returns the facts of a manager. They are gathered if it is not in the scope of the phase.
+async fn facts_of<'h>(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    hosts: &'h Hosts,
+) -> Result<Cow<'h, Facts>, Failure> {
+    match hosts.facts_of(id) {
+        Some(facts) => Ok(Cow::Borrowed(facts)),
+        None => gather(&cx.run, id).await.map(Cow::Owned),
     }
 }
