@@ -154,6 +154,7 @@ pub(crate) fn decode(value: &Value<'_>) -> Option<Mke> {
     let data = fields.take("configData").and_then(|value| value.secret());
     let (config_file, read) = file(&mut fields, "configFile").unzip();
     let (license_file_path, license) = file(&mut fields, "licenseFilePath").unzip();
+    check_license(license.as_ref(), &mut fields);
     let certificate_parts = CertificateParts::decode(&mut fields);
     check_certificates(&certificate_parts, &fields);
     let cloud = fields.take("cloud").and_then(|value| cloud(&value));
@@ -178,6 +179,21 @@ pub(crate) fn decode(value: &Value<'_>) -> Option<Mke> {
         cloud,
         nodes_health_retry: retry.unwrap_or(0),
     })
+}
+
+/// Warns about a license file that is not JSON, such as an empty file or the wrong one.
+fn check_license(license: Option<&SecretString>, fields: &mut Fields<'_>) {
+    let is_json = |text: &SecretString| text.expose_secret().trim_start().starts_with('{');
+    if let Some(value) = fields
+        .take("licenseFilePath")
+        .filter(|_| license.is_some_and(|text| !is_json(text)))
+    {
+        let problem = value.warning(
+            Code::NoLicense,
+            "this file is not a license of MKE, which is a JSON object",
+        );
+        value.add(problem.hint("name the `.lic` file from the vendor"));
+    }
 }
 
 /// Checks that either all three certificate parts are set, or none.

@@ -169,6 +169,8 @@ codes! {
     // Cloud providers.
     0098 Error BrokenProvider "the cloud provider does not work in this release of MKE"
     0099 Warning RemovedProvider "this release of MKE may not have the cloud provider"
+    // Licenses.
+    0100 Warning NoLicense "a license file does not contain a license"
 }
 
 /// Maximum numeric distance between an unknown code and a suggested code.
@@ -274,7 +276,7 @@ mod tests {
             ("LP-C0013x", Some(Code::AliasInItself)),
             ("LP-X0013", Some(Code::AliasInItself)),
             ("LP-C9999", None),
-            ("LP-C0101", Code::ALL.last().copied()),
+            ("LP-C0102", Code::ALL.last().copied()),
             ("LP-C0300", Some(Code::MissingKey)),
             ("LP-C0007", Some(Code::Unreadable)),
             ("-1", None),

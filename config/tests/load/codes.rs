@@ -12,7 +12,7 @@ pub(crate) fn machine() -> Machine {
         .var("MKE_PASSWORD", "a password")
         .var("MKE_USER", "admin")
         .var("WINRM_PASSWORD", "a password")
-        .file("/work/license.lic", "a license")
+        .file("/work/license.lic", "{}")
         .file("/work/mke.toml", "[auth]")
         .file("/work/ca.pem", "CA")
         .file("/work/cert.pem", "CERT")

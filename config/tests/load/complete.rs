@@ -12,7 +12,7 @@ fn machine() -> Machine {
     Machine::default()
         .var("WINPW", "w: #1")
         .var("MKE_PW", "p: '#\"x")
-        .file("/work/mke.lic", "the license")
+        .file("/work/mke.lic", "{the terms}")
         .file("/work/mke.toml", "[auth]")
         .file("/home/me/ca.pem", "CA")
         .file("/home/me/cert.pem", "CERT")
@@ -124,7 +124,7 @@ fn reads_every_product_key() {
     assert_eq!(shown(mke.admin_password.as_ref()), "p: '#\"x");
     assert_eq!(mke.install_flags.shell_words().len(), 3);
     assert!(mke.upgrade_flags.has("--manual-worker-upgrade"));
-    assert_eq!(shown(mke.license.as_ref()), "the license");
+    assert_eq!(shown(mke.license.as_ref()), "{the terms}");
     assert_eq!(shown(mke.config_data.as_ref()), "[auth]");
     assert_eq!(
         mke.certificates.as_ref().unwrap().key.expose_secret(),
@@ -189,7 +189,7 @@ fn masked_and_debug_output_redact_secrets() {
     for secret in [
         "w: #1",
         "p: '#",
-        "the license",
+        "{the terms}",
         "[auth]",
         "CERT\n",
         "hunter2",
