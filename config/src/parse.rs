@@ -18,7 +18,7 @@ use crate::unrendered;
 
 /// Maximum nesting depth of lists and mappings.
 pub(crate) const MAX_DEPTH: usize = 64;
-/// Maximum number of hosts in a configuration.
+/// Number of hosts that `init` accepts, and that fit into [`MAX_NODES`].
 pub(crate) const MAX_HOSTS: usize = 5000;
 /// Maximum number of values in a document after alias expansion. `init` writes up to 13 per host.
 pub(crate) const MAX_NODES: usize = 14 * MAX_HOSTS;

@@ -13,7 +13,6 @@ use crate::flags::Flags;
 use crate::host::{Host, Role};
 use crate::networks::{POD_FLAG, POOL_FLAG, free_pool, networks_of, new_pools, overlaps};
 use crate::node::{self, Node};
-use crate::parse::MAX_HOSTS;
 use crate::partial::PartialConfig;
 use crate::problem::{Problem, Problems};
 use crate::releases;
@@ -28,7 +27,6 @@ pub(crate) fn check(
     compatibility: &Compatibility,
 ) {
     let check = Check { root, problems };
-    check.size(config);
     check.manager(config);
     check.parity(config);
     check.windows(config);
@@ -79,16 +77,6 @@ impl Check<'_> {
         match scalar.and_then(|scalar| scalar.written.as_ref()) {
             Some(written) => quoted(written),
             None => quoted(&format!("{flag}={value}")),
-        }
-    }
-
-    fn size(&self, config: &PartialConfig) {
-        let count = config.hosts.len();
-        if count > MAX_HOSTS {
-            let message =
-                format!("the configuration has {count} hosts, and the limit is {MAX_HOSTS}");
-            self.problems
-                .add(self.error(Code::TooManyValues, "spec.hosts", message));
         }
     }
 

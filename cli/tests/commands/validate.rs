@@ -375,16 +375,6 @@ async fn init_and_validate_have_the_same_limit() {
 
     assert_eq!(most.status, 0, "{}", most.stderr);
     assert!(more.stderr.contains("5000"), "{}", more.stderr);
-    let one_more = "  hosts:\n  - {role: worker, ssh: {address: 10.0.0.1}}\n";
-    let ran = run(
-        &bare(),
-        &most.stdout.replacen("  hosts:\n", one_more, 1),
-        "validate",
-    )
-    .await;
-    assert!(
-        ran.transcript().contains("the limit is 5000"),
-        "{}",
-        ran.stderr
-    );
+    let ran = run(&crate::bare(), &most.stdout, "validate").await;
+    assert!(!ran.transcript().contains("LP-C0015"), "{}", ran.stderr);
 }

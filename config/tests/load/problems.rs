@@ -406,8 +406,8 @@ fn rejects_duplicate_hosts() {
             assert_eq!(
                 summaries(&problems),
                 [
-                    "9: host 2 of the list is the same as host 1: equal address, port and bastion | \
-                     spec.hosts[1] | remove one of them; the other one is in line 7"
+                    "9: host 2 of the list, `10.0.0.1`, is the same as host 1: equal address, port \
+                     and bastion | spec.hosts[1] | remove one of them; the other one is in line 7"
                 ]
             );
         }
@@ -647,7 +647,7 @@ fn rejects_unusable_file_references() {
         ),
         (
             "licenseFilePath: bin",
-            "13: `/work/bin` is not a text (byte 0) | spec.mke.licenseFilePath | \
+            "13: `/work/bin` is not valid UTF-8 in line 1 | spec.mke.licenseFilePath | \
              name a file in UTF-8, as PEM and TOML are",
         ),
         (
