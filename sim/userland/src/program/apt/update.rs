@@ -293,9 +293,14 @@ async fn fetch(invocation: &mut Invocation, source: &Source) -> Fetched {
         }
         Ok(_) => {}
     }
+    // A server that needs no login ignores the one in the URL.
+    let location = match url.split_once("://").zip(url.split_once('@')) {
+        Some(((scheme, _), (_, rest))) => format!("{scheme}://{rest}"),
+        None => url.clone(),
+    };
     let offered = invocation.world(|world| {
         let here = world.repositories.iter();
-        let here = here.filter(|one| one.url == *url && one.suite == *suite);
+        let here = here.filter(|one| one.url == location && one.suite == *suite);
         here.cloned().collect::<Vec<Repository>>()
     });
     if offered.is_empty() {
@@ -319,7 +324,7 @@ async fn fetch(invocation: &mut Invocation, source: &Source) -> Fetched {
     for repository in offered {
         if source.components.contains(&repository.component) {
             lists.push(Index {
-                url: repository.url,
+                url: url.clone(),
                 suite: repository.suite,
                 component: repository.component,
                 // apt 2.6 fetches the lists of others and finds no package in them by its name.
