@@ -44,6 +44,25 @@ enum Start {
     Wiped,
 }
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum History {
+    Paused,
+    Drained,
+    HeldPackages,
+    /// The engine's repository is also configured in another file, with another keyring.
+    SecondSource,
+    /// apt is configured with a proxy that does not exist.
+    DeadProxy,
+}
+
+const HISTORIES: [History; 5] = [
+    History::Paused,
+    History::Drained,
+    History::HeldPackages,
+    History::SecondSource,
+    History::DeadProxy,
+];
+
 struct Trial {
     seed: u64,
     /// The initial configuration.
@@ -53,6 +72,8 @@ struct Trial {
     leader: HostId,
     start: Start,
     damaged: HostId,
+    /// What an administrator has done to a worker by hand.
+    history: Option<(History, HostId)>,
     draft: Draft,
     changes: Vec<String>,
     event: Event,
@@ -76,7 +97,8 @@ impl Trial {
         let [shape, mut state, mut faults] = [(); 3].map(|()| SmallRng::from_rng(&mut seeds));
         let mut draft = Draft::new(shape);
         let (before, installed) = (draft.document.to_string(), draft.machines.len());
-        // The managers are the first machines.
+        let initial_mcr = draft.document["spec"]["mcr"].clone();
+        // The managers are the first machines, and two workers follow.
         let managers = draft.count("manager");
         let leader = HostId(state.random_range(0..managers));
         let damage = [Start::Dead, Start::Stopped, Start::Wiped];
@@ -107,6 +129,16 @@ impl Trial {
         let fleet = fleet_of(seed, &draft.machines);
         let (event, place) = draw_fault(&mut faults, &fleet, &draft.machines);
         let careless = PHASES.choose(&mut seeds).copied();
+        let worker = HostId(managers + state.random_range(0..2));
+        let history = HISTORIES
+            .choose(&mut state)
+            .filter(|_| state.random_bool(0.3));
+        let history = history.map(|history| (*history, worker));
+        // Only a change of packages can be refused because of packages.
+        let changes_packages = draft.document["spec"]["mcr"] != initial_mcr;
+        let is_about_packages = |history| !matches!(history, History::Paused | History::Drained);
+        draft.may_be_refused |=
+            changes_packages && history.is_some_and(|one| is_about_packages(one.0));
         let trial = Self {
             seed,
             before,
@@ -114,6 +146,7 @@ impl Trial {
             leader,
             start,
             damaged,
+            history,
             draft,
             changes,
             event,
@@ -130,7 +163,7 @@ impl Trial {
         let mut ran = self.apply(fleet, signals).await?;
         let may_be_refused = self.start != Start::Healthy || self.draft.may_be_refused;
         if self.event == Event::Nothing {
-            return match may_be_refused && (is_refusal(&ran) || is_denied(&ran)) {
+            return match may_be_refused && is_refusal(&ran) {
                 true => Ok(()),
                 false => must_succeed(&ran),
             };
@@ -138,7 +171,7 @@ impl Trial {
         event::end_faults(fleet).await;
         for _ in 0..TRIES {
             ran = self.apply(fleet, None).await?;
-            if ran.status == 0 || may_be_refused && (is_refusal(&ran) || is_denied(&ran)) {
+            if ran.status == 0 || may_be_refused && is_refusal(&ran) {
                 return Ok(());
             }
             if ran.printed.contains("another backup is running") {
@@ -178,6 +211,37 @@ impl Trial {
         check_run(fleet, &ran).map(|()| ran)
     }
 
+    async fn add_history(&self, fleet: &Fleet) {
+        let Some((history, worker)) = self.history else {
+            return;
+        };
+        let name = &self.draft.machines[worker.0].name;
+        let set = |availability| format!("docker node update --availability {availability} {name}");
+        let (host, script) = match history {
+            History::Paused => (self.leader, set("pause")),
+            History::Drained => (self.leader, set("drain")),
+            History::HeldPackages => (worker, "apt-mark hold docker-ee docker-ee-cli".to_owned()),
+            History::SecondSource => {
+                let source = format!(
+                    "deb [signed-by=/etc/apt/own.gpg] {}/ubuntu jammy stable-25.0",
+                    config::REPO_URL
+                );
+                (
+                    worker,
+                    format!("echo '{source}' >/etc/apt/sources.list.d/docker.list"),
+                )
+            }
+            History::DeadProxy => {
+                let proxy = r#"Acquire::https::Proxy "http://gone.example.com:3128";"#;
+                (
+                    worker,
+                    format!("echo '{proxy}' >/etc/apt/apt.conf.d/95proxy"),
+                )
+            }
+        };
+        assert_eq!(fleet.run_script(host, &script).await, 0, "{script}");
+    }
+
     /// Installs the cluster, and brings it into its start state.
     async fn prepare(&self, fleet: &Fleet) -> Result<(), String> {
         let run = async |words: &[&str]| {
@@ -185,6 +249,7 @@ impl Trial {
         };
         run(&["apply"]).await?;
         settle().await;
+        self.add_history(fleet).await;
         // Use one pod if a worker was wiped: a second pod might have no node to move to, which
         // would legitimately block the drain.
         let workload = Workload {
@@ -256,12 +321,6 @@ fn is_refusal(ran: &Ran) -> bool {
     ran.status != 0 && !has_begun
 }
 
-/// Returns whether MKE rejected the changed credentials. This is not detected until a step uses
-/// them.
-fn is_denied(ran: &Ran) -> bool {
-    ran.printed.contains("MKE does not accept the password")
-}
-
 fn spec_of(machine: &Machine) -> HostSpec {
     HostSpec::new(&machine.name, machine.address.parse().unwrap())
 }
@@ -321,6 +380,9 @@ impl fmt::Display for Trial {
         )?;
         if self.start != Start::Healthy {
             write!(f, "; {:?}: {}", self.start, name(self.damaged))?;
+        }
+        if let Some((history, host)) = self.history {
+            write!(f, "; {history:?}: {}", name(host))?;
         }
         writeln!(f, "\nchanges: {}", self.changes.join("; "))?;
         f.write_str(
