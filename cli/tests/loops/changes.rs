@@ -235,7 +235,9 @@ impl Trial {
                 let proxy = r#"Acquire::https::Proxy "http://gone.example.com:3128";"#;
                 (
                     worker,
-                    format!("echo '{proxy}' >/etc/apt/apt.conf.d/95proxy"),
+                    format!(
+                        "mkdir -p /etc/apt/apt.conf.d; echo '{proxy}' >/etc/apt/apt.conf.d/95proxy"
+                    ),
                 )
             }
         };

@@ -266,20 +266,20 @@ async fn fetch(invocation: &mut Invocation, source: &Source) -> Fetched {
             has_release: true,
         };
     };
-    let found = fetch::fetch(
-        &invocation.fleet,
-        invocation.host,
-        &parsed,
-        &web::Request::GET,
-    )
-    .await;
+    let (fleet, from, request) = (&invocation.fleet, invocation.host, &web::Request::GET);
+    let proxy = fleet.host(from, |host| configured_proxy(&host.files, &parsed));
+    let found = match &proxy {
+        Some(proxy) => fleet::proxy::fetch(fleet, from, proxy, &parsed, request)
+            .and_then(|page| page.map_err(|_status| Unfetched::Garbled)),
+        None => fetch::fetch(fleet, from, &parsed, request).await,
+    };
     invocation.sleep(web::ROUND_TRIP * 3).await;
     match found {
         Err(why) => {
             if why == Unfetched::Silent {
                 invocation.sleep(Duration::from_secs(30)).await;
             }
-            return unreachable(source, &parsed, why);
+            return unreachable(source, proxy.as_ref().unwrap_or(&parsed), why);
         }
         Ok(page) if !page.is_trusted => {
             return warning(
@@ -300,7 +300,7 @@ async fn fetch(invocation: &mut Invocation, source: &Source) -> Fetched {
     };
     let offered = invocation.world(|world| {
         let here = world.repositories.iter();
-        let here = here.filter(|one| one.url == location && one.suite == *suite);
+        let here = here.filter(|one| [url, &location].contains(&&one.url) && one.suite == *suite);
         here.cloned().collect::<Vec<Repository>>()
     });
     if offered.is_empty() {
@@ -385,6 +385,21 @@ fn of_machine(packages: &Arc<Vec<Arc<Package>>>, own: &str) -> Arc<Vec<Arc<Packa
         Arc::new(package)
     });
     Arc::new(all.collect())
+}
+
+/// Returns the proxy that `apt.conf.d` sets for the scheme of `url`. The last setting wins.
+fn configured_proxy(files: &Files, url: &Url) -> Option<Url> {
+    let directory = "/etc/apt/apt.conf.d";
+    let key = format!("Acquire::{}::Proxy \"", url.scheme);
+    let names = files.list(directory, &Credentials::root()).ok()?;
+    names.iter().rev().find_map(|name| {
+        let text = files.text(&format!("{directory}/{name}"))?;
+        let rest = text
+            .lines()
+            .rev()
+            .find_map(|line| line.strip_prefix(&key))?;
+        Url::parse(rest.split('"').next()?)
+    })
 }
 
 fn unreachable(source: &Source, url: &Url, why: Unfetched) -> Fetched {

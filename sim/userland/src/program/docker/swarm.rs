@@ -23,6 +23,8 @@ const INIT: &[Flag] = &[
     Flag::value("task-history-limit"),
     Flag::value("cert-expiry"),
     Flag::value("dispatcher-heartbeat"),
+    // Accepted, but the swarm still signs its own certificates.
+    Flag::value("external-ca"),
     Flag::switch("autolock"),
 ];
 
