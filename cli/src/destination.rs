@@ -36,18 +36,15 @@ impl Destination {
     ///
     /// Fails if the command also uses the file for something else, or cannot write there.
     pub(crate) fn open(world: &World, given: &Path) -> Result<Self, CliError> {
-        let is_stdout = given == Path::new("-");
+        // Following the link would replace the file that the shell has opened for appending.
+        let is_stdout = given == Path::new("-") || given == Path::new("/dev/stdout");
         let path = match is_stdout {
-            true => given.to_owned(),
+            true => PathBuf::from("-"),
             false => world.current_dir.join(given),
         };
-        let found = std::fs::metadata(&path).ok().filter(|_| !is_stdout);
-        let is_special = found.is_some_and(|found| !found.is_file() && !found.is_dir());
-        if !is_special && !world.files.claim(&path) {
-            return Err(CliError::Usage(format!(
-                "cannot write to `{}`: this command also uses it for something else\n  hint: name another file",
-                given.display()
-            )));
+        let is_special = !is_stdout && private::is_special(&path);
+        if !is_special {
+            claim(world, &path)?;
         }
         let kind = if is_stdout {
             tempfile::tempfile().map(Kind::Stdout)
@@ -116,6 +113,29 @@ impl Destination {
             Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
             committed => committed.map_err(cannot_write(&self.path)),
         }
+    }
+}
+
+/// Reserves a path for an output.
+///
+/// # Errors
+///
+/// Fails if the command also uses the file for something else.
+pub(crate) fn claim(world: &World, path: &Path) -> Result<(), CliError> {
+    // Connections read default keys, `config` and `known_hosts` without being told to.
+    let ssh = world
+        .home
+        .iter()
+        .filter_map(|home| home.join(".ssh").read_dir().ok());
+    for entry in ssh.flatten().flatten() {
+        world.files.claim(&entry.path());
+    }
+    match world.files.claim(path) {
+        true => Ok(()),
+        false => Err(CliError::Usage(format!(
+            "cannot write to `{}`: this command also uses it for something else\n  hint: name another file",
+            path.display()
+        ))),
     }
 }
 

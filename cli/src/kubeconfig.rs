@@ -51,10 +51,11 @@ impl Kubeconfigs {
             .into_iter()
             .filter(|path| !path.as_os_str().is_empty());
         // Remove `.` components, because the path is displayed.
-        let mut listed = listed.map(|path| world.current_dir.join(path).components().collect());
+        let mut listed =
+            listed.map(|path| PathBuf::from_iter(world.current_dir.join(path).components()));
         Self {
             first: listed.next().unwrap_or_else(|| home.join(".kube/config")),
-            others: listed.collect(),
+            others: listed.filter(|path| !private::is_special(path)).collect(),
         }
     }
 

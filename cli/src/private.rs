@@ -82,11 +82,26 @@ fn create_file(path: &Path, mode: u32, content: &[u8]) -> io::Result<()> {
     file.sync_all()
 }
 
+/// Returns whether a path is a device, a pipe or a socket.
+pub(crate) fn is_special(path: &Path) -> bool {
+    path.metadata()
+        .is_ok_and(|found| !found.is_file() && !found.is_dir())
+}
+
+/// Fails for a special file. Replacing one, such as `/dev/null`, would break other programs.
+fn refuse_special(path: &Path) -> io::Result<()> {
+    match is_special(path) {
+        true => Err(io::Error::other("it is not a regular file")),
+        false => Ok(()),
+    }
+}
+
 /// Creates an owner-only temporary file next to `place`, and removes those that killed runs left
 /// in that directory. The file is deleted on drop unless it is persisted.
 ///
 /// Each temporary file is locked while it is open, so an unlocked one has no owner.
 pub(crate) fn temp_file_beside(place: &Path) -> io::Result<NamedTempFile> {
+    refuse_special(place)?;
     let directory = place.parent().unwrap_or_else(|| Path::new("/"));
     for entry in std::fs::read_dir(directory)?.flatten() {
         let is_one = entry.file_name().to_string_lossy().starts_with(TEMPORARY);
@@ -259,7 +274,7 @@ pub(crate) fn resolve_links(path: &Path) -> Result<PathBuf, PrivateError> {
 
 /// Reads a file that is to be edited, or returns `None` if it does not exist.
 pub(crate) fn read(path: &Path) -> Result<Option<Vec<u8>>, PrivateError> {
-    match textfile::read_bytes(path, MAX_EDITED_SIZE) {
+    match refuse_special(path).and_then(|()| textfile::read_bytes(path, MAX_EDITED_SIZE)) {
         Ok(content) => Ok(Some(content)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(cannot("read", path)(error)),

@@ -22,6 +22,7 @@ pub(crate) async fn read(
     given: Option<&str>,
 ) -> Result<(Source, String), CliError> {
     if given == Some("-") {
+        world.files.claim(Path::new("/dev/stdin"));
         let stdin = std::mem::replace(&mut world.stdin, Box::new(io::empty()));
         let text = interruptible(world, move || {
             textfile::read_start(stdin, config::MAX_DOCUMENT_SIZE)

@@ -1,8 +1,8 @@
 //! The reader for all local text files.
 //!
 //! Every file has a size limit, which is checked before the file is read. Text is UTF-8, or UTF-16
-//! with a byte order mark, as Windows PowerShell writes it. The mark is removed. Line endings are
-//! kept, because all parsers accept CRLF, and some files are compared with their copies on hosts.
+//! with a byte order mark, as Windows PowerShell writes it. The mark is removed. CRLF is
+//! kept, because all parsers accept it, and some files are compared with their copies on hosts.
 //! Errors never contain bytes of the file.
 
 use std::fs::File;
@@ -15,7 +15,7 @@ use std::path::Path;
 ///
 /// Fails like [`read_bytes`], or with [`io::ErrorKind::InvalidData`] if the content is not text.
 pub fn read(path: &Path, limit: usize) -> io::Result<String> {
-    Ok(decode(&read_bytes(path, limit)?)?)
+    Ok(with_line_feeds(decode(&read_bytes(path, limit)?)?))
 }
 
 /// Like [`read`], but replaces invalid characters. For files that are shared with OpenSSH, which
@@ -25,7 +25,15 @@ pub fn read(path: &Path, limit: usize) -> io::Result<String> {
 ///
 /// Fails like [`read_bytes`].
 pub fn read_lossy(path: &Path, limit: usize) -> io::Result<String> {
-    Ok(decode_lossy(&read_bytes(path, limit)?))
+    Ok(with_line_feeds(decode_lossy(&read_bytes(path, limit)?)))
+}
+
+/// Converts lines that end with CR alone. Otherwise, a comment would hide the rest of the file.
+fn with_line_feeds(text: String) -> String {
+    match text.contains('\n') {
+        true => text,
+        false => text.replace('\r', "\n"),
+    }
 }
 
 /// Reads a file of at most `limit` bytes without decoding it.

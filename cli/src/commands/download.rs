@@ -11,6 +11,7 @@ use serde_json::json;
 use tokio::fs::File;
 
 use crate::arguments::DownloadArguments;
+use crate::destination;
 use crate::error::CliError;
 use crate::hosts::outcome::{Ended, Outcome};
 use crate::hosts::parallel::Pace;
@@ -63,6 +64,9 @@ pub(crate) async fn run(world: &mut World, arguments: &DownloadArguments) -> Res
             full.clone()
         }
     };
+    if let [one] = &chosen[..] {
+        destination::claim(world, &place_of(one))?;
+    }
     let job = Job {
         hosts: &hosts,
         progress: &progress,

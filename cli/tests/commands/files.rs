@@ -185,8 +185,62 @@ async fn outputs_never_replace_inputs() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn implicit_inputs_are_not_replaced() {
+    for (line, input) in [
+        ("plan --out", "../.ssh/known_hosts"),
+        (
+            "download --target 10.77.1.1 /etc/hostname",
+            "launchpad.yaml",
+        ),
+        (
+            "init --hosts a --user ops --key key --force --output",
+            "key",
+        ),
+    ] {
+        let home = home_with(&[("key", b"old")]);
+        std::fs::create_dir(home.path().join(".ssh")).unwrap();
+        std::fs::write(home.path().join(".ssh/known_hosts"), "old").unwrap();
+
+        let ran = run_in(home, &bare(), CONFIG, &format!("{line} {input}")).await;
+
+        assert_has(&ran.stderr, "also uses it for something else");
+        assert!(["old", CONFIG].contains(&read(&ran, input).as_str()));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn special_files_are_never_replaced() {
+    for line in [
+        "client-config --merge=socket",
+        "download --target 10.77.1.1 /etc/hostname socket",
+    ] {
+        let home = home_with(&[]);
+        let socket = home.path().join("work/socket");
+        std::os::unix::net::UnixListener::bind(&socket).unwrap();
+
+        let ran = run_in(home, &installed().await, CONFIG, line).await;
+
+        assert_has(&ran.stderr, "not a regular file");
+        assert!(socket.metadata().unwrap().file_type().is_socket());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn carriage_returns_alone_end_lines() {
+    let home = home_with(&[("file", b"# hosts\r10.0.0.1\r10.0.0.2\r")]);
+
+    let ran = run_in(home, &bare(), CONFIG, READERS[0]).await;
+
+    assert_has(&ran.stdout, "10.0.0.2");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_dash_is_standard_output() {
-    for (line, key) in [("plan --out -", "format"), ("plan --facts -", "snapshot")] {
+    for (line, key) in [
+        ("plan --out -", "format"),
+        ("plan --facts -", "snapshot"),
+        ("plan --out /dev/stdout", "format"),
+    ] {
         let ran = run(&bare(), CONFIG, line).await;
 
         let printed: serde_json::Value = serde_json::from_str(&ran.stdout).unwrap();

@@ -49,6 +49,9 @@ pub(crate) async fn run(world: &mut World, arguments: &InitArguments) -> Result<
         Some(path) => {
             // The file may have appeared during the prompts.
             check_target(path, arguments.force)?;
+            if let Some(key) = &starter.key {
+                world.files.claim(&world.current_dir.join(key));
+            }
             Destination::open(world, path)?
                 .write(world, text.as_bytes())
                 .await?;
@@ -65,10 +68,7 @@ fn usage(error: impl ToString) -> CliError {
 
 /// Fails if the file exists and must not be replaced, or if its directory is missing.
 fn check_target(path: &Path, may_replace: bool) -> Result<(), CliError> {
-    let is_special = path
-        .metadata()
-        .is_ok_and(|found| !found.is_file() && !found.is_dir());
-    if !may_replace && !is_special && path.symlink_metadata().is_ok() {
+    if !may_replace && !crate::private::is_special(path) && path.symlink_metadata().is_ok() {
         return Err(already_exists(path));
     }
     match path.parent() {
