@@ -54,6 +54,10 @@ impl Embedded {
         let (mut found, mut values) = (Self::default(), BTreeSet::new());
         visit(root, "", &mut |key, text, written| {
             values.extend(in_text(text).into_iter().map(str::to_owned));
+            // The URL of a proxy needs no scheme.
+            if key.to_ascii_lowercase().ends_with("proxy") {
+                values.extend(secret::passwords(text).into_iter().map(str::to_owned));
+            }
             let flag = text.split(['=', ' ']).next().unwrap_or_default();
             let is_own = OWN.contains(&key) || OWN.contains(&flag);
             // A variable such as `SSH_KEY` may hold the path of a secret.

@@ -18,7 +18,7 @@ metadata: {name: toy}
 spec:
   hostDefaults:
     all:
-      environment: {API_TOKEN: "@@", FTP_PROXY: "http://eve:@@@proxy:3128", SITE: "%%"}
+      environment: {API_TOKEN: "@@", FTP_PROXY: "http://eve:@@@proxy:3128", rsync_proxy: "eve:@@@proxy:3128", SITE: "%%"}
       mcrConfig: {labels: ["api_token=@@", "site=%%"], log-opts: {tag: "%%"}}
   hosts:
   - role: manager
