@@ -11,6 +11,9 @@ use crate::client_bundle::kubeconfig::merge::{entries, named};
 const EXTENSION: &str = "launchpad";
 const CLUSTER_ID: &str = "cluster-id";
 
+/// Keys of a user that launchpad never writes.
+const OTHER_LOGINS: [&str; 5] = ["token", "tokenFile", "password", "exec", "auth-provider"];
+
 /// The relation of an existing entry to the entry of the same name that a merge would write.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Owner {
@@ -70,14 +73,14 @@ pub(super) fn replaced<'n>(
     };
     let mut with_user = contexts.filter(|body| body.text_at("user") == Some(&access.user));
     let is_used_only_here = with_user.all(|body| body.text_at("cluster") == name);
+    let user = named(root, "users", &access.user);
+    let has_own_login = user
+        .and_then(|entry| entry.at("user"))
+        .is_some_and(|body| OTHER_LOGINS.iter().any(|key| body.at(key).is_some()));
     let all = [
         ("cluster", cluster, true),
         ("context", context, has_our_names),
-        (
-            "user",
-            named(root, "users", &access.user),
-            is_used_only_here,
-        ),
+        ("user", user, is_used_only_here && !has_own_login),
     ];
     let judge = |(kind, entry, fits): (_, Option<&'n Node>, bool)| {
         let owner = match entry?.at(kind).and_then(marked_id) {

@@ -314,6 +314,7 @@ fn does_not_overwrite_foreign_entries_of_the_same_name() {
             "users:\n- name: admin@toy\n  user: {token: x}\n".to_owned(),
             "user",
         ),
+        (UNMARKED.replace("user: {", "user: {token: x, "), "user"),
         (second_cluster.replace("10.77.1.1", "10.88.1.1"), "cluster"),
     ] {
         let error = refused(&text);
