@@ -19,6 +19,7 @@ use crate::client_bundle::unpack::{self, File};
 use crate::client_bundle::{ClientBundle, Fetched, KUBE_YML};
 use crate::discovery::gather;
 use crate::facts::{EngineState, Facts};
+use crate::images::installer_names;
 use crate::images::pull::pull;
 use crate::installer;
 use crate::mke::api::login::{Credentials, ErrorResponse, LoginError, log_in, log_out};
@@ -173,11 +174,9 @@ impl Downloader<'_> {
     async fn ca(&self, host: &Host, facts: &Facts, version: &str) -> Result<String, AttemptError> {
         let mke = &self.run.config.mke;
         let wanted = self.run.mke_installer();
-        let running = MKE.image(&mke.image_repo, version);
+        let running = installer_names(self.run, version).into_iter();
         let mut images = vec![wanted.clone()];
-        if running != wanted {
-            images.push(running);
-        }
+        images.extend(running.filter(|running| *running != wanted));
         let own = mke.certificate_parts.ca.data.as_ref();
         let own = own.map(secrecy::ExposeSecret::expose_secret);
         for image in &images {

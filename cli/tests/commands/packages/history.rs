@@ -184,3 +184,24 @@ async fn workers_are_upgraded_after_managers_with_selinux() {
 
     succeeds(&hosts, &config, "apply").await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_dead_proxy_of_apt_stops_an_upgrade() {
+    let hosts = upgradable("ubuntu-22.04").await;
+    let proxy = r#"Acquire::https::Proxy "http://gone.example.com:3128";"#;
+    let script =
+        format!("mkdir -p /etc/apt/apt.conf.d; echo '{proxy}' >/etc/apt/apt.conf.d/95proxy");
+    on_worker(&hosts, &script).await;
+
+    let parts = ["10.77.1.11", "Could not resolve 'gone.example.com'"];
+    refused(&hosts, &with_channel("stable-25.0"), "apply", &parts).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_wrong_password_stops_an_upgrade_after_image_repo_has_changed() {
+    let hosts = upgradable("ubuntu-22.04").await;
+    let moved = "imageRepo: registry.example.net/mirantis\n    adminPassword: wrong-password";
+    let config = with_channel("stable-25.0").replace("adminPassword: ${PASSWORD}", moved);
+
+    refused(&hosts, &config, "apply", &["does not accept the password"]).await;
+}

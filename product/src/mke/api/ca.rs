@@ -7,6 +7,7 @@ use secrecy::ExposeSecret;
 
 use crate::discovery::gather;
 use crate::facts::Facts;
+use crate::images::installer_names;
 use crate::images::pull::pull_installer;
 use crate::installer;
 use crate::mke::api::Api;
@@ -86,8 +87,10 @@ async fn find_ca(
 ) -> Result<Option<String>, Failure> {
     let wanted = cx.run.mke_installer();
     let running = hosts.cluster.mke_version();
-    let running = running.map(|version| MKE.image(&cx.run.config.mke.image_repo, version));
-    let running = running.filter(|running| *running != wanted);
+    let running = running
+        .into_iter()
+        .flat_map(|version| installer_names(&cx.run, version));
+    let running: Vec<String> = running.filter(|running| *running != wanted).collect();
     let may_answer = |id: &HostId| hosts.facts_of(*id).is_none_or(Facts::engine_runs);
     let others = cx.run.managers().into_iter().filter(|id| *id != leader);
     let others = others.filter(may_answer);
