@@ -75,13 +75,16 @@ fn change(hosts: &Hosts, id: HostId, facts: &Facts) -> Option<LoadImages> {
         && (cluster.holds_workers || cluster.outdated_mke(run).is_some());
     let needs_all = is_upgraded || needs_new_images(run, id, facts);
     let is_due = |file: &&ImageFile| {
-        let lacks_some = file.images.iter().any(|image| !has_image(facts, image));
+        let mut lacked = file.images.iter().filter(|image| !has_image(facts, image));
+        let lacks_some = lacked.clone().next().is_some();
         match &file.fingerprint {
             // A name alone does not show that the host has this version of an image.
             Some(new) if !facts.files.owned.image_archives.contains(new) => {
                 lacks_some || !knows_ids(facts)
             }
-            Some(_) | None => needs_all && lacks_some,
+            // An image without a name cannot be looked up, so the record has to suffice.
+            Some(_) => needs_all && lacked.any(|image| !image.names.is_empty()),
+            None => needs_all && lacks_some,
         }
     };
     let files: Vec<&ImageFile> = facts.probed.image_files.iter().filter(is_due).collect();

@@ -5,7 +5,7 @@ use crate::windows::{mixed, with_windows};
 
 const WORKER: HostId = HostId(1);
 
-/// Writes an archive with one image for a platform such as `linux/amd64`.
+/// Writes an archive with one image for a platform such as `linux/amd64`. Its name may be empty.
 fn write_archive(path: &Path, image: &str, platform: &str) {
     let (os, architecture) = platform.split_once('/').unwrap();
     let layer = format!("files of {}", path.display());
@@ -16,8 +16,8 @@ fn write_archive(path: &Path, image: &str, platform: &str) {
     });
     let config = config.to_string();
     let name = format!("{}.json", rig::hash::sha256(&config));
-    let list =
-        serde_json::json!([{ "Config": name, "RepoTags": [image], "Layers": ["layer.tar"] }]);
+    let tags = (!image.is_empty()).then_some([image]);
+    let list = serde_json::json!([{ "Config": name, "RepoTags": tags, "Layers": ["layer.tar"] }]);
     let mut archive = tar::Builder::new(std::fs::File::create(path).unwrap());
     for (name, text) in [
         (name.as_str(), config),
@@ -161,4 +161,24 @@ async fn a_load_that_cannot_unpack_an_image_fails_and_is_repeated() {
     assert!(failed.stderr.contains(told), "{}", failed.stderr);
     assert!(!has(&hosts, WORKER, "shop/web:1"));
     assert_eq!(run(&hosts, &config, "plan").await.status, 3);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_image_without_a_name_is_loaded_once_on_a_worker_with_an_old_release() {
+    let hosts = settled(bare(), CONFIG).await;
+    let pause = "docker node update --availability pause w1";
+    assert_eq!(hosts.run_script(HostId(0), pause).await, 0);
+    hosts.add_engine_repository(config::REPO_URL, "stable-25.0");
+    let config = CONFIG
+        .replace("3.8.8", "3.8.10")
+        .replace("stable-20.10", "stable-25.0");
+    let hosts = settled(hosts, &config).await;
+    let images = tempfile::tempdir().unwrap();
+    write_archive(&images.path().join("a.tar"), "", "linux/amd64");
+    let config = with_directory(&config, &images);
+
+    apply(&hosts, &config).await;
+
+    let ran = run(&hosts, &config, "plan").await;
+    assert_eq!(ran.status, 0, "{}{}", ran.stdout, ran.stderr);
 }
