@@ -89,7 +89,9 @@ fn check(hosts: &Hosts, configured: &Certificates) -> Result<Vec<Problem>, Probl
     let mut names = ca::names(hosts).into_iter().chain(["127.0.0.1".to_owned()]);
     if !is_own_ca && !names.any(|name| covers(&name) == Some(true)) {
         return Err((
-            format!("has none of the names of this cluster ({lacked}): {shown}"),
+            format!(
+                "has none of the names of this cluster ({lacked}) as a subject alternative name: {shown}"
+            ),
             hint,
         ));
     }
@@ -127,9 +129,28 @@ fn check_chain(
         Err(rustls::Error::InvalidCertificate(
             CertificateError::UnknownIssuer | CertificateError::BadSignature,
         )) => "is not signed by the CA in `spec.mke`".to_owned(),
+        Err(rustls::Error::InvalidCertificate(error)) => return Err(rejection(&error)),
         Err(error) => format!("cannot be verified with the CA in `spec.mke`: {error}"),
     };
     Err((problem, HINT))
+}
+
+/// Explains why a chain with the right CA is rejected.
+fn rejection(error: &CertificateError) -> Problem {
+    use CertificateError::{
+        ExpiredContext, InvalidPurposeContext, NotValidYetContext,
+        UnsupportedSignatureAlgorithmContext,
+    };
+    let text = if matches!(error, ExpiredContext { .. } | NotValidYetContext { .. }) {
+        "has an intermediate certificate that has expired or is not valid yet".to_owned()
+    } else if matches!(error, UnsupportedSignatureAlgorithmContext { .. }) {
+        "has a signature with an unsupported algorithm, such as SHA-1".to_owned()
+    } else if matches!(error, InvalidPurposeContext { .. }) {
+        "is not for a server: its extended key usage lacks `serverAuth`".to_owned()
+    } else {
+        format!("has an invalid chain: {error}")
+    };
+    (text, REPLACE)
 }
 
 fn decode(pem: &SecretString) -> Vec<CertificateDer<'static>> {
