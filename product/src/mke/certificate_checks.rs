@@ -71,7 +71,7 @@ fn check(hosts: &Hosts, configured: &Certificates) -> Result<Vec<Problem>, Probl
         warnings.push((format!("expires within 30 days: {shown}"), REPLACE));
     }
     let authorities = decode(&configured.ca);
-    let parsed = ParsedCertificate::try_from(leaf).map_err(|_| unreadable())?;
+    let parsed = ParsedCertificate::try_from(leaf).map_err(|_invalid| unreadable())?;
     // The API client accepts a self-signed certificate under any name.
     let is_own_ca = authorities.contains(leaf);
     if !is_own_ca {

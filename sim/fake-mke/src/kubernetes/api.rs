@@ -74,14 +74,22 @@ impl Kubernetes {
                 "DELETE" => self.delete_node(name),
                 _ => Err(unknown(request)),
             },
-            ("GET", ["apis", "coordination.k8s.io", "v1", rest @ ..]) => match rest {
-                ["namespaces", "kube-node-lease", "leases", name] => {
-                    let node = self.nodes.get(*name);
-                    let node = node.ok_or_else(|| Failure::not_found("leases", name))?;
-                    Ok(Answer::json(200, &node.lease(self.now)))
-                }
-                _ => Err(unknown(request)),
-            },
+            (
+                "GET",
+                [
+                    "apis",
+                    "coordination.k8s.io",
+                    "v1",
+                    "namespaces",
+                    "kube-node-lease",
+                    "leases",
+                    name,
+                ],
+            ) => {
+                let node = self.nodes.get(*name);
+                let node = node.ok_or_else(|| Failure::not_found("leases", name))?;
+                Ok(Answer::json(200, &node.lease(self.now)))
+            }
             ("GET", ["api", "v1", "pods"]) => self.list_pods(None, &query),
             ("GET", ["api", "v1", "namespaces", namespace, "pods"]) => {
                 self.list_pods(Some(namespace), &query)
