@@ -275,7 +275,12 @@ impl config::World for World {
 
     fn read(&self, path: &Path) -> io::Result<Vec<u8>> {
         self.files.claim(path);
-        textfile::read_start(std::fs::File::open(path)?, config::MAX_FILE_SIZE)
+        let (is_special, path) = (crate::private::is_special(path), path.to_owned());
+        let read = move || textfile::read_start(std::fs::File::open(path)?, config::MAX_FILE_SIZE);
+        match is_special {
+            true => crate::signals::until_signal(self, read),
+            false => read(),
+        }
     }
 
     fn exists(&self, path: &Path) -> bool {
