@@ -194,7 +194,9 @@ fn read(path: &Path) -> Result<Zeroizing<String>, KeyFault> {
     // Small local files are read with blocking I/O, which is cheaper than a thread per host.
     let metadata = std::fs::metadata(path).map_err(|error| fault(&error))?;
     if !metadata.is_file() || metadata.len() > MAX_FILE_SIZE as u64 {
-        return Err(not_a_key("it is not a key"));
+        return Err(not_a_key(
+            "it is not a key, or it is larger than the limit of 1 MiB",
+        ));
     }
     let bytes = textfile::read_bytes(path, MAX_FILE_SIZE).map_err(|error| fault(&error))?;
     match textfile::decode(&Zeroizing::new(bytes)) {
