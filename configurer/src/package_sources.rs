@@ -1,5 +1,5 @@
 //! The package repositories that a host already has: those that conflict with the engine's, and
-//! those that apt cannot reach.
+//! those that it cannot reach.
 
 mod entry;
 
@@ -17,6 +17,8 @@ pub struct Problems {
     pub system: Option<FailedRefresh>,
     /// The failure of apt with the engine's repository.
     pub engine: Option<FailedRefresh>,
+    /// The servers of dnf or zypper that do not respond, each with the cause.
+    pub unreachable: Vec<String>,
 }
 
 /// A repository file that cannot stay beside the one that launchpad writes.
@@ -58,12 +60,28 @@ impl Problems {
             let lines = rest.lines().filter_map(|line| line.strip_prefix("| "));
             conflict(repository, path, &lines.collect::<Vec<_>>().join("\n"))
         });
+        let mut unreachable: Vec<String> = text.lines().filter_map(unreachable).collect();
+        unreachable.sort();
         Self {
+            unreachable,
             conflicts: files.collect(),
             system: failed_refresh(text, "system "),
             engine: failed_refresh(text, "engine "),
         }
     }
+}
+
+/// Errors of TLS and HTTP do not count: curl lacks the certificates and logins of the repository.
+fn unreachable(line: &str) -> Option<String> {
+    let (server, status) = line.strip_prefix("server ")?.split_once(' ')?;
+    let cause = match status {
+        "5" => "cannot resolve the proxy",
+        "6" => "cannot resolve the name",
+        "7" => "cannot connect to it or to the proxy",
+        "28" => "no answer within 10 s",
+        _ => return None,
+    };
+    Some(format!("{server} ({cause})"))
 }
 
 fn conflict(repository: &Repository, path: &str, text: &str) -> Option<Conflict> {

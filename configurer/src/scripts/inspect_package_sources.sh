@@ -1,10 +1,11 @@
-# Prints the repository files of the host, and what apt can fetch.
+# Prints the repository files of the host, and which repositories it can reach.
 #
 # $1 the path of launchpad's repository file   $2 its new text if the host has apt, else empty
 #
 #   file PATH                    another repository file; its lines follow as `| LINE`
 #   system LINE, engine LINE     the output of apt for the other sources, and for the new one
 #   system = N, engine = N       its exit status
+#   server URL N                 without apt: the exit status of curl for the server of a repository
 LC_ALL=C
 export LC_ALL
 case $1 in
@@ -19,7 +20,45 @@ for file; do
   sed 's/^/| /' "$file" || exit
 done
 echo
-[ -n "$text" ] || exit 0
+# Prints the server of each enabled repository that has no proxy of its own.
+servers() {
+  server='' is_used=1
+  for file; do
+    [ "$file" = "$own" ] || [ ! -f "$file" ] || cat "$file"
+    printf '\n[end]\n'
+  done | tr -d ' \r' | while read -r line; do
+    case $line in
+      '['*)
+        [ -z "$is_used" ] || echo "$server"
+        server='' is_used=1
+        ;;
+      enabled=[0fFnN]* | proxy=*) is_used='' ;;
+      baseurl=http* | mirrorlist=http* | metalink=http*)
+        url=${line#*=}
+        host=${url#*://}
+        host=${host%%/*}
+        server=${url%%://*}://${host##*@}
+        ;;
+    esac
+  done | grep '^http[^$]*$' | sort -u | head -n 8
+}
+# dnf and zypper can only refresh all metadata, which is large. So curl tests whether the servers respond.
+if [ -z "$text" ]; then
+  if grep -q '^PROXY_ENABLED="*yes' /etc/sysconfig/proxy 2>/dev/null; then exit 0; fi
+  proxy=$(sed -n 's/^proxy *= *\(.*:.*\)/\1/p' /etc/dnf/dnf.conf 2>/dev/null)
+  # The proxy may have a password, so it is not passed as an argument.
+  [ -z "$proxy" ] || export http_proxy="$proxy" https_proxy="$proxy"
+  servers "$@" | {
+    while read -r server; do
+      {
+        curl -sS -m 10 -o /dev/null "$server/" 2>/dev/null
+        echo "server $server $?"
+      } &
+    done
+    wait
+  }
+  exit 0
+fi
 # Only apt knows its proxies and logins, and curl may not be installed yet. It fetches just the small
 # release files, runs no hooks, and leaves the lists of the host as they are.
 # A file system without space is reported by another check.

@@ -29,6 +29,7 @@ pub(crate) fn findings(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
     // These have their own findings, usually with the same cause.
     if facts.probed.unreachable_sources.is_empty() && facts.probed.missing_channel.is_none() {
         found.extend(refresh(id, problems, &missing));
+        found.extend(unreachable(id, &problems.unreachable));
     }
     found
 }
@@ -130,4 +131,15 @@ fn refresh(id: HostId, problems: &Problems, missing: &[&str]) -> Option<Finding>
         true => Finding::error(id, message, UNREACHABLE_HINT),
         false => Finding::warning(id, message, UNREACHABLE_HINT),
     })
+}
+
+/// This is only a warning, because dnf and zypper may skip a repository, or use their cache.
+fn unreachable(id: HostId, servers: &[String]) -> Option<Finding> {
+    let message = format!(
+        "a repository of the host does not respond: {}",
+        servers.join(", ")
+    );
+    let hint = "installing MCR may fail. Run `dnf makecache` or `zypper refresh` on the host. Check \
+                its repositories, and the proxies in `environment` and in /etc/dnf/dnf.conf";
+    (!servers.is_empty()).then(|| Finding::warning(id, message, hint))
 }

@@ -205,3 +205,44 @@ async fn a_wrong_password_stops_an_upgrade_after_image_repo_has_changed() {
 
     refused(&hosts, &config, "apply", &["does not accept the password"]).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_plan_names_unreachable_servers_of_dnf_and_zypper() {
+    let repositories = "echo '[a]\nbaseurl=https://eve:hidden@gone.example.com/os\n\
+                        [b]\nbaseurl=https://off.example.com/os\nenabled=0'";
+    let gone = "https://gone.example.com (cannot resolve the name)";
+    for (profile, script, expected) in [
+        (
+            "rocky-9",
+            format!("{repositories} >/etc/yum.repos.d/own.repo"),
+            gone,
+        ),
+        (
+            "sles-15.5",
+            format!("{repositories} >/etc/zypp/repos.d/own.repo"),
+            gone,
+        ),
+        (
+            "rocky-9",
+            "echo proxy=http://gone:3128 >>/etc/dnf/dnf.conf".to_owned(),
+            "cannot resolve the proxy",
+        ),
+    ] {
+        let hosts = bare_of(profile);
+        assert!(
+            !run(&hosts, CONFIG, "plan")
+                .await
+                .stderr
+                .contains("does not respond")
+        );
+        on_worker(&hosts, &script).await;
+
+        let said = run(&hosts, CONFIG, "plan").await.stderr;
+
+        assert!(said.contains(expected), "{profile}: {said}");
+        assert!(
+            !said.contains("off.example") && !said.contains("hidden"),
+            "{said}"
+        );
+    }
+}
