@@ -47,7 +47,8 @@ pub(crate) async fn check_repositories(
     wanted: usize,
 ) -> Result<()> {
     let places = "/etc/apt/sources.list.d /etc/yum.repos.d /etc/zypp/repos.d";
-    let script = format!("grep -rlsF repos.mirantis.com {places} | wc -l");
+    // No package manager reads a file that was renamed as launchpad's hint says.
+    let script = format!("grep -rlsF --exclude='*.disabled' repos.mirantis.com {places} | wc -l");
     for host in hosts {
         let found = host.sh(&script).await?;
         let what = format!("the repositories of the product on {}", host.name);
