@@ -62,8 +62,11 @@ pub(super) async fn upgrade_with_stopped_manager(
     scene.check(has_second_plan, || {
         format!("{what} does not announce and show a second plan:\n{text}")
     });
-    converged::check(scene, MKE_VERSIONS[0]).await?;
-    check_engines(scene, &[stopped.clone(), other.clone()]).await
+    let (all, upgraded) = (scene.lab.hosts.clone(), [stopped.clone(), other.clone()]);
+    converged::check_hosts(scene, &all, "", MKE_VERSIONS[0]).await?;
+    // A worker has no repository until its own upgrade: see `history`.
+    converged::check_repositories(scene, &upgraded, 1).await?;
+    check_engines(scene, &upgraded).await
 }
 
 /// Upgrades while a lost manager stays in the swarm, which is refused.
