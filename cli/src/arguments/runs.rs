@@ -18,6 +18,9 @@ pub(crate) struct RunsArguments {
     /// Show only runs of this cluster
     #[arg(long, value_name = "NAME")]
     pub(crate) cluster: Option<String>,
+    /// Show only runs of the cluster in this configuration file; `-` reads standard input
+    #[arg(long, short = 'c', value_name = "PATH", conflicts_with = "cluster")]
+    pub(crate) config: Option<String>,
     /// Delete old run directories after confirmation
     #[arg(long)]
     pub(crate) prune: bool,

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use config::Reads;
 use jiff::SignedDuration;
 use phase::Ending;
 use report::Table;
@@ -13,6 +14,7 @@ use serde_json::json;
 use crate::arguments::{OutputFormat, RunsArguments};
 use crate::error::{self, CliError};
 use crate::output;
+use crate::reading;
 use crate::signals::interruptible;
 use crate::world::World;
 
@@ -25,8 +27,8 @@ const COMMAND_COLUMNS: usize = 8;
 
 pub(crate) async fn run(world: &mut World, arguments: &RunsArguments) -> Result<u8, CliError> {
     let mut runs = all(world)?;
-    if let Some(cluster) = &arguments.cluster {
-        runs.retain(|run| run.cluster == *cluster);
+    if let Some(cluster) = cluster(world, arguments).await? {
+        runs.retain(|run| run.cluster == cluster);
     }
     if arguments.prune {
         return prune(world, &runs, arguments).await;
@@ -51,6 +53,16 @@ pub(crate) async fn run(world: &mut World, arguments: &RunsArguments) -> Result<
         ));
     }
     Ok(error::DONE)
+}
+
+/// Returns the name of the selected cluster, if any.
+async fn cluster(world: &mut World, arguments: &RunsArguments) -> Result<Option<String>, CliError> {
+    let Some(path) = &arguments.config else {
+        return Ok(arguments.cluster.clone());
+    };
+    let (source, _) = reading::read(world, Some(path)).await?;
+    let loaded = config::load_for(source, world, Reads::Hosts).map_err(CliError::Config)?;
+    Ok(Some(loaded.config.name))
 }
 
 /// Returns all runs of this user, newest first.

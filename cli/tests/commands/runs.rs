@@ -116,6 +116,27 @@ async fn lists_runs_newest_first_and_hides_read_only_runs() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn config_selects_the_runs_of_its_cluster() {
+    let hosts = bare();
+    let mut ran = run(&hosts, &CONFIG.replace("name: toy", "name: other"), "plan").await;
+    add_run(ran.home.path(), "20200101T000000Z-apply-0000dead", "");
+
+    for (flags, status, clusters) in [
+        ("", 0, &["other", "toy"][..]),
+        (" --config launchpad.yaml", 0, &["toy"]),
+        (" -c missing.yaml", 2, &[]),
+        (" -c launchpad.yaml --cluster other", 2, &[]),
+    ] {
+        ran = again(ran, &hosts, &format!("runs --all --json{flags}"), None).await;
+
+        assert_eq!(ran.status, status, "{flags}: {}", ran.stderr);
+        let rows: Vec<serde_json::Value> = serde_json::from_str(&ran.stdout).unwrap_or_default();
+        let listed: Vec<_> = rows.iter().map(|row| row["cluster"].clone()).collect();
+        assert_eq!(listed, clusters, "{flags}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn prune_requires_confirmation_and_keeps_active_runs() {
     let hosts = bare();
     let first = run(&hosts, CONFIG, "plan").await;
