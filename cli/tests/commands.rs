@@ -66,6 +66,8 @@ mod inactive_workers;
 mod init;
 #[path = "commands/kubernetes/mod.rs"]
 mod kubernetes;
+#[path = "commands/labels.rs"]
+mod labels;
 #[path = "commands/losses.rs"]
 mod losses;
 #[path = "commands/migrate.rs"]

@@ -246,6 +246,7 @@ impl Writer<'_> {
         );
         let environment = self.environment(host, &below("environment"));
         map.some("environment", environment);
+        map.some("labels", self.labels(host, &below("labels")));
         if host.hooks != Hooks::default() {
             map.put("hooks", self.hooks(&host.hooks, &below("hooks")));
         }
@@ -266,6 +267,14 @@ impl Writer<'_> {
             (name.clone(), value)
         });
         (!host.environment.is_empty()).then(|| Tree::Map(entries.collect()))
+    }
+
+    fn labels(&self, host: &Host, path: &str) -> Option<Tree> {
+        let entries = host.labels.iter().map(|(key, value)| {
+            let value = self.maybe_secret(value, &node::key_path(path, key));
+            (key.clone(), value)
+        });
+        (!host.labels.is_empty()).then(|| Tree::Map(entries.collect()))
     }
 
     fn hooks(&self, hooks: &Hooks, path: &str) -> Tree {

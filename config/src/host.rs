@@ -12,6 +12,7 @@ use crate::code::Code;
 use crate::connection;
 use crate::decode::Value;
 use crate::engine;
+use crate::labels;
 use crate::node;
 use crate::schema;
 use crate::secret;
@@ -87,6 +88,8 @@ pub struct Host {
     pub mcr_config: BTreeMap<String, serde_json::Value>,
     /// The desired environment variables.
     pub environment: BTreeMap<String, String>,
+    /// The desired labels of the swarm node.
+    pub labels: BTreeMap<String, String>,
     pub hooks: Hooks,
     /// The local directory of image archives, with `~` expanded.
     pub image_dir: Option<PathBuf>,
@@ -184,6 +187,7 @@ pub(crate) fn decode(value: &Value<'_>, index: usize) -> Option<Host> {
         .take("mcrConfig")
         .map(|value| engine::settings(&value));
     let environment = fields.take("environment").map(|value| environment(&value));
+    let labels = fields.take("labels").map(|value| labels::decode(&value));
     let hooks = fields.take("hooks").and_then(|value| hooks(&value));
     let image_dir = fields.take("imageDir").and_then(|value| value.local_path());
     let sudodocker = fields.switch("sudodocker");
@@ -198,6 +202,7 @@ pub(crate) fn decode(value: &Value<'_>, index: usize) -> Option<Host> {
         private_interface,
         mcr_config: mcr_config.unwrap_or_default(),
         environment: environment.unwrap_or_default(),
+        labels: labels.unwrap_or_default(),
         hooks: hooks.unwrap_or_default(),
         image_dir: image_dir.filter(|path| !path.as_os_str().is_empty()),
         sudodocker,

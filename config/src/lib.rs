@@ -26,6 +26,7 @@
 //! Configuration:
 //! - `config`: the top-level type and derived values
 //! - `host`, `connection`: hosts and their connection settings
+//! - `labels`: the node labels of a host
 //! - `engine`: engine settings and the versions that support them
 //! - `mcr`, `mke`, `msr`: product settings
 //! - `certificates`, `credentials`: TLS certificates and administrator credentials
@@ -71,6 +72,7 @@ mod encoding;
 mod engine;
 mod flags;
 mod host;
+mod labels;
 mod load;
 mod lookalike;
 mod mcr;

@@ -31,6 +31,8 @@ spec:
       environment:
         HTTPS_PROXY: http://proxy.example.net:3128
         NO_PROXY: 10.0.0.0/8,.example.net
+      labels:
+        zone: east
       hooks:
         apply:
           before:

@@ -102,6 +102,7 @@ fn collector(config: &Config, index: usize, target: &str) -> Result<Host, CliErr
         private_interface: None,
         mcr_config: Default::default(),
         environment: Default::default(),
+        labels: Default::default(),
         hooks: Default::default(),
         image_dir: None,
         sudodocker: false,

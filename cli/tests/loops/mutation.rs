@@ -87,6 +87,7 @@ const VALUES: &[(&str, &str)] = &[
         "host.hooks",
         r#"{"apply": {"before": ["hostname"], "after": ["id"]}}"#,
     ),
+    ("host.labels", r#"{"zone": "east"}"#),
     ("host.sudodocker", "true"),
     ("host.sudooverride", "true"),
     ("host.mcrupgradeskip", "true"),

@@ -171,6 +171,9 @@ codes! {
     0099 Warning RemovedProvider "this release of MKE may not have the cloud provider"
     // Licenses.
     0100 Warning NoLicense "a license file does not contain a license"
+    // Node labels.
+    0101 Error Label "invalid label of a host"
+    0102 Error ReservedLabel "the key of a label is reserved"
 }
 
 /// Maximum numeric distance between an unknown code and a suggested code.
@@ -276,7 +279,7 @@ mod tests {
             ("LP-C0013x", Some(Code::AliasInItself)),
             ("LP-X0013", Some(Code::AliasInItself)),
             ("LP-C9999", None),
-            ("LP-C0102", Code::ALL.last().copied()),
+            ("LP-C0104", Code::ALL.last().copied()),
             ("LP-C0300", Some(Code::MissingKey)),
             ("LP-C0007", Some(Code::Unreadable)),
             ("-1", None),

@@ -82,6 +82,14 @@ pub(crate) static HOST: Block = Block {
         .value("{}")
         .example("{HTTPS_PROXY: \"http://proxy.example.net:3128\"}"),
         key(
+            "labels",
+            Kind::Labels,
+            "labels of the swarm node. See [below](#labels)",
+        )
+        .newer()
+        .value("{}")
+        .example("{zone: east}"),
+        key(
             "hooks",
             Kind::One(&HOOKS),
             "commands of yours around an operation. See [below](#hooks)",
@@ -130,10 +138,6 @@ pub(crate) static HOST: Block = Block {
         (
             "type",
             "it is called `role`, and is `manager`, `worker` or `msr`",
-        ),
-        (
-            "labels",
-            "remove it: set labels of nodes with `docker node update` or `kubectl label`",
         ),
         (
             "taints",

@@ -230,6 +230,11 @@ fn value(kind: &Kind, is_optional: bool) -> Value {
             "propertyNames": {"pattern": "^[^=\\s]+$"},
             "additionalProperties": {"type": ["string", "number", "boolean", "null"]},
         }),
+        Kind::Labels => json!({
+            "type": "object",
+            "propertyNames": {"pattern": "^[A-Za-z0-9]([A-Za-z0-9._/-]*[A-Za-z0-9])?$"},
+            "additionalProperties": {"type": ["string", "number", "boolean", "null"]},
+        }),
         Kind::Options => {
             let several = json!({"type": "array", "items": text()});
             json!({"type": "object", "additionalProperties": {"anyOf": [text(), several]}})

@@ -121,7 +121,7 @@ fn kind(kind: &Kind) -> String {
         Kind::Fingerprints => "list of fingerprints".to_owned(),
         Kind::Sha256 => "SHA-256".to_owned(),
         Kind::Flags => "[flags](#flags)".to_owned(),
-        Kind::Free | Kind::Variables | Kind::Options => "map".to_owned(),
+        Kind::Free | Kind::Variables | Kind::Labels | Kind::Options => "map".to_owned(),
         Kind::Shared(block) => format!("[map]({})", section(block.name)),
         Kind::One(block) if block.name == "spec" => "map".to_owned(),
         Kind::One(block) => format!("[map]({})", section(block.name)),

@@ -120,6 +120,8 @@ pub(crate) enum Kind {
     Free,
     /// A mapping of environment variable names to values.
     Variables,
+    /// A mapping of label keys to values.
+    Labels,
     /// A mapping of `ssh` options, each with one value or a list of values.
     Options,
     /// A nested block.

@@ -152,7 +152,7 @@ fn valid_values(kind: &Kind) -> Vec<String> {
         Kind::Sha256 => vec![format!("'{}'", "Ab".repeat(32))],
         Kind::Flags => texts(&["[]", "[--a, --b=c, --d e]", "[--san, a]", "['\"--a b\"']"]),
         Kind::Free => texts(&["{}", "{runtimes: {a: [1, {b: null}]}}"]),
-        Kind::Variables => texts(&["{}", "{A: 1, B: null, C: ''}"]),
+        Kind::Variables | Kind::Labels => texts(&["{}", "{A: 1, B: null, C: ''}"]),
         Kind::Options => texts(&["{A: 1, B: [c, d], E: false}"]),
         Kind::HostName => texts(&["db1", "rack_2.db-1", "7"]),
         Kind::Address => texts(&["a-b.example.com", "10.0.0.9", "\"fd00::9\""]),
@@ -195,7 +195,7 @@ fn invalid_values(kind: &Kind) -> Vec<String> {
         Kind::Sha256 => texts(&["00ff", "[a]"]),
         Kind::Flags => texts(&["--a", "[san]", "[[--a]]"]),
         Kind::Free => texts(&["a", "[a]"]),
-        Kind::Variables => texts(&["a", "{a: [b]}", "{'a b': c}"]),
+        Kind::Variables | Kind::Labels => texts(&["a", "{a: [b]}", "{'a b': c}"]),
         Kind::Options => texts(&["a", "{a: {b: c}}", "{a: null}"]),
         Kind::One(_) | Kind::Many(_) => texts(&["a", "[a]"]),
         Kind::Shared(_) => texts(&[

@@ -6,6 +6,7 @@ mod copied;
 mod damage;
 mod defaults;
 mod fake;
+mod labels;
 mod limits;
 mod mutations;
 mod names;

@@ -13,6 +13,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
+use crate::swarm::configured_labels::{self, Labels};
 use crate::swarm::node_changes::Change;
 use crate::swarm::{LABEL_MANAGED, LABEL_MSR, LABEL_SANS, health, nodes};
 
@@ -22,6 +23,15 @@ pub struct LabelNodes;
 pub struct SetLabels {
     /// The labels that are missing or differ.
     pub labels: BTreeMap<String, String>,
+    /// The labels that launchpad has set, and that are no longer configured.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub remove: Vec<String>,
+    /// The labels that are no longer configured, and are left to the administrator who changed them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub release: Vec<String>,
+    /// The labels in which launchpad keeps its records. `None` removes a record.
+    #[serde(skip)]
+    pub records: BTreeMap<String, Option<String>>,
     /// The node's current labels.
     #[serde(skip)]
     pub present: BTreeMap<String, String>,
@@ -32,16 +42,53 @@ pub struct SetLabels {
 
 impl fmt::Display for SetLabels {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("label the node")?;
-        for (index, (key, value)) in self.labels.iter().enumerate() {
-            write!(f, "{} {key}={value}", if index == 0 { "" } else { "," })?;
-        }
-        Ok(())
+        let labels = self.labels.iter();
+        let labels: Vec<String> = labels
+            .map(|(key, value)| format!("{key}={value}"))
+            .collect();
+        let parts = [
+            ("label the node", &labels),
+            ("remove the label", &self.remove),
+            ("stop managing the label", &self.release),
+        ];
+        let parts = parts.iter().filter(|(_, items)| !items.is_empty());
+        let parts = parts.map(|(verb, items)| format!("{verb} {}", items.join(", ")));
+        f.write_str(&parts.collect::<Vec<_>>().join("; "))
     }
 }
 
-/// Returns the labels that are missing or differ.
-fn missing(run: &Run, id: HostId, present: &BTreeMap<String, String>) -> BTreeMap<String, String> {
+impl SetLabels {
+    fn of(hosts: &Hosts, id: HostId) -> Self {
+        let node = hosts[id].facts.node_id();
+        let node = node.and_then(|node| hosts.cluster.nodes.get(node));
+        let present = node.map(|node| node.labels.clone()).unwrap_or_default();
+        let configured = configured_labels::difference(&hosts.run.host_config(id).labels, &present);
+        let mut labels = missing(&hosts.run, id, &present);
+        labels.extend(configured.set);
+        Self {
+            renews_certificate: present.contains_key(LABEL_SANS) && labels.contains_key(LABEL_SANS),
+            labels,
+            remove: configured.remove,
+            release: configured.release,
+            records: [(configured_labels::RECORD.to_owned(), configured.record)].into(),
+            present,
+        }
+    }
+
+    fn is_empty(&self) -> bool {
+        self.labels.is_empty() && self.remove.is_empty() && self.release.is_empty()
+    }
+
+    /// Returns the labels to set, and those to remove with the value `None`.
+    fn edits(&self) -> impl Iterator<Item = (String, Option<String>)> {
+        let set = self.labels.iter();
+        let set = set.map(|(key, value)| (key.clone(), Some(value.clone())));
+        set.chain(self.remove.iter().map(|key| (key.clone(), None)))
+    }
+}
+
+/// Returns the labels for launchpad and MKE that are missing or differ.
+fn missing(run: &Run, id: HostId, present: &Labels) -> Labels {
     let mut labels = BTreeMap::new();
     let of_msr = (run.role(id) == Role::Msr).then_some(LABEL_MSR);
     for label in of_msr.into_iter().chain([LABEL_MANAGED]) {
@@ -93,40 +140,34 @@ impl Phase<MkeDomain> for LabelNodes {
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<SetLabels> {
-        Plan::for_each(hosts, "every node has its labels", |id, host| {
-            let node = host
-                .facts
-                .node_id()
-                .and_then(|id| hosts.cluster.nodes.get(id));
-            let none = BTreeMap::new();
-            let present = node.map_or(&none, |node| &node.labels);
-            let labels = missing(&hosts.run, id, present);
-            let change = SetLabels {
-                renews_certificate: present.contains_key(LABEL_SANS)
-                    && labels.contains_key(LABEL_SANS),
-                present: present.clone(),
-                labels,
-            };
+        Plan::for_each(hosts, "every node has its labels", |id, _| {
+            let change = SetLabels::of(hosts, id);
             let why = "labels are missing or differ";
-            (!change.labels.is_empty()).then(|| Step::new(id, change, why, Disruption::Live))
+            (!change.is_empty()).then(|| Step::new(id, change, why, Disruption::Live))
         })
     }
 
     /// Includes all desired labels, not just the missing ones, because MKE sets some at join time.
     fn values(&self, step: &Step<&SetLabels>, hosts: &Hosts) -> Value {
-        json!(missing(&hosts.run, step.host, &BTreeMap::new()))
+        let mut wanted = missing(&hosts.run, step.host, &Labels::new());
+        wanted.extend(hosts.run.host_config(step.host).labels.clone());
+        let mut values = json!(wanted);
+        for key in &step.change.remove {
+            values[key] = Value::Null;
+        }
+        values
     }
 
     /// Labels are not part of a worker's facts: only managers can read them.
     fn predict(&self, _: &Step<&SetLabels>, _: &mut Hosts) {}
 
     fn shows(&self, change: &SetLabels) -> Vec<Prediction> {
-        let labels = change.labels.iter();
-        labels
+        change
+            .edits()
             .map(|(name, value)| Prediction {
                 fact: format!("labels_set.{name}"),
-                from: change.present.get(name).cloned().into(),
-                to: value.clone().into(),
+                from: change.present.get(&name).cloned().into(),
+                to: value.into(),
             })
             .collect()
     }
@@ -151,7 +192,8 @@ impl Phase<MkeDomain> for LabelNodes {
             true => Some(renewal.0.lock().await),
             false => None,
         };
-        let change = Change::Label(step.change.labels.clone());
+        let edits = step.change.edits().chain(step.change.records.clone());
+        let change = Change::Relabel(edits.collect());
         nodes::change(cx, step.host, &node, &leader, &change).await?;
         match step.change.renews_certificate {
             true => health::gate_with_delay(cx, step.host, hosts).await,

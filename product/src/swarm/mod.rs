@@ -3,6 +3,7 @@
 
 pub(crate) mod checks;
 pub(crate) mod cluster_name;
+pub(crate) mod configured_labels;
 pub mod health;
 pub mod init_swarm;
 pub mod join_swarm;

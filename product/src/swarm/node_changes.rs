@@ -47,6 +47,8 @@ pub(crate) fn chosen_availability(node: &facts::Node) -> Availability {
 #[derive(Debug, Clone)]
 pub(crate) enum Change {
     Label(BTreeMap<String, String>),
+    /// Sets labels, and removes those without a value, in one update.
+    Relabel(BTreeMap<String, Option<String>>),
     /// Drains the node and sets [`LABEL_DRAINED`] in one update.
     Drain,
     /// Sets only [`LABEL_DRAINED`], before pods are evicted.
@@ -74,6 +76,14 @@ impl Change {
             Self::Label(wanted) => {
                 for (key, value) in wanted {
                     labels[key] = Value::from(value.as_str());
+                }
+            }
+            Self::Relabel(wanted) => {
+                for (key, value) in wanted {
+                    match value {
+                        Some(value) => labels[key] = Value::from(value.as_str()),
+                        None => drop(labels.as_object_mut().map(|labels| labels.remove(key))),
+                    }
                 }
             }
             Self::Drain | Self::Mark => {
