@@ -161,7 +161,7 @@ fn measurements() -> Vec<Measurement> {
             name: "redact",
             about: "100 000 lines, with three secrets in five spellings",
             unit: "ms",
-            budget: 500.0,
+            budget: 20.0,
             rounds: 5,
             once: Box::new(move || {
                 timed(|| {

@@ -8,7 +8,7 @@ use std::sync::{Arc, PoisonError, RwLock};
 
 use secrecy::{ExposeSecret, SecretString};
 
-use self::spelling::Secret;
+use self::spelling::{Secret, Starts};
 
 /// The replacement for a secret.
 pub const REDACTED: &str = "[REDACTED]";
@@ -23,8 +23,14 @@ const MIN_LINE_LENGTH: usize = 16;
 /// The set of secrets in a run. Cheap to clone; all clones share the same set.
 #[derive(Clone, Default)]
 pub struct Redactor {
-    secrets: Arc<RwLock<Vec<Secret>>>,
+    secrets: Arc<RwLock<Secrets>>,
     is_off: bool,
+}
+
+#[derive(Default)]
+struct Secrets {
+    all: Vec<Secret>,
+    starts: Starts,
 }
 
 impl std::fmt::Debug for Redactor {
@@ -68,19 +74,27 @@ impl Redactor {
             return;
         }
         let mut secrets = self.secrets.write().unwrap_or_else(PoisonError::into_inner);
-        if !secrets.iter().any(|known| known.is(text)) {
-            secrets.push(Secret::new(text));
+        let Secrets { all, starts } = &mut *secrets;
+        if !all.iter().any(|known| known.is(text)) {
+            let secret = Secret::new(text);
+            starts.add(&secret);
+            all.push(secret);
             // Sort the longest first, because a secret may contain a shorter secret.
-            secrets.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
+            all.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
         }
     }
 
     /// Replaces all known secrets in `text`.
     pub fn apply<'a>(&self, text: &'a str) -> Cow<'a, str> {
         let secrets = self.secrets.read().unwrap_or_else(PoisonError::into_inner);
+        let Secrets { all, starts } = &*secrets;
+        let has_secret = |start| all.iter().any(|secret| secret.is_at(text, start));
+        if !starts.find_in(text).any(has_secret) {
+            return Cow::Borrowed(text);
+        }
         let mut text = Cow::Borrowed(text);
-        for secret in secrets.iter() {
-            if let Some(without) = secret.redact(&text) {
+        for secret in all {
+            if let Some(without) = secret.redact(&text, starts) {
                 text = Cow::Owned(without);
             }
         }
@@ -175,6 +189,32 @@ mod tests {
             "{whole}"
         );
         assert_eq!(line, format!("> {REDACTED}"));
+    }
+
+    #[test]
+    fn redacts_secrets_whose_first_characters_are_encoded() {
+        for (secret, text) in [
+            ("abcd", "%61bcd"),
+            ("abcd", "a%62cd"),
+            ("abcd", "\\u0061bcd"),
+            ("a$cd", "a\\$cd"),
+            (" bcd", "+bcd"),
+            ("a cd", "a+cd"),
+            ("%bcd", "%%bcd"),
+            ("'bcd", "''bcd"),
+            ("\nbcd", "\n  bcd"),
+            ("äöü", "ä%C3%B6ü"),
+            ("???>>>???", "Pz8_Pj4-Pz8_"),
+        ] {
+            let redactor = Redactor::new();
+            redactor.add(&SecretString::from(secret));
+
+            assert_eq!(
+                redactor.apply(&format!("ö{text}")),
+                format!("ö{REDACTED}"),
+                "{text}"
+            );
+        }
     }
 
     #[test]

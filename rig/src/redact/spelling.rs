@@ -18,17 +18,8 @@ const QUOTES: [char; 3] = ['\'', '"', '\\'];
 /// Minimum length of a base64 fragment that counts as a match.
 const MIN_FRAGMENT_LENGTH: usize = 6;
 
-/// Returns the offsets of `part` in `text`. Avoids `str::find`: most texts are short, and its
-/// searcher setup accounted for a third of the run time with 1000 hosts.
-fn offsets<'a>(text: &'a str, part: &'a str) -> impl Iterator<Item = usize> + 'a {
-    let first = part.chars().next();
-    let starts = first
-        .into_iter()
-        .flat_map(|first| text.match_indices(first));
-    starts
-        .map(|(at, _)| at)
-        .filter(move |at| text[*at..].starts_with(part))
-}
+/// The bytes that begin an encoded character.
+const ESCAPES: &[u8; 5] = b"%+'\"\\";
 
 pub(super) struct Secret {
     text: Zeroizing<String>,
@@ -68,17 +59,19 @@ impl Secret {
     }
 
     /// Returns `text` with the secret replaced, or `None` if it does not contain the secret.
-    pub(super) fn redact(&self, text: &str) -> Option<String> {
+    pub(super) fn redact(&self, text: &str, starts: &Starts) -> Option<String> {
         let mut found: Vec<(usize, usize)> = Vec::new();
-        for (start, c) in text.char_indices() {
-            let is_free = found.last().is_none_or(|(_, end)| *end <= start);
-            if is_free && self.may_begin(c) {
-                let end = self.end(text, start).map(|end| (start, end));
-                found.extend(end);
+        let mut matched_until = 0;
+        for start in starts.find_in(text) {
+            if start >= matched_until
+                && let Some(end) = self.end(text, start)
+            {
+                found.push((start, end));
+                matched_until = end;
             }
-        }
-        for part in &self.encoded {
-            found.extend(offsets(text, part).map(|at| token(text, at)));
+            if self.is_base64_at(text, start) {
+                found.push(token(text, start));
+            }
         }
         if found.is_empty() {
             return None;
@@ -97,15 +90,29 @@ impl Secret {
         Some(without)
     }
 
-    fn may_begin(&self, c: char) -> bool {
-        self.text.starts_with(c) || c == '%' || c == '+' || QUOTES.contains(&c)
+    /// Returns whether the secret begins at `start`, in any encoding.
+    pub(super) fn is_at(&self, text: &str, start: usize) -> bool {
+        self.end(text, start).is_some() || self.is_base64_at(text, start)
+    }
+
+    fn is_base64_at(&self, text: &str, start: usize) -> bool {
+        let rest = &text.as_bytes()[start..];
+        let mut parts = self.encoded.iter().map(|part| part.as_bytes());
+        parts.any(|part| part.first() == rest.first() && rest.starts_with(part))
     }
 
     /// Returns the end offset of a match that begins at `start`.
     fn end(&self, text: &str, start: usize) -> Option<usize> {
-        let mut chars = self.text.chars();
+        // Most candidates fail after a few plain characters, which need no set of offsets.
+        let pairs = self.text.chars().zip(text[start..].chars());
+        let plain = pairs.take_while(|(own, c)| own == c && !has_longer_forms(*c));
+        let plain: usize = plain.map(|(c, _)| c.len_utf8()).sum();
+        let (start, mut chars) = (start + plain, self.text[plain..].chars());
+        let Some(first) = chars.next() else {
+            return Some(start);
+        };
         let mut ends = BTreeSet::new();
-        forms(&text[start..], chars.next()?, |length| {
+        forms(&text[start..], first, |length| {
             ends.insert(start + length);
         });
         for c in chars {
@@ -122,6 +129,58 @@ impl Secret {
         }
         ends.pop_last()
     }
+}
+
+/// The pairs of bytes with which any secret can begin, in any encoding. One pass over a text then
+/// finds the few offsets at which secrets have to be compared.
+#[derive(Default)]
+pub(super) struct Starts(Zeroizing<Vec<bool>>);
+
+impl Starts {
+    pub(super) fn add(&mut self, secret: &Secret) {
+        self.0.resize(1 << 16, false);
+        for spelling in secret.encoded.iter().chain([&secret.text]) {
+            if let [first, second, ..] = *spelling.as_bytes() {
+                self.insert(first, [second]);
+            }
+        }
+        // The first or the second character may be encoded: see `forms`.
+        self.insert(b'%', 0..=u8::MAX);
+        for quote in *b"'\"\\" {
+            self.insert(quote, *b"'\"\\nrtu$`/");
+        }
+        match secret.text.bytes().next() {
+            Some(b' ') => {
+                self.insert(b'+', 0..=u8::MAX);
+                self.insert(b' ', *ESCAPES);
+            }
+            Some(first) if has_longer_forms(char::from(first)) => self.insert(first, 0..=u8::MAX),
+            Some(first) => self.insert(first, *ESCAPES),
+            None => {}
+        }
+    }
+
+    fn insert(&mut self, first: u8, seconds: impl IntoIterator<Item = u8>) {
+        for second in seconds {
+            self.0[usize::from(u16::from_le_bytes([first, second]))] = true;
+        }
+    }
+
+    /// Returns the offsets at which a secret can begin. Each is the start of a character, because
+    /// every first byte is.
+    pub(super) fn find_in<'a>(&'a self, text: &'a str) -> impl Iterator<Item = usize> + 'a {
+        let table = self.0.as_slice();
+        let pairs = text.as_bytes().windows(2).enumerate();
+        pairs.filter_map(move |(offset, pair)| {
+            let index = usize::from(u16::from_le_bytes([pair[0], pair[1]]));
+            (table.get(index) == Some(&true)).then_some(offset)
+        })
+    }
+}
+
+/// Returns whether `c` has an encoding that begins with `c` itself.
+fn has_longer_forms(c: char) -> bool {
+    c == '%' || c == '\n' || QUOTES.contains(&c)
 }
 
 /// For each encoding of `c` at the start of `text`, calls `take` with its length.
