@@ -255,6 +255,9 @@ else
 fi
 say engine $?
 case $text in *'"DockerRootDir":"'*) ;; *) printf '%s end 0\n' "$mark"; exit 0 ;; esac
+# Keeps only what is read below: `${text#*pattern}` takes quadratic time, 0.1 s for these answers in dash.
+text=$(printf '%s\n' "$text" |
+  grep -oE '"DockerRootDir":"[^"]*"|"ControlAvailable":[a-z]*|"Id":"|"/dtr-nginx-|"PrivatePort":443,"PublicPort":[0-9]*')
 case $text in
   *'"/dtr-nginx-'*)
     replica=yes
