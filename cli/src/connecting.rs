@@ -7,6 +7,7 @@ use config::{Config, Endpoint};
 use phase::{Emitter, Mode, Redaction};
 use product::run::RegistryLogin;
 use product::run::connect::Connecting;
+use product::run::lock::LocalProcess;
 use rig::connection::Unprepared;
 use rig::redact::Redactor;
 use rig::retry::Backoff;
@@ -28,6 +29,7 @@ pub(crate) struct Ready {
     connector: Arc<dyn Connector>,
     redactor: Redactor,
     confirm: Option<Arc<dyn Confirm>>,
+    process: Option<Arc<dyn LocalProcess>>,
 }
 
 /// Loads the keys for `hosts` and prompts for passphrases, so that no prompt is needed later.
@@ -60,6 +62,7 @@ pub(crate) async fn prepare(
         redactor: redactor(options, config, logins),
         confirm: on(options.confirm)
             .then(|| Arc::new(Confirmer::new(Arc::clone(&world.ask))) as Arc<dyn Confirm>),
+        process: world.process.clone(),
     };
     Ok((ready, opened.unprepared))
 }
@@ -83,6 +86,7 @@ impl Ready {
             backoff: backoff(mode),
             dry_run: mode != Mode::Run,
             confirm: self.confirm,
+            process: self.process,
             ..Connecting::new(self.connector, emitter)
         }
     }

@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use async_trait::async_trait;
 use config::Compatibility;
 use jiff::Timestamp;
+use product::run::lock::LocalProcess;
 use report::terminal::Size;
 use rig::connection::{TerminalSize, Unprepared};
 use rig::{Connector, Endpoint};
@@ -225,6 +226,8 @@ pub struct World {
     pub open_files: u64,
     /// The owner of a run, as `user@machine`.
     pub owner: String,
+    /// This process, as the run lock records it. `None` if this machine cannot identify it.
+    pub process: Option<Arc<dyn LocalProcess>>,
     pub connections: Arc<dyn Connections>,
     /// The original command line, shell-quoted, so that a rerun keeps the same safety flags. `None`
     /// if an argument is not UTF-8 or the command cannot be repeated.

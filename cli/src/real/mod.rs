@@ -1,5 +1,6 @@
 //! The production [`World`]: environment, streams, signals, terminal and connections.
 
+mod process;
 mod signals;
 mod ssh;
 mod terminal;
@@ -86,6 +87,7 @@ pub(crate) fn world(terminal: &Terminal) -> io::Result<World> {
         run_id: Box::new(|| format!("{:08x}", rand::random::<u32>())),
         open_files,
         owner: format!("{user}@{machine}"),
+        process: process::identify(&machine),
         connections: Arc::new(ssh),
         command_line: None,
         is_rehearsal: false,

@@ -10,6 +10,9 @@ use insta::assert_snapshot;
 
 use crate::{CONFIG, bare, installed, run};
 
+#[path = "waiting.rs"]
+mod waiting;
+
 const REPORTS: [&str; 4] = [
     "describe mke",
     "describe hosts",

@@ -11,6 +11,8 @@ use rig::redact::Redactor;
 use rig::retry::Backoff;
 use rig::{Confirm, Connector, Endpoint, Host, HostOptions};
 
+use crate::run::lock::LocalProcess;
+
 /// The settings that all host handles of a run share.
 #[derive(Clone)]
 pub struct Connecting {
@@ -24,6 +26,8 @@ pub struct Connecting {
     pub dry_run: bool,
     /// Prompts before each command (`--confirm`).
     pub confirm: Option<Arc<dyn Confirm>>,
+    /// The process that connects, if this machine can identify it.
+    pub process: Option<Arc<dyn LocalProcess>>,
 }
 
 /// The connection settings of one host.
@@ -50,6 +54,7 @@ impl Connecting {
             backoff: Backoff::default(),
             dry_run: false,
             confirm: None,
+            process: None,
         }
     }
 

@@ -4,11 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use phase::{Context, Failure, HostId, Observe};
+use phase::{Context, Domain as _, Failure, HostId, Observe};
 
 use crate::facts::Facts;
 use crate::run::connect::Connecting;
 use crate::run::domain::MkeDomain;
+use crate::run::lock;
 
 /// How long connection attempts are repeated for a host that the run does not need.
 const OPTIONAL_DEADLINE: Duration = Duration::from_secs(10);
@@ -36,12 +37,17 @@ impl Observe<MkeDomain> for Connect {
         _facts: &mut Facts,
     ) -> Result<(), Failure> {
         let mut connecting = Connecting::clone(&self.0);
-        if cx.run.inputs.optional.contains(&id) {
+        // A plan is still useful without some of the workers.
+        let is_dispensable = connecting.dry_run && MkeDomain::may_be_excluded(&cx.run, id);
+        if is_dispensable || cx.run.inputs.optional.contains(&id) {
             connecting.backoff.deadline = OPTIONAL_DEADLINE;
         }
         let (name, config) = (cx.run.name(id), cx.run.host_config(id));
         let host = connecting.open(id, name, config).await?;
         cx.run.connected(id, host);
+        if let Some(process) = connecting.process {
+            lock::identify(&cx.run, process);
+        }
         Ok(())
     }
 }

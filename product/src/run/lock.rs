@@ -2,10 +2,11 @@
 //!
 //! Without a swarm, the lock is acquired on the first configured manager. With a swarm, it is
 //! acquired on all managers, in configuration order. Managers with a stale lock are always
-//! included, so that the stale lock is taken over and released.
+//! included, so that the stale lock is taken over and released. The lock of a [`LocalProcess`]
+//! that has ended is stale at once.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -14,14 +15,15 @@ use phase::{Failure, HostId};
 use rig::command::{Command, Effect};
 use rig::retry::Backoff;
 use rig::{CommandError, Output};
+use serde::{Deserialize, Serialize};
 
 use crate::facts::Facts;
 use crate::run::Run;
 use crate::run::failure::explain;
 use crate::run::linux_host::LinuxHost;
 
-/// Arguments: the record, its run id, `break` or `keep`, and the seconds after which a lock is
-/// stale. Prints `ours <last run>` or `held <age> <record>`.
+/// Arguments: the record, its run id, `break` or `keep`, the seconds after which a lock is stale,
+/// and optionally the id of a run that has ended. Prints `ours <last run>` or `held <age> <record>`.
 const ACQUIRE: &str = include_str!("scripts/acquire_lock.sh");
 
 /// Sends a heartbeat. Argument: the run id. Prints `kept` or `lost`.
@@ -35,6 +37,15 @@ const FAILED: &str = "the run lock cannot be renewed";
 
 /// Releases the lock. Argument: the run id.
 const RELEASE: &str = include_str!("scripts/release_lock.sh");
+
+/// The process of this run, on the machine that runs launchpad.
+pub trait LocalProcess: Send + Sync {
+    /// Returns a text that no other process of any machine has.
+    fn id(&self) -> String;
+
+    /// Returns whether the process with the id `other` has provably ended. False if in doubt.
+    fn has_ended(&self, other: &str) -> bool;
+}
 
 /// Stores the lock of one run on the discovered managers.
 pub struct HostLocks {
@@ -57,6 +68,29 @@ impl HostLocks {
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
             .clone()
+    }
+
+    /// Acquires the lock on one manager, and takes it over if the holder's process has ended.
+    async fn take(
+        &self,
+        host: &LinuxHost,
+        record: &LockRecord,
+        break_lock: bool,
+    ) -> Result<Answer, Failure> {
+        let identity = self.run.cache::<Identity>();
+        let process = identity.0.get();
+        let ours = StoredRecord {
+            record: record.clone(),
+            process: process.map(|process| process.id()),
+        };
+        let answer = request(host, &ours, break_lock, None).await?;
+        if let Answer::Held { by, .. } = &answer
+            && let Some((process, holder)) = process.zip(by.process.as_deref())
+            && process.has_ended(holder)
+        {
+            return request(host, &ours, break_lock, Some(&by.record.run_id)).await;
+        }
+        Ok(answer)
     }
 
     /// Returns whether a manager reports a boot id that discovery has not seen.
@@ -106,12 +140,12 @@ impl LockStore for HostLocks {
             return Err(Failure::new("no connected manager can hold the run lock"));
         }
         for (index, (host, last_run)) in holders.iter().enumerate() {
-            let ended = match take(host, record, break_lock).await {
+            let ended = match self.take(host, record, break_lock).await {
                 Ok(Answer::Ours { last }) => {
                     undisturbed &= last.as_deref() == Some(last_run.as_deref().unwrap_or("none"));
                     continue;
                 }
-                Ok(Answer::Held { by, age }) => Ok(Acquired::Held { by, age }),
+                Ok(Answer::Held { by, age }) => Ok(Acquired::Held { by: by.record, age }),
                 Err(failure) => Err(failure),
             };
             // Roll back, including on the host that failed: it may have acquired the lock anyway.
@@ -193,18 +227,35 @@ async fn retry_on_disconnect(host: &LinuxHost, command: Command) -> Result<Outpu
         .await
 }
 
-enum Answer {
-    Ours { last: Option<String> },
-    Held { by: LockRecord, age: Duration },
+/// The content of `lock/record`.
+#[derive(Serialize, Deserialize)]
+struct StoredRecord {
+    #[serde(flatten)]
+    record: LockRecord,
+    /// The holder's [`LocalProcess::id`]. Earlier releases neither write nor read it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    process: Option<String>,
 }
 
-async fn take(host: &LinuxHost, record: &LockRecord, break_lock: bool) -> Result<Answer, Failure> {
-    let text = serde_json::to_string(record)
+enum Answer {
+    Ours { last: Option<String> },
+    Held { by: StoredRecord, age: Duration },
+}
+
+async fn request(
+    host: &LinuxHost,
+    ours: &StoredRecord,
+    break_lock: bool,
+    ended_run: Option<&str>,
+) -> Result<Answer, Failure> {
+    let record = &ours.record;
+    let text = serde_json::to_string(ours)
         .map_err(|error| Failure::new("the lock record cannot be written").caused_by(&error))?;
     let command = Command::script(ACQUIRE, Effect::Change)
         .args([text.as_str(), record.run_id.as_str()])
         .arg(if break_lock { "break" } else { "keep" })
         .arg(STALE_AFTER.as_secs().to_string())
+        .args(ended_run)
         .title("acquire the run lock")
         .timeout(Duration::from_secs(30))
         .elevated()
@@ -224,11 +275,14 @@ fn parse_answer(text: &str, ours: &LockRecord) -> Answer {
     let rest = text.strip_prefix("held ").unwrap_or(text);
     let (age, record) = rest.split_once(' ').unwrap_or((rest, ""));
     // A lock without a record has just been created, and its holder is about to write the record.
-    let by = serde_json::from_str(record).unwrap_or_else(|_| LockRecord {
-        run_id: "unknown".to_owned(),
-        owner: "somebody".to_owned(),
-        command: "?".to_owned(),
-        started_at: ours.started_at.clone(),
+    let by = serde_json::from_str(record).unwrap_or_else(|_| StoredRecord {
+        record: LockRecord {
+            run_id: "unknown".to_owned(),
+            owner: "somebody".to_owned(),
+            command: "?".to_owned(),
+            started_at: ours.started_at.clone(),
+        },
+        process: None,
     });
     Answer::Held {
         by,
@@ -262,6 +316,14 @@ struct LockFacts {
 #[derive(Default)]
 struct Observed(Mutex<BTreeMap<HostId, LockFacts>>);
 
+#[derive(Default)]
+struct Identity(OnceLock<Arc<dyn LocalProcess>>);
+
+/// Sets the process that the lock of a run records.
+pub(crate) fn identify(run: &Run, process: Arc<dyn LocalProcess>) {
+    run.cache::<Identity>().0.get_or_init(|| process);
+}
+
 /// Records the lock state that discovery found on a host.
 pub(crate) fn record(run: &Run, id: HostId, facts: &Facts) {
     let seen = LockFacts {
@@ -286,7 +348,8 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let script = ACQUIRE.replace("dir=/run/launchpad", "dir=.");
         std::fs::write(directory.path().join("acquire.sh"), script).unwrap();
-        let create = "mkdir lock && echo dead >lock/record && touch -t 200101010000 lock/record";
+        let create = r#"mkdir lock && echo '{"run_id":"dead"}' >lock/record
+                        touch -t 200101010000 lock/record"#;
         shell(directory.path(), create);
         directory
     }
@@ -319,6 +382,66 @@ mod tests {
 
             assert_eq!(answers.matches("ours").count(), 1, "{nth}: {answers}");
         }
+    }
+
+    #[test]
+    fn only_one_of_two_runs_takes_over_the_lock_of_an_ended_run() {
+        // Before the second run, a last heartbeat of the ended run arrives, or the lock expires.
+        let seconds = [
+            "sh acquire.sh second second keep $never dead",
+            "{ touch lock/record; sh acquire.sh second second keep $never dead; }",
+            "sh acquire.sh second second keep 60",
+        ];
+        for (case, second) in seconds.into_iter().enumerate() {
+            for nth in 1..=14 {
+                let directory = stale_lock();
+                let race = format!(
+                    r#"before() {{
+                         echo >>calls
+                         [ "$(wc -l <calls)" -ne {nth} ] || {second} >second
+                       }}
+                       never=9999999999
+                       for program in date stat mkdir mv rm; do
+                         eval "$program() {{ before; command $program \"\$@\"; }}"
+                       done
+                       : >second
+                       (set -- first first keep $never dead; . ./acquire.sh)
+                       cat second"#
+                );
+
+                let answers = shell(directory.path(), &race);
+
+                let winners = answers.matches("ours").count();
+                // A heartbeat during the only claim makes both wait for the lock to expire.
+                assert!(
+                    winners == 1 || (winners, case) == (0, 1),
+                    "{case}, {nth}: {answers}"
+                );
+            }
+        }
+    }
+
+    #[test]
+    fn the_end_of_another_run_does_not_free_the_lock() {
+        let directory = stale_lock();
+        let script = "touch lock/record; sh acquire.sh first first keep 60 other";
+
+        assert!(shell(directory.path(), script).starts_with("held "));
+    }
+
+    #[test]
+    fn records_are_compatible_with_earlier_releases() {
+        let earlier = r#"{"run_id":"1","owner":"a@b","command":"apply","started_at":"now"}"#;
+
+        let mut stored: StoredRecord = serde_json::from_str(earlier).unwrap();
+        assert_eq!(stored.process.replace("7".to_owned()), None);
+        let text = serde_json::to_string(&stored).unwrap();
+
+        assert_eq!(text, earlier.replace('}', r#","process":"7"}"#));
+        assert_eq!(
+            serde_json::from_str::<LockRecord>(&text).unwrap(),
+            stored.record
+        );
     }
 
     #[test]

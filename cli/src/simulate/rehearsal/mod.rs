@@ -91,6 +91,7 @@ pub fn world(fleet: &Fleet, setting: Setting) -> World {
         run_id: Box::new(run_id),
         open_files: u64::MAX,
         owner: "rehearsal@fleet".to_owned(),
+        process: None,
         connections: Arc::new(FleetConnections(fleet.clone())),
         command_line: None,
         is_rehearsal: true,

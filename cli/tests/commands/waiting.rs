@@ -1,0 +1,100 @@
+//! Tests how long commands wait for hosts that are down, and for the lock of a killed run.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use cli::simulate::rehearsal::{self, Setting};
+use cli::world::{Capture, Stream};
+use fleet::Fleet;
+use fleet::fault::Blow;
+use product::run::lock::LocalProcess;
+
+use super::{strike, three_managers};
+use crate::{CONFIG, PASSWORD, bare, installed, run};
+
+#[tokio::test(start_paused = true)]
+async fn plan_gives_up_on_a_dead_worker_after_one_timeout() {
+    let hosts = installed().await;
+    strike(&hosts, 1, Blow::PowerOff(None)).await;
+    let started = hosts.elapsed();
+
+    let ran = run(&hosts, CONFIG, "plan").await;
+
+    let took = hosts.elapsed() - started;
+    assert!(took.as_secs() <= 15, "{took:?}");
+    assert_eq!(ran.status, 1, "{}", ran.stderr);
+    let hint = "`--allow-unreachable 1`";
+    assert!(ran.stderr.contains(hint), "{}", ran.stderr);
+}
+
+#[tokio::test(start_paused = true)]
+async fn booting_hosts_are_awaited_if_the_command_needs_them() {
+    for (command, host, status) in [("apply", 1, 0), ("plan", 0, 3)] {
+        let hosts = bare();
+        strike(&hosts, host, Blow::Unplug(Some(Duration::from_secs(40)))).await;
+
+        let ran = run(&hosts, CONFIG, command).await;
+
+        assert_eq!(ran.status, status, "{command}: {}", ran.stderr);
+    }
+}
+
+/// A process with a number, on a machine where only process 1 has provably ended.
+struct Process(u64);
+
+impl LocalProcess for Process {
+    fn id(&self) -> String {
+        self.0.to_string()
+    }
+
+    fn has_ended(&self, other: &str) -> bool {
+        other == "1"
+    }
+}
+
+/// Runs `apply` as a process with its own run id. Returns the exit status and standard error.
+async fn apply_as(process: u64, hosts: &Fleet, config: &str) -> (u8, String) {
+    let home = tempfile::tempdir().unwrap();
+    std::fs::write(home.path().join("launchpad.yaml"), config).unwrap();
+    let output = Capture::default();
+    let setting = Setting {
+        environment: [("PASSWORD".to_owned(), PASSWORD.to_owned())].into(),
+        home: Some(home.path().to_owned()),
+        current_dir: home.path().to_owned(),
+        config: None,
+        stdout: Stream::in_memory(Capture::default()),
+        stderr: Stream::in_memory(output.clone()),
+        seed: process * 100,
+        signals: None,
+    };
+    let mut world = rehearsal::world(hosts, setting);
+    world.process = Some(Arc::new(Process(process)));
+    let status = cli::run(world, vec!["launchpad".into(), "apply".into()]).await;
+    (status, output.text())
+}
+
+#[tokio::test(start_paused = true)]
+async fn lock_of_a_killed_run_is_taken_at_once_only_if_its_process_has_ended() {
+    for (process, waits) in [(1, false), (2, true)] {
+        let (hosts, config) = three_managers().await;
+        let change = |hook| {
+            let worker = "  - role: worker\n";
+            let hooks = format!("hooks: {{apply: {{before: [{hook}]}}}}");
+            config.replace(
+                worker,
+                &format!("{worker}    environment: {{A: b}}\n    {hooks}\n"),
+            )
+        };
+        let (slow, quick) = (change("sleep 20"), change("id"));
+        let killed = apply_as(process, &hosts, &slow);
+        let killed = tokio::time::timeout(Duration::from_secs(15), killed).await;
+        assert_eq!(killed.ok(), None);
+        let started = hosts.elapsed();
+
+        let (status, stderr) = apply_as(3, &hosts, &quick).await;
+
+        let took = hosts.elapsed() - started;
+        assert_eq!(status, 0, "{stderr}");
+        assert_eq!(took > Duration::from_secs(30), waits, "{took:?}: {stderr}");
+    }
+}
