@@ -29,7 +29,10 @@ impl Redaction {
             Event::StepStarted { step } => self.step(step),
             Event::FactGathered { value, .. } => self.value(value),
             Event::Failed { failure } | Event::Excluded { failure, .. } => self.failure(failure),
-            Event::Warning { message, hint, .. } => self.texts(hint.iter_mut().chain([message])),
+            Event::Warning { message, hint, .. } => {
+                self.texts([message]);
+                self.hint(hint.as_mut());
+            }
             Event::PhaseSkipped { reason: text, .. }
             | Event::Progress { message: text, .. }
             | Event::Retrying { error: text, .. } => self.texts([text]),
@@ -67,10 +70,28 @@ impl Redaction {
 
     pub(crate) fn failure(&self, failure: &mut Failure) {
         self.texts([&mut failure.message]);
-        self.texts(failure.causes.iter_mut().chain(&mut failure.hint));
+        self.texts(&mut failure.causes);
+        self.hint(failure.hint.as_mut());
         if let Some(command) = &mut failure.command {
             self.texts(command.stderr_tail.iter_mut().chain([&mut command.command]));
         }
+    }
+
+    /// Keeps the configuration keys in a hint. Redacting a part of a key would reveal the secret.
+    fn hint(&self, hint: Option<&mut String>) {
+        let (Some(replace), Some(hint)) = (&self.0, hint) else {
+            return;
+        };
+        let (mut redacted, mut rest) = (String::new(), hint.as_str());
+        while let Some(start) = rest.find("`spec.") {
+            let (text, key) = rest.split_at(start + 1);
+            let end = key.find(|c: char| !c.is_ascii_alphanumeric() && !".[]".contains(c));
+            let (key, after) = key.split_at(end.unwrap_or(key.len()));
+            redacted.extend([&*replace(text), key]);
+            rest = after;
+        }
+        redacted.push_str(&replace(rest));
+        *hint = redacted;
     }
 
     fn value(&self, value: &mut Value) {
