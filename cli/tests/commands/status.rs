@@ -260,3 +260,33 @@ async fn problems_beyond_the_screen_need_all() {
 async fn bare_hosts_are_not_healthy() {
     assert_snapshot!(run(&bare(), CONFIG, "status").await.transcript());
 }
+
+#[tokio::test(start_paused = true)]
+async fn silent_hosts_outside_the_swarm_do_not_count_against_its_managers() {
+    let mut site = Site::installed(&["m1"], &["m2"]).await;
+    site.hosts.insert("m2", "");
+    site.fleet.power_off(site.id("m2"));
+
+    assert_has(&status(&site, 1).await.stdout, "1 of 1 healthy");
+}
+
+#[tokio::test(start_paused = true)]
+async fn rejected_password_is_an_error() {
+    let mut site = Site::installed(&["m1", "m2", "m3"], &[]).await;
+    site.edits.push((PASSWORD, "wrong-password"));
+
+    let ran = status(&site, 1).await;
+
+    assert_has(&ran.stdout, "MKE does not accept the password of `admin`");
+}
+
+#[tokio::test(start_paused = true)]
+async fn rejected_password_is_sent_to_only_one_replica() {
+    let mut site = Site::installed(&["m1", "r1", "r2", "r3"], &[]).await;
+    site.edits.push((PASSWORD, "wrong-password"));
+
+    let ran = status(&site, 1).await;
+
+    assert_has(&ran.stdout, "MSR refuses the login");
+    assert_eq!(sent(&site.fleet), (5, 0));
+}

@@ -48,8 +48,12 @@ impl Group {
         let is_up =
             |host: &Option<HostId>| host.is_none_or(|id| hosts.facts_of(id).is_some_and(&serves));
         let up = quorum.up().filter(is_up).count();
-        // The other members may not have noticed yet that a host is gone.
-        Self::new(up.min(quorum.size().saturating_sub(silent)), quorum.size())
+        let has_answered = |host: &Option<HostId>| host.is_some() && is_up(host);
+        let answered = quorum.up().filter(has_answered).count();
+        // The other members may not have noticed yet that a host is gone. A silent host may also be
+        // no member at all.
+        let most = quorum.size().saturating_sub(silent).max(answered);
+        Self::new(up.min(most), quorum.size())
     }
 
     fn new(healthy: usize, total: usize) -> Self {

@@ -7,6 +7,7 @@
 //! | module | contents |
 //! |---|---|
 //! | `survey` | asks the hosts |
+//! | `login` | tests the administrator's login |
 //! | `problem` | problems, and how equal ones are folded |
 //! | `hosts` | hosts that do not answer, engines, disks |
 //! | `nodes` | the swarm and its nodes |
@@ -18,6 +19,7 @@ mod backups;
 mod certificates;
 mod groups;
 mod hosts;
+mod login;
 mod nodes;
 mod problem;
 mod products;
@@ -67,6 +69,7 @@ impl Status {
         hosts::check(survey, &mut problems);
         let nodes = nodes::check(hosts, &mut problems);
         products::check(hosts, &mut problems);
+        products::check_login(survey, &mut problems);
         let certificate_days = certificates::check(survey, now, &mut problems);
         let versions = versions::check(hosts, &mut problems);
         let last_backup = backups::check(hosts, backups, now, &mut problems);

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use config::Role;
 use phase::HostId;
 
+use super::Survey;
 use super::problem::{Level, Problems, exec_hint, run_hint};
 use crate::facts::{Availability, Facts, MsrProblem};
 use crate::mke::restore_marker;
@@ -43,6 +44,21 @@ pub(super) fn check(hosts: &Hosts, problems: &mut Problems<'_>) {
         }
     }
     other_replicas(hosts, problems);
+}
+
+pub(super) fn check_login(survey: &Survey, problems: &mut Problems<'_>) {
+    match &survey.login {
+        None | Some(Ok(Ok(()))) => {}
+        Some(Ok(Err(rejected))) => {
+            let hint = rejected.hint().unwrap_or_default();
+            problems.error(None, &rejected.to_string(), &hint);
+        }
+        Some(Err(failure)) => {
+            let cause = failure.causes.last().unwrap_or(&failure.message);
+            let message = format!("`spec.mke.adminPassword` was not tested: {cause}");
+            problems.warning(None, &message, &run_hint(&survey.hosts.run, "plan"));
+        }
+    }
 }
 
 fn mke_on_host(hosts: &Hosts, id: HostId, facts: &Facts, problems: &mut Problems<'_>) {

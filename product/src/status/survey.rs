@@ -10,8 +10,10 @@ use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use phase::{Failure, HostId};
 use rig::Host;
+use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout, timeout_at};
 
+use super::login::{self, Login};
 use crate::discovery::gather_with;
 use crate::facts::{Certificate, Facts, MsrProblem};
 use crate::msr::{self, Health};
@@ -34,6 +36,8 @@ pub struct Survey {
     pub(super) failures: BTreeMap<HostId, Failure>,
     /// The certificate of MKE on each manager, and of MSR on each host with a replica.
     pub(super) served: BTreeMap<HostId, Served>,
+    /// `None` if no manager has tested the login.
+    pub(super) login: Option<Result<Login, Failure>>,
 }
 
 /// Connects to all hosts, asks them, and closes the connections, all within `limit`.
@@ -47,6 +51,8 @@ pub async fn survey(run: Arc<Run>, mut connecting: Connecting, limit: Duration) 
         connecting,
         query_limit: limit.min(MAX_LIMIT) / 3,
         deadline: Instant::now() + second * 13,
+        login: Mutex::default(),
+        is_refused_by_msr: Mutex::default(),
     };
     // Handshakes are limited, so the most important hosts go first.
     let ids = run.managers().into_iter().chain(run.msr_hosts());
@@ -65,6 +71,7 @@ pub async fn survey(run: Arc<Run>, mut connecting: Connecting, limit: Duration) 
             Err(failure) => drop(failures.insert(id, failure)),
         }
     }
+    let login = asking.login.lock().await.take();
     let closing = join_all(run.connected_hosts().into_values().map(Host::close));
     // The connections of frozen hosts end with the process.
     let _ = timeout(second, closing).await;
@@ -72,14 +79,19 @@ pub async fn survey(run: Arc<Run>, mut connecting: Connecting, limit: Duration) 
         hosts: Hosts::new(Arc::clone(&run), facts),
         failures,
         served,
+        login,
     }
 }
 
 struct Asking<'r> {
-    run: &'r Run,
+    run: &'r Arc<Run>,
     connecting: Connecting,
     query_limit: Duration,
     deadline: Instant,
+    /// Locked while a manager tests the login.
+    login: Mutex<Option<Result<Login, Failure>>>,
+    /// Locked while a replica is asked, so that the others never get a password that it rejects.
+    is_refused_by_msr: Mutex<bool>,
 }
 
 impl Asking<'_> {
@@ -92,7 +104,9 @@ impl Asking<'_> {
         if run.is_manager(id) {
             let certificate = self.certificate(host, run.config.mke.controller_port());
             let (facts, certificate) = tokio::join!(gathering, certificate);
-            return Ok((facts?, Some(certificate)));
+            let facts = facts?;
+            self.test_login(id, &facts).await;
+            return Ok((facts, Some(certificate)));
         }
         let mut facts = gathering.await?;
         if !facts.has_replica() {
@@ -106,9 +120,28 @@ impl Asking<'_> {
         Ok((facts, Some(certificate)))
     }
 
+    /// Tests the login on a manager whose MKE is healthy, unless another manager has done so.
+    async fn test_login(&self, id: HostId, facts: &Facts) {
+        let credentials = login::credentials(self.run);
+        let Some(credentials) = credentials.filter(|_| facts.mke.ping == Some(200)) else {
+            return;
+        };
+        let mut login = self.login.lock().await;
+        if login.is_none() {
+            let attempt = login::attempt(self.run, (id, facts), credentials);
+            *login = self.in_time(attempt).await.transpose();
+        }
+    }
+
     /// Asks the replica on a host for the health of all replicas, if the login is known.
     async fn replicas(&self, id: HostId, port: u16, facts: &mut Facts) {
         if !msr::can_ask(self.run, id, facts) {
+            return;
+        }
+        // A replica that hangs must not keep the others from being asked.
+        let turn = timeout(self.query_limit / 2, self.is_refused_by_msr.lock()).await;
+        if turn.as_deref().is_ok_and(|is_refused| *is_refused) {
+            facts.msr_problem = Some(MsrProblem::Login);
             return;
         }
         let silent = |reason| Some(MsrProblem::Silent(reason));
@@ -119,6 +152,9 @@ impl Asking<'_> {
             Ok(Health::Known(members)) => facts.probed.msr_members = members,
             Ok(Health::Trouble(problem)) => facts.msr_problem = Some(problem),
             Err(failure) => facts.msr_problem = silent(failure.to_string()),
+        }
+        if let Ok(mut is_refused) = turn {
+            *is_refused = facts.msr_problem == Some(MsrProblem::Login);
         }
     }
 
