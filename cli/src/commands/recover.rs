@@ -31,7 +31,7 @@ pub(crate) async fn run(world: &mut World, arguments: &RecoverArguments) -> Resu
     }
     let mut status = session::status(&finished.report);
     let is_dry_run = finished.report.ending == Ending::Planned;
-    if is_dry_run && status == error::DONE && needs_restore(&finished.report.hosts) {
+    if is_dry_run && status != error::FAILED && needs_restore(&finished.report.hosts) {
         world.say(
             "The swarm is recovered. MKE is not: without `--dry-run`, its restore is planned next",
         );
@@ -41,12 +41,29 @@ pub(crate) async fn run(world: &mut World, arguments: &RecoverArguments) -> Resu
         status = restore_mke(world, options, &finished).await?;
     }
     if finished.report.ending == Ending::Done && status == error::DONE {
-        world.say(&format!(
-            "  next: replace the lost managers in `spec.hosts`, and run `{}`",
-            finished.run.config.command_line("apply")
-        ));
+        let replace = match has_rejoined(&finished.report.hosts) {
+            true => "",
+            false => "replace the lost managers in `spec.hosts`, and ",
+        };
+        let apply = finished.run.config.command_line("apply");
+        world.say(&format!("  next: {replace}run `{apply}`"));
     }
     Ok(status)
+}
+
+/// Returns whether every name in `--lost` is that of a host which is a manager again.
+fn has_rejoined(hosts: &Hosts) -> bool {
+    let run = &hosts.run;
+    run.inputs.lost.iter().all(|lost| {
+        hosts.facts().any(|(id, facts)| {
+            let names = [
+                run.name(id),
+                run.host_config(id).address(),
+                &facts.system.hostname,
+            ];
+            facts.swarm.is_manager && names.contains(&lost.as_str())
+        })
+    })
 }
 
 /// Restores an MKE that has stayed unhealthy in the recovered swarm. This is a run of its own, with
@@ -110,7 +127,7 @@ async fn newest_backup(
         match backups::verify(world, &listed.path, &options.backup).await {
             Ok(backup) => return Ok(Some(backup)),
             Err(interrupted @ CliError::Interrupted(_)) => return Err(interrupted),
-            Err(error) => world.say(&error.text().replacen("error", "warning", 1)),
+            Err(error) => world.say(&format!("warning: {}", phase::failure::chain(&error))),
         }
     }
     Ok(None)

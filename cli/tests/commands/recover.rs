@@ -1,8 +1,11 @@
 //! Tests `recover` on swarms that have lost the majority of their managers.
 
+use std::time::Duration;
+
+use fleet::fault::Verdict;
 use insta::assert_snapshot;
 
-use crate::restore::Backup;
+use crate::restore::{Backup, fail_pings};
 use crate::site::{Site, assert_has, settle};
 use crate::{Given, sent};
 
@@ -134,10 +137,11 @@ async fn old_managers_that_elect_their_own_leader_never_join_as_they_are() {
     let refused = site.refused("apply").await;
     site.expect_refusal("recover --lost m1 --yes", "was recovered from")
         .await;
-    site.expect(RECOVER, 0).await;
+    let rejoined = site.expect(RECOVER, 0).await;
     site.expect("apply", 0).await;
 
     assert_snapshot!(refused.transcript());
+    assert_has(&rejoined.stderr, "next: run `launchpad apply`");
     site.assert_nodes("m1 m2 m3 w1").await;
     site.on("m2", "docker config inspect newer").await;
 }
@@ -158,7 +162,7 @@ async fn restores_the_newest_good_backup_and_never_removes_mke_without_one() {
     let site = Site::installed(&["m1", "m2", "m3"], &[]).await;
     let backup = Backup::of(&site, "backup").await;
     let directory = format!("--backup-dir {}", backup.directory.path().display());
-    tokio::time::sleep(std::time::Duration::from_secs(3 * 3600)).await;
+    tokio::time::sleep(Duration::from_secs(3 * 3600)).await;
     let newer = site.expect(&format!("backup {directory}"), 0).await;
     std::fs::write(newer.stdout.trim(), "damaged").unwrap();
     // Without its data, the survivor cannot be backed up.
@@ -185,8 +189,55 @@ async fn a_worker_reveals_the_stale_copy_while_the_survivor_is_down() {
         site.fleet.power_on(site.id(name)).await;
     }
     settle().await;
+    site.expect_refusal("recover --lost m1 --yes", "stale copy")
+        .await;
+    site.expect_refusal("backup", "stale copy").await;
     site.hosts.remove("m1");
     site.cluster = "prune: true";
 
     site.expect_refusal("apply", "stale copy").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_backup_is_never_made_on_a_former_manager() {
+    let site = with_one_survivor().await;
+    site.expect(RECOVER, 0).await;
+    for name in ["m2", "m3"] {
+        site.fleet.power_on(site.id(name)).await;
+    }
+    fail_pings(&site, "m1", None).await;
+
+    let plan = site.expect("backup --swarm --dry-run", 3).await;
+
+    assert_has(&plan.stdout, "m1: back up MKE");
+    assert_has(&plan.stdout, "m1: stop the engine");
+}
+
+#[tokio::test(start_paused = true)]
+async fn leaves_an_mke_that_has_been_healthy_since_the_recovery() {
+    let site = with_one_survivor().await;
+    site.expect(RECOVER, 0).await;
+    fail_pings(&site, "m1", None).await;
+
+    let ran = site.expect(RECOVER, 0).await;
+
+    assert_eq!(sent(&site.fleet).1, 0, "{}", ran.stderr);
+    assert_has(&ran.stderr, "MKE is not healthy");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_query_does_not_end_the_wait_for_mke() {
+    let site = with_one_survivor().await;
+    site.expect(RECOVER, 0).await;
+    let pending = "docker node update --label-add com.mirantis.launchpad.recovering=true m1";
+    site.on("m1", pending).await;
+    fail_pings(&site, "m1", Some(Duration::from_secs(240))).await;
+    let (status, said) = (1, "cannot fork".to_owned());
+    site.fleet
+        .plan_verdict(site.id("m1"), 8, Verdict::Fail { status, said });
+
+    let ran = site.expect(RECOVER, 0).await;
+    site.expect("recover --lost m2,m3 --dry-run", 0).await;
+
+    assert!(!ran.stderr.contains("but MKE stays"), "{}", ran.stderr);
 }

@@ -5,12 +5,15 @@ use std::os::fd::AsRawFd as _;
 use std::path::PathBuf;
 
 use fleet::fault::{Blow, When};
+use fleet::host::ApiAnswer;
+use fleet::port::Wall;
 use insta::assert_snapshot;
 
 use crate::backup_files::open_with_gpg;
 use crate::recover::{CREATE, HAS_ALL};
 use crate::site::{Site, assert_has, settle};
-use crate::{Ran, sent};
+use crate::windows::mixed;
+use crate::{CONFIG, Ran, run, sent};
 
 const PRINT_CA: &str = "curl -sk https://127.0.0.1/ca";
 
@@ -29,7 +32,7 @@ impl Backup {
         Self { directory, file }
     }
 
-    fn restore(&self, flags: &str) -> String {
+    pub(crate) fn restore(&self, flags: &str) -> String {
         format!("restore {} {flags}", self.file.display())
     }
 
@@ -238,4 +241,66 @@ async fn an_upgrade_does_not_rely_on_the_backup_of_a_replaced_mke() {
     let plan = site.expect(&format!("plan {directory}"), 3).await;
 
     assert_has(&plan.stdout, "back up MKE 3.8.8");
+}
+
+/// Makes MKE on a manager report that it is unhealthy, for ever without `time`.
+pub(crate) async fn fail_pings(site: &Site, name: &str, time: Option<std::time::Duration>) {
+    let (status, text) = (500, "no".to_owned());
+    let blow = Blow::ApiAnswers("/_ping".into(), ApiAnswer { status, text }, time);
+    let now = When::At(site.fleet.elapsed());
+    site.fleet.plan_blow(site.id(name), now, blow);
+    settle().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn backs_up_the_current_mke_on_a_healthy_manager() {
+    let site = Site::installed(&["m1", "m2", "m3"], &[]).await;
+    let backup = Backup::of(&site, "backup").await;
+    site.make_leader("m1");
+    fail_pings(&site, "m1", None).await;
+
+    let plan = site.expect(&backup.restore("--dry-run"), 3).await;
+
+    assert_has(&plan.stdout, "m2: back up MKE");
+}
+
+#[tokio::test(start_paused = true)]
+async fn checks_new_hosts_as_apply_does() {
+    let mut site = Site::installed(&["m1"], &["m2", "w1"]).await;
+    let backup = Backup::of(&site, "backup").await;
+    let restore = backup.restore("--yes");
+    site.hosts = [("m2", ""), ("w1", "")].into();
+    let wall = Wall {
+        reject: ["2377/tcp".parse().unwrap()].into_iter().collect(),
+        ..Wall::default()
+    };
+    site.fleet.set_wall(site.id("m2"), wall);
+
+    let closed = site.expect(&restore, 1).await;
+    site.fleet
+        .add_engine_repository(config::REPO_URL, "stable-20.10");
+    site.channel = "stable-20.10";
+    let old = site.refused(&restore).await;
+    let config = CONFIG.replace("role: worker", "role: manager");
+    let windows = run(&mixed("windows-2022"), &config, &restore).await;
+
+    assert_has(&closed.stderr, "phase: Check ports");
+    assert_has(&old.stderr, "phase: Validate the restore");
+    assert_has(&windows.stderr, "is for hosts with Linux");
+}
+
+#[tokio::test(start_paused = true)]
+async fn starts_stopped_engines_unless_the_swarm_is_to_be_restored() {
+    let site = Site::installed(&["m1", "w1"], &[]).await;
+    let backup = Backup::of(&site, "backup --swarm --yes").await;
+    for name in ["m1", "w1"] {
+        site.on(name, "systemctl stop docker.socket docker.service")
+            .await;
+    }
+
+    site.expect_refusal(&backup.restore("--yes --swarm"), "does not answer")
+        .await;
+    let ran = site.expect(&backup.restore("--yes"), 0).await;
+
+    assert_has(&ran.stderr, "Restore MKE: done");
 }

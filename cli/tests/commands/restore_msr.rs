@@ -2,12 +2,14 @@
 
 use std::time::Duration;
 
+use fleet::fault::{Blow, When};
 use fleet::{Fleet, HostId};
 use insta::assert_snapshot;
 use tokio::sync::mpsc::unbounded_channel;
 
 use crate::msr::{CONFIG, hosts, installed, status};
-use crate::site::{assert_has, settle};
+use crate::restore::Backup;
+use crate::site::{Site, assert_has, settle};
 use crate::{Given, PASSWORD, Ran, run, run_words, sent};
 
 /// Creates volumes that no replica uses. They may hold images, too.
@@ -141,10 +143,76 @@ async fn interrupted_restore_blocks_apply_and_can_be_run_again() {
     let early = expect(&fleet, CONFIG, &restore, 1).await;
     tokio::time::sleep(Duration::from_secs(600)).await;
     let apply = expect(&fleet, CONFIG, "apply", 1).await;
-    expect(&fleet, CONFIG, &restore, 0).await;
+    expect(&fleet, CONFIG, &restore.replace(" --msr", ""), 0).await;
+    let after_mke = expect(&fleet, CONFIG, "apply", 1).await;
+    let repeated = expect(&fleet, CONFIG, &restore, 0).await;
+    expect(&fleet, CONFIG, "apply", 0).await;
 
     assert_eq!(interrupted.status, 130, "{}", interrupted.stderr);
     assert_has(&early.stderr, "the MSR installer is still running");
-    assert_has(&apply.stderr, "has not finished");
+    assert_has(&apply.stderr, "`launchpad restore BACKUP --msr`");
+    assert_has(&after_mke.stderr, "has not finished");
+    assert!(!repeated.stderr.contains("Back up"), "{}", repeated.stderr);
     assert_eq!(status(&fleet, CONFIG).await, ("2.9.28".to_owned(), 3, 3));
+}
+
+#[tokio::test(start_paused = true)]
+async fn keeps_msr_if_the_restored_mke_rejects_the_password() {
+    let fleet = installed().await;
+    let (_backup, restore) = back_up(&fleet).await;
+    // This password is also a part of the key that the hint names.
+    let wrong = CONFIG.replace("${PASSWORD}", "admin");
+
+    let ran = expect(&fleet, &wrong, &format!("{restore} --yes"), 1).await;
+
+    assert_eq!(status(&fleet, CONFIG).await, ("2.9.28".to_owned(), 3, 3));
+    assert_has(&ran.stderr, "MSR is left as it is");
+    assert_has(&ran.stderr, "`spec.mke.adminPassword`");
+}
+
+#[tokio::test(start_paused = true)]
+async fn backs_up_msr_even_if_an_earlier_run_has_removed_mke() {
+    let site = Site::installed(&["m1", "r1"], &[]).await;
+    let backup = Backup::of(&site, "backup").await;
+    let directory = format!("--backup-dir {}", backup.directory.path().display());
+    let restore = backup.restore(&format!("--msr --yes {directory}"));
+    site.on("m1", "docker service rm ucp-agent").await;
+    let fails = [("UCP_SIM_FAIL".to_owned(), "no space left".to_owned())];
+    let now = When::At(site.fleet.elapsed());
+    site.fleet
+        .plan_blow(site.id("m1"), now, Blow::Bootstrapper(fails.into()));
+    site.expect(&restore, 1).await;
+
+    site.expect(&restore, 0).await;
+
+    let list = site.expect(&format!("backup list {directory}"), 0).await;
+    assert_eq!(list.stdout.matches("MKE,MSR").count(), 2, "{}", list.stdout);
+}
+
+#[tokio::test(start_paused = true)]
+async fn asks_to_start_a_listed_host_that_is_off() {
+    let site = Site::installed(&["m1", "r1", "r2", "r3"], &[]).await;
+    let backup = Backup::of(&site, "backup").await;
+    site.fleet.power_off(site.id("r1"));
+    settle().await;
+    let restore = backup.restore("--msr --yes --allow-unreachable 1");
+
+    let ran = site.expect_refusal(&restore, "hint: start its host").await;
+
+    assert!(!ran.stderr.contains("not a host of MSR"), "{}", ran.stderr);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restored_msr_is_backed_up_before_it_is_replaced_again() {
+    let mut site = Site::installed(&["m1", "r1"], &["r2", "r3"]).await;
+    let backup = Backup::of(&site, "backup").await;
+    site.expect(&backup.restore("--msr --yes"), 0).await;
+    // This is also the state after an interruption before the other replicas have joined.
+    site.hosts.extend([("r2", ""), ("r3", "")]);
+
+    let repeated = site.expect(&backup.restore("--msr --dry-run"), 3).await;
+    let apply = site.expect("apply", 0).await;
+
+    assert_has(&repeated.stdout, "back up the metadata of MSR");
+    assert_has(&apply.stderr, "Join MSR replicas: done");
 }

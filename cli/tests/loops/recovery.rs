@@ -156,3 +156,9 @@ impl Trial {
 fn recover_finishes_its_interrupted_restore() {
     assert_eq!(run(36), Ok(()));
 }
+
+/// With this seed, the engine of a host with OpenRC is killed, and nothing else starts it again.
+#[test]
+fn restore_starts_a_killed_engine() {
+    assert_eq!(run(423), Ok(()));
+}

@@ -11,8 +11,9 @@ use serde::Serialize;
 use crate::backup::image;
 use crate::backup::store::{Backups, ExistingBackup};
 use crate::backup::stream::take;
-use crate::mke::restore_marker::{RESTORED_FROM, marked};
+use crate::mke::restore_marker::{RESTORED_FROM, is_marked};
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
+use crate::swarm::majority::stale_copy;
 
 #[derive(Clone)]
 pub struct BackUpMke {
@@ -84,7 +85,7 @@ fn usable<'a>(
     cluster: &'a Cluster,
 ) -> Option<&'a ExistingBackup> {
     // After a restore, the newest backup may be that of the MKE which the restore has replaced.
-    if marked(cluster, RESTORED_FROM).next().is_some() {
+    if is_marked(cluster, RESTORED_FROM) {
         return None;
     }
     let msr = &cluster.outdated_msr;
@@ -123,6 +124,25 @@ impl BackUpMke {
             BackupReason::Upgrade => before_upgrade(run, cluster)?,
         };
         Some((version, backups))
+    }
+
+    /// Backs up a release of MKE, on the manager `chosen` if it has or can get the installer.
+    pub(crate) async fn make(
+        &self,
+        cx: &Context<MkeDomain>,
+        hosts: &Hosts,
+        chosen: HostId,
+        version: &str,
+    ) -> Result<(), Failure> {
+        let backups = self.backups.as_ref();
+        let backups = backups.ok_or_else(|| Failure::new("backups are switched off"))?;
+        let (manager, image) = image::provide(cx, hosts, chosen, version).await?;
+        let selinux = hosts[manager].facts.system.selinux_enforcing;
+        let store = &*backups.store;
+        let cluster = id_of(&hosts.cluster).to_owned();
+        let kept = take(cx, manager, &image, (&cluster, version), selinux, store).await?;
+        cx.progress(chosen, format!("the backup is in `{}`", kept.file));
+        Ok(())
     }
 }
 
@@ -175,20 +195,11 @@ impl Phase<MkeDomain> for BackUpMke {
         step: &Step<&BackUp>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
-        let backups = self.backups.as_ref();
-        let backups = backups.ok_or_else(|| Failure::new("backups are switched off"))?;
-        let version = &step.change.version;
-        let (manager, image) = image::provide(cx, hosts, step.host, version).await?;
-        let selinux = hosts[manager].facts.system.selinux_enforcing;
-        let store = &*backups.store;
-        let cluster = id_of(&hosts.cluster).to_owned();
-        let kept = take(cx, manager, &image, (&cluster, version), selinux, store).await?;
-        cx.progress(step.host, format!("the backup is in `{}`", kept.file));
-        Ok(())
+        self.make(cx, hosts, step.host, &step.change.version).await
     }
 }
 
-/// Checks that a backup can be created and stored.
+/// Checks that a backup can be created and stored, and that it is not one of a stale copy of the swarm.
 impl Check<MkeDomain> for BackUpMke {
     fn id(&self) -> &'static str {
         "validate-backup"
@@ -207,7 +218,7 @@ impl Check<MkeDomain> for BackUpMke {
                 "there is nothing to back up: MKE is not installed, or the swarm has no leader",
                 format!("see `{}`", hosts.run.config.command_line("status")),
             )],
-            Some(None) if self.reason == BackupReason::Request => Vec::new(),
+            Some(None) if self.reason == BackupReason::Request => Vec::from_iter(stale_copy(hosts)),
             Some(None) | None => match &self.backups {
                 Some(backups) => {
                     let mut found = existing(backups, &hosts.run, &hosts.cluster);

@@ -12,6 +12,7 @@ use crate::images::read_images::{all_archives, list_images};
 use crate::images::upload_images::load;
 use crate::images::{availability, installer_names};
 use crate::run::{Hosts, MkeDomain};
+use crate::swarm::majority::former_managers;
 use crate::tool::MKE;
 
 /// Returns a manager that has the installer of a release, and the name of the image there. If no
@@ -55,7 +56,9 @@ pub(super) fn healthy_managers(hosts: &Hosts) -> Vec<HostId> {
     let healthy = hosts.facts().filter(|(_, facts)| {
         facts.swarm.is_manager && !facts.is_without_leader() && facts.mke.ping == Some(200)
     });
-    healthy.map(|(id, _)| id).collect()
+    let former = former_managers(hosts);
+    let healthy = healthy.map(|(id, _)| id);
+    healthy.filter(|id| !former.contains(id)).collect()
 }
 
 /// Reports that [`provide`] would fail before an upgrade.

@@ -9,6 +9,8 @@ use async_trait::async_trait;
 use secrecy::SecretString;
 use serde::{Deserialize, Serialize};
 
+use crate::mke::restore_marker::{RESTORED_FROM, RESTORING};
+
 /// One file of a backup. Every backup has the part `Mke`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -88,6 +90,24 @@ pub struct VerifiedBackup {
     pub created: Option<i64>,
     pub parts: BTreeMap<Part, Details>,
     pub source: Arc<dyn BackupSource>,
+}
+
+impl VerifiedBackup {
+    /// Returns a detail of a part, if the backup has both.
+    pub(crate) fn detail(&self, part: Part, key: &str) -> Option<&str> {
+        Some(self.parts.get(&part)?.get(key)?)
+    }
+
+    /// Returns the name of the backup without its directory.
+    pub(crate) fn file_name(&self) -> &str {
+        self.file.rsplit('/').next().unwrap_or(&self.file)
+    }
+
+    /// Returns the labels that record that the restore of its MKE has begun.
+    pub(crate) fn labels(&self) -> [(&str, &str); 2] {
+        let origin = self.cluster.as_deref().unwrap_or_default();
+        [(RESTORING, self.file_name()), (RESTORED_FROM, origin)]
+    }
 }
 
 /// The content of a backup.

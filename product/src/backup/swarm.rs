@@ -18,6 +18,7 @@ use crate::run::failure::explain;
 use crate::run::receive::{ChunkSink, Transfer, receive};
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::health;
+use crate::swarm::majority::former_managers;
 
 const BACK_UP: &str = include_str!("scripts/back_up_swarm.sh");
 const FAILED: &str = "cannot back up the swarm";
@@ -55,7 +56,9 @@ impl Phase<MkeDomain> for BackUpSwarm {
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<CopyState> {
-        let members = hosts.facts().filter(|(_, facts)| !facts.nodes.is_empty());
+        let former = former_managers(hosts);
+        let members = hosts.facts();
+        let members = members.filter(|(id, facts)| !facts.nodes.is_empty() && !former.contains(id));
         // Stopping a follower causes no election.
         let chosen = members.min_by_key(|(_, facts)| facts.swarm.is_leader);
         let steps = chosen.map(|(id, _)| {

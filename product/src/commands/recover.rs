@@ -4,7 +4,7 @@ use phase::Manager;
 
 use crate::commands::apply::{closing, observe};
 use crate::discovery::gather_facts::Use;
-use crate::mke::restore_marker::{RESTORING, marked};
+use crate::mke::restore_marker::{RECOVERING, RESTORING, is_marked, marked};
 use crate::recovery::force_new_swarm::ForceNewSwarm;
 use crate::recovery::inspect_raft::InspectRaft;
 use crate::recovery::rejoin_managers::{LeaveOldSwarm, RejoinManagers};
@@ -33,7 +33,8 @@ pub fn recover(connecting: Connecting) -> Manager<MkeDomain> {
 
 /// Returns whether MKE must be restored after the swarm was recovered.
 pub fn needs_restore(hosts: &Hosts) -> bool {
-    is_unhealthy(hosts) || unfinished_restore(hosts).is_some()
+    let has_failed = is_marked(&hosts.cluster, RECOVERING) && is_unhealthy(hosts);
+    has_failed || unfinished_restore(hosts).is_some()
 }
 
 /// Returns the file name of the backup that an interrupted run has begun to restore.

@@ -7,6 +7,7 @@ use crate::backup::back_up_mke::{BackUpMke, BackupReason};
 use crate::backup::store::{Backups, VerifiedBackup};
 use crate::commands::apply::{closing, observe};
 use crate::commands::validate_hosts::ValidateHosts;
+use crate::commands::windows_checks::ValidateWindowsHosts;
 use crate::discovery::gather_facts::Use;
 use crate::engine::configure_mcr::ConfigureMcr;
 use crate::engine::inspect_engine_storage::InspectEngineStorage;
@@ -19,6 +20,7 @@ use crate::images::list_mke_images::ListMkeImages;
 use crate::images::pull_mke_images::PullMkeImages;
 use crate::images::read_images::ReadImages;
 use crate::images::upload_images::UploadImages;
+use crate::maintenance::restart_mcr::RestartMcr;
 use crate::mke::configure_cloud_provider::ConfigureCloudProvider;
 use crate::mke::install_mke_certificates::InstallMkeCertificates;
 use crate::mke::validate_mke_health::ValidateMkeHealth;
@@ -27,14 +29,16 @@ use crate::msr::inspect_msr::InspectMsr;
 use crate::msr::join_msr_replicas::JoinMsrReplicas;
 use crate::msr::pull_msr_images::PullMsrImages;
 use crate::offline_bundle::validate_bundle::ValidateBundle;
+use crate::ports::check_ports::CheckPorts;
 use crate::restore::back_up_current_mke::BackUpCurrentMke;
 use crate::restore::remove_mke::RemoveMke;
 use crate::restore::remove_msr::RemoveMsr;
 use crate::restore::restore_mke::RestoreMke;
 use crate::restore::restore_msr::RestoreMsr;
 use crate::restore::restore_swarm::{self, RestoreSwarm};
+use crate::restore::validate_msr_login::ValidateMsrLogin;
 use crate::restore::validate_msr_restore::ValidateMsrRestore;
-use crate::restore::validate_restore::{ValidateRestore, restores_swarm};
+use crate::restore::validate_restore::{ValidateRestore, restores_swarm, stopped_engines};
 use crate::run::connect::Connecting;
 use crate::run::{Hosts, MkeDomain};
 use crate::swarm::init_swarm::InitSwarm;
@@ -70,6 +74,7 @@ pub fn restore(
     observe.push(Box::new(InspectEngineStorage));
     let mut list = prepare_hosts();
     list.extend::<List>(vec![
+        Box::new(CheckPorts),
         Box::new(RestoreSwarm(backup.clone())),
         // Nothing is removed until every host has the images.
         Box::new(UploadImages),
@@ -100,11 +105,12 @@ pub fn restore(
         checks: vec![
             Box::new(ValidateRestore(backup.clone())),
             Box::new(ValidateMsrRestore(backup.clone())),
+            Box::new(ValidateWindowsHosts),
             Box::new(ValidateHosts),
             Box::new(ValidateBundle),
         ],
         list,
-        repair: Box::new(move |hosts| swarm_first(hosts, &backup)),
+        repair: Box::new(move |hosts| engines_first(hosts).or_else(|| swarm_first(hosts, &backup))),
         closing: closing(),
     }
 }
@@ -124,6 +130,7 @@ pub fn salvage(connecting: Connecting, backups: Backups) -> Manager<MkeDomain> {
 fn restore_msr(backup: &VerifiedBackup, backups: Option<Backups>) -> List {
     let reason = BackupReason::Request;
     vec![
+        Box::new(ValidateMsrLogin),
         Box::new(BackUpMsr(BackUpMke { reason, backups })),
         Box::new(RemoveMsr(backup.clone())),
         Box::new(RestoreMsr(backup.clone())),
@@ -138,6 +145,21 @@ fn prepare_hosts() -> List {
         Box::new(ConfigureMcr),
         Box::new(InstallMcr),
     ]
+}
+
+/// Returns a first plan that starts stopped engines. What they hold is unknown until then.
+fn engines_first(hosts: &Hosts) -> Option<Repair<MkeDomain>> {
+    let stopped = Some(stopped_engines(hosts)).filter(|stopped| !stopped.is_empty())?;
+    let mut list = prepare_hosts();
+    for role in [Role::Manager, Role::Worker, Role::Msr] {
+        list.push(Box::new(RestartMcr(role)));
+    }
+    let names: Vec<&str> = stopped.iter().map(|id| hosts.run.name(*id)).collect();
+    let first = Some(FirstPlan {
+        reason: format!("the engine does not run on {}", phase::fold::some(&names)),
+        hosts: stopped,
+    });
+    Some(Repair { list, first })
 }
 
 /// Returns a first plan that restores the swarm. Its nodes and services are unknown until then.

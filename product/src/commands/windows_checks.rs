@@ -1,13 +1,30 @@
 //! Checks that the cluster can support its Windows hosts.
 
 use config::Role;
-use phase::{Finding, HostId};
+use phase::{Check, Finding, HostId};
 
 use crate::engine;
 use crate::engine::versions::needs_engine;
 use crate::facts::Facts;
-use crate::run::Hosts;
 use crate::run::cluster::Mke;
+use crate::run::{Hosts, MkeDomain};
+
+/// These checks alone, for a command without `validate-facts`.
+pub(crate) struct ValidateWindowsHosts;
+
+impl Check<MkeDomain> for ValidateWindowsHosts {
+    fn id(&self) -> &'static str {
+        "validate-windows-hosts"
+    }
+
+    fn title(&self) -> &'static str {
+        "Validate Windows hosts"
+    }
+
+    fn check(&self, hosts: &Hosts) -> Vec<Finding> {
+        findings(hosts)
+    }
+}
 
 pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     let windows = hosts.facts().filter(|(_, facts)| facts.is_windows());

@@ -158,17 +158,34 @@ impl Operation {
         self.command(START_WITH_INPUT, &secrets, selinux_enforcing)
     }
 
-    /// Returns a command that passes `secrets` through the environment of the docker CLI.
+    /// Returns a command for a container that no later run joins, so it has no name and no labels.
+    /// `script` takes the arguments of [`START`].
+    pub(crate) fn attached_command(&self, script: &'static str, selinux: bool) -> Command {
+        self.run_command(script, Vec::new(), &Vec::from_iter(&self.secrets), selinux)
+    }
+
     fn command(&self, script: &'static str, secrets: &[&Secret], selinux: bool) -> Command {
+        let mut options = vec![format!("--name={}", self.tool.container)];
+        let labels = self.labels().into_iter();
+        options.extend(labels.map(|(name, value)| format!("--label={name}={value}")));
+        self.run_command(script, options, secrets, selinux)
+    }
+
+    /// Returns a command that passes `secrets` through the environment of the docker CLI.
+    fn run_command(
+        &self,
+        script: &'static str,
+        options: Vec<String>,
+        secrets: &[&Secret],
+        selinux: bool,
+    ) -> Command {
         let secrets = secrets.iter().map(|secret| {
             let (Secret::Variable(name, value) | Secret::Text(name, value)) = secret;
             (*name, value.clone())
         });
-        let labels = self.labels().into_iter();
         let command = Command::script(script, Effect::Change)
             .arg(self.flags.join(" "))
-            .arg(format!("--name={}", self.tool.container))
-            .args(labels.map(|(name, value)| format!("--label={name}={value}")))
+            .args(options)
             .args(secrets.clone().map(|(name, _)| format!("--env={name}")))
             .args(self.tool.options(selinux))
             .args([self.image.as_str(), self.name])

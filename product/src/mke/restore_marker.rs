@@ -1,15 +1,29 @@
-//! Node labels that record a restore. Between the removal of MKE and the end of its restore, the
-//! cluster looks as if MKE had never been installed, and `apply` must not install an empty one.
+//! Node labels that record a restore. Between the removal of MKE or MSR and the end of its restore,
+//! the cluster looks as if it had never been installed, and `apply` must not install an empty one.
+//!
+//! A label with an empty value counts as absent.
 
-use phase::Finding;
+use std::collections::BTreeMap;
 
-use crate::run::{Cluster, Hosts};
+use phase::{Context, Failure, Finding, HostId};
 
-/// The file name of the backup that is being restored. Empty once the restore has finished.
+use crate::facts::Facts;
+use crate::run::{Cluster, Hosts, MkeDomain};
+use crate::swarm::node_changes::Change;
+use crate::swarm::nodes;
+
+/// The file name of the backup whose MKE is being restored.
 pub(crate) const RESTORING: &str = "com.mirantis.launchpad.restoring";
+
+/// The file name of the backup whose MSR is being restored.
+pub(crate) const RESTORING_MSR: &str = "com.mirantis.launchpad.restoring-msr";
 
 /// The id of the swarm whose backup was last restored in this one.
 pub(crate) const RESTORED_FROM: &str = "com.mirantis.launchpad.restored-from";
+
+/// Set from the recovery of the swarm until MKE is healthy or restored. Only then may `recover`
+/// restore MKE.
+pub(crate) const RECOVERING: &str = "com.mirantis.launchpad.recovering";
 
 /// Returns the nodes on which a label has a value, each with that value.
 pub(crate) fn marked<'c>(
@@ -22,16 +36,78 @@ pub(crate) fn marked<'c>(
     })
 }
 
-/// Reports a restore that has not finished.
+pub(crate) fn is_marked(cluster: &Cluster, label: &str) -> bool {
+    marked(cluster, label).next().is_some()
+}
+
+/// Returns whether this run repeats a restore that has begun to replace MSR.
+pub(crate) fn repeats_msr_restore(hosts: &Hosts) -> bool {
+    hosts.run.inputs.restores_msr && is_marked(&hosts.cluster, RESTORING_MSR)
+}
+
+/// Reports a restore that has not finished. The command for MSR restores MKE, too.
 pub(crate) fn finding(hosts: &Hosts) -> Option<Finding> {
-    let (node, file) = marked(&hosts.cluster, RESTORING).next()?;
-    Some(Finding::error(
-        None,
-        format!("the restore of the backup `{file}` has not finished"),
-        format!(
-            "run `{}` again. Only to give the restore up, run `docker node update --label-rm {RESTORING} \
-             {node}` on a manager: `apply` then installs an empty MKE if there is none",
-            hosts.run.config.command_line("restore BACKUP")
-        ),
-    ))
+    let kinds = [
+        (RESTORING_MSR, "MSR", "restore BACKUP --msr"),
+        (RESTORING, "MKE", "restore BACKUP"),
+    ];
+    kinds.into_iter().find_map(|(label, product, command)| {
+        let (node, file) = marked(&hosts.cluster, label).next()?;
+        Some(Finding::error(
+            None,
+            format!("the restore of {product} from the backup `{file}` has not finished"),
+            format!(
+                "run `{}` again. Only to give the restore up, run `docker node update --label-rm {label} \
+                 {node}` on a manager: `apply` then installs an empty {product} if there is none",
+                hosts.run.config.command_line(command)
+            ),
+        ))
+    })
+}
+
+/// Sets labels on the node of the host that has these facts.
+pub(crate) async fn mark(
+    cx: &Context<MkeDomain>,
+    manager: HostId,
+    facts: &Facts,
+    labels: &[(&str, &str)],
+) -> Result<(), Failure> {
+    let node = facts.node_id();
+    let node = node.ok_or_else(|| Failure::new("the host reports no node id"))?;
+    set(cx, manager, node, labels.to_vec()).await
+}
+
+/// Clears labels on all nodes that the facts of a manager list. These must be fresh: the labels
+/// may have been set by this run, or on a node that is no longer in the configuration.
+pub(crate) async fn clear(
+    cx: &Context<MkeDomain>,
+    manager: HostId,
+    facts: &Facts,
+    labels: &[&str],
+) -> Result<(), Failure> {
+    if facts.nodes.is_empty() {
+        let failure = Failure::new("the manager cannot list the nodes");
+        return Err(failure.hint("run the same command again"));
+    }
+    for (id, node) in &facts.nodes {
+        let is_set = |label: &&&str| node.labels.get(**label).is_some_and(|it| !it.is_empty());
+        let cleared = labels.iter().filter(is_set).map(|label| (*label, ""));
+        let cleared = Vec::from_iter(cleared);
+        if !cleared.is_empty() {
+            set(cx, manager, id, cleared).await?;
+        }
+    }
+    Ok(())
+}
+
+async fn set(
+    cx: &Context<MkeDomain>,
+    manager: HostId,
+    node: &str,
+    labels: Vec<(&str, &str)>,
+) -> Result<(), Failure> {
+    let owned = |(key, value): (&str, &str)| (key.to_owned(), value.to_owned());
+    let labels: BTreeMap<String, String> = labels.into_iter().map(owned).collect();
+    let change = Change::Label(labels);
+    nodes::change(cx, manager, node, &cx.run.manager(manager)?, &change).await
 }

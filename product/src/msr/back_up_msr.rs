@@ -8,7 +8,6 @@ use std::fmt;
 
 use async_trait::async_trait;
 use phase::{Context, Disruption, Failure, HostId, Phase, Plan, Scope, Step, StepKind};
-use rig::command::{Command, Effect};
 use serde::Serialize;
 
 use crate::archive::images::plain_name;
@@ -17,7 +16,7 @@ use crate::backup::store::{BackupWriter, Details, MSR_HOSTNAME, MSR_REPLICA, MSR
 use crate::backup::stream::{IDLE_TIMEOUT, cannot_write};
 use crate::images::pull::pull_installer;
 use crate::images::read_images::list_images;
-use crate::installer::operation::{Operation, Secret};
+use crate::mke::restore_marker::repeats_msr_restore;
 use crate::msr;
 use crate::run::receive::{ChunkSink, Transfer, receive};
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
@@ -68,6 +67,9 @@ impl Phase<MkeDomain> for BackUpMsr {
     fn plan(&self, hosts: &Hosts) -> Plan<BackUp> {
         if self.0.due(&hosts.run, &hosts.cluster).is_none() {
             return Plan::skip("no backup is needed");
+        }
+        if repeats_msr_restore(hosts) {
+            return Plan::skip("an earlier run has begun to replace MSR");
         }
         let replicas = msr::hosts_of_msr(hosts).filter_map(|(id, found)| {
             let change = BackUp {
@@ -123,6 +125,12 @@ impl BackUpMsr {
     ) -> Result<(), Failure> {
         let backups = self.0.backups.as_ref();
         let backups = backups.ok_or_else(|| Failure::new("backups are switched off"))?;
+        // A restore cannot back up an MKE that is broken or already removed, but MSR needs a backup to
+        // be a part of.
+        let mke = hosts.cluster.leader.zip(hosts.cluster.mke_version());
+        if let Some((leader, version)) = mke.filter(|_| backups.store.kept().is_empty()) {
+            self.0.make(cx, hosts, leader, version).await?;
+        }
         let BackUp { version, replica } = change;
         let flags = vec![msr::flag("--existing-replica-id", replica)];
         let operation = msr::operation(hosts, "backup", version, flags);
@@ -150,7 +158,8 @@ impl BackUpMsr {
             failed: FAILED,
             silence: IDLE_TIMEOUT,
         };
-        let command = command(&operation, facts.system.selinux_enforcing);
+        let command = operation.attached_command(BACK_UP, facts.system.selinux_enforcing);
+        let command = command.title("back up MSR");
         let ended = receive(cx, id, command, &transfer, &mut archive).await?;
         if !ended.status.success() || archive.is_empty {
             let describe = cx.run.config.command_line("describe msr");
@@ -161,21 +170,6 @@ impl BackUpMsr {
         }
         archive.writer.keep().await.map(drop).map_err(cannot_write)
     }
-}
-
-/// Passes the secrets through the environment, so that no argument list contains them.
-fn command(operation: &Operation, selinux_enforcing: bool) -> Command {
-    let mut command = Command::script(BACK_UP, Effect::Change).arg(operation.flags.join(" "));
-    for Secret::Variable(name, value) | Secret::Text(name, value) in &operation.secrets {
-        command = command
-            .arg(format!("--env={name}"))
-            .secret_env(*name, value.clone());
-    }
-    command
-        .args(MSR.options(selinux_enforcing))
-        .args([operation.image.as_str(), operation.name])
-        .title("back up MSR")
-        .docker()
 }
 
 struct Archive {

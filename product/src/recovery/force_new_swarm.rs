@@ -13,7 +13,9 @@ use serde::Serialize;
 
 use crate::discovery::gather;
 use crate::facts::{Facts, LABEL_REMOVED_MANAGERS, SwarmState};
+use crate::mke::restore_marker::{RECOVERING, mark};
 use crate::recovery::validate_recovery::select;
+use crate::recovery::wait_for_mke::has_mke;
 use crate::run::cluster::removed_managers;
 use crate::run::failure::explain_or;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
@@ -21,7 +23,7 @@ use crate::swarm::majority::Leaderless;
 use crate::swarm::node_changes::Change;
 use crate::swarm::nodes;
 
-/// Timeout for the command, and then for the manager to lead. Both took under 2 s with a small swarm.
+/// Timeout for the command, and then for the manager to lead. A small swarm has needed up to 16 s.
 const FORCE_TIMEOUT: Duration = Duration::from_secs(300);
 
 pub(crate) struct ForceNewSwarm;
@@ -102,6 +104,9 @@ impl Phase<MkeDomain> for ForceNewSwarm {
         if let Some(advertise) = step.change.advertise.as_ref().filter(|_| is_due) {
             let facts = force_on(cx, id, advertise).await?;
             hosts[id].facts.update(facts);
+        }
+        if has_mke(hosts) {
+            mark(cx, id, &hosts[id].facts, &[(RECOVERING, "true")]).await?;
         }
         let removed = removed_managers(hosts.iter().map(|(_, host)| host));
         record_and_remove(cx, id, &hosts[id].facts, &removed).await

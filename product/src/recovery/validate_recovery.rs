@@ -5,9 +5,11 @@ use std::collections::BTreeSet;
 use phase::{Check, Finding, HostId};
 
 use crate::facts::{LABEL_REMOVED_MANAGERS, SwarmState};
+use crate::mke::restore_marker::{RECOVERING, RESTORING, is_marked};
+use crate::recovery::wait_for_mke::is_unhealthy;
 use crate::run::cluster::removed_managers;
 use crate::run::{Hosts, MkeDomain};
-use crate::swarm::majority::Leaderless;
+use crate::swarm::majority::{Leaderless, stale_copy};
 
 pub(crate) struct ValidateRecovery;
 
@@ -22,7 +24,8 @@ impl Check<MkeDomain> for ValidateRecovery {
 
     fn check(&self, hosts: &Hosts) -> Vec<Finding> {
         let Some(swarm) = Leaderless::of(hosts) else {
-            return Vec::from_iter(nothing_to_force(hosts));
+            let refusal = stale_copy(hosts).or_else(|| nothing_to_force(hosts));
+            return Vec::from_iter(refusal.or_else(|| unrelated_failure(hosts)));
         };
         match select(hosts, &swarm) {
             Ok(selection) => Vec::from_iter(selection.assumption),
@@ -190,5 +193,18 @@ fn nothing_to_force(hosts: &Hosts) -> Option<Finding> {
             config.command_line("apply")
         );
         Finding::error(None, "the swarm has a leader, and needs no recovery", hint)
+    })
+}
+
+/// Warns about an MKE that has failed only after the recovery had ended.
+fn unrelated_failure(hosts: &Hosts) -> Option<Finding> {
+    let cluster = &hosts.cluster;
+    let is_under_way = is_marked(cluster, RECOVERING)
+        || is_marked(cluster, RESTORING)
+        || cluster.nodes.values().any(|node| node.is_expelled());
+    (is_unhealthy(hosts) && !is_under_way).then(|| {
+        let message = "MKE is not healthy, but the recovery is not the cause: it is left as it is";
+        let hint = format!("see `{}`", hosts.run.config.command_line("status"));
+        Finding::warning(None, message, hint)
     })
 }

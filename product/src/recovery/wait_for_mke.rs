@@ -11,7 +11,10 @@ use phase::{
 use serde::Serialize;
 
 use crate::discovery::gather;
+use crate::facts::Facts;
+use crate::mke::restore_marker::{RECOVERING, clear, is_marked};
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::swarm::majority::former_managers;
 
 const HEALTH_TIMEOUT: Duration = Duration::from_secs(300);
 
@@ -28,13 +31,19 @@ impl fmt::Display for Wait {
 
 /// Returns whether the managers have MKE, but it responds on none of them.
 pub(crate) fn is_unhealthy(hosts: &Hosts) -> bool {
-    let mut managers = hosts.facts().filter(|(_, facts)| facts.swarm.is_manager);
-    has_mke(hosts) && managers.all(|(_, facts)| facts.mke.ping != Some(200))
+    has_mke(hosts) && managers(hosts).all(|facts| facts.mke.ping != Some(200))
 }
 
-fn has_mke(hosts: &Hosts) -> bool {
-    let mut managers = hosts.facts().filter(|(_, facts)| facts.swarm.is_manager);
-    managers.any(|(_, facts)| !facts.mke.containers.is_empty() || !facts.mke.services.is_empty())
+pub(super) fn has_mke(hosts: &Hosts) -> bool {
+    managers(hosts).any(|facts| !facts.mke.containers.is_empty() || !facts.mke.services.is_empty())
+}
+
+/// Returns the managers of the recovered swarm. Former managers may run an MKE of their own.
+fn managers(hosts: &Hosts) -> impl Iterator<Item = &Facts> {
+    let former = former_managers(hosts);
+    let current = hosts.facts().filter(move |(id, _)| !former.contains(id));
+    let current = current.map(|(_, facts)| facts);
+    current.filter(|facts| facts.swarm.is_manager)
 }
 
 #[async_trait]
@@ -54,12 +63,14 @@ impl Phase<MkeDomain> for WaitForMke {
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<Wait> {
-        let is_due = has_mke(hosts) && (hosts.cluster.is_disturbed || is_unhealthy(hosts));
+        let mut notes = hosts.iter().map(|(_, host)| &host.notes);
+        let is_forced = notes.any(|notes| !notes.removed_managers.is_empty());
+        let is_due = has_mke(hosts) && (is_forced || is_marked(&hosts.cluster, RECOVERING));
         let Some(leader) = hosts.cluster.leader.filter(|_| is_due) else {
-            return Plan::skip("MKE is healthy, or not installed");
+            return Plan::skip("MKE has been healthy since the recovery, or is not installed");
         };
         let why = "MKE may have lost its majority, too";
-        let step = Step::new(leader, Wait, why, Disruption::None);
+        let step = Step::new(leader, Wait, why, Disruption::Live);
         step.for_cluster().of_kind(StepKind::Recovery).into()
     }
 
@@ -77,9 +88,10 @@ impl Phase<MkeDomain> for WaitForMke {
     ) -> Result<(), Failure> {
         cx.progress(step.host, "waiting until MKE is healthy");
         let healthy = wait_until("MKE", Polling::until(HEALTH_TIMEOUT), || async {
-            Ok(match gather(&cx.run, step.host).await?.mke.ping {
-                Some(200) => Polled::Done(()),
-                _ => Polled::NotYet(String::new()),
+            Ok(match gather(&cx.run, step.host).await {
+                Ok(facts) if facts.mke.ping == Some(200) => Polled::Done(()),
+                // A failed query says nothing about MKE, and must not shorten its time.
+                Ok(_) | Err(_) => Polled::NotYet(String::new()),
             })
         });
         // The facts below decide, whether the wait has succeeded or timed out.
@@ -89,6 +101,9 @@ impl Phase<MkeDomain> for WaitForMke {
         }
         for id in Vec::from_iter(hosts.ids()) {
             hosts[id].facts.update(gather(&cx.run, id).await?);
+        }
+        if managers(hosts).any(|facts| facts.mke.ping == Some(200)) {
+            clear(cx, step.host, &hosts[step.host].facts, &[RECOVERING]).await?;
         }
         Ok(())
     }

@@ -1,11 +1,11 @@
 //! Tries to back up an MKE that is about to be replaced. It may be broken, so a failure is a warning.
 
 use async_trait::async_trait;
-use phase::{Context, Disruption, Failure, Phase, Plan, Scope, Step, StepKind};
+use phase::{Context, Failure, Phase, Plan, Scope, Step};
 
 use crate::backup::back_up_mke::{BackUp, BackUpMke, BackupReason};
 use crate::backup::store::Backups;
-use crate::mke::restore_marker::{RESTORING, marked};
+use crate::mke::restore_marker::{RESTORING, is_marked, repeats_msr_restore};
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
 
 pub(crate) struct BackUpCurrentMke(BackUpMke);
@@ -36,21 +36,16 @@ impl Phase<MkeDomain> for BackUpCurrentMke {
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<BackUp> {
-        let (run, cluster) = (&hosts.run, &hosts.cluster);
-        if marked(cluster, RESTORING).next().is_some() {
-            return Plan::skip("an earlier run has begun to replace MKE");
+        if is_marked(&hosts.cluster, RESTORING) || repeats_msr_restore(hosts) {
+            return Plan::skip("an earlier run has begun the restore");
         }
-        let version = cluster.mke_version().filter(|_| self.0.backups.is_some());
-        let (Some(version), Some(leader)) = (version, cluster.leader) else {
+        let Plan::Steps(mut steps) = self.0.plan(hosts) else {
             return Plan::skip("there is nothing to back up");
         };
-        let change = BackUp {
-            version: version.to_owned(),
-            image: crate::tool::MKE.image(&run.config.mke.image_repo, version),
-        };
-        let why = "MKE will be replaced, even if this backup fails";
-        let step = Step::new(leader, change, why, Disruption::Live);
-        step.for_cluster().of_kind(StepKind::Backup).into()
+        for step in &mut steps {
+            "MKE will be replaced, even if this backup fails".clone_into(&mut step.why);
+        }
+        Plan::Steps(steps)
     }
 
     fn predict(&self, _: &Step<&BackUp>, _: &mut Hosts) {}

@@ -4,8 +4,8 @@ use async_trait::async_trait;
 use phase::{Context, Failure, Loss, LossKind, Phase, Plan, Scope, Step};
 
 use crate::backup::store::VerifiedBackup;
+use crate::mke::restore_marker::mark;
 use crate::mke::uninstall_mke::{Uninstall, UninstallMke};
-use crate::restore::mark;
 use crate::restore::restore_mke::is_under_way;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 
@@ -75,7 +75,7 @@ impl Phase<MkeDomain> for RemoveMke {
         step: &Step<&Uninstall>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
-        mark(cx, (step.host, &hosts[step.host].facts), &self.0).await?;
+        mark(cx, step.host, &hosts[step.host].facts, &self.0.labels()).await?;
         UninstallMke.run(cx, step, hosts).await
     }
 }

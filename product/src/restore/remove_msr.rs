@@ -7,15 +7,14 @@
 use std::fmt;
 
 use async_trait::async_trait;
-use phase::{Context, Disruption, Failure, LossKind, Phase, Plan, Scope, Step};
+use phase::{Context, Disruption, Failure, HostId, LossKind, Phase, Plan, Scope, Step};
 use serde::Serialize;
 
 use crate::backup::store::VerifiedBackup;
 use crate::facts::{MsrOnHost, Object};
 use crate::installer::inventory::{self, Product};
+use crate::mke::restore_marker::{RESTORING_MSR, mark};
 use crate::msr::{self, new_replica};
-use crate::restore::file_name;
-use crate::restore::restore_msr::mark_node;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::tool::MSR;
 
@@ -47,14 +46,10 @@ impl Phase<MkeDomain> for RemoveMsr {
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<Remove> {
-        let steps = msr::hosts_of_msr(hosts).filter_map(|(id, found)| {
-            let facts = hosts.facts_of(id)?;
-            let has_parts = found.is_some_and(|found| found.containers > 0)
-                || facts.installers.contains_key(MSR.container)
-                || !facts.probed.msr_databases.is_empty();
+        let steps = hosts_with_parts(hosts).map(|id| {
             let step = Step::new(id, Remove, "a backup replaces it", Disruption::Destroy);
             let loss = "every change to MSR's repositories, tags, permissions and settings since the backup";
-            has_parts.then(|| step.losing(LossKind::Registry, loss))
+            step.losing(LossKind::Registry, loss)
         });
         Plan::steps_or_skip(steps.collect(), "MSR is not installed")
     }
@@ -75,11 +70,25 @@ impl Phase<MkeDomain> for RemoveMsr {
         step: &Step<&Remove>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
-        mark_node(cx, step.host, hosts, file_name(&self.0)).await?;
+        let leader = hosts.cluster.leader;
+        let leader = leader.ok_or_else(|| Failure::new("there is no manager"))?;
+        let labels = [(RESTORING_MSR, self.0.file_name())];
+        mark(cx, leader, &hosts[step.host].facts, &labels).await?;
         inventory::remove(cx, step.host, Product::Msr, is_removed)
             .await
             .map(drop)
     }
+}
+
+/// Returns the hosts of MSR that have something to remove.
+pub(super) fn hosts_with_parts(hosts: &Hosts) -> impl Iterator<Item = HostId> {
+    msr::hosts_of_msr(hosts).filter_map(|(id, found)| {
+        let facts = hosts.facts_of(id)?;
+        let has_parts = found.is_some_and(|found| found.containers > 0)
+            || facts.installers.contains_key(MSR.container)
+            || !facts.probed.msr_databases.is_empty();
+        has_parts.then_some(id)
+    })
 }
 
 /// Selects volumes by their exact kinds, because the user may have named a volume for images

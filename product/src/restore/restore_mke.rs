@@ -12,11 +12,9 @@ use crate::backup::store::{Part, VerifiedBackup};
 use crate::installer;
 use crate::installer::operation::{Found, Operation, take_secrets};
 use crate::mke::install_mke::settle;
-use crate::mke::restore_marker::{RESTORING, marked};
-use crate::restore::{file_name, mark, read};
+use crate::mke::restore_marker::{RECOVERING, RESTORING, clear, mark, marked};
+use crate::restore::read;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
-use crate::swarm::node_changes::Change;
-use crate::swarm::nodes;
 use crate::tool::MKE;
 
 const RESTORE_TIMEOUT: Duration = Duration::from_secs(60 * 60);
@@ -63,7 +61,7 @@ fn operation(run: &Run) -> Operation {
 
 /// Returns the manager on which an earlier run's restore of this backup runs, or has succeeded.
 fn restoring_manager(hosts: &Hosts, backup: &VerifiedBackup) -> Option<HostId> {
-    marked(&hosts.cluster, RESTORING).find(|(_, file)| *file == file_name(backup))?;
+    marked(&hosts.cluster, RESTORING).find(|(_, file)| *file == backup.file_name())?;
     let operation = operation(&hosts.run);
     hosts.facts().find_map(|(id, facts)| {
         let found = facts.installers.get(MKE.container)?;
@@ -100,7 +98,7 @@ impl Phase<MkeDomain> for RestoreMke {
         let Operation { version, flags, .. } = operation(&hosts.run);
         let change = Restore {
             version,
-            backup: file_name(&self.0).to_owned(),
+            backup: self.0.file_name().to_owned(),
             flags,
         };
         let why = match earlier {
@@ -130,7 +128,7 @@ impl Phase<MkeDomain> for RestoreMke {
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
         let (id, facts) = (step.host, &mut hosts[step.host].facts);
-        mark(cx, (id, facts), &self.0).await?;
+        mark(cx, id, facts, &self.0.labels()).await?;
         let input = read(&self.0, Part::Mke)?;
         let restored = installer::run_with_input(cx, id, &operation(&cx.run), facts, input).await;
         restored.map_err(|failure| match failure.hint {
@@ -138,13 +136,6 @@ impl Phase<MkeDomain> for RestoreMke {
             None => failure.hint("run the same command again, or restore another backup"),
         })?;
         facts.update(settle(cx, id, &step.change.version).await?);
-        // The leader may have moved since an earlier step set the label.
-        let finished = Change::Label([(RESTORING.to_owned(), String::new())].into());
-        for (node, found) in &facts.nodes {
-            if found.labels.contains_key(RESTORING) {
-                nodes::change(cx, id, node, &cx.run.manager(id)?, &finished).await?;
-            }
-        }
-        Ok(())
+        clear(cx, id, facts, &[RESTORING, RECOVERING]).await
     }
 }

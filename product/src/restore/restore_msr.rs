@@ -13,14 +13,13 @@ use serde::Serialize;
 use serde_json::Value;
 
 use crate::backup::store::{MSR_HOSTNAME, MSR_REPLICA, MSR_VERSION, Part, VerifiedBackup};
+use crate::discovery::gather;
 use crate::installer;
 use crate::installer::operation::Operation;
-use crate::mke::restore_marker::RESTORING;
+use crate::mke::restore_marker::{RESTORING_MSR, clear, mark};
 use crate::msr;
-use crate::restore::{file_name, read};
+use crate::restore::read;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
-use crate::swarm::node_changes::Change;
-use crate::swarm::nodes;
 
 /// The flags of `install` that `restore` does not have, or that the backup determines.
 const OTHER_FLAGS: [&str; 6] = [
@@ -72,7 +71,10 @@ impl Phase<MkeDomain> for RestoreMsr {
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<Restore> {
-        let details = detail(&self.0, MSR_VERSION).zip(detail(&self.0, MSR_REPLICA));
+        let details = self
+            .0
+            .detail(Part::Msr, MSR_VERSION)
+            .zip(self.0.detail(Part::Msr, MSR_REPLICA));
         let Some((version, replica)) = details else {
             return Plan::skip("the backup does not include MSR");
         };
@@ -83,7 +85,7 @@ impl Phase<MkeDomain> for RestoreMsr {
         let change = Restore {
             version: version.to_owned(),
             replica: replica.to_owned(),
-            backup: file_name(&self.0).to_owned(),
+            backup: self.0.file_name().to_owned(),
         };
         Step::new(host, change, "you asked for it", Disruption::Live).into()
     }
@@ -110,7 +112,10 @@ impl Phase<MkeDomain> for RestoreMsr {
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
         let id = step.host;
-        mark_node(cx, id, hosts, &step.change.backup).await?;
+        let leader = hosts.cluster.leader;
+        let leader = leader.ok_or_else(|| Failure::new("there is no manager"))?;
+        let labels = [(RESTORING_MSR, self.0.file_name())];
+        mark(cx, leader, &hosts[id].facts, &labels).await?;
         let operation = msr::with_login(cx, hosts, operation(hosts, step)).await?;
         let (facts, input) = (&mut hosts[id].facts, read(&self.0, Part::Msr)?);
         let restored = installer::run_with_input(cx, id, &operation, facts, input).await;
@@ -122,10 +127,8 @@ impl Phase<MkeDomain> for RestoreMsr {
             ),
         })?;
         msr::gate(cx, id, hosts).await?;
-        for (id, _) in msr::hosts_of_msr(hosts).collect::<Vec<_>>() {
-            mark_node(cx, id, hosts, "").await?;
-        }
-        Ok(())
+        let facts = gather(&cx.run, leader).await?;
+        clear(cx, leader, &facts, &[RESTORING_MSR]).await
     }
 }
 
@@ -146,27 +149,9 @@ fn operation(hosts: &Hosts, step: &Step<&Restore>) -> Option<Operation> {
     Some(operation)
 }
 
-pub(super) fn detail<'b>(backup: &'b VerifiedBackup, name: &str) -> Option<&'b str> {
-    backup.parts.get(&Part::Msr)?.get(name).map(String::as_str)
-}
-
 /// Returns the host of the replica that was backed up.
 pub(super) fn original_host(hosts: &Hosts, backup: &VerifiedBackup) -> Option<HostId> {
-    let name = detail(backup, MSR_HOSTNAME)?;
+    let name = backup.detail(Part::Msr, MSR_HOSTNAME)?;
     let mut all = msr::hosts_of_msr(hosts).map(|(id, _)| id);
     all.find(|id| hosts[*id].facts.system.hostname == name)
-}
-
-/// Records on the node of a host which backup is being restored, so that `apply` does not install an
-/// empty MSR in the meantime. An empty name records the end of the restore.
-pub(super) async fn mark_node(
-    cx: &Context<MkeDomain>,
-    id: HostId,
-    hosts: &Hosts,
-    file: &str,
-) -> Result<(), Failure> {
-    let both = hosts.cluster.leader.zip(hosts[id].facts.node_id());
-    let (leader, node) = both.ok_or_else(|| Failure::new("the host reports no node id"))?;
-    let label = Change::Label([(RESTORING.to_owned(), file.to_owned())].into());
-    nodes::change(cx, leader, node, &cx.run.manager(leader)?, &label).await
 }

@@ -16,9 +16,10 @@ use crate::backup::swarm::{ADDRESS, ENGINE};
 use crate::discovery::gather;
 use crate::facts::{Facts, LABEL_REMOVED_MANAGERS, SwarmState};
 use crate::host::upload::{Input, UploadProgress, upload};
+use crate::mke::restore_marker::mark;
 use crate::recovery::force_new_swarm::{force_on, record_and_remove};
+use crate::restore::read;
 use crate::restore::validate_restore::restores_swarm;
-use crate::restore::{mark, read};
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 
 const UNPACK: &str = include_str!("restore_swarm.sh");
@@ -37,13 +38,9 @@ impl fmt::Display for Restore {
     }
 }
 
-fn detail<'b>(backup: &'b VerifiedBackup, key: &str) -> Option<&'b str> {
-    Some(backup.parts.get(&Part::Swarm)?.get(key)?)
-}
-
 /// Returns the manager on which the swarm is restored, or why there is none.
 pub(crate) fn target(hosts: &Hosts, backup: &VerifiedBackup) -> Result<HostId, Finding> {
-    let Some(address) = detail(backup, ADDRESS) else {
+    let Some(address) = backup.detail(Part::Swarm, ADDRESS) else {
         let hint = "leave `--swarm` out: MKE is then restored in a new swarm";
         let message = "the backup does not include the swarm";
         return Err(Finding::error(None, message, hint));
@@ -67,7 +64,7 @@ pub(crate) fn target(hosts: &Hosts, backup: &VerifiedBackup) -> Result<HostId, F
 
 /// Returns a message and a hint if `version` is known, and not that of the backed-up engine.
 fn other_engine(backup: &VerifiedBackup, version: Option<&str>) -> Option<(String, String)> {
-    let (wanted, version) = (detail(backup, ENGINE)?, version?);
+    let (wanted, version) = (backup.detail(Part::Swarm, ENGINE)?, version?);
     let release = |text| config::Version::parse(text).ok().map(|one| one.release());
     (release(wanted) != release(version)).then(|| {
         (
@@ -129,7 +126,7 @@ impl Phase<MkeDomain> for RestoreSwarm {
         }
         wait_until_loaded(cx, id).await?;
         let facts = force_on(cx, id, &cx.run.swarm_address(id, facts)).await?;
-        mark(cx, (id, &facts), &self.0).await?;
+        mark(cx, id, &facts, &self.0.labels()).await?;
         let mut removed = BTreeSet::new();
         for (node_id, node) in &facts.nodes {
             removed.extend(node.is_expelled().then_some(node_id.as_str()));

@@ -3,10 +3,12 @@
 use config::Role;
 use phase::{Check, Finding};
 
-use crate::backup::store::{MSR_HOSTNAME, MSR_REPLICA, MSR_VERSION, VerifiedBackup};
+use crate::backup::store::{MSR_HOSTNAME, MSR_REPLICA, MSR_VERSION, Part, VerifiedBackup};
 use crate::facts::NodeState;
+use crate::mke::restore_marker::{RESTORING_MSR, is_marked};
 use crate::msr;
-use crate::restore::restore_msr::{detail, original_host};
+use crate::restore::restore_msr::original_host;
+use crate::restore::validate_restore::stopped_engines;
 use crate::run::{Hosts, MkeDomain};
 use crate::swarm::LABEL_MSR;
 use crate::tool::MSR;
@@ -23,11 +25,17 @@ impl Check<MkeDomain> for ValidateMsrRestore {
     }
 
     fn check(&self, hosts: &Hosts) -> Vec<Finding> {
+        // The second plan is checked once the engines report their nodes and replicas.
+        let has_stopped = !stopped_engines(hosts).is_empty();
         if !hosts.run.inputs.restores_msr {
-            return Vec::from_iter(left_out(hosts, &self.0));
+            return Vec::from_iter(left_out(hosts, &self.0).filter(|_| !has_stopped));
         }
         if let Some(error) = mismatch(hosts, &self.0) {
             return vec![error];
+        }
+        let absent = absent_hosts(hosts);
+        if has_stopped || !absent.is_empty() {
+            return absent;
         }
         let mut found = Vec::from_iter(other_replica(hosts));
         found.extend(running_installer(hosts));
@@ -38,8 +46,11 @@ impl Check<MkeDomain> for ValidateMsrRestore {
 
 /// Warns if the cluster will have no MSR, although the backup has one.
 fn left_out(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
-    detail(backup, MSR_VERSION).zip(hosts.run.msr())?;
-    let message = "MSR is not restored, and the next `apply` installs an empty one";
+    backup.detail(Part::Msr, MSR_VERSION).zip(hosts.run.msr())?;
+    let message = match is_marked(&hosts.cluster, RESTORING_MSR) {
+        true => "the restore of MSR has not finished, and this run does not finish it",
+        false => "MSR is not restored, and the next `apply` installs an empty one",
+    };
     let warning = Finding::warning(None, message, "the backup includes MSR: pass `--msr`");
     msr::existing(hosts).is_none().then_some(warning)
 }
@@ -47,7 +58,10 @@ fn left_out(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
 /// Compares the backup with the configuration.
 fn mismatch(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
     let run = &hosts.run;
-    let Some((version, _)) = detail(backup, MSR_VERSION).zip(detail(backup, MSR_REPLICA)) else {
+    let Some((version, _)) = backup
+        .detail(Part::Msr, MSR_VERSION)
+        .zip(backup.detail(Part::Msr, MSR_REPLICA))
+    else {
         let hint = format!(
             "`{}` shows the parts of each backup",
             run.config.command_line("backup list")
@@ -76,14 +90,24 @@ fn mismatch(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
         .then(|| Finding::error(None, message, hint))
 }
 
+/// Rejects hosts of MSR that are listed, but left out of this run.
+fn absent_hosts(hosts: &Hosts) -> Vec<Finding> {
+    let all = hosts.run.msr_hosts().into_iter();
+    let findings = all.filter(|id| hosts.facts_of(*id).is_none()).map(|id| {
+        let name = hosts.run.name(id);
+        Finding::error(
+            None,
+            format!("the replica of MSR on `{name}` cannot be removed: the host does not answer"),
+            "start its host, or remove the host from `spec.hosts` if it is lost",
+        )
+    });
+    findings.collect()
+}
+
 /// Rejects a replica that this run cannot remove. Only the vendor's `destroy` could, with its images.
 fn other_replica(hosts: &Hosts) -> Option<Finding> {
     let (run, cluster) = (&hosts.run, &hosts.cluster);
-    let absent = run
-        .msr_hosts()
-        .into_iter()
-        .filter(|id| hosts.facts_of(*id).is_none());
-    let listed = absent.chain(cluster.workers_with_replica.iter().copied());
+    let listed = cluster.workers_with_replica.iter().copied();
     let is_listed = |node: &str| {
         hosts
             .facts()
@@ -115,7 +139,9 @@ fn running_installer(hosts: &Hosts) -> Option<Finding> {
 
 /// Warns if the images of the replica that was backed up may be on another host.
 fn other_host(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
-    let (name, replica) = detail(backup, MSR_HOSTNAME).zip(detail(backup, MSR_REPLICA))?;
+    let (name, replica) = backup
+        .detail(Part::Msr, MSR_HOSTNAME)
+        .zip(backup.detail(Part::Msr, MSR_REPLICA))?;
     original_host(hosts, backup).is_none().then(|| {
         Finding::warning(
             None,

@@ -1,7 +1,9 @@
 //! Checks that a backup belongs to this cluster, and that the hosts are ready for its restore.
 
+use std::collections::BTreeSet;
+
 use phase::phases::Severity;
-use phase::{Check, Finding, Known};
+use phase::{Check, Finding, HostId, Known};
 
 use crate::backup::store::{Part, VerifiedBackup};
 use crate::mke::restore_marker::{RESTORED_FROM, marked};
@@ -37,12 +39,13 @@ impl Check<MkeDomain> for ValidateRestore {
         }
         found.extend(swarm::checks::swarm_state(hosts));
         found.extend(swarm::checks::leader(hosts));
-        found.extend(stopped_engines(hosts));
+        found.extend(silent_engines(hosts));
         found.extend(running_installers(hosts, &self.0));
         found.extend(engine::checks::missing_channel(hosts));
         found.extend(engine::checks::foreign_engine(hosts));
         found.extend(engine::checks::without_repositories(hosts));
         found.extend(engine::checks::conflicting_packages(hosts));
+        found.extend(mke::checks::old_engine(hosts));
         found.extend(mke::certificate_checks::findings(hosts));
         let old_nodes = prune::findings(hosts).into_iter();
         found.extend(old_nodes.filter(|finding| finding.severity == Severity::Error));
@@ -105,10 +108,12 @@ fn origin(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
     })
 }
 
-/// Warns if the swarm's state is in the backup but is not restored, or the reverse is expected.
+/// Warns if a new swarm is created although the backup has the old one. Rejects `--swarm` on a swarm
+/// that is in use.
 fn swarm_part(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
     let is_unused = !hosts.cluster.has_swarm() && backup.parts.contains_key(&Part::Swarm);
-    if is_unused {
+    // A stopped engine may be in a swarm.
+    if is_unused && stopped_engines(hosts).is_empty() {
         let message = "MKE is restored in a new swarm, without services, configs and secrets";
         let hint = "the backup includes them: pass `--swarm`";
         return Some(Finding::warning(None, message, hint));
@@ -122,9 +127,20 @@ fn swarm_part(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
     })
 }
 
-/// Reports engines that do not respond. Their part of MKE could not be removed.
-fn stopped_engines(hosts: &Hosts) -> Vec<Finding> {
-    let stopped = hosts.facts().filter(|(_, facts)| facts.is_unresponsive());
+/// Returns the hosts whose engines a first plan starts. With `--swarm`, the first plan is needed for
+/// the swarm.
+pub(crate) fn stopped_engines(hosts: &Hosts) -> BTreeSet<HostId> {
+    let stopped = hosts.facts().filter(|(_, facts)| {
+        facts.is_unresponsive() && !facts.is_hanging() && !hosts.run.inputs.restores_swarm
+    });
+    stopped.map(|(id, _)| id).collect()
+}
+
+/// Reports engines that do not respond, and are not started. Their part of MKE could not be removed.
+fn silent_engines(hosts: &Hosts) -> Vec<Finding> {
+    let started = stopped_engines(hosts);
+    let stopped = hosts.facts();
+    let stopped = stopped.filter(|(id, facts)| facts.is_unresponsive() && !started.contains(id));
     let findings = stopped.map(|(id, facts)| {
         let hint = format!("run `{}` on the host", facts.engine_command("restart"));
         Finding::error(id, "the engine does not answer", hint)

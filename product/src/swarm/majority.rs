@@ -150,7 +150,7 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
 
 /// Reports a worker that knows none of the running managers. If the manager that recorded a recovery
 /// is down, only the workers still show that the others run a stale copy.
-fn stale_copy(hosts: &Hosts) -> Option<Finding> {
+pub(crate) fn stale_copy(hosts: &Hosts) -> Option<Finding> {
     let nodes = &hosts.cluster.nodes;
     let is_running = |id: &String| nodes.get(id).is_some_and(|node| !node.is_down());
     let (id, facts) = hosts.facts().find(|(_, facts)| {

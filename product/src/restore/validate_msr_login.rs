@@ -1,0 +1,89 @@
+//! Tests the login of the MSR installer before anything of MSR is removed. This is possible only after
+//! the restore of MKE, which brings back the passwords of the backup.
+
+use std::fmt;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use phase::failure::chain;
+use phase::{Context, Disruption, Failure, Phase, Plan, Polled, Polling, Scope, Step};
+use serde::Serialize;
+
+use crate::mke::api::ca;
+use crate::mke::api::login::{Credentials, verify};
+use crate::msr::{self, health::no_password};
+use crate::restore::remove_msr::hosts_with_parts;
+use crate::run::{Cluster, Hosts, MkeDomain, Run};
+
+const LOGIN_TIMEOUT: Duration = Duration::from_secs(120);
+
+pub(crate) struct ValidateMsrLogin;
+
+#[derive(Debug, Serialize)]
+pub(crate) struct TestLogin;
+
+impl fmt::Display for TestLogin {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("log in to the restored MKE as the MSR installer will")
+    }
+}
+
+#[async_trait]
+impl Phase<MkeDomain> for ValidateMsrLogin {
+    type Change = TestLogin;
+
+    fn id(&self) -> &'static str {
+        "validate-msr-login"
+    }
+
+    fn title(&self) -> &'static str {
+        "Check the login of MSR"
+    }
+
+    fn scope(&self, run: &Run, cluster: &Cluster) -> Scope {
+        Scope::Together(msr::participants(run, cluster))
+    }
+
+    fn plan(&self, hosts: &Hosts) -> Plan<TestLogin> {
+        let is_due = hosts_with_parts(hosts).next().is_some();
+        let Some(leader) = hosts.cluster.leader.filter(|_| is_due) else {
+            return Plan::skip("MSR is not installed");
+        };
+        let why = "MSR cannot be restored without it";
+        Plan::cluster_step(leader, TestLogin, why, Disruption::None)
+    }
+
+    fn predict(&self, _: &Step<&TestLogin>, _: &mut Hosts) {}
+
+    async fn run(
+        &self,
+        cx: &Context<MkeDomain>,
+        step: &Step<&TestLogin>,
+        hosts: &mut Hosts,
+    ) -> Result<(), Failure> {
+        let (username, password) = &msr::login(&cx.run).ok_or_else(no_password)?;
+        let api = ca::client(cx, step.host, hosts).await?;
+        let (host, polling) = (cx.run.host(step.host)?, Polling::until(LOGIN_TIMEOUT));
+        cx.wait_until(step.host, "MKE to answer the login", polling, || async {
+            match verify(&api, host, Credentials { username, password }).await {
+                Ok(()) => Ok(Polled::Done(())),
+                // Never repeat a rejected login: MKE may lock the account.
+                Err(error) if error.is_final() => {
+                    let message = "the restored MKE rejects the login, so MSR is left as it is";
+                    Err(Failure::new(message).caused_by(&error).hint(hint(&cx.run)))
+                }
+                Err(error) => Ok(Polled::NotYet(chain(&error))),
+            }
+        })
+        .await
+    }
+}
+
+fn hint(run: &Run) -> String {
+    let has_own = |msr: &config::Msr| msr.install_flags.has("--ucp-password");
+    let key = match run.msr().is_some_and(has_own) {
+        true => "`--ucp-password` in `spec.msr.installFlags`",
+        false => "`spec.mke.adminPassword`",
+    };
+    format!("set {key} to the password at the time of the backup, then run the same command again")
+}
