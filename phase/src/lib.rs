@@ -68,7 +68,7 @@ pub use phases::{Check, Closing, Finding, Observe, Phase};
 pub use plan::{Known, Plan, PlanReport, PlannedStep};
 pub use redaction::Redaction;
 pub use rollout::{Bound, Rollout, Scope};
-pub use roster::{HostId, Roster};
+pub use roster::{HostId, Roster, natural_order};
 pub use safety::{Hazard, Verdict};
 pub use step::{Cleanup, Disruption, Loss, LossKind, Step, StepKind, Target};
 pub use stop::{Stop, StopReason};

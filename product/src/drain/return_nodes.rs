@@ -52,7 +52,7 @@ impl Phase<MkeDomain> for ReturnNodes {
         let mut nodes: Vec<(String, String)> = marked
             .map(|(id, node)| (id.clone(), node.hostname.clone()))
             .collect();
-        nodes.sort_by(|one, other| one.1.cmp(&other.1));
+        nodes.sort_by(|one, other| phase::natural_order(&one.1, &other.1));
         let leader = hosts.cluster.leader.filter(|_| !nodes.is_empty());
         let Some(leader) = leader else {
             return Plan::skip("no run has left a node out of service");

@@ -226,7 +226,8 @@ pub(super) fn write_plan(page: &mut Markup, history: &History) {
 
 /// Lists hosts, prefixed with their count if the list is truncated.
 pub(super) fn hosts_text(hosts: &BTreeSet<&str>) -> String {
-    let names: Vec<&str> = hosts.iter().copied().collect();
+    let mut names: Vec<&str> = hosts.iter().copied().collect();
+    names.sort_by(|one, other| phase::natural_order(one, other));
     match names.len() {
         0..=5 => name_hosts(&names),
         many => format!("{many}: {}", name_hosts(&names)),

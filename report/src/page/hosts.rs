@@ -131,6 +131,7 @@ fn rows(history: &History) -> Vec<(&str, Row)> {
         }
     }
     let mut rows: Vec<(&str, Row)> = rows.into_iter().collect();
+    rows.sort_by(|(one, _), (other, _)| phase::natural_order(one, other));
     rows.sort_by_key(|(_, row)| (row.result, Reverse(row.busy_ms)));
     rows
 }

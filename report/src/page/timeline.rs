@@ -201,7 +201,7 @@ fn write_group(page: &mut Markup, axis: &Axis<'_>, what: &str, steps: &[&Work]) 
     let (first, last) = (times[0], times[times.len() - 1]);
     let middle = times[times.len() / 2];
     let mut hosts: Vec<&str> = steps.iter().map(|work| work.step.host.as_str()).collect();
-    hosts.sort_unstable();
+    hosts.sort_by(|one, other| phase::natural_order(one, other));
     hosts.dedup();
     page.tags("<details class=\"group\"><summary class=\"row\">");
     write_row(
