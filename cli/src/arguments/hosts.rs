@@ -16,7 +16,8 @@ const PARALLEL: u16 = 64;
 #[derive(Debug, Clone, Default, Args)]
 #[command(next_help_heading = "Hosts")]
 pub(crate) struct HostSelection {
-    /// Select hosts by name or address (`db1`, `[fd00::1]:22`); repeatable or comma-separated
+    /// Select hosts by name, address, role, pattern or label (`db1`, `worker`, `w*`, `zone=a`); `!`
+    /// excludes; repeatable or comma-separated
     #[arg(
         long = "target",
         short = 't',

@@ -1,10 +1,12 @@
 //! Host selection. Performs no I/O; the caller supplies the operating systems of the hosts.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::net::IpAddr;
 
 use config::{Config, Endpoint, Host, Role, UnknownRole};
-use phase::HostId;
+use phase::{HostId, natural_order};
+use rig::protocol::ssh::matches_pattern;
 
 use crate::arguments::{HostSelection, on};
 use crate::error::CliError;
@@ -20,6 +22,7 @@ pub(crate) struct SelectedHost {
     address: String,
     /// `None` for the local machine if it is not in the configuration.
     pub(crate) role: Option<Role>,
+    labels: BTreeMap<String, String>,
     pub(crate) connection: Endpoint,
     /// Whether to use sudo without checking that it is required.
     pub(crate) sudo_override: bool,
@@ -33,6 +36,7 @@ impl SelectedHost {
             name,
             address,
             role: Some(host.role),
+            labels: host.labels.clone(),
             connection: host.connection.clone(),
             sudo_override: host.sudooverride,
             sudo_docker: host.sudodocker,
@@ -45,6 +49,7 @@ impl SelectedHost {
             name: "localhost".to_owned(),
             address: "localhost".to_owned(),
             role: None,
+            labels: BTreeMap::new(),
             connection: Endpoint::Local,
             sudo_override: false,
             sudo_docker: false,
@@ -81,20 +86,14 @@ pub(crate) fn candidates(
     config: &Config,
     selection: &HostSelection,
 ) -> Result<Vec<SelectedHost>, CliError> {
-    let all = all(config);
-    let mut chosen = Vec::new();
-    for target in &selection.targets {
-        let found = target_of(&all, target.trim())?;
-        if chosen
-            .iter()
-            .all(|one: &SelectedHost| one.name != found.name)
-        {
-            chosen.push(found);
-        }
+    let mut all = all(config);
+    if selection.targets.iter().any(|it| it.trim() == "localhost")
+        && !all.iter().any(SelectedHost::is_this_machine)
+    {
+        all.push(SelectedHost::this_machine());
     }
-    if selection.targets.is_empty() {
-        chosen = all;
-    }
+    let places = select(&all, &selection.targets)?.into_iter();
+    let mut chosen: Vec<SelectedHost> = places.map(|place| all[place].clone()).collect();
     if let Some(role) = &selection.role {
         let role: Role = role
             .parse()
@@ -107,34 +106,118 @@ pub(crate) fn candidates(
 /// Resolves the hosts of `--only`, or returns `None` if the flag is absent.
 pub(crate) fn chosen(
     config: &Config,
-    names: &[String],
+    selectors: &[String],
 ) -> Result<Option<BTreeSet<HostId>>, CliError> {
-    let all = all(config);
-    let number = |name: &String| {
-        let place = index_of(&all, name.trim())?;
-        place.map(HostId).ok_or_else(|| unknown(&all, name))
+    if selectors.is_empty() {
+        return Ok(None);
+    }
+    let places = select(&all(config), selectors)?;
+    Ok(Some(places.into_iter().map(HostId).collect()))
+}
+
+/// Returns the indices of the hosts that match any selector and no negated (`!`) selector, in the
+/// order of the selectors. If all selectors are negated, starts from all hosts.
+fn select(all: &[SelectedHost], selectors: &[String]) -> Result<Vec<usize>, CliError> {
+    let (mut included, mut seen) = (Vec::new(), BTreeSet::new());
+    for selector in selectors {
+        match selector.trim().strip_prefix('!') {
+            Some(negated) => seen.extend(matching(all, negated)?),
+            None => included.extend(matching(all, selector.trim())?),
+        }
+    }
+    if included.is_empty() {
+        included.extend(0..all.len());
+    }
+    included.retain(|place| seen.insert(*place));
+    match included.is_empty() {
+        true => Err(usage_error(format!(
+            "`{}` excludes all hosts",
+            selectors.join(",")
+        ))),
+        false => Ok(included),
+    }
+}
+
+/// Returns the indices of the hosts that one selector matches, in natural order. Fails if there are
+/// none, because a typo must not change which hosts a command affects.
+fn matching(all: &[SelectedHost], selector: &str) -> Result<Vec<usize>, CliError> {
+    let is_named =
+        |one: &SelectedHost| one.name.eq_ignore_ascii_case(selector) || one.address == selector;
+    let group = Group::parse(selector).filter(|_| !all.iter().any(is_named));
+    let Some(group) = group else {
+        return Ok(vec![index_of(all, selector)?]);
     };
-    let found: BTreeSet<HostId> = names.iter().map(number).collect::<Result<_, _>>()?;
-    Ok(Some(found).filter(|found| !found.is_empty()))
+    let mut places: Vec<usize> = (0..all.len())
+        .filter(|at| group.contains(&all[*at]))
+        .collect();
+    places.sort_by(|one, other| natural_order(&all[*one].name, &all[*other].name));
+    match places.is_empty() {
+        true => Err(usage_error(format!(
+            "no host in the configuration {group}; it has {}",
+            name(all)
+        ))),
+        false => Ok(places),
+    }
 }
 
-/// Resolves a target to a host.
-fn target_of(all: &[SelectedHost], target: &str) -> Result<SelectedHost, CliError> {
-    let found = index_of(all, target)?.and_then(|place| all.get(place));
-    Ok(found.cloned().unwrap_or_else(SelectedHost::this_machine))
+/// A selector that can match several hosts.
+enum Group<'a> {
+    Role(Role),
+    /// The key of a label, and a pattern for its value.
+    Label(&'a str, &'a str),
+    /// A pattern for names and addresses.
+    Pattern(&'a str),
 }
 
-/// Returns the index of the host that `target` refers to. Returns `None` if the target is
-/// `localhost` and is not a configured host.
-fn index_of(all: &[SelectedHost], target: &str) -> Result<Option<usize>, CliError> {
+impl<'a> Group<'a> {
+    fn parse(selector: &'a str) -> Option<Self> {
+        let role = selector.strip_suffix('s').unwrap_or(selector).parse();
+        match (role, selector.split_once('=')) {
+            (Ok(role), _) => Some(Self::Role(role)),
+            (_, Some((key, value))) => Some(Self::Label(key, value)),
+            _ => selector
+                .contains(['*', '?'])
+                .then_some(Self::Pattern(selector)),
+        }
+    }
+
+    fn contains(&self, host: &SelectedHost) -> bool {
+        match self {
+            Self::Role(role) => host.role == Some(*role),
+            Self::Label(key, pattern) => {
+                let value = host.labels.get(*key);
+                value.is_some_and(|value| matches_pattern(pattern, value))
+            }
+            Self::Pattern(pattern) => {
+                let pattern = pattern.to_ascii_lowercase();
+                let names = [&host.name, &host.address].map(|name| name.to_ascii_lowercase());
+                names.iter().any(|name| matches_pattern(&pattern, name))
+            }
+        }
+    }
+}
+
+impl fmt::Display for Group<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Role(role) => write!(f, "has the role `{role}`"),
+            Self::Label(key, value) => write!(f, "has the label `{key}={value}`"),
+            Self::Pattern(pattern) => write!(f, "matches `{pattern}`"),
+        }
+    }
+}
+
+/// Returns the index of the host with the name or address `target`.
+fn index_of(all: &[SelectedHost], target: &str) -> Result<usize, CliError> {
     if target == "localhost" {
-        return Ok(all.iter().position(SelectedHost::is_this_machine));
+        let place = all.iter().position(SelectedHost::is_this_machine);
+        return place.ok_or_else(|| unknown(all, target));
     }
     let is_named = |one: &SelectedHost| one.name.eq_ignore_ascii_case(target);
     let is_whole = |one: &SelectedHost| one.address == target;
     let named = all.iter().position(is_named);
     if let Some(place) = named.or_else(|| all.iter().position(is_whole)) {
-        return Ok(Some(place));
+        return Ok(place);
     }
     let (address, port) = split_target(target)?;
     let found: Vec<(usize, &SelectedHost)> = all
@@ -144,7 +227,7 @@ fn index_of(all: &[SelectedHost], target: &str) -> Result<Option<usize>, CliErro
         .filter(|(_, one)| port.is_none() || one.connection.port() == port)
         .collect();
     match found.as_slice() {
-        [(place, _)] => Ok(Some(*place)),
+        [(place, _)] => Ok(*place),
         [] => Err(unknown(all, target)),
         several => Err(usage_error(format!(
             "`{target}` matches {} hosts: use one of {}",

@@ -30,11 +30,11 @@ kind: mke
 metadata: {name: toy}
 spec:
   hosts:
-  - {role: manager, ssh: {address: 10.0.0.1}}
+  - {role: manager, ssh: {address: 10.0.0.1}, labels: {zone: a1}}
   - {role: manager, openSSH: {address: m2.example.com}}
   - {role: worker, ssh: {address: 10.0.0.3, port: 22}}
   - {role: worker, ssh: {address: 10.0.0.3, port: 2222}}
-  - {role: worker, ssh: {address: 'fd00::4'}}
+  - {role: worker, ssh: {address: 'fd00::4'}, labels: {zone: a2}}
   mcr: {channel: stable-25.0}
   mke: {version: 3.8.8}
 ";
@@ -106,6 +106,39 @@ fn rejects_unknown_invalid_and_ambiguous_targets() {
         both.ends_with("use one of `10.0.0.3:22`, `10.0.0.3:2222`"),
         "{both}"
     );
+}
+
+#[test]
+fn roles_and_patterns_select_several_hosts_in_natural_order() {
+    let workers = ["10.0.0.3:22", "10.0.0.3:2222", "fd00::4"];
+
+    assert_eq!(found(&["worker"], None), workers);
+    assert_eq!(found(&["workers", "10.0.0.3:22"], None), workers);
+    assert_eq!(
+        found(&["M?.*", "*.1"], None),
+        ["m2.example.com", "10.0.0.1"]
+    );
+}
+
+#[test]
+fn labels_select_hosts_by_value_or_pattern() {
+    assert_eq!(found(&["zone=a2"], None), ["fd00::4"]);
+    assert_eq!(found(&["zone=*"], None), ["10.0.0.1", "fd00::4"]);
+}
+
+#[test]
+fn negated_selectors_remove_hosts() {
+    assert_eq!(found(&["!10.*", "worker"], None), ["fd00::4"]);
+    assert_eq!(found(&["!worker", "!10.0.0.1"], None), ["m2.example.com"]);
+    assert_eq!(refused(&["!*"]), "`!*` excludes all hosts");
+}
+
+#[test]
+fn a_selector_without_a_match_is_an_error() {
+    assert!(refused(&["worker", "db*"]).contains("matches `db*`"));
+    assert!(refused(&["!msr"]).contains("has the role `msr`"));
+    assert!(refused(&["zone=b"]).contains("has the label `zone=b`"));
+    assert!(refused(&[""]).contains("no host ``"));
 }
 
 #[test]

@@ -55,6 +55,7 @@ pub use self::config::ConfigWarning;
 pub use self::keys::{AskPassphrase, NoPassphrase};
 pub use self::one_time_key::{KeyGenerationError, OneTimeKey};
 pub use self::passwords::{AskPassword, FixedPassword, PasswordQuestion};
+pub use self::pattern::matches as matches_pattern;
 
 use self::algorithms::Algorithms;
 use self::auth::{Agent, Login, PasswordSource};

@@ -1,7 +1,7 @@
 //! Pattern matching for ssh_config and known_hosts: `*`, `?`, and lists with `!`.
 
 /// Returns whether `text` matches `pattern`. `*` matches any text and `?` matches one character.
-pub(super) fn matches(pattern: &str, text: &str) -> bool {
+pub fn matches(pattern: &str, text: &str) -> bool {
     let (pattern, text) = (pattern.as_bytes(), text.as_bytes());
     let (mut p, mut t) = (0, 0);
     // The position of the last `*`, and the end of the text that it has consumed.
