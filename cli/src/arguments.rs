@@ -26,6 +26,7 @@ mod rehearse;
 mod releases;
 mod reset;
 mod restore;
+mod roll;
 mod runs;
 mod setup;
 mod status;
@@ -60,6 +61,7 @@ pub(crate) use self::rehearse::{Before, RehearseArguments, RehearsedCommand, Sta
 pub(crate) use self::releases::ReleaseOptions;
 pub(crate) use self::reset::ResetArguments;
 pub(crate) use self::restore::RestoreArguments;
+pub(crate) use self::roll::{RollArguments, RollWork};
 pub(crate) use self::runs::{ReportArguments, RunsArguments};
 pub(crate) use self::setup::{CompletionArguments, ManArguments, RegisterArguments};
 pub(crate) use self::status::StatusArguments;
@@ -96,6 +98,9 @@ pub(crate) enum Command {
     #[command(after_help = "Example: launchpad plan prod.yaml --out prod.plan\n\n\
                             Exits with 3 if there is something to change.")]
     Plan(PlanArguments),
+    /// Run a command on hosts or reboot them, without an outage
+    #[command(after_help = "Example: launchpad roll prod.yaml --reboot --sudo -- dnf -y upgrade")]
+    Roll(RollArguments),
     /// Save an encrypted MKE backup to this machine
     #[command(after_help = "Example: launchpad backup prod.yaml --backup-dir /mnt/backups")]
     Backup(BackupArguments),
@@ -189,6 +194,7 @@ impl Arguments {
         let (path, cluster) = match &mut self.command {
             Command::Apply(it) => (&mut it.path, &mut it.cluster),
             Command::Plan(it) => (&mut it.path, &mut it.cluster),
+            Command::Roll(it) => (&mut it.path, &mut it.cluster),
             Command::Backup(it) => (&mut it.path, &mut it.cluster),
             Command::Recover(it) => (&mut it.path, &mut it.options.cluster),
             Command::Bundle(it) => (&mut it.path, &mut it.cluster),

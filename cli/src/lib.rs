@@ -96,6 +96,7 @@ async fn dispatch(mut world: World, arguments: Vec<OsString>) -> u8 {
         Command::Init(arguments) => commands::init::run(&mut world, &arguments).await,
         Command::Apply(arguments) => commands::apply::run(&mut world, &arguments).await,
         Command::Plan(arguments) => commands::plan::run(&mut world, &arguments).await,
+        Command::Roll(arguments) => commands::roll::run(&mut world, &arguments).await,
         Command::Backup(arguments) => commands::backup::run(&mut world, &arguments).await,
         Command::Restore(arguments) => commands::restore::run(&mut world, &arguments).await,
         Command::Recover(arguments) => commands::recover::run(&mut world, &arguments).await,

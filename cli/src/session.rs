@@ -376,6 +376,7 @@ fn kind(world: &World, request: &Request<'_>) -> String {
         (Mode::Plan, "reset") => "reset-plan",
         (Mode::Plan, "recover") => "recover-plan",
         (Mode::Plan, "restore") => "restore-plan",
+        (Mode::Plan, "roll") => "roll-plan",
         (Mode::Plan, _) => "plan",
         (Mode::Observe | Mode::Run, command) => command,
     };

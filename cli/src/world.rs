@@ -224,6 +224,8 @@ pub struct World {
     pub run_id: Box<dyn Fn() -> String + Send + Sync>,
     /// The open file limit. Each connection uses one file descriptor.
     pub open_files: u64,
+    /// The id that Linux has given to the current boot of this machine.
+    pub boot_id: Option<String>,
     /// The owner of a run, as `user@machine`.
     pub owner: String,
     /// This process, as the run lock records it. `None` if this machine cannot identify it.

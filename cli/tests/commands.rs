@@ -110,6 +110,8 @@ mod restore;
 mod restore_msr;
 #[path = "commands/reviewed.rs"]
 mod reviewed;
+#[path = "commands/roll.rs"]
+mod roll;
 #[path = "commands/runs.rs"]
 mod runs;
 #[path = "commands/saved_facts.rs"]
@@ -265,6 +267,8 @@ struct Given {
     answer: Option<&'static str>,
     /// Environment variables in addition to the admin password.
     environment: BTreeMap<String, String>,
+    /// The boot id of the machine that runs launchpad.
+    boot_id: Option<String>,
 }
 
 /// A special reply that simulates end of input (Ctrl-D).
@@ -322,6 +326,7 @@ async fn run_words(fleet: &Fleet, config: &str, words: &[&str], given: Given) ->
     let mut world = rehearsal::world(fleet, setting);
     world.stdin = Box::new(Cursor::new(given.stdin));
     world.is_rehearsal = false;
+    world.boot_id = given.boot_id;
     let asked = Capture::default();
     if let Some(answer) = given.answer {
         world.ask = Arc::new(FixedReply(answer, asked.clone()));

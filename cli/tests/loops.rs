@@ -6,6 +6,7 @@
 //! - `trial`: runs a command on three managers and a worker, and injects one fault. Rerunning the
 //!   command must converge to the result of a fault-free run.
 //! - `changes`: applies random changes to a healthy or damaged cluster, with or without a fault.
+//! - `roll`: injects one fault into `roll --reboot` with a command. Every third seed only.
 //! - `recovery`: injects one fault into `backup --swarm`, `restore` or `recover`. Every third seed only.
 //!
 //! Set `SIMULATE_SEEDS=FROM..TO` to override the default seeds; `./dev simulate --seeds N` does
@@ -41,6 +42,8 @@ mod openrc;
 mod recovery;
 #[path = "loops/regressions.rs"]
 mod regressions;
+#[path = "loops/roll.rs"]
+mod roll;
 #[path = "loops/trial.rs"]
 mod trial;
 #[path = "loops/uutils.rs"]
@@ -74,6 +77,11 @@ fn whatever_changes_the_invariants_hold() {
 #[test]
 fn whatever_interrupts_a_recovery_the_cluster_survives() {
     run_trials(recovery::run);
+}
+
+#[test]
+fn whatever_interrupts_a_roll_no_command_runs_twice() {
+    run_trials(roll::run);
 }
 
 fn run_trials(trial: fn(u64) -> Result<(), String>) {

@@ -7,6 +7,8 @@ use rig::files::FileSpec;
 use rig::{CommandError, Host};
 use secrecy::SecretString;
 
+use crate::boot::Boot;
+
 /// One operation on a host, executed as root.
 #[derive(Debug, Clone)]
 pub enum Action {
@@ -78,34 +80,15 @@ const REBOOT_REQUIRED: u32 = 3010;
 const REBOOT_INITIATED: u32 = 1641;
 
 /// The follow-up that an action requires.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Next {
     Nothing,
     Reboot {
-        /// The boot time before the reboot.
+        /// The boot that the reboot ends.
         booted: Boot,
         /// Whether the host is already rebooting.
         has_begun: bool,
     },
-}
-
-/// The boot time of a host, as a Unix timestamp.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Boot(i64);
-
-impl Boot {
-    /// Parses the last `booted <seconds>` line in `text`.
-    pub fn read(text: &str) -> Option<Self> {
-        let mut lines = text.lines().rev();
-        let seconds = lines.find_map(|line| line.trim().strip_prefix("booted "))?;
-        seconds.parse().ok().map(Self)
-    }
-
-    /// Returns whether the host has rebooted since `before`. Small differences are ignored, because
-    /// Windows derives the boot time from its clock, which may have been adjusted.
-    pub fn is_after(self, before: Self) -> bool {
-        self.0 - before.0 > 30
-    }
 }
 
 /// Executes an action as root, and returns the required follow-up.
@@ -159,25 +142,5 @@ pub async fn run(host: &Host, command: &Command) -> Result<Next, CommandError> {
             status: output.status,
             stderr: output.stderr,
         }),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn does_not_mistake_a_clock_adjustment_for_a_reboot() {
-        let before = Boot::read("Installed Docker 25.0.14\r\nbooted 1795000000\r\n").unwrap();
-
-        for (now, is_reboot) in [
-            (1_795_000_002, false),
-            (1_794_999_000, false),
-            (1_795_000_600, true),
-        ] {
-            let now = Boot::read(&format!("booted {now}\n")).unwrap();
-            assert_eq!(now.is_after(before), is_reboot, "{now:?}");
-        }
-        assert_eq!(Boot::read("booted soon"), None);
     }
 }

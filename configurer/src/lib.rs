@@ -19,6 +19,7 @@
 //! | [`action`] | changes to a host, and their execution |
 
 pub mod action;
+mod boot;
 pub mod channel;
 pub mod diagnostics;
 pub mod family;
@@ -35,7 +36,8 @@ mod settings;
 pub mod sources;
 pub mod windows;
 
-pub use action::{Action, ActionError, Boot, Next, carry_out, run};
+pub use action::{Action, ActionError, Next, carry_out, run};
+pub use boot::Boot;
 pub use linux::{docker, mcr, removal};
 pub use owned::Owned;
 pub use platform::{Capabilities, Platform, System, capabilities, platform};

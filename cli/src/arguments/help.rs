@@ -10,7 +10,7 @@ use super::Arguments;
 const GROUPS: [(&str, &[&str]); 5] = [
     (
         "Install and change a cluster",
-        &["init", "plan", "apply", "reset", "bundle"],
+        &["init", "plan", "apply", "roll", "reset", "bundle"],
     ),
     ("Back up and recover", &["backup", "restore", "recover"]),
     (
@@ -50,6 +50,7 @@ const SUGGESTIONS: &[(&[&str], &str)] = &[
     (&["kubeconfig", "config", "login"], "client-config --merge"),
     (&["ssh", "shell"], "exec --target HOST"),
     (&["run"], "exec"),
+    (&["reboot"], "roll --reboot"),
     (&["cp", "scp", "copy"], "upload"),
     (&["lint", "verify"], "validate"),
     (&["simulate", "test"], "rehearse"),

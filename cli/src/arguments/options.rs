@@ -82,6 +82,37 @@ pub(crate) struct RunOptions {
     pub(crate) break_lock: bool,
 }
 
+impl RunOptions {
+    /// Returns the arguments that select these options.
+    pub(crate) fn words(&self) -> Vec<String> {
+        let seconds = |limit: Duration| format!("{}s", limit.as_secs());
+        let values = [
+            ("concurrency", self.concurrency.map(|it| it.to_string())),
+            ("drain-timeout", self.drain_timeout.map(seconds)),
+            (
+                "allow-unreachable",
+                self.allow_unreachable.map(|it| it.to_string()),
+            ),
+            (
+                "parallel-hosts",
+                self.parallel_hosts.map(|it| it.to_string()),
+            ),
+            ("timeout", self.timeout.map(seconds)),
+        ];
+        let values = values.into_iter();
+        let values = values.filter_map(|(name, value)| Some([format!("--{name}"), value?]));
+        let flags = [
+            ("--force-drain", self.force_drain),
+            ("--break-lock", self.break_lock),
+        ];
+        let flags = flags.into_iter().filter(|(_, is_set)| *is_set);
+        values
+            .flatten()
+            .chain(flags.map(|(flag, _)| flag.to_owned()))
+            .collect()
+    }
+}
+
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct NotifyOptions {
     /// Shell command to run on success, failure or Ctrl-C; the outcome is in `$LAUNCHPAD_MESSAGE`

@@ -19,6 +19,7 @@ pub(crate) mod register;
 pub(crate) mod report;
 pub(crate) mod reset;
 pub(crate) mod restore;
+pub(crate) mod roll;
 pub(crate) mod runs;
 pub(crate) mod schema;
 pub(crate) mod status;

@@ -86,6 +86,9 @@ pub(crate) fn world(terminal: &Terminal) -> io::Result<World> {
         now: Arc::new(Timestamp::now),
         run_id: Box::new(|| format!("{:08x}", rand::random::<u32>())),
         open_files,
+        boot_id: std::fs::read_to_string("/proc/sys/kernel/random/boot_id")
+            .ok()
+            .map(|id| id.trim().to_owned()),
         owner: format!("{user}@{machine}"),
         process: process::identify(&machine),
         connections: Arc::new(ssh),

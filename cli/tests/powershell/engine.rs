@@ -76,7 +76,7 @@ async fn reboot(worker: &Worker, before: Boot) {
     for _ in 0..60 {
         polls.tick().await;
         let output = worker.host.run(windows::read_boot()).await;
-        if output.is_ok_and(|output| Boot::read(&output.stdout_text()).unwrap().is_after(before)) {
+        if output.is_ok_and(|output| Boot::read(&output.stdout_text()).unwrap().is_after(&before)) {
             return;
         }
     }

@@ -13,6 +13,7 @@ pub mod recover;
 pub mod report_leftovers;
 pub mod reset;
 pub mod restore;
+pub mod roll;
 pub(crate) mod selection;
 pub mod support_bundle;
 pub mod supported;

@@ -46,7 +46,7 @@ const DELETE_TIMEOUT: Duration = Duration::from_secs(60);
 pub(crate) const RETURN: Cleanup = Cleanup::Restore("return the node to service");
 
 pub(crate) const RETURN_HINT: &str =
-    "correct the cause, then run `apply` again: it returns the node to service once it is ready";
+    "correct the cause; the next `apply` or `roll` returns the node to service once it is ready";
 
 /// The workloads that a drain moves off a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

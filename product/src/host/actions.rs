@@ -31,7 +31,7 @@ pub async fn execute(
 pub async fn follow(cx: &Context<MkeDomain>, host: HostId, next: Next) -> Result<(), Failure> {
     match next {
         Next::Nothing => Ok(()),
-        Next::Reboot { booted, has_begun } => reboot(cx, host, booted, has_begun).await,
+        Next::Reboot { booted, has_begun } => reboot(cx, host, &booted, has_begun).await,
     }
 }
 

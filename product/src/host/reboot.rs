@@ -1,15 +1,17 @@
-//! Reboots Windows hosts if an installer requires it. A new boot time confirms the reboot.
+//! Reboots a host, and waits until it reports a new boot.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use config::Endpoint;
-use configurer::{Boot, windows};
+use configurer::Boot;
 use phase::{Context, Failure, HostId, Polled, Polling};
+use rig::Host;
 
-use crate::run::MkeDomain;
 use crate::run::failure::explain;
+use crate::run::{MkeDomain, lock};
 
-/// Timeout for a reboot. The host installs a Windows feature while it boots.
+/// Timeout for a reboot. Servers test their memory, and Windows installs updates while it boots.
 const REBOOT_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 
 /// Reboots a host unless it is already rebooting, and waits for it to come back up. Refuses to
@@ -17,7 +19,7 @@ const REBOOT_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 pub(crate) async fn reboot(
     cx: &Context<MkeDomain>,
     id: HostId,
-    booted: Boot,
+    booted: &Boot,
     has_begun: bool,
 ) -> Result<(), Failure> {
     if matches!(cx.run.host_config(id).connection, Endpoint::Local) {
@@ -25,26 +27,48 @@ pub(crate) async fn reboot(
         return Err(failure.hint("reboot it, then run the same command again"));
     }
     let host = cx.run.host(id)?;
-    if !has_begun {
+    lock::across_reboot(cx, id, async {
         cx.progress(id, "rebooting");
-        let requested = host.run(windows::request_reboot()).await;
-        requested.map_err(|error| explain("cannot reboot the host", &error))?;
-    }
-    // The connection does not survive the reboot.
-    host.close().await;
-    let what = "the host to be back after its reboot";
-    cx.wait_until(id, what, Polling::until(REBOOT_TIMEOUT), || async {
-        let asked = host.run(windows::read_boot()).await;
-        Ok(
+        let is_requested = AtomicBool::new(has_begun || request(host, booted).await?);
+        // The connection does not survive the reboot.
+        host.close().await;
+        let what = "the host to be back after its reboot";
+        let back = cx.wait_until(id, what, Polling::until(REBOOT_TIMEOUT), || async {
+            let asked = host.run(booted.query()).await;
             match asked.map(|output| Boot::read(&output.stdout_text())) {
-                Ok(Some(now)) if now.is_after(booted) => Polled::Done(()),
-                Ok(_) => {
-                    host.close().await;
-                    Polled::NotYet("it has not gone down yet".to_owned())
+                Ok(Some(now)) if now.is_after(booted) => return Ok(Polled::Done(())),
+                Ok(_) if is_requested.load(Ordering::Relaxed) => {}
+                Ok(_) => is_requested.store(request(host, booted).await?, Ordering::Relaxed),
+                Err(error) => {
+                    let status = explain("it does not answer", &error).to_string();
+                    return Ok(Polled::NotYet(status));
                 }
-                Err(error) => Polled::NotYet(explain("it does not answer", &error).to_string()),
-            },
-        )
+            }
+            host.close().await;
+            Ok(Polled::NotYet("it has not gone down yet".to_owned()))
+        });
+        back.await.map_err(|mut failure| {
+            let hint = || "see the console of the host".to_owned();
+            failure.hint.get_or_insert_with(hint);
+            failure
+        })
     })
     .await
+}
+
+/// Requests a reboot, and returns whether the host has confirmed it. If the connection ends first,
+/// either the host is going down, or the request has not reached it.
+async fn request(host: &Host, booted: &Boot) -> Result<bool, Failure> {
+    match host.run(booted.request_reboot()).await {
+        Ok(_) => Ok(true),
+        Err(error)
+            if error
+                .exited()
+                .is_some_and(|(_, status, _)| status.code().is_some()) =>
+        {
+            Err(explain("cannot reboot the host", &error))
+        }
+        Err(error) if error.is_connection_lost() || error.exited().is_some() => Ok(false),
+        Err(error) => Err(explain("cannot reboot the host", &error)),
+    }
 }

@@ -1,11 +1,14 @@
 //! Phases that take nodes of a running cluster out of service, temporarily or permanently.
 //!
 //! They test new engine settings on one host, restart engines, upgrade MCR, upgrade MKE on workers,
-//! and remove nodes. Both upgrades use the sequence in [`rolling_upgrade`].
+//! run commands and reboot hosts for `roll`, and remove nodes. Both upgrades and `roll` use the
+//! sequence in [`rolling_upgrade`].
 
 pub mod prove_settings;
 pub mod remove_nodes;
 pub mod restart_mcr;
+pub mod roll;
 pub mod rolling_upgrade;
 pub mod upgrade_mcr;
 pub mod upgrade_mke_on_workers;
+pub(crate) mod validate_roll;

@@ -1,7 +1,7 @@
 //! Rolling node upgrades: cordon, drain, upgrade, wait, and return to service.
 //!
 //! [`Rolling`] is the phase. An [`Upgrade`] supplies only the parts that differ between engine
-//! upgrades and MKE upgrades.
+//! upgrades, MKE upgrades and `roll`.
 
 use std::fmt;
 
@@ -48,7 +48,12 @@ pub trait Upgrade: Send + Sync + 'static {
     fn predict(host: HostId, change: &Self::Change, hosts: &mut Hosts);
 
     /// Starts the upgrade of a host.
-    async fn upgrade(cx: &Context<MkeDomain>, host: HostId, hosts: &Hosts) -> Result<(), Failure>;
+    async fn upgrade(
+        cx: &Context<MkeDomain>,
+        host: HostId,
+        change: &Self::Change,
+        hosts: &Hosts,
+    ) -> Result<(), Failure>;
 
     /// Waits until the host runs the new version, and is healthy.
     async fn wait(
@@ -78,7 +83,7 @@ impl<U: Upgrade> Phase<MkeDomain> for Rolling<U> {
                 node.drain(cx, host, U::SCOPE, kubernetes.as_ref()).await
             }
             NodeStep::Change(change) => {
-                U::upgrade(cx, host, hosts).await?;
+                U::upgrade(cx, host, change, hosts).await?;
                 U::wait(cx, host, change, hosts).await
             }
             NodeStep::Return => {
@@ -148,12 +153,17 @@ impl<U: Upgrade> Phase<MkeDomain> for Rolling<U> {
 impl<C> NodeStep<C> {
     /// Returns the steps that drain a node, apply `change`, and return the node to service.
     pub(super) fn around(host: HostId, change: C, why: &str) -> Vec<Step<Self>> {
+        let change = Step::new(host, Self::Change(change), why, Disruption::Restart);
+        Self::around_all(host, vec![change], why)
+    }
+
+    /// Like [`Self::around`], for several steps.
+    pub(super) fn around_all(host: HostId, changes: Vec<Step<Self>>, why: &str) -> Vec<Step<Self>> {
         let drain = Step::new(host, Self::Drain, why, Disruption::Restart);
-        vec![
-            drain.of_kind(StepKind::Drain).on_failure(RETURN),
-            Step::new(host, Self::Change(change), why, Disruption::Restart).on_failure(REPORT),
-            Step::new(host, Self::Return, why, Disruption::Live),
-        ]
+        let mut steps = vec![drain.of_kind(StepKind::Drain).on_failure(RETURN)];
+        steps.extend(changes.into_iter().map(|step| step.on_failure(REPORT)));
+        steps.push(Step::new(host, Self::Return, why, Disruption::Live));
+        steps
     }
 }
 

@@ -104,7 +104,12 @@ impl Upgrade for UpgradeMcr {
         install_mcr::predict_repository(&run, &mut host.facts);
     }
 
-    async fn upgrade(cx: &Context<MkeDomain>, id: HostId, hosts: &Hosts) -> Result<(), Failure> {
+    async fn upgrade(
+        cx: &Context<MkeDomain>,
+        id: HostId,
+        _: &Self::Change,
+        hosts: &Hosts,
+    ) -> Result<(), Failure> {
         install_mcr::install(cx, id, &hosts[id].facts).await
     }
 

@@ -167,7 +167,12 @@ impl Upgrade for UpgradeMkeOnWorkers {
     }
 
     /// Removes the hold label from a worker, which makes MKE start upgrading it.
-    async fn upgrade(cx: &Context<MkeDomain>, id: HostId, hosts: &Hosts) -> Result<(), Failure> {
+    async fn upgrade(
+        cx: &Context<MkeDomain>,
+        id: HostId,
+        _: &Self::Change,
+        hosts: &Hosts,
+    ) -> Result<(), Failure> {
         Node::of(id, hosts)?.change(cx, id, &Change::Release).await
     }
 

@@ -41,6 +41,8 @@ pub struct RunInputs {
     pub restores_swarm: bool,
     /// `restore --msr`.
     pub restores_msr: bool,
+    /// The work of `roll`. Empty for other commands.
+    pub roll: RollJob,
     /// `--debug`: pass `--debug` to the installer.
     pub debug: bool,
     pub logins: Vec<RegistryLogin>,
@@ -69,6 +71,7 @@ impl Default for RunInputs {
             restores: false,
             restores_swarm: false,
             restores_msr: false,
+            roll: RollJob::default(),
             debug: false,
             logins: Vec::new(),
             compatibility: Compatibility::shipped().clone(),
@@ -77,6 +80,21 @@ impl Default for RunInputs {
             collects_bundle: false,
         }
     }
+}
+
+/// What `roll` does on each selected host.
+#[derive(Debug, Clone, Default)]
+pub struct RollJob {
+    /// The program and its arguments. Empty if the hosts are only rebooted.
+    pub command: Vec<String>,
+    /// `--sudo`: run the command as root.
+    pub is_elevated: bool,
+    /// `--command-timeout`.
+    pub timeout: Duration,
+    /// `--reboot`.
+    pub reboots: bool,
+    /// The boot id of the machine that runs launchpad, if it has one.
+    pub own_boot_id: Option<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

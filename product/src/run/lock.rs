@@ -5,22 +5,22 @@
 //! included, so that the stale lock is taken over and released. The lock of a [`LocalProcess`]
 //! that has ended is stale at once.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use phase::lock::{Acquired, LockRecord, LockStore, Renewed, STALE_AFTER};
-use phase::{Failure, HostId};
+use phase::lock::{Acquired, LockRecord, LockStore, Renewed, STALE_AFTER, held_failure};
+use phase::{Context, Failure, HostId, Polled, Polling};
 use rig::command::{Command, Effect};
 use rig::retry::Backoff;
 use rig::{CommandError, Output};
 use serde::{Deserialize, Serialize};
 
 use crate::facts::Facts;
-use crate::run::Run;
 use crate::run::failure::explain;
 use crate::run::linux_host::LinuxHost;
+use crate::run::{MkeDomain, Run};
 
 /// Arguments: the record, its run id, `break` or `keep`, the seconds after which a lock is stale,
 /// and optionally the id of a run that has ended. Prints `ours <last run>` or `held <age> <record>`.
@@ -32,6 +32,9 @@ const RENEW: &str = include_str!("scripts/renew_lock.sh");
 /// Timeout for one manager to renew the lock, including a reconnect. If it expires, the result
 /// depends on the other managers, and the next heartbeat tries again.
 const RENEW_TIMEOUT: Duration = Duration::from_secs(12);
+
+/// Timeout for acquiring the lock on a manager that has just booted.
+const RETAKE_TIMEOUT: Duration = Duration::from_secs(60);
 
 const FAILED: &str = "the run lock cannot be renewed";
 
@@ -155,13 +158,18 @@ impl LockStore for HostLocks {
             }
             return ended;
         }
+        let reboots = self.run.cache::<Reboots>();
+        reboots.record.get_or_init(|| record.clone());
         *self.held.lock().unwrap_or_else(PoisonError::into_inner) =
             holders.into_iter().map(|(host, _)| host).collect();
         Ok(Acquired::Ours { undisturbed })
     }
 
     async fn renew(&self, record: &LockRecord) -> Result<Renewed, Failure> {
-        let holders = self.held();
+        let reboots = self.run.cache::<Reboots>();
+        let rebooting = reboots.hosts.lock().await;
+        let mut holders = self.held();
+        holders.retain(|host| !rebooting.contains(host.name()));
         let renewals = holders.iter().map(|host| async move {
             let command = Command::script(RENEW, Effect::Change)
                 .arg(&record.run_id)
@@ -194,8 +202,9 @@ impl LockStore for HostLocks {
             };
             trouble = Some(failure.on_host(host.name()));
         }
+        // The manager that reboots may be the bastion of the others. No step starts meanwhile.
         match trouble {
-            Some(failure) if !answered => Err(failure),
+            Some(failure) if !answered && rebooting.is_empty() => Err(failure),
             _ => Ok(Renewed::Kept),
         }
     }
@@ -209,6 +218,44 @@ impl LockStore for HostLocks {
         }
         result
     }
+}
+
+/// The planned reboots of managers, which remove the lock from them.
+#[derive(Default)]
+struct Reboots {
+    /// The record of this run, once it holds the lock.
+    record: OnceLock<LockRecord>,
+    /// The managers that heartbeats leave out. Locked during a heartbeat, so that none is in flight
+    /// when a reboot begins.
+    hosts: tokio::sync::Mutex<BTreeSet<String>>,
+}
+
+/// Awaits the `reboot` of a host. If the host is a manager, then acquires the lock on it again.
+pub(crate) async fn across_reboot(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    reboot: impl Future<Output = Result<(), Failure>>,
+) -> Result<(), Failure> {
+    let reboots = cx.run.cache::<Reboots>();
+    let (Ok(host), Some(record)) = (cx.run.manager(id), reboots.record.get()) else {
+        return reboot.await;
+    };
+    reboots.hosts.lock().await.insert(host.name().to_owned());
+    reboot.await?;
+    // Another run holds the lock for a moment if it tries this manager before the others.
+    let locks = HostLocks::new(Arc::clone(&cx.run));
+    let polling = Polling::until(RETAKE_TIMEOUT);
+    let retaken = cx.wait_until(id, "the run lock after the reboot", polling, || async {
+        Ok(match locks.take(&host, record, false).await {
+            Ok(Answer::Ours { .. }) => Polled::Done(()),
+            Ok(Answer::Held { by, age }) => Polled::NotYet(held_failure(&by.record, age).message),
+            Err(failure) => Polled::NotYet(failure.to_string()),
+        })
+    });
+    let hint = "wait until no other run is under way";
+    retaken.await.map_err(|failure| failure.hint(hint))?;
+    reboots.hosts.lock().await.remove(host.name());
+    Ok(())
 }
 
 /// Runs an idempotent command. Retries if the connection is lost, because the state of the lock is

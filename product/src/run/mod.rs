@@ -30,7 +30,7 @@ pub use configurer::docker::RegistryLogin;
 
 pub use self::cluster::Cluster;
 pub use self::domain::{Aspect, Hosts, MkeDomain};
-pub use self::inputs::{Clock, DrainSettings, RunInputs};
+pub use self::inputs::{Clock, DrainSettings, RollJob, RunInputs};
 
 pub struct Run {
     pub config: Config,

@@ -16,6 +16,9 @@ const REMOVE: &str = include_str!("scripts/remove_node.sh");
 /// Timeout for a demoted manager to leave the raft group. The leader retries every 5 s.
 const DEMOTION_TIMEOUT: Duration = Duration::from_secs(120);
 
+/// Timeout for a node to report to the managers after its engine has started.
+const READY_TIMEOUT: Duration = Duration::from_secs(300);
+
 /// Applies a change to a node through the leader.
 pub(crate) async fn change(
     cx: &Context<MkeDomain>,
@@ -43,6 +46,29 @@ pub(crate) async fn wait_for_demotion(
         Ok(demotion(&read.stdout_text()))
     })
     .await
+}
+
+/// Waits until the managers report a node as ready. Events are attributed to `id`.
+pub(crate) async fn wait_until_ready(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    node: &str,
+    leader: HostId,
+) -> Result<(), Failure> {
+    let what = "the node to be ready";
+    let ready = cx.wait_until(id, what, Polling::until(READY_TIMEOUT), || async {
+        let command = read_nodes([node], Duration::from_secs(60));
+        let read = run_with_retry(cx, leader, "cannot read the node", command).await?;
+        let answer = read.stdout_text();
+        let node = serde_json::from_str::<Value>(&answer).unwrap_or_default();
+        Ok(match node["Status"]["State"].as_str() {
+            Some("ready") => Polled::Done(()),
+            Some(state) => Polled::NotYet(format!("its state is `{state}`")),
+            None => Polled::NotYet(format!("the leader answered: {}", answer.trim())),
+        })
+    });
+    let hint = "see `docker info` on the host, and `docker node ls` on a manager";
+    ready.await.map_err(|failure| failure.hint(hint))
 }
 
 /// Determines from a manager's response whether a node has left the raft group.

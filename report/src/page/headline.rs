@@ -90,8 +90,14 @@ fn next(history: &History, circumstances: RunStatus) -> String {
         .run
         .as_ref()
         .map_or("apply", |run| run.command.as_str());
-    let again =
-        format!("run `launchpad {command}` again: it continues from where this run stopped.");
+    let again = match command {
+        "roll" => {
+            "select the remaining hosts with `launchpad roll --only`: it does not skip hosts \
+                   that are done."
+                .to_owned()
+        }
+        _ => format!("run `launchpad {command}` again: it continues from where this run stopped."),
+    };
     let excluded: Vec<&str> = history
         .fold
         .excluded
@@ -136,7 +142,7 @@ fn next(history: &History, circumstances: RunStatus) -> String {
 fn unfinished(history: &History) -> Vec<&str> {
     let open = history.work.iter().filter(|work| work.ok.is_none());
     let mut hosts: Vec<&str> = open.map(|work| work.step.host.as_str()).collect();
-    hosts.sort_unstable();
+    hosts.sort_by(|one, other| phase::natural_order(one, other));
     hosts.dedup();
     hosts
 }

@@ -1,4 +1,4 @@
-//! The configuration and flags of the `apply` under test, and the follow-up plan.
+//! The configuration and flags of the `apply` or `roll` under test, and the follow-up plan.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
@@ -20,9 +20,11 @@ use crate::session::{self, Request};
 use crate::simulate::rehearsal::{self, Setting};
 use crate::world::{Capture, Stream, World};
 
-/// An `apply` that changes hosts.
+/// An `apply` or a `roll`.
 pub(super) struct Apply {
-    arguments: Box<ApplyArguments>,
+    /// `None` for `roll`, which does not converge to the configuration.
+    arguments: Option<Box<ApplyArguments>>,
+    concurrency: Option<Bound>,
     config: Config,
     /// A copy of the run's world whose output is hidden from the user.
     world: World,
@@ -50,8 +52,10 @@ impl Apply {
         let parsed = Arguments::from_arg_matches(&matches)
             .ok()?
             .with_positional_config();
-        let Command::Apply(arguments) = parsed.command else {
-            return None;
+        let (cluster, concurrency, arguments) = match parsed.command {
+            Command::Apply(it) => (it.cluster.clone(), it.run.concurrency, Some(Box::new(it))),
+            Command::Roll(it) => (it.cluster, it.run.concurrency, None),
+            _ => return None,
         };
         let mut input = Vec::new();
         run.stdin.read_to_end(&mut input).ok()?;
@@ -69,13 +73,15 @@ impl Apply {
         };
         let mut world = rehearsal::world(fleet, setting);
         world.is_rehearsal = run.is_rehearsal;
-        configuration::read_compatibility(&mut world, &arguments.releases)
-            .await
-            .ok()?;
-        let loaded = configuration::load_quietly(&mut world, &arguments.cluster, Reads::Everything);
+        if let Some(arguments) = &arguments {
+            let read = configuration::read_compatibility(&mut world, &arguments.releases);
+            read.await.ok()?;
+        }
+        let loaded = configuration::load_quietly(&mut world, &cluster, Reads::Everything);
         Some(Self {
             config: loaded.await.ok()?.config,
-            arguments: arguments.into(),
+            arguments,
+            concurrency,
             world,
             printed,
         })
@@ -93,7 +99,7 @@ impl Apply {
             Share::Hosts(count) => Bound::Hosts(count as usize),
             Share::Percent(percent) => Bound::Percent(percent),
         });
-        let window = match self.arguments.run.concurrency.or(configured) {
+        let window = match self.concurrency.or(configured) {
             Some(bound) => bound.of(workers.len()),
             None => (workers.len() / 10).min(5),
         };
@@ -108,15 +114,15 @@ impl Apply {
     /// Checks convergence by planning again after a successful run. Remaining steps are allowed
     /// only on hosts that were affected by a fault.
     pub(super) async fn check_next_plan(
-        self,
+        mut self,
         fleet: &Fleet,
         layout: &Layout,
         violations: &mut Violations,
     ) {
-        if !self.arguments.only.is_empty() {
+        let Some(arguments) = self.arguments.take().filter(|it| it.only.is_empty()) else {
             return;
-        }
-        let planned = fleet.uncounted(self.plan()).await;
+        };
+        let planned = fleet.uncounted(self.plan(arguments)).await;
         let affected: BTreeSet<HostId> = fleet.world(|world| {
             let blows = world.struck.iter();
             let recent = blows.filter(|one| one.ended.is_none_or(|end| end >= layout.began));
@@ -139,8 +145,11 @@ impl Apply {
         }
     }
 
-    async fn plan(mut self) -> Result<Vec<PlannedStep>, String> {
-        let (world, arguments) = (&mut self.world, &mut self.arguments);
+    async fn plan(
+        mut self,
+        mut arguments: Box<ApplyArguments>,
+    ) -> Result<Vec<PlannedStep>, String> {
+        let world = &mut self.world;
         // Unset the home directory, so that the plan does not create a run directory.
         world.home = None;
         arguments.cluster.confirm = None;

@@ -151,6 +151,16 @@ impl Swarm {
         };
         let (host, was_unavailable) = (node.host, node.is_unavailable(layout));
         let (name, step) = (&world.hosts[host.0].name, steps.latest_on(host));
+        // A host that goes down during its planned reboot was stopped by the run, not by a fault.
+        let is_down = matches!(record.what, Happening::ManagerDown | Happening::WorkerDown);
+        let stopped = Record {
+            what: Happening::Stopped,
+            ..record.clone()
+        };
+        let record = match is_down && step.is_some_and(|step| step.is_rebooting) {
+            true => &stopped,
+            false => record,
+        };
         let is_stopped = matches!(record.what, Happening::Stopped | Happening::Left);
         if is_stopped && node.down.is_none() {
             for lost in self.lost_without(node, step, record.at) {

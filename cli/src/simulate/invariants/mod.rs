@@ -6,7 +6,7 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `apply` | the configuration and flags of the `apply` under test, and the follow-up plan |
+//! | `apply` | the configuration and flags of the `apply` or `roll` under test, and the follow-up plan |
 //! | `steps` | planned and started steps, and the losses that they declare |
 //! | `inventory` | the ids and data that must survive, and the canaries |
 //! | `availability` | majorities and the limit on unavailable workers |
@@ -64,7 +64,7 @@ pub struct Judge {
 /// Receives the events of the run.
 struct Run {
     fleet: Fleet,
-    /// Set only for `apply`. Other commands either leave the cluster unchanged or destroy it.
+    /// Set only for `apply` and `roll`. Other commands either leave the cluster unchanged or destroy it.
     layout: Option<Layout>,
     state: Mutex<State>,
 }
@@ -151,7 +151,7 @@ impl Sink for Run {
             }
             Event::StepFinished { phase, host, .. } => {
                 self.follow(state);
-                state.steps.finish(phase, host);
+                state.steps.finish(phase, host, self.layout.as_ref());
             }
             Event::RunFinished { ending, .. } => state.ending = Some(*ending),
             _ => {}

@@ -45,6 +45,8 @@ pub(super) struct Started {
     /// Start time, relative to the start of the fleet.
     pub(super) at: Duration,
     pub(super) is_hook: bool,
+    /// Whether the step is still running, and reboots the host on purpose.
+    pub(super) is_rebooting: bool,
     /// Whether the plan announces the loss of a majority.
     pub(super) has_outage: bool,
     /// The MSR replicas at the start of the step. Empty unless the host runs a replica.
@@ -94,6 +96,7 @@ impl Steps {
             let started = Started {
                 at: now,
                 is_hook,
+                is_rebooting: step.disruption == Disruption::Reboot,
                 has_outage: shown.has_outage,
                 replicas: replicas(world, *host),
             };
@@ -110,8 +113,12 @@ impl Steps {
         }
     }
 
-    pub(super) fn finish(&mut self, phase: &str, host: &str) {
+    pub(super) fn finish(&mut self, phase: &str, host: &str, layout: Option<&Layout>) {
         self.hooks.remove(&(phase.to_owned(), host.to_owned()));
+        let host = layout.and_then(|layout| layout.hosts.get(host));
+        if let Some(started) = host.and_then(|host| self.latest.get_mut(host)) {
+            started.is_rebooting = false;
+        }
     }
 
     pub(super) fn latest_on(&self, host: HostId) -> Option<&Started> {

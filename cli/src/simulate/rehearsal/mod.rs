@@ -89,6 +89,7 @@ pub fn world(fleet: &Fleet, setting: Setting) -> World {
         signals: setting.signals.unwrap_or(no_signals),
         now: Arc::new(now),
         run_id: Box::new(run_id),
+        boot_id: None,
         open_files: u64::MAX,
         owner: "rehearsal@fleet".to_owned(),
         process: None,

@@ -1,0 +1,194 @@
+//! `launchpad roll`: runs a command on hosts and reboots them, without an outage.
+
+use std::time::Duration;
+
+use config::Reads;
+use phase::{Ending, HostId, Mode};
+use product::commands::roll::roll;
+use product::maintenance::roll::Remaining;
+use product::run::{RollJob, Run, RunInputs};
+
+use crate::arguments::{RollArguments, RollWork, RunOptions};
+use crate::error::CliError;
+use crate::hosts::selection;
+use crate::session::{self, Request};
+use crate::world::World;
+use crate::{configuration, consent, output};
+
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(60 * 60);
+
+/// Programs that take a host down after they have reported success.
+const SHUTDOWNS: &[&str] = &[
+    "reboot",
+    "shutdown",
+    "shutdown.exe",
+    "poweroff",
+    "halt",
+    "restart-computer",
+    "stop-computer",
+];
+
+/// Words that may precede the name of a program in a command.
+const PREFIXES: &[&str] = &[
+    "sudo",
+    "doas",
+    "systemctl",
+    "nohup",
+    "exec",
+    "then",
+    "else",
+    "sh",
+    "bash",
+    "powershell",
+];
+
+pub(crate) async fn run(world: &mut World, arguments: &RollArguments) -> Result<u8, CliError> {
+    let work = &arguments.work;
+    check_command(&work.program)?;
+    let config = configuration::load(world, &arguments.cluster, Reads::Everything).await?;
+    let only = selection::chosen(&config, &arguments.only)?;
+    let asks = !arguments.dry_run && !arguments.yes;
+    // A host that is not selected need not answer. It then counts as down.
+    let all = (0..config.hosts.len()).map(HostId);
+    let optional = all.filter(|id| only.as_ref().is_some_and(|only| !only.contains(id)));
+    let request = Request {
+        run: Some(&arguments.run),
+        mode: if arguments.dry_run {
+            Mode::Plan
+        } else {
+            Mode::Run
+        },
+        clean_up: true,
+        confirm_policy: consent::required(world, asks, "roll takes hosts out of service")?,
+        notify: arguments.notify.notify.as_deref(),
+        inputs: RunInputs {
+            optional: optional.collect(),
+            only: only.clone(),
+            roll: RollJob {
+                command: work.program.clone(),
+                is_elevated: work.sudo,
+                timeout: work.command_timeout.unwrap_or(COMMAND_TIMEOUT),
+                reboots: work.reboot,
+                own_boot_id: world.boot_id.clone(),
+            },
+            ..RunInputs::default()
+        },
+        ..Request::observing("roll", &arguments.common, &arguments.cluster)
+    };
+    // The summary must not suggest this command line, which would repeat the work on every host.
+    world.command_line = None;
+    let finished = session::run(world, &request, config, roll).await?;
+    match finished.report.ending {
+        Ending::Planned => output::print_plan(world, &finished, &arguments.print)?,
+        Ending::Done => {}
+        _ if world.is_rehearsal => {}
+        _ => print_remaining(world, &finished.run, arguments),
+    }
+    Ok(session::status(&finished.report))
+}
+
+/// Refuses a command that shuts its host down: the next host would start before this one is back.
+/// This catches the obvious cases only.
+fn check_command(words: &[String]) -> Result<(), CliError> {
+    if words.first().is_some_and(String::is_empty) {
+        return Err(CliError::Usage("the command is empty".to_owned()));
+    }
+    let text = words.join(" ").to_lowercase();
+    let mut programs = text
+        .split([';', '&', '|', '\n', '(', ')', '{'])
+        .filter_map(|command| {
+            let words = command
+                .split_whitespace()
+                .filter(|word| !word.starts_with('-'));
+            let mut names = words.filter_map(|word| word.rsplit('/').next());
+            names.find(|name| !PREFIXES.contains(name))
+        });
+    match programs.find(|program| SHUTDOWNS.contains(program)) {
+        None => Ok(()),
+        Some(program) => Err(CliError::Usage(format!(
+            "the command runs `{program}`, so the next host could go down before this one is \
+             back\n  hint: remove `{program}` from the command, and pass `--reboot`"
+        ))),
+    }
+}
+
+/// Prints the command lines that finish an incomplete run.
+fn print_remaining(world: &mut World, run: &Run, arguments: &RollArguments) {
+    let remaining = Remaining::of(run);
+    let selected = run.ids().filter(|id| run.may_change(*id));
+    if remaining.untouched.len() == selected.count() {
+        return;
+    }
+    let reboot = RollWork {
+        reboot: true,
+        ..RollWork::default()
+    };
+    let groups = [
+        (
+            "The command has not succeeded on these hosts. Check them; to run it there again",
+            &remaining.failed,
+            &arguments.work,
+        ),
+        (
+            "The command has succeeded on these hosts, but no reboot was seen. To reboot them",
+            &remaining.unrebooted,
+            &reboot,
+        ),
+        (
+            "To continue with the remaining hosts",
+            &remaining.untouched,
+            &arguments.work,
+        ),
+    ];
+    for (title, hosts, work) in groups {
+        if !hosts.is_empty() {
+            let line = command_line(run, arguments, hosts, work);
+            world.say(&format!("{title}:\n  {line}"));
+        }
+    }
+}
+
+fn command_line(run: &Run, arguments: &RollArguments, hosts: &[HostId], work: &RollWork) -> String {
+    let names: Vec<&str> = hosts.iter().map(|id| run.name(*id)).collect();
+    let mut words = vec!["--only".to_owned(), names.join(",")];
+    let options = RunOptions {
+        break_lock: false,
+        ..arguments.run.clone()
+    };
+    words.extend(options.words());
+    if let Some(notify) = &arguments.notify.notify {
+        words.extend(["--notify".to_owned(), notify.clone()]);
+    }
+    words.extend(arguments.yes.then(|| "--yes".to_owned()));
+    words.extend(work.words());
+    let words = rig::shell::show(words.iter().map(String::as_str));
+    format!("{} {words}", run.config.command_line("roll"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn is_refused(words: &[&str]) -> bool {
+        let words: Vec<String> = words.iter().map(|word| (*word).to_owned()).collect();
+        check_command(&words).is_err()
+    }
+
+    #[test]
+    fn refuses_commands_that_shut_the_host_down() {
+        assert!(is_refused(&["/sbin/reboot"]));
+        assert!(is_refused(&["sudo", "-n", "systemctl", "reboot"]));
+        assert!(is_refused(&[
+            "sh",
+            "-c",
+            "dnf -y upgrade && shutdown -r +1"
+        ]));
+        assert!(is_refused(&[
+            "powershell",
+            "-Command",
+            "Restart-Computer -Force"
+        ]));
+        assert!(!is_refused(&["echo", "reboot"]));
+        assert!(!is_refused(&["sh", "-c", "test -f /run/reboot-required"]));
+    }
+}

@@ -1,0 +1,102 @@
+//! A trial of `roll --reboot` with a command and one fault. The command must never run twice on a
+//! host, and the cluster must tolerate another roll afterwards.
+
+use std::time::Duration;
+
+use fleet::HostId;
+use fleet::host::Power;
+
+use crate::cluster::{Cluster, HOSTS, settle};
+use crate::event::{self, Undisturbed, Work};
+use crate::trial::{TRIES, check_run, must_succeed};
+
+/// Counts its runs. Clusters with a Windows worker are only rebooted.
+const COMMAND: [&str; 5] = ["--sudo", "--", "sh", "-c", "echo x >>/root/rolled"];
+
+const ROLL: [&str; 3] = ["roll", "--yes", "--reboot"];
+
+/// Runs the trial for every third seed.
+pub(crate) fn run(seed: u64) -> Result<(), String> {
+    if seed % 3 != 1 {
+        return Ok(());
+    }
+    let (rng, order, _) = event::draw(seed);
+    let runtime = cli::simulate::rehearsal::runtime().unwrap();
+    let counted = runtime.block_on(async {
+        let cluster = installed(seed, &order).await?;
+        let started = cluster.fleet.elapsed();
+        roll(&cluster, None, true).await?;
+        let run = Undisturbed {
+            counts: cluster.counts(),
+            length: cluster.fleet.elapsed() - started,
+        };
+        Ok::<_, String>((cluster, run))
+    });
+    let (cluster, run) = counted.map_err(|why| format!("seed {seed}: without a fault: {why}"))?;
+    drop(runtime);
+    let plan = event::plan(seed, rng, order.clone(), Work::Again, &cluster.fleet, &run);
+    let runtime = cli::simulate::rehearsal::runtime().unwrap();
+    let disturbed = runtime.block_on(async {
+        let cluster = installed(seed, &order).await?;
+        let signals = plan.event.prepare(&cluster.fleet, (plan.host, plan.number));
+        roll(&cluster, signals, false).await?;
+        event::end_faults(&cluster.fleet).await;
+        // `apply` starts an engine that a fault has stopped.
+        repeat_until_done(&cluster, &["apply"]).await?;
+        repeat_until_done(&cluster, &ROLL).await
+    });
+    let scenario = plan.scenario();
+    disturbed.map_err(|why| {
+        format!("seed {seed}: roll\n{scenario}\n{why}\nagain: ./dev simulate --seed {seed}")
+    })
+}
+
+async fn installed(seed: u64, order: &[usize]) -> Result<Cluster, String> {
+    let cluster = event::cluster(seed, order);
+    must_succeed(&cluster.run(&["apply"], None).await?)?;
+    settle().await;
+    cluster.fleet.forget_counts();
+    Ok(cluster)
+}
+
+/// Rolls all hosts, and checks how often each has run the command and whether it has rebooted.
+async fn roll(cluster: &Cluster, signals: event::Signals, must_end: bool) -> Result<(), String> {
+    let fleet = &cluster.fleet;
+    let boot_id = |index| fleet.host(HostId(index), |host| host.boot_id.clone());
+    let before: Vec<String> = (0..HOSTS.len()).map(boot_id).collect();
+    let has_windows = fleet.host(HostId(3), |host| host.windows.is_some());
+    let command: &[&str] = if has_windows { &[] } else { &COMMAND };
+    let ran = cluster.run(&[&ROLL, command].concat(), signals).await?;
+    check_run(fleet, &ran)?;
+    if must_end {
+        must_succeed(&ran)?;
+    }
+    for (index, (name, _)) in HOSTS.iter().enumerate() {
+        let has_run = |times: &str| {
+            let script = format!("test $(cat /root/rolled | wc -l) {times}");
+            async move { has_windows || fleet.run_script(HostId(index), &script).await == 0 }
+        };
+        let is_on = fleet.host(HostId(index), |host| host.power == Power::On);
+        let is_wrong = match ran.status {
+            0 => boot_id(index) == before[index] || is_on && !has_run("-eq 1").await,
+            _ => is_on && !has_run("-le 1").await,
+        };
+        if is_wrong {
+            return Err(format!(
+                "{name} was not rolled exactly once:\n{}",
+                ran.printed
+            ));
+        }
+    }
+    Ok(())
+}
+
+async fn repeat_until_done(cluster: &Cluster, words: &[&str]) -> Result<(), String> {
+    for _ in 1..TRIES {
+        if cluster.run(words, None).await?.status == 0 {
+            return Ok(());
+        }
+        tokio::time::sleep(Duration::from_secs(120)).await;
+    }
+    must_succeed(&cluster.run(words, None).await?)
+}

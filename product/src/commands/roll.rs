@@ -1,0 +1,59 @@
+//! The phases of `roll`.
+
+use async_trait::async_trait;
+use config::Role;
+use phase::{Check, Context, Failure, Finding, Manager, PlanReport};
+
+use crate::commands::apply::{closing, observe};
+use crate::commands::validate_access;
+use crate::discovery::gather_facts::Use;
+use crate::drain::return_nodes::ReturnNodes;
+use crate::maintenance::roll::Roll;
+use crate::maintenance::rolling_upgrade::Rolling;
+use crate::maintenance::validate_roll;
+use crate::msr::inspect_msr::InspectMsr;
+use crate::run::connect::Connecting;
+use crate::run::{Hosts, MkeDomain};
+
+pub fn roll(connecting: Connecting) -> Manager<MkeDomain> {
+    let mut observe = observe(connecting, Use::Run);
+    observe.push(Box::new(InspectMsr));
+    Manager {
+        observe,
+        checks: vec![Box::new(ValidateRoll)],
+        list: vec![
+            Box::new(ReturnNodes),
+            Box::new(Rolling(Roll, Role::Manager)),
+            Box::new(Rolling(Roll, Role::Worker)),
+            Box::new(Rolling(Roll, Role::Msr)),
+        ],
+        repair: Box::new(|_| None),
+        closing: closing(),
+    }
+}
+
+struct ValidateRoll;
+
+#[async_trait]
+impl Check<MkeDomain> for ValidateRoll {
+    fn id(&self) -> &'static str {
+        "validate-roll"
+    }
+
+    fn title(&self) -> &'static str {
+        "Validate the cluster"
+    }
+
+    fn check(&self, hosts: &Hosts) -> Vec<Finding> {
+        validate_roll::findings(hosts)
+    }
+
+    async fn check_plan(
+        &self,
+        cx: &Context<MkeDomain>,
+        hosts: &Hosts,
+        plan: &PlanReport,
+    ) -> Result<(), Failure> {
+        validate_access::check(cx, hosts, plan).await
+    }
+}

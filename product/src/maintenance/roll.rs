@@ -1,0 +1,263 @@
+//! The steps of `roll`: runs a command on hosts and reboots them, without an outage.
+//!
+//! The command and the reboot are separate steps, so that the safety check runs again after a long
+//! command. Hosts keep no trace of either, so only this run knows which hosts [`remain`](Remaining).
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::{Mutex, PoisonError};
+
+use async_trait::async_trait;
+use config::Role;
+use configurer::Boot;
+use phase::failure::FailedCommand;
+use phase::{Context, Disruption, Failure, HostId, Known, Plan, Step};
+use rig::{Command, Effect};
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use crate::drain::DrainScope;
+use crate::engine::restart;
+use crate::facts::{EngineState, Facts};
+use crate::host::reboot::reboot;
+use crate::maintenance::rolling_upgrade::{NodeStep, Upgrade};
+use crate::msr;
+use crate::run::failure::{explain_briefly, last_lines};
+use crate::run::{Hosts, MkeDomain, Run};
+use crate::swarm::{health, nodes};
+
+pub struct Roll;
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Task {
+    Run { command: String, is_elevated: bool },
+    Reboot,
+}
+
+impl fmt::Display for Task {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Run {
+                command,
+                is_elevated: true,
+            } => write!(f, "run `{command}` as root"),
+            Self::Run { command, .. } => write!(f, "run `{command}`"),
+            Self::Reboot => f.write_str("reboot the host"),
+        }
+    }
+}
+
+#[async_trait]
+impl Upgrade for Roll {
+    type Change = Task;
+
+    const SCOPE: DrainScope = DrainScope::Everything;
+
+    fn names(role: Role) -> (&'static str, &'static str) {
+        match role {
+            Role::Manager => ("roll-managers", "Roll managers"),
+            Role::Worker => ("roll-workers", "Roll workers"),
+            Role::Msr => ("roll-msr", "Roll MSR hosts"),
+        }
+    }
+
+    fn plan(hosts: &Hosts) -> Plan<NodeStep<Task>> {
+        let selected = hosts.facts().filter(|(id, _)| hosts.run.may_change(*id));
+        let mut selected: Vec<(HostId, &Facts)> = selected.collect();
+        // Members that are down come first, because the quorum may depend on them. The raft leader
+        // comes last, so that only one election is needed.
+        selected.sort_by_key(|(_, facts)| (!facts.is_unresponsive(), facts.swarm.is_leader));
+        let steps = selected.into_iter();
+        let steps = steps.flat_map(|(id, facts)| self::steps(&hosts.run, id, facts));
+        Plan::steps_or_skip(steps.collect(), "no such host is selected")
+    }
+
+    fn values(task: &Task, _: &Hosts) -> Value {
+        json!(task)
+    }
+
+    fn predict(id: HostId, task: &Task, hosts: &mut Hosts) {
+        let host = &mut hosts[id];
+        host.notes.mke_disturbed = true;
+        if matches!(task, Task::Reboot) && host.facts.engine.state != EngineState::Absent {
+            host.facts.engine.started = Some(Known::AfterApply);
+        }
+    }
+
+    /// If the manager retries a step, the recorded stage prevents a second command or reboot.
+    async fn upgrade(
+        cx: &Context<MkeDomain>,
+        id: HostId,
+        task: &Task,
+        hosts: &Hosts,
+    ) -> Result<(), Failure> {
+        let result = match (task, Progress::of(&cx.run, id)) {
+            (Task::Run { .. }, Stage::Untouched) => run_command(cx, id).await,
+            (Task::Reboot, Stage::Untouched | Stage::CommandDone) => {
+                reboot_host(cx, id, &hosts[id].facts).await
+            }
+            _ => Ok(()),
+        };
+        result.map_err(Failure::stopping_run)
+    }
+
+    async fn wait(
+        cx: &Context<MkeDomain>,
+        id: HostId,
+        task: &Task,
+        hosts: &mut Hosts,
+    ) -> Result<(), Failure> {
+        // A patched host may need its reboot to work again.
+        if matches!(task, Task::Run { .. }) && cx.run.inputs.roll.reboots {
+            return Ok(());
+        }
+        let ready = wait_until_ready(cx, id, task, hosts).await;
+        ready.map_err(Failure::stopping_run)
+    }
+}
+
+fn steps(run: &Run, id: HostId, facts: &Facts) -> Vec<Step<NodeStep<Task>>> {
+    let job = &run.inputs.roll;
+    let why = "the host is selected";
+    let step = |task, disruption| Step::new(id, NodeStep::Change(task), why, disruption);
+    let mut steps = Vec::new();
+    if !job.command.is_empty() {
+        let task = Task::Run {
+            command: rig::shell::show(job.command.iter().map(String::as_str)),
+            is_elevated: job.is_elevated,
+        };
+        // Any command may restart the engine, for example by upgrading a package.
+        steps.push(step(task, Disruption::Restart));
+    }
+    if job.reboots {
+        steps.push(step(Task::Reboot, Disruption::Reboot));
+    }
+    // Managers are not drained, because that would stop MKE's containers.
+    match !run.is_manager(id) && facts.swarm.is_member() {
+        true => NodeStep::around_all(id, steps, why),
+        false => steps,
+    }
+}
+
+async fn run_command(cx: &Context<MkeDomain>, id: HostId) -> Result<(), Failure> {
+    let (host, job) = (cx.run.host(id)?, &cx.run.inputs.roll);
+    let command = Command::words(job.command.iter().cloned(), Effect::Change).timeout(job.timeout);
+    // Pass the variables explicitly: the session may predate changes to /etc/environment.
+    let environment = cx.run.environment(id).into_iter();
+    let command = environment.fold(command, |command, (name, value)| command.env(name, value));
+    let command = match job.is_elevated {
+        true => command.elevated(),
+        false => command,
+    };
+    Progress::set(&cx.run, id, Stage::CommandStarted);
+    let ended = host
+        .stream(command, &mut |line| cx.progress(id, line))
+        .await;
+    let ended = ended.map_err(|error| {
+        let mut failure = explain_briefly("the result of the command is unknown", &error);
+        // The manager would retry the step.
+        failure.unreachable = false;
+        failure.hint("check on the host whether the command still runs, and what it has changed")
+    })?;
+    if !ended.status.success() {
+        let failure = Failure::new("the command failed").command(FailedCommand {
+            command: rig::shell::show(job.command.iter().map(String::as_str)),
+            status: ended.status.to_string(),
+            stderr_tail: last_lines(&ended.stderr),
+        });
+        return Err(failure.hint(match job.is_elevated {
+            true => "check on the host what the command has changed",
+            false => "check on the host what the command has changed; `--sudo` runs it as root",
+        }));
+    }
+    Progress::set(&cx.run, id, Stage::CommandDone);
+    Ok(())
+}
+
+async fn reboot_host(cx: &Context<MkeDomain>, id: HostId, facts: &Facts) -> Result<(), Failure> {
+    let booted = Boot::parse(&facts.system.boot_id);
+    let booted = booted.ok_or_else(|| Failure::new("the host reports no boot id"))?;
+    reboot(cx, id, &booted, false).await?;
+    Progress::set(&cx.run, id, Stage::Rebooted);
+    Ok(())
+}
+
+/// Waits until the host's node is ready, and its manager or MSR replica is healthy.
+async fn wait_until_ready(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    task: &Task,
+    hosts: &mut Hosts,
+) -> Result<(), Failure> {
+    let facts = &hosts[id].facts;
+    if facts.engine.state == EngineState::Absent {
+        return Ok(());
+    }
+    let swarm = restart::wait_until_ready(cx, id, &*facts.platform()?, true).await?;
+    if swarm.is_manager {
+        return match task {
+            // The command may have started a restart that has not taken effect yet.
+            Task::Run { .. } => health::gate_with_delay(cx, id, hosts).await,
+            Task::Reboot => health::gate(cx, id, hosts).await,
+        };
+    }
+    let node = swarm.node_id.as_ref().and_then(Known::get);
+    if let Some((node, leader)) = node.zip(hosts.cluster.leader) {
+        nodes::wait_until_ready(cx, id, node, leader).await?;
+    }
+    msr::gate_after_restart(cx, id, hosts).await
+}
+
+/// How far the work on one host has come.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum Stage {
+    #[default]
+    Untouched,
+    CommandStarted,
+    CommandDone,
+    Rebooted,
+}
+
+#[derive(Default)]
+struct Progress(Mutex<BTreeMap<HostId, Stage>>);
+
+impl Progress {
+    fn of(run: &Run, id: HostId) -> Stage {
+        let progress = run.cache::<Self>();
+        let stages = progress.0.lock().unwrap_or_else(PoisonError::into_inner);
+        stages.get(&id).copied().unwrap_or_default()
+    }
+
+    fn set(run: &Run, id: HostId, stage: Stage) {
+        let progress = run.cache::<Self>();
+        let mut stages = progress.0.lock().unwrap_or_else(PoisonError::into_inner);
+        stages.insert(id, stage);
+    }
+}
+
+/// The selected hosts on which a run has not finished its work.
+#[derive(Debug, Default)]
+pub struct Remaining {
+    /// The command has not started. Without a command: the reboot is not confirmed.
+    pub untouched: Vec<HostId>,
+    /// The command has failed, or its result is unknown.
+    pub failed: Vec<HostId>,
+    /// The command has succeeded, and the reboot is not confirmed.
+    pub unrebooted: Vec<HostId>,
+}
+
+impl Remaining {
+    pub fn of(run: &Run) -> Self {
+        let mut remaining = Self::default();
+        for id in run.ids().filter(|id| run.may_change(*id)) {
+            match Progress::of(run, id) {
+                Stage::Untouched => remaining.untouched.push(id),
+                Stage::CommandStarted => remaining.failed.push(id),
+                Stage::CommandDone if run.inputs.roll.reboots => remaining.unrebooted.push(id),
+                Stage::CommandDone | Stage::Rebooted => {}
+            }
+        }
+        remaining
+    }
+}

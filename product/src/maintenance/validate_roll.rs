@@ -1,0 +1,122 @@
+//! Checks that a cluster can be rolled. Differences from the configuration do not matter here.
+
+use std::collections::BTreeSet;
+
+use config::Endpoint;
+use configurer::Boot;
+use phase::{Finding, HostId};
+
+use crate::drain;
+use crate::drain::kubernetes::Kubernetes;
+use crate::facts::Facts;
+use crate::host;
+use crate::run::Hosts;
+use crate::swarm::checks::Purpose;
+use crate::swarm::{self, cluster_name};
+
+pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
+    let mut found = swarm::checks::one_swarm(hosts, Purpose::Apply);
+    found.extend(swarm::checks::swarm_state(hosts));
+    found.extend(swarm::checks::leader(hosts));
+    if found.is_empty() {
+        found.extend(cluster(hosts));
+    }
+    found.extend(drain::checks::left_drained(hosts));
+    found.extend(pods(hosts));
+    found.extend(mixed_systems(hosts));
+    for (id, facts) in hosts.facts() {
+        found.extend(running_installer(hosts, id, facts));
+    }
+    for (id, facts) in selected(hosts) {
+        found.extend(host::checks::privilege(id, facts));
+        found.extend(
+            facts.platform().err().map(|failure| {
+                Finding::error(id, failure.message, failure.hint.unwrap_or_default())
+            }),
+        );
+        found.extend(reboot(hosts, id, facts));
+    }
+    found
+}
+
+fn selected(hosts: &Hosts) -> impl Iterator<Item = (HostId, &Facts)> {
+    hosts.facts().filter(|(id, _)| hosts.run.may_change(*id))
+}
+
+/// Reports that no manager answers for the cluster, or that it is another cluster.
+fn cluster(hosts: &Hosts) -> Option<Finding> {
+    if hosts.cluster.nodes.is_empty() {
+        let config = &hosts.run.config;
+        let hint = format!(
+            "see `{}`; on hosts without a cluster, use `launchpad exec`",
+            config.command_line("status")
+        );
+        return Some(Finding::error(None, "no manager reports a swarm", hint));
+    }
+    let (message, hint) = cluster_name::mismatch(hosts)?;
+    Some(Finding::error(None, message, hint))
+}
+
+/// Reports an installer, which a restart of any node may cause to fail.
+fn running_installer(hosts: &Hosts, id: HostId, facts: &Facts) -> Option<Finding> {
+    let (name, _) = facts.installers.iter().find(|(_, one)| one.running)?;
+    let hint = format!(
+        "let it finish first: `{}`",
+        hosts.run.config.command_line("apply")
+    );
+    Some(Finding::error(
+        id,
+        format!("the installer `{name}` is running on this host"),
+        hint,
+    ))
+}
+
+/// Warns if workers are drained without admin credentials, which are needed to evict pods.
+fn pods(hosts: &Hosts) -> Option<Finding> {
+    let has_workers = selected(hosts).any(|(id, _)| !hosts.run.is_manager(id));
+    (has_workers && Kubernetes::is_installed(hosts) && !Kubernetes::is_used(hosts)).then(|| {
+        Finding::warning(
+            None,
+            "pods stay on the workers while these are rolled: moving them needs a login to MKE",
+            "set `spec.mke.adminUsername` and `spec.mke.adminPassword`",
+        )
+    })
+}
+
+/// Warns if one command is to run on hosts with different kinds of shell.
+fn mixed_systems(hosts: &Hosts) -> Option<Finding> {
+    let platforms = selected(hosts).map(|(_, facts)| facts.paths().data_root);
+    let is_mixed = platforms.collect::<BTreeSet<_>>().len() > 1;
+    (is_mixed && !hosts.run.inputs.roll.command.is_empty()).then(|| {
+        Finding::warning(
+            None,
+            "the same command runs on Linux and on Windows hosts",
+            "select the hosts of one system with `--only`",
+        )
+    })
+}
+
+/// Reports a host that must not be rebooted, or whose reboot could not be confirmed.
+fn reboot(hosts: &Hosts, id: HostId, facts: &Facts) -> Option<Finding> {
+    let (run, boot_id) = (&hosts.run, &facts.system.boot_id);
+    let job = Some(&run.inputs.roll).filter(|job| job.reboots)?;
+    // A host that is reached over SSH may be this machine, too, or the host of this container.
+    let is_own = matches!(run.host_config(id).connection, Endpoint::Local)
+        || job.own_boot_id.as_ref() == Some(boot_id);
+    let exclude = format!(
+        "--only {}",
+        rig::shell::show([&*format!("!{}", run.name(id))])
+    );
+    if is_own {
+        let hint = format!("run from another machine, or leave the host out with `{exclude}`");
+        return Some(Finding::error(
+            id,
+            "the host runs launchpad, so it cannot be rebooted",
+            hint,
+        ));
+    }
+    Boot::parse(boot_id).is_none().then(|| {
+        let message = "the host reports no boot id, so a reboot could not be confirmed";
+        Finding::error(id, message, format!("leave the host out with `{exclude}`"))
+    })
+}
