@@ -119,6 +119,16 @@ const CASES: &[Case] = &[
         run: |scene| Box::pin(upgrade::run(scene)),
     },
     Case {
+        name: "roll",
+        about: "a command and a reboot of every host keep the majority, with one silent worker at most",
+        hosts: &["m1", "m2", "m3", "w1", "w2", "w3", "w4"],
+        flavour: Flavour::Bare,
+        from: State::Bare,
+        leaves: State::Used,
+        tool: Tool::Launchpad,
+        run: |scene| Box::pin(upgrade::roll(scene)),
+    },
+    Case {
         name: "recovery",
         about: "recover after two lost managers, and a swarm backup restored on new ones, keep the workloads",
         hosts: &["m1", "m2", "m3", "w1"],

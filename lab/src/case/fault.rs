@@ -159,6 +159,14 @@ END
         plant: |lab| Box::pin(on(lab, "w1", "docker volume rm canary")),
     },
     Fault {
+        name: "command-repeated",
+        case: "roll",
+        moment: "after-roll",
+        about: "the command runs twice on a worker",
+        sign: "the runs of the command on w2",
+        plant: |lab| Box::pin(on(lab, "w2", "echo patched >>/root/patched")),
+    },
+    Fault {
         name: "service-lost",
         case: "recovery",
         moment: "after-recover",

@@ -9,6 +9,7 @@ mod history;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use futures_util::future::try_join_all;
 use serde_json::json;
 
 use self::canary::Canaries;
@@ -85,6 +86,37 @@ pub(crate) async fn window(scene: &mut Scene) -> Result<()> {
     let config = config.with("/spec/update", json!({ "maxUnavailable": "25%" }));
     let workers = scene.lab.hosts.len() - scene.lab.managers().len();
     engines(scene, &config, workers / 4).await
+}
+
+/// Runs a command on every host and reboots it, while clients ask every manager and every worker.
+pub(crate) async fn roll(scene: &mut Scene) -> Result<()> {
+    install(scene).await?;
+    let canaries = Canaries::plant(scene).await?;
+    let hosts = scene.lab.hosts.clone();
+    let boots = try_join_all(hosts.iter().map(Host::boot_id)).await?;
+    let path = scene.save(&scene.lab.config())?;
+    let patch = ["--sudo", "--", "sh", "-c", "echo patched >>/root/patched"];
+    let words = [&["roll", "-c", &path, "--yes", "--reboot"], &patch[..]].concat();
+
+    let clients = Clients::start(scene, scene.lab.managers()[0]).await?;
+    let run = scene.launchpad()?.run(&words).await;
+    clients.check(scene, 1, "the roll").await?;
+    let took = run?.expect(0).context("the roll")?.took;
+    scene.say(format!("all hosts were rolled in {}", seconds(took)));
+
+    scene.moment("after-roll").await?;
+    for (host, boot) in hosts.iter().zip(boots) {
+        let (name, is_new) = (host.name, host.boot_id().await? != boot);
+        scene.check(is_new, || format!("{name} has not rebooted"));
+        let runs = host.sh("cat /root/patched").await?.stdout;
+        scene.check_equal(
+            &format!("the runs of the command on {name}"),
+            runs.as_str(),
+            "patched\n",
+        );
+    }
+    converged::check(scene, MKE_VERSIONS[0]).await?;
+    canaries.check(scene, "after the roll").await
 }
 
 /// Runs an upgrade in which the leader loses its power.
