@@ -4,7 +4,7 @@ mod stored;
 
 use std::collections::BTreeSet;
 
-use config::{Config, Reads, Role};
+use config::{Config, Host, Reads, Role};
 use phase::{Ending, HostId, Mode};
 use product::backup::store::Part;
 use product::commands::backup::backup;
@@ -45,7 +45,8 @@ async fn create(world: &mut World, arguments: &BackupArguments) -> Result<u8, Cl
         backups: Some(&backups),
         ..Request::observing("backup", &arguments.common, &arguments.cluster)
     };
-    request.inputs.optional = optional_hosts(&config);
+    let has_choice = config.managers().count() > 1;
+    request.inputs.optional = optional_hosts(&config, |_, _| has_choice);
     let phases = |connecting| backup(connecting, backups.clone(), arguments.swarm);
     let finished = session::run(world, &request, config, phases).await?;
     if finished.report.ending == Ending::Planned {
@@ -61,11 +62,14 @@ async fn create(world: &mut World, arguments: &BackupArguments) -> Result<u8, Cl
     Ok(session::status(&finished.report))
 }
 
-/// Returns the hosts that may be unreachable: all, unless a manager is the only one.
-fn optional_hosts(config: &Config) -> BTreeSet<HostId> {
-    let has_choice = config.managers().count() > 1;
-    let hosts = config.hosts.iter().enumerate();
-    let optional = hosts.filter(|(_, host)| has_choice || host.role != Role::Manager);
+/// Returns the hosts that may be unreachable: all workers, and the managers that `is_spare` selects.
+pub(super) fn optional_hosts(
+    config: &Config,
+    is_spare: impl Fn(&Host, &str) -> bool,
+) -> BTreeSet<HostId> {
+    let hosts = config.hosts.iter().zip(config.host_names()).enumerate();
+    let optional =
+        hosts.filter(|(_, (host, name))| host.role != Role::Manager || is_spare(host, name));
     optional.map(|(index, _)| HostId(index)).collect()
 }
 

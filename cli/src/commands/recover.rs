@@ -1,9 +1,7 @@
 //! `launchpad recover`: recovers a swarm that has lost the majority of its managers.
 
-use std::collections::BTreeSet;
-
-use config::{Config, Reads, Role};
-use phase::{Ending, HostId, Known, Mode};
+use config::{Config, Reads};
+use phase::{Ending, Known, Mode};
 use product::backup::store::VerifiedBackup;
 use product::commands::recover::{needs_restore, recover, unfinished_restore};
 use product::commands::restore::salvage;
@@ -11,6 +9,7 @@ use product::run::Hosts;
 
 use crate::arguments::{RecoverArguments, RecoveryOptions};
 use crate::backups::{self, Prompt};
+use crate::commands::backup::optional_hosts;
 use crate::commands::restore;
 use crate::configuration;
 use crate::consent;
@@ -24,7 +23,10 @@ pub(crate) async fn run(world: &mut World, arguments: &RecoverArguments) -> Resu
     let config = configuration::load(world, &options.cluster, Reads::Everything).await?;
     let mut request = request(world, "recover", options)?;
     request.inputs.lost = arguments.lost.iter().cloned().collect();
-    request.inputs.optional = optional_hosts(&config, &request.inputs.lost);
+    let lost = &request.inputs.lost;
+    request.inputs.optional = optional_hosts(&config, |host, name| {
+        lost.contains(name) || lost.contains(host.address())
+    });
     let finished = session::run(world, &request, config, recover).await?;
     if finished.report.ending == Ending::Planned {
         output::print_plan(world, &finished, &options.print)?;
@@ -152,13 +154,4 @@ pub(super) fn request<'a>(
         notify: options.notify.notify.as_deref(),
         ..Request::observing(command, &options.common, &options.cluster)
     })
-}
-
-/// Returns the hosts that a recovery does not need: the lost managers, and all workers.
-fn optional_hosts(config: &Config, lost: &BTreeSet<String>) -> BTreeSet<HostId> {
-    let hosts = config.hosts.iter().zip(config.host_names()).enumerate();
-    let optional = hosts.filter(|(_, (host, name))| {
-        host.role != Role::Manager || lost.contains(name) || lost.contains(host.address())
-    });
-    optional.map(|(index, _)| HostId(index)).collect()
 }

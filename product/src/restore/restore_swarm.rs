@@ -1,12 +1,12 @@
 //! Restores the state of the swarm on a new host that has the address of the backed-up manager.
 
-use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use phase::{
-    Context, Disruption, Failure, Finding, HostId, Known, Phase, Plan, Polled, Polling, Scope, Step,
+    Context, Disruption, Failure, Finding, HostId, HostState, Known, Phase, Plan, Polled, Polling,
+    Scope, Step,
 };
 use rig::{Command, Effect};
 use serde::Serialize;
@@ -14,12 +14,13 @@ use serde::Serialize;
 use crate::backup::store::{Part, VerifiedBackup};
 use crate::backup::swarm::{ADDRESS, ENGINE};
 use crate::discovery::gather;
-use crate::facts::{Facts, LABEL_REMOVED_MANAGERS, SwarmState};
+use crate::facts::{Facts, SwarmState};
 use crate::host::upload::{Input, UploadProgress, upload};
 use crate::mke::restore_marker::mark;
 use crate::recovery::force_new_swarm::{force_on, record_and_remove};
 use crate::restore::read;
 use crate::restore::validate_restore::restores_swarm;
+use crate::run::cluster::removed_managers;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 
 const UNPACK: &str = include_str!("restore_swarm.sh");
@@ -127,13 +128,15 @@ impl Phase<MkeDomain> for RestoreSwarm {
         wait_until_loaded(cx, id).await?;
         let facts = force_on(cx, id, &cx.run.swarm_address(id, facts)).await?;
         mark(cx, id, &facts, &self.0.labels()).await?;
-        let mut removed = BTreeSet::new();
-        for (node_id, node) in &facts.nodes {
-            removed.extend(node.is_expelled().then_some(node_id.as_str()));
-            let earlier = node.labels.get(LABEL_REMOVED_MANAGERS).into_iter();
-            removed.extend(earlier.flat_map(|ids| ids.split(',')));
-        }
-        record_and_remove(cx, id, &facts, &removed).await
+        let host = HostState::<MkeDomain>::observed(facts);
+        let mut removed = removed_managers(std::iter::once(&host));
+        let expelled = host
+            .facts
+            .nodes
+            .iter()
+            .filter(|(_, node)| node.is_expelled());
+        removed.extend(expelled.map(|(node_id, _)| node_id.as_str()));
+        record_and_remove(cx, id, &host.facts, &removed).await
     }
 }
 

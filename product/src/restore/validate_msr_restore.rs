@@ -8,7 +8,7 @@ use crate::facts::NodeState;
 use crate::mke::restore_marker::{RESTORING_MSR, is_marked};
 use crate::msr;
 use crate::restore::restore_msr::original_host;
-use crate::restore::validate_restore::stopped_engines;
+use crate::restore::validate_restore::{running_installer, stopped_engines};
 use crate::run::{Hosts, MkeDomain};
 use crate::swarm::LABEL_MSR;
 use crate::tool::MSR;
@@ -38,7 +38,7 @@ impl Check<MkeDomain> for ValidateMsrRestore {
             return absent;
         }
         let mut found = Vec::from_iter(other_replica(hosts));
-        found.extend(running_installer(hosts));
+        found.extend(running_installer(hosts, &MSR));
         found.extend(other_host(hosts, &self.0));
         found
     }
@@ -124,17 +124,6 @@ fn other_replica(hosts: &Hosts) -> Option<Finding> {
         "list its host with `role: msr`, or remove the host from `spec.hosts` if it is lost. Do not run the \
          vendor's `destroy`: it deletes the images",
     ))
-}
-
-fn running_installer(hosts: &Hosts) -> Option<Finding> {
-    let (id, _) = hosts.facts().find(|(_, facts)| {
-        facts
-            .installers
-            .get(MSR.container)
-            .is_some_and(|found| found.running)
-    })?;
-    let hint = "wait until it has ended (`docker logs -f dtr` on this host), then run again";
-    Some(Finding::error(id, format!("{MSR} is still running"), hint))
 }
 
 /// Warns if the images of the replica that was backed up may be on another host.

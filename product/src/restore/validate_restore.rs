@@ -13,7 +13,7 @@ use crate::run::cluster::Mke;
 use crate::run::{Hosts, MkeDomain};
 use crate::swarm::checks::Purpose;
 use crate::swarm::{self, cluster_name, prune};
-use crate::tool::{LABEL_OPERATION, MKE};
+use crate::tool::{LABEL_OPERATION, MKE, Tool};
 use crate::{engine, mke};
 
 pub(crate) struct ValidateRestore(pub(crate) VerifiedBackup);
@@ -40,7 +40,7 @@ impl Check<MkeDomain> for ValidateRestore {
         found.extend(swarm::checks::swarm_state(hosts));
         found.extend(swarm::checks::leader(hosts));
         found.extend(silent_engines(hosts));
-        found.extend(running_installers(hosts, &self.0));
+        found.extend(running_installer(hosts, &MKE).filter(|_| !is_under_way(hosts, &self.0)));
         found.extend(engine::checks::missing_channel(hosts));
         found.extend(engine::checks::foreign_engine(hosts));
         found.extend(engine::checks::without_repositories(hosts));
@@ -148,18 +148,17 @@ fn silent_engines(hosts: &Hosts) -> Vec<Finding> {
     findings.collect()
 }
 
-/// Reports an installer that is still changing MKE. An uninstall is joined instead.
-fn running_installers(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
+/// Reports an installer that is still running. An uninstall of MKE is joined instead.
+pub(super) fn running_installer(hosts: &Hosts, tool: &Tool) -> Option<Finding> {
+    let name = tool.container;
     let (id, operation) = hosts.facts().find_map(|(id, facts)| {
-        let found = facts.installers.get(MKE.container)?;
+        let found = facts.installers.get(name)?;
         let operation = found.label(LABEL_OPERATION);
         (found.running && operation != "uninstall-ucp").then_some((id, operation))
     })?;
-    (!is_under_way(hosts, backup)).then(|| {
-        Finding::error(
-            id,
-            format!("{MKE} is still running: {operation}"),
-            "wait until it has ended (`docker logs -f ucp` on this host), then run again",
-        )
-    })
+    Some(Finding::error(
+        id,
+        format!("{tool} is still running: {operation}"),
+        format!("wait until it has ended (`docker logs -f {name}` on this host), then run again"),
+    ))
 }
