@@ -2,7 +2,8 @@
 
 use config::{Reads, Secrets};
 use product::commands::describe::{
-    HostRow, MkeStatus, MsrStatus, describe, gaps, host_rows, mke_status, msr_status,
+    HostRow, MkeStatus, MsrStatus, describe, describe_hosts, gaps, host_rows, mke_status,
+    msr_status,
 };
 use product::swarm::unlisted_nodes::{about, unlisted_nodes};
 use report::Table;
@@ -44,7 +45,11 @@ pub(crate) async fn run(world: &mut World, arguments: &DescribeArguments) -> Res
         Report::Hosts | Report::Mke | Report::Msr => {}
     }
     let request = Request::observing("describe", &arguments.common, &arguments.cluster);
-    let finished = session::run(world, &request, config, describe).await?;
+    let phases = match arguments.report {
+        Report::Hosts => describe_hosts,
+        Report::Config | Report::Mke | Report::Msr => describe,
+    };
+    let finished = session::run(world, &request, config, phases).await?;
     let report = &finished.report;
     let is_table = arguments.output == OutputFormat::Table;
     let text = match arguments.report {

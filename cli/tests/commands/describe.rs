@@ -72,6 +72,33 @@ async fn waits_for_a_leader_election_or_reports_it() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn host_table_needs_few_programs() {
+    let mut transcripts = Vec::new();
+    for (hosts, blow) in [
+        (bare(), None),
+        (installed().await, None),
+        (installed().await, Some(Blow::BreakEngine(None))),
+        (installed().await, Some(Blow::HangEngine(None))),
+    ] {
+        if let Some(blow) = blow {
+            strike(&hosts, 1, blow).await;
+        }
+        hosts.keep_command_lines();
+
+        let ran = run(&hosts, CONFIG, "describe hosts").await;
+
+        let lines = hosts.command_lines();
+        let started = |program: &str| lines.iter().flatten().any(|word| word.ends_with(program));
+        assert!(started("/etc/os-release"), "{lines:?}");
+        for unneeded in ["dpkg-query", "df", "getent", "sha256sum", "/_ping"] {
+            assert!(!started(unneeded), "{unneeded}: {lines:?}");
+        }
+        transcripts.push(ran.transcript());
+    }
+    assert_snapshot!(transcripts.join("\n"));
+}
+
+#[tokio::test(start_paused = true)]
 async fn lost_quorum_is_an_error() {
     let (hosts, config) = three_managers().await;
     for host in [2, 3] {

@@ -16,8 +16,18 @@ use crate::swarm;
 
 /// Returns the phases of `describe`, which are read-only.
 pub fn describe(connecting: Connecting) -> Manager<MkeDomain> {
+    phases(connecting, Use::Report)
+}
+
+/// Returns the phases of `describe hosts`. Their facts suffice for [`host_rows`] and [`gaps`], and to
+/// find unlisted nodes.
+pub fn describe_hosts(connecting: Connecting) -> Manager<MkeDomain> {
+    phases(connecting, Use::HostTable)
+}
+
+fn phases(connecting: Connecting, facts_for: Use) -> Manager<MkeDomain> {
     Manager {
-        observe: observe(connecting, Use::Report),
+        observe: observe(connecting, facts_for),
         checks: Vec::new(),
         list: Vec::new(),
         repair: Box::new(|_| None),

@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use phase::{ConcurrencyClass, Context, Failure, HostId, Observe, Polled, Polling};
+use serde_json::json;
 
-use crate::discovery::{emit_fact, emit_versions, gather};
+use crate::discovery::{emit_fact, emit_versions, gather, run_script};
 use crate::facts::{Facts, NodeState};
-use crate::run::MkeDomain;
+use crate::run::{MkeDomain, Run};
 
 pub struct GatherFacts(pub Use);
 
@@ -18,6 +19,17 @@ pub enum Use {
     Run,
     /// Producing an interactive report while the user waits.
     Report,
+    /// Like `Report`, for the table of `describe hosts`, which needs few facts.
+    HostTable,
+}
+
+impl Use {
+    async fn gather(self, run: &Run, id: HostId) -> Result<Facts, Failure> {
+        match self {
+            Self::Run | Self::Report => gather(run, id).await,
+            Self::HostTable => run_script(run, id, |script| script.table_command()).await,
+        }
+    }
 }
 
 /// Information that may be temporarily unavailable on a manager.
@@ -75,39 +87,54 @@ impl Observe<MkeDomain> for GatherFacts {
         id: HostId,
         facts: &mut Facts,
     ) -> Result<(), Failure> {
-        *facts = gather(&cx.run, id).await?;
+        *facts = self.0.gather(&cx.run, id).await?;
         // Facts gathered during an election are unusable, so wait for it to finish.
         let waits = match self.0 {
             Use::Run => RUN_TIMEOUTS,
-            Use::Report => REPORT_TIMEOUTS,
+            Use::Report | Use::HostTable => REPORT_TIMEOUTS,
         };
         for (missing, limit) in waits {
-            if cx.run.is_manager(id) && missing.is_in(facts) {
-                wait_for(cx, id, *missing, *limit, facts).await;
+            if cx.run.is_manager(id)
+                && missing.is_in(facts)
+                && let Some(seen) = wait_for(cx, id, self.0, *missing, *limit).await
+            {
+                *facts = seen;
             }
         }
         emit_fact(cx, id, "os", facts.system.os.name.clone().into());
         let address = facts.network.internal_address.clone();
         emit_fact(cx, id, "internal_address", address.into());
-        emit_versions(cx, id, &Facts::default(), facts);
+        match self.0 {
+            Use::Run | Use::Report => emit_versions(cx, id, &Facts::default(), facts),
+            Use::HostTable => {
+                let (state, version) = (&facts.engine.state, &facts.engine.version);
+                emit_fact(
+                    cx,
+                    id,
+                    "engine",
+                    json!({ "state": state, "version": version }),
+                );
+            }
+        }
         Ok(())
     }
 }
 
-/// Polls until the missing information is available or the timeout expires. A timeout is not an
-/// error here: a swarm without a quorum never elects a leader, and later checks report that.
+/// Polls until the missing information is available or the timeout expires, and returns the last
+/// facts. A timeout is not an error here: a swarm without a quorum never elects a leader, and later
+/// checks report that.
 async fn wait_for(
     cx: &Context<MkeDomain>,
     id: HostId,
+    facts_for: Use,
     missing: Missing,
     limit: Duration,
-    facts: &mut Facts,
-) {
+) -> Option<Facts> {
     let last = Mutex::new(None);
     let keep = |seen| *last.lock().unwrap_or_else(PoisonError::into_inner) = Some(seen);
     let polling = Polling::until(limit);
     let settled = cx.wait_until(id, "the election of a leader", polling, || async {
-        let seen = gather(&cx.run, id).await?;
+        let seen = facts_for.gather(&cx.run, id).await?;
         let polled = match missing.is_in(&seen) {
             true => Polled::NotYet(missing.what().to_owned()),
             false => Polled::Done(()),
@@ -116,7 +143,5 @@ async fn wait_for(
         Ok(polled)
     });
     let _ = settled.await;
-    if let Some(seen) = last.into_inner().unwrap_or_else(PoisonError::into_inner) {
-        *facts = seen;
-    }
+    last.into_inner().unwrap_or_else(PoisonError::into_inner)
 }

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use configurer::Platform;
 use phase::{Context, Domain, Event, Failure, HostId};
-use rig::Host;
 use rig::privilege::Privilege;
+use rig::{Command, Host};
 use serde_json::json;
 
 use crate::facts::parse::{beginning, parse};
@@ -29,6 +29,18 @@ pub(crate) async fn gather_with(
     id: HostId,
     limit: Option<Duration>,
 ) -> Result<Facts, Failure> {
+    let command = |discovery: &Discovery<'_>| match limit {
+        Some(limit) => discovery.brief_command(limit),
+        None => discovery.command(),
+    };
+    run_script(run, id, command).await
+}
+
+async fn run_script(
+    run: &Run,
+    id: HostId,
+    command: impl FnOnce(&Discovery<'_>) -> Command,
+) -> Result<Facts, Failure> {
     let host = run.host(id)?;
     let config = run.host_config(id);
     let mark = format!("launchpad-{}", run.run_id);
@@ -39,10 +51,7 @@ pub(crate) async fn gather_with(
         replica_port: run.replica_port(),
         data_root: run.data_root(id),
     };
-    let command = limit.map_or_else(
-        || discovery.command(),
-        |limit| discovery.brief_command(limit),
-    );
+    let command = command(&discovery);
     let asked_at = run.clock.now();
     let output = host
         .run(command)

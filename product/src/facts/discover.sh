@@ -6,7 +6,8 @@
 # $4 where the engine keeps its data; /var/lib/docker unless told
 # $5 names of the containers of installers; what they install has names that begin with them
 # $6 port of a replica of MSR
-# $7 only for `status`: seconds to wait for the engine, instead of 20; also prints the swarm's certificates
+# $7 only for `status`: seconds to wait for the engine, instead of 20; also prints the swarm's certificates.
+#    Or `table`, for `describe hosts`: prints only the name, system, addresses, engine and swarm of the host
 #
 # A header line is `<mark> <part> <exit status>`; the lines of its output follow. A part that does
 # not end within its limit has status 124 or 137.
@@ -30,7 +31,7 @@ data=$3
 as=$4
 installers=$6
 replica_port=$7
-brief=$8
+case $8 in table) all='' brief='' ;; *) all=yes brief=$8 ;; esac
 patience=${brief:-20}
 case $(id -u),$as in
   0,none) as=root ;;
@@ -86,34 +87,38 @@ text=$text$nl$uptime
 say clock 0
 line boot-id /proc/sys/kernel/random/boot_id
 line hostname /proc/sys/kernel/hostname
-slow fqdn 5 hostname -f
-quick kernel uname -srm
+if [ -n "$all" ]; then
+  slow fqdn 5 hostname -f
+  quick kernel uname -srm
+fi
 if [ -e /etc/os-release ]; then quick os-release cat /etc/os-release; else quick os-release cat /usr/lib/os-release; fi
-text=$(grep -c ^processor /proc/cpuinfo)
-read -r memory </proc/meminfo
-text=$text$nl$memory
-say machine 0
-# Where the engine and launchpad write, or the nearest directory above it: its data first. To root, a
-# directory is closed only where its file system is mounted read-only.
-while [ ! -d "$data" ]; do
-  data=${data%/*}
-  [ -n "$data" ] || data=/
-done
-set -- "$data"
-for place in /var/lib /etc /tmp /; do [ ! -d $place ] || set -- "$@" $place; done
-# A new engine may store its images there.
-if [ -d /var/lib/containerd ] && ! command -v dockerd >/dev/null; then set -- "$@" /var/lib/containerd; fi
-text=
-for place; do
-  if [ -w "$place" ]; then access=rw; else access=ro; fi
-  text=$text${text:+$nl}"$access $place"
-done
-say places 0
-slow disks 5 df -k --output=source,size,used,avail,pcent,itotal,iavail,target "$@"
-text=
-case $nl$(tr '\0' '\n' 2>/dev/null </proc/1/environ)$nl in *"${nl}container=docker$nl"*) text=container=docker ;; esac
-say container 0
-if command -v getenforce >/dev/null; then quick selinux getenforce; else text=absent; say selinux 0; fi
+if [ -n "$all" ]; then
+  text=$(grep -c ^processor /proc/cpuinfo)
+  read -r memory </proc/meminfo
+  text=$text$nl$memory
+  say machine 0
+  # Where the engine and launchpad write, or the nearest directory above it: its data first. To root, a
+  # directory is closed only where its file system is mounted read-only.
+  while [ ! -d "$data" ]; do
+    data=${data%/*}
+    [ -n "$data" ] || data=/
+  done
+  set -- "$data"
+  for place in /var/lib /etc /tmp /; do [ ! -d $place ] || set -- "$@" $place; done
+  # A new engine may store its images there.
+  if [ -d /var/lib/containerd ] && ! command -v dockerd >/dev/null; then set -- "$@" /var/lib/containerd; fi
+  text=
+  for place; do
+    if [ -w "$place" ]; then access=rw; else access=ro; fi
+    text=$text${text:+$nl}"$access $place"
+  done
+  say places 0
+  slow disks 5 df -k --output=source,size,used,avail,pcent,itotal,iavail,target "$@"
+  text=
+  case $nl$(tr '\0' '\n' 2>/dev/null </proc/1/environ)$nl in *"${nl}container=docker$nl"*) text=container=docker ;; esac
+  say container 0
+  if command -v getenforce >/dev/null; then quick selinux getenforce; else text=absent; say selinux 0; fi
+fi
 systemd=
 if [ -d /run/systemd/system ]; then text=systemd systemd=yes; elif command -v rc-service >/dev/null; then text=openrc; else text=unknown; fi
 say init 0
@@ -125,95 +130,101 @@ END
 ) ||
   text=$(ip -o addr show scope global; ip -o route list scope global; ip -o route list default)
 say network 0
-# Without `state` it looks at more than it prints.
-quick ports ss -Htln state listening
-slow localhost 5 getent hosts localhost
-# What keeps packets out, or takes the interfaces of pods for its own. Told only where it runs.
-text= runs=
-if [ -n "$systemd" ] && { command -v firewall-cmd || [ -d /etc/NetworkManager ]; } >/dev/null; then
-  runs=$(systemctl is-active firewalld.service NetworkManager.service)
+if [ -n "$all" ]; then
+  # Without `state` it looks at more than it prints.
+  quick ports ss -Htln state listening
+  slow localhost 5 getent hosts localhost
+  # What keeps packets out, or takes the interfaces of pods for its own. Told only where it runs.
+  text= runs=
+  if [ -n "$systemd" ] && { command -v firewall-cmd || [ -d /etc/NetworkManager ]; } >/dev/null; then
+    runs=$(systemctl is-active firewalld.service NetworkManager.service)
+  fi
+  case $runs in active*) text=firewalld ;; esac
+  if [ -e /etc/ufw/ufw.conf ] && grep -q '^ENABLED=yes' /etc/ufw/ufw.conf; then text=ufw; fi
+  case $runs in
+    *"${nl}active")
+      grep -qs '^unmanaged-devices.*cali' /etc/NetworkManager/NetworkManager.conf \
+        /etc/NetworkManager/conf.d/*.conf /usr/lib/NetworkManager/conf.d/*.conf ||
+        text=$text${text:+$nl}NetworkManager
+      ;;
+  esac
+  [ -z "$text" ] || say network-services 0
+  packages='docker* containerd* runc* podman* buildah* moby* curl* socat* iputils* apt-utils* iptables* gzip* openssh* gnupg* gpg* ca-certificates*'
+  set -f
+  # Where dpkg itself is a package of rpm, its database is empty.
+  if ! command -v dpkg-query >/dev/null || [ ! -s /var/lib/dpkg/status ]; then
+    slow packages 10 rpm -qa --qf '%{NAME} %{EPOCHNUM}:%{VERSION}-%{RELEASE} installed\n' $packages
+    # The settings of dnf, yum and zypper that prevent changes of packages.
+    text=$(
+      grep -Hs '^[^# ]' /etc/dnf/plugins/versionlock.list /etc/yum/pluginconf.d/versionlock.list
+      grep -HsE '^exclude(pkgs)? *=' /etc/dnf/dnf.conf /etc/yum.repos.d/docker-ee.repo
+      grep -HsE '^((solvable_name|type|repo|version):|$)' /etc/zypp/locks
+    )
+    [ -z "$text" ] || say package-locks 0
+  else
+    # It complains of each pattern that fits nothing, with status 1; 2 is a database that it cannot read.
+    text=$(timeout -k 2 10 dpkg-query -W -f '${Package} ${Version} ${db:Status-Status} ${db:Status-Want}\n' $packages 2>/dev/null </dev/null)
+    status=$?
+    # Of the selection states, only `hold` matters.
+    text=$(printf '%s' "$text" | sed -E 's/ (install|deinstall|purge|unknown)$//')
+    if [ $status = 2 ]; then text=$(dpkg-query -W dpkg 2>&1 </dev/null); elif [ $status = 1 ]; then status=0; fi
+    say packages $status
+  fi
+  set +f
+  file daemon-json /etc/docker/daemon.json when
+  file environment /etc/environment
+  quick drop-ins stat -c %.9Y /etc/systemd/system/docker.service.d
+  text=
+  for directory in /var/lib/docker /var/lib/containerd; do [ ! -d $directory ] || text=$text${text:+$nl}$directory; done
+  say engine-data 0
+  text=
+  for task in /run/containerd/io.containerd.runtime.v2.task/*/*; do
+    [ -e "$task" ] || continue
+    namespace=${task%/*}
+    text=$text${text:+$nl}${namespace##*/}
+  done
+  say containerd 0
 fi
-case $runs in active*) text=firewalld ;; esac
-if [ -e /etc/ufw/ufw.conf ] && grep -q '^ENABLED=yes' /etc/ufw/ufw.conf; then text=ufw; fi
-case $runs in
-  *"${nl}active")
-    grep -qs '^unmanaged-devices.*cali' /etc/NetworkManager/NetworkManager.conf \
-      /etc/NetworkManager/conf.d/*.conf /usr/lib/NetworkManager/conf.d/*.conf ||
-      text=$text${text:+$nl}NetworkManager
-    ;;
-esac
-[ -z "$text" ] || say network-services 0
-packages='docker* containerd* runc* podman* buildah* moby* curl* socat* iputils* apt-utils* iptables* gzip* openssh* gnupg* gpg* ca-certificates*'
-set -f
-# Where dpkg itself is a package of rpm, its database is empty.
-if ! command -v dpkg-query >/dev/null || [ ! -s /var/lib/dpkg/status ]; then
-  slow packages 10 rpm -qa --qf '%{NAME} %{EPOCHNUM}:%{VERSION}-%{RELEASE} installed\n' $packages
-  # The settings of dnf, yum and zypper that prevent changes of packages.
-  text=$(
-    grep -Hs '^[^# ]' /etc/dnf/plugins/versionlock.list /etc/yum/pluginconf.d/versionlock.list
-    grep -HsE '^exclude(pkgs)? *=' /etc/dnf/dnf.conf /etc/yum.repos.d/docker-ee.repo
-    grep -HsE '^((solvable_name|type|repo|version):|$)' /etc/zypp/locks
-  )
-  [ -z "$text" ] || say package-locks 0
-else
-  # It complains of each pattern that fits nothing, with status 1; 2 is a database that it cannot read.
-  text=$(timeout -k 2 10 dpkg-query -W -f '${Package} ${Version} ${db:Status-Status} ${db:Status-Want}\n' $packages 2>/dev/null </dev/null)
-  status=$?
-  # Of the selection states, only `hold` matters.
-  text=$(printf '%s' "$text" | sed -E 's/ (install|deinstall|purge|unknown)$//')
-  if [ $status = 2 ]; then text=$(dpkg-query -W dpkg 2>&1 </dev/null); elif [ $status = 1 ]; then status=0; fi
-  say packages $status
-fi
-set +f
-file daemon-json /etc/docker/daemon.json when
-file environment /etc/environment
-quick drop-ins stat -c %.9Y /etc/systemd/system/docker.service.d
-text=
-for directory in /var/lib/docker /var/lib/containerd; do [ ! -d $directory ] || text=$text${text:+$nl}$directory; done
-say engine-data 0
-text=
-for task in /run/containerd/io.containerd.runtime.v2.task/*/*; do
-  [ -e "$task" ] || continue
-  namespace=${task%/*}
-  text=$text${text:+$nl}${namespace##*/}
-done
-say containerd 0
 text=$(command -v dockerd)
 say dockerd $?
-file proxy-drop-in /etc/systemd/system/docker.service.d/http-proxy.conf when
-text=absent status=3
-for list in /etc/apt/sources.list.d/mirantis.sources /etc/yum.repos.d/docker-ee.repo /etc/zypp/repos.d/mirantis.repo; do
-  if [ -e $list ]; then
-    text=$list$nl$(cat $list) status=0
-    break
+if [ -n "$all" ]; then
+  file proxy-drop-in /etc/systemd/system/docker.service.d/http-proxy.conf when
+  text=absent status=3
+  for list in /etc/apt/sources.list.d/mirantis.sources /etc/yum.repos.d/docker-ee.repo /etc/zypp/repos.d/mirantis.repo; do
+    if [ -e $list ]; then
+      text=$list$nl$(cat $list) status=0
+      break
+    fi
+  done
+  say repository $status
+  file owned /var/lib/launchpad/owned.json
+  # Of files that hold nothing but a secret only the hashes are read. The record names licenses below
+  # directories where the engine had its data.
+  set -- /etc/kubernetes/azure.json /etc/kubernetes/openstack.conf "$data/docker.lic"
+  while :; do
+    case $text in *'/docker.lic"'*) ;; *) break ;; esac
+    recorded=${text%%'/docker.lic"'*}
+    set -- "$@" "${recorded##*'"'}/docker.lic"
+    text=${text#*'/docker.lic"'}
+  done
+  text=
+  for secret; do [ ! -f "$secret" ] || text=$text${text:+$nl}$(sha256sum "$secret"); done
+  [ -z "$text" ] || say secret-files 0
+  if [ -e /run/launchpad/lock/record ]; then
+    text=$(expr "$(date +%s)" - "$(stat -c %Y /run/launchpad/lock/record)"; cat /run/launchpad/lock/record)
+    say lock 0
+  else
+    text=absent
+    say lock 3
   fi
-done
-say repository $status
-file owned /var/lib/launchpad/owned.json
-# Of files that hold nothing but a secret only the hashes are read. The record names licenses below
-# directories where the engine had its data.
-set -- /etc/kubernetes/azure.json /etc/kubernetes/openstack.conf "$data/docker.lic"
-while :; do
-  case $text in *'/docker.lic"'*) ;; *) break ;; esac
-  recorded=${text%%'/docker.lic"'*}
-  set -- "$@" "${recorded##*'"'}/docker.lic"
-  text=${text#*'/docker.lic"'}
-done
-text=
-for secret; do [ ! -f "$secret" ] || text=$text${text:+$nl}$(sha256sum "$secret"); done
-[ -z "$text" ] || say secret-files 0
-if [ -e /run/launchpad/lock/record ]; then
-  text=$(expr "$(date +%s)" - "$(stat -c %Y /run/launchpad/lock/record)"; cat /run/launchpad/lock/record)
-  say lock 0
-else
-  text=absent
-  say lock 3
+  file last-run /run/launchpad/last-run
+  text=
+  for left in /run/launchpad/docker-config-* /var/tmp/launchpad-packages-*; do [ ! -e "$left" ] || text=$text${text:+$nl}$left; done
+  say leftovers 0
 fi
-file last-run /run/launchpad/last-run
-text=
-for left in /run/launchpad/docker-config-* /var/tmp/launchpad-packages-*; do [ ! -e "$left" ] || text=$text${text:+$nl}$left; done
-say leftovers 0
-if [ -n "$systemd" ]; then
+if [ -z "$all" ] && command -v dockerd >/dev/null; then
+  : # The table needs the unit only to tell whether an engine is installed.
+elif [ -n "$systemd" ]; then
   slow engine-unit 5 systemctl show docker.service -p LoadState -p ActiveState -p UnitFileState -p NeedDaemonReload -p ExecMainStartTimestampMonotonic
 else
   text= status=3 pid=/run/docker.pid
@@ -240,10 +251,10 @@ if command -v curl >/dev/null; then
   ask() {
     timeout -k 2 "$patience" curl -s --noproxy '*' --unix-socket /var/run/docker.sock -w '\n%{http_code} %{url_effective}\n' "$@" 2>&1 </dev/null
   }
-  text=$(ask "$engine/info" \
-    "$engine/containers/json?all=1&filters=%7B%22name%22:%5B$names%5D%7D" \
-    "$engine/containers/json?all=1&limit=1&filters=%7B%22name%22:%5B%22%5E/k8s_%22%5D%7D" \
-    "$engine/containers/ucp-proxy/json")
+  set -- "$engine/containers/json?all=1&limit=1&filters=%7B%22name%22:%5B%22%5E/k8s_%22%5D%7D"
+  [ -z "$all" ] ||
+    set -- "$engine/containers/json?all=1&filters=%7B%22name%22:%5B$names%5D%7D" "$@" "$engine/containers/ucp-proxy/json"
+  text=$(ask "$engine/info" "$@")
 else
   # The same answers, as far as they are needed.
   text=$(
@@ -276,21 +287,23 @@ esac
 manages=${text#*'"ControlAvailable":'}
 root=${text#*'"DockerRootDir":"'}
 root=${root%%'"'*}
-if [ "$root" != "$data" ] && [ -f "$root/docker.lic" ]; then
-  text=$(sha256sum "$root/docker.lic")
-  say license $?
-fi
-if [ -n "$brief" ]; then
-  file swarm-certificate "$root/swarm/certificates/swarm-node.crt"
-  file swarm-authority "$root/swarm/certificates/swarm-root-ca.crt"
-fi
-certificates=$root/volumes/ucp-controller-server-certs/_data
-if cd "$certificates" 2>/dev/null; then
-  text=$(sha256sum ca.pem cert.pem key.pem 2>/dev/null)
-  say certificates 0
-fi
-if [ -n "$replica" ] && command -v curl >/dev/null; then
-  slow replica-ping 8 curl -ksS --noproxy '*' -m 5 -o /dev/null -w '%{http_code}\n' "https://127.0.0.1:$replica_port/_ping"
+if [ -n "$all" ]; then
+  if [ "$root" != "$data" ] && [ -f "$root/docker.lic" ]; then
+    text=$(sha256sum "$root/docker.lic")
+    say license $?
+  fi
+  if [ -n "$brief" ]; then
+    file swarm-certificate "$root/swarm/certificates/swarm-node.crt"
+    file swarm-authority "$root/swarm/certificates/swarm-root-ca.crt"
+  fi
+  certificates=$root/volumes/ucp-controller-server-certs/_data
+  if cd "$certificates" 2>/dev/null; then
+    text=$(sha256sum ca.pem cert.pem key.pem 2>/dev/null)
+    say certificates 0
+  fi
+  if [ -n "$replica" ] && command -v curl >/dev/null; then
+    slow replica-ping 8 curl -ksS --noproxy '*' -m 5 -o /dev/null -w '%{http_code}\n' "https://127.0.0.1:$replica_port/_ping"
+  fi
 fi
 case $manages in
   true*)
@@ -299,7 +312,8 @@ case $manages in
       text=$(ask "$engine/nodes" "$engine/services?filters=%7B%22name%22:%5B%22ucp%22%5D%7D" |
         sed 's/,"Plugins":\[[^]]*\]//g; s/,"TLSInfo":{[^}]*}//g')
       say swarm $?
-      slow ping 8 curl -ksS --noproxy '*' -m 5 -o /dev/null -w '%{http_code}\n' "https://127.0.0.1:$port/_ping"
+      [ -z "$all" ] ||
+        slow ping 8 curl -ksS --noproxy '*' -m 5 -o /dev/null -w '%{http_code}\n' "https://127.0.0.1:$port/_ping"
     else
       text=$(
         nodes=$(timeout -k 2 "$patience" docker node ls -q) || exit

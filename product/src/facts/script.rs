@@ -50,4 +50,10 @@ impl Discovery<'_> {
     pub fn brief_command(&self, limit: Duration) -> Command {
         self.command().arg(limit.as_secs().max(1).to_string())
     }
+
+    /// Like [`Discovery::command`], but Linux hosts print only what `describe hosts` shows. All
+    /// other facts are meaningless, so no plan may be based on them.
+    pub fn table_command(&self) -> Command {
+        self.command().arg("table")
+    }
 }
