@@ -8,6 +8,7 @@
 //! - `changes`: applies random changes to a healthy or damaged cluster, with or without a fault.
 //! - `roll`: injects one fault into `roll --reboot` with a command. Every third seed only.
 //! - `recovery`: injects one fault into `backup --swarm`, `restore` or `recover`. Every third seed only.
+//! - `hops`: injects one fault into `apply --multi-hop`. Every eleventh seed only.
 //!
 //! Set `SIMULATE_SEEDS=FROM..TO` to override the default seeds; `./dev simulate --seeds N` does
 //! this for you. A failed trial prints its seed and its random choices.
@@ -32,6 +33,8 @@ mod draft;
 mod event;
 #[path = "loops/good.rs"]
 mod good;
+#[path = "loops/hops.rs"]
+mod hops;
 #[path = "loops/judge.rs"]
 mod judge;
 #[path = "loops/mutation.rs"]
@@ -82,6 +85,11 @@ fn whatever_interrupts_a_recovery_the_cluster_survives() {
 #[test]
 fn whatever_interrupts_a_roll_no_command_runs_twice() {
     run_trials(roll::run);
+}
+
+#[test]
+fn whatever_interrupts_a_multi_hop_upgrade_it_continues() {
+    run_trials(hops::run);
 }
 
 fn run_trials(trial: fn(u64) -> Result<(), String>) {

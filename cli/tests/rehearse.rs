@@ -75,6 +75,22 @@ fn a_rehearsal_that_breaks_an_invariant_fails() {
 }
 
 #[test]
+fn only_limits_the_rehearsal_to_the_selected_hosts() {
+    let home = home("hostname");
+    let before = CONFIG.replace("HOOK", "hostname");
+    let after = before.replace("    ssh:", "    mcrConfig: {debug: true}\n    ssh:");
+    std::fs::write(home.path().join("before.yaml"), before).unwrap();
+    std::fs::write(home.path().join("launchpad.yaml"), after).unwrap();
+
+    let (_, error, status) = rehearse(&home, &["--from", "before.yaml", "--only", "worker"]);
+    let (_, refusal, refused) = rehearse(&home, &["--command", "reset", "--only", "worker"]);
+
+    assert_eq!(status, 0, "{error}");
+    assert!(error.contains("Plan: 1 host changes"), "{error}");
+    assert_eq!(refused, 2, "{refusal}");
+}
+
+#[test]
 fn rehearses_a_fresh_install() {
     let home = home("\"true\"");
 

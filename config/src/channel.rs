@@ -19,7 +19,7 @@ pub fn is_fips(channel: &str) -> bool {
 }
 
 /// Returns the version in a channel name (`25.0` for `stable-25.0/fips`).
-pub(crate) fn version_in(channel: &str) -> Option<&str> {
+pub fn version_in(channel: &str) -> Option<&str> {
     let name = channel.split('/').next()?;
     name.split_once('-').map(|(_, version)| version)
 }

@@ -105,9 +105,9 @@ mod yaml_out;
 
 pub use address::is_label;
 pub use certificates::{CertificatePart, CertificateParts, Certificates};
-pub use channel::is_fips;
+pub use channel::{is_fips, version_in};
 pub use code::{Code, Example, Page, Severity, UnknownCode, reference};
-pub use compatibility::{Compatibility, Fit, Hop, MsrFit, NoPath};
+pub use compatibility::{Compatibility, Fit, Hop, MsrFit, NoPath, Versions};
 pub use config::{Cluster, Config, Secrets};
 pub use diagnostic::{Diagnostic, Diagnostics, Snippet};
 pub use endpoint::{Endpoint, OpenSshEndpoint, SshEndpoint, WinRmEndpoint, WinRmTls};

@@ -106,7 +106,7 @@ pub(crate) fn misfit_of_msr(
 
 /// Returns the highest engine version that a channel can provide, or `None` if its name has no
 /// version. Omitted components are set to the maximum.
-fn engine_of(channel: &str) -> Option<Version> {
+pub(crate) fn engine_of(channel: &str) -> Option<Version> {
     const NEWEST: u64 = u64::MAX;
     engine::major(channel)?;
     let version = version_in(channel)?;

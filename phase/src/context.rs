@@ -38,6 +38,14 @@ impl<D: Domain> Clone for Context<D> {
 }
 
 impl<D: Domain> Context<D> {
+    /// Returns this context with the configuration of a hop.
+    pub(crate) fn with_run(&self, run: &Arc<D::Run>) -> Self {
+        Self {
+            run: Arc::clone(run),
+            ..self.clone()
+        }
+    }
+
     pub fn emit(&self, event: Event) {
         self.emitter.emit(event);
     }

@@ -1,5 +1,7 @@
 //! The interface between a product and the manager: fact types, observation and safety rules.
 
+use std::sync::Arc;
+
 use async_trait::async_trait;
 use serde::Serialize;
 
@@ -7,8 +9,26 @@ use crate::context::Context;
 use crate::erased::AnyStep;
 use crate::failure::Failure;
 use crate::hosts::{Hosts, States};
+use crate::phases::Finding;
 use crate::roster::HostId;
 use crate::safety::{Hazard, Verdict};
+
+/// One part of a run that cannot reach its configuration with a single plan.
+pub struct Hop<D: Domain> {
+    /// What the hop changes, as a phrase.
+    pub title: String,
+    /// The configuration that the hop leads to.
+    pub run: Arc<D::Run>,
+}
+
+impl<D: Domain> Clone for Hop<D> {
+    fn clone(&self) -> Self {
+        Self {
+            title: self.title.clone(),
+            run: Arc::clone(&self.run),
+        }
+    }
+}
 
 /// The product-specific types and rules that the manager is generic over.
 #[async_trait]
@@ -73,6 +93,22 @@ pub trait Domain: Send + Sync + Sized + 'static {
 
     /// Returns the name and size of each group that requires a quorum, such as the managers.
     fn sizes(hosts: &Hosts<Self>) -> Vec<(&'static str, usize)>;
+
+    /// Returns whether the run may be split into hops; see [`Domain::route`].
+    fn has_route(_run: &Self::Run) -> bool {
+        false
+    }
+
+    /// Returns the hops that lead from these facts to the configuration, or none if the run needs
+    /// only one plan. Pure. The facts do not include [lookups](crate::Observe::is_lookup).
+    fn route(_hosts: &Hosts<Self>) -> Result<Vec<Hop<Self>>, Vec<Finding>> {
+        Ok(Vec::new())
+    }
+
+    /// Returns the facts that the next hop is planned with, given the facts that a hop predicts.
+    fn after_hop(predicted: &Self::Facts) -> Self::Facts {
+        predicted.clone()
+    }
 
     /// Refreshes one aspect of a host's facts after a step that may have changed it.
     async fn observe(

@@ -85,6 +85,17 @@ pub enum Event {
     Planned {
         plan: PlanReport,
     },
+    /// A hop of the plan begins. The phases run once in each hop.
+    HopStarted {
+        /// Number of the hop, from 1.
+        hop: usize,
+        /// Number of hops in the plan.
+        hops: usize,
+        /// What the hop changes.
+        title: String,
+        /// The steps of the hop, planned with the current facts.
+        plan: PlanReport,
+    },
     /// The first host has entered the phase.
     PhaseStarted {
         /// Id of the phase.

@@ -26,6 +26,15 @@ pub struct Folded {
 
 /// Plans each phase in order, using the facts predicted by the preceding phases.
 pub fn fold<D: Domain>(course: &Course<'_, D>, roster: &Roster, observed: &Hosts<D>) -> Folded {
+    fold_to_end(course, roster, observed).0
+}
+
+/// Like [`fold`], but also returns the predicted state of the hosts after the plan.
+pub(crate) fn fold_to_end<D: Domain>(
+    course: &Course<'_, D>,
+    roster: &Roster,
+    observed: &Hosts<D>,
+) -> (Folded, Hosts<D>) {
     let mut folding = Folding {
         roster,
         start: observed,
@@ -89,7 +98,7 @@ pub fn fold<D: Domain>(course: &Course<'_, D>, roster: &Roster, observed: &Hosts
     folded.plan.sizes = resized(observed, &folding.all);
     folded.plan.plan_again = course.first().map(|first| first.reason.clone());
     folded.blocked.extend(folding.refusal);
-    folded
+    (folded, folding.all)
 }
 
 /// The state of [`fold`].
@@ -257,5 +266,6 @@ pub(crate) fn describe(phase: &str, roster: &Roster, step: &AnyStep) -> PlannedS
         cleanup: step.cleanup.map(|cleanup| cleanup.what().to_owned()),
         digest: step.change.digest,
         kind: step.kind,
+        hop: None,
     }
 }

@@ -57,7 +57,7 @@ pub mod walk;
 pub use consent::Consent;
 pub use context::Context;
 pub use course::{Course, FirstPlan, Repair};
-pub use domain::Domain;
+pub use domain::{Domain, Hop};
 pub use erased::{AnyPhase, AnyStep};
 pub use event::{Emitter, Ending, Envelope, Event, Sink};
 pub use failure::Failure;

@@ -1,6 +1,7 @@
 //! The lifecycle of a run: gather facts, validate, plan, lock, execute, close.
 
 mod discover;
+mod route;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::AssertUnwindSafe;
@@ -14,11 +15,10 @@ use futures_util::stream::FuturesUnordered;
 use crate::consent::Consent;
 use crate::context::Context;
 use crate::course::{Course, Repair};
-use crate::domain::Domain;
+use crate::domain::{Domain, Hop};
 use crate::erased::AnyPhase;
 use crate::event::{Emitter, Ending, Event, PhaseName};
 use crate::failure::Failure;
-use crate::fold::fold;
 use crate::hosts::{HostState, Hosts};
 use crate::limits::Limits;
 use crate::lock::{self, LockRecord, LockStore};
@@ -123,6 +123,8 @@ struct Outcome<D: Domain> {
     left_out: BTreeSet<HostId>,
     /// Validation warnings that have already been reported.
     warned: BTreeSet<(Option<HostId>, String)>,
+    /// The hops, if the run has any. `report.hosts` has the configuration of the current one.
+    route: Vec<Hop<D>>,
 }
 
 impl<D: Domain> Outcome<D> {
@@ -139,6 +141,7 @@ impl<D: Domain> Outcome<D> {
             lock: None,
             left_out: BTreeSet::new(),
             warned: BTreeSet::new(),
+            route: Vec::new(),
         }
     }
 
@@ -243,7 +246,9 @@ impl<D: Domain> Manager<D> {
         course: &Course<'_, D>,
         outcome: &mut Outcome<D>,
     ) -> bool {
-        let folded = fold(course, &cx.roster, &outcome.report.hosts);
+        let Some(folded) = self.plan_route(cx, options, course, outcome).await else {
+            return false;
+        };
         cx.emit(Event::Planned {
             plan: folded.plan.clone(),
         });
@@ -263,7 +268,7 @@ impl<D: Domain> Manager<D> {
         for check in &self.checks {
             let cx = Context {
                 phase: check.id(),
-                ..cx.clone()
+                ..cx.with_run(&outcome.report.hosts.run)
             };
             let checked = tokio::select! {
                 biased;
@@ -386,7 +391,7 @@ impl<D: Domain> Manager<D> {
         course: &Course<'_, D>,
         outcome: &mut Outcome<D>,
     ) {
-        self.walk_once(cx, options, course, outcome).await;
+        self.walk_route(cx, options, course, outcome).await;
         if course.first().is_none() || !outcome.may_continue(cx) {
             return;
         }
@@ -397,10 +402,7 @@ impl<D: Domain> Manager<D> {
         }
         let hosts = &outcome.report.hosts;
         let second = self.course(hosts).after(&outcome.report.plan, &cx.roster);
-        let damage = hosts.facts().find_map(|(id, facts)| {
-            let checked = D::check_transition(None, &before, before.facts_of(id)?, facts);
-            Some(checked.err()?.damage(cx.roster.name(id)))
-        });
+        let damage = damage(cx, &before, hosts);
         let unknown = second.first().map(|first| {
             Failure::new(format!("cannot make the second plan: {}", first.reason))
                 .hint("run `launchpad plan` to see what is left")
@@ -408,7 +410,7 @@ impl<D: Domain> Manager<D> {
         if let Some(failure) = damage.or(unknown) {
             self.refuse(cx, outcome, failure);
         } else if self.is_approved(cx, options, &second, outcome).await {
-            self.walk_once(cx, options, &second, outcome).await;
+            self.walk_route(cx, options, &second, outcome).await;
         }
     }
 
@@ -417,12 +419,14 @@ impl<D: Domain> Manager<D> {
         cx: &Context<D>,
         options: &Options,
         course: &Course<'_, D>,
+        shown: &PlanReport,
         outcome: &mut Outcome<D>,
     ) {
         let report = &mut outcome.report;
+        let cx = &cx.with_run(&report.hosts.run);
         let used = report.excluded.len();
         let rules = Rules {
-            shown: &report.plan,
+            shown,
             budget: options.allow_unreachable.saturating_sub(used),
             clean_up: options.clean_up,
         };
@@ -505,6 +509,14 @@ impl<D: Domain> Manager<D> {
         });
         report
     }
+}
+
+/// Returns a failure if a host has lost something between two discoveries.
+fn damage<D: Domain>(cx: &Context<D>, before: &Hosts<D>, now: &Hosts<D>) -> Option<Failure> {
+    now.facts().find_map(|(id, facts)| {
+        let checked = D::check_transition(None, before, before.facts_of(id)?, facts);
+        Some(checked.err()?.damage(cx.roster.name(id)))
+    })
 }
 
 /// Stops the run gracefully when `timeout` expires, and emits [`Event::Stopping`] when the run

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::plan::{PlanReport, PlannedStep};
-use crate::step::Loss;
+use crate::step::{Disruption, Loss};
 
 /// The planned steps that have not run yet, keyed by phase and target.
 pub struct Permissions<'a>(BTreeMap<(String, String), Vec<&'a PlannedStep>>);
@@ -39,4 +39,24 @@ impl<'a> Permissions<'a> {
         let found = unused.iter().position(allows);
         found.map(|index| unused.remove(index)).is_some()
     }
+}
+
+/// Returns the first step of `plan` that goes beyond the plan `confirmed`, which was made with
+/// predicted facts. A step that affects no workload may differ in its values, for example in the
+/// images that a host still lacks. A step that changes nothing needs no confirmation.
+pub(crate) fn unannounced<'p>(
+    confirmed: &PlanReport,
+    plan: &'p PlanReport,
+) -> Option<&'p PlannedStep> {
+    let mut permissions = Permissions::of(confirmed);
+    let outages = confirmed.outages();
+    plan.steps.iter().find(|step| {
+        let is_allowed = match step.disruption {
+            Disruption::None if step.losses.is_empty() => true,
+            Disruption::Live if step.losses.is_empty() => permissions.expects(step),
+            _ => permissions.take(step),
+        };
+        let outage = step.outage.as_deref();
+        !is_allowed || outage.is_some_and(|outage| !outages.contains(outage))
+    })
 }

@@ -29,6 +29,12 @@ pub trait Observe<D: Domain>: Send + Sync + 'static {
         true
     }
 
+    /// Returns whether the phase looks up what the configuration requires, such as packages. A
+    /// lookup also runs with predicted facts, to check the later hops of a run in advance.
+    fn is_lookup(&self) -> bool {
+        false
+    }
+
     /// Selects the concurrency limit that applies to this phase.
     fn class(&self) -> ConcurrencyClass {
         ConcurrencyClass::Own

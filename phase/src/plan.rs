@@ -131,6 +131,9 @@ pub struct PlannedStep {
     /// The cleanup that runs if the step fails.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cleanup: Option<String>,
+    /// The number of the hop that the step belongs to, from 1, if the plan has hops.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hop: Option<usize>,
     /// SHA-256 of the values that the step writes or executes. Not serialised, because it would
     /// allow offline guessing of secrets.
     #[serde(skip)]
@@ -185,6 +188,9 @@ pub struct PlanReport {
     /// The reason why a second plan is needed after these steps, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub plan_again: Option<String>,
+    /// The titles of the hops. Empty unless the run has hops.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub hops: Vec<String>,
 }
 
 /// The size of a group of members before and after a plan.
@@ -197,6 +203,30 @@ pub struct Resize {
 }
 
 impl PlanReport {
+    /// Appends the plan of the next hop.
+    pub(crate) fn add_hop(&mut self, title: &str, plan: Self) {
+        self.hops.push(title.to_owned());
+        let hop = Some(self.hops.len());
+        let steps = plan.steps.into_iter();
+        self.steps
+            .extend(steps.map(|step| PlannedStep { hop, ..step }));
+        self.sizes.extend(plan.sizes);
+        self.skipped = plan.skipped;
+        let busy: BTreeSet<&str> = self.steps.iter().map(|step| step.phase.as_str()).collect();
+        self.skipped
+            .retain(|one| !busy.contains(one.phase.as_str()));
+    }
+
+    /// Returns the steps of the hop with this number, from 1, as a plan.
+    #[must_use]
+    pub fn of_hop(&self, number: usize) -> Self {
+        let steps = self.steps.iter().filter(|step| step.hop == Some(number));
+        Self {
+            steps: steps.cloned().collect(),
+            ..Self::default()
+        }
+    }
+
     /// Returns whether the plan changes anything. User hooks do not count as changes.
     pub fn has_changes(&self) -> bool {
         self.steps

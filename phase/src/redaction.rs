@@ -25,7 +25,7 @@ impl Redaction {
 
     pub(crate) fn event(&self, event: &mut Event) {
         match event {
-            Event::Planned { plan } => self.plan(plan),
+            Event::Planned { plan } | Event::HopStarted { plan, .. } => self.plan(plan),
             Event::StepStarted { step } => self.step(step),
             Event::FactGathered { value, .. } => self.value(value),
             Event::Failed { failure } | Event::Excluded { failure, .. } => self.failure(failure),

@@ -20,6 +20,10 @@ pub struct Fold {
     pub titles: Titles,
     /// The phases in execution order.
     pub phases: Vec<PhaseState>,
+    /// The number of steps in each hop of the plan.
+    pub hop_steps: Vec<usize>,
+    /// The number of steps in the other hops. `phases` counts only those of the current hop.
+    pub other_steps: usize,
     /// Running steps, by phase and host.
     pub steps: BTreeMap<(String, String), RunningStep>,
     /// Running commands, by id.
@@ -197,6 +201,7 @@ impl Fold {
         match &envelope.event {
             Event::RunStarted { .. } => self.begin(&envelope.event),
             Event::Planned { plan } => self.take_plan(plan),
+            Event::HopStarted { hop, plan, .. } => self.start_hop(*hop, plan),
             Event::PhaseStarted { phase } => {
                 let since_ms = envelope.at_ms;
                 self.phase_mut(phase).status = PhaseStatus::Running { since_ms };
@@ -314,7 +319,7 @@ impl Fold {
     /// Returns the total number of steps, including completed ones.
     pub fn steps_planned(&self) -> usize {
         let hosts = self.phases.iter().flat_map(|phase| phase.hosts.values());
-        hosts.map(|steps| steps.planned).sum()
+        self.other_steps + hosts.map(|steps| steps.planned).sum::<usize>()
     }
 
     /// Returns the current activities, longest-running first: the running steps (or commands, if no
@@ -421,6 +426,24 @@ impl Fold {
                 steps.planned = steps.done;
             }
         }
+        let in_hop = |hop| {
+            plan.steps
+                .iter()
+                .filter(|step| step.hop == Some(hop))
+                .count()
+        };
+        self.hop_steps = (1..=plan.hops.len()).map(in_hop).collect();
+        self.add_steps(plan);
+    }
+
+    fn start_hop(&mut self, hop: usize, plan: &PlanReport) {
+        let done = usize::try_from(self.counts.steps_done).unwrap_or_default();
+        self.other_steps = done + self.hop_steps.iter().skip(hop).sum::<usize>();
+        self.phases.iter_mut().for_each(|phase| phase.hosts.clear());
+        self.add_steps(plan);
+    }
+
+    fn add_steps(&mut self, plan: &PlanReport) {
         for step in &plan.steps {
             let phase = self.phase_mut(&step.phase);
             phase.hosts.entry(step.host.clone()).or_default().planned += 1;

@@ -84,6 +84,7 @@ fn is_detail(fold: &Fold, event: &Event) -> bool {
         // The signal handler prints its own message, including the effect of a second signal.
         Event::Stopping { reason } => reason.starts_with("signal"),
         Event::RunStarted { .. }
+        | Event::HopStarted { .. }
         | Event::FactGathered { .. }
         | Event::CommandStarted { .. }
         | Event::OutputLine { .. }
@@ -104,6 +105,7 @@ fn most_severe_level(event: &Event) -> Level {
         }
         Event::RunStarted { .. }
         | Event::Planned { .. }
+        | Event::HopStarted { .. }
         | Event::PhaseStarted { .. }
         | Event::PhaseSkipped { .. }
         | Event::StepStarted { .. }
@@ -128,6 +130,11 @@ fn format_event(fold: &Fold, event: &Event) -> Vec<Line> {
             count(hosts.len(), "host")
         )))],
         Event::Planned { plan } => planned(fold, plan),
+        Event::HopStarted {
+            hop, hops, title, ..
+        } => vec![Line::info(printable(&format!(
+            "==> Hop {hop} of {hops}: {title}"
+        )))],
         Event::PhaseStarted { phase } => {
             vec![Line::info(format!("==> Running phase: {}", title(phase)))]
         }

@@ -16,6 +16,8 @@
 //! | `sizes[]` | groups whose size changes (`managers`, `MSR replicas`): `group`, `from`, `to` |
 //! | `losses[]` | everything that the plan destroys: `kind`, `what` |
 //! | `plan_again` | why a second plan follows these steps, or `null` |
+//! | `hops[]` | the titles of the hops; only with `--multi-hop` |
+//! | `steps[].hop` | the number of the step's hop, from 1; only with `--multi-hop` |
 //! | `steps[]` | the steps in execution order |
 //! | `steps[].phase`, `.title` | id and title of the phase |
 //! | `steps[].host` | name of the host that executes the step |
@@ -177,14 +179,15 @@ impl fmt::Display for Summary {
     }
 }
 
-/// Returns the warnings to show before a plan runs, one sentence each: losses, outages and the need
-/// for a second plan.
+/// Returns the warnings to show before a plan runs, one sentence each: hops, losses, outages and the
+/// need for a second plan.
 pub fn consequences(plan: &PlanReport) -> Vec<String> {
     let losses = plan.losses();
     let listed = losses.iter().take(LOSSES);
-    let mut lines: Vec<String> = listed
-        .map(|loss| format!("Destroys {}.", loss.what))
+    let mut lines: Vec<String> = hops(plan)
+        .map(|(title, hop)| format!("{title}: {}.", Summary::of(&hop)))
         .collect();
+    lines.extend(listed.map(|loss| format!("Destroys {}.", loss.what)));
     if losses.len() > LOSSES {
         lines.push(format!("Destroys {} more.", losses.len() - LOSSES));
     }
@@ -202,10 +205,24 @@ pub fn consequences(plan: &PlanReport) -> Vec<String> {
         .collect()
 }
 
+/// Returns the heading and the plan of each hop.
+fn hops(plan: &PlanReport) -> impl Iterator<Item = (String, PlanReport)> {
+    let all = plan.hops.len();
+    (1..).zip(&plan.hops).map(move |(number, title)| {
+        (
+            format!("Hop {number} of {all} ({title})"),
+            plan.of_hop(number),
+        )
+    })
+}
+
 /// Formats a plan as text, grouped by phase and followed by a summary. Equal steps of different
 /// hosts are merged.
 pub fn text(plan: &PlanReport, titles: &Titles, style: Style, detail: Detail) -> String {
-    let mut lines = by_phase(plan, titles, style, detail);
+    let mut lines = match plan.hops.is_empty() {
+        true => by_phase(plan, titles, style, detail),
+        false => by_hop(plan, titles, style, detail),
+    };
     let summary = Summary::of(plan).to_string();
     let mut chars = summary.chars();
     let first = chars.next().map(|first| first.to_ascii_uppercase());
@@ -226,7 +243,7 @@ pub fn text(plan: &PlanReport, titles: &Titles, style: Style, detail: Detail) ->
 pub fn to_json(plan: &PlanReport, titles: &Titles) -> Value {
     let summary = Summary::of(plan);
     let step = |step: &PlannedStep| {
-        json!({
+        let mut value = json!({
             "phase": step.phase,
             "title": titles.of(&step.phase),
             "host": step.host,
@@ -240,7 +257,11 @@ pub fn to_json(plan: &PlanReport, titles: &Titles) -> Value {
             "losses": step.losses,
             "outage": step.outage,
             "cleanup": step.cleanup,
-        })
+        });
+        if let Some(hop) = step.hop {
+            value["hop"] = hop.into();
+        }
+        value
     };
     let skipped = |skipped: &phase::plan::SkippedPhase| {
         json!({
@@ -249,7 +270,7 @@ pub fn to_json(plan: &PlanReport, titles: &Titles) -> Value {
             "reason": skipped.reason,
         })
     };
-    json!({
+    let mut value = json!({
         "schema": 1,
         "changes": plan.has_changes(),
         "summary": {
@@ -265,7 +286,21 @@ pub fn to_json(plan: &PlanReport, titles: &Titles) -> Value {
         "plan_again": plan.plan_again,
         "steps": plan.steps.iter().map(step).collect::<Vec<_>>(),
         "skipped": plan.skipped.iter().map(skipped).collect::<Vec<_>>(),
-    })
+    });
+    if !plan.hops.is_empty() {
+        value["hops"] = json!(plan.hops);
+    }
+    value
+}
+
+fn by_hop(plan: &PlanReport, titles: &Titles, style: Style, detail: Detail) -> Vec<String> {
+    let mut lines = Vec::new();
+    for (heading, hop) in hops(plan) {
+        lines.push(style.paint(Tone::Title, &printable(&heading)));
+        let phases = by_phase(&hop, titles, style, detail);
+        lines.extend(phases.iter().map(|line| format!("  {line}")));
+    }
+    lines
 }
 
 fn by_phase(plan: &PlanReport, titles: &Titles, style: Style, detail: Detail) -> Vec<String> {

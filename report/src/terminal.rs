@@ -58,6 +58,7 @@ pub fn scrolls(event: &Event, verbosity: Verbosity) -> bool {
         | Event::CommandFinished { .. } => false,
         Event::RunStarted { .. }
         | Event::Planned { .. }
+        | Event::HopStarted { .. }
         | Event::PhaseSkipped { .. }
         | Event::PhaseFinished { .. }
         | Event::Warning { .. }

@@ -33,6 +33,9 @@ pub(crate) struct ApplyArguments {
     #[arg(long, num_args = 0..=1, require_equals = true,
         default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
     pub(crate) force_upgrade: Option<bool>,
+    /// Upgrade through all intermediate releases of the engines, MKE and MSR
+    #[arg(long, conflicts_with_all = ["only", "bundle", "repair_msr"])]
+    pub(crate) multi_hop: bool,
     /// Rebuild MSR from a surviving replica after a permanent loss of quorum
     #[arg(long)]
     pub(crate) repair_msr: bool,
@@ -94,6 +97,9 @@ pub(crate) struct PlanArguments {
     #[arg(long, num_args = 0..=1, require_equals = true,
         default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
     pub(crate) force_upgrade: Option<bool>,
+    /// Upgrade through all intermediate releases of the engines, MKE and MSR
+    #[arg(long, conflicts_with_all = ["only", "bundle", "repair_msr"])]
+    pub(crate) multi_hop: bool,
     /// Rebuild MSR from a surviving replica after a permanent loss of quorum
     #[arg(long)]
     pub(crate) repair_msr: bool,

@@ -37,6 +37,15 @@ pub(crate) struct RehearseArguments {
     #[arg(long, num_args = 0..=1, require_equals = true,
         default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
     pub(crate) force_upgrade: Option<bool>,
+    /// Check that this file, created by `bundle`, has what the hosts need
+    #[arg(long, value_name = "FILE")]
+    pub(crate) bundle: Option<PathBuf>,
+    /// Change only these hosts, like `apply --only`
+    #[arg(long, value_name = "HOST", value_delimiter = ',')]
+    pub(crate) only: Vec<String>,
+    /// Upgrade through all intermediate releases of the engines, MKE and MSR
+    #[arg(long, conflicts_with_all = ["only", "bundle", "repair_msr"])]
+    pub(crate) multi_hop: bool,
     /// Rebuild MSR from a surviving replica after a permanent loss of quorum
     #[arg(long)]
     pub(crate) repair_msr: bool,

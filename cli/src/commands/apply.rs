@@ -2,7 +2,7 @@
 
 use config::Reads;
 use phase::{Ending, Mode};
-use product::commands::apply::{apply, installs_mke};
+use product::commands::apply::{apply, apply_in_hops, installs_mke};
 use product::commands::supported::Purpose;
 use product::run::RunInputs;
 
@@ -48,12 +48,16 @@ pub(crate) async fn run(world: &mut World, arguments: &ApplyArguments) -> Result
             forces_upgrade: on(arguments.force_upgrade),
             repairs_msr: arguments.repair_msr,
             renames: arguments.rename,
+            is_multi_hop: arguments.multi_hop,
             bundle,
             ..RunInputs::default()
         },
         ..Request::observing("apply", &arguments.common, &arguments.cluster)
     };
-    let phases = |connecting| apply(connecting, backups.clone());
+    let phases = |connecting| match arguments.multi_hop {
+        true => apply_in_hops(connecting, backups.clone()),
+        false => apply(connecting, backups.clone()),
+    };
     let finished = session::run(world, &request, config, phases).await?;
     match finished.report.ending {
         Ending::Planned => output::print_plan(world, &finished, &arguments.print)?,

@@ -2,7 +2,7 @@
 
 use config::{Reads, Version};
 use phase::{Ending, Mode};
-use product::commands::apply::apply;
+use product::commands::apply::{apply, apply_in_hops};
 use product::commands::describe::describe;
 use product::commands::supported::Purpose;
 use product::discovery::snapshot::Snapshot;
@@ -51,12 +51,16 @@ pub(crate) async fn run(world: &mut World, arguments: &PlanArguments) -> Result<
             forces_upgrade: on(arguments.force_upgrade),
             repairs_msr: arguments.repair_msr,
             renames: arguments.rename,
+            is_multi_hop: arguments.multi_hop,
             bundle,
             ..RunInputs::default()
         },
         ..Request::observing("plan", &arguments.common, &arguments.cluster)
     };
-    let phases = |connecting| apply(connecting, backups.clone());
+    let phases = |connecting| match arguments.multi_hop {
+        true => apply_in_hops(connecting, backups.clone()),
+        false => apply(connecting, backups.clone()),
+    };
     let finished = session::run(world, &request, config, phases).await?;
     let status = session::status(&finished.report);
     if finished.report.ending != Ending::Planned {

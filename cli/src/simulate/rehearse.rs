@@ -19,7 +19,7 @@ use crate::reading;
 use crate::simulate::drill::Drill;
 use crate::simulate::invariants::Judge;
 use crate::simulate::rehearsal::{self, Place, Problem, Setting, Summary, Tape, Watch, copied};
-use crate::world::{Stream, World};
+use crate::world::{Capture, Stream, World};
 
 /// Maximum size of a snapshot, in bytes. A snapshot of 1000 hosts is 1 MB.
 const MAX_SNAPSHOT_SIZE: usize = 64 << 20;
@@ -35,6 +35,7 @@ struct Job {
     epoch: Duration,
     words: Vec<String>,
     drill: Option<Drill>,
+    bundle: Option<std::path::PathBuf>,
     is_strict: bool,
     environment: std::collections::BTreeMap<String, String>,
     home: Option<std::path::PathBuf>,
@@ -56,6 +57,7 @@ enum Start {
 }
 
 pub(crate) async fn run(world: &mut World, arguments: &RehearseArguments) -> Result<u8, CliError> {
+    refuse_flags_of_apply(arguments)?;
     configuration::read_compatibility(world, &arguments.releases).await?;
     // The rehearsed command prints the warnings.
     let (Loaded { config, .. }, text) = configuration(world, &arguments.cluster).await?;
@@ -86,10 +88,17 @@ pub(crate) async fn run(world: &mut World, arguments: &RehearseArguments) -> Res
     if let Start::Copied(path, snapshot) = &start {
         assumed.splice(0..0, copied::assumed(path, snapshot));
     }
+    if arguments.bundle.is_some() {
+        assumed.push(
+            "the packages and images in the bundle work: the plan was checked with the bundle, but the hosts \
+             installed simulated ones".to_owned(),
+        );
+    }
     let (_sender, no_signals) = unbounded_channel();
     let job = Job {
         words: words(arguments, text.is_some()),
         drill: Drill::of(arguments, &config)?,
+        bundle: arguments.bundle.clone(),
         config,
         text,
         start,
@@ -124,6 +133,21 @@ pub(crate) async fn run(world: &mut World, arguments: &RehearseArguments) -> Res
         return Ok(error::FAILED);
     }
     Ok(status)
+}
+
+/// Rejects the flags that only `apply` has if another command is rehearsed.
+fn refuse_flags_of_apply(arguments: &RehearseArguments) -> Result<(), CliError> {
+    let flags = [
+        ("--multi-hop", arguments.multi_hop),
+        ("--only", !arguments.only.is_empty()),
+        ("--bundle", arguments.bundle.is_some()),
+    ];
+    match flags.into_iter().find(|(_, is_given)| *is_given) {
+        Some((flag, _)) if arguments.command != RehearsedCommand::Apply => Err(CliError::Usage(
+            format!("`{flag}` can only be rehearsed with `--command apply`"),
+        )),
+        _ => Ok(()),
+    }
 }
 
 /// Returns the initial state. The default is bare for `apply`, and installed otherwise.
@@ -318,6 +342,9 @@ fn words(arguments: &RehearseArguments, has_text: bool) -> Vec<String> {
     {
         add("--compatibility", path.display().to_string());
     }
+    if !arguments.only.is_empty() {
+        add("--only", arguments.only.join(","));
+    }
     let run = &arguments.run;
     if let Some(bound) = run.concurrency {
         add("--concurrency", bound.to_string());
@@ -342,6 +369,9 @@ fn words(arguments: &RehearseArguments, has_text: bool) -> Vec<String> {
     }
     if arguments.repair_msr && arguments.command == RehearsedCommand::Apply {
         words.push("--repair-msr".to_owned());
+    }
+    if arguments.multi_hop {
+        words.push("--multi-hop".to_owned());
     }
     if run.break_lock {
         words.push("--break-lock".to_owned());
@@ -452,6 +482,9 @@ async fn rehearse(job: Job) -> Result<(u8, Summary), CliError> {
     if let Start::Copied(_, snapshot) = &job.start {
         copied::restore_node_settings(&fleet, snapshot).await;
     }
+    if let Some(bundle) = &job.bundle {
+        check_bundle(&fleet, setting(silent(), silent()), &job.words, bundle).await?;
+    }
     let mut words = job.words.clone();
     if let Some(drill) = &job.drill {
         let setting = setting(silent(), silent());
@@ -490,6 +523,29 @@ async fn rehearse(job: Job) -> Result<(u8, Summary), CliError> {
     match summary.violations.is_empty() {
         true => Ok((status, summary)),
         false => Ok((error::FAILED, summary)),
+    }
+}
+
+/// Plans the rehearsed command with a bundle. Simulated hosts cannot install its real packages and
+/// images, so the rehearsal itself runs without it.
+async fn check_bundle(
+    fleet: &fleet::Fleet,
+    setting: Setting,
+    words: &[String],
+    bundle: &Path,
+) -> Result<(), CliError> {
+    let printed = Capture::default();
+    let stderr = Stream::in_memory(printed.clone());
+    let world = rehearsal::world(fleet, Setting { stderr, ..setting });
+    let more = ["--dry-run".into(), "--bundle".into(), bundle.into()];
+    let words = words.iter().map(Into::into).chain(more).collect();
+    match fleet.uncounted(crate::run(world, words)).await {
+        error::DONE | error::PENDING => Ok(()),
+        _ => Err(CliError::Prepare(format!(
+            "the plan with the bundle `{}` fails: {}",
+            bundle.display(),
+            rehearsal::first_error(&printed.text())
+        ))),
     }
 }
 

@@ -408,3 +408,25 @@ async fn each_image_and_package_is_collected_once() {
         ]
     );
 }
+
+#[tokio::test(start_paused = true)]
+async fn rehearsal_checks_that_the_bundle_has_what_the_hosts_need() {
+    let (_directory, file) = bundle(&site().await, CONFIG, &["lab@10.77.1.21"]).await;
+    let line = format!("rehearse --bundle {file}");
+
+    let fits = run(&empty_fleet(), CONFIG, &line).await;
+    let other = run(&empty_fleet(), &CONFIG.replace("3.8.8", "3.8.9"), &line).await;
+
+    assert_eq!(fits.status, 0, "{}", fits.stderr);
+    assert!(
+        fits.stdout.contains("checked with the bundle"),
+        "{}",
+        fits.stdout
+    );
+    assert_eq!(other.status, 1, "{}", other.stderr);
+    assert!(
+        other.stderr.contains("has no images of MKE 3.8.9"),
+        "{}",
+        other.stderr
+    );
+}

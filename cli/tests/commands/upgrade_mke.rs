@@ -1,5 +1,8 @@
 //! Tests MKE upgrades and the backups that precede them.
 
+#[path = "upgrade_hops.rs"]
+mod hops;
+
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 

@@ -5,6 +5,7 @@
 //! are authoritative.
 
 mod file;
+mod route;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -12,6 +13,7 @@ use std::sync::LazyLock;
 
 use jiff::civil::Date;
 
+pub use self::route::Versions;
 use crate::channel::version_in;
 use crate::diagnostic::Diagnostics;
 use crate::source::Source;
@@ -278,6 +280,13 @@ impl Compatibility {
         } else {
             MsrFit::Yes
         }
+    }
+
+    /// Removes all end-of-life dates, which do not matter for a release that an upgrade passes through.
+    pub fn forget_end_of_life(&mut self) {
+        let of_mke = self.releases.values_mut().map(|one| &mut one.end_of_life);
+        let of_msr = self.registries.values_mut().map(|one| &mut one.end_of_life);
+        of_mke.chain(of_msr).for_each(|date| *date = None);
     }
 
     /// Describes those of the given releases that are past their end of life.

@@ -7,36 +7,97 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use tokio::time::Instant;
 
-use super::{Manager, Mode, Options, Outcome};
+use super::{Manager, Mode, Options, Outcome, route};
 use crate::context::Context;
 use crate::domain::Domain;
 use crate::event::{Event, millis};
 use crate::failure::Failure;
 use crate::hosts::Hosts;
-use crate::phases::Severity;
+use crate::phases::{Finding, Observe, Severity};
 use crate::roster::HostId;
 
+/// Selects the phases that gather facts.
+pub(super) enum Source<'a, D: Domain> {
+    All,
+    /// All phases except the lookups.
+    Hosts,
+    /// The lookups, which complete these facts.
+    Lookups(&'a BTreeMap<HostId, D::Facts>),
+}
+
+impl<D: Domain> Source<'_, D> {
+    fn includes(&self, phase: &dyn Observe<D>) -> bool {
+        match self {
+            Self::All => true,
+            Self::Hosts => !phase.is_lookup(),
+            Self::Lookups(_) => phase.is_lookup(),
+        }
+    }
+}
+
 impl<D: Domain> Manager<D> {
-    /// Gathers and validates the facts of all hosts that have not been excluded.
+    /// Gathers and validates the facts of all hosts that have not been excluded. If the run has
+    /// hops, the facts are validated for the first one.
     pub(super) async fn discover(
         &self,
         cx: &Context<D>,
         options: &Options,
         outcome: &mut Outcome<D>,
     ) {
-        let facts = self.observe_all(cx, options, outcome).await;
+        let has_route = D::has_route(&cx.run);
+        let source = if has_route {
+            Source::Hosts
+        } else {
+            Source::All
+        };
+        let facts = self.observe_all(cx, options, &source, outcome).await;
         outcome.report.hosts = Hosts::new(Arc::clone(&cx.run), facts);
+        if has_route && outcome.may_continue(cx) {
+            self.enter_route(cx, options, outcome).await;
+        }
         if options.mode == Mode::Observe || !outcome.may_continue(cx) {
             return;
         }
+        let hosts = outcome.report.hosts.clone();
+        let hop = (outcome.route.len() > 1).then(|| route::name(&outcome.route, 0));
+        self.check(cx, &hosts, hop.as_deref(), outcome);
+    }
+
+    /// Computes the hops, and completes the facts with the lookups of the first one.
+    async fn enter_route(&self, cx: &Context<D>, options: &Options, outcome: &mut Outcome<D>) {
+        outcome.route = D::route(&outcome.report.hosts).unwrap_or_else(|findings| {
+            for finding in findings {
+                self.refuse(cx, outcome, failure(cx, finding));
+            }
+            Vec::new()
+        });
+        if !outcome.may_continue(cx) || outcome.route.len() > 1 && !self.has_all_hosts(cx, outcome)
+        {
+            return;
+        }
+        let cx = cx.with_run(outcome.route.first().map_or(&cx.run, |hop| &hop.run));
+        let known = outcome.report.hosts.facts();
+        let known: BTreeMap<_, _> = known.map(|(id, facts)| (id, facts.clone())).collect();
+        let source = Source::Lookups(&known);
+        let facts = self.observe_all(&cx, options, &source, outcome).await;
+        outcome.report.hosts = Hosts::new(cx.run, facts);
+    }
+
+    /// Runs all checks. `hop` names the hop that they are for, if there are several.
+    pub(super) fn check(
+        &self,
+        cx: &Context<D>,
+        hosts: &Hosts<D>,
+        hop: Option<&str>,
+        outcome: &mut Outcome<D>,
+    ) {
         for check in &self.checks {
             let started = Instant::now();
             cx.emit(Event::PhaseStarted {
                 phase: check.id().to_owned(),
             });
             let mut ok = true;
-            for finding in check.check(&outcome.report.hosts) {
-                let host = finding.host.map(|host| cx.roster.name(host).to_owned());
+            for finding in check.check(hosts) {
                 if finding.severity == Severity::Warning {
                     if outcome
                         .warned
@@ -47,13 +108,11 @@ impl<D: Domain> Manager<D> {
                     continue;
                 }
                 ok = false;
-                let mut failure = Failure::new(finding.message).in_phase(check.id());
-                failure.host = host;
-                failure.hint = finding.hint;
-                cx.emit(Event::Failed {
-                    failure: failure.clone(),
-                });
-                outcome.report.failures.push(failure);
+                let mut failure = failure(cx, finding).in_phase(check.id());
+                if let Some(hop) = hop {
+                    failure.message = format!("{hop}: {}", failure.message);
+                }
+                self.refuse(cx, outcome, failure);
             }
             let duration_ms = millis(started.elapsed());
             cx.emit(Event::PhaseFinished {
@@ -64,25 +123,32 @@ impl<D: Domain> Manager<D> {
         }
     }
 
-    async fn observe_all(
+    pub(super) async fn observe_all(
         &self,
         cx: &Context<D>,
         options: &Options,
+        source: &Source<'_, D>,
         outcome: &mut Outcome<D>,
     ) -> BTreeMap<HostId, D::Facts> {
         let started = Instant::now();
-        for phase in &self.observe {
+        let phases = self.observe.iter().map(|phase| &**phase);
+        let phases: Vec<_> = phases.filter(|phase| source.includes(*phase)).collect();
+        for phase in &phases {
             cx.emit(Event::PhaseStarted {
                 phase: phase.id().to_owned(),
             });
         }
+        let known = |host| match source {
+            Source::All | Source::Hosts => Some(D::Facts::default()),
+            Source::Lookups(known) => known.get(&host).cloned(),
+        };
         let excluded = &outcome.report.excluded;
         let mut running: FuturesUnordered<_> = cx
             .roster
             .ids()
             .filter(|host| excluded.iter().all(|(other, _)| other != host))
             .filter(|host| !outcome.left_out.contains(host))
-            .map(|host| self.observe_one(cx, host))
+            .filter_map(|host| Some(observe_one(cx, &phases, host, known(host)?)))
             .collect();
         let mut failed: BTreeMap<HostId, Failure> = BTreeMap::new();
         let mut facts = BTreeMap::new();
@@ -120,7 +186,7 @@ impl<D: Domain> Manager<D> {
         }
         let ok = outcome.may_continue(cx);
         let duration_ms = millis(started.elapsed());
-        for phase in &self.observe {
+        for phase in &phases {
             cx.emit(Event::PhaseFinished {
                 phase: phase.id().to_owned(),
                 ok,
@@ -129,35 +195,42 @@ impl<D: Domain> Manager<D> {
         }
         facts
     }
+}
 
-    async fn observe_one(
-        &self,
-        cx: &Context<D>,
-        host: HostId,
-    ) -> (HostId, Result<Option<D::Facts>, Failure>) {
-        let mut facts = D::Facts::default();
-        for phase in &self.observe {
-            if !phase.is_needed(&cx.run, host, &facts) {
-                continue;
-            }
-            let Some(_permits) = cx.limits.enter(phase.class(), &cx.stop).await else {
-                return (host, Ok(None));
-            };
-            let cx = Context {
-                phase: phase.id(),
-                ..cx.clone()
-            };
-            // Observation is read-only, so it is safe to cancel at any point.
-            let seen = tokio::select! {
-                biased;
-                () = cx.stop.interrupted() => return (host, Ok(None)),
-                seen = phase.observe(&cx, host, &mut facts) => seen,
-            };
-            if let Err(failure) = seen {
-                let failure = failure.on_host(cx.roster.name(host)).in_phase(phase.id());
-                return (host, Err(failure));
-            }
+fn failure<D: Domain>(cx: &Context<D>, finding: Finding) -> Failure {
+    let mut failure = Failure::new(finding.message);
+    failure.host = finding.host.map(|host| cx.roster.name(host).to_owned());
+    failure.hint = finding.hint;
+    failure
+}
+
+async fn observe_one<D: Domain>(
+    cx: &Context<D>,
+    phases: &[&dyn Observe<D>],
+    host: HostId,
+    mut facts: D::Facts,
+) -> (HostId, Result<Option<D::Facts>, Failure>) {
+    for phase in phases {
+        if !phase.is_needed(&cx.run, host, &facts) {
+            continue;
         }
-        (host, Ok(Some(facts)))
+        let Some(_permits) = cx.limits.enter(phase.class(), &cx.stop).await else {
+            return (host, Ok(None));
+        };
+        let cx = Context {
+            phase: phase.id(),
+            ..cx.clone()
+        };
+        // Observation is read-only, so it is safe to cancel at any point.
+        let seen = tokio::select! {
+            biased;
+            () = cx.stop.interrupted() => return (host, Ok(None)),
+            seen = phase.observe(&cx, host, &mut facts) => seen,
+        };
+        if let Err(failure) = seen {
+            let failure = failure.on_host(cx.roster.name(host)).in_phase(phase.id());
+            return (host, Err(failure));
+        }
     }
+    (host, Ok(Some(facts)))
 }

@@ -33,6 +33,7 @@ use crate::maintenance::restart_mcr::RestartMcr;
 use crate::maintenance::rolling_upgrade::Rolling;
 use crate::maintenance::upgrade_mcr::UpgradeMcr;
 use crate::maintenance::upgrade_mke_on_workers::UpgradeMkeOnWorkers;
+use crate::maintenance::validate_cluster_health::ValidateClusterHealth;
 use crate::mke::api::session::LogOut;
 use crate::mke::configure_cloud_provider::ConfigureCloudProvider;
 use crate::mke::finish_mke_upgrade::FinishMkeUpgrade;
@@ -102,6 +103,13 @@ pub fn apply(connecting: Connecting, backups: Option<Backups>) -> Manager<MkeDom
     }
 }
 
+/// Like [`apply`], for a run that may have several hops (`--multi-hop`).
+pub fn apply_in_hops(connecting: Connecting, backups: Option<Backups>) -> Manager<MkeDomain> {
+    let mut manager = apply(connecting, backups);
+    manager.list.insert(0, Box::new(ValidateClusterHealth));
+    manager
+}
+
 /// The kinds of damage to a cluster that affect the order of the phases.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 struct Damage {
@@ -146,7 +154,7 @@ fn repair(back_up: &BackUpMke, hosts: &Hosts) -> Option<Repair<MkeDomain>> {
 
 /// Returns the hosts whose engines must be started before the rest of the run can be planned. Their
 /// engine version and swarm membership are unknown until then.
-fn first_plan(hosts: &Hosts) -> Option<FirstPlan> {
+pub(super) fn first_plan(hosts: &Hosts) -> Option<FirstPlan> {
     let run = &hosts.run;
     let is_unknown =
         |facts: &Facts| facts.is_unresponsive() || presumed_node(hosts, facts).is_some();

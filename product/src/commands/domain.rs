@@ -2,8 +2,9 @@
 
 use async_trait::async_trait;
 use config::Role;
-use phase::{AnyStep, Context, Domain, Failure, Hazard, HostId, States, Verdict};
+use phase::{AnyStep, Context, Domain, Failure, Finding, Hazard, Hop, HostId, States, Verdict};
 
+use crate::commands::route;
 use crate::discovery::{emit_versions, gather, read_membership};
 use crate::facts::{Facts, NodeState, Notes};
 use crate::msr;
@@ -66,6 +67,18 @@ impl Domain for MkeDomain {
 
     fn sizes(hosts: &Hosts) -> Vec<(&'static str, usize)> {
         safety::sizes(hosts)
+    }
+
+    fn has_route(run: &Run) -> bool {
+        run.inputs.is_multi_hop
+    }
+
+    fn route(hosts: &Hosts) -> Result<Vec<Hop<Self>>, Vec<Finding>> {
+        route::route(hosts)
+    }
+
+    fn after_hop(predicted: &Facts) -> Facts {
+        route::after_hop(predicted)
     }
 
     async fn observe(

@@ -14,6 +14,7 @@ pub mod report_leftovers;
 pub mod reset;
 pub mod restore;
 pub mod roll;
+mod route;
 pub(crate) mod selection;
 pub mod support_bundle;
 pub mod supported;

@@ -37,7 +37,7 @@ fn installed_engines(hosts: &Hosts) -> Vec<Finding> {
         .facts()
         .filter(|(_, facts)| facts.engine.state != EngineState::Absent);
     let mut found: Vec<Finding> = too_new(hosts).into_iter().collect();
-    found.extend(newer(hosts));
+    found.extend(unknown_offer(hosts).or_else(|| newer(hosts)));
     for (id, facts) in present {
         found.extend(other_flavour(run, id, facts));
         found.extend(version(run, id, facts));
@@ -72,10 +72,29 @@ fn too_new(hosts: &Hosts) -> Option<Finding> {
                      before the engines",
                     engine.major()
                 ),
-                "leave `spec.mcr.channel` as it was until MKE is upgraded",
+                "pass `--multi-hop`, or leave `spec.mcr.channel` as it was until MKE is upgraded",
             )
         })
     })
+}
+
+/// Reports a hop whose engines cannot be looked up, so that it may fail after earlier hops have run.
+fn unknown_offer(hosts: &Hosts) -> Option<Finding> {
+    let run = &hosts.run;
+    let (id, _) = hosts.facts().find(|(id, facts)| {
+        let probed = &facts.probed;
+        // These have their own findings.
+        let is_explained =
+            probed.missing_channel.is_some() || !probed.unreachable_sources.is_empty();
+        let is_unknown = probed.newest_engine.is_none() && !is_explained;
+        run.inputs.is_multi_hop && is_unknown && outdated(run, *id, facts).is_some()
+    })?;
+    let channel = &run.config.mcr.channel;
+    Some(Finding::error(
+        id,
+        format!("the host finds no engine in the channel `{channel}`"),
+        "see whether the host reaches `spec.mcr.repoURL` with `curl`, or upgrade without `--multi-hop`",
+    ))
 }
 
 /// Warns if an unrequested engine upgrade is available, or if the channel's versions are unknown.

@@ -56,6 +56,10 @@ impl Observe<MkeDomain> for InspectEngineStorage {
         "Inspect engine storage"
     }
 
+    fn is_lookup(&self) -> bool {
+        true
+    }
+
     fn is_needed(&self, run: &Run, id: HostId, facts: &Facts) -> bool {
         next_settings(run, id, facts).is_some_and(|next| {
             facts.is_unresponsive()

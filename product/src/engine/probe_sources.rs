@@ -102,6 +102,10 @@ impl Observe<MkeDomain> for ProbeSources {
         "Probe repositories and registries"
     }
 
+    fn is_lookup(&self) -> bool {
+        true
+    }
+
     fn is_needed(&self, run: &Run, id: HostId, facts: &Facts) -> bool {
         interest(run, id, facts).is_some()
             || sources(run, id, facts).0 != Sources::default()
@@ -114,6 +118,8 @@ impl Observe<MkeDomain> for ProbeSources {
         id: HostId,
         facts: &mut Facts,
     ) -> Result<(), Failure> {
+        // An offer from an earlier hop is that of another channel.
+        facts.probed.newest_engine = None;
         let (first, _) = sources(&cx.run, id, facts);
         let is_bundled = cx.run.inputs.bundle.is_some();
         if facts.capabilities().uses_installer && !is_bundled && needs_engine(&cx.run, id, facts) {

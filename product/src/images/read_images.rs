@@ -34,6 +34,10 @@ impl Observe<MkeDomain> for ReadImages {
         "Read image archives"
     }
 
+    fn is_lookup(&self) -> bool {
+        true
+    }
+
     fn is_needed(&self, run: &Run, id: HostId, facts: &Facts) -> bool {
         let may_have_some = facts.engine_runs() && run.needs_pulled_images(id, facts);
         run.host_config(id).image_dir.is_some()

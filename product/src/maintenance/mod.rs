@@ -11,4 +11,5 @@ pub mod roll;
 pub mod rolling_upgrade;
 pub mod upgrade_mcr;
 pub mod upgrade_mke_on_workers;
+pub mod validate_cluster_health;
 pub(crate) mod validate_roll;

@@ -70,7 +70,7 @@ fn fit(hosts: &Hosts) -> Vec<Finding> {
                 engine.major()
             ),
             format!(
-                "upgrade MSR to {} first: keep `spec.mcr.channel` as it was, apply, then change the channel",
+                "pass `--multi-hop`, or upgrade MSR to {} first: keep `spec.mcr.channel` as it was, apply, then change the channel",
                 msr.version
             ),
         )

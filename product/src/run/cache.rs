@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// Mutable per-run state, keyed by type. A module gets exclusive access by using a private type.
-#[derive(Default)]
-pub(super) struct Caches(Mutex<BTreeMap<TypeId, Arc<dyn Any + Send + Sync>>>);
+/// Clones share their contents.
+#[derive(Clone, Default)]
+pub(super) struct Caches(Arc<Mutex<BTreeMap<TypeId, Arc<dyn Any + Send + Sync>>>>);
 
 impl Caches {
     /// Returns the shared instance of `T`, creating it on first use.

@@ -53,6 +53,10 @@ pub struct RunInputs {
     /// `--bundle`: the source of packages and images.
     pub bundle: Option<Arc<OfflineBundle>>,
     pub collects_bundle: bool,
+    /// `--multi-hop`: upgrade through the intermediate releases.
+    pub is_multi_hop: bool,
+    /// Whether the run is a hop that must not begin until the cluster is healthy.
+    pub requires_health: bool,
 }
 
 impl Default for RunInputs {
@@ -78,6 +82,8 @@ impl Default for RunInputs {
             stores_backups: false,
             bundle: None,
             collects_bundle: false,
+            is_multi_hop: false,
+            requires_health: false,
         }
     }
 }

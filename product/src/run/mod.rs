@@ -7,6 +7,7 @@ pub mod connect;
 pub mod connect_hosts;
 pub(crate) mod domain;
 pub mod failure;
+mod hop;
 mod inputs;
 pub mod linux_host;
 pub mod lock;

@@ -144,6 +144,7 @@ impl History {
                     skipped: plan.skipped.clone(),
                     sizes: plan.sizes.clone(),
                     plan_again: plan.plan_again.clone(),
+                    hops: plan.hops.clone(),
                 });
             }
             Event::PhaseStarted { phase } => {
@@ -187,6 +188,7 @@ impl History {
                 hint,
             } => self.warn(host.as_deref(), message, hint.as_deref()),
             Event::RunStarted { .. }
+            | Event::HopStarted { .. }
             | Event::Retrying { .. }
             | Event::Progress { .. }
             | Event::Failed { .. }

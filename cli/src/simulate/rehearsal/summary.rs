@@ -80,6 +80,20 @@ impl Sink for Tape {
                 };
                 state.phases.extend(phases.iter().map(phase));
             }
+            Event::HopStarted { hop, plan, .. } => {
+                // Each hop has its own rows in the timeline.
+                let mut ids: Vec<&String> = plan.steps.iter().map(|step| &step.phase).collect();
+                ids.dedup();
+                for id in ids {
+                    let title = format!("Hop {hop}: {}", state.titles.of(id));
+                    state.phases.push(PhaseTime {
+                        id: id.clone(),
+                        title,
+                        times: None,
+                        hosts: BTreeMap::new(),
+                    });
+                }
+            }
             Event::PhaseStarted { phase } => {
                 if let Some(one) = state.phases.iter_mut().rfind(|one| one.id == *phase) {
                     one.times = Some((at, at));

@@ -1,0 +1,188 @@
+//! A multi-hop trial: runs `apply --multi-hop` with one fault, and repeats the command until the
+//! cluster has the configured versions.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use cli::world::Capture;
+use fleet::build::HostSpec;
+use phase::{Envelope, Event, Sink};
+use tokio::sync::Notify;
+
+use crate::cluster::{self, Cluster, EPOCH, SECRET, block_on_simulated, settle};
+use crate::event::{self, Undisturbed, Work};
+use crate::trial::{TRIES, check_run, must_succeed};
+
+const APPLY: [&str; 2] = ["apply", "--multi-hop"];
+
+/// Runs the trial for every eleventh seed, because it takes several times as long as the others.
+pub(crate) fn run(seed: u64) -> Result<(), String> {
+    // Old channels have no packages for Ubuntu 26.04.
+    match seed.is_multiple_of(11) && ![2, 5].contains(&(seed % 8)) {
+        true => trial(seed),
+        false => Ok(()),
+    }
+}
+
+fn trial(seed: u64) -> Result<(), String> {
+    let (rng, order, _) = event::draw(seed);
+    let counted = block_on_simulated(async {
+        let cluster = outdated(seed, &order).await?;
+        let started = cluster.fleet.elapsed();
+        must_succeed(&apply(&cluster, None).await?)?;
+        let run = Undisturbed {
+            counts: cluster.counts(),
+            length: cluster.fleet.elapsed() - started,
+        };
+        Ok::<_, String>((cluster, run))
+    });
+    let (cluster, run) = counted.map_err(|why| format!("seed {seed}: without a fault: {why}"))?;
+    let plan = event::plan(
+        seed,
+        rng,
+        order.clone(),
+        Work::Release,
+        &cluster.fleet,
+        &run,
+    );
+    let disturbed = block_on_simulated(async {
+        let cluster = outdated(seed, &order).await?;
+        let signals = plan.event.prepare(&cluster.fleet, (plan.host, plan.number));
+        apply(&cluster, signals).await?;
+        event::end_faults(&cluster.fleet).await;
+        let mut last = apply(&cluster, None).await?;
+        for _ in 1..TRIES {
+            if last.status != 0 {
+                settle().await;
+                last = apply(&cluster, None).await?;
+            }
+        }
+        // An installer that is killed while it replaces the agents refuses to start again, with or
+        // without hops. Only an administrator can decide which agents to keep.
+        if last.printed.contains("several services ucp-worker-agent") {
+            return Ok(());
+        }
+        must_succeed(&last)?;
+        must_succeed(&cluster.run(&["plan"], None).await?)
+    });
+    let scenario = plan.scenario();
+    disturbed.map_err(|why| {
+        format!("seed {seed}: {APPLY:?}\n{scenario}\n{why}\nagain: ./dev simulate --seed {seed}")
+    })
+}
+
+/// Returns a cluster whose configuration is two hops ahead of it.
+async fn outdated(seed: u64, order: &[usize]) -> Result<Cluster, String> {
+    let mut cluster = event::cluster(seed, order);
+    cluster.fleet.add_engine_channels(config::REPO_URL);
+    (cluster.channel, cluster.mke) = ("stable-20.10", "3.7.25");
+    must_succeed(&cluster.run(&["apply"], None).await?)?;
+    settle().await;
+    cluster.fleet.forget_counts();
+    (cluster.channel, cluster.mke) = ("stable-25.0", "3.9.7");
+    Ok(cluster)
+}
+
+async fn apply(cluster: &Cluster, signals: event::Signals) -> Result<cluster::Ran, String> {
+    let ran = cluster.run(&APPLY, signals).await?;
+    check_run(&cluster.fleet, &ran)?;
+    Ok(ran)
+}
+
+/// Signals when a step that contains `what` has started.
+struct Trigger {
+    what: &'static str,
+    /// The number of such steps to let pass first.
+    skip: AtomicUsize,
+    started: Notify,
+}
+
+impl Sink for Trigger {
+    fn receive(&self, envelope: &Envelope) {
+        if matches!(&envelope.event, Event::StepStarted { step } if step.what.contains(self.what))
+            && self.skip.fetch_sub(1, Ordering::Relaxed) == 0
+        {
+            self.started.notify_one();
+        }
+    }
+}
+
+/// Runs `apply --multi-hop`, and drops it without any cleanup shortly after a step has started.
+async fn kill(fleet: &fleet::Fleet, config: String, what: &'static str, skip: usize) {
+    let trigger = Arc::new(Trigger {
+        what,
+        skip: skip.into(),
+        started: Notify::new(),
+    });
+    let printed = Capture::default();
+    let mut world = cluster::world(fleet, config, &printed, None);
+    world.listeners.push(trigger.clone());
+    let line = ["launchpad", "apply", "--multi-hop", "-c", "-"].map(Into::into);
+    let killed = async {
+        trigger.started.notified().await;
+        tokio::time::sleep(Duration::from_secs(5)).await;
+    };
+    tokio::select! {
+        _ = cli::run(world, line.to_vec()) => panic!("ended before `{what}`:\n{}", printed.text()),
+        () = killed => {}
+    }
+}
+
+fn config(channel: &str, mke: &str, msr: &str) -> String {
+    let host =
+        |(role, last)| format!("{{role: {role}, ssh: {{address: 10.0.0.{last}, user: ubuntu}}}}");
+    let roles = ["manager", "manager", "manager", "worker", "msr"];
+    let hosts: Vec<String> = roles.into_iter().zip(1..).map(host).collect();
+    format!(
+        "apiVersion: launchpad.mirantis.com/mke/v1.6\nkind: mke+msr\nmetadata: {{name: loop}}\nspec:\n  \
+         hosts: [{}]\n  mcr: {{channel: {channel}}}\n  msr: {{version: {msr}}}\n  \
+         mke: {{version: {mke}, adminUsername: admin, adminPassword: {SECRET}}}\n",
+        hosts.join(", ")
+    )
+}
+
+/// With this seed, the installer of MKE is killed after it has given the workers a second agent.
+#[test]
+fn health_check_accepts_an_upgrade_that_did_not_begin() {
+    assert_eq!(trial(35), Ok(()));
+}
+
+#[test]
+fn upgrade_continues_after_it_is_killed_in_each_hop() {
+    block_on_simulated(async {
+        let fleet = hosts::fleet(1, EPOCH);
+        for last in 1..=5 {
+            let spec = HostSpec::new(&format!("h{last}"), [10, 0, 0, last].into());
+            fleet.add_host(&spec).unwrap();
+        }
+        fleet.add_archive();
+        fleet.add_engine_channels(config::REPO_URL);
+        fleet.add_engine_repository(config::REPO_URL, "stable-29.8.0");
+        fleet.add_registry("docker.io");
+        fleet.add_registry("registry.mirantis.com");
+        let old = config("stable-20.10", "3.6.11", "2.9.28");
+        let new = config("stable-29.8.0", "3.9.7", "2.10.0");
+        must_succeed(&cluster::run(&fleet, old, &["apply"], None).await.unwrap()).unwrap();
+        let note = "docker info --format '{{.Swarm.Cluster.ID}}' | docker config create kept -";
+        assert_eq!(fleet.run_script(fleet::HostId(0), note).await, 0);
+
+        for (what, skip) in [
+            ("upgrade MKE 3.6.11 → 3.7.25", 0),
+            ("upgrade MCR 20.10.24 → 23.0", 1),
+            ("upgrade MKE 3.7.25 → 3.8.17", 1),
+            ("upgrade MSR 2.9.28 → 2.10.0", 0),
+            ("→ 29.8.0", 3),
+            ("upgrade MKE 3.8.17 → 3.9.7", 0),
+        ] {
+            kill(&fleet, new.clone(), what, skip).await;
+        }
+        let last = cluster::run(&fleet, new.clone(), &APPLY, None).await;
+
+        must_succeed(&last.unwrap()).unwrap();
+        must_succeed(&cluster::run(&fleet, new, &["plan"], None).await.unwrap()).unwrap();
+        let has_note = fleet.run_script(fleet::HostId(0), "docker config inspect kept");
+        assert_eq!(has_note.await, 0);
+        assert!(fleet.quorum().most_managers_down <= 1);
+    });
+}

@@ -1,0 +1,150 @@
+//! Runs that reach their configuration in several hops.
+//!
+//! All hops are planned in advance, each from the facts that the previous one predicts, and are
+//! confirmed as one plan. Before a hop runs, it is checked and planned again with observed facts.
+//! It runs only if that plan stays within the confirmed one.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::discover::Source;
+use super::{Manager, Options, Outcome};
+use crate::context::Context;
+use crate::course::Course;
+use crate::domain::{Domain, Hop};
+use crate::event::Event;
+use crate::failure::Failure;
+use crate::fold::{Folded, fold, fold_to_end, some};
+use crate::hosts::Hosts;
+use crate::permission::unannounced;
+use crate::plan::PlanReport;
+
+const CONTINUE_HINT: &str = "run the same command again: it plans the remaining hops";
+
+impl<D: Domain> Manager<D> {
+    /// Plans `course`, and the hops that follow it. Returns `None` if a hop fails its checks.
+    pub(super) async fn plan_route(
+        &self,
+        cx: &Context<D>,
+        options: &Options,
+        course: &Course<'_, D>,
+        outcome: &mut Outcome<D>,
+    ) -> Option<Folded> {
+        let (mut folded, mut hosts) = fold_to_end(course, &cx.roster, &outcome.report.hosts);
+        if outcome.route.is_empty() || course.first().is_some() {
+            return Some(folded);
+        }
+        let route = outcome.route.clone();
+        let mut plan = PlanReport::default();
+        for (index, hop) in route.iter().enumerate() {
+            if index > 0 {
+                let predicted = hosts.facts().map(|(id, facts)| (id, D::after_hop(facts)));
+                let predicted: BTreeMap<_, _> = predicted.collect();
+                let cx = cx.with_run(&hop.run);
+                let source = Source::Lookups(&predicted);
+                let facts = self.observe_all(&cx, options, &source, outcome).await;
+                hosts = Hosts::new(Arc::clone(&hop.run), facts);
+                if outcome.may_continue(&cx) {
+                    self.check(&cx, &hosts, Some(&name(&route, index)), outcome);
+                }
+                if !self.has_all_hosts(&cx, outcome) {
+                    return None;
+                }
+                (folded, hosts) = fold_to_end(&self.course(&hosts), &cx.roster, &hosts);
+            }
+            plan.add_hop(&hop.title, std::mem::take(&mut folded.plan));
+            if !folded.blocked.is_empty() {
+                break;
+            }
+        }
+        Some(Folded { plan, ..folded })
+    }
+
+    /// Executes the confirmed plan, hop by hop. `course` is that of the first hop.
+    pub(super) async fn walk_route(
+        &self,
+        cx: &Context<D>,
+        options: &Options,
+        course: &Course<'_, D>,
+        outcome: &mut Outcome<D>,
+    ) {
+        let confirmed = outcome.report.plan.clone();
+        if confirmed.hops.is_empty() {
+            return self
+                .walk_once(cx, options, course, &confirmed, outcome)
+                .await;
+        }
+        let route = outcome.route.clone();
+        let first = confirmed.of_hop(1);
+        announce(cx, &route, 0, &first);
+        self.walk_once(cx, options, course, &first, outcome).await;
+        for (index, hop) in route.iter().enumerate().skip(1) {
+            if !self.has_all_hosts(cx, outcome) {
+                return;
+            }
+            // The notes of a hop, such as its logins, do not survive the next discovery.
+            self.close(cx, outcome).await;
+            let cx = &cx.with_run(&hop.run);
+            let before = outcome.report.hosts.clone();
+            let facts = self.observe_all(cx, options, &Source::All, outcome).await;
+            let hosts = Hosts::new(Arc::clone(&hop.run), facts);
+            outcome.report.hosts = hosts.clone();
+            if self.has_all_hosts(cx, outcome) {
+                self.check(cx, &hosts, Some(&name(&route, index)), outcome);
+            }
+            if !outcome.may_continue(cx) {
+                return;
+            }
+            let course = self.course(&hosts);
+            let Folded { plan, blocked } = fold(&course, &cx.roster, &hosts);
+            let refusal = super::damage(cx, &before, &hosts)
+                .or_else(|| deviation(&name(&route, index), &confirmed.of_hop(index + 1), &plan))
+                .or_else(|| blocked.into_iter().next());
+            if let Some(failure) = refusal {
+                return self.refuse(cx, outcome, failure);
+            }
+            announce(cx, &route, index, &plan);
+            self.walk_once(cx, options, &course, &plan, outcome).await;
+        }
+    }
+
+    /// Returns whether the run may go on to another hop. A host that misses a hop cannot catch up,
+    /// so no host may be excluded.
+    pub(super) fn has_all_hosts(&self, cx: &Context<D>, outcome: &mut Outcome<D>) -> bool {
+        let excluded = outcome.report.excluded.iter();
+        let names: Vec<&str> = excluded.map(|(host, _)| cx.roster.name(*host)).collect();
+        if outcome.may_continue(cx) && !names.is_empty() {
+            let message = format!("the next hop requires all hosts; missing: {}", some(&names));
+            let hint = "bring these hosts back, then run the same command again";
+            self.refuse(cx, outcome, Failure::new(message).hint(hint));
+        }
+        outcome.may_continue(cx)
+    }
+}
+
+/// Names a hop in messages.
+pub(super) fn name<D: Domain>(route: &[Hop<D>], index: usize) -> String {
+    format!("hop {} ({})", index + 1, route[index].title)
+}
+
+fn announce<D: Domain>(cx: &Context<D>, route: &[Hop<D>], index: usize, plan: &PlanReport) {
+    cx.emit(Event::HopStarted {
+        hop: index + 1,
+        hops: route.len(),
+        title: route[index].title.clone(),
+        plan: plan.clone(),
+    });
+}
+
+/// Returns a failure if the plan of a hop goes beyond what was confirmed for it.
+fn deviation(hop: &str, confirmed: &PlanReport, plan: &PlanReport) -> Option<Failure> {
+    let reason = match (&plan.plan_again, unannounced(confirmed, plan)) {
+        (Some(reason), _) => reason.clone(),
+        (None, Some(step)) => format!(
+            "the plan did not announce this step: {}: {} ({})",
+            step.host, step.what, step.why
+        ),
+        (None, None) => return None,
+    };
+    Some(Failure::new(format!("refusing to start {hop}: {reason}")).hint(CONTINUE_HINT))
+}
