@@ -8,7 +8,7 @@ use fleet::fault::{Blow, When};
 use fleet::{Fleet, HostId};
 use insta::assert_snapshot;
 
-use crate::{CONFIG, bare, installed, run};
+use crate::{CONFIG, Ran, bare, installed, run};
 
 #[path = "waiting.rs"]
 mod waiting;
@@ -170,4 +170,27 @@ async fn missing_sudo_is_not_reported_as_an_unresponsive_engine() {
         transcripts.push(ran.transcript());
     }
     assert_snapshot!(transcripts.join("\n"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn host_table_emits_the_same_facts_and_keys_as_other_reports() {
+    let hosts = installed().await;
+    let keys = |ran: Ran| {
+        let files = ran.files();
+        let events = files
+            .iter()
+            .find(|(path, _)| path.ends_with("events.jsonl"));
+        let mut keys = std::collections::BTreeSet::new();
+        for line in events.unwrap().1.lines() {
+            let event: serde_json::Value = serde_json::from_str(line).unwrap();
+            let inner = event["value"].as_object().into_iter().flatten();
+            keys.extend(inner.map(|(key, _)| format!("{} {key}", event["fact"])));
+        }
+        keys
+    };
+
+    let table = keys(run(&hosts, CONFIG, "describe hosts").await);
+
+    assert!(table.contains("\"mke\" version"), "{table:?}");
+    assert_eq!(table, keys(run(&hosts, CONFIG, "describe mke").await));
 }

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use phase::{ConcurrencyClass, Context, Failure, HostId, Observe, Polled, Polling};
-use serde_json::json;
+use serde_json::{Value, json};
 
-use crate::discovery::{emit_fact, emit_versions, gather, run_script};
+use crate::discovery::{emit_fact, emit_products, emit_versions, gather, run_script};
 use crate::facts::{Facts, NodeState};
 use crate::run::{MkeDomain, Run};
 
@@ -107,13 +107,11 @@ impl Observe<MkeDomain> for GatherFacts {
         match self.0 {
             Use::Run | Use::Report => emit_versions(cx, id, &Facts::default(), facts),
             Use::HostTable => {
-                let (state, version) = (&facts.engine.state, &facts.engine.version);
-                emit_fact(
-                    cx,
-                    id,
-                    "engine",
-                    json!({ "state": state, "version": version }),
-                );
+                // Events keep their keys, also for the values that were not read.
+                let mut engine = json!(facts.engine);
+                (engine["needs_restart"], engine["started"]) = (Value::Null, Value::Null);
+                emit_fact(cx, id, "engine", engine);
+                emit_products(cx, id, &Facts::default(), facts);
             }
         }
         Ok(())

@@ -138,6 +138,11 @@ pub(crate) fn emit_versions(cx: &Context<impl Domain>, id: HostId, known: &Facts
         let engine = serde_json::to_value(&facts.engine).unwrap_or_default();
         emit_fact(cx, id, "engine", engine);
     }
+    emit_products(cx, id, known, facts);
+}
+
+/// Emits an event for MKE and for MSR if its version differs from `known`.
+fn emit_products(cx: &Context<impl Domain>, id: HostId, known: &Facts, facts: &Facts) {
     let msr = |facts: &Facts| facts.msr.as_ref().and_then(|msr| msr.version.clone());
     for (name, before, now) in [
         (

@@ -251,10 +251,8 @@ if command -v curl >/dev/null; then
   ask() {
     timeout -k 2 "$patience" curl -s --noproxy '*' --unix-socket /var/run/docker.sock -w '\n%{http_code} %{url_effective}\n' "$@" 2>&1 </dev/null
   }
-  set -- "$engine/containers/json?all=1&limit=1&filters=%7B%22name%22:%5B%22%5E/k8s_%22%5D%7D"
-  [ -z "$all" ] ||
-    set -- "$engine/containers/json?all=1&filters=%7B%22name%22:%5B$names%5D%7D" "$@" "$engine/containers/ucp-proxy/json"
-  text=$(ask "$engine/info" "$@")
+  text=$(ask "$engine/info" "$engine/containers/json?all=1&filters=%7B%22name%22:%5B$names%5D%7D" \
+    "$engine/containers/json?all=1&limit=1&filters=%7B%22name%22:%5B%22%5E/k8s_%22%5D%7D" "$engine/containers/ucp-proxy/json")
 else
   # The same answers, as far as they are needed.
   text=$(
