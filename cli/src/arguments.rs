@@ -99,7 +99,10 @@ pub(crate) enum Command {
                             Exits with 3 if there is something to change.")]
     Plan(PlanArguments),
     /// Run a command on hosts or reboot them, without an outage
-    #[command(after_help = "Example: launchpad roll prod.yaml --reboot --sudo -- dnf -y upgrade")]
+    #[command(
+        override_usage = "launchpad roll [OPTIONS] [PATH] [--reboot] [-- COMMAND...]",
+        after_help = "Example: launchpad roll prod.yaml --reboot --sudo -- dnf -y upgrade"
+    )]
     Roll(RollArguments),
     /// Save an encrypted MKE backup to this machine
     #[command(after_help = "Example: launchpad backup prod.yaml --backup-dir /mnt/backups")]

@@ -91,6 +91,22 @@ fn only_limits_the_rehearsal_to_the_selected_hosts() {
 }
 
 #[test]
+fn rehearses_a_roll_with_a_command_that_is_not_simulated() {
+    let home = home("hostname");
+    let roll = ["--command", "roll", "--only", "worker", "--reboot"];
+    let patch = ["--sudo", "--", "site-patch", "--config", "/etc/patch"];
+
+    let (out, error, status) = rehearse(&home, &[&roll[..], &patch].concat());
+    let (_, refusal, refused) = rehearse(&home, &["--reboot"]);
+
+    assert_eq!(status, 0, "{error}");
+    for part in ["Roll workers", "reboot", "site-patch"] {
+        assert!(out.contains(part), "{part}: {out}");
+    }
+    assert_eq!(refused, 2, "{refusal}");
+}
+
+#[test]
 fn rehearses_a_fresh_install() {
     let home = home("\"true\"");
 

@@ -27,7 +27,7 @@ pub(crate) struct ApplyArguments {
     #[arg(long, value_name = "FILE")]
     pub(crate) bundle: Option<PathBuf>,
     /// Change only these hosts of an installed cluster; all hosts are still checked
-    #[arg(long, value_name = "HOST", value_delimiter = ',')]
+    #[arg(long, value_name = "HOSTS", value_delimiter = ',')]
     pub(crate) only: Vec<String>,
     /// Upgrade every engine to the latest release in its channel
     #[arg(long, num_args = 0..=1, require_equals = true,
@@ -91,7 +91,7 @@ pub(crate) struct PlanArguments {
     #[arg(long, value_name = "FILE")]
     pub(crate) bundle: Option<PathBuf>,
     /// Limit the plan to these hosts, like `apply --only`
-    #[arg(long, value_name = "HOST", value_delimiter = ',')]
+    #[arg(long, value_name = "HOSTS", value_delimiter = ',')]
     pub(crate) only: Vec<String>,
     /// Upgrade every engine to the latest release in its channel
     #[arg(long, num_args = 0..=1, require_equals = true,

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 
-use super::{ClusterOptions, Common, ReleaseOptions, RunOptions};
+use super::{ClusterOptions, Common, ReleaseOptions, RollWork, RunOptions};
 
 #[derive(Debug, Clone, Args)]
 pub(crate) struct RehearseArguments {
@@ -40,8 +40,8 @@ pub(crate) struct RehearseArguments {
     /// Check that this file, created by `bundle`, has what the hosts need
     #[arg(long, value_name = "FILE")]
     pub(crate) bundle: Option<PathBuf>,
-    /// Change only these hosts, like `apply --only`
-    #[arg(long, value_name = "HOST", value_delimiter = ',')]
+    /// Change only these hosts, like `--only` of `apply` and `roll`
+    #[arg(long, value_name = "HOSTS", value_delimiter = ',')]
     pub(crate) only: Vec<String>,
     /// Upgrade through all intermediate releases of the engines, MKE and MSR
     #[arg(long, conflicts_with_all = ["only", "bundle", "repair_msr"])]
@@ -51,6 +51,8 @@ pub(crate) struct RehearseArguments {
     pub(crate) repair_msr: bool,
     #[command(flatten)]
     pub(crate) releases: ReleaseOptions,
+    #[command(flatten, next_help_heading = "Options of `--command roll`")]
+    pub(crate) roll: RollWork,
     #[command(flatten)]
     pub(crate) run: RunOptions,
     #[command(flatten)]
@@ -93,6 +95,8 @@ pub(crate) enum StartingPoint {
 pub(crate) enum RehearsedCommand {
     /// `launchpad apply`
     Apply,
+    /// `launchpad roll`
+    Roll,
     /// `launchpad reset`
     Reset,
     /// `launchpad restore`, with a backup of the simulated cluster

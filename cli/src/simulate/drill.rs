@@ -33,7 +33,9 @@ impl Drill {
                 return Err(CliError::Usage(text.to_owned()));
             }
             RehearsedCommand::Restore => Vec::new(),
-            RehearsedCommand::Apply | RehearsedCommand::Reset => return Ok(None),
+            RehearsedCommand::Apply | RehearsedCommand::Roll | RehearsedCommand::Reset => {
+                return Ok(None);
+            }
         };
         let backups = tempfile::tempdir().map_err(local)?;
         Ok(Some(Self { backups, lost }))

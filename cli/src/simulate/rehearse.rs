@@ -11,7 +11,7 @@ use report::style::Style;
 use tokio::sync::mpsc::unbounded_channel;
 
 use crate::arguments::{
-    Before, ClusterOptions, RehearseArguments, RehearsedCommand, StartingPoint, on,
+    Before, ClusterOptions, RehearseArguments, RehearsedCommand, RollWork, StartingPoint, on,
 };
 use crate::configuration;
 use crate::error::{self, CliError};
@@ -57,7 +57,7 @@ enum Start {
 }
 
 pub(crate) async fn run(world: &mut World, arguments: &RehearseArguments) -> Result<u8, CliError> {
-    refuse_flags_of_apply(arguments)?;
+    refuse_other_flags(arguments)?;
     configuration::read_compatibility(world, &arguments.releases).await?;
     // The rehearsed command prints the warnings.
     let (Loaded { config, .. }, text) = configuration(world, &arguments.cluster).await?;
@@ -135,19 +135,25 @@ pub(crate) async fn run(world: &mut World, arguments: &RehearseArguments) -> Res
     Ok(status)
 }
 
-/// Rejects the flags that only `apply` has if another command is rehearsed.
-fn refuse_flags_of_apply(arguments: &RehearseArguments) -> Result<(), CliError> {
-    let flags = [
-        ("--multi-hop", arguments.multi_hop),
-        ("--only", !arguments.only.is_empty()),
-        ("--bundle", arguments.bundle.is_some()),
-    ];
-    match flags.into_iter().find(|(_, is_given)| *is_given) {
-        Some((flag, _)) if arguments.command != RehearsedCommand::Apply => Err(CliError::Usage(
-            format!("`{flag}` can only be rehearsed with `--command apply`"),
-        )),
-        _ => Ok(()),
-    }
+/// Rejects the flags that the rehearsed command does not have.
+fn refuse_other_flags(arguments: &RehearseArguments) -> Result<(), CliError> {
+    let is_apply = arguments.command == RehearsedCommand::Apply;
+    let is_roll = arguments.command == RehearsedCommand::Roll;
+    let roll = &arguments.roll;
+    let text = if !is_apply && arguments.multi_hop {
+        "`--multi-hop` can only be rehearsed with `--command apply`"
+    } else if !is_apply && arguments.bundle.is_some() {
+        "`--bundle` can only be rehearsed with `--command apply`"
+    } else if !is_apply && !is_roll && !arguments.only.is_empty() {
+        "`--only` can only be rehearsed with `--command apply` or `--command roll`"
+    } else if !is_roll && *roll != RollWork::default() {
+        "`--reboot`, `--sudo` and a command for the hosts need `--command roll`"
+    } else if is_roll && !roll.reboot && roll.program.is_empty() {
+        "`--command roll` needs `--reboot`, a command after `--`, or both"
+    } else {
+        return Ok(());
+    };
+    Err(CliError::Usage(text.to_owned()))
 }
 
 /// Returns the initial state. The default is bare for `apply`, and installed otherwise.
@@ -217,6 +223,11 @@ fn refuse_without_change(
         ),
         (Start::Bare, RehearsedCommand::Reset) => {
             "there is nothing to remove from bare hosts\n  hint: leave `--from` out: a reset starts with \
+             an installed cluster"
+                .to_owned()
+        }
+        (Start::Bare, RehearsedCommand::Roll) => {
+            "bare hosts have no cluster to keep available\n  hint: leave `--from` out: a roll starts with \
              an installed cluster"
                 .to_owned()
         }
@@ -326,6 +337,7 @@ fn in_scenario(file: &str, position: Option<Position>, message: String) -> Diagn
 fn words(arguments: &RehearseArguments, has_text: bool) -> Vec<String> {
     let command = match arguments.command {
         RehearsedCommand::Apply => "apply",
+        RehearsedCommand::Roll => "roll",
         RehearsedCommand::Reset => "reset",
         RehearsedCommand::Restore => "restore",
         RehearsedCommand::Recover => "recover",
@@ -345,25 +357,7 @@ fn words(arguments: &RehearseArguments, has_text: bool) -> Vec<String> {
     if !arguments.only.is_empty() {
         add("--only", arguments.only.join(","));
     }
-    let run = &arguments.run;
-    if let Some(bound) = run.concurrency {
-        add("--concurrency", bound.to_string());
-    }
-    if let Some(limit) = run.drain_timeout {
-        add("--drain-timeout", limit.as_secs().to_string());
-    }
-    if let Some(bound) = run.allow_unreachable {
-        add("--allow-unreachable", bound.to_string());
-    }
-    if let Some(hosts) = run.parallel_hosts {
-        add("--parallel-hosts", hosts.to_string());
-    }
-    if let Some(limit) = run.timeout {
-        add("--timeout", limit.as_secs().to_string());
-    }
-    if run.force_drain {
-        words.push("--force-drain".to_owned());
-    }
+    words.extend(arguments.run.words());
     if on(arguments.force_upgrade) && arguments.command == RehearsedCommand::Apply {
         words.push("--force-upgrade".to_owned());
     }
@@ -373,14 +367,15 @@ fn words(arguments: &RehearseArguments, has_text: bool) -> Vec<String> {
     if arguments.multi_hop {
         words.push("--multi-hop".to_owned());
     }
-    if run.break_lock {
-        words.push("--break-lock".to_owned());
-    }
     if arguments.command == RehearsedCommand::Reset {
         words.push("--force".to_owned());
     }
     if arguments.commands {
         words.push("--debug".to_owned());
+    }
+    if arguments.command == RehearsedCommand::Roll {
+        words.push("--yes".to_owned());
+        words.extend(arguments.roll.words());
     }
     words
 }
@@ -436,22 +431,20 @@ async fn rehearse(job: Job) -> Result<(u8, Summary), CliError> {
         seed: job.seed,
         signals: None,
     };
+    let flags = job.words.iter().take_while(|word| *word != "--");
     let of_file = |path: &str| ["--config".to_owned(), path.to_owned()];
     let config = match &job.start {
         Start::Bare | Start::Copied(..) => None,
         Start::Like(path, _) => Some(of_file(path).to_vec()),
         Start::Installed => {
-            let given = job.words.iter().skip_while(|word| *word != "--config");
+            let given = flags.clone().skip_while(|word| *word != "--config");
             Some(given.take(2).cloned().collect())
         }
     };
     // Hide the output of the initial installation.
     let silent = || Stream::in_memory(std::io::sink());
     if let Some(config) = config {
-        let of_releases = job
-            .words
-            .iter()
-            .skip_while(|word| *word != "--compatibility");
+        let of_releases = flags.skip_while(|word| *word != "--compatibility");
         let given = config.iter().chain(of_releases.take(2)).map(String::as_str);
         let words: Vec<&str> = ["launchpad", "apply"].into_iter().chain(given).collect();
         let installed = rehearsal::install(&fleet, setting(silent(), silent()), &words).await;
