@@ -64,6 +64,8 @@ mod images;
 mod inactive_workers;
 #[path = "commands/init.rs"]
 mod init;
+#[path = "commands/install_settings.rs"]
+mod install_settings;
 #[path = "commands/kubernetes/mod.rs"]
 mod kubernetes;
 #[path = "commands/labels.rs"]

@@ -35,6 +35,8 @@ mod event;
 mod good;
 #[path = "loops/hops.rs"]
 mod hops;
+#[path = "loops/ignored.rs"]
+mod ignored;
 #[path = "loops/judge.rs"]
 mod judge;
 #[path = "loops/mutation.rs"]

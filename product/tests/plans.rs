@@ -225,6 +225,8 @@ fn read(text: &str, address: &str) -> Facts {
 fn steps(plan: &PlanReport) -> Vec<String> {
     plan.steps
         .iter()
+        // The recordings have no digests of the settings that only an install reads.
+        .filter(|step| !step.what.starts_with("record the settings"))
         .map(|step| format!("{} {}", step.phase, step.host))
         .collect()
 }

@@ -59,6 +59,23 @@ async fn facts_without_msr_versions_still_open() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn rehearses_changes_of_labels() {
+    let mut site = Site::installed(&["m1"], &[]).await;
+    site.hosts.insert("m1", "labels: {disk: ssd, rack: 1}");
+    site.expect("apply", 0).await;
+    let facts = site.expect("plan --facts -", 0).await.stdout;
+
+    for labels in [
+        "labels: {disk: ssd}",
+        "labels: {disk: ssd, rack: 1, zone: east}",
+    ] {
+        site.hosts.insert("m1", labels);
+
+        assert_has(&rehearse(&site.config(), &facts), "Label nodes");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn removed_host_does_not_take_the_name_of_the_first_one() {
     let (mut site, facts) = before_upgrade().await;
     site.hosts.remove("w1");

@@ -24,6 +24,14 @@ pub(crate) struct Site {
 impl Site {
     /// Installs a cluster on the hosts in `names`, and leaves the `spare` hosts bare.
     pub(crate) async fn installed(names: &[&'static str], spare: &[&'static str]) -> Self {
+        let site = Self::bare(names, spare);
+        site.expect("apply", 0).await;
+        settle().await;
+        site
+    }
+
+    /// Returns bare hosts, and a configuration with those in `names`.
+    pub(crate) fn bare(names: &[&'static str], spare: &[&'static str]) -> Self {
         let site = Self {
             fleet: empty_fleet(),
             names: [names, spare].concat(),
@@ -43,8 +51,6 @@ impl Site {
             site.fleet.add_engine_repository(config::REPO_URL, channel);
         }
         site.fleet.add_registry("docker.io");
-        site.expect("apply", 0).await;
-        settle().await;
         site
     }
 

@@ -328,7 +328,7 @@ fn spec_of(machine: &Machine) -> HostSpec {
 }
 
 /// Returns bare hosts, and all external services that a mutation can refer to.
-fn fleet_of(seed: u64, machines: &[Machine]) -> Fleet {
+pub(crate) fn fleet_of(seed: u64, machines: &[Machine]) -> Fleet {
     let fleet = hosts::fleet(seed, EPOCH);
     let mut managers = Vec::new();
     for machine in machines {

@@ -18,6 +18,7 @@ pub(crate) struct Machine {
     pub(crate) role: &'static str,
 }
 
+#[derive(Clone)]
 pub(crate) struct Draft {
     pub(crate) rng: SmallRng,
     pub(crate) document: Value,

@@ -232,8 +232,20 @@ pub(crate) fn mutate(draft: &mut Draft) -> String {
     (mutation.unwrap().apply)(draft)
 }
 
+/// Applies the mutation of a key. Returns false if it has none.
+pub(crate) fn change(draft: &mut Draft, key: &str) -> bool {
+    let value = VALUES.iter().find(|(one, _)| *one == key);
+    let mutation = MUTATIONS.iter().find(|one| one.keys.contains(&key));
+    match (value, mutation) {
+        (Some((_, value)), _) => set(draft, key, serde_json::from_str(value).unwrap()),
+        (None, Some(mutation)) => (mutation.apply)(draft),
+        (None, None) => return false,
+    };
+    true
+}
+
 /// Sets a configuration key. Per-host keys are set either on one random host or on all hosts.
-fn set(draft: &mut Draft, key: &str, value: Value) -> String {
+pub(crate) fn set(draft: &mut Draft, key: &str, value: Value) -> String {
     let (block, name) = key.split_once('.').unwrap();
     let mut description = format!("{key} = {value}");
     match block {
@@ -350,8 +362,8 @@ fn set_certificate(draft: &mut Draft, block: &str) -> String {
     format!("give {block} a certificate")
 }
 
-#[test]
-fn every_schema_key_has_a_mutation_or_an_exemption() {
+/// Returns all keys of the schema, as `BLOCK.KEY`.
+pub(crate) fn schema_keys() -> BTreeSet<String> {
     let schema: Value = serde_json::from_str(&config::json_schema()).unwrap();
     let blocks = schema["$defs"].as_object().unwrap().iter();
     // Skip `hostSettings`, which duplicates the per-host keys.
@@ -362,14 +374,24 @@ fn every_schema_key_has_a_mutation_or_an_exemption() {
         let names = block["properties"].as_object().unwrap().keys();
         keys.extend(names.map(|key| format!("{name}.{key}")));
     }
+    keys
+}
+
+/// Returns whether an entry of a list, which may be `BLOCK.*`, matches a key.
+pub(crate) fn covers(entry: &str, key: &str) -> bool {
+    match entry.strip_suffix('*') {
+        Some(block) => key.starts_with(block),
+        None => entry == key,
+    }
+}
+
+#[test]
+fn every_schema_key_has_a_mutation_or_an_exemption() {
+    let keys = schema_keys();
     let mutated = MUTATIONS.iter().flat_map(|one| one.keys);
     let left_out = LEFT_OUT.iter().flat_map(|(_, keys)| *keys);
     let values = VALUES.iter().map(|(key, _)| key);
     let listed: Vec<&str> = mutated.chain(left_out).chain(values).copied().collect();
-    let covers = |entry: &str, key: &str| match entry.strip_suffix('*') {
-        Some(block) => key.starts_with(block),
-        None => entry == key,
-    };
 
     let is_missing = |key: &&String| !listed.iter().any(|entry| covers(entry, key));
     let missing: Vec<&String> = keys.iter().filter(is_missing).collect();

@@ -126,7 +126,7 @@ async fn disturbed(plan: &Plan, expected: &Snapshot) -> Result<(), String> {
     let did_nothing = last.printed.contains("Plan: nothing to do");
     let found: Vec<String> = differences(expected, &cluster.fleet.snapshots())
         .into_iter()
-        .filter(|line| !is_left_by_another_leader(line))
+        .filter(|line| !is_left_by_another_leader(line) && !has_another_salt(line))
         // MKE names its backup records randomly, and the MSR member list is renumbered on each
         // change.
         .filter(|line| {
@@ -164,6 +164,20 @@ fn is_left_by_another_leader(line: &str) -> bool {
     let lock = ["file /run/launchpad:", "file /run/launchpad/last-run:"];
     let is_lock = lock.iter().any(|one| line.contains(one));
     is_lock || (line.starts_with('+') && line.contains(" image docker.io/mirantis/ucp:"))
+}
+
+/// Returns whether a node differs only in the digest of MKE's flags, which depends on the random id
+/// of the swarm.
+fn has_another_salt(line: &str) -> bool {
+    let without_digest = |text: &str| {
+        let (start, rest) = text.split_once("installed.mke-flags\": \"")?;
+        Some(format!("{start}{}", rest.split_once('"')?.1))
+    };
+    let sides = line.split_once(" node: ");
+    let sides = sides.and_then(|(_, sides)| sides.split_once(" -> "));
+    sides.is_some_and(|(old, new)| {
+        without_digest(old).is_some_and(|old| Some(old) == without_digest(new))
+    })
 }
 
 /// Checks that another run changes nothing.

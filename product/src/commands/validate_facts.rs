@@ -2,11 +2,12 @@
 //! changes that no phase supports yet.
 
 use async_trait::async_trait;
-use phase::{Check, Context, Failure, Finding, PlanReport};
+use phase::{Check, Context, Failure, Finding, HostId, PlanReport};
 
 use crate::commands::{selection, validate_access, windows_checks};
 use crate::drain;
 use crate::engine::{self};
+use crate::facts::Facts;
 use crate::maintenance::upgrade_mke_on_workers;
 use crate::mke::{self};
 use crate::msr;
@@ -38,7 +39,9 @@ impl Check<MkeDomain> for ValidateFacts {
         found.extend(drain::checks::inactive(hosts));
         found.extend(upgrade_mke_on_workers::findings(hosts));
         found.extend(engine::checks::findings(hosts));
-        found.extend(mke::checks::install_only_flags(hosts));
+        found.extend(swarm::install_settings::findings(hosts));
+        found.extend(swarm::checks::changed_addresses(hosts));
+        found.extend(changed_repository(hosts));
         found.extend(mke::checks::running_installer(hosts));
         found.extend(mke::checks::default_sans(&hosts.run));
         found.extend(mke::checks::credentials(&hosts.run));
@@ -67,4 +70,30 @@ impl Check<MkeDomain> for ValidateFacts {
     ) -> Result<(), Failure> {
         validate_access::check(cx, hosts, plan).await
     }
+}
+
+/// Warns about hosts that keep the repository file that launchpad wrote for another `repoURL`.
+fn changed_repository(hosts: &Hosts) -> Option<Finding> {
+    let run = &hosts.run;
+    let url = run.config.mcr.repo_url.trim_end_matches('/');
+    // Only the location is compared, not the login.
+    let place = url.rsplit_once('@').map_or(url, |(_, place)| place);
+    let outdated = |(id, facts): (HostId, &Facts)| {
+        let text = facts.files.texts.repository.as_deref()?;
+        let path = facts.platform().ok()?.repository(&run.engine_source()).path;
+        let is_kept = !engine::versions::installs_packages(run, id, facts);
+        let is_other = facts.files.owned.owns_file(path, text) && !text.contains(place);
+        (is_kept && is_other).then_some((run.name(id), path))
+    };
+    let (names, paths): (Vec<_>, Vec<_>) = hosts.facts().filter_map(outdated).unzip();
+    let path = paths.first().filter(|_| run.inputs.bundle.is_none())?;
+    Some(Finding::warning(
+        None,
+        format!(
+            "`spec.mcr.repoURL` has changed, but the previous repository stays on {} until the next upgrade of \
+             the engine",
+            phase::fold::some(&names)
+        ),
+        format!("to switch earlier, change the URL in the repository file of each host (`{path}`)"),
+    ))
 }

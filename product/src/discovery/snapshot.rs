@@ -8,7 +8,7 @@ use secrecy::{ExposeSecret as _, SecretString};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use crate::facts::Facts;
+use crate::facts::{Facts, LABEL_CONFIGURED};
 use crate::run::Hosts;
 
 /// The version of the file format.
@@ -63,7 +63,7 @@ pub struct NodeSnapshot {
     pub is_leader: bool,
     /// `active`, `pause` or `drain`.
     pub availability: String,
-    /// Excludes the labels that MKE and launchpad set.
+    /// Excludes the labels of MKE and launchpad, except for the record of configured labels.
     pub labels: BTreeMap<String, String>,
 }
 
@@ -113,7 +113,10 @@ fn host(hosts: &Hosts, id: HostId, facts: &Facts, secrets: &[SecretString]) -> H
 fn node(hosts: &Hosts, facts: &Facts) -> Option<NodeSnapshot> {
     let node = hosts.cluster.nodes.get(facts.node_id()?)?;
     let is_own = |label: &str| OWN_LABELS.iter().any(|start| label.starts_with(start));
-    let labels = node.labels.iter().filter(|(label, _)| !is_own(label));
+    let labels = node
+        .labels
+        .iter()
+        .filter(|(label, _)| !is_own(label) || *label == LABEL_CONFIGURED);
     Some(NodeSnapshot {
         is_manager: facts.swarm.is_manager,
         is_leader: facts.swarm.is_leader,

@@ -29,8 +29,8 @@ pub use parse::part::{ParseContext, text_hash};
 pub use probed::Probed;
 pub use products::{InstallerContainer, MkeOnHost, MsrOnHost, MsrProblem};
 pub use script::Discovery;
-pub(crate) use swarm::LABEL_REMOVED_MANAGERS;
 pub use swarm::{Availability, Node, NodeRole, NodeState, Reachability, Swarm, SwarmState};
+pub(crate) use swarm::{LABEL_CONFIGURED, LABEL_REMOVED_MANAGERS};
 pub use system::{
     FileHashes, Files, Init, InterfaceAddress, Machine, Network, Os, Packages, System, Texts,
 };

@@ -1,6 +1,7 @@
 //! Facts about the swarm: the local node's membership, and the node list from the managers.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 
 use phase::Known;
 use serde::Serialize;
@@ -19,6 +20,9 @@ pub struct Swarm {
     pub is_leader: bool,
     /// The swarm error that the engine reports.
     pub error: Option<String>,
+    /// The address that the node advertises.
+    #[serde(skip)]
+    pub address: Option<IpAddr>,
     /// The default address pools for swarm networks. Only set on managers.
     #[serde(skip)]
     pub address_pools: Vec<String>,
@@ -102,3 +106,6 @@ pub(crate) const SWARM_NOT_LISTED: &str = "cannot list the nodes and services of
 /// Label of the manager that a swarm was recovered from. The value lists the node ids of the managers
 /// that were removed, separated by commas.
 pub(crate) const LABEL_REMOVED_MANAGERS: &str = "com.mirantis.launchpad.removed-managers";
+
+/// Label that lists the labels that launchpad has set from the configuration, as a JSON object.
+pub(crate) const LABEL_CONFIGURED: &str = "com.mirantis.launchpad.labels";

@@ -205,34 +205,6 @@ pub(crate) fn held_back(hosts: &Hosts) -> Option<Finding> {
     Some(Finding::warning(None, message, hint))
 }
 
-/// Warns if the install flags have changed, because they have no effect after the installation.
-pub(crate) fn install_only_flags(hosts: &Hosts) -> Vec<Finding> {
-    let Some(version) = hosts.cluster.mke_version() else {
-        return Vec::new();
-    };
-    // The hash is stored on the manager that ran the installer, which may no longer be the leader.
-    let recorded = hosts
-        .facts()
-        .find_map(|(_, facts)| facts.files.owned.mke_install_flags.as_ref());
-    let Some(installed_with) = recorded else {
-        return Vec::new();
-    };
-    let wanted = hosts.run.install_flags_digest();
-    if *installed_with == wanted {
-        return Vec::new();
-    }
-    vec![Finding::warning(
-        None,
-        format!(
-            "`spec.mke.installFlags` or `spec.mke.cloud.provider` has changed since MKE {version} was \
-             installed; both are read only by the install, so that the change has no effect (names in \
-             `--san` do: they are set as a label)"
-        ),
-        "change the setting in MKE itself, or undo the change in the configuration. Only a new install \
-         reads it, and the `reset` before that destroys the cluster with its workloads",
-    )]
-}
-
 /// Reports a running installer that this run cannot attach to, because it was started with a
 /// different operation or different arguments.
 pub(crate) fn running_installer(hosts: &Hosts) -> Vec<Finding> {

@@ -30,6 +30,9 @@ pub struct Cluster {
     /// The version of MSR, if it is older than the configured one and its upgrade has not begun.
     #[serde(skip)]
     pub outdated_msr: Option<String>,
+    /// The hash of the flags that MKE was installed with. Only the host that ran the installer has it.
+    #[serde(skip)]
+    pub mke_install_flags: Option<String>,
     /// Whether any joining host needs images to be pulled.
     pub hosts_to_join: bool,
     /// The MKE images, once the installer has listed them.
@@ -153,6 +156,9 @@ where
         install_under_way: install.map(|found| found.label(LABEL_VERSION).to_owned()),
         has_upgrade_under_way,
         outdated_msr: outdated_msr(run, hosts),
+        mke_install_flags: hosts
+            .values()
+            .find_map(|host| host.facts.files.owned.mke_install_flags.clone()),
         hosts_to_join: hosts.iter().map(|(id, host)| (id, &**host)).any(joins),
         images: listed(&managers, |notes| &notes.images),
         windows_images: listed(&managers, |notes| &notes.windows_images),

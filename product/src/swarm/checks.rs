@@ -1,6 +1,7 @@
 //! Checks that the hosts belong to one working swarm.
 
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 
 use config::Role;
 use phase::{Finding, HostId};
@@ -214,4 +215,30 @@ pub(crate) fn pod_network(hosts: &Hosts) -> Option<Finding> {
              changed on this cluster"
         },
     ))
+}
+
+/// Warns about nodes whose configured address is not the one that they have joined with.
+pub(crate) fn changed_addresses(hosts: &Hosts) -> Vec<Finding> {
+    let warning = |(id, facts): (HostId, &Facts)| {
+        let host = hosts.run.host_config(id);
+        let key = match (&host.swarm_address, &host.private_interface) {
+            (Some(_), _) => "swarmAddress",
+            (None, Some(_)) => "privateInterface",
+            (None, None) => return None,
+        };
+        let wanted: IpAddr = hosts.run.advertise_address(id, facts).parse().ok()?;
+        let joined = facts.swarm.address.filter(|joined| *joined != wanted)?;
+        Some(Finding::warning(
+            id,
+            format!(
+                "`{key}` selects the address {wanted}, but the node has joined the swarm with {joined}, and \
+                 keeps that address"
+            ),
+            format!(
+                "set `swarmAddress: {joined}` for this host. To move a node to another address, remove its host \
+                 with `spec.cluster.prune`, then add it again"
+            ),
+        ))
+    };
+    hosts.facts().filter_map(warning).collect()
 }

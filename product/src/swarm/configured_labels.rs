@@ -5,8 +5,7 @@
 
 use std::collections::BTreeMap;
 
-/// The labels that launchpad has set from the configuration, as a JSON object.
-pub(crate) const RECORD: &str = "com.mirantis.launchpad.labels";
+use crate::facts::LABEL_CONFIGURED;
 
 pub(crate) type Labels = BTreeMap<String, String>;
 
@@ -17,13 +16,13 @@ pub(crate) struct Difference {
     pub(crate) remove: Vec<String>,
     /// The labels that are no longer configured, and that an administrator has edited or removed.
     pub(crate) release: Vec<String>,
-    /// The new value of [`RECORD`], or `None` if launchpad has no label on the node.
+    /// The new value of [`LABEL_CONFIGURED`], or `None` if launchpad has no label on the node.
     pub(crate) record: Option<String>,
 }
 
 pub(crate) fn difference(wanted: &Labels, present: &Labels) -> Difference {
     // With a damaged record, all labels count as the administrator's.
-    let recorded = present.get(RECORD);
+    let recorded = present.get(LABEL_CONFIGURED);
     let recorded = recorded.and_then(|text| serde_json::from_str::<Labels>(text).ok());
     let recorded = recorded.unwrap_or_default();
     let mut set = wanted.clone();

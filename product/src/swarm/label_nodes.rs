@@ -12,10 +12,11 @@ use phase::{
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use crate::facts::LABEL_CONFIGURED;
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::configured_labels::{self, Labels};
 use crate::swarm::node_changes::Change;
-use crate::swarm::{LABEL_MANAGED, LABEL_MSR, LABEL_SANS, health, nodes};
+use crate::swarm::{LABEL_MANAGED, LABEL_MSR, LABEL_SANS, health, install_settings, nodes};
 
 pub struct LabelNodes;
 
@@ -29,7 +30,10 @@ pub struct SetLabels {
     /// The labels that are no longer configured, and are left to the administrator who changed them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub release: Vec<String>,
-    /// The labels in which launchpad keeps its records. `None` removes a record.
+    /// The records of install settings that an administrator has asked to replace.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub accept: Vec<String>,
+    /// The labels in which launchpad keeps its records, if they differ. `None` removes a record.
     #[serde(skip)]
     pub records: BTreeMap<String, Option<String>>,
     /// The node's current labels.
@@ -42,6 +46,9 @@ pub struct SetLabels {
 
 impl fmt::Display for SetLabels {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.only_records() {
+            return f.write_str("record the settings that only an install reads");
+        }
         let labels = self.labels.iter();
         let labels: Vec<String> = labels
             .map(|(key, value)| format!("{key}={value}"))
@@ -50,6 +57,7 @@ impl fmt::Display for SetLabels {
             ("label the node", &labels),
             ("remove the label", &self.remove),
             ("stop managing the label", &self.release),
+            ("accept the configured value in", &self.accept),
         ];
         let parts = parts.iter().filter(|(_, items)| !items.is_empty());
         let parts = parts.map(|(verb, items)| format!("{verb} {}", items.join(", ")));
@@ -65,18 +73,30 @@ impl SetLabels {
         let configured = configured_labels::difference(&hosts.run.host_config(id).labels, &present);
         let mut labels = missing(&hosts.run, id, &present);
         labels.extend(configured.set);
+        let settings = install_settings::records(hosts, id);
+        let accept = install_settings::accepted(&present).filter(|key| settings.contains_key(key));
+        let accept = accept.map(str::to_owned).collect();
+        let records = settings.into_iter().map(|(key, value)| (key, Some(value)));
+        let records = records
+            .chain([(LABEL_CONFIGURED, configured.record)])
+            .filter(|(key, value)| present.get(*key) != value.as_ref());
         Self {
             renews_certificate: present.contains_key(LABEL_SANS) && labels.contains_key(LABEL_SANS),
             labels,
             remove: configured.remove,
             release: configured.release,
-            records: [(configured_labels::RECORD.to_owned(), configured.record)].into(),
+            accept,
+            records: records
+                .map(|(key, value)| (key.to_owned(), value))
+                .collect(),
             present,
         }
     }
 
-    fn is_empty(&self) -> bool {
-        self.labels.is_empty() && self.remove.is_empty() && self.release.is_empty()
+    /// Returns whether neither the configuration nor an administrator asks for this change.
+    fn only_records(&self) -> bool {
+        let keys = [&self.remove, &self.release, &self.accept];
+        self.labels.is_empty() && keys.iter().all(|keys| keys.is_empty())
     }
 
     /// Returns the labels to set, and those to remove with the value `None`.
@@ -142,8 +162,16 @@ impl Phase<MkeDomain> for LabelNodes {
     fn plan(&self, hosts: &Hosts) -> Plan<SetLabels> {
         Plan::for_each(hosts, "every node has its labels", |id, _| {
             let change = SetLabels::of(hosts, id);
-            let why = "labels are missing or differ";
-            (!change.is_empty()).then(|| Step::new(id, change, why, Disruption::Live))
+            let is_incidental = change.only_records();
+            let why = match is_incidental {
+                true if change.records.is_empty() => return None,
+                true => "later runs warn if they change",
+                false => "labels are missing or differ",
+            };
+            let mut step = Step::new(id, change, why, Disruption::Live);
+            // A missing record is not, by itself, a reason to change the cluster.
+            step.is_incidental = is_incidental;
+            Some(step)
         })
     }
 
@@ -154,6 +182,9 @@ impl Phase<MkeDomain> for LabelNodes {
         let mut values = json!(wanted);
         for key in &step.change.remove {
             values[key] = Value::Null;
+        }
+        for key in &step.change.accept {
+            values[key] = json!(step.change.records.get(key));
         }
         values
     }

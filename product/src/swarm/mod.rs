@@ -6,6 +6,7 @@ pub(crate) mod cluster_name;
 pub(crate) mod configured_labels;
 pub mod health;
 pub mod init_swarm;
+pub(crate) mod install_settings;
 pub mod join_swarm;
 pub mod label_nodes;
 pub mod leave_swarm;

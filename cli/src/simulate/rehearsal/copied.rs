@@ -161,6 +161,8 @@ fn host_of(node: &HostSnapshot, config: &Config) -> Option<Host> {
     host.mcr_config.retain(|key, _| withheld.contains(key));
     host.mcr_config.extend(node.settings.clone());
     host.hooks = Hooks::default();
+    // The node gets the labels of the real one afterwards.
+    host.labels.clear();
     Some(host)
 }
 

@@ -128,6 +128,7 @@ pub(super) fn engine(facts: &mut Facts, part: &impl Fn(&str) -> Part) {
             .unwrap_or(false),
         is_leader: false,
         error: text("/Swarm/Error").map(str::to_owned),
+        address: text("/Swarm/NodeAddr").and_then(|address| address.parse().ok()),
         has_autolock: value.pointer("/Swarm/Cluster/Spec/EncryptionConfig/AutoLockManagers")
             == Some(&Value::Bool(true)),
         managers: remote_managers(&value["Swarm"]["RemoteManagers"]),
