@@ -43,7 +43,7 @@ fn rejects_invalid_and_reserved_labels() {
         ("{Com.Mirantis.launchpad.managed: a}", Code::ReservedLabel),
         ("[a=b]", Code::WrongType),
     ] {
-        let problems = Machine::default().problems(&with_labels(labels));
+        let problems = Machine::default().problems(with_labels(labels));
 
         assert!(problems.has_errors(), "{labels}");
         assert_eq!(problems.items[0].code, code, "{labels}: {problems}");
