@@ -234,7 +234,7 @@ fn names(path: &std::path::Path) -> Vec<String> {
 
 #[test]
 fn documented_scenario_runs() {
-    let docs = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/rehearse.md");
+    let docs = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/rehearse.md");
     let docs = std::fs::read_to_string(docs).unwrap();
     let (_, scenarios) = docs.split_once("## Scenarios").unwrap();
     let (_, sample) = scenarios.split_once("```yaml\n").unwrap();

@@ -2,7 +2,7 @@
 #
 # Keys that name a file or a directory stand in comments, because a file that is missing is an error.
 # Keys marked "not yet" are understood and checked, and this version of launchpad has no phase for them:
-# docs/configuration.md says which commands refuse them.
+# docs/reference/configuration.md says which commands refuse them.
 apiVersion: launchpad.mirantis.com/mke/v1.6
 kind: mke+msr
 metadata:

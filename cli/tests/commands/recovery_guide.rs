@@ -1,10 +1,10 @@
-//! Runs the commands of docs/recovery.md, and checks that they print the lines that the page shows.
+//! Runs the commands of docs/guides/recovery.md, and checks that they print the lines that the page shows.
 
 use crate::restore::Backup;
 use crate::site::{Site, assert_has, settle};
 use crate::{Given, run_words};
 
-const PAGE: &str = include_str!("../../../docs/recovery.md");
+const PAGE: &str = include_str!("../../../docs/guides/recovery.md");
 
 /// Runs the console blocks of a section. Only the last command must succeed.
 async fn follow(site: &Site, heading: &str, backup: &Backup) {

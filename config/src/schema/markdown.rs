@@ -1,4 +1,4 @@
-//! Generates the key tables in `docs/configuration.md`.
+//! Generates the key tables in `docs/reference/configuration.md`.
 //!
 //! The table for block `mcr` goes between the markers `<!-- keys: mcr -->` and
 //! `<!-- end of keys -->`. Text outside the markers is not generated.

@@ -416,7 +416,14 @@ fn documents(markdown: &str) -> Vec<String> {
 fn documentation_examples_load_and_match_the_schema() {
     let validator = validator();
     let mut found = Vec::new();
-    for folder in ["docs", "docs/examples", "."] {
+    for folder in [
+        "docs",
+        "docs/examples",
+        "docs/guides",
+        "docs/reference",
+        "docs/contributing",
+        ".",
+    ] {
         for entry in std::fs::read_dir(repository().join(folder)).unwrap() {
             let path = entry.unwrap().path();
             let extension = path
@@ -472,7 +479,7 @@ fn assert_up_to_date(file: &str, renew: impl Fn(&str) -> String) {
 
 #[test]
 fn configuration_reference_is_up_to_date() {
-    assert_up_to_date("docs/configuration.md", |text| {
+    assert_up_to_date("docs/reference/configuration.md", |text| {
         for name in markdown::sections() {
             let mark = format!("<!-- keys: {name} -->");
             assert_eq!(text.matches(&mark).count(), 1, "{mark}");

@@ -40,7 +40,7 @@ use self::problem::Problems;
 
 const DAY_SECONDS: i64 = 86_400;
 
-/// The health of a cluster. The serialised form is documented in docs/status.md.
+/// The health of a cluster. The serialised form is documented in docs/reference/status.md.
 #[derive(Debug, Serialize)]
 pub struct Status {
     pub cluster: String,
