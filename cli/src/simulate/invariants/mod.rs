@@ -111,7 +111,8 @@ impl Judge {
             inventory.remove_canaries(world, now);
         });
         if is_done {
-            apply.check_next_plan(fleet, layout, violations).await;
+            // This future holds a whole run. Unboxed, it overflows the stack of a test with many commands.
+            Box::pin(apply.check_next_plan(fleet, layout, violations)).await;
         }
         state.violations.0.into_iter().collect()
     }
