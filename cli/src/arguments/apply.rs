@@ -85,7 +85,7 @@ pub(crate) struct PlanArguments {
     #[arg(long, value_name = "FILE")]
     pub(crate) facts: Option<PathBuf>,
     /// Show the upgrade path to this MKE version, with the required engine versions
-    #[arg(long = "path", value_name = "VERSION", value_parser = release)]
+    #[arg(long = "path", value_name = "VERSION", value_parser = release, conflicts_with = "multi_hop")]
     pub(crate) upgrade_path: Option<Version>,
     /// Plan an offline installation from a file created by `bundle`
     #[arg(long, value_name = "FILE")]

@@ -317,3 +317,26 @@ async fn rehearsal_of_all_hops_passes() {
     assert_eq!(ran.status, 0, "{}{}", ran.stdout, ran.stderr);
     assert_has(&ran.stdout, "Hop 3: Upgrade MSR");
 }
+
+#[tokio::test(start_paused = true)]
+async fn refused_order_of_upgrades_names_the_flag() {
+    let fleet = installed().await;
+    let config = newest().replace("3.9.7", "3.8.17");
+
+    let ran = run(&fleet, &config, "plan").await;
+
+    assert_eq!(ran.status, 1, "{}", ran.stderr);
+    assert_has(
+        &ran.stderr,
+        "pass `--multi-hop`, or leave `spec.mcr.channel`",
+    );
+    assert_has(&ran.stderr, "pass `--multi-hop`, or upgrade MSR");
+}
+
+#[tokio::test(start_paused = true)]
+async fn flag_does_not_prevent_a_first_install() {
+    let ran = run(&bare(), crate::CONFIG, "apply --multi-hop").await;
+
+    assert_eq!(ran.status, 0, "{}", ran.stderr);
+    assert!(!ran.stderr.contains("Hop 1"), "{}", ran.stderr);
+}

@@ -12,7 +12,7 @@ use crate::engine::versions::is_upgraded;
 use crate::facts::Facts;
 use crate::mke::upgrade_mke;
 use crate::run::{Hosts, MkeDomain, Run, RunInputs};
-use crate::swarm::node_changes::{LABEL_DRAINED, LABEL_HELD};
+use crate::swarm::node_changes::{LABEL_DRAINED, LABEL_HELD, chosen_availability};
 use crate::swarm::unlisted_nodes::orphans;
 use crate::tool::{LABEL_OPERATION, LABEL_VERSION, MKE, MSR, Tool, UPGRADE_OPERATION};
 
@@ -42,15 +42,11 @@ pub(crate) fn route(hosts: &Hosts) -> Result<Vec<Hop<MkeDomain>>, Vec<Finding>> 
     let Some(engines) = engines(hosts) else {
         return Ok(Vec::new());
     };
-    let (mke, msr) = (mke(hosts), msr(hosts));
     let reached = Stop {
         channel: channel(run, &engines.newest),
         has_new_engines: line(&engines.oldest) != line(&engines.newest),
-        mke: mke
-            .as_ref()
-            .map_or(&run.config.mke.version, |it| &it.newest)
-            .clone(),
-        msr: msr.as_ref().map(|msr| msr.newest.clone()),
+        mke: mke(hosts).map_or_else(|| run.config.mke.version.clone(), |mke| mke.newest),
+        msr: msr(hosts).map(|msr| msr.newest),
     };
     if first_plan(hosts).is_some() {
         // The route is unknown until all engines run. Repairs must not install a newer engine.
@@ -60,15 +56,10 @@ pub(crate) fn route(hosts: &Hosts) -> Result<Vec<Hop<MkeDomain>>, Vec<Finding>> 
         };
         return Ok(vec![hop(run, Some(&repair), String::new(), Place::FIRST)]);
     }
-    let (Some(mke), Some(_)) = (mke, hosts.cluster.mke_version()) else {
+    if hosts.cluster.mke_version().is_none() {
         return Ok(Vec::new());
-    };
-    let is_unfinished = reached.has_new_engines
-        || mke.oldest != mke.newest
-        || hosts.cluster.has_upgrade_under_way
-        || !upgrade_mke::held(hosts).is_empty()
-        || msr.is_some_and(|msr| msr.oldest != msr.newest)
-        || under_way(hosts, &MSR).next().is_some();
+    }
+    let is_unfinished = reached.has_new_engines || has_unfinished_product(hosts);
     let from = Versions {
         engine: match reached.has_new_engines {
             true => engines.newest,
@@ -87,25 +78,33 @@ pub(crate) fn route(hosts: &Hosts) -> Result<Vec<Hop<MkeDomain>>, Vec<Finding>> 
     if has_arrived || from.mke > to.mke || from.msr > to.msr {
         return Ok(Vec::new());
     }
-    let path = [
-        vec![from.clone()],
-        run.inputs.compatibility.stops(&from, &to),
-        vec![to],
-    ]
-    .concat();
-    let mut stops = Vec::from_iter(is_unfinished.then_some(reached));
-    let mut titles =
-        Vec::from_iter(is_unfinished.then(|| "finish the previous upgrade".to_owned()));
-    for pair in path.windows(2) {
-        let next = stop(run, &pair[0], &pair[1]);
-        titles.push(title(&pair[0], &next));
-        stops.push(next);
-    }
+    let finish = is_unfinished.then(|| ("finish the previous upgrade".to_owned(), reached));
+    let (titles, stops): (Vec<_>, Vec<_>) = finish.into_iter().chain(ahead(run, from, to)).unzip();
     match (obstacles(hosts, &stops), stops.len()) {
         (found, _) if found.is_empty() => Ok(hops(run, &stops, titles, is_unfinished)),
         (_, 1) => Ok(Vec::new()),
         (found, _) => Err(found),
     }
+}
+
+/// Returns the title and the versions of each hop from `from` to `to`.
+fn ahead(run: &Run, from: Versions, to: Versions) -> Vec<(String, Stop)> {
+    let between = run.inputs.compatibility.stops(&from, &to);
+    let path: Vec<Versions> = [from].into_iter().chain(between).chain([to]).collect();
+    let each = path.windows(2).map(|pair| {
+        let next = stop(run, &pair[0], &pair[1]);
+        (title(&pair[0], &next), next)
+    });
+    each.collect()
+}
+
+/// Returns whether an upgrade of MKE or MSR has begun, and has not reached every host.
+fn has_unfinished_product(hosts: &Hosts) -> bool {
+    let mut spans = [mke(hosts), msr(hosts)].into_iter().flatten();
+    spans.any(|span| span.oldest != span.newest)
+        || hosts.cluster.has_upgrade_under_way
+        || under_way(hosts, &MSR).next().is_some()
+        || !upgrade_mke::held(hosts).is_empty()
 }
 
 /// Returns the facts that discovery is expected to find after a hop, given the predicted ones.
@@ -118,7 +117,7 @@ pub(crate) fn after_hop(predicted: &Facts) -> Facts {
     for node in facts.nodes.values_mut() {
         node.labels.remove(LABEL_HELD);
         if node.labels.contains_key(LABEL_DRAINED) {
-            node.availability = crate::swarm::node_changes::chosen_availability(node);
+            node.availability = chosen_availability(node);
             node.labels.remove(LABEL_DRAINED);
         }
     }
