@@ -88,6 +88,8 @@ pub(crate) struct Finished {
     pub(crate) titles: Titles,
     /// Colour style for stdout.
     pub(crate) style: Style,
+    /// The input of `--notify`, for a command with several runs.
+    pub(crate) summary: FinishReport,
 }
 
 /// Runs the phases returned by `build` and reports the result.
@@ -210,6 +212,7 @@ pub(crate) async fn run(
         run,
         titles: finished.fold.titles.clone(),
         style,
+        summary: finished,
     })
 }
 

@@ -1,7 +1,7 @@
 //! `launchpad recover`: recovers a swarm that has lost the majority of its managers.
 
 use config::{Config, Reads};
-use phase::{Ending, Known, Mode};
+use phase::{Ending, Failure, Known, Mode};
 use product::backup::store::VerifiedBackup;
 use product::commands::recover::{needs_restore, recover, unfinished_restore};
 use product::commands::restore::salvage;
@@ -14,6 +14,7 @@ use crate::commands::restore;
 use crate::configuration;
 use crate::consent;
 use crate::error::{self, CliError};
+use crate::notify::notify;
 use crate::output;
 use crate::session::{self, Finished, Request};
 use crate::world::World;
@@ -27,30 +28,75 @@ pub(crate) async fn run(world: &mut World, arguments: &RecoverArguments) -> Resu
     request.inputs.optional = optional_hosts(&config, |host, name| {
         lost.contains(name) || lost.contains(host.address())
     });
-    let finished = session::run(world, &request, config, recover).await?;
-    if finished.report.ending == Ending::Planned {
-        output::print_plan(world, &finished, &options.print)?;
+    let notify_line = request.notify.take();
+    let recovered = session::run(world, &request, config, recover).await?;
+    let (last, outcome) = conclude(world, options, recovered).await;
+    if let Some(line) = notify_line {
+        notify_once(world, line, last, &outcome).await;
     }
-    let mut status = session::status(&finished.report);
-    let is_dry_run = finished.report.ending == Ending::Planned;
-    if is_dry_run && status != error::FAILED && needs_restore(&finished.report.hosts) {
-        world.say(
-            "The swarm is recovered. MKE is not: without `--dry-run`, its restore is planned next",
-        );
-        status = error::PENDING;
+    outcome
+}
+
+/// Restores MKE if that is necessary. Returns the last run, and the exit status of the command.
+async fn conclude(
+    world: &mut World,
+    options: &RecoveryOptions,
+    mut last: Finished,
+) -> (Finished, Result<u8, CliError>) {
+    let (report, config) = (&last.report, &last.run.config);
+    let mut status = session::status(report);
+    if report.ending == Ending::Planned {
+        let printed = output::print_plan(world, &last, &options.print);
+        if status != error::FAILED && needs_restore(&report.hosts) {
+            world.say(
+                "The swarm is recovered. MKE is not: without `--dry-run`, its restore is planned next",
+            );
+            status = error::PENDING;
+        }
+        return (last, printed.map(|()| status));
     }
-    if finished.report.ending == Ending::Done && needs_restore(&finished.report.hosts) {
-        status = restore_mke(world, options, &finished).await?;
+    let replace = match has_rejoined(&report.hosts) {
+        true => "",
+        false => "replace the lost managers in `spec.hosts`, and ",
+    };
+    let next = format!("  next: {replace}run `{}`", config.command_line("apply"));
+    if report.ending == Ending::Done && needs_restore(&report.hosts) {
+        match Box::pin(restore_mke(world, options, &last)).await {
+            Ok(restored) => last = restored,
+            Err(error) => return (last, Err(error)),
+        }
+        status = session::status(&last.report);
     }
-    if finished.report.ending == Ending::Done && status == error::DONE {
-        let replace = match has_rejoined(&finished.report.hosts) {
-            true => "",
-            false => "replace the lost managers in `spec.hosts`, and ",
+    if status == error::DONE {
+        world.say(&next);
+    }
+    (last, Ok(status))
+}
+
+/// Reports the last run as the end of `recover`, with the error that followed it, if any.
+async fn notify_once(
+    world: &mut World,
+    line: &str,
+    mut last: Finished,
+    outcome: &Result<u8, CliError>,
+) {
+    let fold = &mut last.summary.fold;
+    if let Some(run) = &mut fold.run {
+        "recover".clone_into(&mut run.command);
+    }
+    if let (Err(error), Some(ended)) = (outcome, &mut fold.ended) {
+        ended.ending = match error {
+            CliError::Interrupted(_) => Ending::Interrupted,
+            _ => Ending::Failed,
         };
-        let apply = finished.run.config.command_line("apply");
-        world.say(&format!("  next: {replace}run `{apply}`"));
+        let message = error.to_string();
+        fold.failures
+            .push(Failure::new(message.lines().next().unwrap_or_default()));
     }
-    Ok(status)
+    let status = outcome
+        .as_ref()
+        .map_or_else(CliError::status, |status| *status);
+    notify(world, line, &last.run.config, &last.summary, status).await;
 }
 
 /// Returns whether every name in `--lost` is that of a host which is a manager again.
@@ -74,7 +120,7 @@ async fn restore_mke(
     world: &mut World,
     options: &RecoveryOptions,
     recovered: &Finished,
-) -> Result<u8, CliError> {
+) -> Result<Finished, CliError> {
     world.say("The swarm is recovered, but MKE stays unhealthy: trying to back it up as it is");
     // Hosts that are not in the swarm, such as replacements, are left to `apply`.
     let hosts = &recovered.report.hosts;
@@ -94,18 +140,20 @@ async fn restore_mke(
     let phases = |connecting| salvage(connecting, store.clone());
     let salvaged = session::run(world, &backup_request, config.clone(), phases).await?;
     if salvaged.report.ending == Ending::Interrupted {
-        return Ok(session::status(&salvaged.report));
+        return Ok(salvaged);
     }
     let Some(backup) = newest_backup(world, &config, options, hosts).await? else {
-        world.say(&format!(
-            "error: there is no usable backup of MKE {}, so MKE is left as it is. Swarm services, configs and \
+        return Err(CliError::Prepare(format!(
+            "there is no usable backup of MKE {}, so MKE is left as it is. Swarm services, configs and \
              secrets work; MKE's API, its users and Kubernetes do not\n  hint: if you have a backup elsewhere, run `{}`",
             config.mke.version,
             config.command_line("restore BACKUP")
-        ));
-        return Ok(error::FAILED);
+        )));
     };
-    let request = request(world, "restore", options)?;
+    let request = Request {
+        notify: None,
+        ..request(world, "restore", options)?
+    };
     restore::run_verified(world, request, options, config, backup, None).await
 }
 

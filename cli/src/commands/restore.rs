@@ -27,7 +27,8 @@ pub(crate) async fn run(world: &mut World, arguments: &RestoreArguments) -> Resu
         true => None,
         false => Some(backups::prepare(world, &config, &options.backup, Prompt::Never).await?),
     };
-    run_verified(world, request, options, config, backup, current.as_ref()).await
+    let finished = run_verified(world, request, options, config, backup, current.as_ref()).await?;
+    Ok(session::status(&finished.report))
 }
 
 /// Restores a backup. If `current` is given, first tries to back up the current MKE there.
@@ -38,7 +39,7 @@ pub(super) async fn run_verified<'a>(
     config: Config,
     backup: VerifiedBackup,
     current: Option<&'a Backups>,
-) -> Result<u8, CliError> {
+) -> Result<Finished, CliError> {
     request.purpose = Some(Purpose::Install);
     request.backups = current;
     request.inputs.restores = true;
@@ -54,7 +55,7 @@ pub(super) async fn run_verified<'a>(
         Ending::Done | Ending::Partial => print_client_bundles(world, &finished, &backup),
         Ending::Failed | Ending::Interrupted | Ending::Panicked => {}
     }
-    Ok(session::status(&finished.report))
+    Ok(finished)
 }
 
 /// Says which client bundles have become invalid. In another swarm, MKE gets a new cluster CA.

@@ -7,7 +7,7 @@ use insta::assert_snapshot;
 
 use crate::restore::{Backup, fail_pings};
 use crate::site::{Site, assert_has, settle};
-use crate::{Given, sent};
+use crate::{Given, run_words, sent};
 
 pub(crate) const CREATE: &str = "echo a | docker config create app - && echo b | docker secret create app - && \
     docker service create --detach --name app alpine sleep 100000";
@@ -240,4 +240,31 @@ async fn a_failed_query_does_not_end_the_wait_for_mke() {
     site.expect("recover --lost m2,m3 --dry-run", 0).await;
 
     assert!(!ran.stderr.contains("but MKE stays"), "{}", ran.stderr);
+}
+
+#[tokio::test(start_paused = true)]
+async fn notifies_once_with_the_outcome_of_the_whole_command() {
+    const NOTIFY: &str = "echo told: $LAUNCHPAD_STATUS $LAUNCHPAD_MESSAGE";
+    let words: Vec<&str> = RECOVER.split(' ').chain(["--notify", NOTIFY]).collect();
+    let (restorable, broken) = (with_one_survivor().await, with_one_survivor().await);
+    broken
+        .on("m1", "rm /var/lib/docker/volumes/ucp-node-certs/_data/*")
+        .await;
+
+    for (site, outcome, reason) in [
+        (restorable, "told: 0 launchpad recover on toy: done", ""),
+        (
+            broken,
+            "told: 1 launchpad recover on toy: failed",
+            "no usable backup",
+        ),
+    ] {
+        let ran = run_words(&site.fleet, &site.config(), &words, Given::default()).await;
+
+        let told = ran.stderr.lines().filter(|line| line.starts_with("told:"));
+        let told: Vec<&str> = told.collect();
+        assert_eq!(told.len(), 1, "{}", ran.stderr);
+        assert_has(told[0], outcome);
+        assert_has(told[0], reason);
+    }
 }
