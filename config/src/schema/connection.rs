@@ -30,9 +30,8 @@ pub(crate) static SSH: Block = Block {
         key(
             "keyPath",
             Kind::Path,
-            "private key. No other key is offered then, neither usual ones nor the agent's; a key \
-             file that is encrypted or public may be held by the agent. A certificate in \
-             `<keyPath>-cert.pub` is offered, too",
+            "private key. Only this key is offered, with the certificate in `<keyPath>-cert.pub` if \
+             there is one. If the file is encrypted or a public key, the agent can supply it",
         )
         .example("~/.ssh/id_ed25519"),
         key(
@@ -45,8 +44,7 @@ pub(crate) static SSH: Block = Block {
         key(
             "bastion",
             Kind::One(&SSH),
-            "the host to go through, which may have a `bastion` of its own. It wins over \
-             `ProxyJump` of ssh_config",
+            "jump host, which can have its own `bastion`. Overrides `ProxyJump` in ssh_config",
         )
         .example("{address: jump.example.net, user: ops}"),
     ],
@@ -95,27 +93,27 @@ pub(crate) static OPEN_SSH: Block = Block {
         key(
             "keyPath",
             Kind::Path,
-            "private key; keys of the agent that ssh_config does not name are left alone \
+            "private key; the agent's keys are offered only if ssh_config names them \
              (`IdentitiesOnly`)",
         )
         .example("~/.ssh/id_ed25519"),
         key(
             "configPath",
             Kind::Path,
-            "the ssh_config that is read, in place of `~/.ssh/config` and the machine's",
+            "ssh_config to read instead of `~/.ssh/config` and the system's",
         )
         .example("~/.ssh/config"),
         key(
             "options",
             Kind::Options,
-            "options of `ssh` by their names in `man ssh_config`; they win over ssh_config. `true` \
-             and `false` are `yes` and `no`. Several values are a list",
+            "options from `man ssh_config`, which override the file. `true` and `false` mean `yes` \
+             and `no`. Use a list for several values",
         )
         .value("{}")
         .example("{StrictHostKeyChecking: true, ConnectTimeout: 10}"),
         switch(
             "disableMultiplexing",
-            "each command gets a connection of its own",
+            "open a new connection for each command",
         ),
     ],
     former: &[
@@ -167,7 +165,7 @@ pub(crate) static WIN_RM: Block = Block {
             "name that the certificate is checked for",
         )
         .example("win-1.example.net"),
-        key("bastion", Kind::One(&SSH), "the host to go through")
+        key("bastion", Kind::One(&SSH), "jump host")
             .example("{address: jump.example.net, user: ops}"),
     ],
     former: &[

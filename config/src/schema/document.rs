@@ -14,25 +14,26 @@ pub(crate) static DOCUMENT: Block = Block {
         key(
             "apiVersion",
             Kind::Constant(CURRENT),
-            "which form the document has",
+            "version of the format",
         )
         .required()
         .example(CURRENT),
         key(
             "kind",
             Kind::Fixed(KINDS),
-            "both mean the same, hosts with role `msr` decide",
+            "either works; MSR is installed if a host has the role `msr`",
         )
         .required()
         .example("mke"),
+        key("metadata", Kind::One(&METADATA), "name of the cluster")
+            .never_empty()
+            .example("{name: prod-east}"),
         key(
-            "metadata",
-            Kind::One(&METADATA),
-            "what the cluster is called",
+            "spec",
+            Kind::One(&SPEC),
+            "hosts and products of the cluster",
         )
-        .never_empty()
-        .example("{name: prod-east}"),
-        key("spec", Kind::One(&SPEC), "what the cluster is made of").required(),
+        .required(),
     ],
     former: &[
         ("hosts", "it belongs into `spec`: `spec.hosts`"),
@@ -46,7 +47,7 @@ pub(crate) static DOCUMENT: Block = Block {
 pub(crate) static METADATA: Block = Block {
     name: "metadata",
     title: "Name of the cluster",
-    about: "What the cluster is called.",
+    about: "The name of the cluster.",
     keys: &[key(
         "name",
         Kind::ClusterName,
@@ -66,7 +67,7 @@ pub(crate) static METADATA: Block = Block {
 pub(crate) static SPEC: Block = Block {
     name: "spec",
     title: "The cluster",
-    about: "What the cluster is made of: hosts, runtime, MKE, MSR.",
+    about: "The hosts, the runtime, MKE and MSR.",
     keys: &[
         key(
             "hosts",
@@ -77,7 +78,7 @@ pub(crate) static SPEC: Block = Block {
         key(
             "hostDefaults",
             Kind::One(&HOST_DEFAULTS),
-            "settings that are written once, for all hosts or for those with a role",
+            "defaults for all hosts, or for the hosts with a role",
         )
         .newer()
         .example("{all: {ssh: {user: ops}}}"),
@@ -102,7 +103,7 @@ pub(crate) static SPEC: Block = Block {
         key(
             "update",
             Kind::One(&UPDATE),
-            "how hosts are changed that have work to do",
+            "how upgrades, restarts and removals are rolled out",
         )
         .example("{maxUnavailable: 20%}"),
     ],
@@ -141,44 +142,45 @@ pub(crate) static CLUSTER: Block = Block {
 /// The `spec.update` block.
 pub(crate) static UPDATE: Block = Block {
     name: "update",
-    title: "Changes of hosts that have work to do",
-    about: "How engines are upgraded and restarted, and nodes removed. Flags of the command line win.",
+    title: "Rollout settings",
+    about: "How engines are upgraded and restarted, and nodes removed. Command-line flags override \
+     these settings.",
     keys: &[
         key(
             "maxUnavailable",
             Kind::Share,
-            "how many workers may be unavailable at the same time (`--concurrency`); those that are down \
-             count. A percentage is rounded down",
+            "maximum number of unavailable workers, including those that are down (`--concurrency`). \
+             A percentage is rounded down",
         )
-        .otherwise("a tenth of them, at least 1 and at most 5")
+        .otherwise("10%, at least 1 and at most 5")
         .example("20%"),
         key(
             "maxFailures",
             Kind::Number(0, u32::MAX),
-            "how many workers may fail, or not be reachable, before the run stops (`--allow-unreachable`)",
+            "number of failed or unreachable workers to tolerate (`--allow-unreachable`)",
         )
         .value("0")
         .example("2"),
         key(
             "drainTimeout",
             Kind::Duration,
-            "how long a worker may take to be empty (`--drain-timeout`)",
+            "timeout for draining a worker (`--drain-timeout`)",
         )
         .value("10m")
         .example("30m"),
         key(
             "drainPolicy",
             Kind::Word(&["stop", "skip", "force"]),
-            "what happens if it is not empty by then: the run stops, the worker stays as it is and the others \
-             go on, or what is left on it is stopped (`--force-drain`)",
+            "action if a drain times out. `stop`: end the run. `skip`: leave this worker unchanged. \
+             `force`: stop its remaining workloads (`--force-drain`)",
         )
         .value("stop")
         .example("skip"),
         key(
             "mcr",
             Kind::Word(&["channel", "newest"]),
-            "which engines are upgraded: those that are older than all of the channel, or all that are not \
-             its newest (`--force-upgrade`)",
+            "`channel`: upgrade engines below the channel's version. `newest`: always upgrade to its \
+             latest release (`--force-upgrade`)",
         )
         .value("channel")
         .example("newest"),

@@ -11,7 +11,7 @@ pub(crate) static HOST: Block = Block {
         key(
             "role",
             Kind::Word(&["manager", "worker", "msr"]),
-            "what the host is for",
+            "role of the host in the cluster",
         )
         .required()
         .own()
@@ -19,7 +19,7 @@ pub(crate) static HOST: Block = Block {
         key(
             "name",
             Kind::HostName,
-            "a short name, unique in the file. Commands take it in place of the address, and messages show it",
+            "unique short name, used instead of the address in commands and messages",
         )
         .newer()
         .own()
@@ -27,19 +27,20 @@ pub(crate) static HOST: Block = Block {
         key(
             "ssh",
             Kind::One(&SSH),
-            "the host is reached by SSH. A host has exactly one of the four connection blocks",
+            "connect with the built-in SSH client. A host has exactly one of the four connection \
+             blocks",
         )
         .example("{address: 10.0.0.11, user: ops}"),
         key(
             "openSSH",
             Kind::One(&OPEN_SSH),
-            "the host is reached by the system's own `ssh`",
+            "connect with the system's `ssh`",
         )
         .example("{address: worker-2}"),
         key(
             "winRM",
             Kind::One(&WIN_RM),
-            "the host is reached by Windows Remote Management",
+            "connect with Windows Remote Management",
         )
         .example("{address: 10.0.0.30}"),
         key(
@@ -52,15 +53,15 @@ pub(crate) static HOST: Block = Block {
         key(
             "privateInterface",
             Kind::LongText,
-            "the interface whose address the nodes use among themselves. Without it: that of the \
-             first route to a private network, else that of the default route",
+            "interface for traffic between nodes. By default, that of the first route to a private \
+             network, or else of the default route",
         )
-        .otherwise("found")
+        .otherwise("detected")
         .example("ens5"),
         key(
             "swarmAddress",
             Kind::Address,
-            "the address by which other nodes reach this one; without a port",
+            "address at which other nodes reach this one, without a port",
         )
         .otherwise("the internal address")
         .own()
@@ -75,9 +76,8 @@ pub(crate) static HOST: Block = Block {
         key(
             "environment",
             Kind::Variables,
-            "variables for `/etc/environment`. Those that end in `_PROXY` or `_proxy` also go to a \
-             drop-in of the engine's unit, and to every command of the run. Names must be names of \
-             variables, values one line without `#`",
+            "variables for `/etc/environment`. Those that end in `_PROXY` or `_proxy` also apply to \
+             the engine, and to every command of the run. A value must be one line without `#`",
         )
         .value("{}")
         .example("{HTTPS_PROXY: \"http://proxy.example.net:3128\"}"),
@@ -92,14 +92,14 @@ pub(crate) static HOST: Block = Block {
         key(
             "hooks",
             Kind::One(&HOOKS),
-            "commands of yours around an operation. See [below](#hooks)",
+            "commands to run before and after an operation. See [below](#hooks)",
         )
         .example("{apply: {before: [uptime]}}"),
         key(
             "imageDir",
             Kind::Path,
-            "directory with archives of images (`*.tar`, `*.gz`, `*.xz`, `*.zst`, as `docker save` writes them) that \
-             are loaded into the engine of the host if it lacks their images",
+            "local directory with archives from `docker save`. An archive is loaded if the host lacks \
+             one of its images",
         )
         .example("./images"),
         switch(
@@ -109,11 +109,11 @@ pub(crate) static HOST: Block = Block {
         ),
         switch(
             "sudooverride",
-            "take `sudo -n` without trying whether it works",
+            "use `sudo -n` without testing it first",
         ),
         switch(
             "mcrupgradeskip",
-            "leave the host out of upgrades of the engine",
+            "never upgrade the engine of this host",
         ),
     ],
     former: &[
@@ -149,26 +149,26 @@ pub(crate) static HOST: Block = Block {
 pub(crate) static HOST_DEFAULTS: Block = Block {
     name: "hostDefaults",
     title: "Settings of several hosts",
-    about: "Settings that are written once: a host has them where it does not set them itself.",
+    about: "Defaults for the settings that a host does not set itself.",
     keys: &[
         key("all", Kind::Shared(&HOST), "settings of all hosts")
             .example("{ssh: {user: ops, keyPath: ~/.ssh/id_ed25519}}"),
         key(
             "manager",
             Kind::Shared(&HOST),
-            "settings of the hosts with this role; they win over those of `all`",
+            "settings of the hosts with this role; they override `all`",
         )
         .example("{mcrConfig: {log-opts: {max-size: 50m}}}"),
         key(
             "worker",
             Kind::Shared(&HOST),
-            "settings of the hosts with this role; they win over those of `all`",
+            "settings of the hosts with this role; they override `all`",
         )
         .example("{mcrConfig: {log-opts: {max-size: 10m}}}"),
         key(
             "msr",
             Kind::Shared(&HOST),
-            "settings of the hosts with this role; they win over those of `all`",
+            "settings of the hosts with this role; they override `all`",
         )
         .example("{imageDir: ./images}"),
     ],
@@ -182,7 +182,7 @@ pub(crate) static HOST_DEFAULTS: Block = Block {
 pub(crate) static HOOKS: Block = Block {
     name: "hooks",
     title: "Hooks",
-    about: "Commands of yours around an operation.",
+    about: "Commands to run before and after an operation.",
     keys: &[
         key("apply", Kind::One(&HOOK_PAIR), "commands around `apply`")
             .example("{before: [uptime]}"),
@@ -204,13 +204,13 @@ pub(crate) static HOOK_PAIR: Block = Block {
         key(
             "before",
             Kind::Texts,
-            "commands to run before it, one after the other",
+            "commands to run in order before the operation",
         )
         .example("[uptime]"),
         key(
             "after",
             Kind::Texts,
-            "commands to run after it, one after the other",
+            "commands to run in order after the operation",
         )
         .example("[docker ps --quiet]"),
     ],

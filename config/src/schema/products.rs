@@ -24,27 +24,29 @@ pub(crate) static MCR: Block = Block {
         key(
             "repoKeys",
             Kind::Fingerprints,
-            "fingerprints of the keys that may sign its packages; hosts refuse a repository with another one. By default, \
-             `https://repos.mirantis.com` has to have the published key, and a repository of your own any",
+            "fingerprints of the keys that may sign the packages. By default, the Mirantis repository \
+             must use its published key; other repositories can use any key",
         )
         .example("[DD911E995A64A202E85907D6BC14F10B6D085F96]"),
         key(
             "installURLWindows",
             Kind::Text,
-            "the vendor's installer of the engine for Windows hosts: a URL, which they fetch, or a file of this machine",
+            "the vendor's engine installer for Windows: a URL that the hosts download, or a local \
+             file",
         )
         .value("https://get.mirantis.com/install.ps1")
         .example("./install.ps1"),
         key(
             "installURLWindowsChecksum",
             Kind::Sha256,
-            "SHA-256 of that installer: Windows hosts run no other one",
+            "SHA-256 that the Windows installer must have",
         )
         .example("9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08"),
         key(
             "license",
             Kind::Secret,
-            "license of the engine, the text itself. Every host gets it; engines read it when they start",
+            "text of the engine's license. It is written to every host, and engines read it when they \
+             start",
         )
         .example("\"${MCR_LICENSE}\""),
         switch(
@@ -54,38 +56,38 @@ pub(crate) static MCR: Block = Block {
         key(
             "swarmInstallFlags",
             Kind::Flags,
-            "added to `docker swarm init`; read only when the swarm is made",
+            "flags of `docker swarm init`; used only when the swarm is created",
         )
         .example("[--default-addr-pool=172.30.0.0/16]"),
         key(
             "swarmUpdateCommands",
             Kind::Texts,
-            "commands that follow `docker` on the leader, right after the swarm was made",
+            "`docker` subcommands to run on the leader after the swarm is created",
         )
         .example("[swarm update --cert-expiry 720h]"),
         without_effect(
             "additionalRuntimes",
             Kind::Text,
-            "nothing reads it; runtimes belong into `mcrConfig` of a host",
+            "set runtimes in `mcrConfig`",
         )
         .example("nvidia"),
         without_effect(
             "defaultRuntime",
             Kind::Text,
-            "nothing reads it; runtimes belong into `mcrConfig` of a host",
+            "set runtimes in `mcrConfig`",
         )
         .example("runc"),
         without_effect(
             "installScriptRemoteDirLinux",
             Kind::Text,
-            "nothing reads it; packages come from `repoURL`",
+            "packages come from `repoURL`",
         )
         .example("/tmp"),
-        without_effect("forceUpgrade", Kind::Switch, "nothing reads it").example("true"),
+        without_effect("forceUpgrade", Kind::Switch, "use `spec.update.mcr`").example("true"),
         without_effect(
             "installRecommends",
             Kind::Switch,
-            "what packages recommend is installed as the host's package manager is set up",
+            "the settings of the host's package manager apply",
         )
         .example("true"),
     ],
@@ -124,38 +126,38 @@ pub(crate) static MKE: Block = Block {
         key(
             "version",
             Kind::Version,
-            "version of MKE. A newer one than is installed is an upgrade, an older one an error",
+            "version of MKE. Raise it to upgrade; a downgrade is an error",
         )
         .required()
         .example("3.8.8"),
         key(
             "imageRepo",
             Kind::Text,
-            "where images come from. From another repository they are pulled to every host and named \
-             as MKE knows them",
+            "repository of the images. Images from another registry are pulled on every host and \
+             retagged",
         )
         .value(IMAGE_REPO)
         .example("registry.example.net/mirantis"),
         key(
             "adminUsername",
             Kind::Secret,
-            "the administrator. You can also give it as `--admin-username` in `installFlags` or \
-             `upgradeFlags`; two different values are an error",
+            "name of the administrator, or `--admin-username` in `installFlags` or `upgradeFlags`; \
+             two different values are an error",
         )
         .example("admin"),
         key(
             "adminPassword",
             Kind::Secret,
-            "the administrator's password, or `--admin-password` in `installFlags` or \
-             `upgradeFlags`. Set it: the installer makes up a password of its own otherwise, and \
-             prints it",
+            "the administrator's password, or `--admin-password` in `installFlags` or `upgradeFlags`. \
+             If it is not set, the installer generates one",
         )
         .example("\"${MKE_ADMIN_PASSWORD}\""),
         key(
             "installFlags",
             Kind::Flags,
-            "flags of the installer. Also read: `--san`, `--controller-port`, `--pod-cidr`, \
-             `--swarm-only`. Without `--san`, the addresses of all managers are used, with a warning",
+            "flags of the installer. launchpad also reads `--san`, `--controller-port`, `--pod-cidr` \
+             and `--swarm-only`. Without `--san`, the addresses of all managers are used, with a \
+             warning",
         )
         .example("[--san=mke.example.net, --controller-port=8443]"),
         key("upgradeFlags", Kind::Flags, "flags of the upgrade")
@@ -163,13 +165,13 @@ pub(crate) static MKE: Block = Block {
         key(
             "configFile",
             Kind::File,
-            "file of the TOML that the installer reads",
+            "TOML file with the configuration of MKE",
         )
         .example("./mke.toml"),
         key(
             "configData",
             Kind::Secret,
-            "the same as a text; the file wins",
+            "content of `configFile`; ignored if that is set",
         )
         .example("\"[scheduling_configuration]\""),
         key(
@@ -181,8 +183,7 @@ pub(crate) static MKE: Block = Block {
         key(
             "caCertPath",
             Kind::File,
-            "your server certificate for MKE: file of the certificate of its CA. All three parts, \
-             or none",
+            "certificate of the CA that issued your server certificate for MKE",
         )
         .example("./ca.pem"),
         key("certPath", Kind::File, CERT).example("./cert.pem"),
@@ -195,9 +196,8 @@ pub(crate) static MKE: Block = Block {
         key(
             "nodesHealthRetry",
             Kind::Number(0, u32::MAX),
-            "above 0: after a change, wait until MKE itself calls every node ready. The number sets \
-             how long: 10 seconds for each retry, and at least 30 seconds. \
-             Needs `adminUsername` and `adminPassword`",
+            "if above 0, wait after a change until MKE reports every node as ready. Timeout: 10 s for \
+             each retry, at least 30 s. Requires `adminUsername` and `adminPassword`",
         )
         .value("0")
         .example("3"),
@@ -234,21 +234,22 @@ pub(crate) static CLOUD: Block = Block {
         key(
             "provider",
             Kind::Text,
-            "name of the cloud, as `--cloud-provider` of the installer takes it: `azure`, `openstack`, `aws`, …",
+            "value of the installer's `--cloud-provider`: `azure`, `openstack`, `aws`, …",
         )
-            .required()
-            .example("azure"),
+        .required()
+        .example("azure"),
         key(
             "configFile",
             Kind::File,
-            "file of the provider's configuration, for `azure` and `openstack`: every host gets it as \
-             `/etc/kubernetes/azure.json` or `openstack.conf`. MKE reads a changed file when its containers start",
+            "configuration file for `azure` or `openstack`. It is written to \
+             `/etc/kubernetes/azure.json` or `openstack.conf` on every host, and MKE reads it when \
+             its containers start",
         )
         .example("./azure.json"),
         key(
             "configData",
             Kind::Secret,
-            "the same as a text; the file wins",
+            "content of `configFile`; ignored if that is set",
         )
         .example("\"{}\""),
     ],
@@ -263,7 +264,7 @@ pub(crate) static MSR: Block = Block {
         key("version", Kind::Version, "version of MSR 2")
             .required()
             .example("2.9.28"),
-        key("imageRepo", Kind::Text, "where images come from")
+        key("imageRepo", Kind::Text, "repository of the images")
             .value(IMAGE_REPO)
             .example("registry.example.net/mirantis"),
         key("installFlags", Kind::Flags, "flags of the installer")
