@@ -1,13 +1,21 @@
-# Every key of launchpad.mirantis.com/mke/v1.6, for reading and copying from.
+# Every key of launchpad.mirantis.com/mke/v1.6. docs/reference/configuration.md explains them.
 #
-# Keys that name a file or a directory stand in comments, because a file that is missing is an error.
-# Keys marked "not yet" are understood and checked, and this version of launchpad has no phase for them:
-# docs/reference/configuration.md says which commands refuse them.
+# A key is commented out if it needs a file, is an alternative to another key, or has no effect.
 apiVersion: launchpad.mirantis.com/mke/v1.6
 kind: mke+msr
 metadata:
   name: prod-east
 spec:
+  hostDefaults:                             # each entry takes the keys of a host
+    all:
+      ssh: {user: ops}
+    manager:
+      mcrConfig: {log-opts: {max-size: 50m}}
+    worker:
+      labels: {tier: apps}
+    msr:
+      labels: {tier: registry}
+
   hosts:
     - role: manager
       name: m1
@@ -44,12 +52,13 @@ spec:
             - uptime
           after:
             - df -h /var
-      imageDir: ./images
+      # imageDir: ./images
       sudodocker: false
       sudooverride: false
       mcrupgradeskip: false
 
     - role: worker
+      name: local
       localhost:
         enabled: true
 
@@ -88,12 +97,19 @@ spec:
     channel: stable-25.0
     repoURL: https://repos.mirantis.com
     installURLWindows: https://get.mirantis.com/install.ps1
+    # repoKeys: [DD911E995A64A202E85907D6BC14F10B6D085F96]
+    # installURLWindowsChecksum: 9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08
     license: ""                             # license of the engine, the text itself
     prune: false
     swarmInstallFlags:
       - --default-addr-pool=172.30.0.0/16
     swarmUpdateCommands:
       - swarm update --cert-expiry 720h
+    # additionalRuntimes: nvidia            # no effect
+    # defaultRuntime: runc                  # no effect
+    # installScriptRemoteDirLinux: /tmp     # no effect
+    # forceUpgrade: true                    # no effect
+    # installRecommends: true               # no effect
 
   mke:
     version: 3.8.8
@@ -103,6 +119,7 @@ spec:
     installFlags:
       - --san=mke.example.net
       - --pod-cidr=10.244.0.0/16
+      - --calico-vxlan=true
     upgradeFlags:
       - --manual-worker-upgrade
     # configFile: ./ucp.toml                # or the text itself:
@@ -110,9 +127,12 @@ spec:
       [scheduling_configuration]
         enable_admin_ucp_scheduling = true
     # licenseFilePath: ./mke.lic
-    # caCertPath: ./ca.pem                  # or caCertData
-    # certPath: ./cert.pem                  # or certData
-    # keyPath: ./key.pem                    # or keyData
+    # caCertPath: ./ca.pem
+    # certPath: ./cert.pem
+    # keyPath: ./key.pem
+    # caCertData: ${MKE_CA}                 # the same three as text
+    # certData: ${MKE_CERT}
+    # keyData: ${MKE_KEY}
     cloud:
       provider: azure
       # configFile: ./azure.json            # or the text itself:
@@ -128,9 +148,20 @@ spec:
     upgradeFlags:
       - --debug
     replicaIDs: sequential
-    # caCertPath: ./msr-ca.pem              # or caCertData
-    # certPath: ./msr-cert.pem              # or certData
-    # keyPath: ./msr-key.pem                # or keyData
+    # caCertPath: ./msr-ca.pem
+    # certPath: ./msr-cert.pem
+    # keyPath: ./msr-key.pem
+    # caCertData: ${MSR_CA}                 # the same three as text
+    # certData: ${MSR_CERT}
+    # keyData: ${MSR_KEY}
 
   cluster:
-    prune: false                            # true: not yet
+    prune: false
+    protect: false
+
+  update:
+    maxUnavailable: 20%
+    maxFailures: 0
+    drainTimeout: 10m
+    drainPolicy: stop
+    mcr: channel

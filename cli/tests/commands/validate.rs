@@ -1,4 +1,4 @@
-//! Tests `validate` and `explain`, which need no hosts.
+//! Tests `validate` and `explain`, which need no hosts, and the files in docs/examples.
 
 use std::io::Write as _;
 use std::os::unix::fs::PermissionsExt as _;
@@ -377,4 +377,28 @@ async fn init_and_validate_have_the_same_limit() {
     assert!(more.stderr.contains("5000"), "{}", more.stderr);
     let ran = run(&crate::bare(), &most.stdout, "validate").await;
     assert!(!ran.transcript().contains("LP-C0015"), "{}", ran.stderr);
+}
+
+#[tokio::test(start_paused = true)]
+async fn every_example_passes_a_rehearsal() {
+    let examples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/examples");
+    let files: Vec<_> = std::fs::read_dir(examples).unwrap().collect();
+    assert!(files.len() >= 7, "{files:?}");
+
+    for file in files {
+        let path = file.unwrap().path();
+        let config = std::fs::read_to_string(&path).unwrap();
+        let given = Given {
+            environment: ["MKE_ADMIN_PASSWORD", "WINRM_PASSWORD"]
+                .map(|name| (name.to_owned(), PASSWORD.to_owned()))
+                .into(),
+            ..Given::default()
+        };
+
+        let ran = run_words(&empty_fleet(), &config, &["rehearse"], given).await;
+
+        let output = format!("{}: {}{}", path.display(), ran.stdout, ran.stderr);
+        assert_eq!(ran.status, 0, "{output}");
+        assert!(ran.stdout.contains("No problems found"), "{output}");
+    }
 }

@@ -1,8 +1,10 @@
 //! Tests with a document that sets every key.
 
+use std::collections::BTreeSet;
+
 use config::{Code, Endpoint, HookPair, ReplicaIds, Role, Secrets, SshEndpoint};
 use secrecy::{ExposeSecret as _, SecretString};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::fake::{Machine, summaries};
 
@@ -234,4 +236,56 @@ fn maps_paths_to_source_positions() {
          10.1.0.30, user: Administrator, password: [REDACTED],\n   |     ^^^^^\n   = path: \
          spec.hosts[1].winRM"
     );
+}
+
+/// Adds the paths of all keys below a node of the JSON Schema. Bastions and the entries of
+/// `hostDefaults` repeat other blocks, and are not entered.
+fn schema_paths(schema: &Value, node: &Value, path: &str, paths: &mut BTreeSet<String>) {
+    if let Some(reference) = node["$ref"].as_str() {
+        let block = schema.pointer(reference.trim_start_matches('#')).unwrap();
+        schema_paths(schema, block, path, paths);
+    }
+    let choices = node["anyOf"].as_array().into_iter().flatten();
+    for inner in choices.chain(node.get("items")) {
+        schema_paths(schema, inner, path, paths);
+    }
+    for (key, inner) in node["properties"].as_object().into_iter().flatten() {
+        let below = format!("{path}/{key}");
+        if key != "bastion" && path != "/spec/hostDefaults" {
+            schema_paths(schema, inner, &below, paths);
+        }
+        paths.insert(below);
+    }
+}
+
+/// Returns the paths of the keys that start a line, including those that are commented out.
+fn written_paths(yaml: &str) -> BTreeSet<String> {
+    let mut parents: Vec<(usize, String)> = Vec::new();
+    let mut paths = BTreeSet::new();
+    for line in yaml.lines() {
+        let indented = line.replacen("- ", "  ", 1);
+        let text = indented.trim_start();
+        let depth = indented.len() - text.len();
+        if let Some((key, _)) = text.trim_start_matches("# ").split_once(':') {
+            parents.retain(|(outer, _)| *outer < depth);
+            let parent = parents.last().map_or("", |(_, path)| path);
+            let path = format!("{parent}/{key}");
+            paths.insert(path.clone());
+            parents.push((depth, path));
+        }
+    }
+    paths
+}
+
+#[test]
+fn the_complete_example_has_every_key_of_the_schema() {
+    let schema: Value = serde_json::from_str(&config::json_schema()).unwrap();
+    let mut keys = BTreeSet::new();
+    schema_paths(&schema, &schema, "", &mut keys);
+
+    let written = written_paths(include_str!("../../../docs/examples/complete.yaml"));
+
+    assert!(keys.contains("/spec/hosts/hooks/reset/after"), "{keys:?}");
+    let missing: Vec<_> = keys.difference(&written).collect();
+    assert!(missing.is_empty(), "{missing:?}");
 }

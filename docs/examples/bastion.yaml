@@ -1,0 +1,23 @@
+# Hosts that are reachable only through a jump host. `ProxyJump` in ~/.ssh/config works, too.
+apiVersion: launchpad.mirantis.com/mke/v1.6
+kind: mke
+metadata:
+  name: private
+spec:
+  hostDefaults:
+    all:
+      ssh:
+        user: ops
+        keyPath: ~/.ssh/id_ed25519
+        bastion: {address: jump.example.com, user: ops, keyPath: ~/.ssh/id_ed25519}
+  hosts:
+    - {name: m1, role: manager, ssh: {address: 10.0.0.11}}
+    - {name: w1, role: worker, ssh: {address: 10.0.0.21}}
+  mcr:
+    channel: stable-25.0
+  mke:
+    version: 3.9.7
+    adminUsername: admin
+    adminPassword: ${MKE_ADMIN_PASSWORD}
+    installFlags:
+      - --san=mke.example.com
