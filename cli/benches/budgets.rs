@@ -87,7 +87,7 @@ fn measurements() -> Vec<Measurement> {
         },
         Measurement {
             name: "old",
-            about: "the same 1000 hosts in the form of 2020, nine migrations included",
+            about: "the same 1000 hosts in the format of 2020, including nine migrations",
             unit: "ms",
             budget: 60.0,
             rounds: 10,
@@ -95,7 +95,7 @@ fn measurements() -> Vec<Measurement> {
         },
         Measurement {
             name: "migrate",
-            about: "their text in the newest form",
+            about: "`migrate` of that file",
             unit: "ms",
             budget: 200.0,
             rounds: 10,
@@ -115,7 +115,7 @@ fn measurements() -> Vec<Measurement> {
         },
         Measurement {
             name: "load-memory",
-            about: "`launchpad validate` of the 1000 hosts: its resident memory at its most",
+            about: "peak memory of `validate` for the 1000 hosts",
             unit: "MB",
             budget: 30.0,
             rounds: 3,
@@ -123,7 +123,7 @@ fn measurements() -> Vec<Measurement> {
         },
         Measurement {
             name: "hostile-memory",
-            about: "the same of the documents that hurt, and of 100 MB: the worst",
+            about: "peak memory of `validate` for the hostile documents and a file of 100 MB",
             unit: "MB",
             budget: 50.0,
             rounds: 3,
@@ -137,7 +137,7 @@ fn measurements() -> Vec<Measurement> {
         },
         Measurement {
             name: "facts",
-            about: "the answers of 1000 managers of a running cluster",
+            about: "parsing the facts of 1000 managers",
             unit: "ms",
             budget: 1000.0,
             rounds: 5,
@@ -173,7 +173,7 @@ fn measurements() -> Vec<Measurement> {
         },
         Measurement {
             name: "memory",
-            about: "resident memory at its most, with all of the above",
+            about: "peak memory of all benchmarks in this table",
             unit: "MB",
             budget: 400.0,
             rounds: 1,

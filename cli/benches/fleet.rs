@@ -40,7 +40,7 @@ fn main() -> ExitCode {
         value: (resident() - before) * 1000.0 / f64::from(HOSTS),
         unit: "KB",
         budget: 300.0,
-        about: "memory of a host that does nothing",
+        about: "memory of an idle host",
     });
     figures.push(Figure {
         name: "script",
@@ -85,21 +85,21 @@ fn main() -> ExitCode {
         fresh.length.as_secs_f64() / fresh.critical.as_secs_f64().max(0.001),
         "×",
         1.1,
-        "its simulated time, against its longest chain of true dependencies",
+        "simulated time of that install, compared with its critical path",
     ));
     figures.push(figure(
-        "again",
+        "no-op",
         again_took,
         "s",
         5.0,
-        "apply with nothing to do: the median of five",
+        "`apply` that changes nothing; median of five runs",
     ));
     figures.push(figure(
-        "memory",
+        "no-op-memory",
         again_peak,
         "MB",
         400.0,
-        "its resident memory at its most, both sides",
+        "peak memory of that `apply`, including the simulated hosts",
     ));
     let idle = median(again.iter().map(|one| one.length.as_secs_f64()).collect());
     figures.push(figure(
@@ -107,22 +107,23 @@ fn main() -> ExitCode {
         (grown.overhead - join.overhead) / idle,
         "×",
         1.1,
-        "apply with one new worker, less its steps and what else they cost on three managers, against apply with \
-         nothing to do: all in simulated time",
+        "overhead of adding one worker, compared with an `apply` that changes nothing; simulated time",
     ));
     figures.push(figure(
         "join",
         grown.steps / join.steps,
         "×",
         1.1,
-        "the steps of that worker, against those on three managers: simulated time, the shortest of five",
+        "steps of that worker, compared with a cluster of three managers; simulated time, best of \
+         five runs",
     ));
     figures.push(figure(
         "upgrade",
         upgraded,
         "×",
         1.1,
-        "upgrading the engines of 200 workers, 5 at a time: simulated time, against 40 times the slowest worker",
+        "engine upgrade of 200 workers, 5 at a time, compared with 40 times the slowest worker; \
+         simulated time",
     ));
     println!(
         "fresh apply: {:.0} s of simulated time, longest chain {:.0} s, resident memory {:.0} MB",

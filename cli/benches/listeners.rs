@@ -110,14 +110,14 @@ fn opening(home: &Path, figures: &mut Vec<Figure>) {
         value: median(seconds),
         unit: "s",
         budget: 5.0,
-        about: "the sockets of 1000 hosts in one process, start to open",
+        about: "time until 1000 hosts in one process listen",
     });
     figures.push(Figure {
         name: "open-memory",
         value: median(megabytes),
         unit: "MB",
         budget: 500.0,
-        about: "its resident memory at its most",
+        about: "peak memory of that command",
     });
 }
 
@@ -146,25 +146,25 @@ fn again(home: &Path, figures: &mut Vec<Figure>) {
         fleet.peak()
     );
     figures.push(Figure {
-        name: "again",
+        name: "sockets",
         value: of(|run| run.seconds),
         unit: "s",
         budget: 15.0,
-        about: "apply with nothing to do on 500 hosts, links of 20 ms each way",
+        about: "`apply` that changes nothing on 500 hosts, with 20 ms of latency each way",
     });
     figures.push(Figure {
-        name: "again-cpu",
+        name: "sockets-cpu",
         value: of(|run| run.cpu_seconds),
         unit: "s",
         budget: 2.0,
-        about: "its own processor time, without that of the hosts",
+        about: "processor time of that `apply`, without the hosts",
     });
     figures.push(Figure {
-        name: "again-memory",
+        name: "sockets-memory",
         value: of(|run| run.peak_megabytes),
         unit: "MB",
         budget: 100.0,
-        about: "its own resident memory at its most",
+        about: "peak memory of that `apply`, without the hosts",
     });
 }
 

@@ -257,21 +257,22 @@ fn commands(bench: &Bench, figures: &mut Vec<Figure>) {
         value: took / bare,
         unit: "×",
         budget: 1.1,
-        about: "exec on 500 hosts over one sshd with stock limits, against the bare SSH library",
+        about: "`exec` on 500 hosts over one sshd with default limits, compared with the SSH library \
+         alone",
     });
     figures.push(Figure {
         name: "exec-cpu",
         value: of(|run| run.cpu_seconds),
         unit: "s",
         budget: 1.0,
-        about: "its own processor time",
+        about: "processor time of that command",
     });
     figures.push(Figure {
         name: "exec-memory",
         value: of(|run| run.peak_megabytes),
         unit: "MB",
         budget: 60.0,
-        about: "its resident memory at its most",
+        about: "peak memory of that command",
     });
 }
 
@@ -294,7 +295,7 @@ fn files(bench: &Bench, figures: &mut Vec<Figure>) {
         value: ours / theirs,
         unit: "×",
         budget: 1.1,
-        about: "upload of 1 GiB, checked on both sides, against `scp`, which checks nothing",
+        about: "`upload` of 1 GiB with checksums on both sides, compared with `scp` without checksums",
     });
 }
 
@@ -317,14 +318,15 @@ fn bastion(bench: &Bench, figures: &mut Vec<Figure>) {
         value: seconds[0] / seconds[1],
         unit: "×",
         budget: 1.2,
-        about: "exec on 200 hosts through one bastion with stock limits, against without it",
+        about: "`exec` on 200 hosts through one bastion with default limits, compared with direct \
+         connections",
     });
     figures.push(Figure {
         name: "bastion",
         value: cpu[0] / cpu[1],
         unit: "×",
         budget: 1.2,
-        about: "the same: its own processor time",
+        about: "processor time in the same comparison",
     });
 }
 

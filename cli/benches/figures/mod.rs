@@ -32,7 +32,8 @@ pub(crate) fn report(section: &str, figures: &[Figure]) -> ExitCode {
 
 /// Formats the figures as a Markdown table.
 fn table(figures: &[Figure]) -> String {
-    let mut text = String::from("| | measured | budget | ratio | |\n|---|---|---|---|---|\n");
+    let mut text =
+        String::from("| name | measured | budget | ratio | what |\n|---|---|---|---|---|\n");
     for one in figures {
         let ratio = one.value / one.budget;
         writeln!(
