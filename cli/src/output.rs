@@ -1,7 +1,5 @@
 //! Formats plans and JSON for standard output.
 
-use phase::{PlannedStep, StepKind};
-use product::run::DrainSettings;
 use report::plan::Detail;
 
 use crate::arguments::{OutputFormat, PlanPrinting};
@@ -25,10 +23,6 @@ pub(crate) fn print_plan(
         OutputFormat::Json => pretty(&report::plan::to_json(plan, &finished.titles)),
     };
     world.print(&text)?;
-    let drains = |step: &PlannedStep| step.kind == StepKind::Drain;
-    if print.output == OutputFormat::Table && plan.steps.iter().any(drains) {
-        world.say(&format!("Workers: {}", DrainSettings::of(&finished.run)));
-    }
     let missing = finished.report.excluded.len();
     if missing > 0 {
         let hosts = match missing {

@@ -123,7 +123,7 @@ pub use networks::KubernetesNetwork;
 pub use reads::Reads;
 pub use releases::Incompatibility;
 pub use schema::json_schema;
-pub use secret::{holds_secret, without_password};
+pub use secret::{holds_secret, is_secret_host_variable, is_secret_text, without_password};
 pub use source::{MAX_DOCUMENT_SIZE, Position, SIMULATED, STDIN, Source};
 pub use starter::{
     DEFAULT_MKE, Inventory, ListedHost, LoadBalancer, PASSWORD_VARIABLE, Starter, StarterError,

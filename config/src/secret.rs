@@ -49,7 +49,7 @@ pub(crate) fn is_secret_name(name: &str) -> bool {
 }
 
 /// Returns whether a host environment variable with this name holds a secret.
-pub(crate) fn is_secret_host_variable(name: &str) -> bool {
+pub fn is_secret_host_variable(name: &str) -> bool {
     let low = name.to_lowercase();
     is_secret_name(name)
         || ["pass", "key", "auth", "cred"]
@@ -59,7 +59,7 @@ pub(crate) fn is_secret_host_variable(name: &str) -> bool {
 }
 
 /// Returns whether `text` appears to contain a secret.
-pub(crate) fn is_secret_text(text: &str) -> bool {
+pub fn is_secret_text(text: &str) -> bool {
     let low = text.to_lowercase();
     low.contains("-----begin") || has_user_info(&low) || names_secret(&low)
 }

@@ -10,6 +10,7 @@ use crate::erased::AnyStep;
 use crate::failure::Failure;
 use crate::hosts::{Hosts, States};
 use crate::phases::Finding;
+use crate::plan::PlannedStep;
 use crate::roster::HostId;
 use crate::safety::{Hazard, Verdict};
 
@@ -93,6 +94,10 @@ pub trait Domain: Send + Sync + Sized + 'static {
 
     /// Returns the name and size of each group that requires a quorum, such as the managers.
     fn sizes(hosts: &Hosts<Self>) -> Vec<(&'static str, usize)>;
+
+    /// Adds [`PlannedStep::notices`] to the steps whose effects users of the cluster will notice.
+    /// `start` contains the facts that the plan was based on.
+    fn announce(_start: &Hosts<Self>, _steps: &mut [PlannedStep]) {}
 
     /// Returns whether the run may be split into hops; see [`Domain::route`].
     fn has_route(_run: &Self::Run) -> bool {

@@ -10,7 +10,7 @@ use crate::domain::Domain;
 use crate::failure::Failure;
 use crate::hosts::Hosts;
 use crate::phases::Phase;
-use crate::plan::{Plan, Prediction};
+use crate::plan::{Edit, Plan, Prediction};
 use crate::rollout::Scope;
 use crate::step::Step;
 
@@ -19,6 +19,7 @@ pub struct AnyChange {
     pub(crate) what: String,
     pub(crate) value: serde_json::Value,
     pub(crate) shows: Vec<Prediction>,
+    pub(crate) edits: Vec<Edit>,
     pub(crate) digest: [u8; 32],
     inner: Box<dyn Any + Send + Sync>,
 }
@@ -68,6 +69,7 @@ fn erased<D: Domain, P: Phase<D>>(phase: &P, step: Step<P::Change>, hosts: &Host
         what: step.change.to_string(),
         value: serde_json::to_value(&step.change).unwrap_or_default(),
         shows: phase.shows(&step.change),
+        edits: phase.edits(&step.with_change(&step.change), hosts),
         digest: Sha256::digest(values.to_string()).into(),
         inner: Box::new(step.change),
     })

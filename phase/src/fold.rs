@@ -96,6 +96,7 @@ pub(crate) fn fold_to_end<D: Domain>(
     }
     folded.plan.skipped = skipped(&folded.plan.steps, reasons);
     folded.plan.sizes = resized(observed, &folding.all);
+    D::announce(observed, &mut folded.plan.steps);
     folded.plan.plan_again = course.first().map(|first| first.reason.clone());
     folded.blocked.extend(folding.refusal);
     (folded, folding.all)
@@ -261,8 +262,10 @@ pub(crate) fn describe(phase: &str, roster: &Roster, step: &AnyStep) -> PlannedS
             .collect(),
         change: step.change.value.clone(),
         predicts: Vec::new(),
+        edits: step.change.edits.clone(),
         losses: step.losses.clone(),
         outage: None,
+        notices: Vec::new(),
         cleanup: step.cleanup.map(|cleanup| cleanup.what().to_owned()),
         digest: step.change.digest,
         kind: step.kind,

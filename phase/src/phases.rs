@@ -10,7 +10,7 @@ use crate::domain::Domain;
 use crate::failure::Failure;
 use crate::hosts::{HostState, Hosts};
 use crate::limits::ConcurrencyClass;
-use crate::plan::{Plan, PlanReport, Prediction};
+use crate::plan::{Edit, Plan, PlanReport, Prediction};
 use crate::rollout::{Rollout, Scope};
 use crate::roster::HostId;
 use crate::step::Step;
@@ -157,7 +157,12 @@ pub trait Phase<D: Domain>: Send + Sync + 'static {
         serde_json::json!(step.change)
     }
 
-    /// Returns extra predictions to display in the plan, for values that are stored on other hosts
+    /// Returns the values that the plan shows below the step, with secrets masked. Pure.
+    fn edits(&self, _step: &Step<&Self::Change>, _hosts: &Hosts<D>) -> Vec<Edit> {
+        Vec::new()
+    }
+
+    /// Returns extra predictions to record in the plan, for values that are stored on other hosts
     /// and are therefore missing from this host's facts. Empty by default.
     fn shows(&self, _change: &Self::Change) -> Vec<Prediction> {
         Vec::new()

@@ -122,12 +122,19 @@ pub struct PlannedStep {
     pub change: serde_json::Value,
     /// The predicted changes to facts.
     pub predicts: Vec<Prediction>,
+    /// The values that the step writes or executes. Not serialised: a former secret on a host can
+    /// only be guessed at, so these values stay out of events and saved plans.
+    #[serde(skip)]
+    pub edits: Vec<Edit>,
     /// The resources that the step destroys.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub losses: Vec<Loss>,
     /// The outage that the step causes if the cluster is too small to keep its quorum.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outage: Option<String>,
+    /// What users of the cluster will notice, one sentence each; see [`crate::Domain::announce`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub notices: Vec<String>,
     /// The cleanup that runs if the step fails.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cleanup: Option<String>,
@@ -164,6 +171,27 @@ pub struct Prediction {
     pub from: serde_json::Value,
     /// The value after the step, or [`KNOWN_AFTER_APPLY`] if it cannot be predicted.
     pub to: serde_json::Value,
+}
+
+/// A value that a step writes or executes, for a reviewer. Secrets are masked.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize)]
+#[serde(tag = "action", rename_all = "kebab-case")]
+pub enum Edit {
+    Add {
+        name: String,
+        to: String,
+    },
+    Change {
+        name: String,
+        from: String,
+        to: String,
+    },
+    Remove {
+        name: String,
+    },
+    Run {
+        command: String,
+    },
 }
 
 /// A phase without steps.
@@ -237,6 +265,15 @@ impl PlanReport {
     /// Returns the distinct losses of the plan, most severe first.
     pub fn losses(&self) -> BTreeSet<&Loss> {
         self.steps.iter().flat_map(|step| &step.losses).collect()
+    }
+
+    /// Returns the distinct notices, in the order of their first steps.
+    pub fn notices(&self) -> Vec<&str> {
+        let mut seen = BTreeSet::new();
+        let all = self.steps.iter().flat_map(|step| &step.notices);
+        all.filter(|one| seen.insert(*one))
+            .map(String::as_str)
+            .collect()
     }
 
     /// Returns the distinct outages that the plan causes.

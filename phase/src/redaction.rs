@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use crate::event::Event;
 use crate::failure::Failure;
-use crate::plan::{HASH, PlanReport, PlannedStep, is_hash};
+use crate::plan::{Edit, HASH, PlanReport, PlannedStep, is_hash};
 
 type Replace = dyn Fn(&str) -> Cow<'_, str> + Send + Sync;
 
@@ -60,6 +60,13 @@ impl Redaction {
         self.texts([&mut step.what, &mut step.why]);
         self.texts(step.losses.iter_mut().map(|loss| &mut loss.what));
         self.value(&mut step.change);
+        for edit in &mut step.edits {
+            match edit {
+                Edit::Add { name, to } => self.texts([name, to]),
+                Edit::Change { name, from, to } => self.texts([name, from, to]),
+                Edit::Remove { name: text } | Edit::Run { command: text } => self.texts([text]),
+            }
+        }
         for prediction in &mut step.predicts {
             for fact in [&mut prediction.from, &mut prediction.to] {
                 hide_hashes(fact);

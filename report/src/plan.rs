@@ -15,6 +15,7 @@
 //! | `summary.restart`, `.reboot`, `.destroy` | number of hosts with such a step |
 //! | `sizes[]` | groups whose size changes (`managers`, `MSR replicas`): `group`, `from`, `to` |
 //! | `losses[]` | everything that the plan destroys: `kind`, `what` |
+//! | `notices[]` | sentences about pauses of the API, restarts without a drain, and the window of workers |
 //! | `plan_again` | why a second plan follows these steps, or `null` |
 //! | `hops[]` | the titles of the hops; only with `--multi-hop` |
 //! | `steps[].hop` | the number of the step's hop, from 1; only with `--multi-hop` |
@@ -28,25 +29,24 @@
 //! | `steps[].disruption` | `none`, `live`, `restart`, `reboot` or `destroy` |
 //! | `steps[].also[]` | other hosts that are disrupted to the same degree |
 //! | `steps[].change` | the typed change of the phase |
+//! | `steps[].edits[]` | values, with secrets masked: `action` (`add`, `change`, `remove`, `run`), and `name`, `from`, `to` or `command` |
 //! | `steps[].predicts[]` | `fact`, `from`, `to`; `to` is `(known after apply)` if it cannot be predicted |
 //! | `skipped[]` | phases without steps: `phase`, `title`, `reason` |
+
+mod text;
 
 use std::collections::BTreeSet;
 use std::fmt;
 
-use phase::plan::is_hash;
-use phase::plan::{Prediction, Resize};
+use phase::plan::Resize;
 use phase::{Disruption, LossKind, PlanReport, PlannedStep};
 use serde_json::{Value, json};
 
+pub use self::text::text;
 use crate::fold::Titles;
 use crate::page::history::disturbed;
-use crate::phrases::{count, name_hosts};
-use crate::printable::{fit, printable};
-use crate::style::{Style, Tone};
-
-/// Maximum display width of a value.
-const VALUE_COLUMNS: usize = 60;
+use crate::phrases::count;
+use crate::printable::printable;
 
 /// Maximum number of losses that are listed individually.
 const LOSSES: usize = 10;
@@ -54,8 +54,7 @@ const LOSSES: usize = 10;
 /// The level of detail of a displayed plan.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Detail {
-    /// Only hooks and steps that change something, with truncated host lists and the most relevant
-    /// facts.
+    /// Only hooks and steps that change something, with their values. Equal hosts are merged.
     Short,
     /// All steps, hosts and facts.
     Full,
@@ -179,8 +178,8 @@ impl fmt::Display for Summary {
     }
 }
 
-/// Returns the warnings to show before a plan runs, one sentence each: hops, losses, outages and the
-/// need for a second plan.
+/// Returns the warnings to show before a plan runs, one sentence each: hops, losses, outages,
+/// notices and the need for a second plan.
 pub fn consequences(plan: &PlanReport) -> Vec<String> {
     let losses = plan.losses();
     let listed = losses.iter().take(LOSSES);
@@ -196,6 +195,7 @@ pub fn consequences(plan: &PlanReport) -> Vec<String> {
             .iter()
             .map(|outage| format!("Outage: {outage}.")),
     );
+    lines.extend(plan.notices().into_iter().map(str::to_owned));
     lines.extend(plan.plan_again.iter().map(|reason| {
         format!("Then plan again: {reason}, so the rest is planned after these steps.")
     }));
@@ -216,29 +216,6 @@ fn hops(plan: &PlanReport) -> impl Iterator<Item = (String, PlanReport)> {
     })
 }
 
-/// Formats a plan as text, grouped by phase and followed by a summary. Equal steps of different
-/// hosts are merged.
-pub fn text(plan: &PlanReport, titles: &Titles, style: Style, detail: Detail) -> String {
-    let mut lines = match plan.hops.is_empty() {
-        true => by_phase(plan, titles, style, detail),
-        false => by_hop(plan, titles, style, detail),
-    };
-    let summary = Summary::of(plan).to_string();
-    let mut chars = summary.chars();
-    let first = chars.next().map(|first| first.to_ascii_uppercase());
-    let summary: String = first.into_iter().chain(chars).collect();
-    if !lines.is_empty() {
-        lines.push(String::new());
-    }
-    lines.extend(
-        consequences(plan)
-            .iter()
-            .map(|line| style.paint(Tone::Warn, line)),
-    );
-    lines.push(style.paint(Tone::Title, &format!("{summary}.")));
-    lines.join("\n") + "\n"
-}
-
 /// Formats a plan as JSON. See the module documentation for the schema.
 pub fn to_json(plan: &PlanReport, titles: &Titles) -> Value {
     let summary = Summary::of(plan);
@@ -254,6 +231,7 @@ pub fn to_json(plan: &PlanReport, titles: &Titles) -> Value {
             "also": step.also,
             "change": step.change,
             "predicts": step.predicts,
+            "edits": step.edits,
             "losses": step.losses,
             "outage": step.outage,
             "cleanup": step.cleanup,
@@ -283,6 +261,7 @@ pub fn to_json(plan: &PlanReport, titles: &Titles) -> Value {
         },
         "sizes": plan.sizes,
         "losses": plan.losses(),
+        "notices": plan.notices(),
         "plan_again": plan.plan_again,
         "steps": plan.steps.iter().map(step).collect::<Vec<_>>(),
         "skipped": plan.skipped.iter().map(skipped).collect::<Vec<_>>(),
@@ -291,46 +270,6 @@ pub fn to_json(plan: &PlanReport, titles: &Titles) -> Value {
         value["hops"] = json!(plan.hops);
     }
     value
-}
-
-fn by_hop(plan: &PlanReport, titles: &Titles, style: Style, detail: Detail) -> Vec<String> {
-    let mut lines = Vec::new();
-    for (heading, hop) in hops(plan) {
-        lines.push(style.paint(Tone::Title, &printable(&heading)));
-        let phases = by_phase(&hop, titles, style, detail);
-        lines.extend(phases.iter().map(|line| format!("  {line}")));
-    }
-    lines
-}
-
-fn by_phase(plan: &PlanReport, titles: &Titles, style: Style, detail: Detail) -> Vec<String> {
-    let mut lines = Vec::new();
-    // Logins and waits change nothing.
-    let is_shown = |step: &&PlannedStep| {
-        detail == Detail::Full || is_hook(step) || step.disruption > Disruption::None
-    };
-    let steps: Vec<&PlannedStep> = plan.steps.iter().filter(is_shown).collect();
-    for phase in unique(steps.iter().map(|step| step.phase.as_str())) {
-        lines.push(style.paint(Tone::Title, &printable(titles.of(phase))));
-        let steps = steps.iter().copied().filter(|step| step.phase == phase);
-        for alike in merged(steps, detail) {
-            let step = alike[0];
-            let hosts: Vec<&str> = alike.iter().map(|step| step.host.as_str()).collect();
-            lines.push(format!("  {}: {}", name_hosts(&hosts), what(step, style)));
-            lines.push(format!("    why: {}", printable(&step.why)));
-            if !step.also.is_empty() {
-                let others: Vec<&str> = step.also.iter().map(String::as_str).collect();
-                lines.push(format!("    also on: {}", name_hosts(&others)));
-            }
-            if let Some(cleanup) = &step.cleanup {
-                lines.push(format!("    on failure: {}", printable(cleanup)));
-            }
-            let is_shared =
-                |one: &&Prediction| alike.iter().all(|step| step.predicts.contains(one));
-            lines.extend(shown(step, detail).filter(is_shared).map(prediction));
-        }
-    }
-    lines
 }
 
 /// The ids of the phases that run hooks. Stored events have no other way to identify hooks.
@@ -343,99 +282,6 @@ const HOOK_PHASES: [&str; 4] = [
 
 fn is_hook(step: &PlannedStep) -> bool {
     HOOK_PHASES.contains(&step.phase.as_str())
-}
-
-fn what(step: &PlannedStep, style: Style) -> String {
-    let tone = match step.disruption {
-        Disruption::None | Disruption::Live => Tone::Faint,
-        Disruption::Restart | Disruption::Reboot => Tone::Warn,
-        Disruption::Destroy => Tone::Bad,
-    };
-    let disruption = style.paint(tone, &format!("[{}]", step.disruption));
-    format!("{} {disruption}", printable(&step.what))
-}
-
-/// Returns the predictions to display. The short form omits hashes, whole records, numbers that are
-/// known only after apply, and values that a removal clears.
-fn shown(step: &PlannedStep, detail: Detail) -> impl Iterator<Item = &Prediction> {
-    let is_nothing = |value: &Value| match value {
-        Value::Null | Value::Bool(false) => true,
-        Value::String(text) => text.is_empty(),
-        Value::Array(items) => items.is_empty(),
-        Value::Bool(true) | Value::Number(_) | Value::Object(_) => false,
-    };
-    let removes = step.disruption == Disruption::Destroy;
-    let is_relevant = move |Prediction { from, to, .. }: &Prediction| {
-        let is_count = from.is_number() && *to == phase::plan::KNOWN_AFTER_APPLY;
-        let is_record = from.is_object() || to.is_object();
-        !(is_hash(from) || is_hash(to) || is_count || is_record || removes && is_nothing(to))
-    };
-    let all = step.predicts.iter();
-    all.filter(move |prediction| detail == Detail::Full || is_relevant(prediction))
-}
-
-fn prediction(prediction: &Prediction) -> String {
-    let fact = printable(&prediction.fact);
-    if let Some(more) = longer_list(&prediction.from, &prediction.to) {
-        let (from, more) = (
-            value(&prediction.from),
-            fit(&printable(more), VALUE_COLUMNS).into_owned(),
-        );
-        return format!("    {fact}: {from} + {more}");
-    }
-    let (from, to) = (value(&prediction.from), value(&prediction.to));
-    format!("    {fact}: {from} -> {to}")
-}
-
-/// If `to` extends the comma-separated list `from`, returns the appended items.
-fn longer_list<'v>(from: &'v Value, to: &'v Value) -> Option<&'v str> {
-    let from = from.as_str().filter(|from| !from.is_empty())?;
-    to.as_str()?.strip_prefix(from)?.strip_prefix(',')
-}
-
-fn value(value: &Value) -> String {
-    let text = match value {
-        Value::Null => "none".to_owned(),
-        Value::String(text) if text.is_empty() => "\"\"".to_owned(),
-        Value::String(text) => text.clone(),
-        other => other.to_string(),
-    };
-    fit(&printable(&text), VALUE_COLUMNS).into_owned()
-}
-
-fn unique<'a>(names: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
-    let mut seen = BTreeSet::new();
-    names.filter(|name| seen.insert(*name)).collect()
-}
-
-/// Groups steps that differ only in their host, in hidden predictions, or in previous values (such
-/// as node ids). At full detail, steps are not grouped and stay in execution order.
-fn merged<'a>(
-    steps: impl Iterator<Item = &'a PlannedStep>,
-    detail: Detail,
-) -> Vec<Vec<&'a PlannedStep>> {
-    let mut groups: Vec<Vec<&PlannedStep>> = Vec::new();
-    let mut places = std::collections::HashMap::new();
-    if detail == Detail::Full {
-        return steps.map(|step| vec![step]).collect();
-    }
-    for step in steps {
-        let facts = shown(step, detail).map(|one| json!([one.fact, one.to]));
-        let facts: Vec<Value> = facts.collect();
-        let grouping_key = (
-            &step.what,
-            &step.why,
-            &step.also,
-            step.disruption,
-            Value::from(facts).to_string(),
-        );
-        let place = *places.entry(grouping_key).or_insert_with(|| {
-            groups.push(Vec::new());
-            groups.len() - 1
-        });
-        groups[place].push(step);
-    }
-    groups
 }
 
 #[cfg(test)]

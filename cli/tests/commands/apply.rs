@@ -248,7 +248,7 @@ async fn new_swarm_address_pool_avoids_the_pod_cidr() {
     let ran = run(&fleet, &pods, "apply").await;
 
     let told = "with the address pool 10.128.0.0/9, beside the network of pods";
-    assert!(plan.stdout.contains(told), "{}{}", plan.stdout, plan.stderr);
+    crate::site::assert_has(&plan.stdout, told);
     assert_eq!(ran.status, 0, "{}", ran.stderr);
     let pool =
         "docker info --format '{{json .Swarm.Cluster.DefaultAddrPool}}' | grep -F 10.128.0.0/9";
@@ -372,8 +372,8 @@ async fn plan_shows_current_node_labels() {
     let old = "10.77.1.1,10.77.1.2,m1";
 
     let plan = run(&hosts, &more, "plan").await;
-    let told = format!("{label}: {old} + mke.lab");
-    assert!(plan.stdout.contains(&told), "{}", plan.stdout);
+    let told = format!("~ com.docker.ucp.SANs: {old} → {old},mke.lab");
+    crate::site::assert_has(&plan.stdout, &told);
 
     let plan = run(&hosts, &more, "plan --output json").await;
     let plan: serde_json::Value = serde_json::from_str(&plan.stdout).unwrap();
@@ -386,17 +386,17 @@ async fn plan_shows_current_node_labels() {
     for (change, told) in [
         (
             "--label-rm com.docker.ucp.SANs",
-            format!("{label}: none -> 10.77.1.1"),
+            "+ com.docker.ucp.SANs: 10.77.1.1",
         ),
         (
             "--label-add com.mirantis.launchpad.managed=no",
-            "managed: no -> true".to_owned(),
+            "managed: no → true",
         ),
     ] {
         let update = format!("docker node update {change} m1");
         assert_eq!(hosts.run_script(HostId(0), &update).await, 0);
         let plan = run(&hosts, CONFIG, "plan").await;
-        assert!(plan.stdout.contains(&told), "{told}: {}", plan.stdout);
+        assert!(plan.stdout.contains(told), "{told}: {}", plan.stdout);
     }
 }
 

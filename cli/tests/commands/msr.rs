@@ -532,7 +532,7 @@ async fn renewed_certificate_is_deployed_to_all_replicas_in_one_step() {
         "reconfigure MSR with the certificate `registry.lab`, valid until 2091-01-01",
         "MSR serves the certificate `registry.lab`, valid until 2090-01-01",
     ] {
-        assert!(plan.stdout.contains(part), "{part}: {}", plan.stdout);
+        crate::site::assert_has(&plan.stdout, part);
     }
     assert_eq!(ran.status, 0, "{}", ran.stderr);
     assert_eq!(reconfigurations(&fleet), 1, "{}", ran.log());

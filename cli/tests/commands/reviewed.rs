@@ -1,6 +1,9 @@
 //! Tests saved plans and facts: `apply` runs exactly the reviewed plan, and a rehearsal can start
 //! from the facts of real hosts.
 
+#[path = "plan_text.rs"]
+mod plan_text;
+
 use std::process::Command;
 
 use super::*;

@@ -185,7 +185,10 @@ pub(crate) async fn settle() {
     tokio::time::sleep(Duration::from_secs(60)).await;
 }
 
+/// Asserts that `text` contains `part`, which may be wrapped there.
 #[track_caller]
 pub(crate) fn assert_has(text: &str, part: &str) {
-    assert!(text.contains(part), "`{part}` is not in:\n{text}");
+    let unwrapped = || Vec::from_iter(text.lines().map(str::trim)).join(" ");
+    let is_found = text.contains(part) || unwrapped().contains(part);
+    assert!(is_found, "`{part}` is not in:\n{text}");
 }

@@ -148,8 +148,12 @@ pub fn to_text<'v>(variables: impl IntoIterator<Item = (&'v str, &'v str)>) -> S
 
 /// Returns the value of the variable `name` in `text`.
 pub(crate) fn value_in<'t>(text: &'t str, name: &str) -> &'t str {
-    let mut values = text.lines().filter_map(|line| value_of(line, name));
-    values.next_back().unwrap_or_default()
+    find(text, name).unwrap_or_default()
+}
+
+/// Returns the value of the variable `name` in `text`, if it is set.
+pub fn find<'t>(text: &'t str, name: &str) -> Option<&'t str> {
+    text.lines().rev().find_map(|line| value_of(line, name))
 }
 
 fn value_of<'a>(line: &'a str, name: &str) -> Option<&'a str> {

@@ -48,6 +48,10 @@ impl Domain for MkeDomain {
         facts.is_unresponsive() || node.is_some_and(|node| node.state == NodeState::Down)
     }
 
+    fn announce(start: &Hosts, steps: &mut [phase::PlannedStep]) {
+        safety::notices::announce(start, steps);
+    }
+
     fn witnesses(step: &AnyStep, hosts: &Hosts) -> Vec<HostId> {
         safety::witnesses(step, hosts)
     }

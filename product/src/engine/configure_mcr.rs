@@ -6,6 +6,7 @@ use std::fmt;
 use async_trait::async_trait;
 use configurer::paths::LINUX;
 use configurer::{Owned, Platform, daemon_json};
+use phase::plan::Edit;
 use phase::{Context, Disruption, Failure, HostId, Phase, Plan, Step};
 use secrecy::{ExposeSecret, SecretString};
 use serde::Serialize;
@@ -14,12 +15,13 @@ use serde_json::{Value, json};
 use crate::engine::refused_setting;
 use crate::facts::{EngineState, Facts, FormerSettings, Init, text_hash};
 use crate::host::actions::execute;
+use crate::run::edits;
 use crate::run::failure::explain_or;
 use crate::run::{Aspect, Hosts, MkeDomain, Run};
 
 pub struct ConfigureMcr;
 
-/// An edit of `daemon.json`. Values may be secret, so only keys are shown.
+/// An edit of `daemon.json`. Values may be secret, so only keys are stored.
 #[derive(Debug, Serialize)]
 pub struct WriteDaemonJson {
     /// The keys to set.
@@ -198,6 +200,13 @@ impl Phase<MkeDomain> for ConfigureMcr {
         let mut settings = hosts.run.daemon_json(step.host, &hosts[step.host].facts);
         settings.retain(|key, _| step.change.set.contains(key));
         json!([settings, step.change.unset])
+    }
+
+    fn edits(&self, step: &Step<&WriteDaemonJson>, hosts: &Hosts) -> Vec<Edit> {
+        let parse = |text: &str| serde_json::from_str(text).unwrap_or_else(|_| json!({}));
+        let old = hosts[step.host].facts.files.texts.daemon_json.as_deref();
+        let (old, new) = (parse(old.unwrap_or_default()), parse(step.change.text()));
+        edits::between(&hosts.run, &old, &new)
     }
 
     fn predict(&self, step: &Step<&WriteDaemonJson>, hosts: &mut Hosts) {

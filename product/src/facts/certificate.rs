@@ -28,11 +28,7 @@ pub struct Certificate {
 impl fmt::Display for Certificate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let short = self.fingerprint.get(..12).unwrap_or_default();
-        write!(
-            f,
-            "`{}`, valid until {}, SHA-256 {short}",
-            self.name, self.last_day
-        )
+        write!(f, "{}, SHA-256 {short}", self.summary())
     }
 }
 
@@ -60,6 +56,11 @@ impl Certificate {
             first_day: day(validity.not_before.to_date_time()),
             last_day: day(validity.not_after.to_date_time()),
         })
+    }
+
+    /// Returns the name and the expiry.
+    pub(crate) fn summary(&self) -> String {
+        format!("`{}`, valid until {}", self.name, self.last_day)
     }
 
     /// Returns whether `self` was issued before `other`, with the same subject and issuer.

@@ -15,6 +15,7 @@ use serde_json::{Value, json};
 
 use crate::facts::{EngineState, Facts, text_hash};
 use crate::host::actions::execute;
+use crate::run::edits;
 use crate::run::{Aspect, Hosts, MkeDomain, Run};
 
 pub struct PrepareHosts;
@@ -146,6 +147,26 @@ impl Phase<MkeDomain> for PrepareHosts {
 
     fn values(&self, step: &Step<&Prepare>, hosts: &Hosts) -> Value {
         json!([step.change, hosts.run.environment(step.host)])
+    }
+
+    fn edits(&self, step: &Step<&Prepare>, hosts: &Hosts) -> Vec<phase::plan::Edit> {
+        let Prepare { set, unset, .. } = step.change;
+        let wanted = hosts.run.environment(step.host);
+        let text = hosts[step.host].facts.files.texts.environment.as_deref();
+        let old = |name| configurer::environment::find(text.unwrap_or_default(), name);
+        let edit = |name| {
+            edits::of(
+                &hosts.run,
+                name,
+                old(name),
+                wanted.get(name).map(|new| &**new),
+            )
+        };
+        set.iter()
+            .chain(unset)
+            .map(String::as_str)
+            .map(edit)
+            .collect()
     }
 
     fn predict(&self, step: &Step<&Prepare>, hosts: &mut Hosts) {

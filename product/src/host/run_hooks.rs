@@ -6,12 +6,14 @@ use std::time::Duration;
 use async_trait::async_trait;
 use configurer::docker;
 use phase::failure::FailedCommand;
+use phase::plan::Edit;
 use phase::{Context, Disruption, Failure, Phase, Plan, Step};
 use rig::Host;
 use rig::command::{Command, Effect};
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use crate::run::edits;
 use crate::run::failure::{explain, last_lines};
 use crate::run::{Hosts, MkeDomain};
 
@@ -29,7 +31,7 @@ pub struct RunHooks(pub HookStage);
 
 #[derive(Debug, Serialize)]
 pub struct RunHooksOfHost {
-    /// Only the number of hooks is shown, because their commands may contain secrets.
+    /// Only the number of hooks is stored, because their commands may contain secrets.
     pub count: usize,
 }
 
@@ -90,6 +92,12 @@ impl Phase<MkeDomain> for RunHooks {
             self.commands(run.host_config(step.host)),
             run.environment(step.host)
         ])
+    }
+
+    fn edits(&self, step: &Step<&RunHooksOfHost>, hosts: &Hosts) -> Vec<Edit> {
+        let commands = self.commands(hosts.run.host_config(step.host)).iter();
+        let commands = commands.map(|text| edits::masked(&hosts.run, text));
+        commands.map(|command| Edit::Run { command }).collect()
     }
 
     fn predict(&self, _: &Step<&RunHooksOfHost>, _: &mut Hosts) {}

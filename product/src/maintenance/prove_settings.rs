@@ -6,6 +6,7 @@ use std::fmt;
 
 use async_trait::async_trait;
 use config::Version;
+use phase::plan::Edit;
 use phase::{Context, Disruption, Failure, HostId, Phase, Plan, Scope, Step};
 use serde::Serialize;
 use serde_json::Value;
@@ -113,6 +114,13 @@ impl Phase<MkeDomain> for ProveSettings {
             Prove::Write(change) => ConfigureMcr.values(&step.with_change(change), hosts),
             Prove::Restart(_) => Value::Null,
             Prove::Install(change) => InstallMcr.values(&step.with_change(change), hosts),
+        }
+    }
+
+    fn edits(&self, step: &Step<&Prove>, hosts: &Hosts) -> Vec<Edit> {
+        match step.change {
+            Prove::Write(change) => ConfigureMcr.edits(&step.with_change(change), hosts),
+            Prove::Restart(_) | Prove::Install(_) => Vec::new(),
         }
     }
 

@@ -153,7 +153,7 @@ fn rejection(error: &CertificateError) -> Problem {
     (text, REPLACE)
 }
 
-fn decode(pem: &SecretString) -> Vec<CertificateDer<'static>> {
+pub(super) fn decode(pem: &SecretString) -> Vec<CertificateDer<'static>> {
     let all = CertificateDer::pem_slice_iter(pem.expose_secret().as_bytes());
     all.flatten().collect()
 }

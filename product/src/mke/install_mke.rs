@@ -4,6 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use phase::plan::Edit;
 use phase::{
     Cleanup, Context, Disruption, Failure, HostId, LossKind, Phase, Plan, Polled, Polling, Scope,
     Step,
@@ -21,6 +22,7 @@ use crate::installer::operation::{Found, Operation, Secret, take_secrets};
 use crate::mke::api::ca::cluster_ca;
 use crate::mke::installer_config;
 use crate::run::cluster::Mke;
+use crate::run::edits;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::tool::{LABEL_OPERATION, LABEL_VERSION, MKE};
 
@@ -196,6 +198,12 @@ impl Phase<MkeDomain> for InstallMke {
             operation(&hosts.run).values(),
             config.map(ExposeSecret::expose_secret)
         ])
+    }
+
+    fn edits(&self, step: &Step<&Install>, hosts: &Hosts) -> Vec<Edit> {
+        let flags = step.change.flags.join(" ");
+        let edit = edits::of(&hosts.run, "flags", None, Some(&flags));
+        Vec::from_iter((!flags.is_empty()).then_some(edit))
     }
 
     fn predict(&self, step: &Step<&Install>, hosts: &mut Hosts) {

@@ -5,13 +5,16 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use async_trait::async_trait;
+use phase::plan::Edit;
 use phase::{Context, Disruption, Failure, Phase, Plan, Scope, Step};
 use rig::hash::sha256;
+use rig::redact::REDACTED;
 use secrecy::{ExposeSecret, SecretString};
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::facts::Facts;
+use crate::facts::{Certificate, Facts};
+use crate::mke::certificate_checks::decode;
 use crate::mke::certificates;
 use crate::run::cluster::Mke;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
@@ -107,6 +110,22 @@ impl Phase<MkeDomain> for InstallMkeCertificates {
             .values()
             .map(hash)
             .collect()
+    }
+
+    /// The facts contain only the hashes of the present files, so their subjects are unknown.
+    fn edits(&self, step: &Step<&WriteCertificates>, hosts: &Hosts) -> Vec<Edit> {
+        let mut files = wanted(&hosts.run).unwrap_or_default();
+        files.retain(|name, _| step.change.files.contains_key(*name));
+        let edit = |(name, pem): (&str, SecretString)| {
+            let first = decode(&pem).first().and_then(Certificate::read);
+            let to = first.map_or_else(|| REDACTED.to_owned(), |first| first.summary());
+            let (name, from) = (name.to_owned(), "(another)".to_owned());
+            match hosts[step.host].facts.certificates.contains_key(&name) {
+                true => Edit::Change { name, from, to },
+                false => Edit::Add { name, to },
+            }
+        };
+        files.into_iter().map(edit).collect()
     }
 
     fn predict(&self, step: &Step<&WriteCertificates>, hosts: &mut Hosts) {

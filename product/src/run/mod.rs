@@ -6,6 +6,7 @@ pub mod cluster;
 pub mod connect;
 pub mod connect_hosts;
 pub(crate) mod domain;
+pub(crate) mod edits;
 pub mod failure;
 mod hop;
 mod inputs;

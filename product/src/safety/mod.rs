@@ -10,6 +10,7 @@
 //! | data | A step may remove a replica or the engine's data only if it declares that loss. |
 //! | consent to losses | No loss is allowed if the cluster is protected or has a different name. |
 
+pub(crate) mod notices;
 pub(crate) mod quorum;
 
 use config::Role;

@@ -5,6 +5,7 @@ use std::fmt;
 
 use async_trait::async_trait;
 use config::Role;
+use phase::plan::Edit;
 use phase::plan::Prediction;
 use phase::{
     ConcurrencyClass, Context, Disruption, Failure, HostId, Phase, Plan, Rollout, Scope, Step,
@@ -13,6 +14,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::facts::LABEL_CONFIGURED;
+use crate::run::edits;
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::configured_labels::{self, Labels};
 use crate::swarm::node_changes::Change;
@@ -191,6 +193,17 @@ impl Phase<MkeDomain> for LabelNodes {
 
     /// Labels are not part of a worker's facts: only managers can read them.
     fn predict(&self, _: &Step<&SetLabels>, _: &mut Hosts) {}
+
+    fn edits(&self, step: &Step<&SetLabels>, hosts: &Hosts) -> Vec<Edit> {
+        // Every new node gets launchpad's own label.
+        let is_shown = |name: &str| name != LABEL_MANAGED || step.change.present.contains_key(name);
+        let labels = step.change.edits().filter(|(name, _)| is_shown(name));
+        let edit = |(name, new): (String, Option<String>)| {
+            let old = step.change.present.get(&name).map(String::as_str);
+            edits::of(&hosts.run, &name, old, new.as_deref())
+        };
+        labels.map(edit).collect()
+    }
 
     fn shows(&self, change: &SetLabels) -> Vec<Prediction> {
         change

@@ -1,0 +1,98 @@
+//! Tests what a plan shows to a reviewer: values, hooks, outages, and no secrets.
+
+use fleet::build::HostSpec;
+use insta::assert_snapshot;
+
+use crate::site::{Site, assert_has};
+use crate::{CONFIG, Given, bare, run};
+
+fn assert_fits(text: &str) {
+    assert!(
+        text.lines().all(|line| line.chars().count() <= 80),
+        "{text}"
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn shows_values_hooks_and_interruptions() {
+    let mut site = Site::bare(&["m1", "m2", "m3", "w1"], &[]);
+    let old = "  hostDefaults: {all: {mcrConfig: {debug: true, log-opts: {max-size: 10m}}, \
+               environment: {TIER: test, OLD: x}}}\n  mcr:";
+    site.edits.push(("  mcr:", old));
+    site.expect("apply", 0).await;
+    let new = "  hostDefaults: {all: {mcrConfig: {log-opts: {max-size: 99m, max-file: '3'}}, \
+               environment: {TIER: production}}}\n  mcr:";
+    *site.edits.last_mut().unwrap() = ("  mcr:", new);
+    let hooks = r#"hooks: {apply: {before: ["echo one\necho two", "curl -u eve:abc --pwd xyz https://example.com/a/path/that/is/too/long/for/one/line/of/the/plan/so/it/is/wrapped"]}}"#;
+    site.hosts.insert("w1", hooks);
+
+    let plan = site.expect("plan", 3).await;
+    let verbose = site.expect("plan --verbose", 3).await;
+    let json = site.expect("plan --output json", 3).await;
+
+    assert_snapshot!(plan.stdout);
+    assert_fits(&plan.stdout);
+    assert_fits(&verbose.stdout);
+    assert_has(&verbose.stdout, "engine.needs_restart: false → true");
+    assert_has(&json.stdout, r#""from": "10m""#);
+}
+
+#[tokio::test(start_paused = true)]
+async fn former_secrets_are_masked() {
+    let mut site = Site::bare(&["m1"], &[]);
+    let old = "environment: {FTP_PROXY: 'eve:former-1@proxy', DB_PASS: former-2, A: former-3, \
+               B: former-4, C: formerX7k2Qp9}, mcrConfig: {labels: [token=former-5, a=b], \
+               log-opts: {tag: former-6}}";
+    site.hosts.insert("m1", old);
+    site.expect("apply", 0).await;
+    let new = "environment: {FTP_PROXY: proxy, DB_PASS: abc, B: '${A_TOKEN}', C: plain}, \
+               mcrConfig: {labels: [a=b], log-opts: {tag: '${A_TOKEN}'}}, \
+               hooks: {apply: {after: ['echo ${A_TOKEN} done']}}";
+    site.hosts.insert("m1", new);
+
+    for (line, status) in [
+        ("plan --out plan.json", 3),
+        ("plan --verbose", 3),
+        ("plan --output json", 3),
+        ("apply --yes", 0),
+    ] {
+        let given = Given {
+            environment: [("A_TOKEN".into(), "former or not".into())].into(),
+            ..Given::default()
+        };
+        let ran = site.expect_with(given, line, status).await;
+
+        let texts = ran.files().into_values().chain([ran.stdout, ran.stderr]);
+        for text in texts {
+            let leak = regex::Regex::new(r".*former(-\d|X| or).*").unwrap();
+            assert_eq!(leak.find(&text).map(|found| found.as_str()), None, "{line}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_change_on_200_hosts_takes_fewer_than_15_lines() {
+    let (fleet, mut hosts) = (bare(), String::new());
+    for last in 1..=198 {
+        let mut spec = HostSpec::new(&format!("h{last}"), [10, 77, 2, last].into());
+        spec.login = "lab".to_owned();
+        fleet.add_host(&spec).unwrap();
+        let role = if last <= 2 { "manager" } else { "worker" };
+        hosts += &format!("  - {{role: {role}, ssh: {{address: 10.77.2.{last}, user: lab}}}}\n");
+    }
+    let config = |size| {
+        let settings = format!("{{all: {{mcrConfig: {{log-opts: {{max-size: {size}}}}}}}}}");
+        CONFIG.replace(
+            "  mcr:",
+            &format!("{hosts}  hostDefaults: {settings}\n  mcr:"),
+        )
+    };
+    let installed = run(&fleet, &config("10m"), "apply").await;
+    assert_eq!(installed.status, 0, "{}", installed.stderr);
+
+    let plan = run(&fleet, &config("99m"), "plan").await;
+
+    assert_snapshot!(plan.stdout);
+    assert_fits(&plan.stdout);
+    assert!(plan.stdout.lines().count() < 15, "{}", plan.stdout);
+}

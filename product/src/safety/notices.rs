@@ -1,0 +1,81 @@
+//! Announces what a safe plan still costs: pauses of the API, restarts without a drain, and the
+//! number of workers that are unavailable at the same time.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use config::Role;
+use phase::{Disruption, HostId, PlannedStep, StepKind};
+
+use crate::facts::Facts;
+use crate::run::{DrainSettings, Hosts};
+
+/// Maximum number of hosts that a notice names.
+const NAMED_HOSTS: usize = 3;
+
+/// Adds notices to the steps of a plan; see [`phase::Domain::announce`].
+pub(crate) fn announce(start: &Hosts, steps: &mut [PlannedStep]) {
+    let run = &start.run;
+    let nodes = start.facts().filter(|(_, facts)| facts.swarm.is_member());
+    let nodes: BTreeMap<&str, (HostId, &Facts)> =
+        nodes.map(|node| (run.name(node.0), node)).collect();
+    let restarted = |step: &PlannedStep| nodes.get(&*step.host).filter(|_| restarts_engine(step));
+    let place = |step: &PlannedStep| (step.phase.clone(), step.host.clone());
+    let drains = steps.iter().filter(|step| step.kind == StepKind::Drain);
+    let drained: BTreeSet<_> = drains.map(place).collect();
+    let lacks_drain =
+        |step: &PlannedStep| restarted(step).is_some() && !drained.contains(&place(step));
+    let undrained = steps.iter().filter(|step| lacks_drain(step));
+    let undrained: BTreeSet<&str> = undrained.map(|step| &*step.host).collect();
+    let undrained = match undrained.len() {
+        ..=NAMED_HOSTS => Vec::from_iter(undrained).join(", "),
+        number => format!("{number} hosts"),
+    };
+    let settings = DrainSettings::of(run);
+    let window = match drained.is_empty() {
+        true => format!("at most {} unavailable at a time", settings.max_unavailable),
+        false => settings.to_string(),
+    };
+    for step in steps {
+        let node = restarted(step);
+        // The outage of a cluster that is too small for a quorum says more.
+        if step.outage.is_none() {
+            let outage = mke_outage(step);
+            step.notices.extend(outage.map(str::to_owned));
+            if node.is_some_and(|(_, facts)| facts.swarm.is_leader) {
+                step.notices.push(format!(
+                    "Outage: the API pauses for an election when the leader {} restarts.",
+                    step.host
+                ));
+            }
+        }
+        if lacks_drain(step) {
+            step.notices.push(format!(
+                "No drain: containers on {undrained} stop while the engine restarts."
+            ));
+        }
+        if step.kind == StepKind::Drain || node.is_some_and(|(id, _)| run.role(*id) == Role::Worker)
+        {
+            step.notices.push(format!("Workers: {window}."));
+        }
+    }
+}
+
+/// Returns the outage of a step that replaces MKE on all managers.
+fn mke_outage(step: &PlannedStep) -> Option<&'static str> {
+    match step.phase.as_str() {
+        "upgrade-mke" | "finish-mke-upgrade" => {
+            Some("Outage: MKE's API can be unavailable while the managers are upgraded.")
+        }
+        "restore-mke" => Some("Outage: MKE's API is unavailable until the restore has finished."),
+        _ => None,
+    }
+}
+
+fn restarts_engine(step: &PlannedStep) -> bool {
+    let mut facts = step.predicts.iter();
+    match step.disruption {
+        Disruption::Reboot => true,
+        Disruption::Restart => facts.any(|one| one.fact == "engine.started"),
+        Disruption::None | Disruption::Live | Disruption::Destroy => false,
+    }
+}

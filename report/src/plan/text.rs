@@ -1,0 +1,262 @@
+//! Formats a plan as text for a reviewer. Long lines are wrapped, never cut.
+
+use std::collections::{BTreeSet, HashMap};
+
+use phase::plan::Edit;
+use phase::{Disruption, PlanReport, PlannedStep, StepKind};
+use serde_json::Value;
+use unicode_width::{UnicodeWidthChar as _, UnicodeWidthStr as _};
+
+use super::{Detail, Summary, consequences, hops, is_hook};
+use crate::fold::Titles;
+use crate::printable::printable;
+use crate::style::{Style, Tone};
+
+const COLUMNS: usize = 80;
+
+/// The indentation of a continued line, relative to the start of its text.
+const HANGING: usize = 2;
+
+/// The verbs of steps that add something.
+const ADDING: [&str; 6] = [
+    "install ", "create ", "join ", "pull ", "upload ", "back up ",
+];
+
+/// Formats a plan as text, grouped by phase and followed by its consequences and a summary.
+pub fn text(plan: &PlanReport, titles: &Titles, style: Style, detail: Detail) -> String {
+    let mut page = Page {
+        lines: Vec::new(),
+        titles,
+        style,
+        detail,
+    };
+    if plan.hops.is_empty() {
+        page.phases(0, plan);
+    }
+    for (heading, hop) in hops(plan) {
+        page.blank();
+        page.painted(0, Tone::Title, &heading);
+        page.phases(2, &hop);
+    }
+    page.blank();
+    for line in consequences(plan) {
+        page.painted(0, Tone::Warn, &line);
+    }
+    let mut summary = format!("{}.", Summary::of(plan));
+    if let Some(first) = summary.get_mut(..1) {
+        first.make_ascii_uppercase();
+    }
+    page.painted(0, Tone::Title, &summary);
+    page.lines.join("\n") + "\n"
+}
+
+/// A step, and all hosts that have an equal one.
+struct Group<'a> {
+    step: &'a PlannedStep,
+    hosts: Vec<&'a str>,
+}
+
+struct Page<'a> {
+    lines: Vec<String>,
+    titles: &'a Titles,
+    style: Style,
+    detail: Detail,
+}
+
+impl Page<'_> {
+    fn phases(&mut self, indent: usize, plan: &PlanReport) {
+        // Logins and waits change nothing.
+        let is_shown = |step: &&PlannedStep| {
+            self.detail == Detail::Full || is_hook(step) || step.disruption > Disruption::None
+        };
+        let steps: Vec<&PlannedStep> = plan.steps.iter().filter(is_shown).collect();
+        let mut seen = BTreeSet::new();
+        // A reason holds until the next one is given.
+        let mut why = "";
+        for first in steps.iter().filter(|step| seen.insert(&step.phase)) {
+            let title = self.titles.of(&first.phase);
+            let heading = match std::mem::replace(&mut why, &first.why) == first.why {
+                true => title.to_owned(),
+                false => format!("{title} ({why})"),
+            };
+            self.line(indent, None, &heading, (Tone::Title, title));
+            let of_phase = steps.iter().filter(|step| step.phase == first.phase);
+            let groups = merged(of_phase.copied(), self.detail);
+            for block in groups.chunk_by(|one, next| one.hosts == next.hosts) {
+                self.block(indent + 2, block, &mut why);
+            }
+        }
+    }
+
+    /// Adds consecutive steps of the same hosts.
+    fn block<'p>(&mut self, mut indent: usize, block: &[Group<'p>], why: &mut &'p str) {
+        let mut hosts = format!("{}: ", names(&block[0].hosts));
+        if block.len() > 1 {
+            self.painted(indent, Tone::Normal, &std::mem::take(&mut hosts));
+            indent += 2;
+        }
+        // After a drain, cleanups only return the node to service or report that they have not.
+        let is_drained = block[0].step.kind == StepKind::Drain;
+        let shows_cleanup = self.detail == Detail::Full || !is_drained;
+        for Group { step, .. } in block {
+            self.step(indent, &hosts, step);
+            let indent = indent + 4;
+            if std::mem::replace(why, &step.why) != step.why {
+                self.painted(indent, Tone::Faint, &format!("why: {why}"));
+            }
+            if !step.also.is_empty() {
+                let others: Vec<&str> = step.also.iter().map(String::as_str).collect();
+                let text = format!("also on: {}", names(&others));
+                self.painted(indent, Tone::Normal, &text);
+            }
+            for edit in &step.edits {
+                self.edit(indent, edit);
+            }
+            if let Some(cleanup) = step.cleanup.as_ref().filter(|_| shows_cleanup) {
+                self.painted(indent, Tone::Faint, &format!("on failure: {cleanup}"));
+            }
+            if self.detail == Detail::Full {
+                for one in &step.predicts {
+                    let text = format!("{}: {} → {}", one.fact, fact(&one.from), fact(&one.to));
+                    self.painted(indent, Tone::Faint, &text);
+                }
+            }
+        }
+    }
+
+    fn step(&mut self, indent: usize, hosts: &str, step: &PlannedStep) {
+        let mark = match step.disruption {
+            Disruption::Destroy => '-',
+            Disruption::None => '>',
+            _ if step.what.starts_with("remove ") => '-',
+            _ if ADDING.iter().any(|verb| step.what.starts_with(verb)) => '+',
+            _ => '~',
+        };
+        let tone = match step.disruption {
+            Disruption::None | Disruption::Live => Tone::Faint,
+            Disruption::Restart | Disruption::Reboot => Tone::Warn,
+            Disruption::Destroy => Tone::Bad,
+        };
+        let is_notable = step.disruption > Disruption::Live && step.kind != StepKind::Drain;
+        let tag = match is_notable || self.detail == Detail::Full {
+            true => format!("[{}]", step.disruption),
+            false => String::new(),
+        };
+        let text = format!("{hosts}{} {tag}", step.what);
+        self.line(indent, Some(mark), &text, (tone, &tag));
+    }
+
+    fn edit(&mut self, indent: usize, edit: &Edit) {
+        let (mark, text) = match edit {
+            Edit::Add { name, to } => ('+', format!("{name}: {}", value(to))),
+            Edit::Change { name, from, to } => {
+                ('~', format!("{name}: {} → {}", value(from), value(to)))
+            }
+            Edit::Remove { name } => ('-', name.clone()),
+            Edit::Run { command } => ('$', command.clone()),
+        };
+        let mut mark = Some(mark);
+        for line in text.lines() {
+            let mark = mark.take().unwrap_or(' ');
+            self.line(indent, Some(mark), line, (Tone::Normal, ""));
+        }
+    }
+
+    fn blank(&mut self) {
+        if !self.lines.is_empty() {
+            self.lines.push(String::new());
+        }
+    }
+
+    fn painted(&mut self, indent: usize, tone: Tone, text: &str) {
+        let lines = wrap(&printable(text), COLUMNS - indent);
+        let paint = |line: &String| format!("{:indent$}{}", "", self.style.paint(tone, line));
+        self.lines.extend(lines.iter().map(paint));
+    }
+
+    /// Adds a line that may have a mark, and paints one part of its text.
+    fn line(&mut self, indent: usize, mark: Option<char>, text: &str, (tone, part): (Tone, &str)) {
+        let width = indent + mark.map_or(0, |_| 2);
+        let mut lead = mark.map_or_else(String::new, |mark| {
+            let tone = match mark {
+                '+' => Tone::Good,
+                '~' => Tone::Warn,
+                '-' => Tone::Bad,
+                _ => Tone::Normal,
+            };
+            self.style.paint(tone, &mark.to_string()) + " "
+        });
+        lead.insert_str(0, &" ".repeat(indent));
+        for line in wrap(&printable(text), COLUMNS - width) {
+            let line = line.replacen(part, &self.style.paint(tone, part), 1);
+            let lead = std::mem::replace(&mut lead, " ".repeat(width));
+            self.lines
+                .push(format!("{lead}{line}").trim_end().to_owned());
+        }
+    }
+}
+
+/// Breaks a text between words, and inside a word that is longer than a line.
+fn wrap(text: &str, columns: usize) -> Vec<String> {
+    let (mut lines, mut line) = (Vec::new(), String::new());
+    let mut next = |line: &mut String| {
+        let full = std::mem::replace(line, " ".repeat(HANGING));
+        lines.push(full.trim_end().to_owned());
+    };
+    for word in text.split_inclusive(' ') {
+        let width = word.trim_end().width();
+        if line.width() + width > columns && HANGING + width <= columns {
+            next(&mut line);
+        }
+        for char in word.chars() {
+            if char != ' ' && line.width() + char.width().unwrap_or(0) > columns {
+                next(&mut line);
+            }
+            line.push(char);
+        }
+    }
+    next(&mut line);
+    lines
+}
+
+/// Names up to five hosts, or else the first three.
+fn names(hosts: &[&str]) -> String {
+    match hosts {
+        [first, second, third, rest @ ..] if rest.len() > 2 => {
+            format!("{first}, {second}, {third} and {} more", rest.len())
+        }
+        _ => hosts.join(", "),
+    }
+}
+
+fn value(text: &str) -> &str {
+    if text.is_empty() { "\"\"" } else { text }
+}
+
+fn fact(fact: &Value) -> String {
+    match fact {
+        Value::Null => "none".to_owned(),
+        Value::String(text) => value(text).to_owned(),
+        other => other.to_string(),
+    }
+}
+
+/// Groups the steps that look the same except for their host. At full detail, steps are not grouped
+/// and stay in execution order.
+fn merged<'a>(steps: impl Iterator<Item = &'a PlannedStep>, detail: Detail) -> Vec<Group<'a>> {
+    let mut groups: Vec<Group<'a>> = Vec::new();
+    let mut places = HashMap::new();
+    for (index, step) in steps.enumerate() {
+        let own = (detail == Detail::Full).then_some(index);
+        let looks = (&step.what, &step.why, &step.also, &step.edits);
+        let place = *places
+            .entry((looks, step.disruption, own))
+            .or_insert_with(|| {
+                let hosts = Vec::new();
+                groups.push(Group { step, hosts });
+                groups.len() - 1
+            });
+        groups[place].hosts.push(&step.host);
+    }
+    groups
+}
