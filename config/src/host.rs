@@ -225,7 +225,7 @@ fn name(value: &Value<'_>) -> Option<String> {
 
 /// Returns the reason why `name` is not a valid host name, if any. Names must be safe in file names
 /// and in comma-separated arguments, and must not be confused with addresses.
-fn invalid_name_reason(name: &str) -> Option<&'static str> {
+pub(crate) fn invalid_name_reason(name: &str) -> Option<&'static str> {
     let is_inner = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
     let is_end = |c: Option<char>| c.is_some_and(|c| c.is_ascii_alphanumeric());
     let is_number = |c: char| c.is_ascii_digit() || c == '.';

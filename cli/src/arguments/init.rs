@@ -20,7 +20,7 @@ pub(crate) struct InitArguments {
     /// Cluster name
     #[arg(long, value_name = "NAME", help_heading = "Cluster")]
     pub(crate) name: Option<String>,
-    /// MKE version
+    /// MKE version [default: the newest known release]
     #[arg(long, value_name = "VERSION", help_heading = "Cluster")]
     pub(crate) mke_version: Option<String>,
     /// Container runtime channel [default: the channel that matches the MKE version]
@@ -38,7 +38,7 @@ pub(crate) struct InitArguments {
         help_heading = "Hosts"
     )]
     pub(crate) inventory: Option<PathBuf>,
-    /// Number of managers; must be odd [default: 1, 3 or 5, depending on the number of hosts]
+    /// Number of managers; must be odd [default: 3; 1 below 3 hosts, 5 above 50]
     #[arg(long, value_name = "N", help_heading = "Hosts")]
     pub(crate) managers: Option<usize>,
     /// Number of MSR hosts [default: 1 with `--kind mke+msr`]

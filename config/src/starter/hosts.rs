@@ -11,6 +11,8 @@ use crate::parse::MAX_HOSTS;
 /// A host from a host list or an inventory.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ListedHost {
+    /// The alias in an inventory, if the inventory also has an address.
+    pub name: Option<String>,
     pub address: String,
     pub user: Option<String>,
     /// The SSH port.

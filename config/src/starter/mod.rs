@@ -18,12 +18,12 @@ pub use inventory::{Inventory, parse_inventory};
 use crate::host::Role;
 use crate::version::Version;
 
-/// The default MKE version.
-pub const DEFAULT_MKE: &str = "3.8.8";
-const DEFAULT_MSR: &str = "2.9.28";
+/// The default MKE version: the newest one in `compatibility.yaml`.
+pub const DEFAULT_MKE: &str = "3.9.7";
+const DEFAULT_MSR: &str = "2.10.0";
 /// The compatible engine channel for each MKE minor release.
 const CHANNELS: &[((u64, u64), &str)] = &[
-    ((3, 9), "stable-29.2"),
+    ((3, 9), "stable-29.8.0"),
     ((3, 8), "stable-25.0"),
     ((3, 7), "stable-23.0"),
 ];
@@ -111,7 +111,7 @@ pub enum StarterError {
 pub fn propose_managers(hosts: usize) -> usize {
     match hosts {
         0..=2 => 1,
-        3..=6 => 3,
+        3..=50 => 3,
         _ => 5,
     }
 }
@@ -287,7 +287,8 @@ mod tests {
             ("10.0.0.1-10.0.0.2", "1 manager, 1 worker"),
             ("10.0.0.1-10.0.0.3", "3 managers"),
             ("10.0.0.1-10.0.0.6", "3 managers, 3 workers"),
-            ("10.0.0.1-10.0.0.7", "5 managers, 2 workers"),
+            ("10.0.0.1-10.0.0.50", "3 managers, 47 workers"),
+            ("10.0.0.1-10.0.0.51", "5 managers, 46 workers"),
             ("10.0.0.1-10.0.0.99", "5 managers, 94 workers"),
         ] {
             assert_eq!(count(&starter(hosts)), roles, "{hosts}");
@@ -345,9 +346,19 @@ mod tests {
 
     #[test]
     fn selects_the_channel_for_an_mke_version() {
-        assert_eq!(compatible_channel(DEFAULT_MKE), Some("stable-25.0"));
-        assert_eq!(compatible_channel("3.9.2"), Some("stable-29.2"));
+        assert_eq!(compatible_channel("3.8.8"), Some("stable-25.0"));
+        assert_eq!(compatible_channel("3.9.2"), Some("stable-29.8.0"));
         assert_eq!(compatible_channel("4.0"), None);
         assert_eq!(compatible_channel("x"), None);
+    }
+
+    #[test]
+    fn proposes_the_newest_known_releases() {
+        let table = include_str!("../compatibility.yaml");
+        let newest = |key: &str| table.rsplit(key).next().unwrap();
+
+        assert!(newest("newest: ").starts_with(&format!("{DEFAULT_MKE},")));
+        let (minor, _) = DEFAULT_MSR.rsplit_once('.').unwrap();
+        assert!(newest("{release: ").starts_with(&format!("{minor},")));
     }
 }

@@ -1,6 +1,8 @@
 //! Renders the starter configuration as YAML.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
+use std::net::IpAddr;
 
 use super::{
     Assigned, DEFAULT_MSR, ListedHost, LoadBalancer, PASSWORD_VARIABLE, Starter,
@@ -8,11 +10,11 @@ use super::{
 };
 use crate::api::CURRENT;
 use crate::effective::escaped;
-use crate::host::Role;
+use crate::host::{Role, invalid_name_reason};
 use crate::yaml_out::text;
 
 /// Maximum width of a comment line.
-const WIDTH: usize = 96;
+const WIDTH: usize = 80;
 
 /// A line-oriented output buffer.
 struct Lines(String);
@@ -85,58 +87,117 @@ pub(super) fn document(starter: &Starter, assigned: &[Assigned]) -> String {
 }
 
 fn hosts(lines: &mut Lines, starter: &Starter, assigned: &[Assigned]) {
-    if assigned.is_empty() {
-        lines.todo(
-            2,
-            "set the addresses of your hosts; the number of managers must be odd",
-        );
-        lines.line(2, "hosts:");
-        let wanted = starter.managers.unwrap_or(1);
-        let roles = std::iter::repeat_n(Role::Manager, wanted).chain([Role::Worker]);
-        let roles = roles.chain(std::iter::repeat_n(Role::Msr, starter.msr_hosts));
-        for (index, role) in roles.enumerate() {
-            let host = ListedHost {
-                address: format!("10.0.{}.{}", index / 250, index % 250 + 1),
-                ..ListedHost::default()
-            };
-            self::host(lines, starter, &host, role);
-        }
-        return;
+    let examples = examples(starter);
+    let all = if assigned.is_empty() {
+        &examples
+    } else {
+        assigned
+    };
+    let user = shared(all, starter.user.as_deref(), |host| host.user.as_deref());
+    let key = shared(all, starter.key.as_deref(), |host| host.key.as_deref());
+    if user.or(key).is_some() {
+        lines.comment(2, "Settings of all hosts. A host can override them.");
+        lines.line(2, "hostDefaults:");
+        lines.line(4, "all:");
+        lines.line(6, "ssh:");
+        login(lines, user, key);
     }
-    let odd = "The number of managers must be odd";
-    lines.comment(2, &format!("{}. {odd}.", role_summary(assigned)));
     let is_without = |one: &Assigned| one.host.user.is_none() && !one.host.is_local;
-    if starter.user.is_none() && assigned.iter().any(is_without) {
-        let user = "set `user`, unless it is root or in your ssh_config";
-        lines.todo(2, user);
+    if assigned.is_empty() {
+        let addresses = "set the addresses of your hosts; the number of managers must be odd";
+        lines.todo(2, addresses);
+    } else {
+        let odd = "The number of managers must be odd";
+        lines.comment(2, &format!("{}. {odd}.", role_summary(assigned)));
+    }
+    if user.is_none() && assigned.iter().any(is_without) {
+        lines.todo(2, "set `user`, unless it is root or in your ssh_config");
     }
     lines.line(2, "hosts:");
-    for one in assigned {
+    for (one, name) in all.iter().zip(names(all)) {
         if let Some(what) = &one.to_do {
             lines.todo(4, what);
         }
-        host(lines, starter, &one.host, one.role);
+        lines.line(4, &format!("- role: {}", one.role));
+        if let Some(name) = name {
+            lines.value(6, "name", &name);
+        }
+        let host = &one.host;
+        if host.is_local {
+            lines.line(6, "localhost:");
+            lines.line(8, "enabled: true");
+            continue;
+        }
+        lines.line(6, "ssh:");
+        lines.value(8, "address", &host.address);
+        if let Some(port) = host.port {
+            lines.line(8, &format!("port: {port}"));
+        }
+        let own_user = host.user.as_deref().filter(|own| Some(*own) != user);
+        let own_key = host.key.as_deref().filter(|own| Some(*own) != key);
+        login(lines, own_user, own_key);
     }
 }
 
-fn host(lines: &mut Lines, starter: &Starter, host: &ListedHost, role: Role) {
-    lines.line(4, &format!("- role: {role}"));
-    if host.is_local {
-        lines.line(6, "localhost:");
-        lines.line(8, "enabled: true");
-        return;
+/// Returns the hosts of a configuration for which none were given.
+fn examples(starter: &Starter) -> Vec<Assigned> {
+    let wanted = starter.managers.unwrap_or(1);
+    let roles = std::iter::repeat_n(Role::Manager, wanted).chain([Role::Worker]);
+    let roles = roles.chain(std::iter::repeat_n(Role::Msr, starter.msr_hosts));
+    let example = |(index, role): (usize, Role)| {
+        Assigned::of(&ListedHost {
+            address: format!("10.0.{}.{}", index / 250, index % 250 + 1),
+            role: Some(role),
+            ..ListedHost::default()
+        })
+    };
+    roles.enumerate().map(example).collect()
+}
+
+/// Returns the value for `hostDefaults`: the one that all remote hosts have, or else `given`.
+fn shared<'a>(
+    all: &'a [Assigned],
+    given: Option<&'a str>,
+    of: impl Fn(&'a ListedHost) -> Option<&'a str>,
+) -> Option<&'a str> {
+    let remote = all.iter().filter(|one| !one.host.is_local);
+    let mut values = remote.map(|one| of(&one.host));
+    let first = values.next()?;
+    first.filter(|_| values.all(|it| it == first)).or(given)
+}
+
+fn login(lines: &mut Lines, user: Option<&str>, key: Option<&str>) {
+    for (name, value) in [("user", user), ("keyPath", key)] {
+        if let Some(value) = value {
+            lines.value(8, name, value);
+        }
     }
-    lines.line(6, "ssh:");
-    lines.value(8, "address", &host.address);
-    if let Some(user) = host.user.as_ref().or(starter.user.as_ref()) {
-        lines.value(8, "user", user);
-    }
-    if let Some(port) = host.port {
-        lines.line(8, &format!("port: {port}"));
-    }
-    if let Some(key) = host.key.as_ref().or(starter.key.as_ref()) {
-        lines.value(8, "keyPath", key);
-    }
+}
+
+/// Names the hosts: by their alias in the inventory, or by role and number (`m1`, `w1`, `msr1`). A
+/// host with a DNS name needs no other, and a name that is taken is not used.
+fn names(all: &[Assigned]) -> Vec<Option<String>> {
+    let lower = |text: &String| text.to_lowercase();
+    let aliases: BTreeSet<String> = all
+        .iter()
+        .filter_map(|one| one.host.name.as_ref())
+        .map(lower)
+        .collect();
+    let mut taken: BTreeSet<String> = all.iter().map(|one| lower(&one.host.address)).collect();
+    let mut numbers = [0_usize; 3];
+    let name = |one: &Assigned| {
+        let (prefix, number) = match one.role {
+            Role::Manager => ("m", &mut numbers[0]),
+            Role::Worker => ("w", &mut numbers[1]),
+            Role::Msr => ("msr", &mut numbers[2]),
+        };
+        *number += 1;
+        let numbered = Some(format!("{prefix}{number}"))
+            .filter(|name| one.host.address.parse::<IpAddr>().is_ok() && !aliases.contains(name));
+        let name = one.host.name.clone().or(numbered);
+        name.filter(|name| invalid_name_reason(name).is_none() && taken.insert(lower(name)))
+    };
+    all.iter().map(name).collect()
 }
 
 fn runtime(lines: &mut Lines, starter: &Starter) {

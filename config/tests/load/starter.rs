@@ -54,7 +54,7 @@ fn complete_input_produces_no_todo_warnings() {
         .var("MKE_ADMIN_PASSWORD", "x")
         .config(&text);
     assert_eq!(config.name, "prod-east");
-    assert_eq!(config.mcr.channel, "stable-25.0");
+    assert_eq!(config.mcr.channel, "stable-29.8.0");
     assert_eq!(config.mke.install_flags.values("--san"), ["10.0.0.1"]);
     assert_eq!(config.mke.admin_username.as_deref(), Some("admin"));
 }
@@ -106,6 +106,7 @@ fn preserves_host_settings_from_an_inventory() {
     let roles: Vec<Role> = config.hosts.iter().map(|host| host.role).collect();
     assert_eq!(roles, [Role::Manager, Role::Worker, Role::Msr]);
     assert_eq!(config.hosts[2].connection.port(), Some(2222));
+    assert_eq!(config.host_names(), ["m1", "m2", "r1"]);
     assert_eq!(config.kind, "mke+msr");
     assert!(config.msr.is_some());
 }

@@ -114,6 +114,7 @@ impl ResolvedHost<'_> {
             .value(&["ansible_host", "ansible_ssh_host"])
             .map_err(|text| place(format!("the address `{}` is a template", short(&text))))?;
         let is_local = protocol == Protocol::Local;
+        let name = address.as_ref().map(|_| self.named.name.clone());
         let host = match address {
             Some(address) => hosts::host(&address),
             None if is_local => Ok(ListedHost::default()),
@@ -127,6 +128,7 @@ impl ResolvedHost<'_> {
         });
         self.note_bastion(notes);
         Ok(ListedHost {
+            name,
             user: host
                 .user
                 .or_else(|| self.optional(&[USER, "ansible_ssh_user"], notes)),
