@@ -46,12 +46,16 @@ fn visit(
             let expanded = expand(&scalar.text, &|name| world.var(name));
             for issue in expanded.issues {
                 let span = within(scalar, place, text, issue.at);
-                problems.add(
-                    match secrets.contains(&place) && issue.may_be_text(&scalar.text) {
-                        true => unnamed_variable(place),
-                        false => issue.problem(span),
-                    },
-                );
+                problems.add(match (&issue.kind, secrets.contains(&place)) {
+                    (_, true) if issue.may_be_text(&scalar.text) => unnamed_variable(place),
+                    // The usual hint suggests a default, which would put the secret in the file.
+                    (IssueKind::Unset(name), true) => {
+                        let hint =
+                            format!("set it: `export {name}=…`; write `$$` for a dollar sign");
+                        issue.problem(span).hint(hint)
+                    }
+                    _ => issue.problem(span),
+                });
             }
             let before = std::mem::replace(&mut scalar.text, expanded.text);
             if expanded.has_value {
