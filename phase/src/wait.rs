@@ -97,7 +97,7 @@ impl<D: Domain> Context<D> {
             let mut reported = reported.lock().unwrap_or_else(PoisonError::into_inner);
             if Instant::now() >= reported.0 && reported.1 != status {
                 *reported = (Instant::now() + PROGRESS_INTERVAL, status.to_owned());
-                self.progress(host, format!("waiting: {status}"));
+                self.progress(host, format!("waiting for {what}; last seen: {status}"));
             }
         };
         wait_until(what, polling, || {

@@ -89,6 +89,8 @@ pub struct PhaseState {
     pub status: PhaseStatus,
     /// Step counts by host.
     pub hosts: BTreeMap<String, HostSteps>,
+    /// The disjoint intervals in which finished steps ran, in order.
+    worked: Vec<(u64, u64)>,
 }
 
 /// The lifecycle status of a phase.
@@ -204,7 +206,9 @@ impl Fold {
             Event::HopStarted { hop, plan, .. } => self.start_hop(*hop, plan),
             Event::PhaseStarted { phase } => {
                 let since_ms = envelope.at_ms;
-                self.phase_mut(phase).status = PhaseStatus::Running { since_ms };
+                let phase = self.phase_mut(phase);
+                phase.status = PhaseStatus::Running { since_ms };
+                phase.worked.clear();
             }
             Event::PhaseSkipped { phase, reason: _ } => {
                 self.phase_mut(phase).status = PhaseStatus::Skipped;
@@ -299,6 +303,11 @@ impl Fold {
         self.run.as_ref()?.started_at
     }
 
+    /// Returns whether this is a run of `command`.
+    pub fn is_command(&self, command: &str) -> bool {
+        self.run.as_ref().is_some_and(|run| run.command == command)
+    }
+
     /// Looks up a phase that was listed at the start of the run or has started since.
     pub fn phase(&self, id: &str) -> Option<&PhaseState> {
         self.phases.iter().find(|phase| phase.id == id)
@@ -314,6 +323,15 @@ impl Fold {
         }
         let completed = phase.hosts.values().filter(|host| host.is_complete());
         (completed.count(), phase.hosts.len())
+    }
+
+    /// Returns for how long at least one step of a phase has been running. Unlike the duration in
+    /// [`Event::PhaseFinished`], this excludes the time spent waiting for hosts in other phases.
+    pub fn worked_ms(&self, phase: &PhaseState, now_ms: u64) -> u64 {
+        let running = self.steps.values().filter(|it| it.step.phase == phase.id);
+        let since_ms = running.map(|it| it.since_ms).min().unwrap_or(now_ms);
+        let before = |(start, end): &(u64, u64)| since_ms.min(*end).saturating_sub(*start);
+        phase.worked.iter().map(before).sum::<u64>() + now_ms.saturating_sub(since_ms)
     }
 
     /// Returns the total number of steps, including completed ones.
@@ -465,11 +483,14 @@ impl Fold {
     }
 
     fn end_step(&mut self, phase: &str, host: &str, ok: bool, duration_ms: u64) {
-        let steps = self
-            .phase_mut(phase)
-            .hosts
-            .entry(host.to_owned())
-            .or_default();
+        let end = self.at_ms;
+        let state = self.phase_mut(phase);
+        let mut start = end.saturating_sub(duration_ms);
+        while let Some((earlier, _)) = state.worked.pop_if(|(_, until)| *until >= start) {
+            start = start.min(earlier);
+        }
+        state.worked.push((start, end));
+        let steps = state.hosts.entry(host.to_owned()).or_default();
         if ok {
             steps.done += 1;
             self.counts.steps_done += 1;
@@ -522,6 +543,7 @@ impl PhaseState {
             id: id.to_owned(),
             status: PhaseStatus::Waiting,
             hosts: BTreeMap::new(),
+            worked: Vec::new(),
         }
     }
 }

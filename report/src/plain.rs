@@ -79,8 +79,8 @@ fn is_detail(fold: &Fold, event: &Event) -> bool {
         | Event::Progress { .. }
         | Event::Failed { .. }
         | Event::Excluded { .. } => true,
-        // The `plan` command prints the plan itself.
-        Event::Planned { .. } => fold.run.as_ref().is_some_and(|run| run.command == "plan"),
+        // The `plan` command prints the plan itself. The work of `bundle` is not in its plan.
+        Event::Planned { .. } => fold.is_command("plan") || fold.is_command("bundle"),
         // The signal handler prints its own message, including the effect of a second signal.
         Event::Stopping { reason } => reason.starts_with("signal"),
         Event::RunStarted { .. }
@@ -280,7 +280,8 @@ fn planned(fold: &Fold, plan: &PlanReport) -> Vec<Line> {
 
 fn phase_finished(fold: &Fold, phase: &str, ok: bool, duration_ms: u64) -> Line {
     let title = printable(fold.titles.of(phase)).into_owned();
-    let took = Elapsed(duration_ms);
+    let with_steps = fold.phase(phase).filter(|it| !it.hosts.is_empty());
+    let took = Elapsed(with_steps.map_or(duration_ms, |it| fold.worked_ms(it, fold.at_ms)));
     let hosts = HostCounts::of(fold, phase);
     if ok {
         let where_to = match hosts.done {
@@ -421,7 +422,7 @@ mod tests {
         let rendered = events.flat_map(|(index, event)| {
             let envelope = Envelope {
                 index,
-                at_ms: 0,
+                at_ms: 60_000,
                 event,
             };
             fold.apply(&envelope);
@@ -441,7 +442,7 @@ mod tests {
             phase: "join-workers".to_owned(),
             host: host.to_owned(),
             ok,
-            duration_ms: 1,
+            duration_ms: 60_000,
         };
         for (ends, failed, suffix) in [
             (
@@ -476,6 +477,31 @@ mod tests {
                 format!("join-workers: {suffix}")
             );
         }
+    }
+
+    #[test]
+    fn duration_of_a_phase_excludes_waiting_for_other_hosts() {
+        let mut fold = Fold::default();
+        // Two steps overlap, and the third host arrives ten minutes later.
+        for (host, at_ms, duration_ms) in
+            [("a", 3000, 1000), ("b", 4000, 3000), ("c", 600_000, 500)]
+        {
+            let event = Event::StepFinished {
+                phase: "join-workers".to_owned(),
+                host: host.to_owned(),
+                ok: true,
+                duration_ms,
+            };
+            fold.apply(&Envelope {
+                index: 0,
+                at_ms,
+                event,
+            });
+        }
+
+        let line = phase_finished(&fold, "join-workers", true, 600_000);
+
+        assert_eq!(line.text, "join-workers: done in 3.5s on 3 hosts");
     }
 
     #[test]
@@ -524,7 +550,7 @@ mod tests {
                 "Stopping: a failed in \"join-workers\". 1 running step will finish first",
                 "a: refused",
                 "  phase: join-workers",
-                "b: still running after 1m 00s: join",
+                "b: still running after 0.0s: join",
                 "Failed after 1m 00s: nothing was changed",
             ]
         );

@@ -23,6 +23,9 @@ const HOSTS: usize = 6;
 /// Maximum width of the host name column.
 const HOST_COLUMNS: usize = 24;
 
+/// Maximum number of rows for the progress message of one host.
+const PROGRESS_ROWS: usize = 3;
+
 /// The size of a terminal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Size {
@@ -70,7 +73,7 @@ pub fn scrolls(event: &Event, verbosity: Verbosity) -> bool {
     }
 }
 
-/// Returns up to twelve live lines. Returns no lines unless the run is in progress.
+/// Returns the live lines. Returns no lines unless the run is in progress.
 pub fn live_lines(fold: &Fold, now_ms: u64, size: Size, style: Style) -> Vec<String> {
     let Some(run) = fold.run.as_ref().filter(|_| fold.ended.is_none()) else {
         return Vec::new();
@@ -86,10 +89,10 @@ pub fn live_lines(fold: &Fold, now_ms: u64, size: Size, style: Style) -> Vec<Str
         let text = format!("Check the current state: {completed}/{all} hosts, {elapsed}");
         lines.push((Tone::Title, text));
     }
-    for (phase, since_ms) in running.iter().take(PHASES) {
+    for (phase, _) in running.iter().take(PHASES) {
         let (completed, all) = fold.hosts_completed(phase);
         let title = printable(fold.titles.of(&phase.id));
-        let elapsed = Elapsed(now_ms.saturating_sub(*since_ms));
+        let elapsed = Elapsed(fold.worked_ms(phase, now_ms));
         let text = format!("{title}: {completed}/{all} hosts, {elapsed}");
         lines.push((Tone::Title, text));
     }
@@ -97,7 +100,9 @@ pub fn live_lines(fold: &Fold, now_ms: u64, size: Size, style: Style) -> Vec<Str
         let text = format!("and {} more phases", running.len() - PHASES);
         lines.push((Tone::Faint, text));
     }
-    lines.extend(busy_lines(fold, now_ms));
+    // Some terminals wrap a line that fills the last column.
+    let columns = size.columns.saturating_sub(1);
+    lines.extend(busy_lines(fold, now_ms, columns));
     let mut last = format!("{} {}, {}", run.command, run.cluster, Elapsed(now_ms));
     let planned = fold.steps_planned();
     if planned > 0 {
@@ -121,8 +126,6 @@ pub fn live_lines(fold: &Fold, now_ms: u64, size: Size, style: Style) -> Vec<Str
     if room > 0 {
         lines.push((Tone::Faint, printable(&last).into_owned()));
     }
-    // Some terminals wrap a line that fills the last column.
-    let columns = size.columns.saturating_sub(1);
     lines
         .iter()
         .map(|(tone, line)| style.paint(*tone, &fit(line, columns)))
@@ -136,7 +139,7 @@ fn running(phase: &PhaseState) -> Option<(&PhaseState, u64)> {
     }
 }
 
-fn busy_lines(fold: &Fold, now_ms: u64) -> Vec<(Tone, String)> {
+fn busy_lines(fold: &Fold, now_ms: u64, width: usize) -> Vec<(Tone, String)> {
     let busy = fold.busy();
     let shown = &busy[..busy.len().min(HOSTS)];
     let hosts: Vec<String> = shown
@@ -146,15 +149,34 @@ fn busy_lines(fold: &Fold, now_ms: u64) -> Vec<(Tone, String)> {
     let columns = hosts.iter().map(|host| host.width()).max().unwrap_or(0);
     let line = |(busy, host): (&Busy<'_>, &String)| {
         let elapsed = Elapsed(now_ms.saturating_sub(busy.since_ms));
-        // Put the progress first, because long lines are truncated at the end.
-        let what = match busy.progress {
-            Some(progress) => format!("{} ({})", printable(progress), printable(busy.what)),
-            None => printable(busy.what).into_owned(),
-        };
-        let text = format!("  {}  {elapsed:>7}  {what}", pad(host, columns));
-        (Tone::Normal, text)
+        let start = format!("  {}  {elapsed:>7}  ", pad(host, columns));
+        let what = printable(busy.what);
+        match busy.progress {
+            // Put the progress first, because long messages are truncated at the end.
+            Some(progress) => rows(&start, &format!("{} ({what})", printable(progress)), width),
+            None => vec![format!("{start}{what}")],
+        }
     };
-    shown.iter().zip(&hosts).map(line).collect()
+    let lines = shown.iter().zip(&hosts).flat_map(line);
+    lines.map(|text| (Tone::Normal, text)).collect()
+}
+
+/// Wraps `text` after `start`. The last row takes all remaining text, and may be too long.
+fn rows(start: &str, text: &str, width: usize) -> Vec<String> {
+    let indent = " ".repeat(start.width().min(width / 4));
+    let options = textwrap::Options::new(width)
+        .initial_indent(start)
+        .subsequent_indent(&indent)
+        .word_separator(textwrap::WordSeparator::AsciiSpace)
+        .word_splitter(textwrap::WordSplitter::NoHyphenation);
+    let mut rows: Vec<String> = Vec::new();
+    for (index, row) in textwrap::wrap(text, options).into_iter().enumerate() {
+        match rows.last_mut().filter(|_| index >= PROGRESS_ROWS) {
+            Some(last) => last.extend([" ", row.trim_start()]),
+            None => rows.push(row.into_owned()),
+        }
+    }
+    rows
 }
 
 /// Redraws the live lines in place.
@@ -177,5 +199,52 @@ impl Painter {
         }
         self.drawn = live.len();
         frame
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use phase::{Envelope, PlannedStep};
+
+    use super::*;
+
+    #[test]
+    fn a_long_progress_message_is_wrapped_and_not_cut_off() {
+        let (phase, host) = ("check".to_owned(), "m1".to_owned());
+        let message = "waiting for MKE to answer on every manager; last seen: m2: cannot reach \
+                       port 443 on the host: connection refused";
+        let step = PlannedStep {
+            phase: phase.clone(),
+            host: host.clone(),
+            what: "wait for MKE".to_owned(),
+            ..PlannedStep::default()
+        };
+        let message = message.to_owned();
+        let mut fold = Fold::default();
+        for event in [
+            Event::StepStarted { step },
+            Event::Progress {
+                phase,
+                host,
+                message,
+            },
+        ] {
+            fold.apply(&Envelope {
+                index: 0,
+                at_ms: 0,
+                event,
+            });
+        }
+
+        let lines = busy_lines(&fold, 12_000, 79);
+
+        assert_eq!(
+            lines.iter().map(|(_, text)| text).collect::<Vec<_>>(),
+            [
+                "  m1      12s  waiting for MKE to answer on every manager; last seen: m2:",
+                "               cannot reach port 443 on the host: connection refused (wait for",
+                "               MKE)",
+            ]
+        );
     }
 }
