@@ -34,7 +34,7 @@ mod support;
 mod syntax;
 mod validate;
 
-use clap::{Parser, Subcommand};
+use clap::{ColorChoice, Parser, Subcommand};
 
 pub(crate) use self::apply::{ApplyArguments, PlanArguments};
 pub(crate) use self::backup::{BackupArguments, BackupCommand, BackupOptions, StoredOptions};
@@ -76,6 +76,7 @@ pub(crate) use self::validate::{ExplainArguments, ValidateArguments};
     version = crate::VERSION,
     arg_required_else_help = true,
     subcommand_required = true,
+    max_term_width = 80,
     after_help = "Run `launchpad COMMAND --help` for the options of a command and an example.\n\n\
                   This is an independent implementation of Mirantis Launchpad.\n\
                   It is not affiliated with or supported by Mirantis.\n\
@@ -84,6 +85,20 @@ pub(crate) use self::validate::{ExplainArguments, ValidateArguments};
 pub(crate) struct Arguments {
     #[command(subcommand)]
     pub(crate) command: Command,
+    /// Print only results, warnings and errors
+    #[arg(long, short = 'q', global = true, help_heading = "Common options")]
+    pub(crate) quiet: bool,
+    /// When to use colors: `auto`, `always` or `never`
+    #[arg(
+        long,
+        global = true,
+        value_enum,
+        default_value = "auto",
+        value_name = "WHEN",
+        hide_possible_values = true,
+        help_heading = "Common options"
+    )]
+    pub(crate) color: ColorChoice,
 }
 
 #[derive(Debug, Subcommand)]

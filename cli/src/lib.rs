@@ -18,6 +18,7 @@
 //! | `configuration` | loads the configuration for a command |
 //! | `session` | assembles a run: connections, inputs, sinks, lock, signals |
 //! | `output` | plans and JSON on standard output |
+//! | `outcome` | the result of a run as JSON |
 //! | `connecting` | connection setup: keys and secret redaction |
 //! | `simulate` | simulated hosts: `rehearse` and `fleet` |
 //! | `private` | atomic writes of owner-only files and directories |
@@ -40,6 +41,7 @@ pub mod error;
 mod hosts;
 mod kubeconfig;
 mod notify;
+mod outcome;
 mod output;
 mod private;
 mod reading;
@@ -54,8 +56,8 @@ pub mod world;
 use std::ffi::OsString;
 use std::io::Write as _;
 
-use clap::FromArgMatches as _;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
+use clap::{ColorChoice, FromArgMatches as _};
 use futures_util::future::BoxFuture;
 
 use crate::arguments::{Arguments, CheckCommand, Command, normalise};
@@ -92,6 +94,10 @@ async fn dispatch(mut world: World, arguments: Vec<OsString>) -> u8 {
         Ok(parsed) => parsed.with_positional_config(),
         Err(error) => return usage(&mut world, &error),
     };
+    world.is_quiet |= parsed.quiet;
+    if parsed.color != ColorChoice::Auto {
+        world.color = parsed.color;
+    }
     let result = match parsed.command {
         Command::Init(arguments) => commands::init::run(&mut world, &arguments).await,
         Command::Apply(arguments) => commands::apply::run(&mut world, &arguments).await,

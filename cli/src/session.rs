@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use config::{Config, Endpoint};
 use phase::failure::chain;
+use phase::lock::STALE_AFTER;
 use phase::{
     Emitter, Ending, Event, Limits, Manager, Mode, Options, Roster, RunReport, Stage, Stop,
     StopReason,
@@ -18,6 +19,7 @@ use product::run::connect::Connecting;
 use product::run::lock::HostLocks;
 use product::run::{Clock, DrainSettings, MkeDomain, Run, RunInputs};
 use report::fold::Titles;
+use report::printable::printable;
 use report::{FinishReport, Output, RunDirectory, Sinks, SinksOptions, Style, Verbosity};
 
 use crate::VERSION;
@@ -83,6 +85,9 @@ impl<'a> Request<'a> {
 /// The result of a run.
 pub(crate) struct Finished {
     pub(crate) report: RunReport<MkeDomain>,
+    pub(crate) mode: Mode,
+    /// The files of the backups that the run has made.
+    pub(crate) backups: Vec<String>,
     /// The state shared by all phases.
     pub(crate) run: Arc<Run>,
     pub(crate) titles: Titles,
@@ -195,20 +200,26 @@ pub(crate) async fn run(
     let finished = sinks.finish().await;
     print_log_error(world, &finished);
     print_lost_majority(world, &report);
+    if request.mode == Mode::Plan {
+        print_other_run(world, &report);
+    }
     save_generated_password(world, &run);
-    if let Some(backups) = request.backups {
+    // A rehearsal keeps no backup.
+    if let Some(backups) = request
+        .backups
+        .filter(|_| !(world.is_rehearsal && world.is_quiet))
+    {
         print_backups(world, backups);
     }
     if let Some(command) = request.notify {
         notify(world, command, &run.config, &finished, status(&report)).await;
     }
-    let style = Style::wanted(
-        world.stdout.is_terminal,
-        world.var("NO_COLOR"),
-        world.var("TERM"),
-    );
+    let style = world.style(&world.stdout);
+    let kept = request.backups.into_iter().flat_map(|it| it.store.kept());
     Ok(Finished {
         report,
+        mode: request.mode,
+        backups: kept.map(|backup| backup.file).collect(),
         run,
         titles: finished.fold.titles.clone(),
         style,
@@ -221,6 +232,24 @@ fn print_lost_majority(world: &mut World, report: &RunReport<MkeDomain>) {
     let is_unreachable = report.failures.iter().any(|failure| failure.unreachable);
     if is_unreachable && let Some((message, hint)) = lost_majority(&report.hosts) {
         world.say(&format!("error: {message}\n  hint: {hint}"));
+    }
+}
+
+/// Warns if another run holds the lock, because a plan then describes a passing state.
+fn print_other_run(world: &mut World, report: &RunReport<MkeDomain>) {
+    let mut locks = report
+        .hosts
+        .facts()
+        .filter_map(|(_, facts)| facts.lock.as_ref());
+    if let Some(lock) = locks.find(|lock| lock.age_seconds < STALE_AFTER.as_secs()) {
+        let by = &lock.record;
+        let warning = format!(
+            "warning: `{}` is running `launchpad {}` on this cluster since {}, so the plan may \
+             already be out of date",
+            by.owner, by.command, by.started_at
+        );
+        world.say(&printable(&warning));
+        world.say("  hint: plan again after that run has ended");
     }
 }
 
@@ -264,7 +293,7 @@ fn print_backups(world: &mut World, backups: &Backups) {
         ..
     } in backups.store.kept()
     {
-        world.say(&format!("The backup of MKE {version} is in `{file}`"));
+        world.inform(&format!("The backup of MKE {version} is in `{file}`"));
         if let Some(key_file) = key_file {
             world.say(&format!(
                 "Its passphrase was generated and is in `{key_file}`: store it separately from the \
@@ -345,30 +374,35 @@ fn open_sinks(
             None
         }
     };
-    let stderr = world.stderr.clone();
-    let size = Arc::clone(&world.terminal_size);
-    let is_in_memory = stderr.is_in_memory;
-    // The live display would overwrite the `--confirm` prompts.
-    let is_terminal = stderr.is_terminal && !on(request.cluster.confirm);
-    let output = Output::new(
-        Box::new(stderr),
-        is_terminal,
-        world.var("NO_COLOR"),
-        world.var("TERM"),
-    )
-    .sized_by(move || size());
-    let output = if is_in_memory {
-        output.in_memory()
-    } else {
-        output
-    };
     Sinks::open(SinksOptions {
-        stderr: output,
+        stderr: display(world, request),
         directory,
         verbosity: verbosity(world, request),
         // After a rehearsal, the suggested command would start a real run.
         repeat_with: world.command_line.clone().filter(|_| !world.is_rehearsal),
     })
+}
+
+/// Returns the stream for the progress of a run.
+fn display(world: &World, request: &Request<'_>) -> Output {
+    // The summary of a rehearsal has the warnings and failures.
+    if world.is_rehearsal && world.is_quiet {
+        return Output::new(Box::new(std::io::sink()), false, Style::Plain).in_memory();
+    }
+    let stderr = &world.stderr;
+    // Live lines would overwrite the `--confirm` prompts, and flicker in virtual time.
+    let is_live = stderr.is_terminal
+        && world.var("TERM") != Some("dumb")
+        && !on(request.cluster.confirm)
+        && !world.is_rehearsal;
+    let size = Arc::clone(&world.terminal_size);
+    let mut output = Output::new(Box::new(stderr.clone()), is_live, world.style(stderr))
+        .sized_by(move || size());
+    output.shows_progress = !world.is_quiet;
+    match stderr.is_in_memory {
+        true => output.in_memory(),
+        false => output,
+    }
 }
 
 /// Returns the run kind used in file names. Plans and rehearsals have separate kinds, so that
@@ -391,7 +425,9 @@ fn kind(world: &World, request: &Request<'_>) -> String {
 }
 
 fn verbosity(world: &World, request: &Request<'_>) -> Verbosity {
-    if is_trace(world, request.common) {
+    if world.is_quiet {
+        Verbosity::Quiet
+    } else if is_trace(world, request.common) {
         Verbosity::Trace
     } else if is_debug(world, request.common) {
         Verbosity::Debug

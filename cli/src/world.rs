@@ -7,10 +7,12 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use async_trait::async_trait;
+use clap::ColorChoice;
 use config::Compatibility;
 use jiff::Timestamp;
 use product::run::lock::LocalProcess;
 use report::terminal::Size;
+use report::{Style, Table, Tone};
 use rig::connection::{TerminalSize, Unprepared};
 use rig::{Connector, Endpoint};
 use rustix::fs::{FileType, Stat};
@@ -65,7 +67,6 @@ impl Stream {
     /// callers that cannot use a writer thread.
     #[must_use]
     pub fn write_inline(mut self) -> Self {
-        self.is_terminal = false;
         self.is_in_memory = true;
         self
     }
@@ -213,6 +214,10 @@ pub struct World {
     pub stdout: Stream,
     /// The stream for progress messages and errors.
     pub stderr: Stream,
+    /// Whether progress messages are hidden (`--quiet`).
+    pub is_quiet: bool,
+    /// The value of `--color`.
+    pub color: ColorChoice,
     /// Returns the size of the terminal on stderr.
     pub terminal_size: Arc<dyn Fn() -> Size + Send + Sync>,
     pub ask: Arc<dyn Ask>,
@@ -262,11 +267,49 @@ impl World {
             .is_some_and(|text| matches!(text, "1" | "t" | "T" | "true" | "TRUE" | "True"))
     }
 
-    /// Prints a message on stderr.
+    /// Returns the style of a stream. `--color` overrides the environment.
+    pub(crate) fn style(&self, stream: &Stream) -> Style {
+        match self.color {
+            ColorChoice::Always => Style::Coloured,
+            ColorChoice::Never => Style::Plain,
+            ColorChoice::Auto => {
+                Style::wanted(stream.is_terminal, self.var("NO_COLOR"), self.var("TERM"))
+            }
+        }
+    }
+
+    /// Returns the maximum width of a line on a stream. Only terminals have a limit.
+    pub(crate) fn columns(&self, stream: &Stream) -> usize {
+        match stream.is_terminal {
+            true => (self.terminal_size)().columns,
+            false => usize::MAX,
+        }
+    }
+
+    /// Formats a table for stdout.
+    pub(crate) fn table(&self, table: &Table) -> String {
+        table.to_text_within(self.columns(&self.stdout))
+    }
+
+    /// Prints a message on stderr, even with `--quiet`.
     pub fn say(&mut self, text: &str) {
+        let mut text = report::line::wrap(text, self.columns(&self.stderr));
+        for (label, tone) in [("error", Tone::Bad), ("warning", Tone::Warn)] {
+            let rest = text.strip_prefix(label);
+            if let Some(rest) = rest.filter(|rest| rest.starts_with([':', '['])) {
+                text = self.style(&self.stderr).paint(tone, label) + rest;
+            }
+        }
         // A write error on stderr cannot be reported.
         let _ = writeln!(self.stderr, "{text}");
         let _ = self.stderr.flush();
+    }
+
+    /// Prints a progress message on stderr, except with `--quiet`.
+    pub(crate) fn inform(&mut self, text: &str) {
+        if !self.is_quiet {
+            self.say(text);
+        }
     }
 
     /// Prints data on stdout.

@@ -36,7 +36,32 @@ fn home(hook: &str) -> TempDir {
     home
 }
 
+/// Like [`rehearse_wrapped`], but joins the wrapped lines of the summary.
 fn rehearse(home: &TempDir, words: &[&str]) -> (String, String, i32) {
+    let (out, error, status) = rehearse_wrapped(home, words);
+    let wide = out.lines().find(|line| line.chars().count() > 80);
+    let is_copied = |line: &str| {
+        ["command: ", "| ", "`"]
+            .iter()
+            .any(|it| line.trim_start().starts_with(it))
+    };
+    assert!(wide.is_none_or(is_copied), "{out}");
+    let mut joined = String::new();
+    let mut previous = "";
+    for line in out.lines() {
+        let indent = |line: &str| line.len() - line.trim_start().len();
+        match previous.len() > 40 && indent(line) == indent(previous) + 2 {
+            true => joined.extend([" ", line.trim_start()]),
+            false => {
+                joined.extend(["\n", line]);
+                previous = line;
+            }
+        }
+    }
+    (joined, error, status)
+}
+
+fn rehearse_wrapped(home: &TempDir, words: &[&str]) -> (String, String, i32) {
     let Output {
         status,
         stdout,
@@ -82,7 +107,10 @@ fn only_limits_the_rehearsal_to_the_selected_hosts() {
     std::fs::write(home.path().join("before.yaml"), before).unwrap();
     std::fs::write(home.path().join("launchpad.yaml"), after).unwrap();
 
-    let (_, error, status) = rehearse(&home, &["--from", "before.yaml", "--only", "worker"]);
+    let (_, error, status) = rehearse(
+        &home,
+        &["--from", "before.yaml", "--only", "worker", "--log"],
+    );
     let (_, refusal, refused) = rehearse(&home, &["--command", "reset", "--only", "worker"]);
 
     assert_eq!(status, 0, "{error}");
@@ -119,12 +147,16 @@ fn rehearses_a_fresh_install() {
         "first answer after",
         "quorum   held throughout",
         "No problems found",
-        "Assumed, not checked:",
-        "all hosts run Ubuntu 22.04",
+        "Not checked:",
+        "whether all hosts run Ubuntu 22.04",
     ] {
         assert!(out.contains(part), "{part}: {out}");
     }
     assert!(!out.contains("Not simulated"), "{out}");
+    assert!(
+        !format!("{out}{error}").contains("stand-in"),
+        "{out}{error}"
+    );
     assert!(!format!("{out}{error}").contains("s3cret-of-admin"));
 }
 
@@ -310,14 +342,14 @@ fn random_events_are_printed_as_a_reproducible_scenario() {
     let chance = home.path().join("chance.yaml");
     std::fs::write(&chance, "random-events: 2\n").unwrap();
 
-    let (out, _, status) = rehearse(&home, &["--scenario", "chance.yaml", "--seed", "4"]);
+    let (out, _, status) = rehearse_wrapped(&home, &["--scenario", "chance.yaml", "--seed", "4"]);
 
     let (_, drawn) = out.split_once("repeats it)\n").unwrap();
     let lines = drawn.lines().take_while(|line| line.starts_with("  "));
     let drawn: String = lines.map(|line| format!("{}\n", &line[2..])).collect();
     assert_eq!(drawn.matches("do: ").count(), 2, "{drawn}");
     std::fs::write(&chance, drawn).unwrap();
-    let (again, _, same) = rehearse(&home, &["--scenario", "chance.yaml", "--seed", "4"]);
+    let (again, _, same) = rehearse_wrapped(&home, &["--scenario", "chance.yaml", "--seed", "4"]);
     assert_eq!(same, status);
     let (before, _) = out.split_once("\nDrawn by chance").unwrap();
     assert!(again.starts_with(before), "{out}\n{again}");
@@ -369,6 +401,18 @@ fn failing_hook_fails_the_rehearsal() {
 }
 
 #[test]
+fn the_log_is_shown_only_on_request_and_a_failure_only_once() {
+    let home = home("test -e /nowhere");
+
+    let (out, error, _) = rehearse(&home, &[]);
+    let (_, log, _) = rehearse(&home, &["--log"]);
+
+    assert_eq!(format!("{out}{error}").matches("hook 1 failed").count(), 1);
+    assert!(!error.contains("INFO"), "{error}");
+    assert!(log.contains("INFO  launchpad"), "{log}");
+}
+
+#[test]
 fn scenario_runs_against_an_installed_cluster() {
     let home = home("\"true\"");
     let scenario = "events:\n- {at: 1s, host: 10.1.0.2, do: restart-sshd}\n";
@@ -379,7 +423,7 @@ fn scenario_runs_against_an_installed_cluster() {
 
     assert_eq!(status, 0, "{error}");
     assert!(out.contains("nothing was restarted"), "{out}");
-    assert!(out.contains("there was nothing to rehearse"), "{out}");
+    assert!(out.contains("already has this configuration"), "{out}");
 }
 
 #[test]
@@ -462,7 +506,7 @@ fn rehearses_a_change_from_the_previous_configuration() {
     assert!(joined.0.contains("Join workers"), "{}", joined.0);
 
     let gone = rehearse(&home, &["--from", "old.yaml", "-c", "fewer.yaml"]);
-    assert!(gone.1.contains("the node `w1` (10.1.0.2)"), "{}", gone.1);
+    assert!(gone.0.contains("the node `w1` (10.1.0.2)"), "{}", gone.0);
 }
 
 #[test]
@@ -502,7 +546,7 @@ fn verdict_lists_assumptions_and_incompatibilities() {
     let home = home("\"true\"");
     let text = std::fs::read_to_string(home.path().join("launchpad.yaml")).unwrap();
     for (right, wrong, status, told) in [
-        ("3.8.8", "3.99.1", 0, "MKE 3.99.1 exists"),
+        ("3.8.8", "3.99.1", 0, "whether MKE 3.99.1 exists"),
         (
             "stable-25.0",
             "stable-99.9",
@@ -551,7 +595,7 @@ fn unregistered_rhel_host_is_detected_before_any_change() {
     let scenario = "hosts: [{host: 10.1.0.2, os: rhel-9, subscription: false}]\n";
     std::fs::write(home.path().join("rhel.yaml"), scenario).unwrap();
 
-    let (out, error, status) = rehearse(&home, &["--scenario", "rhel.yaml"]);
+    let (out, error, status) = rehearse(&home, &["--scenario", "rhel.yaml", "--log"]);
 
     assert_eq!(status, 1, "{out}");
     assert!(out.contains("subscription-manager register"), "{out}");
@@ -757,8 +801,8 @@ fn hooks_that_start_with_docker_run_with_sudo() {
     let text = text.replace("apply: {before:", "apply: {after:");
     std::fs::write(&path, &text).unwrap();
 
-    let (_, stderr, status) = rehearse(&home, &[]);
-    assert!(stderr.contains("write `sudo docker`"), "{stderr}");
+    let (out, _, status) = rehearse(&home, &[]);
+    assert!(out.contains("write `sudo docker`"), "{out}");
     assert_eq!(status, 1);
 
     let text = text.replace("uptime; docker", "docker");

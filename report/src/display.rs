@@ -74,6 +74,8 @@ pub struct Output {
     pub writing: Writing,
     /// Whether the stream is a terminal that supports cursor movement, which live lines require.
     pub live: bool,
+    /// Whether long-running steps are shown, as live lines or as heartbeats.
+    pub shows_progress: bool,
     pub style: Style,
     /// Returns the terminal size. Called for every frame, because the terminal may be resized.
     pub size: Box<dyn Fn() -> Size + Send + Sync>,
@@ -100,6 +102,7 @@ pub(crate) struct Display {
     writer: Writer,
     painter: Painter,
     live: bool,
+    shows_progress: bool,
     style: Style,
     size: Box<dyn Fn() -> Size + Send + Sync>,
 }
@@ -143,20 +146,14 @@ impl Drop for Held {
 }
 
 impl Output {
-    /// Creates an output for a stream. `TERM=dumb` disables [`Output::live`] and colours.
-    ///
-    /// `no_color` and `term` are the values of `NO_COLOR` and `TERM`.
-    pub fn new(
-        writer: Box<dyn Write + Send>,
-        is_terminal: bool,
-        no_color: Option<&str>,
-        term: Option<&str>,
-    ) -> Self {
+    /// Creates an output for a stream.
+    pub fn new(writer: Box<dyn Write + Send>, live: bool, style: Style) -> Self {
         Self {
             writer,
             writing: Writing::Thread,
-            live: is_terminal && term != Some("dumb"),
-            style: Style::wanted(is_terminal, no_color, term),
+            live,
+            shows_progress: true,
+            style,
             size: Box::new(Size::default),
         }
     }
@@ -278,6 +275,7 @@ impl Display {
             writer: Writer::new(output.writer, output.writing),
             painter: Painter::default(),
             live: output.live,
+            shows_progress: output.shows_progress,
             style: output.style,
             size: output.size,
         }
@@ -350,7 +348,7 @@ impl Display {
 
     /// Queues a heartbeat line for each long-running step, unless live lines already show it.
     fn beat(&self) {
-        if self.live {
+        if self.live || !self.shows_progress {
             return;
         }
         let long_ms = phase::event::millis(HEARTBEAT);
@@ -371,7 +369,7 @@ impl Display {
     /// Renders the queued lines, followed by the live lines if `with_live` is set.
     fn render_frame(&mut self, with_live: bool) -> String {
         let waiting = self.queue.take();
-        let with_live = with_live && self.live;
+        let with_live = with_live && self.live && self.shows_progress;
         // Holding the lock blocks the emitter, so render only the live lines while it is held.
         let (started_at, live) = self.shared.read_now(|fold, now_ms| {
             let live = if with_live {

@@ -8,7 +8,7 @@ use crate::style::{Style, Tone};
 /// The amount of output.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub enum Verbosity {
-    /// Warnings and failures (`describe`).
+    /// Warnings and failures (`describe`, `--quiet`).
     Quiet,
     /// Adds progress messages.
     #[default]
@@ -92,23 +92,9 @@ impl Line {
     }
 }
 
-/// Formats a line for a terminal, word-wrapped to `columns`.
-///
-/// Text that users copy is never wrapped: code in backticks, commands, paths and host output.
+/// Formats a line for a terminal, wrapped as by [`wrap`].
 pub fn print_within(line: &Line, columns: usize, style: Style) -> String {
-    let plain = print(line, Stamp::Bare, None, Style::default());
-    let is_copied = COPIED.iter().any(|start| line.text.starts_with(start));
-    if is_copied || plain.width() <= columns {
-        return print(line, Stamp::Bare, None, style);
-    }
-    let indent = line.text.len() - line.text.trim_start().len() + 2;
-    let indent = " ".repeat(indent);
-    let options = textwrap::Options::new(columns)
-        .subsequent_indent(&indent)
-        .word_separator(textwrap::WordSeparator::AsciiSpace)
-        .word_splitter(textwrap::WordSplitter::NoHyphenation)
-        .break_words(false);
-    let broken = textwrap::fill(&guard_code(&plain), options).replace(GUARD, " ");
+    let broken = wrap(&print(line, Stamp::Bare, None, Style::Plain), columns);
     let text = match (line.level, line.leads) {
         (Level::Error, true) => broken.trim_start_matches("error: "),
         (Level::Warn, true) => broken.trim_start_matches("warning: "),
@@ -118,8 +104,44 @@ pub fn print_within(line: &Line, columns: usize, style: Style) -> String {
     print(&Line { text, ..*line }, Stamp::Bare, None, style)
 }
 
-/// Prefixes of lines that are never wrapped, because users copy them.
-const COPIED: [&str; 4] = ["  log: ", "  repeat with: ", "  report: ", "    | "];
+/// Wraps each line of `text` between words, with a hanging indent.
+///
+/// Text that users copy is never wrapped: code in backticks, commands, paths and quoted lines.
+pub fn wrap(text: &str, columns: usize) -> String {
+    let wrapped = text.split('\n').map(|line| {
+        if line.width() <= columns || is_copied(line) {
+            return line.to_owned();
+        }
+        let indent = " ".repeat(line.len() - line.trim_start().len() + 2);
+        let options = textwrap::Options::new(columns)
+            .subsequent_indent(&indent)
+            .word_separator(textwrap::WordSeparator::AsciiSpace)
+            .word_splitter(textwrap::WordSplitter::NoHyphenation)
+            .break_words(false);
+        textwrap::fill(&guard_code(line), options).replace(GUARD, " ")
+    });
+    wrapped.collect::<Vec<_>>().join("\n")
+}
+
+/// Prefixes of indented lines that users copy.
+const COPIED: [&str; 7] = [
+    "log: ",
+    "repeat with: ",
+    "report: ",
+    "command: ",
+    "next: launchpad ",
+    "launchpad ",
+    "--> ",
+];
+
+/// Returns whether a line is a command or a path, or quotes a file or the output of a host.
+fn is_copied(line: &str) -> bool {
+    let text = line.trim_start();
+    let is_quoted = text
+        .trim_start_matches(|char: char| char.is_ascii_digit() || char == ' ')
+        .starts_with('|');
+    is_quoted || text != line && COPIED.iter().any(|start| text.starts_with(start))
+}
 
 /// A temporary substitute for spaces at which a line must not wrap.
 const GUARD: char = '\u{a0}';
@@ -207,5 +229,12 @@ mod tests {
              `launchpad apply --config prod.yaml --yes`\n    once more\n  log: \
              /home/ops/.mirantis-launchpad/cluster/prod/runs/1/launchpad.log"
         );
+    }
+
+    #[test]
+    fn never_wraps_commands_or_quoted_lines() {
+        let text = "  launchpad roll --only w1 -- uptime\n12 |   version: 3.8.8 # a comment";
+
+        assert_eq!(wrap(text, 20), text);
     }
 }

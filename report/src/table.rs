@@ -36,6 +36,12 @@ impl Table {
 
     /// Formats the table as aligned text, with `n/a` for missing values.
     pub fn to_text(&self) -> String {
+        self.to_text_within(usize::MAX)
+    }
+
+    /// Like [`Self::to_text`], but moves the columns that do not fit into `width` to further tables,
+    /// which repeat the first column. No value is truncated.
+    pub fn to_text_within(&self, width: usize) -> String {
         let shown = |cell: &Option<String>| match cell {
             Some(text) if !text.is_empty() => text.clone(),
             _ => MISSING.to_owned(),
@@ -46,17 +52,26 @@ impl Table {
             .map(|column| lines.iter().map(|line| line[column].width()).max())
             .map(Option::unwrap_or_default)
             .collect();
-        let mut text = String::new();
-        for line in lines {
-            let cells: Vec<String> = line
-                .iter()
-                .zip(&widths)
-                .map(|(cell, width)| pad(cell, *width))
-                .collect();
-            text.push_str(cells.join("  ").trim_end());
-            text.push('\n');
+        let mut parts: Vec<Vec<usize>> = Vec::new();
+        for (column, needed) in widths.iter().enumerate() {
+            let used = |part: &[usize]| part.iter().map(|it| widths[*it] + 2).sum::<usize>();
+            match parts.last_mut() {
+                None => parts.push(vec![column]),
+                Some(part) if part.len() == 1 || used(part) + needed <= width => part.push(column),
+                Some(_) => parts.push(vec![0, column]),
+            }
         }
-        text
+        let table = |part: &Vec<usize>| {
+            let mut text = String::new();
+            for line in &lines {
+                let cells: Vec<String> =
+                    part.iter().map(|it| pad(&line[*it], widths[*it])).collect();
+                text.push_str(cells.join("  ").trim_end());
+                text.push('\n');
+            }
+            text
+        };
+        parts.iter().map(table).collect::<Vec<_>>().join("\n")
     }
 
     /// Formats the rows as a JSON array of objects. Keys are the column names in lower case, and
@@ -106,5 +121,21 @@ node-with-a-long-name  n/a       worker
         ]);
 
         assert_eq!(hosts().to_json(), expected);
+    }
+
+    #[test]
+    fn columns_that_do_not_fit_move_to_a_second_table() {
+        let expected = "\
+ADDRESS                HOSTNAME
+10.0.0.1               日本
+node-with-a-long-name  n/a
+
+ADDRESS                ROLE
+10.0.0.1               n/a
+node-with-a-long-name  worker
+";
+
+        assert_eq!(hosts().to_text_within(38), expected);
+        assert_eq!(hosts().to_text_within(39), hosts().to_text());
     }
 }

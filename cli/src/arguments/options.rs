@@ -132,7 +132,7 @@ pub(crate) enum OutputFormat {
 /// Output options for plans.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct PlanPrinting {
-    /// Plan output format
+    /// Format of the plan, or of the result of the run
     #[arg(long, value_enum, default_value = "table", value_name = "FORMAT")]
     pub(crate) output: OutputFormat,
     /// Show every host, step and fact in the plan

@@ -27,7 +27,10 @@ pub(crate) struct RehearseArguments {
     /// Random seed; the same seed produces the same rehearsal
     #[arg(long, value_name = "N")]
     pub(crate) seed: Option<u64>,
-    /// Show every command sent to the hosts
+    /// Show the log of the run before the summary
+    #[arg(long)]
+    pub(crate) log: bool,
+    /// Show the log, with every command sent to the hosts
     #[arg(long)]
     pub(crate) commands: bool,
     /// Fail if a hook uses an unsimulated operation, instead of treating it as a no-op

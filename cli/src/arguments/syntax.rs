@@ -61,6 +61,7 @@ const EXEC_VALUES: &[&str] = &[
     "--config",
     "--output",
     "--timeout",
+    "--color",
 ];
 
 /// Rewrites legacy arguments to the current syntax.
@@ -105,7 +106,7 @@ fn command_first(arguments: &mut [OsString]) {
     let place = arguments.iter().skip(1).position(|word| {
         let text = word.to_str().unwrap_or_default();
         let is_word = !is_value && !text.starts_with('-');
-        is_value = !is_value && matches!(text, "-c" | "--config" | "-config");
+        is_value = !is_value && matches!(text, "-c" | "--config" | "-config" | "--color");
         is_word
     });
     let place = place.map_or(0, |place| place + 1);

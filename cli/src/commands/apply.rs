@@ -13,6 +13,7 @@ use crate::configuration;
 use crate::consent::ConfirmPolicy;
 use crate::error::CliError;
 use crate::hosts::selection;
+use crate::outcome;
 use crate::output;
 use crate::reviewed::Reviewed;
 use crate::session::{self, Request};
@@ -67,17 +68,17 @@ pub(crate) async fn run(world: &mut World, arguments: &ApplyArguments) -> Result
                 world.say(&warning);
             }
             let config = &finished.run.config;
-            world.say(&format!("  MKE: {}", config.mke_url()));
+            world.inform(&format!("  MKE: {}", config.mke_url()));
             if let Some(url) = config.msr_url() {
-                world.say(&format!("  MSR: {url}"));
+                world.inform(&format!("  MSR: {url}"));
             }
             // Only a new installation needs the hint about client access.
             if installs_mke(&finished.report.plan) && !world.is_rehearsal {
                 let next = config.command_line("client-config --merge");
-                world.say(&format!("  next: {next}"));
+                world.inform(&format!("  next: {next}"));
             }
         }
         Ending::Failed | Ending::Interrupted | Ending::Panicked => {}
     }
-    Ok(session::status(&finished.report))
+    outcome::conclude(world, &finished, &arguments.print)
 }

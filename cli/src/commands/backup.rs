@@ -9,11 +9,12 @@ use phase::{Ending, HostId, Mode};
 use product::backup::store::Part;
 use product::commands::backup::backup;
 
-use crate::arguments::{BackupArguments, BackupCommand};
+use crate::arguments::{BackupArguments, BackupCommand, OutputFormat};
 use crate::backups::{Prompt, prepare, prune};
 use crate::configuration;
 use crate::consent;
 use crate::error::CliError;
+use crate::outcome;
 use crate::output;
 use crate::session::{self, Request};
 use crate::world::World;
@@ -53,13 +54,15 @@ async fn create(world: &mut World, arguments: &BackupArguments) -> Result<u8, Cl
         output::print_plan(world, &finished, &arguments.print)?;
     }
     for kept in backups.store.kept() {
-        world.say(&contents(&kept.parts, &finished.run.config));
-        world.print(&format!("{}\n", kept.file))?;
+        world.inform(&contents(&kept.parts, &finished.run.config));
+        if arguments.print.output == OutputFormat::Table {
+            world.print(&format!("{}\n", kept.file))?;
+        }
         if let (Some(count), Ending::Done) = (arguments.keep, finished.report.ending) {
             prune(world, &finished.run.config, &kept, count.into());
         }
     }
-    Ok(session::status(&finished.report))
+    outcome::conclude(world, &finished, &arguments.print)
 }
 
 /// Returns the hosts that may be unreachable: all workers, and the managers that `is_spare` selects.

@@ -49,7 +49,7 @@ pub(crate) async fn run(world: &mut World, arguments: &BundleArguments) -> Resul
         let contents = contents.map_err(|error| output.error(error))?;
         for content in &contents {
             let megabytes = content.size.div_ceil(1_000_000);
-            world.say(&format!("{} ({megabytes} MB)", content.supply));
+            world.inform(&format!("{} ({megabytes} MB)", content.supply));
         }
         output.commit_and_print(world).await?;
     }
@@ -122,7 +122,7 @@ pub(crate) async fn open(
     };
     let path = world.current_dir.join(path);
     world.files.claim(&path);
-    world.say(&format!("verifying the bundle `{}`", path.display()));
+    world.inform(&format!("verifying the bundle `{}`", path.display()));
     let opened = interruptible(world, move || OfflineBundle::open(&path)).await?;
     let opened = opened.map_err(|error| {
         CliError::Prepare(format!(

@@ -56,7 +56,7 @@ pub(crate) async fn run(world: &mut World, arguments: &DescribeArguments) -> Res
         Report::Hosts | Report::Config => {
             let rows = host_rows(&report.hosts);
             if is_table {
-                hosts_table(&rows).to_text()
+                world.table(&hosts_table(&rows))
             } else {
                 json(&rows)
             }

@@ -31,11 +31,7 @@ pub(crate) async fn run(world: &mut World, arguments: &MigrateArguments) -> Resu
         return Ok(DONE);
     }
     if arguments.diff {
-        let style = Style::wanted(
-            world.stdout.is_terminal,
-            world.var("NO_COLOR"),
-            world.var("TERM"),
-        );
+        let style = world.style(&world.stdout);
         world.print(&diff(&migrated, &origin, style))?;
     } else if !arguments.write {
         world.print(&migrated.text)?;

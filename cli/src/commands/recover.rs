@@ -15,6 +15,7 @@ use crate::configuration;
 use crate::consent;
 use crate::error::{self, CliError};
 use crate::notify::notify;
+use crate::outcome;
 use crate::output;
 use crate::session::{self, Finished, Request};
 use crate::world::World;
@@ -30,11 +31,13 @@ pub(crate) async fn run(world: &mut World, arguments: &RecoverArguments) -> Resu
     });
     let notify_line = request.notify.take();
     let recovered = session::run(world, &request, config, recover).await?;
-    let (last, outcome) = conclude(world, options, recovered).await;
+    let (mut last, result) = conclude(world, options, recovered).await;
+    let status = merge(&mut last, &result);
     if let Some(line) = notify_line {
-        notify_once(world, line, last, &outcome).await;
+        notify(world, line, &last.run.config, &last.summary, status).await;
     }
-    outcome
+    outcome::print(world, &last, &options.print, status)?;
+    result
 }
 
 /// Restores MKE if that is necessary. Returns the last run, and the exit status of the command.
@@ -68,18 +71,14 @@ async fn conclude(
         status = session::status(&last.report);
     }
     if status == error::DONE {
-        world.say(&next);
+        world.inform(&next);
     }
     (last, Ok(status))
 }
 
-/// Reports the last run as the end of `recover`, with the error that followed it, if any.
-async fn notify_once(
-    world: &mut World,
-    line: &str,
-    mut last: Finished,
-    outcome: &Result<u8, CliError>,
-) {
+/// Makes the last run the end of `recover`, with the error that followed it, if any. Returns the
+/// exit status.
+fn merge(last: &mut Finished, outcome: &Result<u8, CliError>) -> u8 {
     let fold = &mut last.summary.fold;
     if let Some(run) = &mut fold.run {
         "recover".clone_into(&mut run.command);
@@ -93,10 +92,9 @@ async fn notify_once(
         fold.failures
             .push(Failure::new(message.lines().next().unwrap_or_default()));
     }
-    let status = outcome
+    outcome
         .as_ref()
-        .map_or_else(CliError::status, |status| *status);
-    notify(world, line, &last.run.config, &last.summary, status).await;
+        .map_or_else(CliError::status, |status| *status)
 }
 
 /// Returns whether every name in `--lost` is that of a host which is a manager again.
@@ -121,7 +119,7 @@ async fn restore_mke(
     options: &RecoveryOptions,
     recovered: &Finished,
 ) -> Result<Finished, CliError> {
-    world.say("The swarm is recovered, but MKE stays unhealthy: trying to back it up as it is");
+    world.inform("The swarm is recovered, but MKE stays unhealthy: trying to back it up as it is");
     // Hosts that are not in the swarm, such as replacements, are left to `apply`.
     let hosts = &recovered.report.hosts;
     let mut config = recovered.run.config.clone();

@@ -5,6 +5,6 @@ use crate::error::{CliError, DONE};
 use crate::world::World;
 
 pub(crate) fn run(world: &mut World, _arguments: &RegisterArguments) -> Result<u8, CliError> {
-    world.say("No registration is needed, and launchpad sends nothing to Mirantis.");
+    world.inform("No registration is needed, and launchpad sends nothing to Mirantis.");
     Ok(DONE)
 }

@@ -9,6 +9,7 @@ use crate::arguments::{ResetArguments, on};
 use crate::configuration;
 use crate::consent::ConfirmPolicy;
 use crate::error::CliError;
+use crate::outcome;
 use crate::output;
 use crate::session::{self, Finished, Request};
 use crate::world::World;
@@ -42,7 +43,7 @@ pub(crate) async fn run(world: &mut World, arguments: &ResetArguments) -> Result
         Ending::Done | Ending::Partial => print_leftovers(world, &finished),
         Ending::Failed | Ending::Interrupted | Ending::Panicked => {}
     }
-    Ok(session::status(&finished.report))
+    outcome::conclude(world, &finished, &arguments.print)
 }
 
 /// Prints the hosts that were not reset, and the items that a reset intentionally keeps.
@@ -60,6 +61,6 @@ fn print_leftovers(world: &mut World, finished: &Finished) {
         ));
     }
     if let Some(kept) = kept(&report.hosts) {
-        world.say(&format!("Not removed: {kept}"));
+        world.inform(&format!("Not removed: {kept}"));
     }
 }

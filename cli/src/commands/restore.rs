@@ -11,6 +11,7 @@ use crate::backups::{self, Prompt};
 use crate::commands::{bundle, recover};
 use crate::configuration;
 use crate::error::CliError;
+use crate::outcome;
 use crate::output;
 use crate::session::{self, Finished, Request};
 use crate::world::World;
@@ -28,7 +29,7 @@ pub(crate) async fn run(world: &mut World, arguments: &RestoreArguments) -> Resu
         false => Some(backups::prepare(world, &config, &options.backup, Prompt::Never).await?),
     };
     let finished = run_verified(world, request, options, config, backup, current.as_ref()).await?;
-    Ok(session::status(&finished.report))
+    outcome::conclude(world, &finished, &options.print)
 }
 
 /// Restores a backup. If `current` is given, first tries to back up the current MKE there.
@@ -69,7 +70,7 @@ fn print_client_bundles(world: &mut World, finished: &Finished, backup: &Verifie
              users if they were made after the backup"
         }
     };
-    world.say(&format!(
+    world.inform(&format!(
         "{invalid}. `{}` downloads a new one\n  MKE: {}",
         config.command_line("client-config --merge"),
         config.mke_url()

@@ -13,7 +13,7 @@ use crate::error::CliError;
 use crate::hosts::selection;
 use crate::session::{self, Request};
 use crate::world::World;
-use crate::{configuration, consent, output};
+use crate::{configuration, consent, outcome, output};
 
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(60 * 60);
 
@@ -84,7 +84,7 @@ pub(crate) async fn run(world: &mut World, arguments: &RollArguments) -> Result<
         _ if world.is_rehearsal => {}
         _ => print_remaining(world, &finished.run, arguments),
     }
-    Ok(session::status(&finished.report))
+    outcome::conclude(world, &finished, &arguments.print)
 }
 
 /// Refuses a command that shuts its host down: the next host would start before this one is back.

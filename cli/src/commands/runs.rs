@@ -45,10 +45,10 @@ pub(crate) async fn run(world: &mut World, arguments: &RunsArguments) -> Result<
         let runs: Vec<&StoredRun> = runs.iter().collect();
         world.print(&table(&runs))?;
     } else if hidden == 0 {
-        world.say("There are no runs yet.");
+        world.inform("There are no runs yet.");
     }
     if hidden > 0 {
-        world.say(&format!(
+        world.inform(&format!(
             "{hidden} more changed no host; `--all` shows them."
         ));
     }
@@ -153,7 +153,7 @@ async fn prune(
     let mut old = old(runs, retention, (world.now)());
     old.retain(|run| !run.is_in_progress());
     if old.is_empty() {
-        world.say("No run is old enough to be removed.");
+        world.inform("No run is old enough to be removed.");
         return Ok(error::DONE);
     }
     world.print(&table(&old))?;
@@ -174,12 +174,12 @@ async fn prune(
             }
             Err(source) => {
                 let path = run.directory.display();
-                world.say(&format!("warning: cannot remove `{path}`: {source}"));
+                world.inform(&format!("warning: cannot remove `{path}`: {source}"));
                 status = error::FAILED;
             }
         }
     }
-    world.say(&format!(
+    world.inform(&format!(
         "Removed {}, freed {}.",
         counted(removed),
         room(freed)

@@ -36,8 +36,13 @@ pub(crate) async fn run(world: &mut World, arguments: &ValidateArguments) -> Res
             world.print(&output::pretty(&files.into()))?;
         }
         OutputFormat::Table => {
-            let texts: Vec<String> = checked.iter().map(Checked::text).collect();
-            world.say(&texts.join("\n\n"));
+            let is_shown = |one: &&Checked| {
+                !world.is_quiet || one.found.has_errors() || one.found.count(Severity::Warning) > 0
+            };
+            let texts: Vec<String> = checked.iter().filter(is_shown).map(Checked::text).collect();
+            if !texts.is_empty() {
+                world.say(&texts.join("\n\n"));
+            }
         }
     }
     let is_wrong = checked.iter().any(|one| one.found.has_errors());

@@ -102,7 +102,10 @@ impl Hosts {
             writer: writer.clone(),
             shows_commands: session::is_debug(world, common),
         };
-        let emitter = Emitter::new(vec![Arc::new(progress)]);
+        let emitter = match world.is_quiet {
+            true => Emitter::new(Vec::new()),
+            false => Emitter::new(vec![Arc::new(progress)]),
+        };
         let connecting = Connecting {
             // User commands have unknown effects, so dry-run mode would block them as changes.
             dry_run: false,

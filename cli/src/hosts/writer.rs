@@ -60,7 +60,8 @@ impl Writer {
         } else {
             std::thread::spawn(move || write_blocking(incoming, screen, &error_sender));
         }
-        let is_live = world.stderr.is_terminal && world.var("TERM") != Some("dumb");
+        let is_live =
+            world.stderr.is_terminal && !world.is_quiet && world.var("TERM") != Some("dumb");
         Self {
             pieces,
             broken,

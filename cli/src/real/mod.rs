@@ -79,6 +79,8 @@ pub(crate) fn world(terminal: &Terminal) -> io::Result<World> {
         stdin: Box::new(io::stdin()),
         stdout: Stream::standard(io::stdout()),
         stderr: Stream::standard(io::stderr()),
+        is_quiet: false,
+        color: clap::ColorChoice::Auto,
         terminal_size: Arc::new(terminal_size),
         ask: Arc::new(terminal.clone()),
         terminal: Arc::new(terminal.clone()),

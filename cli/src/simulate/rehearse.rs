@@ -7,7 +7,8 @@ use std::time::{Duration, Instant};
 use config::{Code, Config, Diagnostic, Loaded, Reads, Secrets};
 use fleet::scenario::{Position, Scenario};
 use product::discovery::snapshot::Snapshot;
-use report::style::Style;
+use report::phrases::count;
+use report::terminal::Size;
 use tokio::sync::mpsc::unbounded_channel;
 
 use crate::arguments::{
@@ -37,6 +38,9 @@ struct Job {
     drill: Option<Drill>,
     bundle: Option<std::path::PathBuf>,
     is_strict: bool,
+    shows_log: bool,
+    color: clap::ColorChoice,
+    terminal_size: Arc<dyn Fn() -> Size + Send + Sync>,
     environment: std::collections::BTreeMap<String, String>,
     home: Option<std::path::PathBuf>,
     current_dir: std::path::PathBuf,
@@ -68,31 +72,17 @@ pub(crate) async fn run(world: &mut World, arguments: &RehearseArguments) -> Res
     }
     refuse_without_change(&config, &start, &scenario, arguments.command)?;
     let seed = arguments.seed.or(scenario.seed).unwrap_or(1);
-    let style = Style::wanted(
-        world.stdout.is_terminal,
-        world.var("NO_COLOR"),
-        world.var("TERM"),
-    );
+    let style = world.style(&world.stdout);
     let is_fault_free = is_fault_free(&scenario);
     let former = match &start {
         Start::Like(path, _) | Start::Copied(path, _) if is_fault_free => Some(path.clone()),
         _ => None,
     };
-    let mut assumed = rehearsal::assumed(&config, config::World::compatibility(world), &scenario);
-    if matches!(start, Start::Installed) && arguments.command == RehearsedCommand::Apply {
-        assumed.insert(
-            0,
-            "the cluster already has this configuration: there was nothing to rehearse".to_owned(),
-        );
-    }
-    if let Start::Copied(path, snapshot) = &start {
-        assumed.splice(0..0, copied::assumed(path, snapshot));
-    }
-    if arguments.bundle.is_some() {
-        assumed.push(
-            "the packages and images in the bundle work: the plan was checked with the bundle, but the hosts \
-             installed simulated ones".to_owned(),
-        );
+    let assumed = unchecked(world, arguments, &config, &scenario, &start);
+    let shows_log = arguments.log || arguments.commands;
+    if world.stderr.is_terminal && !shows_log {
+        let hosts = count(config.hosts.len(), "simulated host");
+        world.inform(&format!("Rehearsing on {hosts}"));
     }
     let (_sender, no_signals) = unbounded_channel();
     let job = Job {
@@ -107,6 +97,9 @@ pub(crate) async fn run(world: &mut World, arguments: &RehearseArguments) -> Res
         seed,
         epoch: Duration::try_from((world.now)().as_duration()).unwrap_or_default(),
         is_strict: arguments.strict,
+        shows_log,
+        color: world.color,
+        terminal_size: Arc::clone(&world.terminal_size),
         environment: world.environment.clone(),
         home: world.home.clone(),
         current_dir: world.current_dir.clone(),
@@ -133,6 +126,33 @@ pub(crate) async fn run(world: &mut World, arguments: &RehearseArguments) -> Res
         return Ok(error::FAILED);
     }
     Ok(status)
+}
+
+/// Returns what the rehearsal does not check, one phrase each.
+fn unchecked(
+    world: &World,
+    arguments: &RehearseArguments,
+    config: &Config,
+    scenario: &Scenario,
+    start: &Start,
+) -> Vec<String> {
+    let mut all = match start {
+        Start::Installed if arguments.command == RehearsedCommand::Apply => {
+            vec!["any change: the simulated cluster already has this configuration".to_owned()]
+        }
+        Start::Copied(path, snapshot) => copied::assumed(path, snapshot),
+        Start::Bare | Start::Installed | Start::Like(..) => Vec::new(),
+    };
+    let compatibility = config::World::compatibility(world);
+    all.extend(rehearsal::assumed(config, compatibility, scenario));
+    if arguments.bundle.is_some() {
+        all.push(
+            "whether the packages and images in the bundle work: the plan was checked with the \
+             bundle, but the hosts installed simulated ones"
+                .to_owned(),
+        );
+    }
+    all
 }
 
 /// Rejects the flags that the rehearsed command does not have.
@@ -498,6 +518,9 @@ async fn rehearse(job: Job) -> Result<(u8, Summary), CliError> {
             ..setting(job.stdout.clone(), job.stderr.clone())
         },
     );
+    world.is_quiet = !job.shows_log;
+    world.color = job.color;
+    world.terminal_size = job.terminal_size;
     world.listeners.push(Arc::new(tape.clone()));
     let words: Vec<std::ffi::OsString> = words.iter().map(Into::into).collect();
     let judge = Judge::attach(&fleet, &mut world, &words).await;

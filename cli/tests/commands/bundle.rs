@@ -419,7 +419,8 @@ async fn rehearsal_checks_that_the_bundle_has_what_the_hosts_need() {
 
     assert_eq!(fits.status, 0, "{}", fits.stderr);
     assert!(
-        fits.stdout.contains("checked with the bundle"),
+        fits.stdout
+            .contains("whether the packages and images in the bundle work"),
         "{}",
         fits.stdout
     );

@@ -11,6 +11,9 @@ use tokio::sync::mpsc::unbounded_channel;
 
 use super::*;
 
+#[path = "output.rs"]
+mod output;
+
 /// Replies to prompts from a fixed list, and records the prompts.
 struct ScriptedReplies {
     answers: Mutex<VecDeque<&'static str>>,
@@ -134,8 +137,38 @@ async fn complete_flags_skip_all_prompts() {
     let (_, shown) = described(&result.stdout).await;
     assert_eq!(shown.matches("role: manager").count(), 3, "{shown}");
     assert_eq!(shown.matches("user: ops").count(), 5, "{shown}");
-    assert!(shown.contains("channel: stable-29.2"), "{shown}");
+    assert!(shown.contains("channel: stable-29.8.0"), "{shown}");
     assert!(shown.contains("name: prod"), "{shown}");
+}
+
+#[tokio::test]
+async fn names_the_hosts_and_writes_the_login_once() {
+    let line = "init --hosts 10.0.0.1-10.0.0.5,root@10.0.0.6,w1,10.0.0.8 --user ops --kind mke+msr";
+
+    let text = init(home(), line, &[]).await.stdout;
+
+    let names = text
+        .lines()
+        .filter_map(|it| it.strip_prefix("      name: "));
+    let expected = ["m1", "m2", "m3", "w2", "w3", "msr1"];
+    assert_eq!(names.collect::<Vec<_>>(), expected, "{text}");
+    assert_eq!(text.matches("user: ops").count(), 1, "{text}");
+    let (_, shown) = described(&text).await;
+    assert_eq!(shown.matches("user: ops").count(), 7, "{shown}");
+    assert_eq!(shown.matches("user: root").count(), 1, "{shown}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_proposed_releases_can_be_installed_together() {
+    let line = "init --hosts 10.0.0.1-10.0.0.2 --user ops --kind mke+msr";
+    let text = init(home(), line, &[]).await.stdout;
+    let text = text.replace("# admin", "admin");
+    let text = text.replace("MKE_ADMIN_PASSWORD", "PASSWORD");
+
+    let ran = run(&empty_fleet(), &text, "rehearse").await;
+
+    assert_eq!(ran.status, 0, "{}{}", ran.stdout, ran.stderr);
+    assert!(!ran.stdout.contains("unknown to"), "{}", ran.stdout);
 }
 
 #[tokio::test]
@@ -212,8 +245,8 @@ async fn prompts_for_values_not_given_as_flags() {
     assert_eq!(
         result.asked,
         [
-            "Version of MKE [3.8.8]: ",
-            "Version of MKE [3.8.8]: ",
+            "Version of MKE [3.9.7]: ",
+            "Version of MKE [3.9.7]: ",
             "Hosts (10.0.0.11-10.0.0.15, node[01-05].example.com, or a file) [later]: ",
             "Hosts (10.0.0.11-10.0.0.15, node[01-05].example.com, or a file) [later]: ",
             "Login user of the hosts [root]: ",

@@ -67,7 +67,7 @@ pub(super) async fn verify(
         OutputFormat::Json => pretty(&json!(row)),
         OutputFormat::Table => table(vec![row]),
     })?;
-    world.say("The backup is intact, and the passphrase opens it");
+    world.inform("The backup is intact, and the passphrase opens it");
     Ok(DONE)
 }
 

@@ -48,11 +48,10 @@ impl Show {
             (OutputFormat::Table, _) => Format::Lines,
         };
         let is_terminal = [world.stdout.is_terminal, world.stderr.is_terminal];
-        let style = |is| Style::wanted(is, world.var("NO_COLOR"), world.var("TERM"));
         Self {
             format,
             is_terminal,
-            styles: is_terminal.map(style),
+            styles: [&world.stdout, &world.stderr].map(|stream| world.style(stream)),
         }
     }
 

@@ -57,7 +57,7 @@ pub(crate) async fn run(world: &mut World, arguments: &InitArguments) -> Result<
         }
         None => world.print(&text)?,
     }
-    world.say(&final_message(world, target.as_deref(), &loaded));
+    world.inform(&final_message(world, target.as_deref(), &loaded));
     Ok(DONE)
 }
 

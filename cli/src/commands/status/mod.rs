@@ -8,7 +8,6 @@ use std::sync::Arc;
 use config::{Config, Reads};
 use product::run::{Clock, Run, RunInputs};
 use product::status::{Backup, Backups, Status, survey};
-use report::Style;
 
 use crate::arguments::{BackupOptions, OutputFormat, StatusArguments};
 use crate::error::{self, CliError};
@@ -42,11 +41,7 @@ pub(crate) async fn run(world: &mut World, arguments: &StatusArguments) -> Resul
     for problem in &mut status.problems {
         problem.message = redactor.apply(&problem.message).into_owned();
     }
-    let style = Style::wanted(
-        world.stdout.is_terminal,
-        world.var("NO_COLOR"),
-        world.var("TERM"),
-    );
+    let style = world.style(&world.stdout);
     world.print(&match arguments.output {
         OutputFormat::Table if arguments.all => screen::text(&status, now, usize::MAX, style),
         OutputFormat::Table => screen::text(&status, now, screen::ROWS, style),

@@ -5,20 +5,20 @@ use fleet::scenario::{HostTraits, Scenario};
 
 use super::build::balanced_names;
 
-/// Returns the assumptions about a cluster and its environment, one phrase each.
+/// Returns the assumptions about a cluster and its environment, as phrases that follow "Not checked:".
 pub fn assumed(config: &Config, compatibility: &Compatibility, scenario: &Scenario) -> Vec<String> {
     let mut all: Vec<String> = config
         .unknown_releases(compatibility)
         .into_iter()
-        .map(|release| format!("{release} exists; this version of launchpad does not know it"))
+        .map(|release| format!("{release} exists (unknown to this version of launchpad)"))
         .collect();
     let untried = config
         .incompatibility(compatibility)
         .filter(|incompatibility| !incompatibility.is_refused);
-    all.extend(untried.map(|incompatibility| incompatibility.message));
+    all.extend(untried.map(|it| format!("these releases work together: {}", it.message)));
     all.extend(systems(config, scenario, System::Linux));
     all.extend(systems(config, scenario, System::Windows));
-    all.push("hosts reach each other, logins and sudo work, and no port is taken".to_owned());
+    all.push("hosts reach each other, logins and sudo work, and ports are free".to_owned());
     let registry = config.mke.image_repo.split('/').next().unwrap_or_default();
     if config.mke.has_custom_repo() {
         let version = &config.mke.version;
@@ -62,7 +62,7 @@ pub fn assumed(config: &Config, compatibility: &Compatibility, scenario: &Scenar
             "MKE can use the cloud `{provider}` as it is configured"
         ));
     }
-    all
+    all.iter().map(|one| format!("whether {one}")).collect()
 }
 
 /// The default operating system of hosts that the scenario does not describe.
@@ -96,7 +96,5 @@ fn systems(config: &Config, scenario: &Scenario, system: System) -> Option<Strin
         System::Linux => "Ubuntu 22.04",
         System::Windows => "Windows Server 2022",
     };
-    Some(format!(
-        "{who} {name} and nothing else (`--scenario` describes other hosts)"
-    ))
+    Some(format!("{who} {name} and nothing else (see `--scenario`)"))
 }

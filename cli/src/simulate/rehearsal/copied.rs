@@ -208,7 +208,7 @@ pub(crate) async fn restore_node_settings(fleet: &Fleet, snapshot: &Snapshot) {
 /// Lists the parts of the real cluster that are not copied, for the summary.
 pub(crate) fn assumed(path: &str, snapshot: &Snapshot) -> Vec<String> {
     let mut all = vec![format!(
-        "hosts are as `{path}` describes them; services, pods and data are not copied"
+        "whether the hosts are still as `{path}` describes them; services, pods and data are not copied"
     )];
     let withheld = snapshot
         .hosts
@@ -218,7 +218,7 @@ pub(crate) fn assumed(path: &str, snapshot: &Snapshot) -> Vec<String> {
     if !withheld.is_empty() {
         let names: Vec<&str> = withheld.into_iter().map(String::as_str).collect();
         all.push(format!(
-            "settings of engines that may hold secrets are as the configuration has them: {}",
+            "whether the engine settings that may hold secrets match the configuration: {}",
             names.join(", ")
         ));
     }

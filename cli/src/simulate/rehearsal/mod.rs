@@ -1,8 +1,8 @@
 //! Rehearsals: runs the regular commands on simulated hosts, in virtual time.
 //!
 //! A rehearsal has its own thread and a runtime with a paused clock, which advances whenever all
-//! tasks are idle. It uses no sockets, blocking threads or child processes. The user sees the
-//! output of [`crate::run`], followed by a summary derived from the fleet.
+//! tasks are idle. It uses no sockets, blocking threads or child processes. The user sees a
+//! summary derived from the fleet and, on request, the output of [`crate::run`].
 
 mod assumed;
 mod build;
@@ -83,6 +83,8 @@ pub fn world(fleet: &Fleet, setting: Setting) -> World {
         stdin: Box::new(Cursor::new(setting.config.unwrap_or_default())),
         stdout: setting.stdout,
         stderr: setting.stderr,
+        is_quiet: false,
+        color: clap::ColorChoice::Auto,
         terminal_size: Arc::new(report::terminal::Size::default),
         ask: Arc::new(NoPrompt),
         terminal: Arc::new(NoTerminal),

@@ -11,6 +11,9 @@ use phase::event::PhaseName;
 use phase::{Disruption, Ending, Envelope, Event, Failure, PlannedStep, Sink};
 use report::errors;
 use report::fold::Titles;
+use report::line::wrap;
+use report::phrases::count;
+use report::printable::fit;
 use report::style::{Style, Tone};
 use report::table::Table;
 
@@ -18,14 +21,29 @@ use super::format_duration;
 use super::watch::{Outage, Watch};
 use crate::simulate::invariants::Violation;
 
-/// Width of a timeline bar, in characters.
-const BAR: usize = 40;
+/// Width of the summary, in columns.
+const WIDTH: usize = 80;
+
+/// Minimum and maximum width of a bar, in columns.
+const BAR: (usize, usize) = (8, 40);
+
+/// Maximum width of a phase title or a host name, in columns.
+const LABEL: usize = 40;
+
+/// Maximum number of hosts in the table.
+const MAX_HOSTS: usize = 40;
+
+/// The start of the simulated installer's warning that it performs no checks.
+const SIMULATED_WARNING: &str = "the resources of this node are not checked";
 
 /// Marker text for an unsimulated operation that was assumed to succeed.
 const ASSUMED: &str = "taken to ";
 
 /// Maximum number of distinct failures to show.
 const MAX_FAILURES: usize = 5;
+
+/// A start and an end, relative to the start of the run.
+type Span = (Duration, Duration);
 
 /// Records the events of a run that the summary needs.
 #[derive(Debug, Clone, Default)]
@@ -38,7 +56,7 @@ struct State {
     command: String,
     titles: Titles,
     failures: Vec<Failure>,
-    warnings: usize,
+    warnings: Vec<Failure>,
     phases: Vec<PhaseTime>,
     steps: Vec<PlannedStep>,
     ending: Option<(Ending, Duration)>,
@@ -54,9 +72,9 @@ pub struct PhaseTime {
     pub id: String,
     pub title: String,
     /// Start and end of the phase, relative to the start of the run.
-    pub times: Option<(Duration, Duration)>,
+    pub times: Option<Span>,
     /// Start of the first step and end of the last step on each host.
-    pub hosts: BTreeMap<String, (Duration, Duration)>,
+    pub hosts: BTreeMap<String, Span>,
 }
 
 impl Sink for Tape {
@@ -134,9 +152,15 @@ impl Sink for Tape {
                 let failure = failure.clone().on_host(host);
                 state.failures.push(failure);
             }
-            // Ignore the simulated installer's warning that it performs no checks.
-            Event::Warning { message, .. } if message.contains("this is a stand-in") => {}
-            Event::Warning { .. } => state.warnings += 1,
+            Event::Warning {
+                host,
+                message,
+                hint,
+            } if !message.contains(SIMULATED_WARNING) => state.warnings.push(Failure {
+                host: host.clone(),
+                hint: hint.clone(),
+                ..Failure::new(message)
+            }),
             Event::RunFinished { ending, .. } => state.ending = Some((*ending, at)),
             _ => {}
         }
@@ -152,7 +176,8 @@ pub struct Summary {
     /// All failures, including those of excluded hosts.
     pub failures: Vec<Failure>,
     pub violations: Vec<Violation>,
-    pub warnings: usize,
+    /// The warnings, as failures, so that equal ones are merged in the same way.
+    pub warnings: Vec<Failure>,
     /// Number of steps that were started.
     pub steps: usize,
     /// Configured names of the hosts that rebooted unexpectedly or lost power.
@@ -186,8 +211,6 @@ pub struct Summary {
 /// Command and traffic statistics for a host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HostCounts {
-    /// The hostname.
-    pub name: String,
     /// The name of the host in the configuration.
     pub address: String,
     pub traffic: fleet::traffic::Traffic,
@@ -196,7 +219,7 @@ pub struct HostCounts {
     /// Number of commands that may change the host.
     pub changes: u64,
     /// Intervals in which steps ran on the host, relative to the start of the run.
-    pub spans: Vec<(Duration, Duration)>,
+    pub spans: Vec<Span>,
 }
 
 /// Builds the summary from the recorded events and the state of the fleet.
@@ -219,7 +242,6 @@ pub fn summarise(fleet: &Fleet, tape: &Tape, watch: &Watch, real: Duration) -> S
                 .or_else(|| host.aliases.first());
             let address = address.cloned().unwrap_or_else(|| host.name.clone());
             HostCounts {
-                name: host.name.clone(),
                 traffic: world
                     .traffic
                     .get(&HostId(index))
@@ -251,7 +273,7 @@ pub fn summarise(fleet: &Fleet, tape: &Tape, watch: &Watch, real: Duration) -> S
         titles: state.titles.clone(),
         failures: state.failures.clone(),
         violations: Vec::new(),
-        warnings: state.warnings,
+        warnings: state.warnings.clone(),
         steps: state.steps.len(),
         rebooted,
         engines,
@@ -299,12 +321,19 @@ impl Summary {
     pub fn text(&self, style: Style) -> String {
         let mut text = String::new();
         self.add_timeline(&mut text, style);
-        self.add_disruption(&mut text, style);
         self.add_hosts(&mut text, style);
+        self.add_disruption(&mut text, style);
         self.add_events(&mut text, style);
         self.add_unknown(&mut text, style);
+        self.add_assumed(&mut text, style);
+        if !self.warnings.is_empty() {
+            add(
+                &mut text,
+                &format!("\n{}", style.paint(Tone::Warn, "Warnings")),
+            );
+            self.add_failures(&mut text, &self.warnings, usize::MAX);
+        }
         self.add_verdict(&mut text, style);
-        self.add_assumed(&mut text);
         text
     }
 
@@ -312,15 +341,12 @@ impl Summary {
     fn add_verdict(&self, text: &mut String, style: Style) {
         let length = format_duration(self.ending.map_or(Duration::ZERO, |(_, at)| at));
         let ending = self.ending.map(|(ending, _)| ending);
-        let warnings = match self.warnings {
-            1 => "1 warning, see above".to_owned(),
-            count => format!("{count} warnings, see above"),
-        };
+        let warnings = count(self.warnings.len(), "warning");
         let how = match ending {
             _ if !self.violations.is_empty() => {
                 style.paint(Tone::Bad, "It would break a safety rule")
             }
-            Some(Ending::Done | Ending::Planned) if self.warnings == 0 => {
+            Some(Ending::Done | Ending::Planned) if self.warnings.is_empty() => {
                 style.paint(Tone::Good, "No problems found")
             }
             Some(Ending::Done | Ending::Planned) => {
@@ -336,72 +362,104 @@ impl Summary {
                 style.paint(Tone::Bad, "It would fail")
             }
         };
-        // Writing to a string cannot fail.
-        let _ = writeln!(
+        let real = format_duration(self.real);
+        add(
             text,
-            "\n{how}: {length} of simulated time, rehearsed in {}.",
-            format_duration(self.real)
+            &format!("\n{how}: {length} of simulated time, rehearsed in {real}."),
         );
         let by_rule = |one: &Violation, other: &Violation| one.invariant == other.invariant;
         for violations in self.violations.chunk_by(by_rule) {
             for violation in violations.iter().take(MAX_FAILURES) {
-                let _ = writeln!(text, "  {violation}");
+                add(text, &format!("  {violation}"));
             }
-            if let Some(more @ 1..) = violations.len().checked_sub(MAX_FAILURES) {
-                let _ = writeln!(text, "  … and {more} more");
-            }
+            add_rest(text, violations.len(), MAX_FAILURES);
         }
-        let groups = errors::group(&self.failures);
-        for group in groups.iter().take(MAX_FAILURES) {
+        self.add_failures(text, &self.failures, MAX_FAILURES);
+    }
+
+    /// Appends up to `limit` distinct failures.
+    fn add_failures(&self, text: &mut String, failures: &[Failure], limit: usize) {
+        let groups = errors::group(failures);
+        for group in groups.iter().take(limit) {
             for line in errors::block(group, &self.titles) {
-                let _ = writeln!(text, "  {line}");
+                add(text, &format!("  {line}"));
             }
         }
-        if let Some(more @ 1..) = groups.len().checked_sub(MAX_FAILURES) {
-            let _ = writeln!(text, "  … and {more} more");
-        }
+        add_rest(text, groups.len(), limit);
     }
 
     /// Appends the list of unchecked assumptions.
-    fn add_assumed(&self, text: &mut String) {
-        let _ = writeln!(text, "\nAssumed, not checked:");
+    fn add_assumed(&self, text: &mut String, style: Style) {
+        add(
+            text,
+            &format!("\n{}", style.paint(Tone::Title, "Not checked:")),
+        );
         let noted = self.noted(|what| what.contains(ASSUMED));
         for one in self.assumed.iter().chain(&noted) {
-            let _ = writeln!(text, "  - {one}");
+            add(text, &format!("  - {one}"));
         }
     }
 
     fn add_timeline(&self, text: &mut String, style: Style) {
-        let total = self
-            .ending
-            .map_or(Duration::ZERO, |(_, at)| at)
-            .as_secs_f64();
-        if total <= 0.0 {
+        let worked = self.phases.iter().filter(|phase| !phase.hosts.is_empty());
+        let rows = worked.map(|phase| {
+            let spans: Vec<Span> = phase.hosts.values().copied().collect();
+            let cells = [
+                fit(&phase.title, LABEL).into_owned(),
+                format_duration(covered(&spans)),
+                phase.hosts.len().to_string(),
+            ];
+            (cells.to_vec(), spans)
+        });
+        let header = ["PHASE", "TIME", "HOSTS"];
+        self.add_chart(text, style, "Timeline", &header, &rows.collect::<Vec<_>>());
+    }
+
+    fn add_hosts(&self, text: &mut String, style: Style) {
+        let rows = self.hosts.iter().take(MAX_HOSTS).map(|host| {
+            let cells = [
+                fit(&host.address, LABEL).into_owned(),
+                host.traffic.commands.to_string(),
+                host.changes.to_string(),
+                format_duration(covered(&host.spans)),
+            ];
+            (cells.to_vec(), host.spans.clone())
+        });
+        let header = ["HOST", "COMMANDS", "CHANGES", "BUSY"];
+        self.add_chart(text, style, "Hosts", &header, &rows.collect::<Vec<_>>());
+        add_rest(text, self.hosts.len(), MAX_HOSTS);
+    }
+
+    /// Appends a table whose last column uses the remaining width to show when each row was busy.
+    fn add_chart(
+        &self,
+        text: &mut String,
+        style: Style,
+        title: &str,
+        header: &[&str],
+        rows: &[(Vec<String>, Vec<Span>)],
+    ) {
+        if rows.is_empty() {
             return;
         }
-        let _ = writeln!(text, "\n{}", style.paint(Tone::Title, "Timeline"));
-        let worked = self.phases.iter().filter(|phase| !phase.hosts.is_empty());
-        let width = worked
-            .clone()
-            .map(|phase| phase.title.len())
-            .max()
-            .unwrap_or(0);
-        for phase in worked {
-            let starts = phase.hosts.values().map(|(start, _)| *start);
-            let ends = phase.hosts.values().map(|(_, end)| *end);
-            let (Some(start), Some(end)) = (starts.min(), ends.max()) else {
-                continue;
-            };
-            let bar = bar(start.as_secs_f64() / total, end.as_secs_f64() / total);
-            let _ = writeln!(
-                text,
-                "  {:width$}  {}  {:>10}  {} host{}",
-                phase.title,
-                style.paint(Tone::Good, &bar),
-                format_duration(end.saturating_sub(start)),
-                phase.hosts.len(),
-                if phase.hosts.len() == 1 { "" } else { "s" }
-            );
+        let mut table = Table::new(header.iter().copied());
+        for (cells, _) in rows {
+            table.row(cells.iter().cloned().map(Some));
+        }
+        let table = table.to_text();
+        let used = table.lines().map(|line| line.chars().count()).max();
+        let used = used.unwrap_or_default();
+        let width = WIDTH.saturating_sub(used + 4).clamp(BAR.0, BAR.1);
+        let total = self.ending.map_or(Duration::ZERO, |(_, at)| at);
+        let bars = rows.iter().map(|(_, spans)| bar(spans, total, width));
+        let bars = bars.map(|bar| style.paint(Tone::Good, &bar));
+        add(text, &format!("\n{}", style.paint(Tone::Title, title)));
+        for (line, bar) in table
+            .lines()
+            .zip(std::iter::once("WHEN".to_owned()).chain(bars))
+        {
+            // Writing to a string cannot fail.
+            let _ = writeln!(text, "  {line:used$}  {bar}");
         }
     }
 
@@ -445,11 +503,11 @@ impl Summary {
                 count => format!("{}, … ({count} hosts)", hosts[..3].join(", ")),
             };
             let word = style.paint(Tone::Warn, &format!("{word:8}"));
-            let _ = writeln!(text, "  {word} {what}: {shown}");
+            add(text, &format!("  {word} {what}: {shown}"));
         }
-        let _ = writeln!(text, "  API      {}", self.api());
+        add(text, &format!("  API      {}", self.api()));
         for line in self.managers() {
-            let _ = writeln!(text, "           {line}");
+            add(text, &format!("           {line}"));
         }
         // A reset ends with no swarm at all, and a recovery begins without a quorum.
         if self.quorum.swarms > 0 && !["reset", "recover"].contains(&self.command.as_str()) {
@@ -531,45 +589,6 @@ impl Summary {
         managers.into_iter().map(line).collect()
     }
 
-    fn add_hosts(&self, text: &mut String, style: Style) {
-        let _ = writeln!(text, "\n{}", style.paint(Tone::Title, "Hosts"));
-        let mut table = Table::new([
-            "HOST",
-            "NAME",
-            "COMMANDS",
-            "CHANGES",
-            "ROUND TRIPS",
-            "SENT",
-            "RECEIVED",
-            "BUSY",
-            "WHEN",
-        ]);
-        let total = self
-            .ending
-            .map_or(Duration::ZERO, |(_, at)| at)
-            .as_secs_f64();
-        for host in self.hosts.iter().take(40) {
-            let traffic = host.traffic;
-            table.row([
-                Some(host.address.clone()),
-                Some(host.name.clone()),
-                Some(traffic.commands.to_string()),
-                Some(host.changes.to_string()),
-                Some(traffic.round_trips.to_string()),
-                Some(bytes(traffic.sent)),
-                Some(bytes(traffic.received)),
-                Some(format_duration(host.busy())),
-                Some(host.bar(total)),
-            ]);
-        }
-        for line in table.to_text().lines() {
-            let _ = writeln!(text, "  {line}");
-        }
-        if self.hosts.len() > 40 {
-            let _ = writeln!(text, "  … and {} more", self.hosts.len() - 40);
-        }
-    }
-
     fn add_events(&self, text: &mut String, style: Style) {
         let parts = [
             ("Drawn by chance (a scenario that repeats it)", &self.drawn),
@@ -594,7 +613,7 @@ impl Summary {
         }
         let _ = writeln!(text, "\n{}", style.paint(Tone::Warn, "Not simulated"));
         for line in noted {
-            let _ = writeln!(text, "  {line}");
+            add(text, &format!("  {line}"));
         }
     }
 
@@ -616,54 +635,43 @@ impl Summary {
     }
 }
 
-impl HostCounts {
-    /// Returns the total time that steps ran on the host.
-    pub fn busy(&self) -> Duration {
-        self.spans
-            .iter()
-            .map(|(start, end)| end.saturating_sub(*start))
-            .sum()
-    }
+/// Appends a line, wrapped to the width of the summary.
+fn add(text: &mut String, line: &str) {
+    text.push_str(&wrap(line, WIDTH));
+    text.push('\n');
+}
 
-    /// Draws the activity of the host as a bar half as wide as the timeline.
-    fn bar(&self, total: f64) -> String {
-        if total <= 0.0 {
-            return String::new();
-        }
-        let cells = BAR / 2;
-        let cell =
-            |time: Duration| ((time.as_secs_f64() / total * cells as f64) as usize).min(cells - 1);
-        let is_busy = |at: &usize| {
-            self.spans
-                .iter()
-                .any(|(start, end)| (cell(*start)..=cell(*end)).contains(at))
-        };
-        (0..cells)
-            .map(|at| if is_busy(&at) { '█' } else { '·' })
-            .collect()
+/// Appends the number of items that exceed `limit`, if any.
+fn add_rest(text: &mut String, all: usize, limit: usize) {
+    if let Some(more @ 1..) = all.checked_sub(limit) {
+        add(text, &format!("  … and {more} more"));
     }
 }
 
-fn bytes(count: u64) -> String {
-    match count {
-        0..=1023 => format!("{count} B"),
-        1024..=1_048_575 => format!("{} KiB", count / 1024),
-        _ => format!("{:.1} MiB", count as f64 / 1_048_576.0),
+/// Returns the time that at least one of the spans covers.
+fn covered(spans: &[Span]) -> Duration {
+    let mut spans = spans.to_vec();
+    spans.sort_unstable();
+    let (mut sum, mut reached) = (Duration::ZERO, Duration::ZERO);
+    for (start, end) in spans {
+        sum += end.saturating_sub(start.max(reached));
+        reached = reached.max(end);
     }
+    sum
 }
 
-/// Draws a timeline bar. `from` and `to` are fractions of the total duration.
-fn bar(from: f64, to: f64) -> String {
-    let cell = |part: f64| ((part * BAR as f64) as usize).min(BAR - 1);
-    let (first, last) = (cell(from), cell(to));
-    (0..BAR)
-        .map(|at| {
-            if (first..=last).contains(&at) {
-                '█'
-            } else {
-                '·'
-            }
-        })
+/// Draws spans as a bar of `width` cells, which stand for `total`.
+fn bar(spans: &[Span], total: Duration, width: usize) -> String {
+    let cell = |time: Duration| {
+        let cell = time.as_millis() * width as u128 / total.as_millis().max(1);
+        usize::try_from(cell).unwrap_or(width).min(width - 1)
+    };
+    let is_busy = |at: usize| {
+        let mut spans = spans.iter();
+        spans.any(|(start, end)| (cell(*start)..=cell(*end)).contains(&at))
+    };
+    (0..width)
+        .map(|at| if is_busy(at) { '█' } else { '·' })
         .collect()
 }
 
@@ -672,9 +680,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn bars_have_a_fixed_width_and_are_never_empty() {
-        assert_eq!(bar(0.0, 1.0).chars().filter(|one| *one == '█').count(), BAR);
-        assert_eq!(bar(1.0, 1.0).chars().filter(|one| *one == '█').count(), 1);
-        assert_eq!(bar(0.5, 0.5).chars().count(), BAR);
+    fn gaps_between_spans_are_neither_drawn_nor_counted() {
+        let spans = [(8, 8), (0, 2), (1, 3)];
+        let spans =
+            spans.map(|(start, end)| (Duration::from_secs(start), Duration::from_secs(end)));
+
+        assert_eq!(bar(&spans, Duration::from_secs(8), 8), "████···█");
+        assert_eq!(covered(&spans), Duration::from_secs(3));
     }
 }

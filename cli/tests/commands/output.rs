@@ -1,0 +1,135 @@
+//! Tests `--quiet`, `--color`, the JSON result of a run, and the width of the output.
+
+use serde_json::Value;
+
+use crate::*;
+
+fn json(ran: &Ran) -> Value {
+    serde_json::from_str(&ran.stdout).unwrap_or_else(|_| panic!("{}", ran.transcript()))
+}
+
+#[tokio::test(start_paused = true)]
+async fn runs_print_their_result_and_plan_as_json() {
+    let fleet = bare();
+    let planned = run(&fleet, CONFIG, "apply --dry-run --output json").await;
+
+    let applied = run(&fleet, CONFIG, "apply --output json").await;
+    let saved = run(&fleet, CONFIG, "backup --output json").await;
+    let rolled = run(&fleet, CONFIG, "roll --yes --output json -- true").await;
+    let reset = run(&fleet, CONFIG, "reset --force --output json").await;
+
+    let steps = |plan: &Value| plan["steps"].as_array().unwrap().len();
+    assert_eq!(steps(&json(&applied)["plan"]), steps(&json(&planned)));
+    assert_eq!(json(&saved)["backups"].as_array().unwrap().len(), 1);
+    for (ran, command) in [
+        (applied, "apply"),
+        (saved, "backup"),
+        (rolled, "roll"),
+        (reset, "reset"),
+    ] {
+        let result = json(&ran);
+        assert_eq!(result["command"], command);
+        assert_eq!(result["result"], "done", "{result}");
+        assert_eq!(result["status"], 0);
+        assert!(result["steps_done"].as_u64() > Some(0), "{result}");
+        assert!(!ran.stdout.contains(PASSWORD));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_run_prints_its_failures_as_json() {
+    let fleet = bare();
+    fleet.power_off(HostId(1));
+
+    let ran = run(&fleet, CONFIG, "apply --output json").await;
+
+    let result = json(&ran);
+    assert_eq!(ran.status, 1);
+    assert_eq!(result["result"], "failed");
+    assert_eq!(result["failures"][0]["host"], "10.77.1.11");
+    assert_eq!(result["plan"], Value::Null);
+}
+
+#[tokio::test(start_paused = true)]
+async fn quiet_hides_progress_but_not_errors() {
+    let fleet = bare();
+    let config = CONFIG.replace("stable-20.10", "stable-25.0");
+    fleet.add_engine_repository("https://repos.mirantis.com", "stable-25.0");
+
+    let installed = run(&fleet, &config, "-q apply").await;
+    let valid = run(&fleet, &config, "validate --quiet").await;
+    fleet.power_off(HostId(1));
+    let failed = run(&fleet, &config, "apply -q").await;
+
+    assert_eq!((installed.status, installed.stderr.as_str()), (0, ""));
+    assert!(installed.log().contains("Install MKE: done"));
+    assert_eq!((valid.status, valid.stderr.as_str()), (0, ""));
+    assert!(
+        failed.stderr.contains("ERROR 10.77.1.11"),
+        "{}",
+        failed.stderr
+    );
+    assert!(!failed.stderr.contains("INFO"), "{}", failed.stderr);
+}
+
+#[tokio::test(start_paused = true)]
+async fn color_overrides_the_detection_of_a_terminal() {
+    for (line, is_coloured) in [
+        ("plan", false),
+        ("plan --color never", false),
+        ("plan --color=always", true),
+        ("--color always plan", true),
+    ] {
+        let ran = run(&bare(), CONFIG, line).await;
+
+        assert_eq!(ran.stdout.contains('\u{1b}'), is_coloured, "{line}");
+        assert_eq!(ran.stderr.contains('\u{1b}'), is_coloured, "{line}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn plan_warns_while_another_run_holds_the_lock() {
+    let fleet = installed().await;
+    let record = r#"{"run_id":"1","owner":"anna@ci","command":"apply","started_at":"noon"}"#;
+    let lock = format!("mkdir -p /run/launchpad/lock; echo '{record}' >/run/launchpad/lock/record");
+    on_all(&fleet, &lock).await;
+
+    let during = run(&fleet, CONFIG, "plan").await;
+    tokio::time::sleep(phase::lock::STALE_AFTER * 2).await;
+    let after = run(&fleet, CONFIG, "plan").await;
+
+    let warning = "warning: `anna@ci` is running `launchpad apply` on this cluster since noon";
+    assert!(during.stderr.contains(warning), "{}", during.stderr);
+    assert!(!after.stderr.contains("anna"), "{}", after.stderr);
+}
+
+#[tokio::test]
+async fn an_unset_secret_is_shown_by_name_and_gets_no_default() {
+    let config = CONFIG.replace("${PASSWORD}", "${UNSET}");
+
+    let error = run(&empty_fleet(), &config, "validate").await.stderr;
+
+    assert!(error.contains("adminPassword: ${UNSET}"), "{error}");
+    assert!(error.contains("`export UNSET=…`"), "{error}");
+    assert!(!error.contains(":-default"), "{error}");
+}
+
+#[tokio::test]
+async fn the_help_of_every_command_fits_80_columns() {
+    let list = run(&empty_fleet(), CONFIG, "--help").await.stdout;
+    let rows = list.lines().filter_map(|line| line.strip_prefix("  "));
+    let names = rows.filter_map(|row| row.split(' ').next());
+    let names: Vec<&str> = names
+        .filter(|name| name.starts_with(char::is_lowercase))
+        .collect();
+    assert!(names.contains(&"apply"), "{list}");
+
+    for name in names {
+        let help = run(&empty_fleet(), CONFIG, &format!("help {name}"))
+            .await
+            .stdout;
+
+        assert!(help.contains("--quiet") || name == "help", "{help}");
+        assert_eq!(help.lines().find(|it| it.chars().count() > 80), None);
+    }
+}
