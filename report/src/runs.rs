@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use jiff::{SignedDuration, Timestamp};
 use phase::{Ending, Envelope, Event};
 
-use crate::page::history::changes;
+use crate::page::history::{changes, disturbed};
 use crate::page::read::lines;
 
 /// A run that has a directory on disk.
@@ -112,7 +112,7 @@ impl StoredRun {
 }
 
 impl RunSummary {
-    fn take(&mut self, line: &[u8], running: &mut BTreeMap<(String, String), bool>) {
+    fn take(&mut self, line: &[u8], running: &mut BTreeMap<(String, String), Vec<String>>) {
         // Most lines are command output. Skip parsing them and extract only the timestamp.
         let start = String::from_utf8_lossy(&line[..line.len().min(120)]);
         let time = start.split_once("\"at_ms\":").map(|(_, rest)| rest);
@@ -129,16 +129,15 @@ impl RunSummary {
         };
         match event {
             Event::StepStarted { step } => {
-                let changes = changes(&step);
-                running.insert((step.phase, step.host), changes);
+                let changed = disturbed(&step).filter(|_| changes(&step));
+                let changed: Vec<String> = changed.map(str::to_owned).collect();
+                running.insert((step.phase, step.host), changed);
             }
             Event::StepFinished {
                 phase, host, ok, ..
             } => {
-                let has_changed = running.remove(&(phase, host.clone())) == Some(true);
-                if has_changed && ok {
-                    self.changed.insert(host);
-                }
+                let changed = running.remove(&(phase, host)).filter(|_| ok);
+                self.changed.extend(changed.into_iter().flatten());
             }
             Event::RunFinished {
                 ending,

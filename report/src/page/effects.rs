@@ -6,6 +6,7 @@ use phase::Disruption;
 
 use super::alike::alike;
 use super::history::{Component, History, Work, disturbed};
+use super::impact::effect;
 use super::markup::Markup;
 use crate::elapsed::Elapsed;
 use crate::phrases::{count, name_hosts};
@@ -29,7 +30,8 @@ fn write_disturbance(page: &mut Markup, history: &History) {
     let disturbing = |work: &&Work| work.step.disruption > Disruption::Live;
     let groups = alike(history.work.iter().filter(disturbing), |work| {
         let step = &work.step;
-        (&step.host, &step.what, (&step.phase, step.disruption))
+        let hop = history.hop_at(work.from_ms);
+        (&step.host, &step.what, (&step.phase, step.disruption, hop))
     });
     if groups.is_empty() {
         page.tags("<p>No engine was restarted, and nothing was removed.</p>\n</section>\n");
@@ -57,30 +59,13 @@ fn write_disturbance(page: &mut Markup, history: &History) {
             .collect();
         page.row(&[
             &group.what,
-            effect(group.members[0].step.disruption),
+            effect(&group.members[0].step),
             &hosts_text(&hosts),
             &format!("{} to {}", Elapsed(from), Elapsed(to)),
             &Elapsed(longest.unwrap_or(0)).to_string(),
         ]);
     }
     page.tags("</tbody></table>\n");
-    if !history.downtimes.is_empty() {
-        page.tags("<h3>Managers that did not answer</h3>\n");
-        page.table(&["Manager", "What the health check saw", "From", "For"]);
-        for one in history.downtimes.iter().take(MAX_ROWS) {
-            let lasted = one
-                .to_ms
-                .unwrap_or(history.duration_ms())
-                .saturating_sub(one.from_ms);
-            page.row(&[
-                &one.host,
-                &one.what,
-                &Elapsed(one.from_ms).to_string(),
-                &Elapsed(lasted).to_string(),
-            ]);
-        }
-        page.tags("</tbody></table>\n");
-    }
     page.tags("</section>\n");
 }
 
@@ -92,12 +77,15 @@ fn availability(history: &History) -> String {
             .iter()
             .map(|(from, to)| format!("{} (from {})", Elapsed(to - from), Elapsed(*from)))
             .collect();
-        return format!("MKE's API answered on no manager for {}.", all.join(", "));
+        return format!(
+            "The MKE API was down on all managers for {}.",
+            all.join(", ")
+        );
     }
     match history.answers_since() {
-        Some(0) => "At each health check, MKE's API answered on at least one manager.".to_owned(),
-        Some(since) => format!("MKE's API answers since {}.", Elapsed(since)),
-        None => "No health check of MKE's API was due in this run.".to_owned(),
+        Some(0) => "At each health check, the MKE API answered on at least one manager.".to_owned(),
+        Some(since) => format!("The MKE API first answered at {}.", Elapsed(since)),
+        None => "No health check of the MKE API was due in this run.".to_owned(),
     }
 }
 
@@ -204,7 +192,7 @@ pub(super) fn write_plan(page: &mut Markup, history: &History) {
                 &group.what,
                 &hosts_text(&hosts),
                 &step.why,
-                effect(step.disruption),
+                effect(step),
             ]);
         }
         page.tags("</tbody></table>\n</details>\n");
@@ -231,15 +219,5 @@ pub(super) fn hosts_text(hosts: &BTreeSet<&str>) -> String {
     match names.len() {
         0..=5 => name_hosts(&names),
         many => format!("{many}: {}", name_hosts(&names)),
-    }
-}
-
-fn effect(disruption: Disruption) -> &'static str {
-    match disruption {
-        Disruption::None => "none",
-        Disruption::Live => "live: running workloads are not affected",
-        Disruption::Restart => "restarts the engine or containers",
-        Disruption::Reboot => "reboots the host",
-        Disruption::Destroy => "removes software or data",
     }
 }

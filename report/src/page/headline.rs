@@ -1,9 +1,10 @@
 //! The report header: result, changes, duration and next step.
 
-use phase::Ending;
+use phase::{Disruption, Ending};
 
 use super::RunStatus;
 use super::history::{History, changes};
+use super::hosts::{self, HostResult};
 use super::markup::Markup;
 use crate::elapsed::Elapsed;
 use crate::phrases::{count, counted_hosts};
@@ -72,11 +73,20 @@ fn verdict(history: &History, circumstances: RunStatus) -> (Badge, String) {
 fn outcome(history: &History) -> String {
     let took = Elapsed(history.duration_ms());
     let all = history.fold.run.as_ref().map_or(0, |run| run.hosts.len());
-    let changed = match history.changed_hosts().len() {
-        0 => "nothing was changed".to_owned(),
+    let results = hosts::results(history);
+    let with_images = results.iter().filter(|one| one.1 == HostResult::Images);
+    // A step that has failed or is unfinished may have made a part of its change.
+    let has_begun = history.work.iter().any(|work| changes(&work.step));
+    let mut changed = match history.changed_hosts().len() {
+        0 if has_begun => "no change was completed".to_owned(),
+        0 if history.work.is_empty() => "nothing was changed".to_owned(),
+        0 => "no host changed".to_owned(),
         changed if changed == all => format!("{} changed", count(all, "host")),
         changed => format!("{changed} of {} changed", count(all, "host")),
     };
+    if let only @ 1.. = with_images.count() {
+        changed = format!("{changed}, {only} only received images");
+    }
     match history.fold.ended.as_ref().map(|ended| ended.ending) {
         Some(Ending::Done | Ending::Planned) => format!("in {took}: {changed}"),
         _ => format!("after {took}: {changed}"),
@@ -159,7 +169,7 @@ fn facts(history: &History, circumstances: RunStatus) -> Vec<(&'static str, Stri
     facts.push(("Steps", steps(history)));
     let away: u64 = history.outages().iter().map(|(from, to)| to - from).sum();
     if away > 0 {
-        facts.push(("MKE API away", Elapsed(away).to_string()));
+        facts.push(("MKE API down", Elapsed(away).to_string()));
     }
     if let Some(run) = &history.fold.run {
         facts.push(("Run", run.id.clone()));
@@ -184,7 +194,10 @@ fn steps(history: &History) -> String {
         .count();
     let planned = history.plan.as_ref().map_or(0, |plan| plan.steps.len());
     let changing = history.plan.as_ref().map_or(0, |plan| {
-        plan.steps.iter().filter(|step| changes(step)).count()
+        let steps = plan.steps.iter();
+        steps
+            .filter(|step| step.disruption > Disruption::None)
+            .count()
     });
     match history.fold.ended.as_ref().map(|ended| ended.ending) {
         Some(Ending::Done) => format!("{done} done"),

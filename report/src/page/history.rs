@@ -6,9 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use phase::plan::{KNOWN_AFTER_APPLY, Prediction};
-use phase::{Disruption, Envelope, Event, PlanReport, PlannedStep};
+use phase::{Envelope, Event, PlanReport, PlannedStep};
 use serde_json::Value;
 
+use super::impact::Impact;
 use crate::fold::Fold;
 use crate::printable::{fit, printable};
 
@@ -28,7 +29,10 @@ const MAX_WARNINGS: usize = 200;
 pub struct History {
     /// The run state that the sinks also use.
     pub fold: Fold,
-    pub phases: Vec<PhaseTimes>,
+    /// The start time and the title of each hop.
+    pub hops: Vec<(u64, String)>,
+    /// The time and the message of the first failure, by host.
+    pub first_failures: BTreeMap<String, (u64, String)>,
     /// The steps that were started, ordered by start time.
     pub work: Vec<Work>,
     /// The latest plan, without the phase-specific change data.
@@ -47,18 +51,6 @@ pub struct History {
     managers: BTreeMap<String, u64>,
     running: BTreeMap<u64, Tail>,
     open: BTreeMap<(String, String), usize>,
-}
-
-/// The start and end times of a phase.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct PhaseTimes {
-    pub id: String,
-    /// When the first host entered the phase, in milliseconds since the start of the run.
-    pub from_ms: Option<u64>,
-    /// When the last host left the phase.
-    pub to_ms: Option<u64>,
-    /// The reason, if the phase was skipped.
-    pub skipped: Option<String>,
 }
 
 /// A step that was started.
@@ -147,13 +139,13 @@ impl History {
                     hops: plan.hops.clone(),
                 });
             }
-            Event::PhaseStarted { phase } => {
-                self.phase(phase).from_ms.get_or_insert(at_ms);
+            Event::HopStarted { title, .. } => self.hops.push((at_ms, short(title))),
+            Event::Failed { failure } => {
+                if let Some(host) = &failure.host {
+                    self.fail(host, &failure.message, at_ms);
+                }
             }
-            Event::PhaseSkipped { phase, reason } => {
-                self.phase(phase).skipped = Some(reason.clone());
-            }
-            Event::PhaseFinished { phase, .. } => self.phase(phase).to_ms = Some(at_ms),
+            Event::Excluded { host, failure } => self.fail(host, &failure.message, at_ms),
             Event::StepStarted { step } => self.start_step(step, at_ms),
             Event::StepFinished {
                 phase, host, ok, ..
@@ -188,11 +180,11 @@ impl History {
                 hint,
             } => self.warn(host.as_deref(), message, hint.as_deref()),
             Event::RunStarted { .. }
-            | Event::HopStarted { .. }
+            | Event::PhaseStarted { .. }
+            | Event::PhaseSkipped { .. }
+            | Event::PhaseFinished { .. }
             | Event::Retrying { .. }
             | Event::Progress { .. }
-            | Event::Failed { .. }
-            | Event::Excluded { .. }
             | Event::CleanedUp { .. }
             | Event::Stopping { .. }
             | Event::RunFinished { .. } => {}
@@ -205,11 +197,21 @@ impl History {
         ended.map_or(self.fold.at_ms, |ended| ended.duration_ms)
     }
 
-    /// Returns the hosts that were changed. Hooks and logins do not count as changes.
+    /// Returns the hosts on which a step has completed a change.
     pub fn changed_hosts(&self) -> BTreeSet<&str> {
         let done = |work: &&Work| work.ok == Some(true) && changes(&work.step);
         let done = self.work.iter().filter(done);
-        done.map(|work| work.step.host.as_str()).collect()
+        done.flat_map(|work| disturbed(&work.step)).collect()
+    }
+
+    /// Returns the number of the hop that was running at a time, or 0 if there was none.
+    pub fn hop_at(&self, at_ms: u64) -> usize {
+        self.hops.partition_point(|(start, _)| *start <= at_ms)
+    }
+
+    /// Returns whether a health check has seen the host as a manager.
+    pub fn is_manager(&self, host: &str) -> bool {
+        self.managers.contains_key(host)
     }
 
     /// Returns the versions of all components. Hosts with the same version change share a row.
@@ -267,16 +269,9 @@ impl History {
         self.managers.values().min().copied()
     }
 
-    fn phase(&mut self, id: &str) -> &mut PhaseTimes {
-        let place = self.phases.iter().position(|phase| phase.id == id);
-        let place = place.unwrap_or_else(|| {
-            self.phases.push(PhaseTimes {
-                id: id.to_owned(),
-                ..PhaseTimes::default()
-            });
-            self.phases.len() - 1
-        });
-        &mut self.phases[place]
+    fn fail(&mut self, host: &str, message: &str, at_ms: u64) {
+        let first = self.first_failures.entry(host.to_owned());
+        first.or_insert_with(|| (at_ms, short(message)));
     }
 
     fn start_step(&mut self, step: &PlannedStep, at_ms: u64) {
@@ -400,9 +395,12 @@ impl History {
     }
 }
 
-/// Returns whether a step changes the cluster. Hooks and logins do not.
+/// Returns whether a step changes its host. Hooks, logins, backups and loading images do not.
 pub(crate) fn changes(step: &PlannedStep) -> bool {
-    step.disruption > Disruption::None
+    !matches!(
+        Impact::of(step),
+        Impact::None | Impact::Backup | Impact::Images
+    )
 }
 
 /// Returns all hosts that a step disrupts.
@@ -412,9 +410,10 @@ pub(crate) fn disturbed(step: &PlannedStep) -> impl Iterator<Item = &str> {
         .map(String::as_str)
 }
 
+/// Drops the bulky parts of a step. A change that is only a name, such as `drain`, is kept.
 fn without_change(step: &PlannedStep) -> PlannedStep {
     PlannedStep {
-        change: Value::Null,
+        change: step.change.as_str().map_or(Value::Null, Value::from),
         predicts: Vec::new(),
         ..step.clone()
     }

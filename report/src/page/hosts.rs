@@ -1,9 +1,9 @@
-//! The host table of the report, sorted by severity of the result and then by time spent.
+//! The host table of the report, sorted by severity of the result and then by name.
 
-use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use super::history::{Component, History, changes};
+use super::history::{Component, History};
+use super::impact::Impact;
 use super::markup::Markup;
 use crate::elapsed::Elapsed;
 use crate::phrases::count;
@@ -15,22 +15,29 @@ const MAX_HOSTS: usize = 5000;
 
 /// The result for a host, from worst to best.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-enum HostResult {
+pub(super) enum HostResult {
     Failed,
     Excluded,
     Unfinished,
     Changed,
+    /// The host has received images, and is otherwise unchanged.
+    Images,
     #[default]
     Unchanged,
 }
 
 impl HostResult {
-    fn text(self) -> &'static str {
+    pub(super) fn is_problem(self) -> bool {
+        self < Self::Changed
+    }
+
+    pub(super) fn text(self) -> &'static str {
         match self {
             Self::Failed => "failed",
             Self::Excluded => "left out",
             Self::Unfinished => "not finished",
             Self::Changed => "changed",
+            Self::Images => "received images",
             Self::Unchanged => "unchanged",
         }
     }
@@ -56,9 +63,6 @@ pub(super) fn write(page: &mut Markup, history: &History) {
         "<details>"
     });
     page.element("summary", &summary(&rows));
-    page.tags(
-        "<label class=\"filter\" hidden>Show only hosts with <input type=\"search\"></label>\n",
-    );
     page.table(&[
         "Host",
         "Result",
@@ -67,21 +71,21 @@ pub(super) fn write(page: &mut Markup, history: &History) {
         "Container engine",
     ]);
     for (host, row) in rows.iter().take(MAX_HOSTS) {
-        page.tags("<tr><td>")
-            .text(host)
-            .tags("</td><td>")
-            .tags(row.result.text())
-            .tags("</td><td>");
-        page.text(&row.steps.to_string())
-            .tags("</td><td data-by=\"");
-        page.text(&row.busy_ms.to_string())
-            .tags("\">")
-            .text(&Elapsed(row.busy_ms).to_string());
-        page.tags("</td><td>")
-            .text(&engine(history, host))
-            .tags("</td></tr>\n");
+        page.row(&[
+            host,
+            row.result.text(),
+            &row.steps.to_string(),
+            &Elapsed(row.busy_ms).to_string(),
+            &engine(history, host),
+        ]);
     }
     page.tags("</tbody></table>\n</details>\n</section>\n");
+}
+
+/// Returns the result of each host, in the order of the table.
+pub(super) fn results(history: &History) -> Vec<(&str, HostResult)> {
+    let rows = rows(history).into_iter();
+    rows.map(|(host, row)| (host, row.result)).collect()
 }
 
 fn summary(rows: &[(&str, Row)]) -> String {
@@ -104,9 +108,14 @@ fn rows(history: &History) -> Vec<(&str, Row)> {
         let row: &mut Row = rows.entry(host).or_default();
         row.result = row.result.min(result);
     };
+    for host in history.changed_hosts() {
+        note(host, HostResult::Changed);
+    }
     for work in &history.work {
         match work.ok {
-            Some(true) if changes(&work.step) => note(&work.step.host, HostResult::Changed),
+            Some(true) if Impact::of(&work.step) == Impact::Images => {
+                note(&work.step.host, HostResult::Images)
+            }
             Some(true) => {}
             Some(false) => note(&work.step.host, HostResult::Failed),
             None => note(&work.step.host, HostResult::Unfinished),
@@ -132,7 +141,7 @@ fn rows(history: &History) -> Vec<(&str, Row)> {
     }
     let mut rows: Vec<(&str, Row)> = rows.into_iter().collect();
     rows.sort_by(|(one, _), (other, _)| phase::natural_order(one, other));
-    rows.sort_by_key(|(_, row)| (row.result, Reverse(row.busy_ms)));
+    rows.sort_by_key(|(_, row)| row.result);
     rows
 }
 

@@ -1,7 +1,5 @@
 //! An HTML builder. Tags must be string literals, and all other content is escaped.
 
-use std::fmt::Write as _;
-
 use crate::printable::printable;
 
 /// Table cells of at most this many characters are not wrapped.
@@ -60,9 +58,9 @@ impl Markup {
             // Keep names, numbers and times on one line.
             let is_short = cell.chars().count() <= SHORT;
             self.tags(if is_short {
-                "<td class=\"short\">"
-            } else {
                 "<td>"
+            } else {
+                "<td class=\"long\">"
             });
             self.prose(cell).tags("</td>");
         }
@@ -76,13 +74,6 @@ impl Markup {
             self.tags("<th scope=\"col\">").tags(name).tags("</th>");
         }
         self.tags("</tr></thead><tbody>\n")
-    }
-
-    /// Appends a number with two decimal places.
-    pub(super) fn number(&mut self, number: f64) -> &mut Self {
-        // Writing to a string cannot fail.
-        let _ = write!(self.0, "{number:.2}");
-        self
     }
 
     pub(super) fn finish(self) -> String {

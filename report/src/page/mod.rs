@@ -1,8 +1,7 @@
 //! The report of a run as a self-contained HTML page.
 //!
 //! [`html`] is a pure function from a [`History`] to a page. The page loads no external resources
-//! and is readable without JavaScript. Its content security policy allows only its own inline style
-//! and script.
+//! and has no script. Its content security policy allows only its own inline style.
 //!
 //! | module | holds |
 //! |---|---|
@@ -11,16 +10,20 @@
 //! | `markup` | an HTML builder that escapes text |
 //! | `headline` | the header: result, changes, duration, next step |
 //! | `problems` | failures, excluded hosts, warnings |
-//! | `timeline` | phases and hosts over time |
+//! | `timeline` | hosts and phases against time |
+//! | `chart` | draws rows of bars as SVG |
+//! | `impact` | what a step does to its host |
 //! | `effects` | disruptions, versions, the plan |
 //! | `hosts` | the host table |
 //! | `alike` | groups equivalent steps of different hosts |
 
 mod alike;
+mod chart;
 mod effects;
 mod headline;
 pub mod history;
 mod hosts;
+mod impact;
 mod markup;
 mod problems;
 pub mod read;
@@ -36,7 +39,6 @@ pub use self::read::{ParseCounts, events};
 use self::markup::Markup;
 
 const STYLE: &str = include_str!("style.css");
-const SCRIPT: &str = include_str!("script.js");
 
 /// Information about a run that is not in its events.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -54,9 +56,8 @@ pub fn html(history: &History, circumstances: RunStatus) -> String {
     page.tags("<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n");
     page.tags("<meta http-equiv=\"Content-Security-Policy\" content=\"");
     page.text(&format!(
-        "default-src 'none'; style-src '{}'; script-src '{}'; base-uri 'none'; form-action 'none'",
-        source_of(STYLE),
-        source_of(SCRIPT)
+        "default-src 'none'; style-src '{}'; base-uri 'none'; form-action 'none'",
+        source_of(STYLE)
     ));
     page.tags("\">\n<meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n");
     page.tags("<meta name=\"color-scheme\" content=\"light dark\">\n");
@@ -73,13 +74,11 @@ pub fn html(history: &History, circumstances: RunStatus) -> String {
     hosts::write(&mut page, history);
     problems::write_warnings(&mut page, history);
     effects::write_plan(&mut page, history);
-    page.tags("</main>\n<script>")
-        .tags(SCRIPT)
-        .tags("</script>\n</body>\n</html>\n");
+    page.tags("</main>\n</body>\n</html>\n");
     page.finish()
 }
 
-/// Returns the content security policy hash of an inline script or style.
+/// Returns the content security policy hash of an inline style.
 fn source_of(text: &str) -> String {
     format!("sha256-{}", STANDARD.encode(Sha256::digest(text)))
 }

@@ -26,10 +26,8 @@ fn page(text: &str) -> String {
     )
 }
 
-/// Returns the body, excluding the style and the script.
 fn body(page: &str) -> &str {
-    let body = page.split_once("<body>").unwrap().1;
-    body.split_once("<script>").unwrap().0
+    page.split_once("<body>").unwrap().1
 }
 
 /// Returns the names of all tags in the body.
@@ -71,11 +69,11 @@ fn invalid_lines_are_counted_and_skipped() {
 }
 
 #[test]
-fn page_runs_only_its_own_script() {
+fn page_has_no_script_and_loads_nothing() {
     let page = page(RUN);
 
     assert!(page.contains("default-src &#39;none&#39;"), "{page}");
-    assert_eq!(page.matches("<script").count(), 1);
+    assert_eq!(page.matches("<script").count(), 0);
     assert_eq!(page.matches(" style=").count(), 0);
     assert_eq!(
         page.matches("http://").count() + page.matches("https://").count(),
@@ -130,7 +128,7 @@ fn assert_escaped(text: &str) {
         .filter(|tag| !known.contains(tag))
         .collect();
     assert!(unknown.is_empty(), "{unknown:?}");
-    assert_eq!(page.matches("<script").count(), 1);
+    assert_eq!(page.matches("<script").count(), 0);
     assert!(!page.contains('\u{1b}') && !page.contains('\u{202e}'));
 }
 
@@ -157,53 +155,98 @@ proptest! {
     }
 }
 
-#[test]
-fn timeline_merges_hosts_except_outliers() {
-    let mut stream = String::new();
-    let mut add = |at_ms: u64, mut event: Value| {
-        event["index"] = 0.into();
-        event["at_ms"] = at_ms.into();
-        stream.push_str(&format!("{event}\n"));
+/// Returns the events of a failed run in which each step takes 10 s: phase, host, disruption,
+/// change, and whether it succeeds.
+fn failed_run(steps: &[(&str, &str, &str, &str, bool)]) -> String {
+    let hosts: std::collections::BTreeSet<&str> = steps.iter().map(|step| step.1).collect();
+    let mut lines = vec![json!({
+        "at_ms": 0, "event": "run-started", "run_id": "5c1d02ab", "version": "0.1.0", "command": "apply",
+        "cluster": "prod", "started_at": "2026-01-12T10:15:00.000Z", "hosts": hosts, "phases": []
+    })];
+    let mut at = 0;
+    for (phase, host, disruption, change, ok) in steps {
+        lines.push(json!({"at_ms": at, "event": "step-started", "step": {
+            "phase": phase, "host": host, "what": change, "why": "", "disruption": disruption,
+            "change": change, "predicts": []
+        }}));
+        at += 10_000;
+        lines.push(json!({
+            "at_ms": at, "event": "step-finished", "phase": phase, "host": host, "ok": ok, "duration_ms": 10_000
+        }));
+    }
+    lines.push(json!({
+        "at_ms": at, "event": "run-finished", "ending": "failed", "steps_done": 0, "set_aside": [], "duration_ms": at
+    }));
+    let line = |mut line: Value| {
+        line["index"] = 0.into();
+        format!("{line}\n")
     };
-    for host in 0..50 {
-        let host = format!("w{host}");
-        let step = json!({
-            "phase": "install-mcr", "host": host, "what": format!("install MCR on {host}"), "why": "",
-            "disruption": "live", "change": null, "predicts": []
-        });
-        add(0, json!({"event": "step-started", "step": step}));
-    }
-    for host in 0..50 {
-        let took = if host == 7 { 60_000 } else { 10_000 };
-        add(
-            took,
-            json!({
-                "event": "step-finished", "phase": "install-mcr", "host": format!("w{host}"), "ok": host < 30,
-                "duration_ms": took
-            }),
-        );
-    }
-
-    let page = page(&stream);
-
-    let rows: Vec<&str> = page
-        .split("<span class=\"name\">")
-        .skip(1)
-        .map(|row| row.split("</span><svg").next().unwrap())
-        .collect();
-    assert_eq!(
-        rows,
-        [
-            "install-mcr</span><span class=\"about\">50 hosts, failed on 20",
-            "20 hosts</span><span class=\"about\">failed: install MCR on …",
-            "w7</span><span class=\"about\">install MCR on w7",
-            "29 hosts</span><span class=\"about\">install MCR on …",
-        ]
-    );
+    lines.into_iter().map(line).collect::<Vec<_>>().concat()
 }
 
 #[test]
-fn page_for_a_thousand_hosts_is_under_one_megabyte() {
+fn hosts_that_only_received_images_do_not_count_as_changed() {
+    let page = page(&failed_run(&[
+        ("back-up-mke", "m1", "live", "back up", true),
+        ("pull-mke-images", "w1", "live", "pull", true),
+        ("pull-mke-images", "w2", "live", "pull", true),
+        ("upgrade-mke", "m1", "restart", "upgrade", false),
+    ]));
+
+    let headline = "after 40s: no change was completed, 2 only received images</h1>";
+    assert!(page.contains(headline), "{page}");
+}
+
+#[test]
+fn effect_depends_on_the_step() {
+    let page = page(&failed_run(&[
+        ("upgrade-mcr-on-workers", "w1", "restart", "drain", true),
+        ("upgrade-mcr-on-workers", "w1", "restart", "engine", true),
+        ("upgrade-mke-on-workers", "w1", "restart", "agent", true),
+        ("roll-workers", "w1", "restart", "run", true),
+    ]));
+
+    let effect = |what: &str| {
+        let row = page.split_once(&format!(">{what}</td><td")).unwrap().1;
+        row.split(['>', '<']).nth(1).unwrap()
+    };
+    assert_eq!(effect("drain"), "moves workloads to other nodes");
+    assert_eq!(effect("engine"), "restarts the engine");
+    assert_eq!(effect("agent"), "restarts containers of MKE");
+    assert_eq!(effect("run"), "depends on your command");
+}
+
+#[test]
+fn node_is_shown_as_drained_until_it_returns_or_the_run_ends() {
+    let page = page(&failed_run(&[
+        ("roll-workers", "w1", "restart", "drain", true),
+        ("roll-workers", "w1", "reboot", "reboot", true),
+        ("roll-workers", "w1", "live", "return", true),
+        ("roll-workers", "w2", "restart", "drain", true),
+        ("roll-workers", "w2", "reboot", "reboot", false),
+    ]));
+
+    assert!(page.contains("<title>drained (at 10s, for 10s)"), "{page}");
+    assert!(page.contains("<title>still drained (at 40s, for 10s)"));
+}
+
+#[test]
+fn hosts_are_in_natural_order_in_the_picture_and_the_table() {
+    let step = |host| ("label-nodes", host, "live", "label", true);
+    let twice = step("w100");
+
+    let page = page(&failed_run(&[step("w10"), twice, twice, step("w2")]));
+
+    let names = page.split(['>', '<']);
+    let names: Vec<&str> = names
+        .filter(|text| ["w2", "w10", "w100"].contains(text))
+        .collect();
+    assert_eq!(names[..3], ["w2", "w10", "w100"]);
+    assert_eq!(names[names.len() - 3..], ["w2", "w10", "w100"]);
+}
+
+#[test]
+fn page_for_a_thousand_hosts_is_small() {
     let hosts: Vec<String> = (0..1000)
         .map(|host| format!("worker-{host}.rack-{}.example.com", host % 40))
         .collect();
@@ -246,5 +289,5 @@ fn page_for_a_thousand_hosts_is_under_one_megabyte() {
 
     let page = page(&stream);
 
-    assert!(page.len() < 1_000_000, "{}", page.len());
+    assert!(page.len() < 400_000, "{}", page.len());
 }

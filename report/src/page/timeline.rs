@@ -1,336 +1,181 @@
-//! The timeline section of the report.
+//! The picture of the rollout: hosts and phases against time.
 //!
-//! Each phase with steps has a row that expands to its hosts. If there are many hosts, outliers are
-//! listed first, and the rest are merged into one row per kind of step.
+//! In a large cluster, managers and hosts with a problem keep a row of their own, and the others
+//! share rows. The picture therefore has the same height for any number of hosts.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use super::alike::{Alike, alike};
-use super::history::{History, Work};
+use super::chart::{Bar, Chart, Paint};
+use super::history::{History, Work, disturbed};
+use super::hosts::{self, HostResult};
+use super::impact::Impact;
 use super::markup::Markup;
 use crate::elapsed::Elapsed;
-use crate::phrases::count;
 
-/// A phase with at most this many steps lists each step individually.
-const MAX_UNGROUPED_STEPS: usize = 12;
-/// Maximum number of hosts for which a step is listed once per host instead of grouped.
-const MAX_UNGROUPED_HOSTS: usize = 3;
-/// Maximum number of slow steps of one kind that are listed individually.
-const MAX_OUTLIERS: usize = 10;
-/// Maximum number of kinds of steps shown per phase.
-const MAX_KINDS: usize = 40;
-/// Maximum number of ticks on the axis.
-const MARKS: u64 = 8;
-/// Allowed intervals between ticks, in seconds.
-const DISTANCES: &[u64] = &[
-    1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 21_600, 43_200, 86_400,
-];
+/// Maximum number of rows for hosts.
+const MAX_ROWS: usize = 30;
+/// Maximum number of hosts that keep their own row if others have to share.
+const MAX_OWN_ROWS: usize = 15;
+/// A shared row has a multiple of this number of hosts.
+const SHARED_BY: usize = 5;
 
-/// The visual style of a bar.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum BarStyle {
-    Good,
-    Bad,
-    Open,
-    Reading,
-    Away,
-}
-
-/// A bar on the timeline. Times are in milliseconds since the start of the run.
-#[derive(Debug, Clone, Copy)]
-struct Bar {
-    from: u64,
-    to: u64,
-    style: BarStyle,
-}
-
-/// Writes the timeline.
+/// Writes the picture, unless the run has started no step.
 pub(super) fn write(page: &mut Markup, history: &History) {
-    let axis = Axis::new(history);
+    if history.work.is_empty() {
+        return;
+    }
     page.tags("<section class=\"timeline\">\n<h2>Timeline</h2>\n");
-    page.tags("<div class=\"row axis\" aria-hidden=\"true\"><span></span><span></span><svg>");
-    for mark in axis.marks() {
-        page.tags("<text y=\"12\" x=\"")
-            .number(axis.percent(mark))
-            .tags("%\">");
-        page.text(&mark_text(mark)).tags("</text>");
-    }
-    page.tags("</svg></div>\n");
-    write_reading(page, history, &axis);
-    let mut phases: Vec<&str> = Vec::new();
-    let mut by_phase: BTreeMap<&str, Vec<&Work>> = BTreeMap::new();
-    for work in &history.work {
-        let steps = by_phase.entry(&work.step.phase).or_insert_with(|| {
-            phases.push(&work.step.phase);
-            Vec::new()
-        });
-        steps.push(work);
-    }
-    for phase in phases {
-        write_phase(page, history, &axis, phase, &by_phase[phase]);
-    }
-    let away = |(from, to): (u64, u64)| Bar {
-        from,
-        to,
-        style: BarStyle::Away,
-    };
-    let outages: Vec<Bar> = history.outages().into_iter().map(away).collect();
-    if !outages.is_empty() {
-        page.tags("<div class=\"row\">");
-        write_row(
-            page,
-            &axis,
-            "MKE's API does not answer",
-            "on no manager",
-            &outages,
-        );
-        page.tags("</div>\n");
-    }
+    let mut chart = Chart::new(page, history.duration_ms());
+    chart.axis("Hosts");
+    write_hops(&mut chart, history);
+    write_api(&mut chart, history);
+    write_hosts(&mut chart, history);
+    chart.legend();
+    chart.axis("Phases");
+    write_phases(&mut chart, history);
     page.tags("</section>\n");
 }
 
-/// Writes the row for discovery, which precedes the first step: connecting, gathering facts and
-/// running checks.
-fn write_reading(page: &mut Markup, history: &History, axis: &Axis<'_>) {
-    let with_steps: BTreeSet<&str> = history
-        .work
-        .iter()
-        .map(|work| work.step.phase.as_str())
-        .collect();
-    let reading = || {
-        let phases = history.phases.iter();
-        phases.filter(|phase| phase.from_ms.is_some() && !with_steps.contains(phase.id.as_str()))
-    };
-    let Some(from) = reading().filter_map(|phase| phase.from_ms).min() else {
-        return;
-    };
-    let first = history.work.iter().map(|work| work.from_ms).min();
-    let end = first.unwrap_or(history.duration_ms());
-    let to = reading().map(|phase| phase.to_ms.unwrap_or(end)).max();
-    let failed = reading().any(|phase| {
-        let mut failures = history.fold.failures.iter();
-        failures.any(|failure| failure.phase.as_deref() == Some(&phase.id))
-    });
-    let style = if failed {
-        BarStyle::Bad
-    } else {
-        BarStyle::Reading
-    };
-    let to = to.unwrap_or(end).min(end).max(from);
-    let bar = Bar { from, to, style };
-    page.tags("<details><summary class=\"row\">");
-    write_row(page, axis, "Read the hosts, check, and plan", "", &[bar]);
-    page.tags("</summary><p class=\"inner\">");
-    let titles: Vec<&str> = reading()
-        .map(|phase| history.fold.titles.of(&phase.id))
-        .collect();
-    page.text(&titles.join(", ")).tags("</p></details>\n");
+fn write_hops(chart: &mut Chart<'_>, history: &History) {
+    for (index, (from, title)) in history.hops.iter().enumerate() {
+        let next = history.hops.get(index + 1);
+        let to = next.map_or(history.duration_ms(), |(from, _)| *from);
+        let name = format!("Hop {}: {title}", index + 1);
+        write_spans(chart, &name, Paint::Span, &[(*from, to)]);
+    }
 }
 
-fn write_phase(
-    page: &mut Markup,
-    history: &History,
-    axis: &Axis<'_>,
-    phase: &str,
-    steps: &[&Work],
-) {
-    let bar = axis.bar_of(steps);
-    let hosts: BTreeSet<&str> = steps.iter().map(|work| work.step.host.as_str()).collect();
-    let failed: BTreeSet<&str> = steps
-        .iter()
-        .filter(|work| work.ok == Some(false))
-        .map(|work| work.step.host.as_str())
-        .collect();
-    let mut about = count(hosts.len(), "host");
-    if !failed.is_empty() {
-        about.push_str(&format!(", failed on {}", failed.len()));
-    } else if bar.style == BarStyle::Open {
-        about.push_str(", not finished");
+fn write_api(chart: &mut Chart<'_>, history: &History) {
+    let outages = history.outages();
+    if !outages.is_empty() {
+        write_spans(chart, "MKE API is down", Paint::Outage, &outages);
     }
-    page.tags(match bar.style {
-        BarStyle::Good | BarStyle::Reading | BarStyle::Away => "<details><summary class=\"row\">",
-        BarStyle::Bad | BarStyle::Open => "<details open><summary class=\"row\">",
-    });
-    write_row(page, axis, history.fold.titles.of(phase), &about, &[bar]);
-    page.tags("</summary>\n<div class=\"inner\">\n");
-    if steps.len() <= MAX_UNGROUPED_STEPS {
-        steps.iter().for_each(|work| write_step(page, axis, work));
-    } else {
-        write_many(page, axis, steps);
-    }
-    page.tags("</div></details>\n");
 }
 
-/// Writes the steps of many hosts, grouped by description and result, with failures first. Small
-/// groups and slow steps are listed individually.
-fn write_many(page: &mut Markup, axis: &Axis<'_>, steps: &[&Work]) {
-    let mut groups = alike(steps, |work| (&work.step.host, &work.step.what, work.ok));
-    groups.sort_by_key(|group| match group.members[0].ok {
-        Some(false) => 0,
-        None => 1,
-        Some(true) => 2,
-    });
-    for group in groups.iter().take(MAX_KINDS) {
-        let slow = axis.slow_from(group);
-        let mut members: Vec<&Work> = group.members.iter().map(|work| **work).collect();
-        members.sort_by_key(|work| std::cmp::Reverse(axis.took(work)));
-        let shown = match members.len() {
-            0..=MAX_UNGROUPED_HOSTS => members.len(),
-            _ => members
-                .iter()
-                .filter(|work| axis.took(work) >= slow)
-                .count(),
-        };
-        let (alone, rest) = members.split_at(shown.min(MAX_OUTLIERS));
-        alone.iter().for_each(|work| write_step(page, axis, work));
-        match rest {
+fn write_hosts(chart: &mut Chart<'_>, history: &History) {
+    let bars = bars(history);
+    let bars_of = |host: &str| bars.get(host).map_or(&[][..], Vec::as_slice);
+    let mut own = hosts::results(history);
+    let mut shared = Vec::new();
+    if own.len() > MAX_ROWS {
+        let is_plain =
+            |(host, result): &(&str, HostResult)| !history.is_manager(host) && !result.is_problem();
+        own.sort_by_key(|one| (is_plain(one), !history.is_manager(one.0), one.1));
+        let notable = own.iter().take_while(|one| !is_plain(one)).count();
+        shared = own.split_off(notable.min(MAX_OWN_ROWS));
+    }
+    for hosts in [&mut own, &mut shared] {
+        hosts.sort_by(|(one, _), (other, _)| phase::natural_order(one, other));
+    }
+    own.sort_by_key(|(host, _)| !history.is_manager(host));
+    let size = shared.len().div_ceil((MAX_ROWS - own.len()).max(1));
+    let size = size.next_multiple_of(SHARED_BY).max(1);
+    for group in own.chunks(1).chain(shared.chunks(size)) {
+        match group {
             [] => {}
-            [only] => write_step(page, axis, only),
-            _ => write_group(page, axis, &group.what, rest),
+            [(host, result)] if result.is_problem() => {
+                chart.row(host, result.text(), bars_of(host));
+            }
+            [(host, _)] => chart.row(host, "", bars_of(host)),
+            [(first, _), .., (last, _)] => {
+                let lanes: Vec<_> = group.iter().map(|(host, _)| bars_of(host)).collect();
+                let note = format!("{} hosts", group.len());
+                chart.lanes(&format!("{first} to {last}"), &note, &lanes);
+            }
         }
     }
-    if groups.len() > MAX_KINDS {
-        let more = groups.len() - MAX_KINDS;
-        page.element("p", &format!("{more} more kinds of steps"));
-    }
 }
 
-fn write_group(page: &mut Markup, axis: &Axis<'_>, what: &str, steps: &[&Work]) {
-    let mut times: Vec<u64> = steps.iter().map(|work| axis.took(work)).collect();
-    times.sort_unstable();
-    let (first, last) = (times[0], times[times.len() - 1]);
-    let middle = times[times.len() / 2];
-    let mut hosts: Vec<&str> = steps.iter().map(|work| work.step.host.as_str()).collect();
-    hosts.sort_by(|one, other| phase::natural_order(one, other));
-    hosts.dedup();
-    page.tags("<details class=\"group\"><summary class=\"row\">");
-    write_row(
-        page,
-        axis,
-        &count(hosts.len(), "host"),
-        &result(what, steps[0].ok),
-        &[axis.bar_of(steps)],
-    );
-    page.tags("</summary><p class=\"inner\">");
-    page.text(&format!(
-        "{} to {} on each host, median {}",
-        Elapsed(first),
-        Elapsed(last),
-        Elapsed(middle)
-    ));
-    page.tags("<span class=\"names\">")
-        .text(&hosts.join(" "))
-        .tags("</span></p></details>\n");
-}
-
-fn write_step(page: &mut Markup, axis: &Axis<'_>, work: &Work) {
-    page.tags("<div class=\"row\">");
-    let what = result(&work.step.what, work.ok);
-    write_row(page, axis, &work.step.host, &what, &[axis.bar_of(&[work])]);
-    page.tags("</div>\n");
-}
-
-/// Returns the description of a step, prefixed with its result unless it succeeded.
-fn result(what: &str, ok: Option<bool>) -> String {
-    match ok {
-        Some(true) => what.to_owned(),
-        Some(false) => format!("failed: {what}"),
-        None => format!("not finished: {what}"),
-    }
-}
-
-/// Writes the cells of a row: name, details, bars and their total duration.
-fn write_row(page: &mut Markup, axis: &Axis<'_>, name: &str, about: &str, bars: &[Bar]) {
-    page.tags("<span class=\"name\">").text(name);
-    page.tags("</span><span class=\"about\">").prose(about);
-    page.tags("</span><svg aria-hidden=\"true\">");
-    for bar in bars {
-        page.tags("<rect class=\"").tags(match bar.style {
-            BarStyle::Good => "good",
-            BarStyle::Bad => "bad",
-            BarStyle::Open => "open",
-            BarStyle::Reading => "reading",
-            BarStyle::Away => "away",
+/// Returns the bars of each host.
+fn bars(history: &History) -> BTreeMap<&str, Vec<Bar<'_>>> {
+    let mut bars: BTreeMap<&str, Vec<Bar<'_>>> = BTreeMap::new();
+    let mut add = |host, paint, (from, to), what| {
+        bars.entry(host).or_default().push(Bar {
+            paint,
+            from,
+            to,
+            what,
         });
-        // Enforce a minimum width, so that short steps stay visible.
-        let from = axis.percent(bar.from).min(99.5);
-        let width = (axis.percent(bar.to) - from).max(0.5);
-        page.tags("\" x=\"")
-            .number(from)
-            .tags("%\" width=\"")
-            .number(width)
-            .tags("%\"/>");
+    };
+    let end = history.duration_ms();
+    let mut drained: BTreeMap<&str, u64> = BTreeMap::new();
+    for work in &history.work {
+        let (host, period) = (work.step.host.as_str(), period(history, work));
+        for host in disturbed(&work.step) {
+            add(host, paint(work), period, work.step.what.as_str());
+        }
+        match (Impact::of(&work.step), work.ok) {
+            (Impact::Drain, Some(true)) => {
+                drained.entry(host).or_insert(period.1);
+            }
+            (Impact::Return, Some(true)) => {
+                if let Some(from) = drained.remove(host) {
+                    add(host, Paint::Drained, (from, period.0), "drained");
+                }
+            }
+            _ => {}
+        }
     }
-    let together = bars.iter().map(|bar| bar.to.saturating_sub(bar.from)).sum();
-    page.tags("</svg><span class=\"time\">")
-        .text(&Elapsed(together).to_string());
-    page.tags("</span>");
+    for (host, from) in drained {
+        add(host, Paint::Drained, (from, end), "still drained");
+    }
+    for one in &history.downtimes {
+        let period = (one.from_ms, one.to_ms.unwrap_or(end));
+        add(&one.host, Paint::Silent, period, &one.what);
+    }
+    for (host, (at, message)) in &history.first_failures {
+        add(host, Paint::Failure, (*at, *at), message);
+    }
+    bars
 }
 
-/// The time axis of a run.
-struct Axis<'a> {
-    history: &'a History,
-    end: u64,
-}
-
-impl<'a> Axis<'a> {
-    fn new(history: &'a History) -> Self {
-        let end = history.duration_ms().max(1);
-        Self { history, end }
+fn paint(work: &Work) -> Paint {
+    if work.ok == Some(false) {
+        return Paint::Failure;
     }
-
-    #[expect(clippy::cast_precision_loss, reason = "it is the place of a bar")]
-    fn percent(&self, at: u64) -> f64 {
-        at.min(self.end) as f64 * 100.0 / self.end as f64
-    }
-
-    fn marks(&self) -> impl Iterator<Item = u64> {
-        let fits = |distance: &&u64| self.end / (**distance * 1000) < MARKS;
-        let distance = DISTANCES.iter().find(fits).copied();
-        let distance = distance.unwrap_or(self.end / 1000 / MARKS + 1) * 1000;
-        // Leave room for the label of the last tick.
-        (0..MARKS)
-            .map(move |mark| mark * distance)
-            .filter(|mark| *mark <= self.end * 95 / 100)
-    }
-
-    fn took(&self, work: &Work) -> u64 {
-        let end = work.to_ms.unwrap_or(self.history.duration_ms());
-        end.saturating_sub(work.from_ms)
-    }
-
-    /// Returns the threshold for a slow step: at least twice the median, and at least 5 s above it.
-    fn slow_from(&self, group: &Alike<'_, &Work>) -> u64 {
-        let mut times: Vec<u64> = group.members.iter().map(|work| self.took(work)).collect();
-        times.sort_unstable();
-        let middle = times[times.len() / 2];
-        (middle * 2).max(middle + 5000)
-    }
-
-    fn bar_of(&self, steps: &[&Work]) -> Bar {
-        let style = if steps.iter().any(|work| work.ok == Some(false)) {
-            BarStyle::Bad
-        } else if steps.iter().any(|work| work.ok.is_none()) {
-            BarStyle::Open
-        } else {
-            BarStyle::Good
-        };
-        let from = steps.iter().map(|work| work.from_ms).min().unwrap_or(0);
-        let ends = steps
-            .iter()
-            .map(|work| work.to_ms.unwrap_or(self.history.duration_ms()));
-        let to = ends.max().unwrap_or(from);
-        Bar { from, to, style }
+    match Impact::of(&work.step) {
+        Impact::None | Impact::Backup | Impact::Images | Impact::Live => Paint::Step,
+        Impact::Drain | Impact::Return => Paint::Drained,
+        Impact::Command => Paint::Command,
+        Impact::Restart => Paint::Restart,
+        Impact::Reboot => Paint::Reboot,
+        Impact::Removal => Paint::Removal,
     }
 }
 
-fn mark_text(at_ms: u64) -> String {
-    let seconds = at_ms / 1000;
-    match (seconds / 3600, seconds / 60 % 60, seconds % 60) {
-        (0, 0, seconds) => format!("{seconds}s"),
-        (0, minutes, 0) => format!("{minutes}m"),
-        (0, minutes, seconds) => format!("{minutes}m {seconds:02}s"),
-        (hours, 0, _) => format!("{hours}h"),
-        (hours, minutes, _) => format!("{hours}h {minutes:02}m"),
+/// Writes a row for each phase with steps. A phase has one bar in each hop.
+fn write_phases(chart: &mut Chart<'_>, history: &History) {
+    let mut phases: Vec<&str> = Vec::new();
+    let mut spans: BTreeMap<&str, BTreeMap<usize, (u64, u64)>> = BTreeMap::new();
+    for work in &history.work {
+        let (from, to) = period(history, work);
+        let hop = history.hop_at(from);
+        let of_phase = spans.entry(&work.step.phase).or_insert_with(|| {
+            phases.push(&work.step.phase);
+            BTreeMap::new()
+        });
+        let span = of_phase.entry(hop).or_insert((from, to));
+        span.1 = span.1.max(to);
     }
+    for phase in phases {
+        let spans: Vec<_> = spans[phase].values().copied().collect();
+        write_spans(chart, history.fold.titles.of(phase), Paint::Span, &spans);
+    }
+}
+
+/// Writes a row of periods with their total duration.
+fn write_spans(chart: &mut Chart<'_>, what: &str, paint: Paint, spans: &[(u64, u64)]) {
+    let bar = |&(from, to): &(u64, u64)| Bar {
+        paint,
+        from,
+        to,
+        what,
+    };
+    let bars: Vec<Bar<'_>> = spans.iter().map(bar).collect();
+    let total = bars.iter().map(|bar| bar.to.saturating_sub(bar.from)).sum();
+    chart.row(what, &Elapsed(total).to_string(), &bars);
+}
+
+fn period(history: &History, work: &Work) -> (u64, u64) {
+    (work.from_ms, work.to_ms.unwrap_or(history.duration_ms()))
 }
