@@ -26,10 +26,10 @@ engines:
 - {engine: 29.0.0, mke: 3.8.12}
 
 # Minor releases of MSR. `until`: the engine, and newer ones, refuse its installer. `engine` and `mke` are the oldest
-# that it runs on.
+# that it runs on. An upgrade over several minor releases stops at `newest`.
 msr:
 - {release: 2.8, until: 29.0.0}
-- {release: 2.9, until: 29.0.0, endOfLife: 2027-03-24}
+- {release: 2.9, newest: 2.9.30, until: 29.0.0, endOfLife: 2027-03-24}
 - {release: 2.10, engine: 23.0.0, mke: 3.6.0}
 
 # The versions in the names of channels that have packages.

@@ -340,3 +340,16 @@ async fn flag_does_not_prevent_a_first_install() {
     assert_eq!(ran.status, 0, "{}", ran.stderr);
     assert!(!ran.stderr.contains("Hop 1"), "{}", ran.stderr);
 }
+
+#[tokio::test(start_paused = true)]
+async fn msr_is_upgraded_one_minor_release_at_a_time() {
+    let fleet = crate::msr::hosts();
+    fleet.add_registry("registry.mirantis.com");
+    let config = |version| crate::msr::CONFIG.replace("2.9.28", version);
+    assert_eq!(run(&fleet, &config("2.8.13"), "apply").await.status, 0);
+
+    let ran = run(&fleet, &config("2.10.0"), "apply --multi-hop").await;
+
+    assert_eq!(ran.status, 0, "{}", ran.stderr);
+    assert_has(&ran.stderr, "Hop 2 of 2: MSR 2.9.30 → 2.10.0");
+}

@@ -101,6 +101,7 @@ fn registry(value: &Value<'_>) -> Option<((u64, u64), Registry)> {
     let mut fields = value.fields(&schema::REGISTRY)?;
     let release = required(&mut fields, "release", "name a minor release, as in `2.10`");
     let registry = Registry {
+        newest: version(&mut fields, "newest"),
         until: version(&mut fields, "until"),
         engine: version(&mut fields, "engine"),
         mke: version(&mut fields, "mke"),

@@ -62,6 +62,8 @@ struct Tested {
 /// A minor release of MSR.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Registry {
+    /// The newest known patch release, if upgrades pass through this release.
+    newest: Option<Version>,
     /// The first engine version on which the MSR installer no longer runs, if any.
     until: Option<Version>,
     /// The oldest supported engine, if known.

@@ -71,8 +71,11 @@ impl Compatibility {
 
     fn next_msr(&self, at: &Versions, to: &Versions) -> Option<Versions> {
         let (installed, wanted) = at.msr.as_ref().zip(to.msr.as_ref())?;
-        let is_next = installed < wanted && wanted.minor() <= installed.minor() + 1;
-        let next = is_next.then(|| wanted.clone())?;
+        let following = (installed.major(), installed.minor() + 1);
+        let next = match wanted.minor() > following.1 {
+            true => self.registries.get(&following)?.newest.clone()?,
+            false => (installed < wanted).then(|| wanted.clone())?,
+        };
         let release = self.registries.get(&(next.major(), next.minor()));
         let least = release.and_then(|release| release.engine.as_ref());
         let engine = self.engine_for(least, at, to);

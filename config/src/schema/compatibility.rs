@@ -55,6 +55,7 @@ pub(crate) static REGISTRY: Block = Block {
     about: "What this release runs on.",
     keys: &[
         key("release", Kind::Version, "the release").required(),
+        key("newest", Kind::Version, "its newest patch that is known"),
         key(
             "until",
             Kind::Version,

@@ -134,7 +134,7 @@ pub(crate) fn mke_version(hosts: &Hosts) -> Vec<Finding> {
                     way.join(", then ")
                 ),
                 format!(
-                    "set `spec.mke.version` to the newest patch of {}.{}, at least {}, and apply that first",
+                    "pass `--multi-hop`, or set `spec.mke.version` to the newest patch of {}.{}, at least {}, and apply that first",
                     first.version.major(),
                     first.version.minor(),
                     first.version

@@ -108,7 +108,7 @@ fn version(hosts: &Hosts) -> Vec<Finding> {
                     id,
                     format!("MSR {installed} cannot be upgraded to {wanted} in one step"),
                     format!(
-                        "set `spec.msr.version` to the newest patch of {next}, and apply that first"
+                        "pass `--multi-hop`, or set `spec.msr.version` to the newest patch of {next}, and apply that first"
                     ),
                 ))
             }
