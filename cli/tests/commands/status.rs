@@ -290,3 +290,24 @@ async fn rejected_password_is_sent_to_only_one_replica() {
     assert_has(&ran.stdout, "MSR refuses the login");
     assert_eq!(sent(&site.fleet), (5, 0));
 }
+
+#[tokio::test(start_paused = true)]
+async fn unfinished_restore_of_msr_does_not_hide_an_unhealthy_mke() {
+    let site = Site::installed(&["m1"], &[]).await;
+    let label = "com.mirantis.launchpad.restoring-msr=backup.tar.gpg";
+    site.on("m1", &format!("docker node update --label-add {label} m1"))
+        .await;
+    let answer = ApiAnswer {
+        status: 500,
+        text: String::new(),
+    };
+    let fault = Blow::ApiAnswers("/_ping".to_owned(), answer, None);
+    let now = When::At(site.fleet.elapsed());
+    site.fleet.plan_blow(site.id("m1"), now, fault);
+    settle().await;
+
+    let ran = site.expect("status", 1).await;
+
+    assert_has(&ran.stdout, "the restore of MSR");
+    assert_has(&ran.stdout, "MKE is not healthy");
+}

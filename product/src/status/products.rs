@@ -17,8 +17,11 @@ pub(super) fn check(hosts: &Hosts, problems: &mut Problems<'_>) {
     let run = &hosts.run;
     let plan = run_hint(run, "plan");
     let restore = restore_marker::finding(hosts);
+    // A restore of MKE removes it for a while; one of MSR needs a healthy MKE.
+    let is_replaced = restore_marker::is_marked(&hosts.cluster, restore_marker::RESTORING);
+    problems.extend(restore);
     match &hosts.cluster.mke {
-        _ if restore.is_some() => problems.extend(restore),
+        _ if is_replaced => {}
         Mke::Installed(_) => {
             for (id, facts) in hosts.facts() {
                 mke_on_host(hosts, id, facts, problems);
