@@ -119,6 +119,14 @@ fn print_remaining(world: &mut World, run: &Run, arguments: &RollArguments) {
     if remaining.untouched.len() == selected.count() {
         return;
     }
+    if !remaining.unready.is_empty() {
+        let names: Vec<&str> = remaining.unready.iter().map(|id| run.name(*id)).collect();
+        world.say(&format!(
+            "Rolled, but not seen ready, and perhaps still drained: {}. Check first:\n  {}",
+            names.join(", "),
+            run.config.command_line("status")
+        ));
+    }
     let reboot = RollWork {
         reboot: true,
         ..RollWork::default()

@@ -183,7 +183,7 @@ async fn a_wiped_manager_joins_only_after_its_old_node_is_removed() {
 
     assert_snapshot!(refused.transcript());
     site.cluster = "prune: true";
-    site.expect_refusal("apply --only m2", "run without `--only`")
+    site.expect_refusal("apply --only m2", "without `--only`")
         .await;
     site.expect("apply", 0).await;
 

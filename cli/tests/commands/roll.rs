@@ -1,6 +1,7 @@
 //! Tests `roll`. The harness checks the majorities and the limit on unavailable workers of each run.
 
 use fleet::fault::{Blow, When};
+use fleet::host::ApiAnswer;
 use tokio::sync::mpsc::unbounded_channel;
 
 use super::*;
@@ -269,6 +270,45 @@ async fn managers_with_autolock_are_not_rebooted() {
     site.expect("roll --yes --reboot --only !manager", 0).await;
 
     assert_eq!(rebooted(&site, &before), ["w1"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_command_that_locks_a_manager_stops_the_run() {
+    let site = site(&["m1", "m2", "m3"]).await;
+    site.make_leader("m3");
+    site.on("m1", "docker swarm update --autolock=true").await;
+
+    let ran = site
+        .expect("roll --yes --sudo -- systemctl restart docker", 1)
+        .await;
+
+    assert_has(&ran.stderr, "the swarm has autolock enabled");
+    assert_has(
+        &ran.stderr,
+        "m1: the swarm of the node is in the state `locked`",
+    );
+    assert_has(
+        &ran.stderr,
+        "not seen ready, and perhaps still drained: m1.",
+    );
+    site.on("m2", "docker node ls").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_manager_is_rolled_while_mke_is_unhealthy_on_another() {
+    let site = site(&["m1", "m2", "m3"]).await;
+    let answer = ApiAnswer {
+        status: 500,
+        text: String::new(),
+    };
+    let fault = Blow::ApiAnswers("/_ping".to_owned(), answer, None);
+    let now = When::At(site.fleet.elapsed());
+    site.fleet.plan_blow(site.id("m3"), now, fault);
+    settle().await;
+
+    site.expect_refusal("roll --yes --reboot", "m3: MKE is not healthy")
+        .await;
+    site.expect("roll --dry-run --reboot --only m3", 3).await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 
 use crate::drain::DrainScope;
 use crate::engine::restart;
-use crate::facts::{EngineState, Facts};
+use crate::facts::{EngineState, Facts, SwarmState};
 use crate::host::reboot::reboot;
 use crate::maintenance::rolling_upgrade::{NodeStep, Upgrade};
 use crate::msr;
@@ -113,7 +113,9 @@ impl Upgrade for Roll {
             return Ok(());
         }
         let ready = wait_until_ready(cx, id, task, hosts).await;
-        ready.map_err(Failure::stopping_run)
+        ready.map_err(Failure::stopping_run)?;
+        Progress::set(&cx.run, id, Stage::Ready);
+        Ok(())
     }
 }
 
@@ -195,6 +197,13 @@ async fn wait_until_ready(
         return Ok(());
     }
     let swarm = restart::wait_until_ready(cx, id, &*facts.platform()?, true).await?;
+    if matches!(swarm.state, SwarmState::Locked | SwarmState::Error) {
+        let failure = Failure::new(format!(
+            "the swarm of the node is in the state `{}`",
+            swarm.state
+        ));
+        return Err(failure.hint("see `docker info` on the host; `docker swarm unlock` unlocks it"));
+    }
     if swarm.is_manager {
         return match task {
             // The command may have started a restart that has not taken effect yet.
@@ -217,6 +226,7 @@ enum Stage {
     CommandStarted,
     CommandDone,
     Rebooted,
+    Ready,
 }
 
 #[derive(Default)]
@@ -245,6 +255,8 @@ pub struct Remaining {
     pub failed: Vec<HostId>,
     /// The command has succeeded, and the reboot is not confirmed.
     pub unrebooted: Vec<HostId>,
+    /// The command and the reboot have succeeded, and the node was not seen ready.
+    pub unready: Vec<HostId>,
 }
 
 impl Remaining {
@@ -255,7 +267,8 @@ impl Remaining {
                 Stage::Untouched => remaining.untouched.push(id),
                 Stage::CommandStarted => remaining.failed.push(id),
                 Stage::CommandDone if run.inputs.roll.reboots => remaining.unrebooted.push(id),
-                Stage::CommandDone | Stage::Rebooted => {}
+                Stage::CommandDone | Stage::Rebooted => remaining.unready.push(id),
+                Stage::Ready => {}
             }
         }
         remaining

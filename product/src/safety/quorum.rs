@@ -34,7 +34,7 @@ const SWARM: Kind = Kind {
     members: "managers",
     service: "the cluster's API",
     state: "down",
-    removal: "replace its host in `spec.hosts`, set `spec.cluster.prune: true`, and run without `--only`: this \
+    removal: "replace its host in `spec.hosts`, set `spec.cluster.prune: true`, and run `apply` without `--only`: this \
               removes its node",
 };
 
@@ -43,7 +43,7 @@ const MSR: Kind = Kind {
     members: "MSR replicas",
     service: "the registry",
     state: "not serving",
-    removal: "replace its host in `spec.hosts`, which removes its replica",
+    removal: "replace its host in `spec.hosts`, and run `apply`: this removes its replica",
 };
 
 struct Member {
