@@ -620,3 +620,20 @@ async fn reattaches_to_a_running_reconfiguration_after_an_interrupt() {
     let served = fleet.replica_certificate(HostId(4), 4443);
     assert_eq!(served, Some(new.certificate));
 }
+
+#[tokio::test(start_paused = true)]
+async fn rejected_login_is_not_repeated() {
+    let fleet = installed().await;
+    let started = fleet.elapsed();
+
+    let ran = run(
+        &fleet,
+        &CONFIG.replace("${PASSWORD}", "not-the-one"),
+        "plan",
+    )
+    .await;
+
+    assert_eq!(ran.status, 1, "{}", ran.stderr);
+    assert!(ran.stderr.contains("adminPassword"), "{}", ran.stderr);
+    assert!(fleet.elapsed() - started < Duration::from_secs(10));
+}

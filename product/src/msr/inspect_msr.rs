@@ -92,9 +92,14 @@ async fn members(
             },
             Health::Trouble(trouble) => trouble,
         };
+        // Never repeat a rejected login: MKE may lock the account.
+        let is_final = trouble == MsrProblem::Login && !is_msr_changing(&cx.run);
         let said = trouble.to_string();
         *last.lock().unwrap_or_else(PoisonError::into_inner) = Some(trouble);
-        Ok(Polled::NotYet(said))
+        match is_final {
+            true => Err(Failure::new(said)),
+            false => Ok(Polled::NotYet(said)),
+        }
     });
     known.await
 }
