@@ -353,3 +353,32 @@ async fn msr_is_upgraded_one_minor_release_at_a_time() {
     assert_eq!(ran.status, 0, "{}", ran.stderr);
     assert_has(&ran.stderr, "Hop 2 of 2: MSR 2.9.30 → 2.10.0");
 }
+
+#[tokio::test(start_paused = true)]
+async fn backup_from_before_an_upgrade_of_msr_is_not_relied_on() {
+    let mut site = crate::site::Site::installed(&["m1", "r1"], &[]).await;
+    site.msr = "2.9.28";
+    let upgraded = site.expect("apply", 0).await;
+    site.mke = "3.8.12";
+
+    let plan = crate::run_in(upgraded.home, &site.fleet, &site.config(), "plan").await;
+
+    assert_has(&plan.stdout, "back up the metadata of MSR 2.9.28");
+}
+
+#[tokio::test(start_paused = true)]
+async fn hint_for_an_outdated_plan_keeps_the_flag() {
+    let fleet = installed().await;
+    let plan = run(&fleet, &newest(), "plan --multi-hop --out p.json").await;
+    let changed = newest().replace("role: worker,", "role: worker, mcrConfig: {debug: true},");
+
+    let ran = crate::run_in(
+        plan.home,
+        &fleet,
+        &changed,
+        "apply --multi-hop --plan p.json",
+    )
+    .await;
+
+    assert_has(&ran.stderr, "launchpad plan --out p.json --multi-hop");
+}

@@ -88,9 +88,13 @@ fn usable<'a>(
     if is_marked(cluster, RESTORED_FROM) {
         return None;
     }
-    let msr = &cluster.outdated_msr;
+    // A backup from before an upgrade of MSR does not match the registry that runs now.
+    let has_current_msr = |found: &ExistingBackup| match &found.msr_version {
+        Some(saved) => cluster.steady_msr.as_ref().is_none_or(|now| now == saved),
+        None => cluster.outdated_msr.is_none(),
+    };
     candidates(backups, run, cluster)
-        .find(|found| found.problem.is_none() && (msr.is_none() || found.msr_version == *msr))
+        .find(|found| found.problem.is_none() && has_current_msr(found))
 }
 
 /// Reports the existing backup that an upgrade relies on or, if there is none, the ignored files.

@@ -7,7 +7,9 @@ use config::{Role, Version};
 use phase::{Domain, HostId, HostState, Known, States};
 use serde::Serialize;
 
-use crate::facts::{EngineState, Facts, LABEL_REMOVED_MANAGERS, Node, Notes, SwarmState};
+use crate::facts::{
+    EngineState, Facts, LABEL_REMOVED_MANAGERS, MsrOnHost, Node, Notes, SwarmState,
+};
 use crate::run::Run;
 use crate::tool::{LABEL_OPERATION, LABEL_VERSION, MKE, MSR, UPGRADE_OPERATION};
 
@@ -30,6 +32,9 @@ pub struct Cluster {
     /// The version of MSR, if it is older than the configured one and its upgrade has not begun.
     #[serde(skip)]
     pub outdated_msr: Option<String>,
+    /// The version of MSR, if all replicas have the same one and no upgrade is under way.
+    #[serde(skip)]
+    pub steady_msr: Option<String>,
     /// The hash of the flags that MKE was installed with. Only the host that ran the installer has it.
     #[serde(skip)]
     pub mke_install_flags: Option<String>,
@@ -155,7 +160,8 @@ where
         mke: mke_state(managers.iter().map(|(_, host)| &host.facts)),
         install_under_way: install.map(|found| found.label(LABEL_VERSION).to_owned()),
         has_upgrade_under_way,
-        outdated_msr: outdated_msr(run, hosts),
+        outdated_msr: msr_version(run, hosts, |msr, _| run.is_msr_outdated(Some(msr))),
+        steady_msr: msr_version(run, hosts, |msr, first| msr.version == first.version),
         mke_install_flags: hosts
             .values()
             .find_map(|host| host.facts.files.owned.mke_install_flags.clone()),
@@ -198,7 +204,13 @@ where
     removed
 }
 
-fn outdated_msr(run: &Run, hosts: &States<impl Domain<Facts = Facts>>) -> Option<String> {
+/// Returns the version of the first MSR replica, unless an upgrade is under way or a replica fails
+/// `test`, which also gets the first replica.
+fn msr_version(
+    run: &Run,
+    hosts: &States<impl Domain<Facts = Facts>>,
+    test: impl Fn(&MsrOnHost, &MsrOnHost) -> bool,
+) -> Option<String> {
     let all = hosts.iter().filter(|(id, _)| run.role(**id) == Role::Msr);
     let all = all.map(|(_, host)| &host.facts);
     let is_upgrading = |facts: &Facts| {
@@ -208,7 +220,7 @@ fn outdated_msr(run: &Run, hosts: &States<impl Domain<Facts = Facts>>) -> Option
     let mut replicas = all.clone().filter(|facts| facts.has_replica());
     let first = replicas.clone().next()?.msr.as_ref()?;
     let is_untouched = !all.clone().any(is_upgrading)
-        && replicas.all(|facts| run.is_msr_outdated(facts.msr.as_ref()));
+        && replicas.all(|facts| facts.msr.as_ref().is_some_and(|msr| test(msr, first)));
     first.version.clone().filter(|_| is_untouched)
 }
 
