@@ -24,4 +24,4 @@ spec:
     installFlags:
       - --san=mke.example.com # the name of the load balancer
   cluster:
-    protect: true # refuse every plan that destroys something
+    protect: true # refuse every loss; set to false to replace a host or to restore
