@@ -267,13 +267,10 @@ impl PlanReport {
         self.steps.iter().flat_map(|step| &step.losses).collect()
     }
 
-    /// Returns the distinct notices, in the order of their first steps.
-    pub fn notices(&self) -> Vec<&str> {
-        let mut seen = BTreeSet::new();
-        let all = self.steps.iter().flat_map(|step| &step.notices);
-        all.filter(|one| seen.insert(*one))
-            .map(String::as_str)
-            .collect()
+    /// Returns the distinct notices of the steps.
+    pub fn notices(&self) -> BTreeSet<&str> {
+        let notices = self.steps.iter().flat_map(|step| &step.notices);
+        notices.map(String::as_str).collect()
     }
 
     /// Returns the distinct outages that the plan causes.

@@ -195,7 +195,9 @@ pub fn consequences(plan: &PlanReport) -> Vec<String> {
             .iter()
             .map(|outage| format!("Outage: {outage}.")),
     );
-    lines.extend(plan.notices().into_iter().map(str::to_owned));
+    let mut notices = Vec::from_iter(plan.notices());
+    notices.sort_by_key(|notice| !notice.starts_with("Outage"));
+    lines.extend(notices.into_iter().map(str::to_owned));
     lines.extend(plan.plan_again.iter().map(|reason| {
         format!("Then plan again: {reason}, so the rest is planned after these steps.")
     }));

@@ -270,12 +270,7 @@ async fn new_swarm_address_pool_avoids_worker_addresses() {
     let plan = run(&fleet, &config, "plan").await;
 
     let expected = "with the address pool 10.128.0.0/10,";
-    assert!(
-        plan.stdout.contains(expected),
-        "{}{}",
-        plan.stdout,
-        plan.stderr
-    );
+    crate::site::assert_has(&plan.stdout, expected);
 }
 
 #[tokio::test(start_paused = true)]

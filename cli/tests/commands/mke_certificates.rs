@@ -165,3 +165,15 @@ async fn a_certificate_that_expires_soon_warns() {
 
     assert_plan(&config, 3, "expires within 30 days").await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn plan_shows_the_subject_and_expiry_of_certificates() {
+    let root = root();
+    let leaf = issue(server(VALID), Some(&root));
+    let config = config(&root.certificate, &[&leaf], &leaf.key);
+
+    let ran = run(&bare(), &config, "plan").await;
+
+    assert_has(&ran.stdout, "+ ca.pem: `root`, valid until 2090-01-01\n");
+    assert_has(&ran.stdout, "+ key.pem: [REDACTED]\n");
+}

@@ -38,6 +38,16 @@ async fn shows_values_hooks_and_interruptions() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn upgrade_announces_outages_and_only_managers_lack_a_drain() {
+    let mut site = Site::installed(&["m1", "m2", "m3", "w1"], &[]).await;
+    (site.channel, site.mke) = ("stable-26.1", "3.8.12");
+
+    let plan = site.expect("plan", 3).await;
+
+    assert_snapshot!(plan.stdout);
+}
+
+#[tokio::test(start_paused = true)]
 async fn former_secrets_are_masked() {
     let mut site = Site::bare(&["m1"], &[]);
     let old = "environment: {FTP_PROXY: 'eve:former-1@proxy', DB_PASS: former-2, A: former-3, \
