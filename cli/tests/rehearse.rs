@@ -880,6 +880,11 @@ fn scenarios_and_summaries_use_host_names() {
     assert_eq!(status, 0, "{stdout}{stderr}");
     assert!(stdout.contains("db1"), "{stdout}");
     assert!(!stdout.contains("10.1.0.2"), "{stdout}");
+
+    let down = "hosts: [{host: db1, troubles: [refused]}]\n";
+    std::fs::write(home.path().join("down.yaml"), down).unwrap();
+    let (stdout, _, _) = rehearse(&home, &["--scenario=down.yaml", "--allow-unreachable=1"]);
+    assert!(!stdout.contains("\n  10.1.0.2"), "{stdout}");
 }
 
 #[test]

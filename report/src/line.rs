@@ -113,14 +113,19 @@ pub fn wrap(text: &str, columns: usize) -> String {
             return line.to_owned();
         }
         let indent = " ".repeat(line.len() - line.trim_start().len() + 2);
-        let options = textwrap::Options::new(columns)
-            .subsequent_indent(&indent)
-            .word_separator(textwrap::WordSeparator::AsciiSpace)
-            .word_splitter(textwrap::WordSplitter::NoHyphenation)
-            .break_words(false);
-        textwrap::fill(&guard_code(line), options).replace(GUARD, " ")
+        fill(line, columns, &indent)
     });
     wrapped.collect::<Vec<_>>().join("\n")
+}
+
+/// Wraps a paragraph between words, but not inside backticks. Further lines start with `indent`.
+pub fn fill(paragraph: &str, columns: usize, indent: &str) -> String {
+    let options = textwrap::Options::new(columns)
+        .subsequent_indent(indent)
+        .word_separator(textwrap::WordSeparator::AsciiSpace)
+        .word_splitter(textwrap::WordSplitter::NoHyphenation)
+        .break_words(false);
+    textwrap::fill(&guard_code(paragraph), options).replace(GUARD, " ")
 }
 
 /// Prefixes of indented lines that users copy.

@@ -79,7 +79,7 @@ fn is_detail(fold: &Fold, event: &Event) -> bool {
         | Event::Progress { .. }
         | Event::Failed { .. }
         | Event::Excluded { .. } => true,
-        // The `plan` command prints the plan itself. The work of `bundle` is not in its plan.
+        // The `plan` command prints the plan itself. The plan of `bundle` has no changes to count.
         Event::Planned { .. } => fold.is_command("plan") || fold.is_command("bundle"),
         // The signal handler prints its own message, including the effect of a second signal.
         Event::Stopping { reason } => reason.starts_with("signal"),

@@ -146,7 +146,6 @@ fn last_line(fold: &Fold, ended: &Ended) -> Line {
         .map(|(host, _)| host.as_str())
         .collect();
     let (level, text) = match ended.ending {
-        Ending::Done if fold.is_command("bundle") => (Level::Info, format!("Done in {took}")),
         Ending::Done if ended.steps_done == 0 => {
             (Level::Info, format!("Done in {took}: nothing to change"))
         }

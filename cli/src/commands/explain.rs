@@ -2,6 +2,7 @@
 
 use config::Code;
 use report::Table;
+use report::line::{fill, wrap};
 
 use crate::arguments::ExplainArguments;
 use crate::error::{CliError, DONE};
@@ -18,6 +19,11 @@ pub(crate) fn run(world: &mut World, arguments: &ExplainArguments) -> Result<u8,
         })?),
         None => list(),
     };
+    let text = match (world.stdout.is_terminal, &arguments.code) {
+        (false, _) => text,
+        (true, Some(_)) => reflow(&text, world.columns(&world.stdout)),
+        (true, None) => wrap(&text, world.columns(&world.stdout)),
+    };
     world.print(&text)?;
     Ok(DONE)
 }
@@ -25,6 +31,22 @@ pub(crate) fn run(world: &mut World, arguments: &ExplainArguments) -> Result<u8,
 fn page(code: Code) -> String {
     let (severity, title) = (code.severity(), code.title());
     format!("{severity}[{code}]: {title}\n\n{}", code.page().to_text())
+}
+
+/// Wraps the paragraphs and list items of a page again. Examples, which are indented, stay as they are.
+fn reflow(page: &str, columns: usize) -> String {
+    let block = |block: &str| match block.starts_with(' ') {
+        true => block.to_owned(),
+        false => {
+            let items = block.replace("\n- ", "\0- ").replace("\n  ", " ");
+            let items = items.replace('\n', " ");
+            let indent = |item: &str| if item.starts_with("- ") { "  " } else { "" };
+            let items = items.split('\0').map(|it| fill(it, columns, indent(it)));
+            items.collect::<Vec<_>>().join("\n")
+        }
+    };
+    let blocks: Vec<String> = page.trim_end().split("\n\n").map(block).collect();
+    blocks.join("\n\n") + "\n"
 }
 
 fn list() -> String {

@@ -79,7 +79,7 @@ pub(crate) async fn run(world: &mut World, arguments: &RehearseArguments) -> Res
         _ => None,
     };
     let assumed = unchecked(world, arguments, &config, &scenario, &start);
-    let shows_log = arguments.log || arguments.commands;
+    let shows_log = arguments.log || detail_flag(arguments).is_some();
     if world.stderr.is_terminal && !shows_log {
         let hosts = count(config.hosts.len(), "simulated host");
         world.inform(&format!("Rehearsing on {hosts}"));
@@ -390,14 +390,20 @@ fn words(arguments: &RehearseArguments, has_text: bool) -> Vec<String> {
     if arguments.command == RehearsedCommand::Reset {
         words.push("--force".to_owned());
     }
-    if arguments.commands {
-        words.push("--debug".to_owned());
-    }
+    words.extend(detail_flag(arguments).map(str::to_owned));
     if arguments.command == RehearsedCommand::Roll {
         words.push("--yes".to_owned());
         words.extend(arguments.roll.words());
     }
     words
+}
+
+/// Returns the flag that adds the requested details to the log, if any.
+fn detail_flag(arguments: &RehearseArguments) -> Option<&'static str> {
+    match on(arguments.common.trace) {
+        true => Some("--trace"),
+        false => (arguments.commands || on(arguments.common.debug)).then_some("--debug"),
+    }
 }
 
 /// Runs a rehearsal on a dedicated thread and runtime, and waits for the result.

@@ -68,6 +68,7 @@ async fn bundle(hosts: &Fleet, config: &str, from: &[&str]) -> (tempfile::TempDi
 
     assert_eq!(ran.status, 0, "{}", ran.stderr);
     assert_eq!(ran.stdout, format!("{file}\n"), "{}", ran.stderr);
+    assert!(!ran.stderr.contains("nothing to"), "{}", ran.stderr);
     (directory, file)
 }
 

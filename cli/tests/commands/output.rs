@@ -133,3 +133,47 @@ async fn the_help_of_every_command_fits_80_columns() {
         assert_eq!(help.lines().find(|it| it.chars().count() > 80), None);
     }
 }
+
+/// Returns what a command prints on a terminal of 80 columns, without colours.
+async fn on_terminal(fleet: &Fleet, config: &str, line: &str) -> String {
+    let home = tempfile::tempdir().unwrap();
+    std::fs::write(home.path().join("launchpad.yaml"), config).unwrap();
+    let screen = Capture::default();
+    let mut terminal = Stream::in_memory(screen.clone());
+    terminal.is_terminal = true;
+    let setting = Setting {
+        environment: [("PASSWORD".to_owned(), PASSWORD.to_owned())].into(),
+        home: Some(home.path().to_owned()),
+        current_dir: home.path().to_owned(),
+        config: None,
+        stdout: terminal.clone(),
+        stderr: terminal,
+        seed: 1,
+        signals: None,
+    };
+    let mut world = rehearsal::world(fleet, setting);
+    world.is_rehearsal = false;
+    let line = format!("launchpad --color=never -q {line}");
+    cli::run(world, line.split(' ').map(Into::into).collect()).await;
+    screen.text()
+}
+
+#[tokio::test(start_paused = true)]
+async fn tables_and_messages_fit_a_terminal() {
+    let fleet = installed().await;
+    let name = "- role: worker\n    name: a-worker-in-the-second-data-centre";
+    let config = CONFIG.replace("- role: worker", name);
+
+    for (line, part) in [
+        ("describe hosts", "10.77.1.11"),
+        ("check ssh", "a-worker-in-the-second-data-centre"),
+        ("explain", "LP-C0039"),
+        ("explain LP-C0025", "\n\nRight:\n\n    "),
+        ("restore backup", "\n  "),
+    ] {
+        let text = on_terminal(&fleet, &config, line).await;
+
+        assert!(text.contains(part), "{line}: {text}");
+        assert!(text.lines().all(|it| it.chars().count() <= 80), "{text}");
+    }
+}

@@ -239,7 +239,7 @@ fn mke(lines: &mut Lines, starter: &Starter, assigned: &[Assigned]) {
     if managers.len() > 1 && starter.load_balancer == LoadBalancer::Unknown {
         lines.todo(
             4,
-            "if there is a load balancer in front of the managers, add its name first",
+            "if the managers have a load balancer, add its name first",
         );
     }
     // The first SAN is used as the address of MKE.

@@ -25,8 +25,7 @@ fn warnings(starter: &Starter) -> Vec<String> {
 
 const ADMIN: &str =
     "to do: set the administrator: remove `#` from both lines, and export the variable";
-const BALANCER: &str =
-    "to do: if there is a load balancer in front of the managers, add its name first";
+const BALANCER: &str = "to do: if the managers have a load balancer, add its name first";
 
 #[test]
 fn complete_input_produces_no_todo_warnings() {

@@ -75,7 +75,7 @@ pub(crate) async fn run(world: &mut World, arguments: &CheckSshArguments) -> Res
     let found: Vec<Checked> = found.collect();
     let text = match arguments.output {
         OutputFormat::Json => show::json(&found),
-        OutputFormat::Table => show::text(&found),
+        OutputFormat::Table => show::text(&found, world.columns(&world.stdout)),
     };
     writer.write(OutputStream::Stdout, text.into_bytes()).await;
     writer.flush().await;

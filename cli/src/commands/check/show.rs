@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use report::fold::Titles;
+use report::line::wrap;
 use report::{Table, errors};
 use rig::privilege::Privilege;
 use serde_json::{Value, json};
@@ -11,7 +12,7 @@ use super::judge::{Finding, Severity};
 use super::on_host::Checked;
 
 /// Formats one table row per host, followed by the findings.
-pub(super) fn text(found: &[Checked]) -> String {
+pub(super) fn text(found: &[Checked], columns: usize) -> String {
     let mut table = Table::new(["HOST", "WAY", "LOGIN", "PRIVILEGE", "ROUND_TRIP", "STATE"]);
     for checked in found {
         table.row([
@@ -36,7 +37,8 @@ pub(super) fn text(found: &[Checked]) -> String {
         let findings = checked.findings.iter();
         findings.map(|finding| (checked.name.as_str(), finding))
     });
-    table.to_text() + &self::findings(&findings.collect::<Vec<_>>())
+    let findings = self::findings(&findings.collect::<Vec<_>>());
+    table.to_text_within(columns) + &wrap(&findings, columns)
 }
 
 /// Formats findings, most severe first. Identical findings on several hosts are grouped.

@@ -1,6 +1,6 @@
 //! The summary of a rehearsal: timeline, disruptions and per-host statistics.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -55,6 +55,8 @@ pub struct Tape {
 struct State {
     command: String,
     titles: Titles,
+    /// The names of the hosts in the events.
+    names: BTreeSet<String>,
     failures: Vec<Failure>,
     warnings: Vec<Failure>,
     phases: Vec<PhaseTime>,
@@ -83,12 +85,16 @@ impl Sink for Tape {
         let at = state.earlier_runs + Duration::from_millis(envelope.at_ms);
         match &envelope.event {
             Event::RunStarted {
-                command, phases, ..
+                command,
+                hosts,
+                phases,
+                ..
             } => {
                 match state.ending.take() {
                     Some((_, end)) => state.earlier_runs = end,
                     None => state.command.clone_from(command),
                 }
+                state.names.extend(hosts.iter().cloned());
                 state.titles = Titles::new(phases);
                 let phase = |one: &PhaseName| PhaseTime {
                     id: one.id.clone(),
@@ -234,7 +240,7 @@ pub fn summarise(fleet: &Fleet, tape: &Tape, watch: &Watch, real: Duration) -> S
     };
     let hosts: Vec<HostCounts> = fleet.world(|world| {
         let counts = |(index, host): (usize, &fleet::host::Host)| {
-            let known = |name: &&String| state.reads.contains_key(*name) || host.aliases.is_empty();
+            let known = |name: &&String| state.names.contains(*name);
             let address = host
                 .aliases
                 .iter()
@@ -320,8 +326,10 @@ impl Summary {
     /// Returns the summary as text.
     pub fn text(&self, style: Style) -> String {
         let mut text = String::new();
-        self.add_timeline(&mut text, style);
-        self.add_hosts(&mut text, style);
+        if self.steps > 0 {
+            self.add_timeline(&mut text, style);
+            self.add_hosts(&mut text, style);
+        }
         self.add_disruption(&mut text, style);
         self.add_events(&mut text, style);
         self.add_unknown(&mut text, style);
@@ -439,9 +447,6 @@ impl Summary {
         header: &[&str],
         rows: &[(Vec<String>, Vec<Span>)],
     ) {
-        if rows.is_empty() {
-            return;
-        }
         let mut table = Table::new(header.iter().copied());
         for (cells, _) in rows {
             table.row(cells.iter().cloned().map(Some));
