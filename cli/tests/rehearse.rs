@@ -41,7 +41,7 @@ fn rehearse(home: &TempDir, words: &[&str]) -> (String, String, i32) {
     let (out, error, status) = rehearse_wrapped(home, words);
     let wide = out.lines().find(|line| line.chars().count() > 80);
     let is_copied = |line: &str| {
-        ["command: ", "| ", "`"]
+        ["command: ", "| ", "`", "printf "]
             .iter()
             .any(|it| line.trim_start().starts_with(it))
     };
@@ -50,7 +50,7 @@ fn rehearse(home: &TempDir, words: &[&str]) -> (String, String, i32) {
     let mut previous = "";
     for line in out.lines() {
         let indent = |line: &str| line.len() - line.trim_start().len();
-        match previous.len() > 40 && indent(line) == indent(previous) + 2 {
+        match previous.len() > 40 && indent(previous) > 0 && indent(line) == indent(previous) + 2 {
             true => joined.extend([" ", line.trim_start()]),
             false => {
                 joined.extend(["\n", line]);
@@ -506,7 +506,7 @@ fn rehearses_a_change_from_the_previous_configuration() {
     assert!(joined.0.contains("Join workers"), "{}", joined.0);
 
     let gone = rehearse(&home, &["--from", "old.yaml", "-c", "fewer.yaml"]);
-    assert!(gone.0.contains("the node `w1` (10.1.0.2)"), "{}", gone.0);
+    assert!(gone.1.contains("the node `w1` (10.1.0.2)"), "{}", gone.1);
 }
 
 #[test]

@@ -151,12 +151,17 @@ fn is_copied(line: &str) -> bool {
 /// A temporary substitute for spaces at which a line must not wrap.
 const GUARD: char = '\u{a0}';
 
-/// Replaces the spaces between backticks with [`GUARD`].
+/// Replaces the spaces in code with [`GUARD`]: between backticks, and after `as root: `.
 fn guard_code(text: &str) -> String {
+    const ROOT: &str = "as root: ";
+    let command = text.find(ROOT).map_or(text.len(), |at| at + ROOT.len());
     let mut is_code = false;
-    let guarded = text.chars().map(|char| {
+    let guarded = text.char_indices().map(|(at, char)| {
         is_code ^= char == '`';
-        if is_code && char == ' ' { GUARD } else { char }
+        match char {
+            ' ' if is_code || at >= command => GUARD,
+            other => other,
+        }
     });
     guarded.collect()
 }
@@ -241,5 +246,9 @@ mod tests {
         let text = "  launchpad roll --only w1 -- uptime\n12 |   version: 3.8.8 # a comment";
 
         assert_eq!(wrap(text, 20), text);
+        assert_eq!(
+            wrap("run as root: ufw allow 443 && ufw reload", 20),
+            "run as root:\n  ufw allow 443 && ufw reload"
+        );
     }
 }

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use config::{Code, Config, Diagnostic, Loaded, Reads, Secrets};
 use fleet::scenario::{Position, Scenario};
 use product::discovery::snapshot::Snapshot;
+use report::errors;
 use report::phrases::count;
 use report::terminal::Size;
 use tokio::sync::mpsc::unbounded_channel;
@@ -113,6 +114,14 @@ pub(crate) async fn run(world: &mut World, arguments: &RehearseArguments) -> Res
         return Ok(status);
     }
     if let Some(path) = former.filter(|_| status == error::DONE && summary.steps == 0) {
+        // A warning may explain why there is nothing to change.
+        for group in errors::group(&summary.warnings)
+            .iter()
+            .filter(|_| !shows_log)
+        {
+            let lines = errors::block(group, &summary.titles);
+            world.say(&format!("warning: {}", lines.join("\n")));
+        }
         return Err(CliError::Usage(format!(
             "a cluster as in `{path}` already matches the configuration: there is nothing to \
              rehearse"

@@ -81,9 +81,10 @@ async fn color_overrides_the_detection_of_a_terminal() {
         ("--color always plan", true),
     ] {
         let ran = run(&bare(), CONFIG, line).await;
+        let refused = run(&bare(), "kind: none", line).await;
 
         assert_eq!(ran.stdout.contains('\u{1b}'), is_coloured, "{line}");
-        assert_eq!(ran.stderr.contains('\u{1b}'), is_coloured, "{line}");
+        assert_eq!(refused.stderr.contains('\u{1b}'), is_coloured, "{line}");
     }
 }
 
