@@ -78,6 +78,11 @@ pub const COMMIT: &str = match option_env!("LAUNCHPAD_COMMIT") {
     None => "unknown",
 };
 
+/// Returns the command line definition, from which the reference of commands is generated.
+pub fn definition() -> clap::Command {
+    arguments::command()
+}
+
 /// Runs a command line, including the program name, and returns the exit status.
 pub fn run(world: World, arguments: Vec<OsString>) -> BoxFuture<'static, u8> {
     // Boxing here compiles the command futures once instead of once per binary and test.

@@ -48,6 +48,8 @@ mod damaged;
 mod describe;
 #[path = "commands/disks.rs"]
 mod disks;
+#[path = "commands/docs/mod.rs"]
+mod docs;
 #[path = "commands/drains.rs"]
 mod drains;
 #[path = "commands/engine_storage.rs"]

@@ -27,7 +27,7 @@ pub const ID: &str = "windows";
 
 /// The releases that MKE has images for, by build number. A container runs only on the release
 /// that its image was built for.
-const RELEASES: &[(&str, &str)] = &[
+pub const RELEASES: &[(&str, &str)] = &[
     ("10.0.17763", "2019"),
     ("10.0.20348", "2022"),
     ("10.0.26100", "2025"),
