@@ -59,6 +59,7 @@ async fn former_secrets_are_masked() {
                mcrConfig: {labels: [a=b], log-opts: {tag: '${A_TOKEN}'}}, \
                hooks: {apply: {after: ['echo ${A_TOKEN} done']}}";
     site.hosts.insert("m1", new);
+    let leak = regex::Regex::new(r".*former(-\d|X| or).*").unwrap();
 
     for (line, status) in [
         ("plan --out plan.json", 3),
@@ -74,7 +75,6 @@ async fn former_secrets_are_masked() {
 
         let texts = ran.files().into_values().chain([ran.stdout, ran.stderr]);
         for text in texts {
-            let leak = regex::Regex::new(r".*former(-\d|X| or).*").unwrap();
             assert_eq!(leak.find(&text).map(|found| found.as_str()), None, "{line}");
         }
     }

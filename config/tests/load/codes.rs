@@ -129,7 +129,7 @@ fn valid_examples_load_without_warnings() {
 #[test]
 fn error_code_reference_is_up_to_date() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/errors.md");
-    if std::env::var_os("UPDATE_DOCS").is_some() {
+    if std::env::var_os("UPDATE").is_some() {
         std::fs::write(&path, reference()).unwrap();
     }
 
@@ -137,6 +137,6 @@ fn error_code_reference_is_up_to_date() {
 
     assert!(
         page == reference(),
-        "docs/reference/errors.md is not up to date: run `UPDATE_DOCS=1 cargo test -p config`"
+        "docs/reference/errors.md is not up to date: run `./dev docs`"
     );
 }

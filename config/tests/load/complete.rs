@@ -242,8 +242,9 @@ fn maps_paths_to_source_positions() {
 /// `hostDefaults` repeat other blocks, and are not entered.
 fn schema_paths(schema: &Value, node: &Value, path: &str, paths: &mut BTreeSet<String>) {
     if let Some(reference) = node["$ref"].as_str() {
-        let block = schema.pointer(reference.trim_start_matches('#')).unwrap();
-        schema_paths(schema, block, path, paths);
+        let block = schema.pointer(reference.trim_start_matches('#'));
+        assert!(block.is_some(), "{reference}");
+        schema_paths(schema, block.unwrap_or(&Value::Null), path, paths);
     }
     let choices = node["anyOf"].as_array().into_iter().flatten();
     for inner in choices.chain(node.get("items")) {
