@@ -1,16 +1,18 @@
-//! Prompts for confirmation before a plan restarts or destroys anything.
+//! Shows a plan before it runs, and prompts for confirmation if it restarts or destroys anything.
 
+use std::io::Write as _;
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use phase::{Consent, Disruption, Failure, PlanReport, Redaction};
 use product::commands::apply::upgrades_without_backup;
 use report::fold::Titles;
-use report::plan::Detail;
+use report::plan::{Detail, Summary};
 use report::{PauseHandle, Style};
 
 use crate::error::CliError;
-use crate::world::{Ask, World};
+use crate::reviewed::Reviewed;
+use crate::world::{Ask, Stream, World};
 
 /// When to prompt for confirmation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -39,14 +41,20 @@ pub(crate) fn required(
     Ok(asks.then_some(ConfirmPolicy::AnyChange))
 }
 
-/// Pauses the live display, shows the plan and prompts for confirmation. Without a terminal,
-/// consent is implied.
+/// Shows the plan once before it runs: in the prompt if there is one, or else on stderr. Without a
+/// terminal, consent is implied.
 pub(crate) struct Question {
-    pub(crate) confirm_policy: ConfirmPolicy,
+    /// `None` never prompts.
+    pub(crate) confirm_policy: Option<ConfirmPolicy>,
+    /// A saved plan, which replaces the prompt.
+    pub(crate) reviewed: Option<Reviewed>,
     pub(crate) cluster: String,
     pub(crate) titles: Titles,
     pub(crate) ask: Arc<dyn Ask>,
     pub(crate) display: PauseHandle,
+    /// Receives a plan that needs no prompt. `None` omits such a plan.
+    pub(crate) stderr: Option<Stream>,
+    pub(crate) style: Style,
     pub(crate) redaction: Redaction,
 }
 
@@ -58,25 +66,58 @@ fn without_backup(plan: &PlanReport) -> &'static str {
     }
 }
 
-#[async_trait]
-impl Consent for Question {
-    async fn ask(&self, plan: &PlanReport) -> Result<(), Failure> {
+impl Question {
+    /// Returns the question and the flag that skips it, if the plan needs a confirmation.
+    fn question(&self, plan: &PlanReport) -> Option<(String, &'static str)> {
         let mut steps = plan.steps.iter();
         let disturbs =
             steps.any(|step| step.disruption == Disruption::Restart || !step.losses.is_empty());
         let cluster = &self.cluster;
-        let (question, flag) = match self.confirm_policy {
-            _ if !self.ask.is_possible() => return Ok(()),
-            ConfirmPolicy::Apply if !disturbs => return Ok(()),
-            ConfirmPolicy::AnyChange if !plan.has_changes() => return Ok(()),
+        match self.confirm_policy? {
+            _ if !self.ask.is_possible() || self.reviewed.is_some() => None,
+            ConfirmPolicy::Apply if !disturbs => None,
+            ConfirmPolicy::AnyChange if !plan.has_changes() => None,
             ConfirmPolicy::Apply | ConfirmPolicy::AnyChange => {
-                (format!("Apply this plan to `{cluster}`?"), "--yes")
+                Some((format!("Apply this plan to `{cluster}`?"), "--yes"))
             }
-            ConfirmPolicy::Reset => (format!("Destroy the cluster `{cluster}`?"), "--force"),
-        };
+            ConfirmPolicy::Reset => Some((format!("Destroy the cluster `{cluster}`?"), "--force")),
+        }
+    }
+
+    fn text(&self, plan: &PlanReport, style: Style) -> String {
         let mut shown = plan.clone();
         self.redaction.plan(&mut shown);
-        let shown = report::plan::text(&shown, &self.titles, Style::Plain, Detail::Short);
+        report::plan::text(&shown, &self.titles, style, Detail::Short)
+    }
+
+    async fn show(&self, plan: &PlanReport) {
+        let is_empty = !plan.has_changes() && Summary::of(plan).hooks == 0;
+        let Some(mut stderr) = self.stderr.clone().filter(|_| !is_empty) else {
+            return;
+        };
+        let text = format!("\n{}\n", self.text(plan, self.style));
+        let is_in_memory = stderr.is_in_memory;
+        // A write error on stderr cannot be reported.
+        let mut write = move || drop(stderr.write_all(text.as_bytes()));
+        let _quiet = self.display.hold().await;
+        match is_in_memory {
+            true => write(),
+            false => drop(tokio::task::spawn_blocking(write).await),
+        }
+    }
+}
+
+#[async_trait]
+impl Consent for Question {
+    async fn ask(&self, plan: &PlanReport) -> Result<(), Failure> {
+        if let Some(reviewed) = &self.reviewed {
+            reviewed.ask(plan).await?;
+        }
+        let Some((question, flag)) = self.question(plan) else {
+            self.show(plan).await;
+            return Ok(());
+        };
+        let shown = self.text(plan, Style::Plain);
         let question = format!("{shown}\n{}{question} [y/N] ", without_backup(plan));
         let _quiet = self.display.hold().await;
         let ask = Arc::clone(&self.ask);

@@ -165,18 +165,17 @@ pub(crate) async fn run(
     let locks = HostLocks::new(Arc::clone(&run));
     let stop = Stop::new();
     let mut options = options(request, &run, run_id, cluster, now, world.owner.clone());
-    if let Some(reviewed) = &request.reviewed {
-        options.consent = Some(Arc::new(reviewed.clone()));
-    } else if let Some(confirm_policy) = request.confirm_policy.filter(|_| !world.is_rehearsal) {
-        options.consent = Some(Arc::new(Question {
-            confirm_policy,
-            cluster: run.config.name.clone(),
-            titles: Titles::new(&manager.phases()),
-            ask: Arc::clone(&world.ask),
-            display: sinks.holder(),
-            redaction,
-        }));
-    }
+    options.consent = Some(Arc::new(Question {
+        confirm_policy: request.confirm_policy.filter(|_| !world.is_rehearsal),
+        reviewed: request.reviewed.clone(),
+        cluster: run.config.name.clone(),
+        titles: Titles::new(&manager.phases()),
+        ask: Arc::clone(&world.ask),
+        display: sinks.holder(),
+        stderr: (!world.is_rehearsal && !world.is_quiet).then(|| world.stderr.clone()),
+        style: world.style(&world.stderr),
+        redaction,
+    }));
     let stage = Stage {
         run: Arc::clone(&run),
         roster: Roster::new(run.names().iter().cloned()),

@@ -257,7 +257,9 @@ fn planned(fold: &Fold, plan: &PlanReport) -> Vec<Line> {
     };
     let summary = plan::Summary::of(plan);
     let mut lines = vec![Line::info(format!("{again}: {summary}"))];
-    lines.extend(plan::consequences(plan).into_iter().map(Line::info));
+    // The text of the plan shows the consequences, so only the log needs them.
+    let consequences = plan::consequences(plan).into_iter();
+    lines.extend(consequences.map(|text| Line::new(Level::Debug, text)));
     for step in &plan.steps {
         let disruption = match step.disruption {
             Disruption::None => String::new(),

@@ -106,3 +106,29 @@ async fn one_change_on_200_hosts_takes_fewer_than_15_lines() {
     assert_fits(&plan.stdout);
     assert!(plan.stdout.lines().count() < 15, "{}", plan.stdout);
 }
+
+#[tokio::test(start_paused = true)]
+async fn apply_shows_the_same_plan_once() {
+    for (line, answer) in [
+        ("apply", None),
+        ("apply", Some("y")),
+        ("apply --yes", Some("n")),
+        ("apply --plan plan.json", Some("n")),
+    ] {
+        let mut site = Site::installed(&["m1"], &[]).await;
+        site.hosts.insert("m1", "mcrConfig: {debug: true}");
+        let plan = site.expect("plan --out plan.json", 3).await;
+        let given = Given {
+            answer,
+            home: Some(plan.home),
+            ..Given::default()
+        };
+
+        let ran = site.expect_with(given, line, 0).await;
+
+        let shown = ran.asked + &ran.stderr;
+        for part in [&plan.stdout, "+ debug: true", "Outage: "] {
+            assert_eq!(shown.matches(part).count(), 1, "{line}: {part}: {shown}");
+        }
+    }
+}
