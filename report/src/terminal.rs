@@ -152,6 +152,8 @@ fn busy_lines(fold: &Fold, now_ms: u64, width: usize) -> Vec<(Tone, String)> {
         let start = format!("  {}  {elapsed:>7}  ", pad(host, columns));
         let what = printable(busy.what);
         match busy.progress {
+            // A wait names its own subject.
+            Some(wait) if wait.starts_with("waiting for ") => rows(&start, &printable(wait), width),
             // Put the progress first, because long messages are truncated at the end.
             Some(progress) => rows(&start, &format!("{} ({what})", printable(progress)), width),
             None => vec![format!("{start}{what}")],
@@ -242,8 +244,7 @@ mod tests {
             lines.iter().map(|(_, text)| text).collect::<Vec<_>>(),
             [
                 "  m1      12s  waiting for MKE to answer on every manager; last seen: m2:",
-                "               cannot reach port 443 on the host: connection refused (wait for",
-                "               MKE)",
+                "               cannot reach port 443 on the host: connection refused",
             ]
         );
     }

@@ -355,10 +355,11 @@ mod tests {
     #[test]
     fn proposes_the_newest_known_releases() {
         let table = include_str!("../compatibility.yaml");
-        let newest = |key: &str| table.rsplit(key).next().unwrap();
+        let (mke, msr) = table.split_once("\nmsr:").unwrap();
+        let last = |part: &'static str, key| part.rsplit_once(key).unwrap().1;
 
-        assert!(newest("newest: ").starts_with(&format!("{DEFAULT_MKE},")));
+        assert!(last(mke, "newest: ").starts_with(&format!("{DEFAULT_MKE},")));
         let (minor, _) = DEFAULT_MSR.rsplit_once('.').unwrap();
-        assert!(newest("{release: ").starts_with(&format!("{minor},")));
+        assert!(last(msr, "{release: ").starts_with(&format!("{minor},")));
     }
 }
