@@ -20,7 +20,10 @@ fn read(file: impl AsRef<Path>) -> String {
 fn assert_up_to_date(file: &str, wanted: &str) {
     let path = root().join(file);
     if std::env::var_os("UPDATE").is_some() {
-        return std::fs::write(path, wanted).unwrap();
+        // Replace the file atomically, because the test of links may be reading it.
+        let partial = path.with_extension("partial");
+        std::fs::write(&partial, wanted).unwrap();
+        return std::fs::rename(partial, path).unwrap();
     }
     let actual = std::fs::read_to_string(path).unwrap();
     let diff = similar::TextDiff::from_lines(actual.as_str(), wanted);
