@@ -9,7 +9,10 @@ use crate::host::{Host, LoginShell, Sshd, SudoRequirement};
 /// What is the matter with the way to a host, or with its login.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
 #[serde(rename_all = "kebab-case")]
-#[expect(missing_docs, reason = "docs/rehearse.md describes each of them")]
+#[expect(
+    missing_docs,
+    reason = "docs/reference/rehearse.md describes each of them"
+)]
 pub enum Trouble {
     Refused,
     Filtered,

@@ -100,7 +100,7 @@ fn check(stage: &Stage, view: &View) -> Result<(), Stop> {
     if !stage.flags.has("force-minimums") {
         stage.say(
             Level::Warning,
-            "the resources of this node are not checked: this is a stand-in",
+            "the resources of this node are not checked: this MKE is simulated",
         );
     }
     Ok(())

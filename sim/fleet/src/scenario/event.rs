@@ -67,7 +67,10 @@ pub struct EventSpec {
 /// What happens.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
 #[serde(rename_all = "kebab-case")]
-#[expect(missing_docs, reason = "docs/rehearse.md describes each of them")]
+#[expect(
+    missing_docs,
+    reason = "docs/reference/rehearse.md describes each of them"
+)]
 pub enum What {
     #[default]
     FailCommand,

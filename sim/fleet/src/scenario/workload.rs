@@ -44,7 +44,10 @@ pub struct WorkloadSpec {
 /// What runs pods.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[expect(missing_docs, reason = "docs/rehearse.md describes each of them")]
+#[expect(
+    missing_docs,
+    reason = "docs/reference/rehearse.md describes each of them"
+)]
 pub enum KindSpec {
     #[default]
     ReplicaSet,
