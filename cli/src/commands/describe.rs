@@ -64,7 +64,7 @@ pub(crate) async fn run(world: &mut World, arguments: &DescribeArguments) -> Res
         Report::Mke => {
             let status = mke_status(&report.hosts);
             if is_table {
-                mke_table(&status)
+                mke_table(world, &status)
             } else {
                 json(&status)
             }
@@ -72,7 +72,7 @@ pub(crate) async fn run(world: &mut World, arguments: &DescribeArguments) -> Res
         Report::Msr => {
             let status = msr_status(&report.hosts);
             if is_table {
-                msr_table(&status)
+                msr_table(world, &status)
             } else {
                 json(&status)
             }
@@ -125,7 +125,7 @@ fn hosts_table(rows: &[HostRow]) -> Table {
     table
 }
 
-fn msr_table(status: &MsrStatus) -> String {
+fn msr_table(world: &World, status: &MsrStatus) -> String {
     if status.version.is_none() {
         return match status.state.as_str() {
             "not installed" => "Not installed\n".to_owned(),
@@ -141,10 +141,10 @@ fn msr_table(status: &MsrStatus) -> String {
             status.replicas_healthy, status.replicas
         )),
     ]);
-    table.to_text()
+    world.table(&table)
 }
 
-fn mke_table(status: &MkeStatus) -> String {
+fn mke_table(world: &World, status: &MkeStatus) -> String {
     if status.version.is_none() {
         let state = &status.state;
         return match state.as_str() {
@@ -162,5 +162,5 @@ fn mke_table(status: &MkeStatus) -> String {
         )),
         Some(format!("{}/{} ready", status.nodes_ready, status.nodes)),
     ]);
-    table.to_text()
+    world.table(&table)
 }

@@ -107,13 +107,13 @@ async fn path(world: &mut World, arguments: &PlanArguments, to: &Version) -> Res
             output::pretty(&rows.filter_map(Result::ok).collect())
         }
         OutputFormat::Table if rows.is_empty() => format!("MKE {to} is installed\n"),
-        OutputFormat::Table => table(&rows),
+        OutputFormat::Table => world.table(&table(&rows)),
     };
     world.print(&text)?;
     Ok(session::status(&finished.report))
 }
 
-fn table(rows: &[HopRow]) -> String {
+fn table(rows: &[HopRow]) -> Table {
     let mut table = Table::new(["UPGRADE_TO", "NEEDS_ENGINE", "HOSTS_WITH_OLDER_ENGINE"]);
     for row in rows {
         let engine = row.engine.as_ref();
@@ -128,5 +128,5 @@ fn table(rows: &[HopRow]) -> String {
             }),
         ]);
     }
-    table.to_text()
+    table
 }

@@ -476,13 +476,13 @@ async fn inspect(world: &mut World, arguments: &FleetInspectArguments) -> Result
         .map_err(|error| local("cannot read the answer of the fleet")(error.into()))?;
     let text = match arguments.output {
         OutputFormat::Json => output::pretty(&received),
-        OutputFormat::Table => tables(&received, arguments.host.is_some()),
+        OutputFormat::Table => tables(world, &received, arguments.host.is_some()),
     };
     world.print(&text)?;
     Ok(response.status)
 }
 
-fn tables(received: &Value, has_processes: bool) -> String {
+fn tables(world: &World, received: &Value, has_processes: bool) -> String {
     let rows = |key: &str| received[key].as_array().cloned().unwrap_or_default();
     let cell = |value: &Value| match value {
         Value::Null => None,
@@ -494,7 +494,7 @@ fn tables(received: &Value, has_processes: bool) -> String {
         for row in rows {
             table.row(keys.iter().map(|key| cell(&row[*key])));
         }
-        table.to_text()
+        world.table(&table)
     };
     let hosts = rows("hosts");
     let mut text = table(

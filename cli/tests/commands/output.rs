@@ -164,8 +164,13 @@ async fn tables_and_messages_fit_a_terminal() {
     let fleet = installed().await;
     let name = "- role: worker\n    name: a-worker-in-the-second-data-centre";
     let config = CONFIG.replace("- role: worker", name);
+    let config = config.replace(
+        "- role: manager",
+        "- role: manager\n    name: the-only-manager-of-this-cluster",
+    );
 
     for (line, part) in [
+        ("plan --path 3.9.7", "the-only-manager-of-this-cluster"),
         ("describe hosts", "10.77.1.11"),
         ("check ssh", "a-worker-in-the-second-data-centre"),
         ("explain", "LP-C0039"),
