@@ -255,6 +255,26 @@ fn writes_only_to_its_run_directory() {
     );
 }
 
+#[test]
+fn report_of_a_rehearsal_says_that_it_is_one() {
+    let home = home("\"true\"");
+    rehearse(&home, &[]);
+    let runs = home.path().join(".mirantis-launchpad/cluster/mine/runs");
+    let run = runs.join(&names(&runs)[0]);
+
+    let mut report = Command::new(env!("CARGO_BIN_EXE_launchpad"));
+    let output = report
+        .arg("report")
+        .arg(&run)
+        .env("HOME", home.path())
+        .output();
+
+    assert!(output.unwrap().status.success());
+    let page = std::fs::read_to_string(run.join("report.html")).unwrap();
+    assert!(page.contains("rehearsal of apply for cluster mine"));
+    assert!(page.contains("Your hosts were not contacted"));
+}
+
 fn names(path: &std::path::Path) -> Vec<String> {
     let entries = std::fs::read_dir(path).unwrap();
     let mut names: Vec<String> = entries

@@ -57,7 +57,9 @@ pub(crate) fn page(path: &Path) -> Result<String, CliError> {
             path.display()
         )));
     }
+    let directory = path.parent().and_then(Path::file_name);
     let circumstances = RunStatus {
+        is_rehearsal: directory.is_some_and(|name| name.to_string_lossy().contains("Z-rehearse-")),
         is_running: history.fold.ended.is_none() && is_in_progress(path),
         unread: understood.others,
     };

@@ -20,13 +20,14 @@ enum Badge {
 /// Returns the title of the page.
 pub(super) fn title(history: &History, circumstances: RunStatus) -> String {
     let (_, verdict) = verdict(history, circumstances);
-    format!("{}: {verdict}", subject(history))
+    format!("{}: {verdict}", subject(history, circumstances))
 }
 
 /// Writes the header of the page.
 pub(super) fn write(page: &mut Markup, history: &History, circumstances: RunStatus) {
     let (badge, verdict) = verdict(history, circumstances);
-    page.tags("<header>\n").element("p", &subject(history));
+    page.tags("<header>\n")
+        .element("p", &subject(history, circumstances));
     page.tags("<h1><span class=\"badge ").tags(match badge {
         Badge::Good => "good\">",
         Badge::Neutral => "neutral\">",
@@ -49,8 +50,11 @@ pub(super) fn write(page: &mut Markup, history: &History, circumstances: RunStat
     page.tags("</dl>\n</header>\n");
 }
 
-fn subject(history: &History) -> String {
+fn subject(history: &History, circumstances: RunStatus) -> String {
     match &history.fold.run {
+        Some(run) if circumstances.is_rehearsal => {
+            format!("rehearsal of {} for cluster {}", run.command, run.cluster)
+        }
         Some(run) => format!("launchpad {} on cluster {}", run.command, run.cluster),
         None => "a run of launchpad".to_owned(),
     }
@@ -95,6 +99,9 @@ fn outcome(history: &History) -> String {
 
 /// Returns the next step for the user.
 fn next(history: &History, circumstances: RunStatus) -> String {
+    if circumstances.is_rehearsal {
+        return "This run used simulated hosts. Your hosts were not contacted.".to_owned();
+    }
     let command = history
         .fold
         .run

@@ -45,6 +45,8 @@ const STYLE: &str = include_str!("style.css");
 pub struct RunStatus {
     /// Whether the run is still in progress.
     pub is_running: bool,
+    /// Whether the run changed simulated hosts only.
+    pub is_rehearsal: bool,
     /// Number of lines in the event log that could not be parsed.
     pub unread: u64,
 }

@@ -20,8 +20,8 @@ fn page(text: &str) -> String {
     html(
         &history,
         RunStatus {
-            is_running: false,
             unread,
+            ..RunStatus::default()
         },
     )
 }
