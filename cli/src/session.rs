@@ -172,7 +172,7 @@ pub(crate) async fn run(
         titles: Titles::new(&manager.phases()),
         ask: Arc::clone(&world.ask),
         display: sinks.holder(),
-        stderr: (!world.is_rehearsal && !world.is_quiet).then(|| world.stderr.clone()),
+        stderr: (!world.is_quiet).then(|| world.stderr.clone()),
         style: world.style(&world.stderr),
         redaction,
     }));

@@ -256,6 +256,16 @@ fn writes_only_to_its_run_directory() {
 }
 
 #[test]
+fn log_includes_the_plan() {
+    let home = home("hostname");
+
+    let (_, log, status) = rehearse(&home, &["--log"]);
+
+    assert_eq!(status, 0, "{log}");
+    assert!(log.contains(": run 1 hook"), "{log}");
+}
+
+#[test]
 fn report_of_a_rehearsal_says_that_it_is_one() {
     let home = home("\"true\"");
     rehearse(&home, &[]);
