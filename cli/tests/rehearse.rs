@@ -269,19 +269,22 @@ fn log_includes_the_plan() {
 fn report_of_a_rehearsal_says_that_it_is_one() {
     let home = home("\"true\"");
     rehearse(&home, &[]);
+    rehearse(&home, &["--command", "roll", "--reboot"]);
     let runs = home.path().join(".mirantis-launchpad/cluster/mine/runs");
-    let run = runs.join(&names(&runs)[0]);
+    let names = names(&runs);
+    let id = names[0].rsplit('-').next().unwrap();
 
     let mut report = Command::new(env!("CARGO_BIN_EXE_launchpad"));
     let output = report
         .arg("report")
-        .arg(&run)
+        .args([id, "--output", "page.html"])
+        .current_dir(home.path())
         .env("HOME", home.path())
         .output();
 
     assert!(output.unwrap().status.success());
-    let page = std::fs::read_to_string(run.join("report.html")).unwrap();
-    assert!(page.contains("rehearsal of apply for cluster mine"));
+    let page = std::fs::read_to_string(home.path().join("page.html")).unwrap();
+    assert!(page.contains("rehearsal of roll for cluster mine"));
     assert!(page.contains("Your hosts were not contacted"));
 }
 

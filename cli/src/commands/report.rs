@@ -91,7 +91,10 @@ fn find(world: &World, arguments: &ReportArguments) -> Result<PathBuf, CliError>
         });
     };
     let mut named = runs.iter().filter(|run| run.id.starts_with(name.as_str()));
-    match (named.next(), named.next()) {
+    // Rehearsals with the same seed have the same id, which then means the newest.
+    let newest = named.next();
+    let other = named.find(|run| newest.is_some_and(|newest| newest.id != run.id));
+    match (newest, other) {
         (Some(run), None) => Ok(run.events()),
         (None, _) => Err(CliError::Usage(format!(
             "no run `{name}`; `launchpad runs --all` lists them"
