@@ -7,7 +7,7 @@ use fleet::HostId;
 use rand::Rng as _;
 
 use crate::cluster::{Cluster, HOSTS, settle};
-use crate::event::{self, Undisturbed, Work};
+use crate::event::{self, Event, Undisturbed, Work};
 use crate::trial::{TRIES, check_run, must_succeed};
 
 const PLANT: &str = "echo a | docker config create kept - && echo b | docker secret create kept - && \
@@ -22,6 +22,8 @@ struct Trial {
     survivor: HostId,
     lost: Vec<HostId>,
     words: Vec<String>,
+    /// The command line that restores the backup.
+    restore: Vec<String>,
     _backups: tempfile::TempDir,
 }
 
@@ -62,7 +64,7 @@ pub(crate) fn run(seed: u64) -> Result<(), String> {
             .run(plan.event.prepare(fleet, (plan.host, plan.number)))
             .await?;
         event::end_faults(fleet).await;
-        trial.finish().await
+        trial.finish(&plan.event).await
     });
     let (words, scenario) = (&trial.words, plan.scenario());
     disturbed.map_err(|why| {
@@ -85,14 +87,13 @@ impl Trial {
         assert_eq!(cluster.fleet.run_script(survivor, PLANT).await, 0);
         let backup = cluster.run(&["backup", &directory], None).await?;
         must_succeed(&backup)?;
+        let mut lines = backup.printed.lines();
+        let file = lines.find(|line| line.starts_with('/')).unwrap();
+        let restore = vec!["restore".to_owned(), file.to_owned()];
         let mut lost = Vec::new();
         let words = match command {
             0 => vec!["backup".to_owned(), "--swarm".to_owned()],
-            1 | 2 => {
-                let mut lines = backup.printed.lines();
-                let file = lines.find(|line| line.starts_with('/')).unwrap();
-                vec!["restore".to_owned(), file.to_owned()]
-            }
+            1 | 2 => restore.clone(),
             _ => {
                 lost.extend((0..3).map(HostId).filter(|id| *id != survivor));
                 let address = |id: &HostId| format!("10.0.0.{}", HOSTS[id.0].1);
@@ -106,11 +107,13 @@ impl Trial {
         lost.iter().for_each(|id| cluster.fleet.power_off(*id));
         settle().await;
         cluster.fleet.forget_counts();
+        let flags = vec!["--yes".to_owned(), directory];
         Ok(Self {
             cluster,
             survivor,
             lost,
-            words: [words, vec!["--yes".to_owned(), directory]].concat(),
+            words: [words, flags.clone()].concat(),
+            restore: [restore, flags].concat(),
             _backups: backups,
         })
     }
@@ -133,7 +136,7 @@ impl Trial {
     }
 
     /// Finishes the command, lets the lost managers return with their old state, and checks the result.
-    async fn finish(&self) -> Result<(), String> {
+    async fn finish(&self, event: &Event) -> Result<(), String> {
         let fleet = &self.cluster.fleet;
         self.repeat_until_done().await?;
         for id in &self.lost {
@@ -143,12 +146,23 @@ impl Trial {
         if !self.lost.is_empty() {
             self.repeat_until_done().await?;
         }
+        // `recover` ends when MKE reports that it is healthy. If that was false, only `restore` helps.
+        if !self.lost.is_empty() && feigns_health(event) {
+            let words: Vec<&str> = self.restore.iter().map(String::as_str).collect();
+            must_succeed(&self.cluster.run(&words, None).await?)?;
+        }
         must_succeed(&self.cluster.run(&["apply"], None).await?)?;
         match fleet.run_script(self.survivor, CHECK).await {
             0 => Ok(()),
             _ => Err("the swarm has lost its id, its config or its secret".to_owned()),
         }
     }
+}
+
+/// Returns whether a fault makes MKE answer its health check with success, whatever its state.
+fn feigns_health(event: &Event) -> bool {
+    matches!(event, Event::Strike(fault)
+        if fault.status == Some(200) && fault.path.as_deref() == Some("/_ping"))
 }
 
 /// With this seed, Ctrl-C arrives while `recover` restores MKE, and MKE then becomes healthy.
