@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use fleet::fault::Verdict;
+use fleet::scenario::Scenario;
 use insta::assert_snapshot;
+use tokio::sync::mpsc::unbounded_channel;
 
 use crate::restore::{Backup, fail_pings};
 use crate::site::{Site, assert_has, settle};
@@ -13,6 +15,9 @@ pub(crate) const CREATE: &str = "echo a | docker config create app - && echo b |
     docker service create --detach --name app alpine sleep 100000";
 pub(crate) const HAS_ALL: &str =
     "docker config inspect app && docker secret inspect app && docker service inspect app";
+pub(crate) const ALL_READY: &str =
+    "docker node ls --format '{{.Status}}' >/tmp/states && ! grep -vx Ready /tmp/states";
+pub(crate) const WORKERS: [&str; 8] = ["w1", "w2", "w3", "w4", "w5", "w6", "w7", "w8"];
 const RECOVER: &str = "recover --lost m2,m3 --yes";
 
 async fn lose(site: &Site, names: &[&str]) {
@@ -44,6 +49,37 @@ async fn recover_and_apply_restore_three_managers_and_keep_the_workloads() {
     assert_has(&ran.stderr, "since the backup, which is 0 min old");
     site.assert_nodes("m1 m4 m5 w1").await;
     site.on("m5", HAS_ALL).await;
+}
+
+/// Returns a site like [`with_one_survivor`], but with many workers and without MKE, whose restore
+/// would give the workers time to reconnect.
+async fn with_many_workers() -> Site {
+    let site = Site::installed(&[&["m1", "m2", "m3"], &WORKERS[..]].concat(), &[]).await;
+    let remove = "docker service rm $(docker service ls -q); docker rm -f $(docker ps -aq)";
+    site.on("m1", remove).await;
+    lose(&site, &["m2", "m3"]).await;
+    site
+}
+
+#[tokio::test(start_paused = true)]
+async fn waits_until_the_workers_have_found_the_survivor() {
+    let site = with_many_workers().await;
+
+    site.expect(RECOVER, 0).await;
+
+    site.on("m1", ALL_READY).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn names_a_worker_that_does_not_reconnect_and_ignores_one_that_is_off() {
+    let site = with_many_workers().await;
+    lose(&site, &["w1"]).await;
+    let events = "events: [{do: part, host: w2, from: m1}]";
+    Scenario::parse(events).unwrap().apply(&site.fleet).unwrap();
+
+    let ran = site.expect(RECOVER, 0).await;
+
+    assert_has(&ran.stderr, "workers have not reconnected: w2\n");
 }
 
 #[tokio::test(start_paused = true)]
@@ -267,4 +303,25 @@ async fn notifies_once_with_the_outcome_of_the_whole_command() {
         assert_has(told[0], outcome);
         assert_has(told[0], reason);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_interrupted_wait_is_not_reported_as_done() {
+    let site = with_one_survivor().await;
+    let (send, signals) = unbounded_channel();
+    let given = Given {
+        signals: Some(signals),
+        ..Given::default()
+    };
+    let press = async {
+        // MKE stays unhealthy, so its wait lasts for five minutes.
+        tokio::time::sleep(Duration::from_secs(280)).await;
+        send.send(2).unwrap();
+    };
+
+    let (ran, ()) = tokio::join!(site.expect_with(given, RECOVER, 130), press);
+
+    assert_has(&ran.stderr, "the wait for MKE was interrupted");
+    assert!(!ran.stderr.contains("Wait for MKE: done"), "{}", ran.stderr);
+    site.expect(RECOVER, 0).await;
 }

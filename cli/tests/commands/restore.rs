@@ -10,7 +10,7 @@ use fleet::port::Wall;
 use insta::assert_snapshot;
 
 use crate::backup_files::open_with_gpg;
-use crate::recover::{CREATE, HAS_ALL};
+use crate::recover::{ALL_READY, CREATE, HAS_ALL, WORKERS};
 use crate::site::{Site, assert_has, settle};
 use crate::windows::mixed;
 use crate::{CONFIG, Ran, run, sent};
@@ -182,6 +182,23 @@ async fn restores_the_swarm_on_a_new_host_with_the_same_address() {
         .await;
     settle().await;
     site.expect("plan", 0).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn removes_mke_from_a_restored_swarm_only_after_the_workers_have_reconnected() {
+    let mut site = Site::installed(&[&["m1", "m2", "m3"], &WORKERS[..]].concat(), &[]).await;
+    site.make_leader("m3");
+    let backup = Backup::of(&site, "backup --swarm --yes").await;
+    site.wipe("m1").await;
+    site.wipe("m2").await;
+    site.fleet.power_off(site.id("m3"));
+    site.hosts.remove("m3");
+
+    let ran = site.expect(&backup.restore("--swarm --yes"), 0).await;
+
+    let (before, _) = ran.stderr.split_once("phase: Uninstall MKE").unwrap();
+    assert_has(before, "Wait for workers: done");
+    site.on("m1", ALL_READY).await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -42,6 +42,9 @@ pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     let lost = lost.join(",");
     wait_for(&survivor, "! docker node ls").await?;
     launchpad(scene, &["recover", "--lost", &lost, "--yes", "-c", &config]).await?;
+    let states = survivor.sh("docker node ls --format '{{.Status}}'").await?;
+    let what = "the states of the survivor and the worker";
+    scene.check_equal(what, states.stdout.trim(), "Ready\nReady");
     add_hosts(scene, &["m4", "m5"]).await?;
     let config = scene.save(&scene.lab.config())?;
     launchpad(scene, &["apply", "-c", &config]).await?;

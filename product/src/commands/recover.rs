@@ -10,6 +10,7 @@ use crate::recovery::inspect_raft::InspectRaft;
 use crate::recovery::rejoin_managers::{LeaveOldSwarm, RejoinManagers};
 use crate::recovery::validate_recovery::ValidateRecovery;
 use crate::recovery::wait_for_mke::{WaitForMke, is_unhealthy};
+use crate::recovery::wait_for_workers::WaitForWorkers;
 use crate::run::connect::Connecting;
 use crate::run::{Hosts, MkeDomain};
 pub use crate::swarm::majority::loss as lost_majority;
@@ -24,6 +25,7 @@ pub fn recover(connecting: Connecting) -> Manager<MkeDomain> {
             Box::new(ForceNewSwarm),
             Box::new(LeaveOldSwarm),
             Box::new(RejoinManagers),
+            Box::new(WaitForWorkers),
             Box::new(WaitForMke),
         ],
         repair: Box::new(|_| None),

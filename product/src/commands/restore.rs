@@ -30,6 +30,7 @@ use crate::msr::join_msr_replicas::JoinMsrReplicas;
 use crate::msr::pull_msr_images::PullMsrImages;
 use crate::offline_bundle::validate_bundle::ValidateBundle;
 use crate::ports::check_ports::CheckPorts;
+use crate::recovery::wait_for_workers::WaitForWorkers;
 use crate::restore::back_up_current_mke::BackUpCurrentMke;
 use crate::restore::remove_mke::RemoveMke;
 use crate::restore::remove_msr::RemoveMsr;
@@ -86,6 +87,7 @@ pub fn restore(
     list.extend::<List>(vec![
         Box::new(ConfigureCloudProvider),
         Box::new(InitSwarm),
+        Box::new(WaitForWorkers),
         Box::new(BackUpCurrentMke::new(backups)),
         Box::new(RemoveMke(backup.clone())),
         Box::new(InstallMkeCertificates),

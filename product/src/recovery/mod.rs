@@ -5,4 +5,6 @@ pub(crate) mod force_new_swarm;
 pub(crate) mod inspect_raft;
 pub(crate) mod rejoin_managers;
 pub(crate) mod validate_recovery;
+mod wait;
 pub(crate) mod wait_for_mke;
+pub(crate) mod wait_for_workers;

@@ -2,21 +2,17 @@
 //! it may not. That is no failure of this phase: the command then restores MKE.
 
 use std::fmt;
-use std::time::Duration;
 
 use async_trait::async_trait;
-use phase::{
-    Context, Disruption, Failure, Phase, Plan, Polled, Polling, Scope, Step, StepKind, wait_until,
-};
+use phase::{Context, Disruption, Failure, Phase, Plan, Scope, Step, StepKind};
 use serde::Serialize;
 
 use crate::discovery::gather;
 use crate::facts::Facts;
 use crate::mke::restore_marker::{RECOVERING, clear, is_marked};
+use crate::recovery::wait::wait_at_most;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::majority::former_managers;
-
-const HEALTH_TIMEOUT: Duration = Duration::from_secs(300);
 
 pub(crate) struct WaitForMke;
 
@@ -86,19 +82,12 @@ impl Phase<MkeDomain> for WaitForMke {
         step: &Step<&Wait>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
-        cx.progress(step.host, "waiting until MKE is healthy");
-        let healthy = wait_until("MKE", Polling::until(HEALTH_TIMEOUT), || async {
-            Ok(match gather(&cx.run, step.host).await {
-                Ok(facts) if facts.mke.ping == Some(200) => Polled::Done(()),
-                // A failed query says nothing about MKE, and must not shorten its time.
-                Ok(_) | Err(_) => Polled::NotYet(String::new()),
-            })
-        });
-        // The facts below decide, whether the wait has succeeded or timed out.
-        tokio::select! {
-            _ = healthy => {}
-            () = cx.stop.interrupted() => return Ok(()),
-        }
+        let problem = |facts: &Facts| match facts.mke.ping {
+            Some(200) => None,
+            Some(status) => Some(format!("status {status}")),
+            None => Some("no answer".to_owned()),
+        };
+        wait_at_most(cx, step.host, "MKE", problem).await?;
         for id in Vec::from_iter(hosts.ids()) {
             hosts[id].facts.update(gather(&cx.run, id).await?);
         }

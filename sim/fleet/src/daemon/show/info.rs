@@ -278,7 +278,7 @@ fn swarm(world: &World, host: HostId, now: Duration) -> Value {
                 ""
             }),
         ),
-        ("RemoteManagers", remotes(swarm)),
+        ("RemoteManagers", remotes(swarm, node, now)),
     ];
     if manages && has_leader {
         members.push(("Nodes", counts(swarm.nodes.len())));
@@ -300,11 +300,13 @@ fn swarm(world: &World, host: HostId, now: Duration) -> Value {
     )
 }
 
-fn remotes(swarm: &Swarm) -> Value {
-    let remote = |node: &Node| {
-        map! { "NodeID": &node.id, "Addr": format!("{}:{}", node.address, node.port) }
+fn remotes(swarm: &Swarm, own: &Node, now: Duration) -> Value {
+    let known = match own.searching(now) {
+        Some(search) => search.managers.clone(),
+        None => swarm.remotes(),
     };
-    swarm.managers().map(remote).collect()
+    let remote = |(id, address): (String, String)| map! { "NodeID": id, "Addr": address };
+    known.into_iter().map(remote).collect()
 }
 
 /// Returns what `GET /swarm` and `info` tell of a swarm.

@@ -4,16 +4,20 @@
 //! the same id, in which they elect a leader if they are a majority. Not simulated: a real manager
 //! whose node has not been removed discards its copy after about a minute, and rejoins.
 
+use std::collections::BTreeSet;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
 use fake_mke::engine::Refusal;
 use fake_mke::state::STATE;
+use rand::Rng;
 
-use super::{raft, soon, tasks};
+use super::{at, raft, soon, tasks};
 use crate::daemon::disk::disk;
 use crate::engine::Membership;
 use crate::engine::swarm::Swarm;
+use crate::engine::swarm::node::Search;
 use crate::ids::HostId;
 use crate::systemd::Entry;
 use crate::world::World;
@@ -21,6 +25,12 @@ use crate::world::World;
 const NOT_A_MANAGER: &str = "This node is not a swarm manager. Worker nodes can't be used to view or \
     modify cluster state. Please run this command on a manager node or promote the current node to \
     a manager.";
+
+/// How long a new leader waits for a node before it reports the node as down.
+const GRACE: Duration = Duration::from_secs(30);
+
+/// The duration of a worker's attempt to connect: a timeout of 5 s, and a random pause of up to 8 s.
+const ATTEMPT_MILLISECONDS: Range<u64> = 5_000..13_000;
 
 /// Makes a manager the only member of the raft group; returns its node id and how long that took.
 pub fn force_new_cluster(
@@ -47,16 +57,23 @@ pub fn force_new_cluster(
             membership.swarm = copy;
         }
     }
-    world.engines.swarms.push(old);
-    let swarm = world.swarm_mut(own.swarm);
-    if swarm.managers().count() > 1 {
+    let managers = old.remotes();
+    let World { engines, rng, .. } = world;
+    engines.swarms.push(old);
+    let swarm = &mut engines.swarms[own.swarm];
+    if managers.len() > 1 {
         swarm.forced = Some(now);
     }
-    for node in swarm.nodes.values_mut() {
-        if node.id != own.node {
-            node.is_expelled = node.is_manager;
-            let seconds = if node.is_manager { 30 } else { 8 };
-            node.reports_at = now + Duration::from_secs(seconds);
+    let mut changes = BTreeSet::from([now + GRACE]);
+    for node in swarm.nodes.values_mut().filter(|node| node.id != own.node) {
+        node.is_expelled = node.is_manager;
+        node.reports_at = now + GRACE;
+        if !node.is_manager {
+            let until = now + search_time(rng, managers.len());
+            let managers = managers.clone();
+            node.search = Some(Search { until, managers });
+            node.reports_at = node.reports_at.min(until);
+            changes.insert(until);
         }
     }
     (swarm.leader, swarm.election) = (Some(own.node.clone()), None);
@@ -64,7 +81,22 @@ pub fn force_new_cluster(
     raft::look(world, now);
     world.touch_swarm(own.swarm);
     soon(world, own.swarm, now);
+    for change in changes {
+        at(world, own.swarm, change);
+    }
     Ok((own.node, Duration::from_millis(1_250)))
+}
+
+/// Returns how long a worker needs to find the one manager that is left. It picks one of the known
+/// managers at random for each attempt, so the time has no upper bound.
+fn search_time(rng: &mut impl Rng, managers: usize) -> Duration {
+    let mut time = Duration::ZERO;
+    loop {
+        time += Duration::from_millis(rng.random_range(ATTEMPT_MILLISECONDS));
+        if rng.random_range(0..managers) == 0 {
+            return time;
+        }
+    }
 }
 
 /// Returns whether the key-value store of MKE has lost its majority together with the swarm. Forcing the

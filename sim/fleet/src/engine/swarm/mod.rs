@@ -111,6 +111,12 @@ impl Swarm {
         nodes.filter(|node| node.is_manager && !node.is_expelled)
     }
 
+    /// Returns the id and the address of each manager.
+    pub(crate) fn remotes(&self) -> Vec<(String, String)> {
+        let remote = |node: &Node| (node.id.clone(), format!("{}:{}", node.address, node.port));
+        self.managers().map(remote).collect()
+    }
+
     /// Finds a node by id, name or the beginning of an id.
     pub fn find_node(&self, text: &str) -> Result<&Node, Refusal> {
         if let Some(found) = self.nodes.get(text) {

@@ -42,10 +42,21 @@ pub struct Node {
     pub ready_at: Duration,
     /// When the leader knows again how it is, after another manager has led.
     pub reports_at: Duration,
+    /// Its search for a manager, if it was a worker when the swarm was forced.
+    pub search: Option<Search>,
     /// Whether it has left by itself.
     pub has_left: bool,
     /// Whether its host has Windows.
     pub is_windows: bool,
+}
+
+/// A worker's attempts to reach the manager that a swarm was forced on.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Search {
+    /// When it succeeds.
+    pub until: Duration,
+    /// The ids and addresses of the managers that the worker knows until then.
+    pub managers: Vec<(String, String)>,
 }
 
 /// Whether a node gets tasks.
@@ -83,6 +94,7 @@ impl Node {
         match self.silent_since {
             _ if self.has_left => "down",
             _ if now < self.reports_at => "unknown",
+            _ if self.searching(now).is_some() => "down",
             Some(since) if now.saturating_sub(since) >= SILENCE => "down",
             Some(_) => "ready",
             None if now < self.ready_at && self.updated == self.joined => "unknown",
@@ -95,9 +107,15 @@ impl Node {
     pub(crate) fn is_ready(&self, now: Duration) -> bool {
         match self.silent_since {
             _ if self.has_left => false,
+            _ if self.searching(now).is_some() => now < self.reports_at,
             Some(since) => now.saturating_sub(since) < SILENCE,
             None => now >= self.ready_at,
         }
+    }
+
+    /// Returns its search for a manager, unless that has ended.
+    pub(crate) fn searching(&self, now: Duration) -> Option<&Search> {
+        self.search.as_ref().filter(|search| now < search.until)
     }
 
     /// Returns the system of its host, as engines name it.

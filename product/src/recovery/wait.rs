@@ -1,0 +1,40 @@
+//! A wait whose timeout is not a failure.
+
+use std::time::Duration;
+
+use phase::{Context, Failure, HostId, Polled, Polling};
+
+use crate::discovery::gather;
+use crate::facts::Facts;
+use crate::run::MkeDomain;
+
+/// The plan states this limit.
+const TIMEOUT: Duration = Duration::from_secs(300);
+
+/// Polls the facts of a host for up to 5 minutes, until `problem` returns `None`. The caller decides
+/// with fresh facts what a timeout means.
+///
+/// # Errors
+///
+/// Fails if the run is interrupted.
+pub(super) async fn wait_at_most(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    what: &str,
+    problem: impl Fn(&Facts) -> Option<String>,
+) -> Result<(), Failure> {
+    let wait = cx.wait_until(id, what, Polling::until(TIMEOUT), || async {
+        Ok(match gather(&cx.run, id).await {
+            Ok(facts) => problem(&facts).map_or(Polled::Done(()), Polled::NotYet),
+            // A failed query says nothing about the condition, and must not shorten the wait.
+            Err(failure) => Polled::NotYet(failure.message),
+        })
+    });
+    tokio::select! {
+        _ = wait => Ok(()),
+        () = cx.stop.interrupted() => {
+            let failure = Failure::new(format!("the wait for {what} was interrupted"));
+            Err(failure.hint("run the same command again to finish the recovery"))
+        }
+    }
+}
