@@ -1,7 +1,7 @@
 //! The result of a run as JSON, for `--output json`.
 
 use phase::Mode;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::arguments::{OutputFormat, PlanPrinting};
 use crate::error::CliError;
@@ -16,20 +16,35 @@ pub(crate) fn conclude(
     printing: &PlanPrinting,
 ) -> Result<u8, CliError> {
     let status = session::status(&finished.report);
-    print(world, finished, printing, status)?;
+    print(world, finished, &[], printing, status)?;
     Ok(status)
 }
 
-/// Prints the result of a run if JSON is requested. A dry run prints its plan instead.
+/// Prints the result of a command if JSON is requested. A dry run prints its plan instead.
+///
+/// If the command had `earlier` runs, the totals include them.
 pub(crate) fn print(
     world: &mut World,
     finished: &Finished,
+    earlier: &[Finished],
     printing: &PlanPrinting,
     status: u8,
 ) -> Result<(), CliError> {
     if printing.output != OutputFormat::Json || finished.mode != Mode::Run {
         return Ok(());
     }
+    let all = || earlier.iter().chain([finished]);
+    let mut result = describe(finished);
+    result["status"] = status.into();
+    result["duration_ms"] = all().map(duration_ms).sum::<u64>().into();
+    let steps = all().map(|one| one.summary.fold.counts.steps_done);
+    result["steps_done"] = steps.sum::<u64>().into();
+    result["backups"] = all().flat_map(|one| one.backups.clone()).collect();
+    result["earlier_runs"] = earlier.iter().map(describe).collect();
+    world.print(&output::pretty(&result))
+}
+
+fn describe(finished: &Finished) -> Value {
     // The events are redacted; the failures in `finished.report` are not.
     let fold = &finished.summary.fold;
     let (run, ended) = (fold.run.as_ref(), fold.ended.as_ref());
@@ -38,18 +53,24 @@ pub(crate) fn print(
     let directory = finished.summary.directory.as_ref();
     let plan = (fold.counts.plans > 0)
         .then(|| report::plan::to_json(&finished.report.plan, &finished.titles));
-    world.print(&output::pretty(&json!({
+    json!({
         "command": run.map(|run| &run.command),
         "cluster": finished.run.config.name,
         "run_id": run.map(|run| &run.id),
         "result": ended.map_or(finished.report.ending, |ended| ended.ending),
-        "status": status,
-        "duration_ms": ended.map_or(fold.at_ms, |ended| ended.duration_ms),
+        "status": session::status(&finished.report),
+        "duration_ms": duration_ms(finished),
         "steps_done": fold.counts.steps_done,
         "failures": fold.failures,
         "excluded": excluded.collect::<Vec<_>>(),
         "backups": finished.backups,
         "directory": directory.map(|path| path.display().to_string()),
         "plan": plan,
-    })))
+    })
+}
+
+fn duration_ms(finished: &Finished) -> u64 {
+    let fold = &finished.summary.fold;
+    let ended = fold.ended.as_ref();
+    ended.map_or(fold.at_ms, |ended| ended.duration_ms)
 }

@@ -30,33 +30,49 @@ pub(crate) async fn run(world: &mut World, arguments: &RecoverArguments) -> Resu
         lost.contains(name) || lost.contains(host.address())
     });
     let notify_line = request.notify.take();
-    let recovered = session::run(world, &request, config, recover).await?;
-    let (mut last, result) = conclude(world, options, recovered).await;
+    let mut runs = Runs {
+        last: session::run(world, &request, config, recover).await?,
+        earlier: Vec::new(),
+    };
+    let result = conclude(world, options, &mut runs).await;
+    let Runs { mut last, earlier } = runs;
     let status = merge(&mut last, &result);
     if let Some(line) = notify_line {
         notify(world, line, &last.run.config, &last.summary, status).await;
     }
-    outcome::print(world, &last, &options.print, status)?;
+    outcome::print(world, &last, &earlier, &options.print, status)?;
     result
 }
 
-/// Restores MKE if that is necessary. Returns the last run, and the exit status of the command.
+/// The runs of the command: the recovery of the swarm, and then a backup and a restore of MKE.
+struct Runs {
+    last: Finished,
+    earlier: Vec<Finished>,
+}
+
+impl Runs {
+    fn push(&mut self, run: Finished) {
+        self.earlier.push(std::mem::replace(&mut self.last, run));
+    }
+}
+
+/// Restores MKE if that is necessary. Returns the exit status of the command.
 async fn conclude(
     world: &mut World,
     options: &RecoveryOptions,
-    mut last: Finished,
-) -> (Finished, Result<u8, CliError>) {
-    let (report, config) = (&last.report, &last.run.config);
+    runs: &mut Runs,
+) -> Result<u8, CliError> {
+    let (report, config) = (&runs.last.report, &runs.last.run.config);
     let mut status = session::status(report);
     if report.ending == Ending::Planned {
-        let printed = output::print_plan(world, &last, &options.print);
+        output::print_plan(world, &runs.last, &options.print)?;
         if status != error::FAILED && needs_restore(&report.hosts) {
             world.say(
                 "The swarm is recovered. MKE is not: without `--dry-run`, its restore is planned next",
             );
             status = error::PENDING;
         }
-        return (last, printed.map(|()| status));
+        return Ok(status);
     }
     let replace = match has_rejoined(&report.hosts) {
         true => "",
@@ -64,16 +80,13 @@ async fn conclude(
     };
     let next = format!("  next: {replace}run `{}`", config.command_line("apply"));
     if report.ending == Ending::Done && needs_restore(&report.hosts) {
-        match Box::pin(restore_mke(world, options, &last)).await {
-            Ok(restored) => last = restored,
-            Err(error) => return (last, Err(error)),
-        }
-        status = session::status(&last.report);
+        Box::pin(restore_mke(world, options, runs)).await?;
+        status = session::status(&runs.last.report);
     }
     if status == error::DONE {
         world.inform(&next);
     }
-    (last, Ok(status))
+    Ok(status)
 }
 
 /// Makes the last run the end of `recover`, with the error that followed it, if any. Returns the
@@ -117,12 +130,12 @@ fn has_rejoined(hosts: &Hosts) -> bool {
 async fn restore_mke(
     world: &mut World,
     options: &RecoveryOptions,
-    recovered: &Finished,
-) -> Result<Finished, CliError> {
+    runs: &mut Runs,
+) -> Result<(), CliError> {
     world.inform("The swarm is recovered, but MKE stays unhealthy: trying to back it up as it is");
     // Hosts that are not in the swarm, such as replacements, are left to `apply`.
-    let hosts = &recovered.report.hosts;
-    let mut config = recovered.run.config.clone();
+    let hosts = &runs.last.report.hosts;
+    let mut config = runs.last.run.config.clone();
     let mut is_member = hosts.run.ids().map(|id| {
         let facts = hosts.facts_of(id);
         facts.is_some_and(|facts| facts.swarm.is_member())
@@ -138,9 +151,12 @@ async fn restore_mke(
     let phases = |connecting| salvage(connecting, store.clone());
     let salvaged = session::run(world, &backup_request, config.clone(), phases).await?;
     if salvaged.report.ending == Ending::Interrupted {
-        return Ok(salvaged);
+        runs.push(salvaged);
+        return Ok(());
     }
-    let Some(backup) = newest_backup(world, &config, options, hosts).await? else {
+    let newest = newest_backup(world, &config, options, hosts).await;
+    runs.push(salvaged);
+    let Some(backup) = newest? else {
         return Err(CliError::Prepare(format!(
             "there is no usable backup of MKE {}, so MKE is left as it is. Swarm services, configs and \
              secrets work; MKE's API, its users and Kubernetes do not\n  hint: if you have a backup elsewhere, run `{}`",
@@ -152,7 +168,8 @@ async fn restore_mke(
         notify: None,
         ..request(world, "restore", options)?
     };
-    restore::run_verified(world, request, options, config, backup, None).await
+    runs.push(restore::run_verified(world, request, options, config, backup, None).await?);
+    Ok(())
 }
 
 /// Returns the newest backup of this swarm and release that passes verification. The backup of an

@@ -5,6 +5,7 @@ use std::time::Duration;
 use fleet::fault::Verdict;
 use fleet::scenario::Scenario;
 use insta::assert_snapshot;
+use serde_json::Value;
 use tokio::sync::mpsc::unbounded_channel;
 
 use crate::restore::{Backup, fail_pings};
@@ -303,6 +304,24 @@ async fn notifies_once_with_the_outcome_of_the_whole_command() {
         assert_has(told[0], outcome);
         assert_has(told[0], reason);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn json_covers_the_recovery_the_backup_and_the_restore() {
+    let site = with_one_survivor().await;
+
+    let ran = site.expect(&format!("{RECOVER} --output json"), 0).await;
+
+    let result: Value = serde_json::from_str(&ran.stdout).unwrap();
+    let earlier = result["earlier_runs"].as_array().unwrap();
+    let commands = earlier.iter().map(|run| run["command"].as_str().unwrap());
+    assert_eq!(Vec::from_iter(commands), ["recover", "backup"]);
+    assert_eq!(result["command"], "recover");
+    assert_eq!(result["result"], "done");
+    assert_eq!(result["backups"].as_array().unwrap().len(), 1);
+    let plans = earlier.iter().chain([&result]).map(|run| &run["plan"]);
+    let steps = plans.map(|plan| plan["steps"].as_array().unwrap().len());
+    assert_eq!(result["steps_done"], steps.sum::<usize>());
 }
 
 #[tokio::test(start_paused = true)]

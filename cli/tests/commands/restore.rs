@@ -202,6 +202,19 @@ async fn removes_mke_from_a_restored_swarm_only_after_the_workers_have_reconnect
 }
 
 #[tokio::test(start_paused = true)]
+async fn json_is_the_only_output_and_names_the_backup_of_the_replaced_mke() {
+    let site = Site::installed(&["m1"], &[]).await;
+    let backup = Backup::of(&site, "backup").await;
+
+    let ran = site.expect(&backup.restore("--yes --output json"), 0).await;
+
+    let result: serde_json::Value = serde_json::from_str(&ran.stdout).unwrap();
+    assert_eq!(result["command"], "restore");
+    assert_eq!(result["result"], "done");
+    assert_has(&ran.stderr, result["backups"][0].as_str().unwrap());
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_swarm_backup_needs_consent_a_spare_manager_and_no_autolock() {
     let site = Site::installed(&["m1", "m2", "m3"], &[]).await;
 
