@@ -8,10 +8,11 @@ spec:
     worker:
       mcrConfig:
         log-opts: {max-size: 10m}
+  # The fleet replaces the SSH addresses. The swarm addresses then identify managers that are down.
   hosts:
-    - {name: m1, role: manager, ssh: {address: 10.0.0.11, user: ubuntu}}
-    - {name: m2, role: manager, ssh: {address: 10.0.0.12, user: ubuntu}}
-    - {name: m3, role: manager, ssh: {address: 10.0.0.13, user: ubuntu}}
+    - {name: m1, role: manager, ssh: {address: 10.0.0.11, user: ubuntu}, swarmAddress: 10.0.0.11}
+    - {name: m2, role: manager, ssh: {address: 10.0.0.12, user: ubuntu}, swarmAddress: 10.0.0.12}
+    - {name: m3, role: manager, ssh: {address: 10.0.0.13, user: ubuntu}, swarmAddress: 10.0.0.13}
     - {name: w1, role: worker, ssh: {address: 10.0.0.21, user: ubuntu}}
     - {name: w2, role: worker, ssh: {address: 10.0.0.22, user: ubuntu}}
   mcr:

@@ -115,6 +115,19 @@ async fn names_that_are_not_in_the_configuration_must_match_in_number() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_lost_manager_is_recognised_by_its_configured_swarm_address() {
+    let mut site = with_one_survivor().await;
+    site.hosts.insert("m2", "swarmAddress: 10.77.1.2");
+    site.edits
+        .push(("address: 10.77.1.2,", "address: 10.77.1.102,"));
+
+    let ran = site.expect("recover --lost m2,m3 --dry-run", 3).await;
+
+    assert_has(&ran.stdout, "the manager node `m2`");
+    assert!(!ran.stderr.contains("assuming"), "{}", ran.stderr);
+}
+
+#[tokio::test(start_paused = true)]
 async fn needs_confirmation() {
     let site = with_one_survivor().await;
     let declines = Given {

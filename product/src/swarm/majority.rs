@@ -92,9 +92,11 @@ fn node_of<'m>(
     host: HostId,
 ) -> Option<&'m str> {
     let (run, facts) = (&hosts.run, hosts.facts_of(host));
-    let address = match facts {
-        Some(facts) => run.advertise_address(host, facts).clone(),
-        None => run.host_config(host).address().to_owned(),
+    let config = run.host_config(host);
+    let address = match (facts, &config.swarm_address) {
+        (Some(facts), _) => run.advertise_address(host, facts),
+        (None, Some(address)) => address.clone(),
+        (None, None) => config.address().to_owned(),
     };
     let is_match = |(node, at): &(&String, &String)| match facts.and_then(Facts::node_id) {
         Some(own) => own == *node,
