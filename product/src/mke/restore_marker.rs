@@ -3,8 +3,6 @@
 //!
 //! A label with an empty value counts as absent.
 
-use std::collections::BTreeMap;
-
 use phase::{Context, Failure, Finding, HostId};
 
 use crate::facts::Facts;
@@ -106,8 +104,6 @@ async fn set(
     node: &str,
     labels: Vec<(&str, &str)>,
 ) -> Result<(), Failure> {
-    let owned = |(key, value): (&str, &str)| (key.to_owned(), value.to_owned());
-    let labels: BTreeMap<String, String> = labels.into_iter().map(owned).collect();
-    let change = Change::Label(labels);
+    let change = Change::set_labels(labels);
     nodes::change(cx, manager, node, &cx.run.manager(manager)?, &change).await
 }

@@ -191,7 +191,7 @@ pub(crate) async fn record_and_remove(
         return Ok(());
     }
     let ids = Vec::from_iter(removed.iter().copied()).join(",");
-    let label = Change::Label([(LABEL_REMOVED_MANAGERS.to_owned(), ids)].into());
+    let label = Change::set_labels([(LABEL_REMOVED_MANAGERS, ids.as_str())]);
     nodes::change(cx, id, own, &cx.run.manager(id)?, &label).await?;
     for node in removed.iter().filter(|id| facts.nodes.contains_key(**id)) {
         nodes::remove(cx, id, node).await?;

@@ -237,7 +237,7 @@ impl Phase<MkeDomain> for LabelNodes {
             false => None,
         };
         let edits = step.change.edits().chain(step.change.records.clone());
-        let change = Change::Relabel(edits.collect());
+        let change = Change::Label(edits.collect());
         nodes::change(cx, step.host, &node, &leader, &change).await?;
         match step.change.renews_certificate {
             true => health::gate_with_delay(cx, step.host, hosts).await,

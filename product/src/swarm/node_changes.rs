@@ -46,9 +46,8 @@ pub(crate) fn chosen_availability(node: &facts::Node) -> Availability {
 /// A change to a node's spec. All other fields are preserved.
 #[derive(Debug, Clone)]
 pub(crate) enum Change {
-    Label(BTreeMap<String, String>),
     /// Sets labels, and removes those without a value, in one update.
-    Relabel(BTreeMap<String, Option<String>>),
+    Label(BTreeMap<String, Option<String>>),
     /// Drains the node and sets [`LABEL_DRAINED`] in one update.
     Drain,
     /// Sets only [`LABEL_DRAINED`], before pods are evicted.
@@ -63,6 +62,12 @@ pub(crate) enum Change {
 }
 
 impl Change {
+    /// Returns a change that sets labels.
+    pub(crate) fn set_labels<'l>(labels: impl IntoIterator<Item = (&'l str, &'l str)>) -> Self {
+        let owned = |(key, value): (&str, &str)| (key.to_owned(), Some(value.to_owned()));
+        Self::Label(labels.into_iter().map(owned).collect())
+    }
+
     /// Applies the change to a node's spec, and returns whether the spec has changed.
     fn apply(&self, spec: &mut Map<String, Value>) -> bool {
         let before = spec.clone();
@@ -74,11 +79,6 @@ impl Change {
         let availability = before.get("Availability").and_then(Value::as_str);
         match self {
             Self::Label(wanted) => {
-                for (key, value) in wanted {
-                    labels[key] = Value::from(value.as_str());
-                }
-            }
-            Self::Relabel(wanted) => {
                 for (key, value) in wanted {
                     match value {
                         Some(value) => labels[key] = Value::from(value.as_str()),
@@ -287,7 +287,7 @@ mod tests {
     fn job(node: &str) -> Job {
         Job {
             node: node.to_owned(),
-            change: Change::Label(BTreeMap::from([("a".to_owned(), "b c".to_owned())])),
+            change: Change::set_labels([("a", "b c")]),
             answer: oneshot::channel().0,
         }
     }

@@ -1,6 +1,5 @@
 //! Records the cluster name as a label on the managers.
 
-use std::collections::BTreeMap;
 use std::fmt;
 
 use async_trait::async_trait;
@@ -86,8 +85,7 @@ impl Phase<MkeDomain> for RecordClusterName {
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
         let leader = cx.run.manager(step.host)?;
-        let label = (LABEL.to_owned(), step.change.name.clone());
-        let change = Change::Label(BTreeMap::from([label]));
+        let change = Change::set_labels([(LABEL, step.change.name.as_str())]);
         let labelled = step.change.managers.iter().map(|&id| {
             let (leader, change, node) = (&leader, &change, hosts[id].facts.node_id());
             async move {
