@@ -24,8 +24,8 @@ from vendor import ENGINES, Vendor
 OWN = r"C:\Program Files\launchpad"
 DATA = r"C:\ProgramData\docker"
 REGISTRY, REGISTRY_USER, REGISTRY_PASSWORD = "registry.example.net", "robot$ci", "a'b\"c $HOME %PATH% &|\u00e9"
-# What the tests of `exec`, `upload`, `download` and hooks write.
-USER_FILES = ("c/two words.txt", "c/new tools", "c/dump.bin", "c/hooks.txt")
+# What the tests of `exec`, `upload`, `download`, `roll` and hooks write.
+USER_FILES = ("c/two words.txt", "c/rolled.txt", "c/new tools", "c/dump.bin", "c/hooks.txt")
 IMAGES = {f"mirantis/ucp-{name}-win:3.8.8" for name in ("agent", "dsinfo", "hardware-info")}
 IN_REGISTRY = {f"{REGISTRY}/{name}" for name in IMAGES}
 
@@ -191,6 +191,16 @@ class Life:
         assert events == ["stop", "install 25.0.14", "start"]
         assert cluster.node()["ID"] == node
         cluster.assert_serves("25.0.14")
+
+    def test_roll_runs_a_command_and_reboots_once(self, cluster):
+        before = len(cluster.windows.events())
+        version = cluster.windows.state("version")
+
+        cluster.user.run("roll", "--only", WORKER, "--reboot", "--yes", "--", "Add-Content", r"C:\rolled.txt", "it's done")
+
+        assert cluster.windows.events()[before:].count("reboot") == 1
+        assert cluster.windows.path(r"C:\rolled.txt").read_text() == "it's done\n"
+        cluster.assert_serves(version)
 
     def test_exec_runs_programs_and_cmdlets(self, cluster):
         def run(*words, **more):
