@@ -176,11 +176,8 @@ impl Reviewed {
     /// Returns the steps of `plan` that were not reviewed.
     fn unreviewed<'p>(&self, plan: &'p PlanReport) -> Vec<&'p PlannedStep> {
         let steps = plan.steps.iter();
-        // Plan files of earlier releases lack the step that only records the settings of the install.
-        let only_records = |step: &PlannedStep| {
-            step.phase == "label-nodes" && step.change == serde_json::json!({"labels": {}})
-        };
-        let steps = steps.filter(|step| step.kind != StepKind::Recovery && !only_records(step));
+        let steps =
+            steps.filter(|step| !matches!(step.kind, StepKind::Recovery | StepKind::Record));
         if let Some(pins) = &self.pins {
             let mut permissions = Permissions::of(&self.plan);
             let is_new = |step: &&PlannedStep| {

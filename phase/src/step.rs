@@ -38,9 +38,16 @@ pub struct Step<C> {
 pub enum StepKind {
     #[default]
     Change,
+    /// Installs software, loads images, or adds a member.
+    Add,
+    /// Removes something that no workload depends on. Other removals declare a [`Loss`].
+    Remove,
     /// Moves the workloads off a node.
     Drain,
     Backup,
+    /// Only writes launchpad's own records. Allowed to run even if it is missing from a saved plan,
+    /// because earlier releases did not plan it.
+    Record,
     /// Completes the work of an interrupted run, or waits for the cluster to recover. Allowed to
     /// run even if it is missing from a saved plan.
     Recovery,

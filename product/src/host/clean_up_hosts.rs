@@ -9,7 +9,7 @@ use configurer::Owned;
 use configurer::action::Action;
 use configurer::environment::Edit;
 use configurer::removal::OwnedFiles;
-use phase::{Context, Disruption, Failure, Phase, Plan, Step};
+use phase::{Context, Disruption, Failure, Phase, Plan, Step, StepKind};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -112,7 +112,8 @@ impl Phase<MkeDomain> for CleanUpHosts {
                 && change.files.is_empty()
                 && change.owned == host.facts.files.owned;
             let why = "the cluster is reset";
-            (!is_clean).then(|| Step::new(id, change, why, Disruption::Live))
+            (!is_clean)
+                .then(|| Step::new(id, change, why, Disruption::Live).of_kind(StepKind::Remove))
         })
     }
 

@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use phase::{Context, Disruption, Failure, Phase, Plan, Scope, Step};
+use phase::{Context, Disruption, Failure, Phase, Plan, Scope, Step, StepKind};
 use serde::Serialize;
 
 use crate::images::parse_listing;
@@ -62,7 +62,11 @@ impl Phase<MkeDomain> for ListMkeImages {
         Plan::for_each(hosts, "there is no manager", |leader, _| {
             let image = hosts.run.mke_installer();
             let change = ListImages { image };
-            Some(Step::new(leader, change, why, Disruption::Live).for_cluster())
+            Some(
+                Step::new(leader, change, why, Disruption::Live)
+                    .of_kind(StepKind::Add)
+                    .for_cluster(),
+            )
         })
     }
 

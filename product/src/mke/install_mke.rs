@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use phase::plan::Edit;
 use phase::{
     Cleanup, Context, Disruption, Failure, HostId, LossKind, Phase, Plan, Polled, Polling, Scope,
-    Step,
+    Step, StepKind,
 };
 use secrecy::{ExposeSecret, SecretString};
 use serde::Serialize;
@@ -179,7 +179,9 @@ impl Phase<MkeDomain> for InstallMke {
             (None, true) => "the installer of an earlier run is there",
             (None, false) => "MKE is not installed",
         };
-        let step = Step::new(leader, change, why, Disruption::Live).for_cluster();
+        let step = Step::new(leader, change, why, Disruption::Live)
+            .of_kind(StepKind::Add)
+            .for_cluster();
         let cleanup = Cleanup::Remove("remove what the installer has created");
         match earlier_attempt {
             Some(Earlier::Keep) => step,

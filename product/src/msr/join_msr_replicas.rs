@@ -3,7 +3,7 @@
 use std::fmt;
 
 use async_trait::async_trait;
-use phase::{Context, Disruption, Failure, HostId, LossKind, Phase, Plan, Scope, Step};
+use phase::{Context, Disruption, Failure, HostId, LossKind, Phase, Plan, Scope, Step, StepKind};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -74,7 +74,7 @@ impl Phase<MkeDomain> for JoinMsrReplicas {
                 replica: numbers.next(),
                 former: former.cloned(),
             };
-            let step = Step::new(id, change, "the host has no replica", disruption);
+            let step = Step::new(id, change, "the host has no replica", disruption).of_kind(StepKind::Add);
             let step = step.on_failure(msr::CLEANUP);
             match former {
                 Some(former) => {

@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use phase::{Context, Disruption, Failure, HostId, Phase, Plan, Rollout, Scope, Step};
+use phase::{Context, Disruption, Failure, HostId, Phase, Plan, Rollout, Scope, Step, StepKind};
 use serde::Serialize;
 
 use crate::archive::images::plain_name;
@@ -67,7 +67,7 @@ impl Phase<MkeDomain> for PullMsrImages {
                 repository: msr.image_repo.clone(),
             };
             let why = "the host will run this version of MSR";
-            needs_them.then(|| Step::new(id, change, why, Disruption::Live))
+            needs_them.then(|| Step::new(id, change, why, Disruption::Live).of_kind(StepKind::Add))
         })
     }
 

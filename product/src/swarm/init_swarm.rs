@@ -3,7 +3,9 @@
 use std::fmt;
 
 use async_trait::async_trait;
-use phase::{Cleanup, Context, Disruption, Domain as _, Failure, Known, Phase, Plan, Scope, Step};
+use phase::{
+    Cleanup, Context, Disruption, Domain as _, Failure, Known, Phase, Plan, Scope, Step, StepKind,
+};
 use serde::Serialize;
 
 use crate::facts::SwarmState;
@@ -73,7 +75,7 @@ impl Phase<MkeDomain> for InitSwarm {
                 then: mcr.swarm_update_commands.clone(),
             };
             let why = "no manager is in a swarm";
-            let step = Step::new(leader, change, why, Disruption::Live);
+            let step = Step::new(leader, change, why, Disruption::Live).of_kind(StepKind::Add);
             Some(step.on_failure(Cleanup::Remove("dissolve the new swarm")))
         })
     }

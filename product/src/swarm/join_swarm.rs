@@ -7,6 +7,7 @@ use async_trait::async_trait;
 use config::Role;
 use phase::{
     ConcurrencyClass, Context, Disruption, Failure, Known, Phase, Plan, Rollout, Scope, Step,
+    StepKind,
 };
 use serde::Serialize;
 
@@ -94,7 +95,7 @@ impl Phase<MkeDomain> for JoinSwarm {
             // If the engine is down, its swarm state is unknown until it has been started.
             let is_known = host.facts.swarm.state != SwarmState::Unknown;
             let joins = is_stuck || (is_known && !host.facts.swarm.is_member());
-            joins.then(|| Step::new(id, change, why, Disruption::Live))
+            joins.then(|| Step::new(id, change, why, Disruption::Live).of_kind(StepKind::Add))
         })
     }
 

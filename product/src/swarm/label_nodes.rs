@@ -9,6 +9,7 @@ use phase::plan::Edit;
 use phase::plan::Prediction;
 use phase::{
     ConcurrencyClass, Context, Disruption, Failure, HostId, Phase, Plan, Rollout, Scope, Step,
+    StepKind,
 };
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -173,6 +174,9 @@ impl Phase<MkeDomain> for LabelNodes {
             let mut step = Step::new(id, change, why, Disruption::Live);
             // A missing record is not, by itself, a reason to change the cluster.
             step.is_incidental = is_incidental;
+            if is_incidental {
+                step.kind = StepKind::Record;
+            }
             Some(step)
         })
     }

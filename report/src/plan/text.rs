@@ -17,11 +17,6 @@ const COLUMNS: usize = 80;
 /// The indentation of a continued line, relative to the start of its text.
 const HANGING: usize = 2;
 
-/// The verbs of steps that add something.
-const ADDING: [&str; 6] = [
-    "install ", "create ", "join ", "pull ", "upload ", "back up ",
-];
-
 /// Formats a plan as text, grouped by phase and followed by its consequences and a summary.
 pub fn text(plan: &PlanReport, titles: &Titles, style: Style, detail: Detail) -> String {
     let mut page = Page {
@@ -125,11 +120,10 @@ impl Page<'_> {
     }
 
     fn step(&mut self, indent: usize, hosts: &str, step: &PlannedStep) {
-        let mark = match step.disruption {
-            Disruption::Destroy => '-',
-            Disruption::None => '>',
-            _ if step.what.starts_with("remove ") => '-',
-            _ if ADDING.iter().any(|verb| step.what.starts_with(verb)) => '+',
+        let mark = match (step.disruption, step.kind) {
+            (Disruption::None, _) => '>',
+            (Disruption::Destroy, _) | (_, StepKind::Remove) => '-',
+            (_, StepKind::Add | StepKind::Backup) => '+',
             _ => '~',
         };
         let tone = match step.disruption {
