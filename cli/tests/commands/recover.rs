@@ -197,6 +197,24 @@ async fn old_managers_that_elect_their_own_leader_never_join_as_they_are() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn waits_until_mke_has_replaced_its_old_containers_on_rejoined_managers() {
+    let site = with_one_survivor().await;
+    site.expect(RECOVER, 0).await;
+    let controller = "docker inspect --format '{{.Id}}' ucp-controller";
+    for name in ["m2", "m3"] {
+        site.fleet.power_on(site.id(name)).await;
+    }
+    settle().await;
+    site.on("m3", &format!("{controller} >/tmp/old")).await;
+
+    site.expect(RECOVER, 0).await;
+
+    let is_new = format!("{controller} >/tmp/new && ! cmp /tmp/old /tmp/new");
+    site.on("m3", &is_new).await;
+    site.on("m3", "curl -fk https://127.0.0.1/_ping").await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn finishes_a_recovery_that_was_interrupted_after_the_swarm_was_forced() {
     let site = with_one_survivor().await;
     site.on("m1", "docker swarm init --force-new-cluster").await;

@@ -7,10 +7,11 @@ use config::Role;
 use phase::{Context, Disruption, Failure, LossKind, Phase, Plan, Scope, Step};
 use serde::Serialize;
 
+use crate::recovery::wait_for_mke::has_healthy_mke;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::join_swarm::{Join, JoinSwarm};
-use crate::swarm::leave;
 use crate::swarm::majority::former_managers;
+use crate::swarm::{health, leave};
 
 pub(crate) struct LeaveOldSwarm;
 
@@ -118,6 +119,12 @@ impl Phase<MkeDomain> for RejoinManagers {
         step: &Step<&Join>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
-        JOIN.run(cx, step, hosts).await
+        let expects_mke = has_healthy_mke(hosts);
+        JOIN.run(cx, step, hosts).await?;
+        // The controller of the old swarm answers until MKE's agent replaces it.
+        match expects_mke {
+            true => health::gate_with_delay(cx, step.host, hosts).await,
+            false => Ok(()),
+        }
     }
 }

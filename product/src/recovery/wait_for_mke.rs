@@ -30,6 +30,18 @@ pub(crate) fn is_unhealthy(hosts: &Hosts) -> bool {
     has_mke(hosts) && managers(hosts).all(|facts| facts.mke.ping != Some(200))
 }
 
+/// Returns whether MKE has survived an earlier recovery, and responds on the leader.
+pub(super) fn has_healthy_mke(hosts: &Hosts) -> bool {
+    let leader = hosts.cluster.leader.and_then(|id| hosts.facts_of(id));
+    !is_recovering(hosts) && leader.is_some_and(|facts| facts.mke.ping == Some(200))
+}
+
+/// Returns whether the swarm was forced, and MKE has not been seen healthy since.
+fn is_recovering(hosts: &Hosts) -> bool {
+    let mut notes = hosts.iter().map(|(_, host)| &host.notes);
+    notes.any(|notes| !notes.removed_managers.is_empty()) || is_marked(&hosts.cluster, RECOVERING)
+}
+
 pub(super) fn has_mke(hosts: &Hosts) -> bool {
     managers(hosts).any(|facts| !facts.mke.containers.is_empty() || !facts.mke.services.is_empty())
 }
@@ -59,9 +71,7 @@ impl Phase<MkeDomain> for WaitForMke {
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<Wait> {
-        let mut notes = hosts.iter().map(|(_, host)| &host.notes);
-        let is_forced = notes.any(|notes| !notes.removed_managers.is_empty());
-        let is_due = has_mke(hosts) && (is_forced || is_marked(&hosts.cluster, RECOVERING));
+        let is_due = has_mke(hosts) && is_recovering(hosts);
         let Some(leader) = hosts.cluster.leader.filter(|_| is_due) else {
             return Plan::skip("MKE has been healthy since the recovery, or is not installed");
         };

@@ -9,7 +9,6 @@
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::PathBuf;
-use std::time::Duration;
 
 use cli::World;
 use cli::simulate::invariants::Judge;
@@ -19,7 +18,6 @@ use config::{Secrets, Source};
 use fleet::Fleet;
 use fleet::scenario::Scenario;
 use regex::Regex;
-use tokio::time::sleep;
 
 use super::{assert_up_to_date, picture, read, root};
 use crate::site::settle;
@@ -117,7 +115,6 @@ impl Shell {
                 let (name, value) = variable.split_once('=').unwrap();
                 self.environment.insert(name.into(), value.into());
             }
-            ["sleep", seconds] => sleep(Duration::from_secs(seconds.parse().unwrap())).await,
             ["sed", ..] => self.edit(line),
             ["launchpad", "fleet", ..] => self.control_fleet(&words).await,
             ["launchpad", ..] => {
