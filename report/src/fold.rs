@@ -9,6 +9,8 @@ use jiff::{SignedDuration, Timestamp};
 use phase::event::PhaseName;
 use phase::{Ending, Envelope, Event, Failure, PlanReport, PlannedStep};
 
+use crate::periods::Periods;
+
 /// Number of slowest steps and hosts to report.
 const SLOWEST: usize = 3;
 
@@ -89,8 +91,8 @@ pub struct PhaseState {
     pub status: PhaseStatus,
     /// Step counts by host.
     pub hosts: BTreeMap<String, HostSteps>,
-    /// The disjoint intervals in which finished steps ran, in order.
-    worked: Vec<(u64, u64)>,
+    /// The periods in which finished steps ran.
+    worked: Periods,
 }
 
 /// The lifecycle status of a phase.
@@ -208,7 +210,7 @@ impl Fold {
                 let since_ms = envelope.at_ms;
                 let phase = self.phase_mut(phase);
                 phase.status = PhaseStatus::Running { since_ms };
-                phase.worked.clear();
+                phase.worked = Periods::default();
             }
             Event::PhaseSkipped { phase, reason: _ } => {
                 self.phase_mut(phase).status = PhaseStatus::Skipped;
@@ -329,9 +331,9 @@ impl Fold {
     /// [`Event::PhaseFinished`], this excludes the time spent waiting for hosts in other phases.
     pub fn worked_ms(&self, phase: &PhaseState, now_ms: u64) -> u64 {
         let running = self.steps.values().filter(|it| it.step.phase == phase.id);
-        let since_ms = running.map(|it| it.since_ms).min().unwrap_or(now_ms);
-        let before = |(start, end): &(u64, u64)| since_ms.min(*end).saturating_sub(*start);
-        phase.worked.iter().map(before).sum::<u64>() + now_ms.saturating_sub(since_ms)
+        let mut worked = phase.worked.clone();
+        worked.extend(running.map(|it| (it.since_ms, now_ms)));
+        worked.total_ms()
     }
 
     /// Returns the total number of steps, including completed ones.
@@ -485,11 +487,7 @@ impl Fold {
     fn end_step(&mut self, phase: &str, host: &str, ok: bool, duration_ms: u64) {
         let end = self.at_ms;
         let state = self.phase_mut(phase);
-        let mut start = end.saturating_sub(duration_ms);
-        while let Some((earlier, _)) = state.worked.pop_if(|(_, until)| *until >= start) {
-            start = start.min(earlier);
-        }
-        state.worked.push((start, end));
+        state.worked.add(end.saturating_sub(duration_ms), end);
         let steps = state.hosts.entry(host.to_owned()).or_default();
         if ok {
             steps.done += 1;
@@ -543,7 +541,7 @@ impl PhaseState {
             id: id.to_owned(),
             status: PhaseStatus::Waiting,
             hosts: BTreeMap::new(),
-            worked: Vec::new(),
+            worked: Periods::default(),
         }
     }
 }

@@ -20,6 +20,7 @@
 //! | [`summary`] | the summary at the end of a run |
 //! | [`page`] | the HTML report of a run |
 //! | [`runs`] | stored runs and their retention |
+//! | [`periods`] | the time that a set of steps covers |
 //! | [`phrases`] | formats counts and lists of hosts |
 //! | [`printable`] | strips control characters from remote text |
 //! | [`elapsed`] | human-readable durations |
@@ -33,6 +34,7 @@ pub mod fold;
 pub mod jsonl;
 pub mod line;
 pub mod page;
+pub mod periods;
 pub mod phrases;
 pub mod plain;
 pub mod plan;

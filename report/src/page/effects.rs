@@ -78,7 +78,8 @@ fn availability(history: &History) -> String {
             .map(|(from, to)| format!("{} (from {})", Elapsed(to - from), Elapsed(*from)))
             .collect();
         return format!(
-            "The MKE API was down on all managers for {}.",
+            "Health checks saw the MKE API down on all managers for {}. They run between steps, so \
+             an outage may have begun earlier.",
             all.join(", ")
         );
     }

@@ -174,9 +174,9 @@ fn facts(history: &History, circumstances: RunStatus) -> Vec<(&'static str, Stri
     }
     facts.push(("Duration", Elapsed(history.duration_ms()).to_string()));
     facts.push(("Steps", steps(history)));
-    let away: u64 = history.outages().iter().map(|(from, to)| to - from).sum();
+    let away = history.outage_ms();
     if away > 0 {
-        facts.push(("MKE API down", Elapsed(away).to_string()));
+        facts.push(("MKE API seen down", Elapsed(away).to_string()));
     }
     if let Some(run) = &history.fold.run {
         facts.push(("Run", run.id.clone()));

@@ -11,6 +11,7 @@ use serde_json::Value;
 
 use super::impact::Impact;
 use crate::fold::Fold;
+use crate::periods::Periods;
 use crate::printable::{fit, printable};
 
 /// Maximum number of output lines kept per command.
@@ -64,6 +65,17 @@ pub struct Work {
     pub to_ms: Option<u64>,
     /// Whether the step succeeded, or `None` if it is unfinished.
     pub ok: Option<bool>,
+}
+
+/// The steps that a phase has started in one hop.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct PhaseWork<'a> {
+    /// Id of the phase.
+    pub phase: &'a str,
+    /// Number of the hop, or 0 if the run has none.
+    pub hop: usize,
+    pub hosts: BTreeSet<&'a str>,
+    pub periods: Periods,
 }
 
 /// A warning and the hosts that it applies to.
@@ -197,6 +209,41 @@ impl History {
         ended.map_or(self.fold.at_ms, |ended| ended.duration_ms)
     }
 
+    /// Returns the start and the end of a step. An unfinished step lasts until the end of the run.
+    pub fn period(&self, work: &Work) -> (u64, u64) {
+        (work.from_ms, work.to_ms.unwrap_or(self.duration_ms()))
+    }
+
+    /// Returns the work of each phase, in the order of their first steps.
+    pub fn phases(&self) -> Vec<PhaseWork<'_>> {
+        let mut phases: Vec<PhaseWork<'_>> = Vec::new();
+        let mut places = BTreeMap::new();
+        for work in &self.work {
+            let (phase, hop) = (work.step.phase.as_str(), self.hop_at(work.from_ms));
+            let place = *places.entry((phase, hop)).or_insert_with(|| {
+                phases.push(PhaseWork {
+                    phase,
+                    hop,
+                    ..PhaseWork::default()
+                });
+                phases.len() - 1
+            });
+            phases[place].hosts.insert(&work.step.host);
+            phases[place].periods.extend([self.period(work)]);
+        }
+        phases
+    }
+
+    /// Returns the periods in which each host has executed steps.
+    pub fn busy(&self) -> BTreeMap<&str, Periods> {
+        let mut busy: BTreeMap<&str, Periods> = BTreeMap::new();
+        for work in &self.work {
+            let periods = busy.entry(&work.step.host).or_default();
+            periods.extend([self.period(work)]);
+        }
+        busy
+    }
+
     /// Returns the hosts on which a step has completed a change.
     pub fn changed_hosts(&self) -> BTreeSet<&str> {
         let done = |work: &&Work| work.ok == Some(true) && changes(&work.step);
@@ -261,6 +308,11 @@ impl History {
             }
         }
         outages
+    }
+
+    /// Returns the total duration of the [`outages`](Self::outages).
+    pub fn outage_ms(&self) -> u64 {
+        self.outages().iter().map(|(from, to)| to - from).sum()
     }
 
     /// Returns when the MKE API first responded, in milliseconds since the start of the run.

@@ -6,6 +6,7 @@ use super::history::{Component, History};
 use super::impact::Impact;
 use super::markup::Markup;
 use crate::elapsed::Elapsed;
+use crate::periods::Periods;
 use crate::phrases::count;
 
 /// The table is expanded by default if it has at most this many hosts.
@@ -47,7 +48,6 @@ impl HostResult {
 struct Row {
     result: HostResult,
     steps: usize,
-    busy_ms: u64,
 }
 
 /// Writes the table of hosts.
@@ -70,12 +70,13 @@ pub(super) fn write(page: &mut Markup, history: &History) {
         "Time in steps",
         "Container engine",
     ]);
+    let busy = history.busy();
     for (host, row) in rows.iter().take(MAX_HOSTS) {
         page.row(&[
             host,
             row.result.text(),
             &row.steps.to_string(),
-            &Elapsed(row.busy_ms).to_string(),
+            &Elapsed(busy.get(host).map_or(0, Periods::total_ms)).to_string(),
             &engine(history, host),
         ]);
     }
@@ -134,9 +135,7 @@ fn rows(history: &History) -> Vec<(&str, Row)> {
     }
     for work in &history.work {
         if let Some(row) = rows.get_mut(work.step.host.as_str()) {
-            let end = work.to_ms.unwrap_or(history.duration_ms());
             row.steps += 1;
-            row.busy_ms += end.saturating_sub(work.from_ms);
         }
     }
     let mut rows: Vec<(&str, Row)> = rows.into_iter().collect();

@@ -18,6 +18,8 @@ const MAX_ROWS: usize = 30;
 const MAX_OWN_ROWS: usize = 15;
 /// A shared row has a multiple of this number of hosts.
 const SHARED_BY: usize = 5;
+/// Maximum number of separate bars, each with a tooltip, in a row of periods.
+const MAX_BARS: usize = 50;
 
 /// Writes the picture, unless the run has started no step.
 pub(super) fn write(page: &mut Markup, history: &History) {
@@ -48,7 +50,7 @@ fn write_hops(chart: &mut Chart<'_>, history: &History) {
 fn write_api(chart: &mut Chart<'_>, history: &History) {
     let outages = history.outages();
     if !outages.is_empty() {
-        write_spans(chart, "MKE API is down", Paint::Outage, &outages);
+        write_spans(chart, "MKE API seen down", Paint::Outage, &outages);
     }
 }
 
@@ -100,7 +102,7 @@ fn bars(history: &History) -> BTreeMap<&str, Vec<Bar<'_>>> {
     let end = history.duration_ms();
     let mut drained: BTreeMap<&str, u64> = BTreeMap::new();
     for work in &history.work {
-        let (host, period) = (work.step.host.as_str(), period(history, work));
+        let (host, period) = (work.step.host.as_str(), history.period(work));
         for host in disturbed(&work.step) {
             add(host, paint(work), period, work.step.what.as_str());
         }
@@ -143,22 +145,16 @@ fn paint(work: &Work) -> Paint {
     }
 }
 
-/// Writes a row for each phase with steps. A phase has one bar in each hop.
+/// Writes a row for each phase with steps, with the periods in which they ran in any hop.
 fn write_phases(chart: &mut Chart<'_>, history: &History) {
-    let mut phases: Vec<&str> = Vec::new();
-    let mut spans: BTreeMap<&str, BTreeMap<usize, (u64, u64)>> = BTreeMap::new();
-    for work in &history.work {
-        let (from, to) = period(history, work);
-        let hop = history.hop_at(from);
-        let of_phase = spans.entry(&work.step.phase).or_insert_with(|| {
-            phases.push(&work.step.phase);
-            BTreeMap::new()
-        });
-        let span = of_phase.entry(hop).or_insert((from, to));
-        span.1 = span.1.max(to);
+    let mut rows: Vec<(&str, Vec<(u64, u64)>)> = Vec::new();
+    for one in history.phases() {
+        match rows.iter_mut().find(|(phase, _)| *phase == one.phase) {
+            Some((_, spans)) => spans.extend(one.periods.spans()),
+            None => rows.push((one.phase, one.periods.spans().to_vec())),
+        }
     }
-    for phase in phases {
-        let spans: Vec<_> = spans[phase].values().copied().collect();
+    for (phase, spans) in rows {
         write_spans(chart, history.fold.titles.of(phase), Paint::Span, &spans);
     }
 }
@@ -173,9 +169,9 @@ fn write_spans(chart: &mut Chart<'_>, what: &str, paint: Paint, spans: &[(u64, u
     };
     let bars: Vec<Bar<'_>> = spans.iter().map(bar).collect();
     let total = bars.iter().map(|bar| bar.to.saturating_sub(bar.from)).sum();
-    chart.row(what, &Elapsed(total).to_string(), &bars);
-}
-
-fn period(history: &History, work: &Work) -> (u64, u64) {
-    (work.from_ms, work.to_ms.unwrap_or(history.duration_ms()))
+    let total = Elapsed(total).to_string();
+    match bars.len() <= MAX_BARS {
+        true => chart.row(what, &total, &bars),
+        false => chart.lanes(what, &total, &[&bars]),
+    }
 }

@@ -15,12 +15,12 @@ fn each_of_five_hosts_has_its_bars_in_its_own_row() {
     for layout in layouts("five", &rollout.page()) {
         assert_readable(&layout);
         let paints = |name| paints(row(&layout, name));
-        assert_eq!(paints("MKE API is down"), ["outage"]);
+        assert_eq!(paints("MKE API seen down"), ["outage"]);
         assert_eq!(paints("m1"), ["restart", "silent"]);
         assert_eq!(paints("w1"), ["drained", "reboot"]);
         assert_eq!(paints(HOSTILE), ["drained", "failure"]);
         assert_eq!(row(&layout, HOSTILE).note, "failed");
-        assert_at(&layout, "MKE API is down", "outage", rollout.part(20, 50));
+        assert_at(&layout, "MKE API seen down", "outage", rollout.part(20, 50));
         assert_at(&layout, "Hop 2: reboots", "span", rollout.part(100, 220));
         assert_at(&layout, "w1", "reboot", rollout.part(110, 150));
         assert_at(&layout, HOSTILE, "failure", rollout.part(170, 210));

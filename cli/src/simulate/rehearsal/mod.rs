@@ -8,6 +8,7 @@ mod assumed;
 mod build;
 pub(crate) mod copied;
 mod summary;
+mod tape;
 mod watch;
 
 use std::collections::BTreeMap;
@@ -30,7 +31,8 @@ use crate::world::{
 
 pub use assumed::assumed;
 pub use build::{Place, Problem, fleet_of};
-pub use summary::{Summary, Tape, summarise};
+pub use summary::{Summary, summarise};
+pub use tape::Tape;
 pub use watch::{Outage, Watch};
 
 /// The configuration of the built-in example.
@@ -141,22 +143,6 @@ pub(crate) fn first_error(text: &str) -> String {
     let error = text.lines().find_map(|line| line.split_once(" ERROR "));
     let first = error.map(|(_, error)| error).or(text.lines().next());
     first.unwrap_or("nothing was said").to_owned()
-}
-
-/// Formats a duration for display: `4m 32s`, `850 ms`.
-pub(crate) fn format_duration(time: Duration) -> String {
-    let seconds = time.as_secs();
-    match seconds {
-        0 => format!("{} ms", time.as_millis()),
-        1..=59 => format!("{:.1} s", time.as_secs_f64()),
-        60..=3599 => format!("{}m {:02}s", seconds / 60, seconds % 60),
-        _ => format!(
-            "{}h {:02}m {:02}s",
-            seconds / 3600,
-            seconds / 60 % 60,
-            seconds % 60
-        ),
-    }
 }
 
 /// Disables prompts in a rehearsal.

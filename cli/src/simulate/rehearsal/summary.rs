@@ -2,22 +2,24 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use fleet::scenario::{self, EventSpec, What};
 use fleet::{Fleet, HostId, NotSimulated};
-use phase::event::PhaseName;
-use phase::{Disruption, Ending, Envelope, Event, Failure, PlannedStep, Sink};
+use phase::event::millis;
+use phase::{Disruption, Ending, Failure, PlannedStep};
+use report::elapsed::Elapsed;
 use report::errors;
 use report::fold::Titles;
 use report::line::wrap;
+use report::page::History;
+use report::periods::Periods;
 use report::phrases::count;
 use report::printable::fit;
 use report::style::{Style, Tone};
 use report::table::Table;
 
-use super::format_duration;
+use super::tape::{PhaseTime, Tape};
 use super::watch::{Outage, Watch};
 use crate::simulate::invariants::Violation;
 
@@ -33,145 +35,11 @@ const LABEL: usize = 40;
 /// Maximum number of hosts in the table.
 const MAX_HOSTS: usize = 40;
 
-/// The start of the simulated installer's warning that it performs no checks.
-const SIMULATED_WARNING: &str = "the resources of this node are not checked";
-
 /// Marker text for an unsimulated operation that was assumed to succeed.
 const ASSUMED: &str = "taken to ";
 
 /// Maximum number of distinct failures to show.
 const MAX_FAILURES: usize = 5;
-
-/// A start and an end, relative to the start of the run.
-type Span = (Duration, Duration);
-
-/// Records the events of a run that the summary needs.
-#[derive(Debug, Clone, Default)]
-pub struct Tape {
-    state: Arc<Mutex<State>>,
-}
-
-#[derive(Debug, Default)]
-struct State {
-    command: String,
-    titles: Titles,
-    /// The names of the hosts in the events.
-    names: BTreeSet<String>,
-    failures: Vec<Failure>,
-    warnings: Vec<Failure>,
-    phases: Vec<PhaseTime>,
-    steps: Vec<PlannedStep>,
-    ending: Option<(Ending, Duration)>,
-    /// The duration of the runs before the current one. `recover` makes up to three.
-    earlier_runs: Duration,
-    reads: BTreeMap<String, u64>,
-    changes: BTreeMap<String, u64>,
-}
-
-/// The timing of a phase.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PhaseTime {
-    pub id: String,
-    pub title: String,
-    /// Start and end of the phase, relative to the start of the run.
-    pub times: Option<Span>,
-    /// Start of the first step and end of the last step on each host.
-    pub hosts: BTreeMap<String, Span>,
-}
-
-impl Sink for Tape {
-    fn receive(&self, envelope: &Envelope) {
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
-        let at = state.earlier_runs + Duration::from_millis(envelope.at_ms);
-        match &envelope.event {
-            Event::RunStarted {
-                command,
-                hosts,
-                phases,
-                ..
-            } => {
-                match state.ending.take() {
-                    Some((_, end)) => state.earlier_runs = end,
-                    None => state.command.clone_from(command),
-                }
-                state.names.extend(hosts.iter().cloned());
-                state.titles = Titles::new(phases);
-                let phase = |one: &PhaseName| PhaseTime {
-                    id: one.id.clone(),
-                    title: one.title.clone(),
-                    times: None,
-                    hosts: BTreeMap::new(),
-                };
-                state.phases.extend(phases.iter().map(phase));
-            }
-            Event::HopStarted { hop, plan, .. } => {
-                // Each hop has its own rows in the timeline.
-                let mut ids: Vec<&String> = plan.steps.iter().map(|step| &step.phase).collect();
-                ids.dedup();
-                for id in ids {
-                    let title = format!("Hop {hop}: {}", state.titles.of(id));
-                    state.phases.push(PhaseTime {
-                        id: id.clone(),
-                        title,
-                        times: None,
-                        hosts: BTreeMap::new(),
-                    });
-                }
-            }
-            Event::PhaseStarted { phase } => {
-                if let Some(one) = state.phases.iter_mut().rfind(|one| one.id == *phase) {
-                    one.times = Some((at, at));
-                }
-            }
-            Event::PhaseFinished { phase, .. } => {
-                if let Some(one) = state.phases.iter_mut().rfind(|one| one.id == *phase)
-                    && let Some((_, end)) = &mut one.times
-                {
-                    *end = at;
-                }
-            }
-            Event::StepStarted { step } => {
-                state.steps.push(step.clone());
-                if let Some(one) = state.phases.iter_mut().rfind(|one| one.id == step.phase) {
-                    one.hosts.entry(step.host.clone()).or_insert((at, at));
-                }
-            }
-            Event::StepFinished { phase, host, .. } => {
-                if let Some(one) = state.phases.iter_mut().rfind(|one| one.id == *phase)
-                    && let Some((_, end)) = one.hosts.get_mut(host)
-                {
-                    *end = at;
-                }
-            }
-            Event::CommandStarted {
-                host, reads_only, ..
-            } => {
-                let counts = if *reads_only {
-                    &mut state.reads
-                } else {
-                    &mut state.changes
-                };
-                *counts.entry(host.clone()).or_default() += 1;
-            }
-            Event::Failed { failure } => state.failures.push(failure.clone()),
-            Event::Excluded { host, failure } => {
-                let failure = failure.clone().on_host(host);
-                state.failures.push(failure);
-            }
-            Event::Warning {
-                host,
-                message,
-                hint,
-            } if !message.contains(SIMULATED_WARNING) => state.warnings.push(Failure {
-                host: host.clone(),
-                hint: hint.clone(),
-                ..Failure::new(message)
-            }),
-            Event::RunFinished { ending, .. } => state.ending = Some((*ending, at)),
-            _ => {}
-        }
-    }
-}
 
 /// The results of a rehearsal.
 #[derive(Debug, Clone, PartialEq)]
@@ -202,6 +70,8 @@ pub struct Summary {
     pub first_answer: Option<Duration>,
     /// API outages after the first response.
     pub outages: Vec<Outage>,
+    /// The part of the outages that the health checks have seen, and that the report shows.
+    pub seen_outage_ms: u64,
     /// Quorum statistics of the swarms.
     pub quorum: fleet::Quorum,
     /// Per-host statistics, in fleet order.
@@ -220,27 +90,21 @@ pub struct HostCounts {
     /// The name of the host in the configuration.
     pub address: String,
     pub traffic: fleet::traffic::Traffic,
-    /// Number of read-only commands.
-    pub reads: u64,
     /// Number of commands that may change the host.
     pub changes: u64,
-    /// Intervals in which steps ran on the host, relative to the start of the run.
-    pub spans: Vec<Span>,
+    /// The periods in which the host has executed steps.
+    pub busy: Periods,
 }
 
 /// Builds the summary from the recorded events and the state of the fleet.
 pub fn summarise(fleet: &Fleet, tape: &Tape, watch: &Watch, real: Duration) -> Summary {
-    let state = tape.state.lock().unwrap_or_else(PoisonError::into_inner);
-    let spans = |name: &str| {
-        let spans = state
-            .phases
-            .iter()
-            .filter_map(|phase| phase.hosts.get(name));
-        spans.copied().collect::<Vec<_>>()
-    };
+    let state = tape.recorded();
+    let runs = || state.runs.iter().filter_map(|run| run.fold.run.as_ref());
+    let names: BTreeSet<&String> = runs().flat_map(|run| &run.hosts).collect();
+    let busy = state.busy();
     let hosts: Vec<HostCounts> = fleet.world(|world| {
         let counts = |(index, host): (usize, &fleet::host::Host)| {
-            let known = |name: &&String| state.names.contains(*name);
+            let known = |name: &&String| names.contains(name);
             let address = host
                 .aliases
                 .iter()
@@ -253,9 +117,8 @@ pub fn summarise(fleet: &Fleet, tape: &Tape, watch: &Watch, real: Duration) -> S
                     .get(&HostId(index))
                     .copied()
                     .unwrap_or_default(),
-                reads: state.reads.get(&address).copied().unwrap_or(0),
                 changes: state.changes.get(&address).copied().unwrap_or(0),
-                spans: spans(&address),
+                busy: busy.get(address.as_str()).cloned().unwrap_or_default(),
                 address,
             }
         };
@@ -264,7 +127,8 @@ pub fn summarise(fleet: &Fleet, tape: &Tape, watch: &Watch, real: Duration) -> S
     let disturbs = |step: &&PlannedStep| step.disruption > Disruption::Live;
     let (rebooted, engines) = watch.restarts();
     let name = |host: HostId| hosts.get(host.0).map(|host| host.address.clone());
-    let steps = state.steps.iter().filter(disturbs);
+    let work = state.runs.iter().flat_map(|run| &run.work);
+    let steps = work.clone().map(|work| &work.step).filter(disturbs);
     let is_planned = |host: &String| steps.clone().any(|step| step.host == *host);
     let reboots = |host: &String| {
         let mut steps = steps.clone().filter(|step| step.host == *host);
@@ -274,22 +138,27 @@ pub fn summarise(fleet: &Fleet, tape: &Tape, watch: &Watch, real: Duration) -> S
     let rebooted = rebooted.filter(|host| !reboots(host)).collect();
     let engines = engines.into_iter().filter_map(name);
     let engines = engines.filter(|host| !is_planned(host)).collect();
+    let last = state.runs.last().map(|run| &run.fold);
+    let ended = last.and_then(|fold| fold.ended.as_ref());
+    let duration = Duration::from_millis(state.runs.iter().map(History::duration_ms).sum());
+    let command = runs().next().map(|run| run.command.clone());
     Summary {
-        command: state.command.clone(),
-        titles: state.titles.clone(),
+        command: command.unwrap_or_default(),
+        titles: last.map(|fold| fold.titles.clone()).unwrap_or_default(),
         failures: state.failures.clone(),
         violations: Vec::new(),
         warnings: state.warnings.clone(),
-        steps: state.steps.len(),
+        steps: work.count(),
         rebooted,
         engines,
         assumed: Vec::new(),
-        ending: state.ending,
+        ending: ended.map(|ended| (ended.ending, duration)),
         real,
-        phases: state.phases.clone(),
-        disruptive: state.steps.iter().filter(disturbs).cloned().collect(),
+        phases: state.phases(),
+        disruptive: steps.cloned().collect(),
         first_answer: watch.first_answer(),
         outages: watch.outages(),
+        seen_outage_ms: state.runs.iter().map(History::outage_ms).sum(),
         quorum: watch.quorum(),
         hosts,
         not_simulated: fleet.not_simulated(),
@@ -347,7 +216,7 @@ impl Summary {
 
     /// Appends the verdict, with any violations and failures.
     fn add_verdict(&self, text: &mut String, style: Style) {
-        let length = format_duration(self.ending.map_or(Duration::ZERO, |(_, at)| at));
+        let length = elapsed(self.ending.map_or(Duration::ZERO, |(_, at)| at));
         let ending = self.ending.map(|(ending, _)| ending);
         let warnings = count(self.warnings.len(), "warning");
         let how = match ending {
@@ -370,7 +239,7 @@ impl Summary {
                 style.paint(Tone::Bad, "It would fail")
             }
         };
-        let real = format_duration(self.real);
+        let real = elapsed(self.real);
         add(
             text,
             &format!("\n{how}: {length} of simulated time, rehearsed in {real}."),
@@ -409,15 +278,13 @@ impl Summary {
     }
 
     fn add_timeline(&self, text: &mut String, style: Style) {
-        let worked = self.phases.iter().filter(|phase| !phase.hosts.is_empty());
-        let rows = worked.map(|phase| {
-            let spans: Vec<Span> = phase.hosts.values().copied().collect();
+        let rows = self.phases.iter().map(|phase| {
             let cells = [
                 fit(&phase.title, LABEL).into_owned(),
-                format_duration(covered(&spans)),
-                phase.hosts.len().to_string(),
+                Elapsed(phase.periods.total_ms()).to_string(),
+                phase.hosts.to_string(),
             ];
-            (cells.to_vec(), spans)
+            (cells.to_vec(), &phase.periods)
         });
         let header = ["PHASE", "TIME", "HOSTS"];
         self.add_chart(text, style, "Timeline", &header, &rows.collect::<Vec<_>>());
@@ -429,9 +296,9 @@ impl Summary {
                 fit(&host.address, LABEL).into_owned(),
                 host.traffic.commands.to_string(),
                 host.changes.to_string(),
-                format_duration(covered(&host.spans)),
+                Elapsed(host.busy.total_ms()).to_string(),
             ];
-            (cells.to_vec(), host.spans.clone())
+            (cells.to_vec(), &host.busy)
         });
         let header = ["HOST", "COMMANDS", "CHANGES", "BUSY"];
         self.add_chart(text, style, "Hosts", &header, &rows.collect::<Vec<_>>());
@@ -445,7 +312,7 @@ impl Summary {
         style: Style,
         title: &str,
         header: &[&str],
-        rows: &[(Vec<String>, Vec<Span>)],
+        rows: &[(Vec<String>, &Periods)],
     ) {
         let mut table = Table::new(header.iter().copied());
         for (cells, _) in rows {
@@ -456,7 +323,9 @@ impl Summary {
         let used = used.unwrap_or_default();
         let width = WIDTH.saturating_sub(used + 4).clamp(BAR.0, BAR.1);
         let total = self.ending.map_or(Duration::ZERO, |(_, at)| at);
-        let bars = rows.iter().map(|(_, spans)| bar(spans, total, width));
+        let bars = rows
+            .iter()
+            .map(|(_, periods)| bar(periods, millis(total), width));
         let bars = bars.map(|bar| style.paint(Tone::Good, &bar));
         add(text, &format!("\n{}", style.paint(Tone::Title, title)));
         for (line, bar) in table
@@ -511,7 +380,11 @@ impl Summary {
             add(text, &format!("  {word} {what}: {shown}"));
         }
         add(text, &format!("  API      {}", self.api()));
-        for line in self.managers() {
+        let seen = (self.seen_outage_ms > 0).then(|| {
+            let seen = Elapsed(self.seen_outage_ms);
+            format!("seen down for {seen} by the health checks, as in the report")
+        });
+        for line in seen.into_iter().chain(self.managers()) {
             add(text, &format!("           {line}"));
         }
         // A reset ends with no swarm at all, and a recovery begins without a quorum.
@@ -539,9 +412,9 @@ impl Summary {
         let (over, open): (Vec<&Outage>, Vec<&Outage>) = whole.partition(|one| one.is_over);
         let mut parts = Vec::new();
         if !first.is_zero() {
-            parts.push(format!("first answer after {}", format_duration(first)));
+            parts.push(format!("first answer after {}", elapsed(first)));
         }
-        let total = format_duration(over.iter().map(|one| one.lasted).sum());
+        let total = elapsed(over.iter().map(|one| one.lasted).sum());
         match over.len() {
             0 => {}
             1 => parts.push(format!("then unreachable once, for {total}")),
@@ -551,13 +424,10 @@ impl Summary {
         }
         match open.first() {
             Some(outage) if self.command == "reset" => {
-                parts.push(format!(
-                    "gone for good after {}",
-                    format_duration(outage.started)
-                ));
+                parts.push(format!("gone for good after {}", elapsed(outage.started)));
             }
             Some(outage) => {
-                let since = format_duration(outage.started);
+                let since = elapsed(outage.started);
                 parts.push(format!("unreachable from {since} to the end"));
             }
             None if over.is_empty() => parts.push("reachable all the time".to_owned()),
@@ -589,7 +459,7 @@ impl Summary {
                 .get(host.0)
                 .map_or("?", |one| one.address.as_str());
             let end = if is_back { "" } else { ", and is still away" };
-            format!("{name} did not answer for {}{end}", format_duration(lasted))
+            format!("{name} did not answer for {}{end}", elapsed(lasted))
         };
         managers.into_iter().map(line).collect()
     }
@@ -653,26 +523,18 @@ fn add_rest(text: &mut String, all: usize, limit: usize) {
     }
 }
 
-/// Returns the time that at least one of the spans covers.
-fn covered(spans: &[Span]) -> Duration {
-    let mut spans = spans.to_vec();
-    spans.sort_unstable();
-    let (mut sum, mut reached) = (Duration::ZERO, Duration::ZERO);
-    for (start, end) in spans {
-        sum += end.saturating_sub(start.max(reached));
-        reached = reached.max(end);
-    }
-    sum
+fn elapsed(time: Duration) -> Elapsed {
+    Elapsed(millis(time))
 }
 
-/// Draws spans as a bar of `width` cells, which stand for `total`.
-fn bar(spans: &[Span], total: Duration, width: usize) -> String {
-    let cell = |time: Duration| {
-        let cell = time.as_millis() * width as u128 / total.as_millis().max(1);
+/// Draws periods as a bar of `width` cells, which stand for `total_ms`.
+fn bar(periods: &Periods, total_ms: u64, width: usize) -> String {
+    let cell = |at_ms: u64| {
+        let cell = at_ms.saturating_mul(width as u64) / total_ms.max(1);
         usize::try_from(cell).unwrap_or(width).min(width - 1)
     };
     let is_busy = |at: usize| {
-        let mut spans = spans.iter();
+        let mut spans = periods.spans().iter();
         spans.any(|(start, end)| (cell(*start)..=cell(*end)).contains(&at))
     };
     (0..width)
@@ -685,12 +547,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn gaps_between_spans_are_neither_drawn_nor_counted() {
-        let spans = [(8, 8), (0, 2), (1, 3)];
-        let spans =
-            spans.map(|(start, end)| (Duration::from_secs(start), Duration::from_secs(end)));
+    fn gaps_between_periods_are_not_drawn() {
+        let mut periods = Periods::default();
+        periods.extend([(8, 8), (0, 2), (1, 3)]);
 
-        assert_eq!(bar(&spans, Duration::from_secs(8), 8), "████···█");
-        assert_eq!(covered(&spans), Duration::from_secs(3));
+        assert_eq!(bar(&periods, 8, 8), "████···█");
     }
 }

@@ -1,0 +1,123 @@
+//! Records the events of a rehearsal. Times come from the [`History`] that the report uses, too.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use phase::{Envelope, Event, Failure, Sink};
+use report::page::History;
+use report::periods::Periods;
+
+/// The start of the simulated installer's warning that it performs no checks.
+const SIMULATED_WARNING: &str = "the resources of this node are not checked";
+
+/// A sink that records what the summary needs.
+#[derive(Debug, Clone, Default)]
+pub struct Tape(Arc<Mutex<Recorded>>);
+
+#[derive(Debug, Default)]
+pub(super) struct Recorded {
+    /// The runs of the command. `recover` makes up to three.
+    pub(super) runs: Vec<History>,
+    /// All failures, including those of excluded hosts.
+    pub(super) failures: Vec<Failure>,
+    pub(super) warnings: Vec<Failure>,
+    /// The number of commands that may change a host, by host.
+    pub(super) changes: BTreeMap<String, u64>,
+}
+
+/// The timing of a phase.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PhaseTime {
+    pub title: String,
+    /// The number of hosts with steps.
+    pub hosts: usize,
+    pub periods: Periods,
+}
+
+impl Tape {
+    pub(super) fn recorded(&self) -> MutexGuard<'_, Recorded> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Sink for Tape {
+    fn receive(&self, envelope: &Envelope) {
+        let mut recorded = self.recorded();
+        match &envelope.event {
+            Event::RunStarted { .. } => recorded.runs.push(History::default()),
+            Event::CommandStarted {
+                host,
+                reads_only: false,
+                ..
+            } => *recorded.changes.entry(host.clone()).or_default() += 1,
+            Event::Failed { failure } => recorded.failures.push(failure.clone()),
+            Event::Excluded { host, failure } => {
+                recorded.failures.push(failure.clone().on_host(host));
+            }
+            Event::Warning {
+                host,
+                message,
+                hint,
+            } if !message.contains(SIMULATED_WARNING) => recorded.warnings.push(Failure {
+                host: host.clone(),
+                hint: hint.clone(),
+                ..Failure::new(message)
+            }),
+            // The summary quotes output only as a part of failures.
+            Event::OutputLine { .. } => return,
+            _ => {}
+        }
+        if let Some(run) = recorded.runs.last_mut() {
+            run.apply(envelope);
+        }
+    }
+}
+
+impl Recorded {
+    /// Returns the phases with steps, of all runs. Each hop has its own.
+    pub(super) fn phases(&self) -> Vec<PhaseTime> {
+        let mut phases = Vec::new();
+        for (start_ms, run) in self.runs_with_start() {
+            for one in run.phases() {
+                let title = run.fold.titles.of(one.phase);
+                let mut periods = Periods::default();
+                periods.extend(shifted(&one.periods, start_ms));
+                phases.push(PhaseTime {
+                    title: match one.hop {
+                        0 => title.to_owned(),
+                        hop => format!("Hop {hop}: {title}"),
+                    },
+                    hosts: one.hosts.len(),
+                    periods,
+                });
+            }
+        }
+        phases
+    }
+
+    /// Returns the periods in which each host has executed steps, in all runs.
+    pub(super) fn busy(&self) -> BTreeMap<&str, Periods> {
+        let mut busy: BTreeMap<&str, Periods> = BTreeMap::new();
+        for (start_ms, run) in self.runs_with_start() {
+            for (host, periods) in run.busy() {
+                let all = busy.entry(host).or_default();
+                all.extend(shifted(&periods, start_ms));
+            }
+        }
+        busy
+    }
+
+    /// Returns each run with the total duration of those before it.
+    fn runs_with_start(&self) -> impl Iterator<Item = (u64, &History)> {
+        self.runs.iter().scan(0, |end_ms, run| {
+            let start_ms = *end_ms;
+            *end_ms += run.duration_ms();
+            Some((start_ms, run))
+        })
+    }
+}
+
+fn shifted(periods: &Periods, by_ms: u64) -> impl Iterator<Item = (u64, u64)> {
+    let spans = periods.spans().iter();
+    spans.map(move |(from, to)| (from + by_ms, to + by_ms))
+}
