@@ -132,7 +132,7 @@ pub(crate) async fn run(
         ready.hide(&backups.store.passphrase());
     }
 
-    let now = (world.now)();
+    let now = world.real_now.as_ref().unwrap_or(&world.now)();
     let run_id = (world.run_id)();
     let clock = Arc::clone(&world.now);
     let debug = is_debug(world, request.common) || is_trace(world, request.common);
@@ -362,17 +362,16 @@ fn open_sinks(
     now: jiff::Timestamp,
 ) -> Sinks {
     let directory = match world.home.as_deref() {
+        _ if !world.stores_runs => Ok(None),
         None => Err("there is no home directory".to_owned()),
         Some(home) => RunDirectory::create(home, cluster, &kind(world, request), run_id, now)
+            .map(Some)
             .map_err(|error| chain(&error)),
     };
-    let directory = match directory {
-        Ok(directory) => Some(directory),
-        Err(why) => {
-            world.say(&format!("warning: this run has no log: {why}"));
-            None
-        }
-    };
+    let directory = directory.unwrap_or_else(|why| {
+        world.say(&format!("warning: this run has no log: {why}"));
+        None
+    });
     Sinks::open(SinksOptions {
         stderr: display(world, request),
         directory,

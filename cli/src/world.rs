@@ -225,6 +225,11 @@ pub struct World {
     /// Incoming signal numbers.
     pub signals: UnboundedReceiver<i32>,
     pub now: Arc<dyn Fn() -> Timestamp + Send + Sync>,
+    /// Returns the time of this machine if `now` is simulated. Runs are dated with it, because the
+    /// simulated clock has moved on while the hosts were prepared.
+    pub real_now: Option<Arc<dyn Fn() -> Timestamp + Send + Sync>>,
+    /// Whether runs get a directory. Those that only prepare simulated hosts get none.
+    pub stores_runs: bool,
     /// Generates a run id of eight hexadecimal digits.
     pub run_id: Box<dyn Fn() -> String + Send + Sync>,
     /// The open file limit. Each connection uses one file descriptor.

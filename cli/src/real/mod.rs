@@ -80,6 +80,8 @@ pub(crate) fn world(terminal: &Terminal) -> io::Result<World> {
         stdout: Stream::standard(io::stdout()),
         stderr: Stream::standard(io::stderr()),
         is_quiet: false,
+        real_now: None,
+        stores_runs: true,
         color: clap::ColorChoice::Auto,
         terminal_size: Arc::new(terminal_size),
         ask: Arc::new(terminal.clone()),

@@ -34,7 +34,7 @@ struct Job {
     scenario: Scenario,
     scenario_file: String,
     seed: u64,
-    epoch: Duration,
+    now: Arc<dyn Fn() -> jiff::Timestamp + Send + Sync>,
     words: Vec<String>,
     drill: Option<Drill>,
     bundle: Option<std::path::PathBuf>,
@@ -80,7 +80,7 @@ pub(crate) async fn run(world: &mut World, arguments: &RehearseArguments) -> Res
         _ => None,
     };
     let assumed = unchecked(world, arguments, &config, &scenario, &start);
-    let shows_log = arguments.log || detail_flag(arguments).is_some();
+    let shows_log = !world.is_quiet && (arguments.log || detail_flag(arguments).is_some());
     if world.stderr.is_terminal && !shows_log {
         let hosts = count(config.hosts.len(), "simulated host");
         world.inform(&format!("Rehearsing on {hosts}"));
@@ -96,7 +96,7 @@ pub(crate) async fn run(world: &mut World, arguments: &RehearseArguments) -> Res
         scenario,
         scenario_file: file_of(arguments.scenario.as_deref()),
         seed,
-        epoch: Duration::try_from((world.now)().as_duration()).unwrap_or_default(),
+        now: Arc::clone(&world.now),
         is_strict: arguments.strict,
         shows_log,
         color: world.color,
@@ -282,7 +282,7 @@ pub(super) async fn configuration(
     let source = match cluster.config.as_deref() {
         Some("-") => reading::read(world, Some("-")).await?.0,
         None if !is_there => {
-            world.say(
+            world.inform(
                 "There is no launchpad.yaml here: this is the built-in example of 3 managers and 5 \
                  workers. Use `--config PATH` for your own cluster.",
             );
@@ -453,7 +453,8 @@ async fn rehearse(job: Job) -> Result<(u8, Summary), CliError> {
         Start::Copied(..) => stages.first(),
         Start::Bare | Start::Installed => None,
     };
-    let built = rehearsal::fleet_of(before, &job.config, &job.scenario, job.seed, job.epoch);
+    let epoch = Duration::try_from((job.now)().as_duration()).unwrap_or_default();
+    let built = rehearsal::fleet_of(before, &job.config, &job.scenario, job.seed, epoch);
     let fleet = built.map_err(|problems| refused(&job.config, &job.scenario_file, problems))?;
     fleet.set_assumes(!job.is_strict);
     let setting = |stdout: Stream, stderr: Stream| Setting {
@@ -534,6 +535,7 @@ async fn rehearse(job: Job) -> Result<(u8, Summary), CliError> {
         },
     );
     world.is_quiet = !job.shows_log;
+    world.real_now = Some(job.now);
     world.color = job.color;
     world.terminal_size = job.terminal_size;
     world.listeners.push(Arc::new(tape.clone()));
@@ -567,7 +569,8 @@ async fn check_bundle(
 ) -> Result<(), CliError> {
     let printed = Capture::default();
     let stderr = Stream::in_memory(printed.clone());
-    let world = rehearsal::world(fleet, Setting { stderr, ..setting });
+    let mut world = rehearsal::world(fleet, Setting { stderr, ..setting });
+    world.stores_runs = false;
     let more = ["--dry-run".into(), "--bundle".into(), bundle.into()];
     let words = words.iter().map(Into::into).chain(more).collect();
     match fleet.uncounted(crate::run(world, words)).await {

@@ -149,12 +149,14 @@ fn spec_of(
     let number = host.index as u32 + 1;
     let ip = address.parse::<IpAddr>().ok();
     let own = Ipv4Addr::from(u32::from(Ipv4Addr::new(10, 213, 0, 0)) + number);
-    let given = host.name.clone().filter(|name| config::is_label(name));
+    // No node may have the host name `localhost`.
+    let is_usable = |name: &&str| !name.eq_ignore_ascii_case("localhost");
+    let given = host.name.clone();
+    let given = given.filter(|name| config::is_label(name) && is_usable(&name.as_str()));
     let name = given.unwrap_or_else(|| {
-        let mut name = match ip {
-            Some(_) => format!("{}{count}", letter(host.role)),
-            None => address.split('.').next().unwrap_or(&address).to_owned(),
-        };
+        let label = address.split('.').next().filter(|_| ip.is_none());
+        let numbered = || format!("{}{count}", letter(host.role));
+        let mut name = label.filter(is_usable).map_or_else(numbered, str::to_owned);
         while !taken.insert(name.clone()) {
             name.push('x');
         }

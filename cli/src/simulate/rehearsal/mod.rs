@@ -92,6 +92,8 @@ pub fn world(fleet: &Fleet, setting: Setting) -> World {
         terminal: Arc::new(NoTerminal),
         signals: setting.signals.unwrap_or(no_signals),
         now: Arc::new(now),
+        real_now: None,
+        stores_runs: true,
         run_id: Box::new(run_id),
         boot_id: None,
         open_files: u64::MAX,
@@ -130,7 +132,10 @@ pub(crate) async fn install(fleet: &Fleet, setting: Setting, words: &[&str]) -> 
         stderr: Stream::in_memory(stderr.clone()),
         ..setting
     };
-    if run(fleet, setting, words).await != error::DONE {
+    let mut world = world(fleet, setting);
+    world.stores_runs = false;
+    let words = words.iter().map(OsString::from).collect();
+    if crate::run(world, words).await != error::DONE {
         return Err(first_error(&stderr.text()));
     }
     tokio::time::sleep(AGE).await;
