@@ -261,7 +261,7 @@ fn save_generated_password(world: &mut World, run: &Run) {
     let user = user.unwrap_or("admin");
     if world.is_rehearsal {
         world.say(&format!(
-            "MKE would generate a password for `{user}`: set `spec.mke.adminPassword`"
+            "warning: MKE would generate a password for `{user}`: set `spec.mke.adminPassword`"
         ));
         return;
     }

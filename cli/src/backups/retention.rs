@@ -23,15 +23,19 @@ pub(crate) fn prune(world: &mut World, config: &Config, new: &SavedBackup, count
     let last_swarm = of_swarm.find(|one| one.parts.contains(&Part::Swarm));
     for old in surplus(&all, path, count) {
         let shown = old.path.display();
-        world.say(&if lacks_msr && old.parts.contains(&Part::Msr) {
-            format!("Kept `{shown}`, because the new backup lacks MSR")
+        if lacks_msr && old.parts.contains(&Part::Msr) {
+            world.inform(&format!("Kept `{shown}`, because the new backup lacks MSR"));
         } else if last_swarm.is_some_and(|last| last.path == old.path) {
-            format!("Kept `{shown}`, the newest backup that includes the swarm")
+            world.inform(&format!(
+                "Kept `{shown}`, the newest backup that includes the swarm"
+            ));
         } else if let Err(error) = remove(&old.path) {
-            format!("warning: cannot remove the backup `{shown}`: {error}")
+            world.say(&format!(
+                "warning: cannot remove the backup `{shown}`: {error}"
+            ));
         } else {
-            format!("Removed the backup `{shown}`")
-        });
+            world.inform(&format!("Removed the backup `{shown}`"));
+        }
     }
 }
 

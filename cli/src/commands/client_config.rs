@@ -80,10 +80,12 @@ pub(crate) async fn run(
         now: (world.now)(),
         is_default_kubeconfig: kubeconfigs.is_some_and(|files| files.has_first_of(&default)),
     };
-    world.print(&match arguments.output {
+    let text = match arguments.output {
+        OutputFormat::Table if world.is_quiet => format!("{}\n", target.display()),
         OutputFormat::Table => result.text(),
         OutputFormat::Json => output::pretty(&result.json()),
-    })?;
+    };
+    world.print(&text)?;
     Ok(error::DONE)
 }
 

@@ -22,7 +22,7 @@ pub(crate) async fn run(world: &mut World, arguments: &MigrateArguments) -> Resu
     let bytes = source.text.clone();
     let migrated = config::migrated(source, world).map_err(CliError::Config)?;
     if migrated.from == migrated.to {
-        world.say(&format!(
+        world.inform(&format!(
             "`{origin}` already has the newest format: nothing to do"
         ));
         if !arguments.write && !arguments.diff {
@@ -51,7 +51,7 @@ fn print_notes(world: &mut World, migrated: &Migrated, origin: &str) {
     };
     let (meaning, form): (Vec<&Note>, Vec<&Note>) =
         migrated.notes.iter().partition(|note| note.changes_meaning);
-    world.say(&format!("{origin}: from {from} to {}", migrated.to));
+    world.inform(&format!("{origin}: from {from} to {}", migrated.to));
     for note in form {
         let what = match (&note.old, &note.new) {
             (Some(old), Some(new)) if old != new => format!("`{old}` is `{new}` now"),
@@ -60,7 +60,7 @@ fn print_notes(world: &mut World, migrated: &Migrated, origin: &str) {
             (None, Some(new)) => format!("`{new}` is added"),
             (None, None) => continue,
         };
-        world.say(&format!("  line {}: {what}: {}", lines(note), note.why));
+        world.inform(&format!("  line {}: {what}: {}", lines(note), note.why));
     }
     for note in meaning {
         let place = note.old.as_ref().or(note.new.as_ref());
@@ -150,7 +150,7 @@ fn write(
     }
     let name = copy.file_name().unwrap_or_default();
     let shown = Path::new(origin).with_file_name(name);
-    world.say(&format!(
+    world.inform(&format!(
         "written; the old text is in `{}`",
         shown.display()
     ));

@@ -174,7 +174,7 @@ async fn prune(
             }
             Err(source) => {
                 let path = run.directory.display();
-                world.inform(&format!("warning: cannot remove `{path}`: {source}"));
+                world.say(&format!("warning: cannot remove `{path}`: {source}"));
                 status = error::FAILED;
             }
         }

@@ -69,7 +69,7 @@ pub(crate) async fn run(
     for (name, reason) in &missing {
         world.say(&format!("warning: {name} is not complete: {reason}"));
     }
-    world.say(&format!(
+    world.inform(&format!(
         "{count} files, listed in `contents.txt`. Known secrets are redacted; names and addresses are not."
     ));
     output.commit_and_print(world).await?;

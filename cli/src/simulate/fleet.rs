@@ -150,7 +150,7 @@ async fn up(world: &mut World, arguments: &FleetUpArguments) -> Result<u8, CliEr
                 serving.abort();
                 break error::signalled(signal);
             }
-            Some(note) = received.recv() => world.say(&format!("{}: {}", note.host, note.what)),
+            Some(note) = received.recv() => world.inform(&format!("{}: {}", note.host, note.what)),
         }
     };
     // The next fleet creates a new socket.

@@ -37,7 +37,7 @@ pub(super) async fn list(world: &mut World, options: &StoredOptions) -> Result<u
     let rows: Vec<Row> = rows.collect();
     match options.output {
         OutputFormat::Json => world.print(&pretty(&json!(rows)))?,
-        OutputFormat::Table if rows.is_empty() => world.say(&if_empty),
+        OutputFormat::Table if rows.is_empty() => world.inform(&if_empty),
         OutputFormat::Table => world.print(&table(rows))?,
     }
     Ok(DONE)
