@@ -21,8 +21,8 @@ const MAX_PRINTED: usize = 20;
 const MAX_IDENTICAL: usize = 3;
 /// Maximum number of line numbers listed for identical problems.
 const MAX_LINE_NUMBERS: usize = 4;
-/// Maximum width of a source snippet, in characters.
-const MAX_SNIPPET_WIDTH: usize = 110;
+/// Maximum width of a source snippet with its line number, in characters.
+const MAX_SNIPPET_WIDTH: usize = 80;
 
 /// An error or warning about a document.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -132,11 +132,17 @@ impl Snippet {
     fn of(text: &Text, line: usize, span: Span, hidden: &[Span]) -> Self {
         let (content, start) = text.line(line);
         let end = start + content.len();
+        // Indentation is no secret, and the span of a block scalar includes that of the next line.
+        let indented = end - content.trim_start_matches(' ').len();
         let hidden: Vec<Span> = hidden
             .iter()
             .copied()
             .chain(secret_comment(content, start))
-            .filter(|span| span.start < end && span.end > start && span.start < span.end)
+            .map(|span| Span {
+                start: span.start.max(indented),
+                ..span
+            })
+            .filter(|span| span.start < end && span.start < span.end)
             .collect();
         let mut hidden = merged(hidden).into_iter().peekable();
         let shown_end = span.end.clamp(span.start, end.max(span.start));
@@ -174,16 +180,21 @@ impl Snippet {
             start,
             width: end.saturating_sub(start).max(1),
         }
-        .cut(&shown)
+        .cut(&shown, MAX_SNIPPET_WIDTH - format!("{} | ", line + 1).len())
     }
 
-    /// Truncates a long line, keeping the text around the underlined range.
-    fn cut(self, shown: &[char]) -> Self {
-        if shown.len() <= MAX_SNIPPET_WIDTH {
+    /// Truncates a line to `columns`, keeping the text around the underlined range.
+    fn cut(self, shown: &[char], columns: usize) -> Self {
+        if shown.len() <= columns {
             return self;
         }
-        let first = self.start.saturating_sub(MAX_SNIPPET_WIDTH / 3);
-        let last = (first + MAX_SNIPPET_WIDTH).min(shown.len());
+        // Each `…` takes a column.
+        let kept = columns - 2;
+        let first = match self.start + self.width <= kept {
+            true => 0,
+            false => self.start.saturating_sub(kept / 3).min(shown.len() - kept),
+        };
+        let last = first + kept;
         let mut line: String = shown.get(first..last).unwrap_or_default().iter().collect();
         let mut start = self.start - first;
         if first > 0 {
@@ -193,9 +204,7 @@ impl Snippet {
         if last < shown.len() {
             line.push('…');
         }
-        let width = self
-            .width
-            .min(MAX_SNIPPET_WIDTH.saturating_sub(start).max(1));
+        let width = self.width.min(last.saturating_sub(self.start).max(1));
         Self { line, start, width }
     }
 }
@@ -441,7 +450,7 @@ mod tests {
         );
         assert_eq!(
             rendered("a: |\n  pem\n", 7, 10, &[(3, 11)]),
-            "2 | [REDACTED]\n  | ^^^^^^^^^^"
+            "2 |   [REDACTED]\n  |   ^^^^^^^^^^"
         );
         assert_eq!(
             rendered("a: b # pw=x\n", 3, 4, &[]),

@@ -58,9 +58,9 @@ impl Version {
         &self.text
     }
 
-    /// Returns whether the version has at least three components, as MKE and MSR releases do.
+    /// Returns whether the version has three components, as MKE and MSR releases do.
     pub fn is_release(&self) -> bool {
-        self.segments.len() >= 3
+        self.segments.len() == 3
     }
 
     pub fn major(&self) -> u64 {

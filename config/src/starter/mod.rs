@@ -241,8 +241,7 @@ fn demote_last_manager(assigned: &mut [Assigned], listed: usize) {
     if let Some(last) = last {
         last.role = Role::Worker;
         last.to_do = Some(format!(
-            "the inventory names {listed} managers, and their number has to be odd: make this one a \
-             manager and add another, or leave it a worker"
+            "the inventory has {listed} managers, so this one became a worker"
         ));
     }
 }

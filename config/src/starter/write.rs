@@ -104,7 +104,7 @@ fn hosts(lines: &mut Lines, starter: &Starter, assigned: &[Assigned]) {
     }
     let is_without = |one: &Assigned| one.host.user.is_none() && !one.host.is_local;
     if assigned.is_empty() {
-        let addresses = "set the addresses of your hosts; the number of managers must be odd";
+        let addresses = "set the addresses of your hosts; use an odd number of managers";
         lines.todo(2, addresses);
     } else {
         let odd = "The number of managers must be odd";
@@ -117,6 +117,10 @@ fn hosts(lines: &mut Lines, starter: &Starter, assigned: &[Assigned]) {
     for (one, name) in all.iter().zip(names(all)) {
         if let Some(what) = &one.to_do {
             lines.todo(4, what);
+            lines.comment(
+                4,
+                "The number must be odd. To keep this manager, add another.",
+            );
         }
         lines.line(4, &format!("- role: {}", one.role));
         if let Some(name) = name {
@@ -229,7 +233,7 @@ fn mke(lines: &mut Lines, starter: &Starter, assigned: &[Assigned]) {
         lines.value(4, "adminUsername", administrator);
         lines.line(4, &format!("adminPassword: ${{{PASSWORD_VARIABLE}}}"));
     } else {
-        let how = "set the administrator: remove `#` from both lines, and export the variable";
+        let how = "set the administrator: uncomment both, and export the variable";
         lines.todo(4, how);
         lines.line(4, "# adminUsername: admin");
         lines.line(4, &format!("# adminPassword: ${{{PASSWORD_VARIABLE}}}"));

@@ -23,8 +23,7 @@ fn warnings(starter: &Starter) -> Vec<String> {
     loaded.warnings.into_iter().map(|one| one.message).collect()
 }
 
-const ADMIN: &str =
-    "to do: set the administrator: remove `#` from both lines, and export the variable";
+const ADMIN: &str = "to do: set the administrator: uncomment both, and export the variable";
 const BALANCER: &str = "to do: if the managers have a load balancer, add its name first";
 
 #[test]
@@ -63,7 +62,7 @@ fn missing_input_produces_todo_warnings() {
     assert_eq!(
         warnings(&Starter::default()),
         [
-            "to do: set the addresses of your hosts; the number of managers must be odd",
+            "to do: set the addresses of your hosts; use an odd number of managers",
             ADMIN,
         ]
     );
