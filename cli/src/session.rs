@@ -396,6 +396,7 @@ fn display(world: &World, request: &Request<'_>) -> Output {
     let size = Arc::clone(&world.terminal_size);
     let mut output = Output::new(Box::new(stderr.clone()), is_live, world.style(stderr))
         .sized_by(move || size());
+    output.wraps = stderr.is_terminal;
     output.shows_progress = !world.is_quiet;
     match stderr.is_in_memory {
         true => output.in_memory(),

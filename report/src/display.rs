@@ -74,6 +74,8 @@ pub struct Output {
     pub writing: Writing,
     /// Whether the stream is a terminal that supports cursor movement, which live lines require.
     pub live: bool,
+    /// Whether lines are wrapped even without live lines, because the stream is a terminal.
+    pub wraps: bool,
     /// Whether long-running steps are shown, as live lines or as heartbeats.
     pub shows_progress: bool,
     pub style: Style,
@@ -102,6 +104,7 @@ pub(crate) struct Display {
     writer: Writer,
     painter: Painter,
     live: bool,
+    wraps: bool,
     shows_progress: bool,
     style: Style,
     size: Box<dyn Fn() -> Size + Send + Sync>,
@@ -152,6 +155,7 @@ impl Output {
             writer,
             writing: Writing::Thread,
             live,
+            wraps: false,
             shows_progress: true,
             style,
             size: Box::new(Size::default),
@@ -275,6 +279,7 @@ impl Display {
             writer: Writer::new(output.writer, output.writing),
             painter: Painter::default(),
             live: output.live,
+            wraps: output.wraps,
             shows_progress: output.shows_progress,
             style: output.style,
             size: output.size,
@@ -382,11 +387,12 @@ impl Display {
         let left_out = waiting.left_out;
         let left_out = (left_out > 0).then(|| format!("({left_out} lines are not shown here)"));
         let columns = (self.size)().columns;
-        let print = |(at_ms, line): &(u64, Line)| match self.live {
-            true => line::print_within(line, columns, self.style),
-            false => {
-                let at = fold::time_of(started_at, *at_ms);
-                line::print(line, Stamp::Clock, at, self.style)
+        let print = |(at_ms, line): &(u64, Line)| {
+            let at = fold::time_of(started_at, *at_ms);
+            match (self.live, self.wraps) {
+                (true, _) => line::print_within(line, columns, self.style),
+                (false, true) => line::print_stamped_within(line, at, columns, self.style),
+                (false, false) => line::print(line, Stamp::Clock, at, self.style),
             }
         };
         let above: Vec<String> = left_out

@@ -104,28 +104,55 @@ pub fn print_within(line: &Line, columns: usize, style: Style) -> String {
     print(&Line { text, ..*line }, Stamp::Bare, None, style)
 }
 
-/// Wraps each line of `text` between words, with a hanging indent.
+/// Formats a line with its time and level for a terminal. Continued lines are aligned with the text.
+pub fn print_stamped_within(
+    line: &Line,
+    at: Option<Timestamp>,
+    columns: usize,
+    style: Style,
+) -> String {
+    let stamp = print(&Line::info(""), Stamp::Clock, at, Style::Plain).width();
+    let text = wrap(&line.text, columns.saturating_sub(stamp));
+    let text = text.replace('\n', &format!("\n{:stamp$}", ""));
+    print(&Line { text, ..*line }, Stamp::Clock, at, style)
+}
+
+/// Wraps each line of `text` between words, with a hanging indent. The output of a host keeps its
+/// margin.
 ///
-/// Text that users copy is never wrapped: code in backticks, commands, paths and quoted lines.
+/// Text that users copy is never wrapped: code in backticks, commands and paths. Neither is the
+/// excerpt of a file, which is cut to fit.
 pub fn wrap(text: &str, columns: usize) -> String {
     let wrapped = text.split('\n').map(|line| {
         if line.width() <= columns || is_copied(line) {
             return line.to_owned();
         }
-        let indent = " ".repeat(line.len() - line.trim_start().len() + 2);
-        fill(line, columns, &indent)
+        let (indent, text) = line.split_at(line.len() - line.trim_start().len());
+        match text.starts_with("| ") {
+            true => rows(line, columns, &format!("{indent}|   ")).join("\n"),
+            false => fill(line, columns, &format!("{indent}  ")),
+        }
     });
     wrapped.collect::<Vec<_>>().join("\n")
 }
 
 /// Wraps a paragraph between words, but not inside backticks. Further lines start with `indent`.
 pub fn fill(paragraph: &str, columns: usize, indent: &str) -> String {
-    let options = textwrap::Options::new(columns)
+    let options = options(columns, indent).break_words(false);
+    textwrap::fill(&guard_code(paragraph), options).replace(GUARD, " ")
+}
+
+/// Like [`fill`], for text that must fit: also breaks code, and words that are longer than a row.
+pub(crate) fn rows(text: &str, columns: usize, indent: &str) -> Vec<String> {
+    let rows = textwrap::wrap(text, options(columns, indent)).into_iter();
+    rows.map(String::from).collect()
+}
+
+fn options(columns: usize, indent: &str) -> textwrap::Options<'_> {
+    textwrap::Options::new(columns)
         .subsequent_indent(indent)
         .word_separator(textwrap::WordSeparator::AsciiSpace)
         .word_splitter(textwrap::WordSplitter::NoHyphenation)
-        .break_words(false);
-    textwrap::fill(&guard_code(paragraph), options).replace(GUARD, " ")
 }
 
 /// Prefixes of indented lines that users copy.
@@ -139,12 +166,13 @@ const COPIED: [&str; 7] = [
     "--> ",
 ];
 
-/// Returns whether a line is a command or a path, or quotes a file or the output of a host.
+/// Returns whether a line is a command or a path, or a numbered line of a file or its underline.
 fn is_copied(line: &str) -> bool {
     let text = line.trim_start();
-    let is_quoted = text
-        .trim_start_matches(|char: char| char.is_ascii_digit() || char == ' ')
-        .starts_with('|');
+    let is_quoted = text.split_once("| ").is_some_and(|(number, rest)| {
+        let is_underline = number.is_empty() && rest.trim_matches([' ', '^']).is_empty();
+        is_underline || number.trim_end().parse::<usize>().is_ok()
+    });
     is_quoted || text != line && COPIED.iter().any(|start| text.starts_with(start))
 }
 
@@ -238,6 +266,14 @@ mod tests {
             "error: 10.0.0.1: cannot install the\n  packages of the engine\n  hint: set `HOME`, or run\n    \
              `launchpad apply --config prod.yaml --yes`\n    once more\n  log: \
              /home/ops/.mirantis-launchpad/cluster/prod/runs/1/launchpad.log"
+        );
+    }
+
+    #[test]
+    fn output_of_a_host_is_wrapped_within_its_margin() {
+        assert_eq!(
+            wrap("  | E: cannot `find` it: 0123456789abcdef", 20),
+            "  | E: cannot `find`\n  |   it:\n  |   0123456789abcd\n  |   ef"
         );
     }
 

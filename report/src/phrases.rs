@@ -2,21 +2,10 @@
 
 use crate::printable::printable;
 
-/// Maximum number of hosts that are listed by name.
-const NAMED_HOSTS: usize = 5;
-
 /// Lists the first five hosts, followed by a count of the rest ("and 32 more").
 pub fn name_hosts(hosts: &[&str]) -> String {
-    let named: Vec<_> = hosts
-        .iter()
-        .take(NAMED_HOSTS)
-        .map(|host| printable(host))
-        .collect();
-    let named = named.join(", ");
-    match hosts.len().saturating_sub(NAMED_HOSTS) {
-        0 => named,
-        more => format!("{named} and {more} more"),
-    }
+    let names: Vec<_> = hosts.iter().map(|host| printable(host)).collect();
+    phase::fold::some(&names.iter().map(AsRef::as_ref).collect::<Vec<&str>>())
 }
 
 /// Formats a number with a singular or plural noun.

@@ -9,7 +9,7 @@ use unicode_width::UnicodeWidthStr;
 
 use crate::elapsed::Elapsed;
 use crate::fold::{Busy, Fold, PhaseState, PhaseStatus};
-use crate::line::Verbosity;
+use crate::line::{self, Verbosity};
 use crate::phrases::count;
 use crate::printable::{fit, pad, printable};
 use crate::style::{Style, Tone};
@@ -166,16 +166,12 @@ fn busy_lines(fold: &Fold, now_ms: u64, width: usize) -> Vec<(Tone, String)> {
 /// Wraps `text` after `start`. The last row takes all remaining text, and may be too long.
 fn rows(start: &str, text: &str, width: usize) -> Vec<String> {
     let indent = " ".repeat(start.width().min(width / 4));
-    let options = textwrap::Options::new(width)
-        .initial_indent(start)
-        .subsequent_indent(&indent)
-        .word_separator(textwrap::WordSeparator::AsciiSpace)
-        .word_splitter(textwrap::WordSplitter::NoHyphenation);
+    let wrapped = line::rows(&format!("{start}{text}"), width, &indent);
     let mut rows: Vec<String> = Vec::new();
-    for (index, row) in textwrap::wrap(text, options).into_iter().enumerate() {
+    for (index, row) in wrapped.into_iter().enumerate() {
         match rows.last_mut().filter(|_| index >= PROGRESS_ROWS) {
             Some(last) => last.extend([" ", row.trim_start()]),
-            None => rows.push(row.into_owned()),
+            None => rows.push(row),
         }
     }
     rows

@@ -7,7 +7,6 @@ use jiff::SignedDuration;
 use phase::Ending;
 use report::Table;
 use report::elapsed::Elapsed;
-use report::printable::fit;
 use report::runs::{Retention, RunSummary, StoredRun, kept, old};
 use serde_json::json;
 
@@ -17,13 +16,6 @@ use crate::output;
 use crate::reading;
 use crate::signals::interruptible;
 use crate::world::World;
-
-/// Maximum width of the table.
-const COLUMNS: usize = 80;
-/// Combined width of all columns except the command and the cluster name.
-const OTHER_COLUMNS: usize = 59;
-/// Width reserved for the command name if the cluster name is also long.
-const COMMAND_COLUMNS: usize = 8;
 
 pub(crate) async fn run(world: &mut World, arguments: &RunsArguments) -> Result<u8, CliError> {
     let mut runs = all(world)?;
@@ -43,7 +35,7 @@ pub(crate) async fn run(world: &mut World, arguments: &RunsArguments) -> Result<
     }
     if !runs.is_empty() {
         let runs: Vec<&StoredRun> = runs.iter().collect();
-        world.print(&table(&runs))?;
+        world.print(&world.table(&table(&runs)))?;
     } else if hidden == 0 {
         world.inform("There are no runs yet.");
     }
@@ -90,14 +82,7 @@ fn state(run: &StoredRun, glance: Option<&RunSummary>) -> &'static str {
     }
 }
 
-fn table(runs: &[&StoredRun]) -> String {
-    let longest =
-        |name: fn(&StoredRun) -> &str| runs.iter().map(|run| name(run).len()).max().unwrap_or(0);
-    let room = COLUMNS - OTHER_COLUMNS;
-    // The command and cluster columns share the remaining width.
-    let cluster = longest(|run| &run.cluster).min(room - COMMAND_COLUMNS);
-    let command = longest(|run| &run.kind).min(room - cluster);
-    let cluster = room - command;
+fn table(runs: &[&StoredRun]) -> Table {
     let mut table = Table::new([
         "STARTED_UTC",
         "COMMAND",
@@ -114,15 +99,15 @@ fn table(runs: &[&StoredRun]) -> String {
             .map(|glance| Elapsed(glance.duration_ms).to_string());
         table.row([
             Some(run.started_at.strftime("%Y-%m-%d %H:%M").to_string()),
-            Some(fit(&run.kind, command).into_owned()),
-            Some(fit(&run.cluster, cluster).into_owned()),
+            Some(run.kind.clone()),
+            Some(run.cluster.clone()),
             Some(state(run, glance.as_ref()).to_owned()),
             time,
             glance.map(|glance| glance.changed.len().to_string()),
             Some(run.id.clone()),
         ]);
     }
-    table.to_text()
+    table
 }
 
 fn data(run: &StoredRun) -> serde_json::Value {
@@ -156,7 +141,7 @@ async fn prune(
         world.inform("No run is old enough to be removed.");
         return Ok(error::DONE);
     }
-    world.print(&table(&old))?;
+    world.print(&world.table(&table(&old)))?;
     if !arguments.yes {
         confirm(world, old.len(), old.iter().map(|run| run.size()).sum()).await?;
     }

@@ -2,20 +2,21 @@
 
 use std::collections::{BTreeSet, HashMap};
 
+use phase::fold::some;
 use phase::plan::Edit;
 use phase::{Disruption, PlanReport, PlannedStep, StepKind};
 use serde_json::Value;
-use unicode_width::{UnicodeWidthChar as _, UnicodeWidthStr as _};
 
 use super::{Detail, Summary, consequences, hops, is_hook};
 use crate::fold::Titles;
+use crate::line::rows;
 use crate::printable::printable;
 use crate::style::{Style, Tone};
 
 const COLUMNS: usize = 80;
 
 /// The indentation of a continued line, relative to the start of its text.
-const HANGING: usize = 2;
+const HANGING: &str = "  ";
 
 /// Formats a plan as text, grouped by phase and followed by its consequences and a summary.
 pub fn text(plan: &PlanReport, titles: &Titles, style: Style, detail: Detail) -> String {
@@ -85,7 +86,7 @@ impl Page<'_> {
 
     /// Adds consecutive steps of the same hosts.
     fn block<'p>(&mut self, mut indent: usize, block: &[Group<'p>], why: &mut &'p str) {
-        let mut hosts = format!("{}: ", names(&block[0].hosts));
+        let mut hosts = format!("{}: ", some(&block[0].hosts));
         if block.len() > 1 {
             self.painted(indent, Tone::Normal, &std::mem::take(&mut hosts));
             indent += 2;
@@ -101,7 +102,7 @@ impl Page<'_> {
             }
             if !step.also.is_empty() {
                 let others: Vec<&str> = step.also.iter().map(String::as_str).collect();
-                let text = format!("also on: {}", names(&others));
+                let text = format!("also on: {}", some(&others));
                 self.painted(indent, Tone::Normal, &text);
             }
             for edit in &step.edits {
@@ -163,7 +164,7 @@ impl Page<'_> {
     }
 
     fn painted(&mut self, indent: usize, tone: Tone, text: &str) {
-        let lines = wrap(&printable(text), COLUMNS - indent);
+        let lines = rows(&printable(text), COLUMNS - indent, HANGING);
         let paint = |line: &String| format!("{:indent$}{}", "", self.style.paint(tone, line));
         self.lines.extend(lines.iter().map(paint));
     }
@@ -181,45 +182,12 @@ impl Page<'_> {
             self.style.paint(tone, &mark.to_string()) + " "
         });
         lead.insert_str(0, &" ".repeat(indent));
-        for line in wrap(&printable(text), COLUMNS - width) {
+        for line in rows(&printable(text), COLUMNS - width, HANGING) {
             let line = line.replacen(part, &self.style.paint(tone, part), 1);
             let lead = std::mem::replace(&mut lead, " ".repeat(width));
             self.lines
                 .push(format!("{lead}{line}").trim_end().to_owned());
         }
-    }
-}
-
-/// Breaks a text between words, and inside a word that is longer than a line.
-fn wrap(text: &str, columns: usize) -> Vec<String> {
-    let (mut lines, mut line) = (Vec::new(), String::new());
-    let mut next = |line: &mut String| {
-        let full = std::mem::replace(line, " ".repeat(HANGING));
-        lines.push(full.trim_end().to_owned());
-    };
-    for word in text.split_inclusive(' ') {
-        let width = word.trim_end().width();
-        if line.width() + width > columns && HANGING + width <= columns {
-            next(&mut line);
-        }
-        for char in word.chars() {
-            if char != ' ' && line.width() + char.width().unwrap_or(0) > columns {
-                next(&mut line);
-            }
-            line.push(char);
-        }
-    }
-    next(&mut line);
-    lines
-}
-
-/// Names up to five hosts, or else the first three.
-fn names(hosts: &[&str]) -> String {
-    match hosts {
-        [first, second, third, rest @ ..] if rest.len() > 2 => {
-            format!("{first}, {second}, {third} and {} more", rest.len())
-        }
-        _ => hosts.join(", "),
     }
 }
 

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use config::Reads;
 use jiff::Timestamp;
 use product::backup::store::Part;
-use report::table::Table;
+use report::printable::printable;
 use serde::Serialize;
 use serde_json::json;
 
@@ -38,7 +38,7 @@ pub(super) async fn list(world: &mut World, options: &StoredOptions) -> Result<u
     match options.output {
         OutputFormat::Json => world.print(&pretty(&json!(rows)))?,
         OutputFormat::Table if rows.is_empty() => world.inform(&if_empty),
-        OutputFormat::Table => world.print(&table(rows))?,
+        OutputFormat::Table => world.print(&text(&rows))?,
     }
     Ok(DONE)
 }
@@ -65,7 +65,7 @@ pub(super) async fn verify(
     };
     world.print(&match options.output {
         OutputFormat::Json => pretty(&json!(row)),
-        OutputFormat::Table => table(vec![row]),
+        OutputFormat::Table => text(&[row]),
     })?;
     world.inform("The backup is intact, and the passphrase opens it");
     Ok(DONE)
@@ -93,16 +93,25 @@ fn time(seconds: i64) -> Option<String> {
     Some(Timestamp::from_second(seconds).ok()?.to_string())
 }
 
-fn table(rows: Vec<Row>) -> String {
-    let mut table = Table::new(["CREATED", "MKE", "PARTS", "FILE"]);
+/// Lists the backups of one directory. A table with their paths would not fit on a terminal.
+fn text(rows: &[Row]) -> String {
+    let mut lines = Vec::new();
     for row in rows {
+        let (directory, name) = row
+            .file
+            .split_at(row.file.rfind('/').map_or(0, |at| at + 1));
+        if lines.is_empty() && !directory.is_empty() {
+            lines.push(directory.to_owned());
+        }
         let parts: Vec<String> = row.parts.iter().map(Part::to_string).collect();
-        table.row([
-            row.created,
-            row.mke_version,
-            Some(parts.join(",")),
-            Some(row.file),
-        ]);
+        let facts = [
+            row.created.as_ref().map(|time| format!("created: {time}")),
+            row.mke_version.as_ref().map(|it| format!("MKE: {it}")),
+            Some(format!("parts: {}", parts.join(","))),
+        ];
+        let facts: Vec<String> = facts.into_iter().flatten().collect();
+        lines.extend([format!("  {name}"), format!("    {}", facts.join("  "))]);
     }
-    table.to_text()
+    let lines = lines.iter().map(|line| printable(line).into_owned() + "\n");
+    lines.collect()
 }
