@@ -73,6 +73,11 @@ impl Ready {
         self.redactor.add(secret);
     }
 
+    /// Returns the redactor of the run. It includes secrets that are added later.
+    pub(crate) fn redactor(&self) -> Redactor {
+        self.redactor.clone()
+    }
+
     /// Returns the redaction for events and plans. It includes secrets that are added later.
     pub(crate) fn redaction(&self) -> Redaction {
         let redactor = self.redactor.clone();

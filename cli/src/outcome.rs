@@ -52,7 +52,7 @@ fn describe(finished: &Finished) -> Value {
     let excluded = excluded.map(|(host, failure)| json!({"host": host, "failure": failure}));
     let directory = finished.summary.directory.as_ref();
     let plan = (fold.counts.plans > 0)
-        .then(|| report::plan::to_json(&finished.report.plan, &finished.titles));
+        .then(|| report::plan::to_json(&finished.report.plan, finished.titles()));
     json!({
         "command": run.map(|run| &run.command),
         "cluster": finished.run.config.name,
@@ -63,6 +63,7 @@ fn describe(finished: &Finished) -> Value {
         "steps_done": fold.counts.steps_done,
         "failures": fold.failures,
         "excluded": excluded.collect::<Vec<_>>(),
+        "next": fold.next(),
         "backups": finished.backups,
         "directory": directory.map(|path| path.display().to_string()),
         "plan": plan,

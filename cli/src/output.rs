@@ -19,8 +19,8 @@ pub(crate) fn print_plan(
         false => Detail::Short,
     };
     let text = match print.output {
-        OutputFormat::Table => report::plan::text(plan, &finished.titles, finished.style, detail),
-        OutputFormat::Json => pretty(&report::plan::to_json(plan, &finished.titles)),
+        OutputFormat::Table => report::plan::text(plan, finished.titles(), finished.style, detail),
+        OutputFormat::Json => pretty(&report::plan::to_json(plan, finished.titles())),
     };
     world.print(&text)?;
     let missing = finished.report.excluded.len();

@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use config::{Config, Endpoint};
+use phase::event::{Annotations, NextCommand};
 use phase::failure::chain;
 use phase::lock::STALE_AFTER;
 use phase::{
@@ -56,7 +57,14 @@ pub(crate) struct Request<'a> {
     pub(crate) backups: Option<&'a Backups>,
     /// The `--notify` command, which receives the result of the run.
     pub(crate) notify: Option<&'a str>,
+    /// Whether stderr shows the one-line summary of the plan.
+    pub(crate) sums_up_plan: bool,
+    /// Set by a command whose command line must not be repeated to complete a run.
+    pub(crate) remaining: Option<Remaining>,
 }
+
+/// Returns the commands that complete an incomplete run.
+pub(crate) type Remaining = Arc<dyn Fn(&Run) -> Vec<NextCommand> + Send + Sync>;
 
 impl<'a> Request<'a> {
     /// Returns a request for a read-only command.
@@ -78,6 +86,8 @@ impl<'a> Request<'a> {
             inputs: RunInputs::default(),
             backups: None,
             notify: None,
+            sums_up_plan: true,
+            remaining: None,
         }
     }
 }
@@ -90,11 +100,16 @@ pub(crate) struct Finished {
     pub(crate) backups: Vec<String>,
     /// The state shared by all phases.
     pub(crate) run: Arc<Run>,
-    pub(crate) titles: Titles,
     /// Colour style for stdout.
     pub(crate) style: Style,
     /// The input of `--notify`, for a command with several runs.
     pub(crate) summary: FinishReport,
+}
+
+impl Finished {
+    pub(crate) fn titles(&self) -> &Titles {
+        &self.summary.fold.titles
+    }
 }
 
 /// Runs the phases returned by `build` and reports the result.
@@ -158,6 +173,7 @@ pub(crate) async fn run(
     receivers.extend(world.listeners.iter().cloned());
     let redaction = ready.redaction();
     let emitter = Emitter::new(receivers).redacting(redaction.clone());
+    let emitter = emitter.annotating(annotations(world, request, &run, ready.redactor()));
     let mut manager = build(ready.connecting(emitter.clone(), request.mode));
     if let Some(amend) = &world.amend_phases {
         amend(&mut manager);
@@ -220,10 +236,43 @@ pub(crate) async fn run(
         mode: request.mode,
         backups: kept.map(|backup| backup.file).collect(),
         run,
-        titles: finished.fold.titles.clone(),
         style,
         summary: finished,
     })
+}
+
+/// Returns the function that adds to the events what the phase manager does not know.
+fn annotations(
+    world: &World,
+    request: &Request<'_>,
+    run: &Arc<Run>,
+    redactor: rig::redact::Redactor,
+) -> impl Fn(&Event) -> Annotations + use<> {
+    let (is_rehearsal, remaining) = (world.is_rehearsal, request.remaining.clone());
+    // The hosts of the run hold the emitter.
+    let run = Arc::downgrade(run);
+    move |event| match event {
+        Event::RunStarted { .. } => Annotations {
+            rehearsal: Some(is_rehearsal),
+            resumable: Some(remaining.is_none()),
+            ..Annotations::default()
+        },
+        // After a rehearsal, a suggested command would start a real run.
+        Event::RunFinished { ending, .. }
+            if !is_rehearsal && !matches!(ending, Ending::Done | Ending::Planned) =>
+        {
+            let both = remaining.as_ref().zip(run.upgrade());
+            let mut next = both.map_or_else(Vec::new, |(remaining, run)| remaining(&run));
+            for one in &mut next {
+                one.command = redactor.apply(&one.command).into_owned();
+            }
+            Annotations {
+                next,
+                ..Annotations::default()
+            }
+        }
+        _ => Annotations::default(),
+    }
 }
 
 /// Points to `recover` if unreachable managers have ended the run before its checks could.
@@ -372,12 +421,14 @@ fn open_sinks(
         world.say(&format!("warning: this run has no log: {why}"));
         None
     });
+    // After a rehearsal, the suggested command would start a real run.
+    let is_repeatable = !world.is_rehearsal && request.remaining.is_none();
     Sinks::open(SinksOptions {
         stderr: display(world, request),
         directory,
         verbosity: verbosity(world, request),
-        // After a rehearsal, the suggested command would start a real run.
-        repeat_with: world.command_line.clone().filter(|_| !world.is_rehearsal),
+        sums_up_plan: request.sums_up_plan,
+        repeat_with: world.command_line.clone().filter(|_| is_repeatable),
     })
 }
 

@@ -23,6 +23,32 @@ pub struct Envelope {
     pub at_ms: u64,
     #[serde(flatten)]
     pub event: Event,
+    #[serde(flatten)]
+    pub annotations: Annotations,
+}
+
+/// Optional keys of the first and the last event, which only the caller of the phase manager knows.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Annotations {
+    /// In [`Event::RunStarted`]: whether the hosts are simulated.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rehearsal: Option<bool>,
+    /// In [`Event::RunStarted`]: whether the same command line continues an incomplete run. If not,
+    /// it would repeat the work that is done.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub resumable: Option<bool>,
+    /// In [`Event::RunFinished`]: the commands that complete a run that is not resumable.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub next: Vec<NextCommand>,
+}
+
+/// A command that the user should run next.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NextCommand {
+    /// The text that introduces the command.
+    pub why: String,
+    /// The command line, quoted for a shell.
+    pub command: String,
 }
 
 /// The id and title of a phase, as listed in [`Event::RunStarted`].
@@ -247,6 +273,7 @@ pub trait Sink: Send + Sync {
 pub struct Emitter {
     inner: Arc<EmitterInner>,
     pub(crate) redaction: Redaction,
+    annotate: Arc<dyn Fn(&Event) -> Annotations + Send + Sync>,
 }
 
 struct EmitterInner {
@@ -275,12 +302,23 @@ impl Emitter {
         Self {
             inner: Arc::new(inner),
             redaction: Redaction::default(),
+            annotate: Arc::new(|_| Annotations::default()),
         }
     }
 
     #[must_use]
     pub fn redacting(self, redaction: Redaction) -> Self {
         Self { redaction, ..self }
+    }
+
+    /// Adds the result of `annotate` to each event. It must be free of secrets.
+    #[must_use]
+    pub fn annotating(
+        self,
+        annotate: impl Fn(&Event) -> Annotations + Send + Sync + 'static,
+    ) -> Self {
+        let annotate = Arc::new(annotate);
+        Self { annotate, ..self }
     }
 
     /// Dispatches an event to every sink. All sinks see events in the same order.
@@ -303,6 +341,7 @@ impl Emitter {
             let envelope = Envelope {
                 index: *next,
                 at_ms: self.elapsed_ms(),
+                annotations: (self.annotate)(&event),
                 event,
             };
             *next += 1;

@@ -63,6 +63,7 @@ pub(crate) struct DisplaySink {
 pub(crate) struct DisplaySettings {
     pub(crate) verbosity: Verbosity,
     pub(crate) live: bool,
+    pub(crate) sums_up_plan: bool,
     pub(crate) repeat_with: Option<String>,
     pub(crate) report: Option<String>,
     pub(crate) log: Option<String>,
@@ -213,7 +214,10 @@ impl Sink for DisplaySink {
     fn receive(&self, envelope: &Envelope) {
         let settings = &self.settings;
         let event = &envelope.event;
-        if settings.live && !terminal::scrolls(event, settings.verbosity) {
+        let is_omitted = matches!(event, Event::Planned { .. })
+            && !settings.sums_up_plan
+            && settings.verbosity <= Verbosity::Normal;
+        if is_omitted || settings.live && !terminal::scrolls(event, settings.verbosity) {
             return self.queue.changed.notify_one();
         }
         let lines = self.shared.read(|fold| {

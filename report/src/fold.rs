@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
-use phase::event::PhaseName;
+use phase::event::{NextCommand, PhaseName};
 use phase::{Ending, Envelope, Event, Failure, PlanReport, PlannedStep};
 
 use crate::periods::Periods;
@@ -66,6 +66,10 @@ pub struct Run {
     pub started_at: Option<Timestamp>,
     /// Names of the hosts.
     pub hosts: Vec<String>,
+    /// Whether the hosts are simulated. `None` in the events of earlier releases.
+    pub is_rehearsal: Option<bool>,
+    /// Whether the same command line continues the run, instead of repeating its work.
+    pub is_resumable: bool,
 }
 
 /// Phase titles by phase id.
@@ -194,6 +198,8 @@ pub struct Ended {
     /// Number of successful steps.
     pub steps_done: u64,
     pub duration_ms: u64,
+    /// The commands that complete a run that is not resumable.
+    pub next: Vec<NextCommand>,
 }
 
 impl Fold {
@@ -203,7 +209,7 @@ impl Fold {
         self.ended_step = None;
         self.ended_command = None;
         match &envelope.event {
-            Event::RunStarted { .. } => self.begin(&envelope.event),
+            Event::RunStarted { .. } => self.begin(envelope),
             Event::Planned { plan } => self.take_plan(plan),
             Event::HopStarted { hop, plan, .. } => self.start_hop(*hop, plan),
             Event::PhaseStarted { phase } => {
@@ -295,6 +301,7 @@ impl Fold {
                     ending: *ending,
                     steps_done: *steps_done,
                     duration_ms: *duration_ms,
+                    next: envelope.annotations.next.clone(),
                 });
             }
         }
@@ -305,9 +312,9 @@ impl Fold {
         self.run.as_ref()?.started_at
     }
 
-    /// Returns whether this is a run of `command`.
-    pub fn is_command(&self, command: &str) -> bool {
-        self.run.as_ref().is_some_and(|run| run.command == command)
+    /// Returns the commands that complete the run, if it has ended and is not resumable.
+    pub fn next(&self) -> &[NextCommand] {
+        self.ended.as_ref().map_or(&[], |ended| &ended.next)
     }
 
     /// Looks up a phase that was listed at the start of the run or has started since.
@@ -409,7 +416,7 @@ impl Fold {
         hosts
     }
 
-    fn begin(&mut self, event: &Event) {
+    fn begin(&mut self, envelope: &Envelope) {
         let Event::RunStarted {
             run_id,
             version,
@@ -418,7 +425,7 @@ impl Fold {
             started_at,
             hosts,
             phases,
-        } = event
+        } = &envelope.event
         else {
             return;
         };
@@ -429,6 +436,9 @@ impl Fold {
             cluster: cluster.clone(),
             started_at: started_at.parse().ok(),
             hosts: hosts.clone(),
+            is_rehearsal: envelope.annotations.rehearsal,
+            // Earlier releases did not record this, and had one such command.
+            is_resumable: envelope.annotations.resumable.unwrap_or(command != "roll"),
         });
         self.titles = Titles::new(phases);
         self.phases = phases

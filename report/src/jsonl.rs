@@ -149,7 +149,13 @@ impl Sink for PlainLog {
 /// `fold` is the state after the event.
 pub fn log_text(fold: &crate::fold::Fold, envelope: &Envelope) -> String {
     let at = crate::fold::time_of(fold.started_at(), envelope.at_ms);
-    plain::lines(fold, envelope, Verbosity::Trace)
+    let mut lines = plain::lines(fold, envelope, Verbosity::Trace);
+    // The command prints these on stderr itself, in a form that may contain secrets.
+    for next in &envelope.annotations.next {
+        let texts = [format!("{}:", next.why), format!("  {}", next.command)];
+        lines.extend(texts.map(|text| Line::info(crate::printable::printable(&text))));
+    }
+    lines
         .iter()
         .map(|line| line::print(line, Stamp::Log, at, Style::Plain) + "\n")
         .collect()

@@ -79,11 +79,10 @@ fn is_detail(fold: &Fold, event: &Event) -> bool {
         | Event::Progress { .. }
         | Event::Failed { .. }
         | Event::Excluded { .. } => true,
-        // The `plan` command prints the plan itself. The plan of `bundle` has no changes to count.
-        Event::Planned { .. } => fold.is_command("plan") || fold.is_command("bundle"),
         // The signal handler prints its own message, including the effect of a second signal.
         Event::Stopping { reason } => reason.starts_with("signal"),
         Event::RunStarted { .. }
+        | Event::Planned { .. }
         | Event::HopStarted { .. }
         | Event::FactGathered { .. }
         | Event::CommandStarted { .. }
@@ -426,6 +425,7 @@ mod tests {
                 index,
                 at_ms: 60_000,
                 event,
+                annotations: phase::event::Annotations::default(),
             };
             fold.apply(&envelope);
             lines(&fold, &envelope, verbosity)
@@ -498,6 +498,7 @@ mod tests {
                 index: 0,
                 at_ms,
                 event,
+                annotations: phase::event::Annotations::default(),
             });
         }
 

@@ -24,6 +24,8 @@ pub struct SinksOptions {
     pub directory: Option<RunDirectory>,
     /// The verbosity of stderr. The run log always contains everything.
     pub verbosity: Verbosity,
+    /// Whether stderr shows the one-line summary of each plan.
+    pub sums_up_plan: bool,
     /// The command line that repeats the run, for example `launchpad apply -c prod.yaml`.
     pub repeat_with: Option<String>,
 }
@@ -64,6 +66,7 @@ impl Sinks {
         let settings = DisplaySettings {
             verbosity: options.verbosity,
             live: options.stderr.live,
+            sums_up_plan: options.sums_up_plan,
             repeat_with: options.repeat_with,
             report: options
                 .directory

@@ -231,6 +231,7 @@ mod tests {
                 index: 0,
                 at_ms: 0,
                 event,
+                annotations: phase::event::Annotations::default(),
             });
         }
 

@@ -35,6 +35,8 @@ pub(crate) async fn run(world: &mut World, arguments: &BundleArguments) -> Resul
     let draft = Arc::new(Mutex::new(BundleWriter::new(output.file()?)));
     let request = Request {
         mode: Mode::Run,
+        // The plan has no changes to count.
+        sums_up_plan: false,
         purpose: Some(Purpose::Install),
         inputs: RunInputs {
             collects_bundle: true,

@@ -86,7 +86,7 @@ pub(crate) async fn run(world: &mut World, arguments: &DescribeArguments) -> Res
     if gaps.is_empty() {
         return Ok(session::status(report));
     }
-    world.say(errors::text(&gaps, &finished.titles).trim_end());
+    world.say(errors::text(&gaps, finished.titles()).trim_end());
     Ok(session::status(report).max(error::FAILED))
 }
 

@@ -43,6 +43,8 @@ pub(crate) async fn run(world: &mut World, arguments: &PlanArguments) -> Result<
     let request = Request {
         run: Some(&arguments.run),
         mode: Mode::Plan,
+        // The plan on stdout ends with its summary.
+        sums_up_plan: false,
         clean_up: true,
         purpose: Some(Purpose::Install),
         backups: backups.as_ref(),

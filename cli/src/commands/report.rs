@@ -57,9 +57,12 @@ pub(crate) fn page(path: &Path) -> Result<String, CliError> {
             path.display()
         )));
     }
-    let directory = path.parent().and_then(Path::file_name);
+    let recorded = history.fold.run.as_ref().and_then(|run| run.is_rehearsal);
+    // Earlier releases recorded it only in the name of the directory.
+    let stored = path.parent().and_then(Path::file_name);
+    let is_named = stored.is_some_and(|name| name.to_string_lossy().contains("Z-rehearse-"));
     let circumstances = RunStatus {
-        is_rehearsal: directory.is_some_and(|name| name.to_string_lossy().contains("Z-rehearse-")),
+        is_rehearsal: recorded.unwrap_or(is_named),
         is_running: history.fold.ended.is_none() && is_in_progress(path),
         unread: understood.others,
     };

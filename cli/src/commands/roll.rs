@@ -1,8 +1,10 @@
 //! `launchpad roll`: runs a command on hosts and reboots them, without an outage.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use config::Reads;
+use phase::event::NextCommand;
 use phase::{Ending, HostId, Mode};
 use product::commands::roll::roll;
 use product::maintenance::roll::Remaining;
@@ -51,6 +53,9 @@ pub(crate) async fn run(world: &mut World, arguments: &RollArguments) -> Result<
     // A host that is not selected need not answer. It then counts as down.
     let all = (0..config.hosts.len()).map(HostId);
     let optional = all.filter(|id| only.as_ref().is_some_and(|only| !only.contains(id)));
+    // The command of `--notify` often contains a token, so it is not stored.
+    let mut stored = arguments.clone();
+    stored.notify.notify = None;
     let request = Request {
         run: Some(&arguments.run),
         mode: if arguments.dry_run {
@@ -61,6 +66,7 @@ pub(crate) async fn run(world: &mut World, arguments: &RollArguments) -> Result<
         clean_up: true,
         confirm_policy: consent::required(world, asks, "roll takes hosts out of service")?,
         notify: arguments.notify.notify.as_deref(),
+        remaining: Some(Arc::new(move |run| next_commands(run, &stored))),
         inputs: RunInputs {
             optional: optional.collect(),
             only: only.clone(),
@@ -75,14 +81,16 @@ pub(crate) async fn run(world: &mut World, arguments: &RollArguments) -> Result<
         },
         ..Request::observing("roll", &arguments.common, &arguments.cluster)
     };
-    // The summary must not suggest this command line, which would repeat the work on every host.
-    world.command_line = None;
     let finished = session::run(world, &request, config, roll).await?;
     match finished.report.ending {
         Ending::Planned => output::print_plan(world, &finished, &arguments.print)?,
         Ending::Done => {}
         _ if world.is_rehearsal => {}
-        _ => print_remaining(world, &finished.run, arguments),
+        _ => {
+            for NextCommand { why, command } in next_commands(&finished.run, arguments) {
+                world.say(&format!("{why}:\n  {command}"));
+            }
+        }
     }
     outcome::conclude(world, &finished, &arguments.print)
 }
@@ -112,20 +120,23 @@ fn check_command(words: &[String]) -> Result<(), CliError> {
     }
 }
 
-/// Prints the command lines that finish an incomplete run.
-fn print_remaining(world: &mut World, run: &Run, arguments: &RollArguments) {
+/// Returns the commands that complete an incomplete run.
+fn next_commands(run: &Run, arguments: &RollArguments) -> Vec<NextCommand> {
     let remaining = Remaining::of(run);
     let selected = run.ids().filter(|id| run.may_change(*id));
+    let mut next = Vec::new();
     if remaining.untouched.len() == selected.count() {
-        return;
+        return next;
     }
     if !remaining.unready.is_empty() {
         let names: Vec<&str> = remaining.unready.iter().map(|id| run.name(*id)).collect();
-        world.say(&format!(
-            "Rolled, but not seen ready, and perhaps still drained: {}. Check first:\n  {}",
-            names.join(", "),
-            run.config.command_line("status")
-        ));
+        next.push(NextCommand {
+            why: format!(
+                "Rolled, but not seen ready, and perhaps still drained: {}. Check first",
+                names.join(", ")
+            ),
+            command: run.config.command_line("status"),
+        });
     }
     let reboot = RollWork {
         reboot: true,
@@ -150,10 +161,13 @@ fn print_remaining(world: &mut World, run: &Run, arguments: &RollArguments) {
     ];
     for (title, hosts, work) in groups {
         if !hosts.is_empty() {
-            let line = command_line(run, arguments, hosts, work);
-            world.say(&format!("{title}:\n  {line}"));
+            next.push(NextCommand {
+                why: title.to_owned(),
+                command: command_line(run, arguments, hosts, work),
+            });
         }
     }
+    next
 }
 
 fn command_line(run: &Run, arguments: &RollArguments, hosts: &[HostId], work: &RollWork) -> String {

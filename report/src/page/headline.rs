@@ -39,7 +39,12 @@ pub(super) fn write(page: &mut Markup, history: &History, circumstances: RunStat
         .tags("</h1>\n");
     page.tags("<p class=\"next\">")
         .prose(&next(history, circumstances))
-        .tags("</p>\n<dl>");
+        .tags("</p>\n");
+    for next in history.fold.next() {
+        page.element("p", &format!("{}:", next.why));
+        page.element("pre", &next.command).tags("\n");
+    }
+    page.tags("<dl>");
     for (name, value) in facts(history, circumstances) {
         page.tags("<div><dt>")
             .tags(name)
@@ -102,18 +107,17 @@ fn next(history: &History, circumstances: RunStatus) -> String {
     if circumstances.is_rehearsal {
         return "This run used simulated hosts. Your hosts were not contacted.".to_owned();
     }
-    let command = history
-        .fold
-        .run
-        .as_ref()
-        .map_or("apply", |run| run.command.as_str());
-    let again = match command {
-        "roll" => {
-            "select the remaining hosts with `launchpad roll --only`: it does not skip hosts \
-                   that are done."
-                .to_owned()
-        }
-        _ => format!("run `launchpad {command}` again: it continues from where this run stopped."),
+    let run = history.fold.run.as_ref();
+    let command = run.map_or("apply", |run| run.command.as_str());
+    let again = if run.is_none_or(|run| run.is_resumable) {
+        format!("run `launchpad {command}` again: it continues from where this run stopped.")
+    } else if history.fold.next().is_empty() {
+        format!(
+            "select the remaining hosts with `launchpad {command} --only`: it does not skip hosts \
+             that are done."
+        )
+    } else {
+        "run the following commands.".to_owned()
     };
     let excluded: Vec<&str> = history
         .fold

@@ -291,3 +291,12 @@ fn page_for_a_thousand_hosts_is_small() {
 
     assert!(page.len() < 400_000, "{}", page.len());
 }
+
+#[test]
+fn roll_of_an_earlier_release_is_not_offered_for_repetition() {
+    let events = failed_run(&[("roll-workers", "w1", "restart", "run", false)]);
+
+    let page = page(&events.replace("\"apply\"", "\"roll\""));
+
+    assert!(page.contains("it does not skip hosts"), "{page}");
+}
