@@ -958,3 +958,95 @@ fn drills_start_from_saved_facts_and_keep_no_backup() {
             .exists()
     );
 }
+
+/// Returns the only run directory.
+fn only_run(home: &TempDir) -> std::path::PathBuf {
+    let runs = home.path().join(".mirantis-launchpad/cluster/mine/runs");
+    let names = names(&runs);
+    assert_eq!(names.len(), 1, "{names:?}");
+    runs.join(&names[0])
+}
+
+/// Returns the report for a copy of the events of a run, outside its directory.
+fn report_of_copy(home: &TempDir, run: &std::path::Path) -> String {
+    std::fs::copy(run.join("events.jsonl"), home.path().join("copy.jsonl")).unwrap();
+    let output = Command::new(env!("CARGO_BIN_EXE_launchpad"))
+        .args(["report", "copy.jsonl", "--output", "page.html"])
+        .current_dir(home.path())
+        .env("HOME", home.path())
+        .output();
+    assert!(output.unwrap().status.success());
+    std::fs::read_to_string(home.path().join("page.html")).unwrap()
+}
+
+#[test]
+fn summary_and_report_have_the_same_figures() {
+    let home = home_with_upgrade();
+
+    let (out, error, status) = rehearse(&home, &["--from", "old.yaml"]);
+
+    assert_eq!(status, 0, "{error}");
+    let page = report_of_copy(&home, &only_run(&home));
+    assert!(page.contains("rehearsal of apply"), "{page}");
+    let rows = |title: &str| {
+        let lines = out.lines().skip_while(move |line| *line != title).skip(2);
+        let rows = lines.take_while(|line| !line.is_empty()).map(|line| {
+            let cells = line.split("  ").map(str::trim);
+            cells.filter(|cell| !cell.is_empty()).collect::<Vec<_>>()
+        });
+        rows.collect::<Vec<_>>()
+    };
+    let has_line = |parts: [String; 2]| {
+        let mut lines = page.lines();
+        lines.any(|line| parts.iter().all(|part| line.contains(part)))
+    };
+    assert!(rows("Timeline").len() > 5, "{out}");
+    for row in rows("Timeline") {
+        let parts = [format!(">{}<", row[0]), format!("note\">{}<", row[1])];
+        assert!(has_line(parts), "{row:?}\n{page}");
+    }
+    assert_eq!(rows("Hosts").len(), 4, "{out}");
+    for row in rows("Hosts") {
+        let parts = [row[0], row[3]].map(|cell| format!("<td>{cell}<"));
+        assert!(has_line(parts), "{row:?}\n{page}");
+    }
+    let (_, seen) = page.split_once("API seen down</dt><dd>").unwrap();
+    let (seen, _) = seen.split_once('<').unwrap();
+    let line = format!("seen down for {seen} by the health checks");
+    assert!(out.contains(&line), "{line}\n{out}");
+}
+
+#[test]
+fn run_is_not_dated_in_the_future() {
+    let home = home("hostname");
+
+    rehearse(&home, &["--command", "reset"]);
+
+    let run = report::runs::StoredRun::of(&only_run(&home)).unwrap();
+    assert_eq!(run.kind, "rehearse-reset");
+    assert!(run.started_at <= jiff::Timestamp::now(), "{run:?}");
+}
+
+#[test]
+fn quiet_hides_the_log_and_keeps_the_summary() {
+    let home = tempfile::tempdir().unwrap();
+
+    let (out, error, status) = rehearse(&home, &["--log", "--quiet"]);
+
+    assert_eq!((status, error.as_str()), (0, ""));
+    assert!(out.contains("No problems found"), "{out}");
+}
+
+#[test]
+fn local_host_needs_no_name() {
+    let home = home("hostname");
+    let remote = "ssh: {address: 10.1.0.1, user: ops, keyPath: /nowhere/key}";
+    for local in ["localhost: {enabled: true}", "ssh: {address: localhost}"] {
+        let text = CONFIG.replace("HOOK", "hostname").replace(remote, local);
+        std::fs::write(home.path().join("launchpad.yaml"), text).unwrap();
+
+        let (out, error, status) = rehearse(&home, &[]);
+
+        assert_eq!(status, 0, "{out}{error}");
+    }
+}

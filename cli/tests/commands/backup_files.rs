@@ -130,8 +130,8 @@ async fn old_backup_opens_with_a_passphrase_file_that_has_a_byte_order_mark() {
     let ran = run_in(home, &bare(), CONFIG, &line).await;
 
     assert_eq!(ran.status, 0, "{}", ran.stderr);
-    let row = format!("2026-12-01T12:00:00Z  3.8.8  MKE    {OLD}\n");
-    assert!(ran.stdout.ends_with(&row), "{}", ran.stdout);
+    let row = "-oldswarm.tar.gpg\n    created: 2026-12-01T12:00:00Z  MKE: 3.8.8  parts: MKE\n";
+    assert!(ran.stdout.ends_with(row), "{}", ran.stdout);
 }
 
 #[tokio::test(start_paused = true)]

@@ -143,7 +143,10 @@ async fn on_terminal(fleet: &Fleet, config: &str, line: &str) -> String {
     let mut terminal = Stream::in_memory(screen.clone());
     terminal.is_terminal = true;
     let setting = Setting {
-        environment: [("PASSWORD".to_owned(), PASSWORD.to_owned())].into(),
+        // Without live lines, as in a rehearsal.
+        environment: [("PASSWORD", PASSWORD), ("TERM", "dumb")]
+            .map(|(name, value)| (name.to_owned(), value.to_owned()))
+            .into(),
         home: Some(home.path().to_owned()),
         current_dir: home.path().to_owned(),
         config: None,
@@ -154,7 +157,7 @@ async fn on_terminal(fleet: &Fleet, config: &str, line: &str) -> String {
     };
     let mut world = rehearsal::world(fleet, setting);
     world.is_rehearsal = false;
-    let line = format!("launchpad --color=never -q {line}");
+    let line = format!("launchpad --color=never {line}");
     cli::run(world, line.split(' ').map(Into::into).collect()).await;
     screen.text()
 }
@@ -177,9 +180,133 @@ async fn tables_and_messages_fit_a_terminal() {
         ("explain LP-C0025", "\n\nRight:\n\n    "),
         ("restore backup", "\n  "),
     ] {
-        let text = on_terminal(&fleet, &config, line).await;
+        let text = on_terminal(&fleet, &config, &format!("-q {line}")).await;
 
         assert!(text.contains(part), "{line}: {text}");
         assert!(text.lines().all(|it| it.chars().count() <= 80), "{text}");
     }
+}
+
+/// Returns the lines that are too wide, except commands and paths.
+fn too_wide(text: &str) -> Vec<&str> {
+    let is_copied = |line: &str| {
+        let labels = ["  command: ", "  log: ", "  repeat with: "];
+        labels.iter().any(|label| line.contains(label))
+    };
+    let wide = text.lines().filter(|line| line.chars().count() > 80);
+    wide.filter(|line| !is_copied(line)).collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn stamped_lines_and_quoted_output_fit_a_terminal() {
+    let words = "word ".repeat(30);
+    let hook =
+        format!("role: worker\n    hooks: {{apply: {{after: ['echo {words}end >&2; false']}}}}");
+    let config = CONFIG.replace("role: worker", &hook);
+
+    let text = on_terminal(&bare(), &config, "apply").await;
+
+    assert!(text.contains("| word word"), "{text}");
+    assert!(text.contains("word end\n"), "{text}");
+    assert_eq!(too_wide(&text), [""; 0], "{text}");
+}
+
+#[tokio::test]
+async fn quoted_configuration_fits_80_columns() {
+    let labels = format!("labels: {{a: {}}}", "b".repeat(80));
+    let host = format!(
+        "- {{{labels}, role: wroker, ssh: {{address: 10.0.0.1}}, name: {}}}",
+        "c".repeat(60)
+    );
+    let config = CONFIG.replace("  mcr:", &format!("  {host}\n  mcr:"));
+
+    let text = on_terminal(&empty_fleet(), &config, "validate").await;
+
+    assert!(text.contains("role: wroker"), "{text}");
+    assert_eq!(too_wide(&text), [""; 0], "{text}");
+}
+
+#[tokio::test]
+async fn indentation_after_a_secret_is_not_redacted() {
+    let hooks = "    hooks:\n      apply:\n        before:\n        - |\n          \
+                 login --password hunter2\n        role: x\n  mcr:";
+    let config = CONFIG.replace("  mcr:", hooks);
+
+    let error = run(&empty_fleet(), &config, "validate").await.stderr;
+
+    assert!(error.contains("|         role: "), "{error}");
+    assert!(!error.contains("hunter2"), "{error}");
+}
+
+#[tokio::test]
+async fn file_of_init_fits_80_columns() {
+    for line in ["init", "init --hosts 10.0.0.1-10.0.0.5 --mke-version 4.0.1"] {
+        let ran = run(&empty_fleet(), CONFIG, line).await;
+
+        assert!(ran.stdout.contains("TODO"), "{}", ran.stderr);
+        assert_eq!(too_wide(&ran.stdout), [""; 0]);
+    }
+}
+
+#[tokio::test]
+async fn init_does_not_take_an_address_for_a_version() {
+    for version in ["10.0.0.11", "10.0.0.11-10.0.0.15"] {
+        let line = format!("init --mke-version {version}");
+
+        let ran = run(&empty_fleet(), CONFIG, &line).await;
+
+        assert_eq!(ran.status, 2, "{}", ran.stdout);
+        assert!(ran.stderr.contains("names no release"), "{}", ran.stderr);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn list_of_backups_fits_80_columns() {
+    let fleet = installed().await;
+    let made = run(&fleet, CONFIG, "backup").await;
+
+    let listed = run_in(made.home, &fleet, CONFIG, "backup list").await;
+
+    let lines: Vec<&str> = listed.stdout.lines().collect();
+    assert_eq!(
+        format!("{}{}", lines[0], lines[1].trim()),
+        made.stdout.trim()
+    );
+    assert!(lines[2].ends_with("Z  MKE: 3.8.8  parts: MKE"), "{lines:?}");
+    assert_eq!(too_wide(&lines[1..].join("\n")), [""; 0]);
+}
+
+#[tokio::test]
+async fn runs_are_listed_with_their_whole_command() {
+    let home = tempfile::tempdir().unwrap();
+    let runs = home
+        .path()
+        .join(".mirantis-launchpad/cluster/my-cluster/runs");
+    std::fs::create_dir_all(runs.join("20260101T000000Z-rehearse-apply-0000beef")).unwrap();
+
+    let listed = run_in(home, &empty_fleet(), CONFIG, "runs --all").await;
+
+    let table = listed.stdout;
+    assert!(table.contains("rehearse-apply  my-cluster"), "{table}");
+    assert_eq!(too_wide(&table), [""; 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn quiet_leaves_only_results_and_warnings() {
+    let fleet = installed().await;
+    let old = CONFIG.replace("v1.6", "v1.5");
+
+    let migrated = run(&fleet, &old, "migrate -q --write").await;
+    let current = run(&fleet, CONFIG, "migrate -q").await;
+    let bundle = run(&fleet, CONFIG, "client-config -q").await;
+
+    assert_eq!(migrated.status, 0, "{}", migrated.stderr);
+    let is_warning = |line: &&str| line.starts_with("warning: ") || line.starts_with("  hint: ");
+    assert_eq!(migrated.stderr.lines().find(|it| !is_warning(it)), None);
+    assert_eq!((&*current.stdout, &*current.stderr), (CONFIG, ""));
+    assert!(
+        Path::new(bundle.stdout.trim()).is_dir(),
+        "{}",
+        bundle.stdout
+    );
 }

@@ -380,3 +380,22 @@ async fn rolls_a_windows_worker() {
     assert_ne!(boot_id(), before);
     assert_eq!(fleet.not_simulated(), []);
 }
+
+#[tokio::test(start_paused = true)]
+async fn next_commands_are_recorded_without_secrets() {
+    let fleet = installed().await;
+    let line = format!("roll --yes --output json --notify true -- false {PASSWORD}");
+
+    let ran = run(&fleet, CONFIG, &line).await;
+
+    let rest = "launchpad roll --only 10.77.1.11 --yes -- false [REDACTED]";
+    let result: serde_json::Value = serde_json::from_str(&ran.stdout).unwrap();
+    assert_eq!(result["next"][1]["command"], rest, "{result}");
+    assert_has(&ran.log(), rest);
+    let printed = format!("roll --only 10.77.1.11 --notify true --yes -- false {PASSWORD}");
+    assert_eq!(suggested(&ran)[1], printed);
+    let reported = run_in(ran.home, &fleet, CONFIG, "report").await;
+    let files = reported.files();
+    assert_has(&files[Path::new(reported.stdout.trim())], rest);
+    assert!(files.values().all(|text| !text.contains(PASSWORD)));
+}
