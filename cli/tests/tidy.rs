@@ -301,3 +301,48 @@ fn recordings_contain_no_copies_of_scripts() {
         }
     }
 }
+
+/// Hints are pasted at night. Only the words before the first placeholder or argument are checked.
+#[test]
+fn suggested_commands_and_flags_exist() {
+    let suggestion = r#"(?:`launchpad |command_line\((?:&format!\()?")([a-z][^`"]*)"#;
+    let suggestion = regex::Regex::new(suggestion).unwrap();
+    let mut program = cli::definition();
+    program.build();
+    let (mut checked, mut wrong) = (0, Vec::new());
+
+    let all = files(&["rs", "md"]);
+    for (path, text) in all.iter().filter(|(path, _)| !is_test(path)) {
+        for (number, line) in code(text) {
+            for found in suggestion.captures_iter(line) {
+                checked += 1;
+                if let Some(word) = unknown_word(&program, &found[1]) {
+                    wrong.push(format!("{}:{number}: {word}", path.display()));
+                }
+            }
+        }
+    }
+
+    assert!(checked > 100, "{checked}");
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+/// Returns the first word of a command line that is neither a subcommand nor a flag of it.
+fn unknown_word<'l>(mut command: &clap::Command, line: &'l str) -> Option<&'l str> {
+    let is_plain = |word: &&str| word.chars().all(|c| c.is_ascii_lowercase() || c == '-');
+    let mut words = line.split_whitespace().take_while(is_plain);
+    words.find_map(|word| {
+        if let Some(inner) = command.find_subcommand(word) {
+            command = inner;
+            return None;
+        }
+        let Some(flag) = word.strip_prefix("--").filter(|flag| !flag.is_empty()) else {
+            return Some(command.is_subcommand_required_set().then_some(word));
+        };
+        let is_known = command.get_arguments().any(|one| {
+            one.get_long() == Some(flag)
+                || one.get_all_aliases().is_some_and(|all| all.contains(&flag))
+        });
+        (!is_known).then_some(Some(word))
+    })?
+}

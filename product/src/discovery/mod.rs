@@ -71,7 +71,7 @@ async fn run_script(
     let facts = parse(&output.stdout_text(), &question).map_err(|error| {
         Failure::new("cannot read the facts")
             .caused_by(&error)
-            .hint("run `launchpad check hosts` for this host: it shows what the login finds")
+            .hint("run `launchpad check ssh` for this host: it shows what the login finds")
     })?;
     let found = Privilege::parse(&facts.system.privilege);
     host.adopt_privilege(
