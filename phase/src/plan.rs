@@ -188,6 +188,9 @@ pub enum Edit {
     },
     Remove {
         name: String,
+        /// The value, if it is an item of a list.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        from: Option<String>,
     },
     Run {
         command: String,

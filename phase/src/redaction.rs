@@ -64,7 +64,8 @@ impl Redaction {
             match edit {
                 Edit::Add { name, to } => self.texts([name, to]),
                 Edit::Change { name, from, to } => self.texts([name, from, to]),
-                Edit::Remove { name: text } | Edit::Run { command: text } => self.texts([text]),
+                Edit::Remove { name, from } => self.texts([name].into_iter().chain(from)),
+                Edit::Run { command } => self.texts([command]),
             }
         }
         for prediction in &mut step.predicts {

@@ -38,6 +38,26 @@ async fn shows_values_hooks_and_interruptions() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_list_shows_only_the_items_that_change_unless_they_are_reordered() {
+    let mut site = Site::bare(&["m1"], &[]);
+    let old = "mcrConfig: {labels: [a=1, b=2, c=3], dns-search: [x.example, y.example]}";
+    site.hosts.insert("m1", old);
+    site.expect("apply", 0).await;
+    let new = "mcrConfig: {labels: [a=1, c=3, d=4], dns-search: [y.example, x.example]}";
+    site.hosts.insert("m1", new);
+
+    let plan = site.expect("plan", 3).await;
+
+    let edits = plan.stdout.lines().map(str::trim).skip(2).take(3);
+    let expected = [
+        "~ dns-search: [x.example, y.example] → [y.example, x.example]",
+        "- labels[1]: b=2",
+        "+ labels[2]: d=4",
+    ];
+    assert_eq!(Vec::from_iter(edits), expected, "{}", plan.stdout);
+}
+
+#[tokio::test(start_paused = true)]
 async fn upgrade_announces_outages_and_only_managers_lack_a_drain() {
     let mut site = Site::installed(&["m1", "m2", "m3", "w1"], &[]).await;
     (site.channel, site.mke) = ("stable-26.1", "3.8.12");

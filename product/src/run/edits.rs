@@ -1,7 +1,7 @@
 //! Describes the values that a step writes, for the plan, and masks the secrets in them.
 //!
 //! The secrets of the configuration are known. A former secret on a host is not, so an old value is
-//! shown only if nothing suggests a secret, and a removed value is never shown.
+//! shown only if nothing suggests a secret, and the value of a removed key is never shown.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -33,17 +33,47 @@ pub(crate) fn between(run: &Run, old: &Value, new: &Value) -> Vec<Edit> {
     names.dedup();
     names.retain(|name| old.get(*name) != new.get(*name));
     let edit = |name: &String| {
-        let [old, new] = [&old, &new].map(|values| values.get(name).map(|value| text(value)));
-        of(run, name, old.as_deref(), new.as_deref())
+        let values = [&old, &new].map(|values| values.get(name).copied());
+        let [old, new] = values.map(|value| value.map(text));
+        let whole = of(run, name, old.as_deref(), new.as_deref());
+        // A list is split only if all of it may be shown.
+        let is_open = matches!(&whole, Edit::Change { from, .. } if Some(from) == old.as_ref());
+        match values {
+            [Some(Value::Array(old)), Some(Value::Array(new))] if is_open => {
+                of_items(name, old, new).unwrap_or_else(|| vec![whole])
+            }
+            _ => vec![whole],
+        }
     };
-    names.into_iter().map(edit).collect()
+    names.into_iter().flat_map(edit).collect()
+}
+
+/// Returns the items that a list loses and gains. `None` unless it keeps some, in the same order.
+fn of_items(name: &str, old: &[Value], new: &[Value]) -> Option<Vec<Edit>> {
+    let split = |list: &[Value], other: &[Value]| {
+        let (mut kept, mut own) = (Vec::new(), Vec::new());
+        for (index, item) in list.iter().enumerate() {
+            match other.contains(item) {
+                true => kept.push(text(item)),
+                false => own.push((format!("{name}[{index}]"), text(item))),
+            }
+        }
+        (kept, own)
+    };
+    let ((before, removed), (after, added)) = (split(old, new), split(new, old));
+    let removed = removed.into_iter().map(|(name, from)| Edit::Remove {
+        name,
+        from: Some(from),
+    });
+    let added = added.into_iter().map(|(name, to)| Edit::Add { name, to });
+    (!before.is_empty() && before == after).then(|| removed.chain(added).collect())
 }
 
 /// Returns the edit of one value. `None` means that the value is not set.
 pub(crate) fn of(run: &Run, name: &str, old: Option<&str>, new: Option<&str>) -> Edit {
     let name = name.to_owned();
     let Some(new) = new else {
-        return Edit::Remove { name };
+        return Edit::Remove { name, from: None };
     };
     let to = match is_secret_host_variable(&name) {
         true => REDACTED.to_owned(),

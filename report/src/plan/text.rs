@@ -147,7 +147,10 @@ impl Page<'_> {
             Edit::Change { name, from, to } => {
                 ('~', format!("{name}: {} → {}", value(from), value(to)))
             }
-            Edit::Remove { name } => ('-', name.clone()),
+            Edit::Remove { name, from } => match from {
+                Some(from) => ('-', format!("{name}: {}", value(from))),
+                None => ('-', name.clone()),
+            },
             Edit::Run { command } => ('$', command.clone()),
         };
         let mut mark = Some(mark);
