@@ -488,7 +488,7 @@ fn scenario_reboot_is_reported_as_a_disruption() {
         let words = ["--from", "installed", "--scenario", "storm.yaml"];
         let (out, error, _) = rehearse(&home, &words);
 
-        let told = "reboot   the host, not by launchpad: 10.1.0.2";
+        let told = "reboot   or power off the host, not by launchpad: 10.1.0.2";
         assert!(out.contains(told), "{what}: {out}{error}");
         assert!(!out.contains("nothing was restarted"), "{out}");
     }

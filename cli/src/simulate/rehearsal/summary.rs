@@ -340,7 +340,11 @@ impl Summary {
     fn add_disruption(&self, text: &mut String, style: Style) {
         let _ = writeln!(text, "\n{}", style.paint(Tone::Title, "Disruption"));
         let others = [
-            ("reboot", "the host, not by launchpad", &self.rebooted),
+            (
+                "reboot",
+                "or power off the host, not by launchpad",
+                &self.rebooted,
+            ),
             (
                 "restart",
                 "the container engine, not by launchpad",
