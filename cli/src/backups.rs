@@ -100,6 +100,24 @@ pub(crate) fn directory(world: &World, config: &Config, options: &BackupOptions)
     }
 }
 
+/// Returns whether `file` is only a name, and the current directory has no such file.
+pub(crate) fn is_bare_name(world: &World, file: &Path) -> bool {
+    file.file_name() == Some(file.as_os_str()) && !world.current_dir.join(file).exists()
+}
+
+/// Returns the path of a backup. A bare name, as `backup list` shows it, is in the backup directory.
+pub(crate) fn locate(
+    world: &World,
+    config: &Config,
+    options: &BackupOptions,
+    file: &Path,
+) -> PathBuf {
+    match is_bare_name(world, file) {
+        true => directory(world, config, options).join(file),
+        false => file.to_owned(),
+    }
+}
+
 /// Returns an error message and a hint if the directory cannot store a backup.
 fn obstacle(directory: &Path) -> Option<(String, String)> {
     // Missing directories are created later, so check the nearest existing ancestor.

@@ -62,7 +62,7 @@ pub(crate) enum BackupCommand {
     /// Check that a backup is intact, and that the passphrase opens it
     #[command(after_help = "Example: launchpad backup verify --passphrase-file backup.key")]
     Verify {
-        /// The backup or its manifest [default: the newest backup of the cluster]
+        /// Path or name of a backup or its manifest [default: the newest backup of the cluster]
         #[arg(value_name = "BACKUP")]
         file: Option<PathBuf>,
         #[command(flatten)]

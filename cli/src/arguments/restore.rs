@@ -8,7 +8,7 @@ use super::RecoveryOptions;
 
 #[derive(Debug, Clone, Args)]
 pub(crate) struct RestoreArguments {
-    /// Backup file, as shown by `backup list`
+    /// Path of a backup, or a name that `backup list` shows
     #[arg(value_name = "BACKUP")]
     pub(crate) file: PathBuf,
     /// Also restore the swarm, on new hosts; the backup must have been made with `--swarm`

@@ -22,7 +22,8 @@ pub(crate) async fn run(world: &mut World, arguments: &RestoreArguments) -> Resu
     let mut request = recover::request(world, "restore", options)?;
     request.inputs.restores_swarm = arguments.swarm;
     request.inputs.restores_msr = arguments.msr;
-    let backup = backups::verify(world, &arguments.file, &options.backup).await?;
+    let file = backups::locate(world, &config, &options.backup, &arguments.file);
+    let backup = backups::verify(world, &file, &options.backup).await?;
     // The MKE that starts in a restored swarm has no data of its own.
     let current = match arguments.swarm {
         true => None,

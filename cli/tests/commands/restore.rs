@@ -215,6 +215,23 @@ async fn json_is_the_only_output_and_names_the_backup_of_the_replaced_mke() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn accepts_the_name_that_backup_list_shows() {
+    let site = Site::installed(&["m1"], &[]).await;
+    let backup = Backup::of(&site, "backup").await;
+    let directory = format!("--backup-dir {}", backup.directory.path().display());
+    let listed = site.expect(&format!("backup list {directory}"), 0).await;
+    let name = listed.stdout.lines().nth(1).unwrap().trim();
+
+    let verify = format!("backup verify {name} {directory}");
+    site.expect(&verify, 0).await;
+    let restore = format!("restore {name} --dry-run {directory}");
+    site.expect(&restore, 3).await;
+
+    let other = site.expect(&restore.replace("toy-", "no-"), 1).await;
+    assert_has(&other.stderr, &name.replace("toy-", "no-"));
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_swarm_backup_needs_consent_a_spare_manager_and_no_autolock() {
     let site = Site::installed(&["m1", "m2", "m3"], &[]).await;
 

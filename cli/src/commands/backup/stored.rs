@@ -48,12 +48,18 @@ pub(super) async fn verify(
     file: Option<&Path>,
     options: &StoredOptions,
 ) -> Result<u8, CliError> {
-    let file: PathBuf = if let Some(file) = file {
-        file.to_owned()
-    } else {
-        let (found, if_empty) = find(world, options).await?;
-        let newest = found.into_iter().next();
-        newest.ok_or(CliError::Prepare(if_empty))?.path
+    let file: PathBuf = match file {
+        Some(name) if backups::is_bare_name(world, name) => {
+            let config = configuration::load(world, &options.cluster, Reads::Cluster).await?;
+            backups::locate(world, &config, &options.backup, name)
+        }
+        // A path needs no configuration.
+        Some(path) => path.to_owned(),
+        None => {
+            let (found, if_empty) = find(world, options).await?;
+            let newest = found.into_iter().next();
+            newest.ok_or(CliError::Prepare(if_empty))?.path
+        }
     };
     let backup = backups::verify(world, &file, &options.backup).await?;
     let row = Row {
