@@ -100,7 +100,7 @@ const CASES: &[Case] = &[
     },
     Case {
         name: "change",
-        about: "a new host, engine settings, an environment: only those hosts are touched",
+        about: "a new host, engine settings, an environment, labels: only those hosts are touched",
         hosts: &["m1", "m2", "m3", "w1", "w2"],
         flavour: Flavour::Bare,
         from: State::Installed,

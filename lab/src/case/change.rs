@@ -46,6 +46,7 @@ pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     let changed = grown
         .clone()
         .with_host(&manager, "mcrConfig", json!({ "debug": true }))
+        .with_host(&worker, "labels", json!({ "site.zone": "east" }))
         .with_host(
             &worker,
             "environment",
@@ -54,15 +55,19 @@ pub(crate) async fn run(scene: &mut Scene) -> Result<()> {
     scene.check(plain != grown && grown != changed, || {
         "the configurations are equal".to_owned()
     });
+    let by_hand = format!("docker node update --label-add site.rack=7 {WORKER}");
+    manager.sh(&by_hand).await?;
     scene.moment("before-change").await?;
     let touched = [manager.clone(), worker.clone()];
     apply(scene, &changed, &touched, &ca).await?;
     scene.moment("after-change").await?;
     check_changed(scene, &manager, &worker).await?;
+    check_labels(scene, &manager, &["site.rack=7", "site.zone=east"]).await?;
     converged::check(scene, MKE_VERSIONS[0]).await?;
 
     apply(scene, &grown, &touched, &ca).await?;
     check_taken_back(scene, &manager, &worker).await?;
+    check_labels(scene, &manager, &["site.rack=7"]).await?;
     converged::check(scene, MKE_VERSIONS[0]).await?;
     Ok(())
 }
@@ -176,6 +181,17 @@ async fn check_changed(scene: &mut Scene, manager: &Host, worker: &Host) -> Resu
     scene.check(engine.lines().any(|found| found == line), || {
         format!("the engine of {} runs without `{line}`", worker.name)
     });
+    Ok(())
+}
+
+/// Compares the labels of the worker's node that begin with `site.`.
+async fn check_labels(scene: &mut Scene, manager: &Host, wanted: &[&str]) -> Result<()> {
+    let format = "{{range $key, $value := .Spec.Labels}}{{$key}}={{$value}} {{end}}";
+    let inspect = ["docker", "node", "inspect", "--format", format, WORKER];
+    let all = manager.exec(inspect).run().await?.stdout;
+    let labels = all.split(' ').filter(|label| label.starts_with("site."));
+    let labels: Vec<&str> = labels.collect();
+    scene.check_equal("the labels of the worker", labels.as_slice(), wanted);
     Ok(())
 }
 
