@@ -147,6 +147,10 @@ impl Config {
                     _ => texts.extend(secret::passwords(value)),
                 }
             }
+            let labels = host.labels.iter().filter(|(name, value)| {
+                secret_values::supplies_secret(name) && value.len() >= secret_values::MIN_LENGTH
+            });
+            texts.extend(labels.map(|(_, value)| value.as_str()));
             let settings = host.mcr_config.iter();
             settings.for_each(|(key, value)| secret::in_json(key, value, &mut texts));
         }

@@ -52,7 +52,7 @@ pub(crate) fn is_secret_name(name: &str) -> bool {
 pub fn is_secret_host_variable(name: &str) -> bool {
     let low = name.to_lowercase();
     is_secret_name(name)
-        || ["pass", "key", "auth", "cred"]
+        || ["pass", "key", "auth", "cred", "webhook"]
             .iter()
             .any(|word| low.contains(word))
         || low.ends_with("pw")

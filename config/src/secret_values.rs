@@ -41,6 +41,9 @@ const ENDINGS: &[&str] = &[
     "bearer",
 ];
 
+/// Commands for which `-p` gives a password. Elsewhere, it is a port or means "parents".
+const PASSWORD_PROGRAMS: &[&str] = &[" login", "sshpass", "mysql", "mariadb"];
+
 /// The secrets in the values of a document.
 #[derive(Default)]
 pub(crate) struct Embedded {
@@ -84,13 +87,16 @@ impl Embedded {
     }
 }
 
-/// Returns whether a substituted variable with this name holds a secret. This is stricter than
+/// Returns whether a substituted variable or a label with this name holds a secret. This is stricter than
 /// [`secret::is_secret_host_variable`], because a variable such as `KEYCLOAK_HOST` may supply an
 /// address, which must stay readable.
-fn supplies_secret(name: &str) -> bool {
+pub(crate) fn supplies_secret(name: &str) -> bool {
     let upper = name.to_uppercase();
-    let last = upper.rsplit('_').next().unwrap_or_default();
-    secret::is_secret_name(name) || ["KEY", "PASS", "PW", "AUTH"].contains(&last)
+    let last = upper
+        .rsplit(['_', '-', '.', '/'])
+        .next()
+        .unwrap_or_default();
+    secret::is_secret_name(name) || ["KEY", "PASS", "PW", "AUTH", "WEBHOOK"].contains(&last)
 }
 
 /// Calls `take` with the key, the text and the text before substitution of each scalar.
@@ -118,11 +124,34 @@ fn variables(text: &str, world: &dyn World) -> Vec<(String, String)> {
 /// Returns the secrets in a command or a label: passwords in URLs, and values as in `token=…`,
 /// `--password …` or `"secret": "…"`.
 pub(crate) fn in_text(text: &str) -> Vec<&str> {
-    let mut found = assigned(text, |c| c.is_whitespace() || "\"'&;,".contains(c));
+    let mut found = assigned(text, ends_word);
+    found.extend(after_short_flag(text));
     if text.contains("://") {
         found.extend(secret::passwords(text));
     }
     found
+}
+
+fn ends_word(c: char) -> bool {
+    c.is_whitespace() || "\"'&;,".contains(c)
+}
+
+/// Returns the value of the first `-p` after each of [`PASSWORD_PROGRAMS`].
+fn after_short_flag(text: &str) -> impl Iterator<Item = &str> {
+    let programs = PASSWORD_PROGRAMS.iter();
+    let calls = programs.flat_map(|program| text.split(program).skip(1));
+    let values = calls.filter_map(|rest| {
+        let (before, value) = rest.split_once(" -p")?;
+        let is_same_command = !before.contains(['\n', ';', '|', '&']);
+        is_same_command.then(|| unquoted(value.trim_start_matches([' ', '=']), ends_word))
+    });
+    let is_port = |value: &str| value.contains(':') && !value.contains(char::is_alphabetic);
+    values.filter(move |value| is_literal(value) && !is_port(value))
+}
+
+/// Returns whether a value may be a secret. Paths, flags and shell expansions only refer to one.
+fn is_literal(value: &str) -> bool {
+    value.len() >= MIN_LENGTH && !value.starts_with(['/', '~', '.', '-', '$', '`'])
 }
 
 /// Like [`in_text`], for a file in JSON, INI or TOML, where an unquoted value ends with its line.
@@ -155,10 +184,8 @@ fn assigned(text: &str, ends_value: fn(char) -> bool) -> Vec<&str> {
         };
         Some(unquoted(value.trim_start_matches(' '), ends_value))
     };
-    // Paths, flags and shell expansions only refer to a secret.
-    let is_literal = |value: &&str| !value.starts_with(['/', '~', '.', '-', '$', '`']);
-    let values = names.filter_map(value).filter(is_literal);
-    values.filter(|value| value.len() >= MIN_LENGTH).collect()
+    let values = names.filter_map(value);
+    values.filter(|value| is_literal(value)).collect()
 }
 
 /// Returns the value at the start of `text`, without its quotes.
@@ -189,6 +216,10 @@ mod tests {
             ),
             ("docker login --password-stdin registry.example.com", &[]),
             ("docker secret create settings", &[]),
+            ("docker login -u me -p 'two words' host", &["two words"]),
+            ("sshpass -p s3cr3t ssh -p 222222 host", &["s3cr3t"]),
+            ("docker run --name mysql -p 3306:3306 image", &[]),
+            ("systemctl stop mysql; mkdir -p backups", &[]),
             ("tool --key /etc/tool.pem --token=$(cat file)", &[]),
         ] {
             assert_eq!(in_text(text), secrets, "{text}");

@@ -101,6 +101,30 @@ async fn former_secrets_are_masked() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn secrets_in_labels_webhooks_and_short_flags_are_masked_everywhere() {
+    let mut site = Site::installed(&["m1", "w1"], &[]).await;
+    let secrets = "labels: {password: hidden-1, example.com/db-pass: hidden-2, keycloak: public}, \
+        environment: {SLACK_WEBHOOK: 'https://hooks.example.com/hidden-3'}, \
+        hooks: {apply: {after: ['echo docker login -u me -p hidden-4', \
+        'echo mysql -phidden-5', 'echo sshpass -p hidden-6 ssh -p 222222 x']}}";
+    site.hosts.insert("w1", secrets);
+    let leak = regex::Regex::new(r".*hidden-\d.*").unwrap();
+
+    for (line, status) in [("plan --out plan.json", 3), ("apply --yes", 0)] {
+        let ran = site.expect(line, status).await;
+
+        let shown = format!("{}{}", ran.stdout, ran.stderr);
+        assert_has(&shown, "keycloak=public");
+        assert_has(&shown, "ssh -p 222222");
+        let mut files = ran.files();
+        files.retain(|path, _| !path.ends_with("launchpad.yaml"));
+        for text in files.into_values().chain([shown]) {
+            assert_eq!(leak.find(&text).map(|found| found.as_str()), None, "{line}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn one_change_on_200_hosts_takes_fewer_than_15_lines() {
     let (fleet, mut hosts) = (bare(), String::new());
     for last in 1..=198 {
