@@ -1,6 +1,7 @@
 //! Output lines: log levels, verbosity and prefixes.
 
 use jiff::Timestamp;
+use textwrap::core::Word;
 use unicode_width::UnicodeWidthStr as _;
 
 use crate::style::{Style, Tone};
@@ -144,8 +145,24 @@ pub fn fill(paragraph: &str, columns: usize, indent: &str) -> String {
 
 /// Like [`fill`], for text that must fit: also breaks code, and words that are longer than a row.
 pub(crate) fn rows(text: &str, columns: usize, indent: &str) -> Vec<String> {
-    let rows = textwrap::wrap(text, options(columns, indent)).into_iter();
+    let options = options(columns, indent).word_separator(textwrap::WordSeparator::Custom(words));
+    let rows = textwrap::wrap(text, options).into_iter();
     rows.map(String::from).collect()
+}
+
+/// Splits a line at spaces, and a long list such as `a,b,c` after its commas.
+fn words(line: &str) -> Box<dyn Iterator<Item = Word<'_>> + '_> {
+    /// The length from which a word is unlikely to fit the rest of a row.
+    const LONG: usize = 40;
+    let words = textwrap::WordSeparator::AsciiSpace.find_words(line);
+    let mut rest = line;
+    Box::new(words.flat_map(move |word| {
+        let whole;
+        (whole, rest) = rest.split_at(word.word.len() + word.whitespace.len());
+        let is_list = word.word.len() > LONG && !word.word.ends_with(',');
+        let items = whole.split_inclusive(move |c| is_list && c == ',');
+        items.map(Word::from)
+    }))
 }
 
 fn options(columns: usize, indent: &str) -> textwrap::Options<'_> {

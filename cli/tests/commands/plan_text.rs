@@ -125,6 +125,21 @@ async fn secrets_in_labels_webhooks_and_short_flags_are_masked_everywhere() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn proxy_settings_without_credentials_are_shown_and_wrap_after_commas() {
+    let mut site = Site::bare(&["m1"], &[]);
+    let proxy = "environment: {NO_PROXY: 'first.example.com,second.example.com,third.example.com,\
+        fourth.example.com,fifth.example.com'}";
+    site.hosts.insert("m1", proxy);
+
+    let plan = site.expect("plan", 3).await;
+
+    assert_has(&plan.stdout, "+ NO_PROXY: first.example.com,");
+    assert_has(&plan.stdout, "fifth.example.com");
+    assert!(plan.stdout.contains("example.com,\n"), "{}", plan.stdout);
+    assert_fits(&plan.stdout);
+}
+
+#[tokio::test(start_paused = true)]
 async fn one_change_on_200_hosts_takes_fewer_than_15_lines() {
     let (fleet, mut hosts) = (bare(), String::new());
     for last in 1..=198 {

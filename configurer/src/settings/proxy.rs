@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use rig::Command;
 use rig::shell::is_name;
-use secrecy::SecretString;
+use secrecy::{ExposeSecret, SecretString};
 
 use crate::owned::{Owned, hash};
 
@@ -76,7 +76,11 @@ pub fn for_commands(environment: &BTreeMap<String, String>) -> BTreeMap<String, 
 pub(crate) fn with(command: Command, environment: &BTreeMap<String, String>) -> Command {
     let variables = for_commands(environment).into_iter();
     variables.fold(command, |command, (name, value)| {
-        command.secret_env(name, value)
+        // A secret is masked in all output, and most values are plain addresses.
+        match value.expose_secret().contains('@') {
+            true => command.secret_env(name, value),
+            false => command.env(name, value.expose_secret()),
+        }
     })
 }
 
