@@ -140,6 +140,17 @@ async fn proxy_settings_without_credentials_are_shown_and_wrap_after_commas() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn upgrade_announces_that_unlisted_workers_are_not_drained() {
+    let mut site = Site::installed(&["m1", "w1", "w2"], &[]).await;
+    site.hosts.remove("w2");
+    (site.cluster, site.mke) = ("prune: true", "3.8.12");
+
+    let plan = site.expect("plan", 3).await;
+
+    assert_has(&plan.stdout, "No drain: MKE upgrades w2 at once");
+}
+
+#[tokio::test(start_paused = true)]
 async fn one_change_on_200_hosts_takes_fewer_than_15_lines() {
     let (fleet, mut hosts) = (bare(), String::new());
     for last in 1..=198 {

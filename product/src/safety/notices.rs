@@ -4,10 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use config::Role;
-use phase::{Disruption, HostId, PlannedStep, StepKind};
+use phase::{Disruption, HostId, Phase as _, PlannedStep, StepKind};
 
 use crate::facts::Facts;
+use crate::mke::upgrade_mke::{UpgradeMke, releases_workers};
 use crate::run::{DrainSettings, Hosts};
+use crate::swarm::unlisted_nodes::unlisted_nodes;
 
 /// Maximum number of hosts that a notice names.
 const NAMED_HOSTS: usize = 3;
@@ -35,7 +37,11 @@ pub(crate) fn announce(start: &Hosts, steps: &mut [PlannedStep]) {
         true => format!("at most {} unavailable at a time", settings.max_unavailable),
         false => settings.to_string(),
     };
+    let unlisted = unlisted_workers(start);
     for step in steps {
+        if step.phase == UpgradeMke.id() {
+            step.notices.extend(unlisted.clone());
+        }
         let node = restarted(step);
         // The outage of a cluster that is too small for a quorum says more.
         if step.outage.is_none() {
@@ -58,6 +64,17 @@ pub(crate) fn announce(start: &Hosts, steps: &mut [PlannedStep]) {
             step.notices.push(format!("Workers: {window}."));
         }
     }
+}
+
+/// Returns the notice for workers that an upgrade of MKE reaches outside of the window.
+fn unlisted_workers(start: &Hosts) -> Option<String> {
+    let nodes = unlisted_nodes(start).into_iter();
+    let workers = nodes.filter(|node| !node.is_manager() && !node.is_down());
+    let names: Vec<&str> = workers.map(|node| node.hostname.as_str()).collect();
+    (!names.is_empty() && releases_workers(&start.run)).then(|| {
+        let names = phase::fold::some(&names);
+        format!("No drain: MKE upgrades {names} at once (not in the configuration).")
+    })
 }
 
 /// Returns the outage of a step that replaces MKE on all managers.
