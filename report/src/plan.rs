@@ -74,6 +74,8 @@ pub struct Summary {
     pub carried_out: usize,
     /// Hosts whose engine or containers restart.
     pub restart: usize,
+    /// Hosts whose engine or containers restart, and that do not reboot.
+    pub restart_only: usize,
     /// Hosts that reboot.
     pub reboot: usize,
     /// Hosts that lose software or data, plus cluster members that are removed.
@@ -95,8 +97,12 @@ impl Summary {
         };
         let hosts_with = |wanted: Disruption| {
             let steps = changing().filter(|step| step.disruption == wanted);
-            steps.flat_map(changed).collect::<BTreeSet<&str>>().len()
+            steps.flat_map(changed).collect::<BTreeSet<&str>>()
         };
+        let (restart, reboot) = (
+            hosts_with(Disruption::Restart),
+            hosts_with(Disruption::Reboot),
+        );
         let hosts: BTreeSet<&str> = changing().flat_map(changed).collect();
         let hooks = plan.steps.iter().filter(|step| is_hook(step)).count();
         let losses = plan.losses();
@@ -114,9 +120,10 @@ impl Summary {
             steps: changing().count(),
             hooks,
             carried_out: plan.steps.len() - hooks,
-            restart: hosts_with(Disruption::Restart),
-            reboot: hosts_with(Disruption::Reboot),
-            destroy: hosts_with(Disruption::Destroy),
+            restart: restart.len(),
+            restart_only: restart.difference(&reboot).count(),
+            reboot: reboot.len(),
+            destroy: hosts_with(Disruption::Destroy).len(),
         }
     }
 }
@@ -148,7 +155,7 @@ impl fmt::Display for Summary {
         parts[0].push_str(&format!(" ({})", count(self.carried_out, "step")));
         let effects = [
             (
-                self.restart,
+                self.restart_only,
                 "restarts its engine or containers",
                 "restart their engine or containers",
             ),

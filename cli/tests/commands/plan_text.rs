@@ -151,6 +151,15 @@ async fn upgrade_announces_that_unlisted_workers_are_not_drained() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_host_that_reboots_is_not_also_counted_as_restarting() {
+    let site = Site::installed(&["m1", "w1"], &[]).await;
+
+    let plan = site.expect("roll --reboot --dry-run", 3).await;
+
+    assert_has(&plan.stdout, "steps), 2 reboot.");
+}
+
+#[tokio::test(start_paused = true)]
 async fn one_change_on_200_hosts_takes_fewer_than_15_lines() {
     let (fleet, mut hosts) = (bare(), String::new());
     for last in 1..=198 {
