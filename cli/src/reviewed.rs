@@ -107,7 +107,7 @@ impl Reviewed {
         world: &mut World,
         path: &Path,
         config: &Config,
-        is_multi_hop: bool,
+        flags: &[String],
     ) -> Result<Self, CliError> {
         let (shown, cluster) = (path.display(), &config.name);
         let text = reading::text(world, "the plan", path, MAX_FILE_SIZE).await?;
@@ -144,7 +144,7 @@ impl Reviewed {
         }
         let path = path.to_string_lossy();
         let words = ["plan", "--out", &path].into_iter();
-        let words = words.chain(is_multi_hop.then_some("--multi-hop"));
+        let words = words.chain(flags.iter().map(String::as_str));
         let again = config.command_line(&rig::shell::show(words));
         Ok(Self { again, ..found })
     }

@@ -73,6 +73,38 @@ pub(crate) struct ApplyArguments {
     pub(crate) disable_logo: Option<bool>,
 }
 
+impl ApplyArguments {
+    /// Returns the flags with which `plan` makes the same plan.
+    pub(crate) fn plan_words(&self) -> Vec<String> {
+        let path = |path: &Option<PathBuf>| path.as_ref().map(|it| it.display().to_string());
+        let values = [
+            ("--backup-dir", path(&self.backup.backup_dir)),
+            ("--bundle", path(&self.bundle)),
+            ("--compatibility", path(&self.releases.compatibility)),
+            (
+                "--only",
+                Some(self.only.join(",")).filter(|it| !it.is_empty()),
+            ),
+        ];
+        let flags = [
+            ("--force-upgrade", self.force_upgrade == Some(true)),
+            ("--multi-hop", self.multi_hop),
+            ("--no-backup", self.no_backup),
+            ("--rename", self.rename),
+            ("--repair-msr", self.repair_msr),
+        ];
+        let values = values.into_iter();
+        let values = values.filter_map(|(flag, value)| Some([flag.to_owned(), value?]));
+        let flags = flags.into_iter().filter(|(_, is_set)| *is_set);
+        let flags = flags.map(|(flag, _)| flag.to_owned());
+        values
+            .flatten()
+            .chain(flags)
+            .chain(self.run.words())
+            .collect()
+    }
+}
+
 #[derive(Debug, Clone, Args)]
 pub(crate) struct PlanArguments {
     /// Configuration file (same as `--config`)

@@ -27,7 +27,7 @@ pub(crate) async fn run(world: &mut World, arguments: &ApplyArguments) -> Result
         false => Some(prepare(world, &config, &arguments.backup, Prompt::Never).await?),
     };
     let reviewed = match arguments.plan.as_deref() {
-        Some(path) => Some(Reviewed::read(world, path, &config, arguments.multi_hop).await?),
+        Some(path) => Some(Reviewed::read(world, path, &config, &arguments.plan_words()).await?),
         None => None,
     };
     let bundle = bundle::open(world, arguments.bundle.as_deref()).await?;

@@ -367,18 +367,22 @@ async fn backup_from_before_an_upgrade_of_msr_is_not_relied_on() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn hint_for_an_outdated_plan_keeps_the_flag() {
+async fn hint_for_an_outdated_plan_keeps_the_flags() {
     let fleet = installed().await;
-    let plan = run(&fleet, &newest(), "plan --multi-hop --out p.json").await;
+    let save = "plan --multi-hop --out p.json --concurrency 2";
+    let plan = run(&fleet, &newest(), save).await;
     let changed = newest().replace("role: worker,", "role: worker, mcrConfig: {debug: true},");
 
     let ran = crate::run_in(
         plan.home,
         &fleet,
         &changed,
-        "apply --multi-hop --plan p.json",
+        "apply --multi-hop --plan p.json --backup-dir b --concurrency 2",
     )
     .await;
 
-    assert_has(&ran.stderr, "launchpad plan --out p.json --multi-hop");
+    assert_has(
+        &ran.stderr,
+        "launchpad plan --out p.json --backup-dir b --multi-hop --concurrency 2",
+    );
 }
