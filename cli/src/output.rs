@@ -29,9 +29,14 @@ pub(crate) fn print_plan(
             1 => "1 host is".to_owned(),
             more => format!("{more} hosts are"),
         };
+        let consequence = match missing > finished.allowed_unreachable {
+            true => format!(
+                ". The run itself stops before any change, unless you pass `--allow-unreachable {missing}`"
+            ),
+            false => String::new(),
+        };
         world.say(&format!(
-            "warning: this plan is partial: {hosts} missing. The run itself stops before any change, \
-             unless you pass `--allow-unreachable {missing}`"
+            "warning: this plan is partial: {hosts} missing{consequence}"
         ));
     }
     Ok(())

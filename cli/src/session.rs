@@ -96,6 +96,8 @@ impl<'a> Request<'a> {
 pub(crate) struct Finished {
     pub(crate) report: RunReport<MkeDomain>,
     pub(crate) mode: Mode,
+    /// The number of workers that a run with these flags may leave out.
+    pub(crate) allowed_unreachable: usize,
     /// The files of the backups that the run has made.
     pub(crate) backups: Vec<String>,
     /// The state shared by all phases.
@@ -234,6 +236,7 @@ pub(crate) async fn run(
     Ok(Finished {
         report,
         mode: request.mode,
+        allowed_unreachable: options.allow_unreachable,
         backups: kept.map(|backup| backup.file).collect(),
         run,
         style,

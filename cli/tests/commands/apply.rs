@@ -120,6 +120,10 @@ async fn partial_plan_covers_reachable_hosts_and_reports_missing_hosts() {
         assert_eq!(ran.stderr.lines().last(), plan.stderr.lines().last());
     }
 
+    let allowed = run(&fleet, &changed, "plan --allow-unreachable 1").await;
+    assert!(allowed.stderr.contains("this plan is partial"));
+    assert!(!allowed.stderr.contains("unless you"), "{}", allowed.stderr);
+
     // The cluster state is unknown if a manager is unreachable.
     fleet.trouble(HostId(0), Trouble::Refused, true);
     let ran = run(&fleet, &changed, "plan").await;
