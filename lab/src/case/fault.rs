@@ -174,7 +174,8 @@ END
         sign: "after recover, the swarm and its objects",
         plant: |lab| {
             let replace = "docker service rm canary && \
-                docker service create --detach --name canary mirantis/ucp-agent:3.8.8 proxy";
+                docker service create --detach --name canary \
+                --env UCP_IMAGE=mirantis/ucp-agent:3.8.8 mirantis/ucp-agent:3.8.8 proxy";
             Box::pin(on(lab, "m1", replace))
         },
     },
