@@ -51,7 +51,8 @@ pub fn fleet_of(
     for host in &hosts {
         let count = counts.entry(host.role).or_insert(0);
         *count += 1;
-        match spec_of(host, *count, scenario, &mut taken) {
+        let in_swarm = swarm_addresses(before, host);
+        match spec_of(host, *count, &in_swarm, scenario, &mut taken) {
             Ok(mut spec) => {
                 let address = spec.aliases.first().map_or("", String::as_str);
                 spec.guests = bastions.get(address).cloned().unwrap_or_default();
@@ -102,6 +103,17 @@ fn hosts_of(before: Option<&Config>, config: &Config) -> Vec<Host> {
     hosts
 }
 
+/// Returns the `swarmAddress` of a host in `before`, followed by its current one.
+fn swarm_addresses(before: Option<&Config>, host: &Host) -> Vec<IpAddr> {
+    let former = before.into_iter().flat_map(|before| &before.hosts);
+    let former = former.filter(|one| one.address() == host.address());
+    let texts = former.chain([host]).flat_map(|one| &one.swarm_address);
+    let mut all: Vec<IpAddr> = texts.filter_map(|text| text.parse().ok()).collect();
+    all.retain(|address| !address.is_loopback());
+    all.dedup();
+    all
+}
+
 fn problem(host: &Host, message: String) -> Problem {
     Problem {
         place: Place::Config(host.path()),
@@ -132,6 +144,7 @@ fn not_built(host: &Host, spec: &HostSpec, scenario: &Scenario, error: &BuildErr
 fn spec_of(
     host: &Host,
     count: u32,
+    in_swarm: &[IpAddr],
     scenario: &Scenario,
     taken: &mut BTreeSet<String>,
 ) -> Result<HostSpec, Problem> {
@@ -146,9 +159,7 @@ fn spec_of(
             (Some(user.to_owned()), win_rm.address.clone())
         }
     };
-    let number = host.index as u32 + 1;
     let ip = address.parse::<IpAddr>().ok();
-    let own = Ipv4Addr::from(u32::from(Ipv4Addr::new(10, 213, 0, 0)) + number);
     // No node may have the host name `localhost`.
     let is_usable = |name: &&str| !name.eq_ignore_ascii_case("localhost");
     let given = host.name.clone();
@@ -162,21 +173,13 @@ fn spec_of(
         }
         name
     });
-    // Nodes cannot advertise a loopback address, such as that of a listener of `fleet up`.
-    let loopback = ip.filter(IpAddr::is_loopback);
-    let advertised = ip.filter(|_| loopback.is_none());
-    let mut spec = HostSpec::new(&name, advertised.unwrap_or(own.into()));
-    spec.addresses
-        .extend(loopback.map(|ip| ("lo".to_owned(), ip, 32)));
+    let mut spec = HostSpec {
+        addresses: addresses_of(host, ip, in_swarm),
+        ..HostSpec::new(&name, Ipv4Addr::UNSPECIFIED.into())
+    };
     spec.aliases = vec![address.clone()];
     spec.aliases.extend(host.name.clone());
     spec.login = user.unwrap_or_else(|| "root".to_owned());
-    if let Some(interface) = &host.private_interface
-        && !matches!(interface.as_str(), "eth0" | "Ethernet")
-    {
-        let private = Ipv4Addr::from(u32::from(Ipv4Addr::new(172, 20, 0, 0)) + number);
-        spec.addresses.push((interface.clone(), private.into(), 16));
-    }
     if matches!(host.connection, Endpoint::WinRm(_)) {
         WINDOWS.clone_into(&mut spec.profile);
     }
@@ -199,6 +202,49 @@ fn spec_of(
         spec.sudo = traits.sudo.map_or(spec.sudo, Into::into);
     }
     Ok(spec)
+}
+
+/// Returns the interface, address and prefix length of each address of a host. `connected` is the
+/// address that launchpad connects to. The private interface has the addresses `in_swarm`.
+fn addresses_of(
+    host: &Host,
+    connected: Option<IpAddr>,
+    in_swarm: &[IpAddr],
+) -> Vec<(String, IpAddr, u8)> {
+    let generated = |network: Ipv4Addr| {
+        IpAddr::from(Ipv4Addr::from(u32::from(network) + host.index as u32 + 1))
+    };
+    let private = host.private_interface.as_deref();
+    let private = private.filter(|name| !matches!(*name, "eth0" | "Ethernet"));
+    // Nodes cannot advertise a loopback address, such as that of a listener of `fleet up`.
+    let loopback = connected.filter(IpAddr::is_loopback);
+    let public = connected.filter(|_| loopback.is_none());
+    let in_swarm = in_swarm.iter().copied().filter(|one| Some(*one) != public);
+    let (four, six): (Vec<_>, Vec<_>) = in_swarm.partition(IpAddr::is_ipv4);
+    // The first address of an interface is its primary one, and only IPv4 addresses get routes.
+    let primary = |mut all: Vec<IpAddr>, network| {
+        if all.is_empty() {
+            all.push(generated(network));
+        }
+        all
+    };
+    let of_eth0 = four.iter().copied().filter(|_| private.is_none());
+    let of_eth0 = primary(
+        of_eth0.chain(public).collect(),
+        Ipv4Addr::new(10, 213, 0, 0),
+    );
+    let on = |name: &str, address| (name.to_owned(), address, 16);
+    let mut all: Vec<_> = of_eth0.into_iter().map(|one| on("eth0", one)).collect();
+    all.extend(loopback.map(|one| ("lo".to_owned(), one, 32)));
+    if let Some(name) = private {
+        let addresses = primary(four, Ipv4Addr::new(172, 20, 0, 0));
+        all.extend(addresses.into_iter().map(|one| on(name, one)));
+    }
+    all.extend(
+        six.into_iter()
+            .map(|one| on(private.unwrap_or("eth0"), one)),
+    );
+    all
 }
 
 fn letter(role: Role) -> char {

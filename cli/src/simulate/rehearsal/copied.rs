@@ -156,6 +156,7 @@ fn host_of(node: &HostSnapshot, config: &Config) -> Option<Host> {
     };
     if known.is_none() {
         host.name = None;
+        host.swarm_address = None;
     }
     let withheld = &node.withheld_settings;
     host.mcr_config.retain(|key, _| withheld.contains(key));
