@@ -94,7 +94,7 @@ fn find(world: &World, arguments: &ReportArguments) -> Result<PathBuf, CliError>
         });
     };
     let mut named = runs.iter().filter(|run| run.id.starts_with(name.as_str()));
-    // Rehearsals with the same seed have the same id, which then means the newest.
+    // Earlier releases gave rehearsals with one seed the same id, which then means the newest.
     let newest = named.next();
     let other = named.find(|run| newest.is_some_and(|newest| newest.id != run.id));
     match (newest, other) {

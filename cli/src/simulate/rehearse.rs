@@ -35,6 +35,8 @@ struct Job {
     scenario_file: String,
     seed: u64,
     now: Arc<dyn Fn() -> jiff::Timestamp + Send + Sync>,
+    /// Generates the ids of stored runs, which must differ between rehearsals with one seed.
+    run_id: Box<dyn Fn() -> String + Send + Sync>,
     words: Vec<String>,
     drill: Option<Drill>,
     bundle: Option<std::path::PathBuf>,
@@ -97,6 +99,7 @@ pub(crate) async fn run(world: &mut World, arguments: &RehearseArguments) -> Res
         scenario_file: file_of(arguments.scenario.as_deref()),
         seed,
         now: Arc::clone(&world.now),
+        run_id: std::mem::replace(&mut world.run_id, Box::new(String::new)),
         is_strict: arguments.strict,
         shows_log,
         color: world.color,
@@ -536,6 +539,7 @@ async fn rehearse(job: Job) -> Result<(u8, Summary), CliError> {
     );
     world.is_quiet = !job.shows_log;
     world.real_now = Some(job.now);
+    world.run_id = job.run_id;
     world.color = job.color;
     world.terminal_size = job.terminal_size;
     world.listeners.push(Arc::new(tape.clone()));
