@@ -95,6 +95,9 @@ pub struct PhaseState {
     pub status: PhaseStatus,
     /// Step counts by host.
     pub hosts: BTreeMap<String, HostSteps>,
+    /// Whether all planned steps have succeeded. The phase itself ends later, when the last host has
+    /// passed it.
+    pub is_complete: bool,
     /// The periods in which finished steps ran.
     worked: Periods,
 }
@@ -217,6 +220,7 @@ impl Fold {
                 let phase = self.phase_mut(phase);
                 phase.status = PhaseStatus::Running { since_ms };
                 phase.worked = Periods::default();
+                phase.is_complete = false;
             }
             Event::PhaseSkipped { phase, reason: _ } => {
                 self.phase_mut(phase).status = PhaseStatus::Skipped;
@@ -495,17 +499,15 @@ impl Fold {
     }
 
     fn end_step(&mut self, phase: &str, host: &str, ok: bool, duration_ms: u64) {
-        let end = self.at_ms;
+        let (end, is_planned) = (self.at_ms, self.counts.plans > 0);
         let state = self.phase_mut(phase);
         state.worked.add(end.saturating_sub(duration_ms), end);
         let steps = state.hosts.entry(host.to_owned()).or_default();
-        if ok {
-            steps.done += 1;
-            self.counts.steps_done += 1;
-        } else {
-            steps.failed = true;
-            self.counts.steps_failed += 1;
-        }
+        steps.done += usize::from(ok);
+        steps.failed |= !ok;
+        state.is_complete = is_planned && state.hosts.values().all(|steps| steps.is_complete());
+        self.counts.steps_done += u64::from(ok);
+        self.counts.steps_failed += u64::from(!ok);
         self.retries.remove(host);
         let started = self.steps.remove(&(phase.to_owned(), host.to_owned()));
         let ended = EndedStep {
@@ -551,6 +553,7 @@ impl PhaseState {
             id: id.to_owned(),
             status: PhaseStatus::Waiting,
             hosts: BTreeMap::new(),
+            is_complete: false,
             worked: Periods::default(),
         }
     }

@@ -25,10 +25,16 @@ pub fn lines(fold: &Fold, envelope: &Envelope, verbosity: Verbosity) -> Vec<Line
     if most_severe_level(&envelope.event) > shown {
         return Vec::new();
     }
-    if verbosity <= Verbosity::Normal && is_detail(fold, &envelope.event) {
-        return Vec::new();
+    let mut lines = match verbosity <= Verbosity::Normal && is_detail(fold, &envelope.event) {
+        true => Vec::new(),
+        false => format_event(fold, &envelope.event),
+    };
+    // A phase is done with its last step. Its own event may follow the start of later phases.
+    if let Event::StepFinished { phase, .. } = &envelope.event
+        && is_complete(fold, phase)
+    {
+        lines.push(phase_finished(fold, phase, true, 0));
     }
-    let mut lines = format_event(fold, &envelope.event);
     lines.retain(|line| line.level <= shown);
     lines
 }
@@ -93,6 +99,10 @@ fn is_detail(fold: &Fold, event: &Event) -> bool {
     }
 }
 
+fn is_complete(fold: &Fold, phase: &str) -> bool {
+    fold.phase(phase).is_some_and(|it| it.is_complete)
+}
+
 fn most_severe_level(event: &Event) -> Level {
     match event {
         Event::OutputLine { .. } | Event::FactGathered { .. } => Level::Trace,
@@ -134,9 +144,8 @@ fn format_event(fold: &Fold, event: &Event) -> Vec<Line> {
         } => vec![Line::info(printable(&format!(
             "==> Hop {hop} of {hops}: {title}"
         )))],
-        Event::PhaseStarted { phase } => {
-            vec![Line::info(format!("==> Running phase: {}", title(phase)))]
-        }
+        Event::PhaseStarted { phase } => vec![phase_started(fold, phase)],
+        Event::PhaseFinished { phase, ok, .. } if *ok && is_complete(fold, phase) => Vec::new(),
         Event::PhaseSkipped { phase, reason } => {
             let reason = printable(reason);
             vec![Line::info(format!("{}: skipped: {reason}", title(phase)))]
@@ -277,6 +286,16 @@ fn planned(fold: &Fold, plan: &PlanReport) -> Vec<Line> {
         lines.push(Line::new(Level::Debug, printable(&text)));
     }
     lines
+}
+
+/// Announces a phase. If it overlaps with another, names that one: it may be what takes the time.
+fn phase_started(fold: &Fold, phase: &str) -> Line {
+    let mut text = format!("==> Running phase: {}", fold.titles.of(phase));
+    let oldest = fold.steps.values().min_by_key(|it| it.since_ms);
+    if let Some(other) = oldest.map(|it| fold.titles.of(&it.step.phase)) {
+        text = format!("{text} (while \"{other}\" continues)");
+    }
+    Line::info(printable(&text))
 }
 
 fn phase_finished(fold: &Fold, phase: &str, ok: bool, duration_ms: u64) -> Line {

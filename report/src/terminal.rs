@@ -52,14 +52,15 @@ pub fn scrolls(event: &Event, verbosity: Verbosity) -> bool {
     match event {
         Event::PhaseStarted { .. }
         | Event::StepStarted { .. }
-        | Event::StepFinished { .. }
         | Event::Retrying { .. }
         | Event::Progress { .. }
         | Event::FactGathered { .. }
         | Event::CommandStarted { .. }
         | Event::OutputLine { .. }
         | Event::CommandFinished { .. } => false,
-        Event::RunStarted { .. }
+        // The last step of a phase prints the result of the phase.
+        Event::StepFinished { .. }
+        | Event::RunStarted { .. }
         | Event::Planned { .. }
         | Event::HopStarted { .. }
         | Event::PhaseSkipped { .. }
@@ -134,7 +135,7 @@ pub fn live_lines(fold: &Fold, now_ms: u64, size: Size, style: Style) -> Vec<Str
 
 fn running(phase: &PhaseState) -> Option<(&PhaseState, u64)> {
     match phase.status {
-        PhaseStatus::Running { since_ms } => Some((phase, since_ms)),
+        PhaseStatus::Running { since_ms } => (!phase.is_complete).then_some((phase, since_ms)),
         PhaseStatus::Waiting | PhaseStatus::Skipped | PhaseStatus::Finished { .. } => None,
     }
 }
