@@ -266,26 +266,32 @@ fn log_includes_the_plan() {
 }
 
 #[test]
-fn report_of_a_rehearsal_says_that_it_is_one() {
+fn each_rehearsal_has_a_report_that_says_that_it_is_one() {
     let home = home("\"true\"");
     rehearse(&home, &[]);
     rehearse(&home, &["--command", "roll", "--reboot"]);
     let runs = home.path().join(".mirantis-launchpad/cluster/mine/runs");
     let names = names(&runs);
-    let id = names[0].rsplit('-').next().unwrap();
+    let report = |id: &str| {
+        let output = Command::new(env!("CARGO_BIN_EXE_launchpad"))
+            .args(["report", id, "--output", "page.html"])
+            .current_dir(home.path())
+            .env("HOME", home.path())
+            .output();
+        assert!(output.unwrap().status.success());
+        std::fs::read_to_string(home.path().join("page.html")).unwrap()
+    };
+    let [apply, roll] = [0, 1].map(|run| names[run].rsplit('-').next().unwrap());
 
-    let mut report = Command::new(env!("CARGO_BIN_EXE_launchpad"));
-    let output = report
-        .arg("report")
-        .args([id, "--output", "page.html"])
-        .current_dir(home.path())
-        .env("HOME", home.path())
-        .output();
+    assert!(report(apply).contains("rehearsal of apply for cluster mine"));
+    assert!(report(roll).contains("rehearsal of roll for cluster mine"));
+    assert!(report(roll).contains("Your hosts were not contacted"));
 
-    assert!(output.unwrap().status.success());
-    let page = std::fs::read_to_string(home.path().join("page.html")).unwrap();
-    assert!(page.contains("rehearsal of roll for cluster mine"));
-    assert!(page.contains("Your hosts were not contacted"));
+    // Earlier releases gave all rehearsals with one seed the same id.
+    let later = format!("29990101T000000Z-rehearse-roll-{apply}");
+    std::fs::rename(runs.join(&names[1]), runs.join(later)).unwrap();
+    assert!(report(apply).contains("rehearsal of roll"));
+    assert!(report(runs.join(&names[0]).to_str().unwrap()).contains("rehearsal of apply"));
 }
 
 fn names(path: &std::path::Path) -> Vec<String> {
@@ -920,15 +926,9 @@ fn scenarios_and_summaries_use_host_names() {
     assert!(!stdout.contains("\n  10.1.0.2"), "{stdout}");
 }
 
-#[test]
-fn drills_start_from_saved_facts_and_keep_no_backup() {
-    let home = home("\"true\"");
-    let managers = "  - {role: manager, ssh: {address: 10.1.0.3, user: ops}}\n  - role: worker";
-    let config = CONFIG
-        .replace("HOOK", "")
-        .replace("  - role: worker", managers);
-    std::fs::write(home.path().join("launchpad.yaml"), config).unwrap();
-    let host = |last: u8, is_manager: bool| {
+/// Writes `facts.json` for nodes with the given last byte of the address, and whether they manage.
+fn save_facts(home: &TempDir, nodes: &[(u8, bool)]) {
+    let host = |&(last, is_manager): &(u8, bool)| {
         serde_json::json!({
             "address": format!("10.1.0.{last}"), "os": "ubuntu-22.04", "architecture": "x86_64",
             "processors": 4, "memory_bytes": 16_u64 << 30, "free_disk_bytes": 100_u64 << 30,
@@ -937,10 +937,21 @@ fn drills_start_from_saved_facts_and_keep_no_backup() {
             "node": {"is_manager": is_manager, "is_leader": last == 1, "availability": "active", "labels": {}},
         })
     };
-    let hosts = [host(1, true), host(2, false), host(3, true)];
+    let hosts: Vec<_> = nodes.iter().map(host).collect();
     let facts =
         serde_json::json!({"snapshot": 1, "cluster": "mine", "mke": "3.8.8", "hosts": hosts});
     std::fs::write(home.path().join("facts.json"), facts.to_string()).unwrap();
+}
+
+#[test]
+fn drills_start_from_saved_facts_and_keep_no_backup() {
+    let home = home("\"true\"");
+    let managers = "  - {role: manager, ssh: {address: 10.1.0.3, user: ops}}\n  - role: worker";
+    let config = CONFIG
+        .replace("HOOK", "")
+        .replace("  - role: worker", managers);
+    std::fs::write(home.path().join("launchpad.yaml"), config).unwrap();
+    save_facts(&home, &[(1, true), (2, false), (3, true)]);
 
     for (command, phase) in [
         ("restore", "Uninstall MKE"),
@@ -1049,4 +1060,149 @@ fn local_host_needs_no_name() {
 
         assert_eq!(status, 0, "{out}{error}");
     }
+}
+
+#[test]
+fn hosts_have_their_swarm_addresses() {
+    let tutorial = include_str!("../../docs/tutorial.yaml");
+    let public = tutorial.replace("{address: 10.0.0.", "{address: 203.0.113.");
+    for config in [
+        tutorial.replace("{address: 10.0.0.", "{address: 127.77.0."),
+        tutorial.replace("{address: 10.0.0.", "{address: 2001:db8::"),
+        tutorial.replace("swarmAddress: 10.0.0.", "swarmAddress: fd00::"),
+        public.replace("role: manager,", "role: manager, privateInterface: eth1,"),
+        public,
+    ] {
+        let home = home("hostname");
+        std::fs::write(home.path().join("launchpad.yaml"), &config).unwrap();
+
+        let (out, error, status) = rehearse(&home, &[]);
+
+        assert_eq!(status, 0, "{config}{out}{error}");
+    }
+}
+
+#[test]
+fn host_that_is_only_in_the_facts_does_not_take_the_swarm_address_of_another() {
+    let home = home("hostname");
+    let manager = "  - role: manager\n    swarmAddress: 192.168.0.1\n";
+    let config = CONFIG.replace("HOOK", "");
+    let config = config.replace("  - role: manager\n", manager);
+    std::fs::write(home.path().join("launchpad.yaml"), config).unwrap();
+    save_facts(&home, &[(1, true), (9, false)]);
+
+    let (out, error, status) = rehearse(&home, &["--from=facts.json"]);
+
+    assert_eq!(status, 0, "{out}{error}");
+}
+
+#[test]
+fn host_keeps_the_swarm_address_of_the_previous_configuration() {
+    let home = home("hostname");
+    for (file, address) in [
+        ("old.yaml", "192.168.0.1"),
+        ("launchpad.yaml", "192.168.0.2"),
+    ] {
+        let worker = format!("  - role: worker\n    swarmAddress: {address}\n");
+        let config = CONFIG.replace("HOOK", "hostname");
+        let config = config.replace("  - role: worker\n", &worker);
+        std::fs::write(home.path().join(file), config).unwrap();
+    }
+
+    let (out, error, status) = rehearse(&home, &["--from=old.yaml"]);
+
+    assert_eq!(status, 0, "{out}{error}");
+    assert!(out.contains("192.168.0.1"), "{out}");
+}
+
+/// Returns the report of the newest rehearsal of a command, as if it had been a real run.
+fn report_of(home: &TempDir, command: &str) -> String {
+    let runs = home.path().join(".mirantis-launchpad/cluster/mine/runs");
+    let kind = format!("-rehearse-{command}-");
+    let name = names(&runs).into_iter().rfind(|name| name.contains(&kind));
+    let run = runs.join(name.unwrap());
+    let events = std::fs::read_to_string(run.join("events.jsonl")).unwrap();
+    let events = events.replace("\"rehearsal\":true", "\"rehearsal\":false");
+    std::fs::write(run.join("events.jsonl"), events).unwrap();
+    report_of_copy(home, &run)
+}
+
+/// Rehearses a command on the cluster of the tutorial. Returns the home directory and the summary.
+fn rehearse_tutorial(command: &str) -> (TempDir, String) {
+    let home = home("hostname");
+    let config = include_str!("../../docs/tutorial.yaml").replace("name: tutorial", "name: mine");
+    std::fs::write(home.path().join("launchpad.yaml"), config).unwrap();
+    let (out, error, status) = rehearse(&home, &["--command", command]);
+    assert_eq!(status, 0, "{out}{error}");
+    (home, out)
+}
+
+#[test]
+fn report_of_a_restore_shows_the_outage_and_the_restored_mke() {
+    for (command, hosts) in [("restore", 5), ("recover", 3)] {
+        let (home, out) = rehearse_tutorial(command);
+
+        let page = report_of(&home, "restore");
+
+        assert!(!page.contains(">removed<"), "{page}");
+        assert!(page.contains(">3.8.8, restored<"), "{page}");
+        assert!(page.contains(&format!(": {hosts} hosts changed")), "{page}");
+        let (_, seen) = page.split_once("API seen down</dt><dd>").unwrap();
+        let (seen, _) = seen.split_once('<').unwrap();
+        assert!(seen.starts_with("1m ") || seen.starts_with("2m "), "{seen}");
+        assert!(out.contains(&format!("seen down for {seen} by")), "{out}");
+        let mut runs = report::runs::kept(home.path()).into_iter();
+        let run = runs.find(|run| run.kind == "rehearse-restore").unwrap();
+        assert_eq!(run.glance().unwrap().changed.len(), hosts);
+    }
+}
+
+#[test]
+fn report_of_a_restore_without_health_checks_shows_the_outage() {
+    let (home, _) = rehearse_tutorial("restore");
+    // Earlier releases checked the API only at the end.
+    let run = only_run(&home);
+    let events = std::fs::read_to_string(run.join("events.jsonl")).unwrap();
+    let (during, after) = events.split_at(events.rfind("step-started").unwrap());
+    let during = during.replace("\"fact\":\"manager\"", "\"fact\":\"other\"");
+    std::fs::write(run.join("events.jsonl"), during + after).unwrap();
+
+    let page = report_of_copy(&home, &run);
+
+    assert!(page.contains("uninstalled. It was seen again at"), "{page}");
+}
+
+#[test]
+fn reports_of_recover_and_reset_do_not_imply_that_mke_is_up() {
+    let recover = report_of(&rehearse_tutorial("recover").0, "recover");
+    let reset = report_of(&rehearse_tutorial("reset").0, "reset");
+
+    assert!(recover.contains("API may have been down"), "{recover}");
+    assert!(recover.contains("restore is a separate run"), "{recover}");
+    assert!(reset.contains(">removed<"), "{reset}");
+    assert!(reset.contains("API went down for good"), "{reset}");
+}
+
+#[test]
+fn phase_is_done_before_the_next_one_on_its_hosts_is_announced() {
+    let home = home("hostname");
+    let config = include_str!("../../docs/tutorial.yaml");
+    std::fs::write(home.path().join("launchpad.yaml"), config).unwrap();
+
+    let (_, log, _) = rehearse(&home, &["--log"]);
+
+    for (earlier, later) in [
+        ("List MKE images", "Pull MKE images"),
+        ("Install MKE", "Join managers"),
+        ("Join managers", "Check MKE health"),
+        ("Check MKE health", "Label nodes"),
+    ] {
+        let done = format!("{earlier}: done in");
+        let (before, _) = log.split_once(&format!("phase: {later}")).unwrap();
+        assert!(before.contains(&done), "{earlier}\n{log}");
+        assert_eq!(log.matches(&done).count(), 1, "{log}");
+    }
+    let overlap = "phase: Install MCR (while \"Configure MCR\" continues)\n";
+    assert!(log.contains(overlap), "{log}");
+    assert!(log.contains("phase: Install MKE\n"), "{log}");
 }

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use jiff::{SignedDuration, Timestamp};
 use phase::{Ending, Envelope, Event};
 
-use crate::page::history::{changes, disturbed};
+use crate::page::history::{UNINSTALL_MKE, changes, disturbed};
 use crate::page::read::lines;
 
 /// A run that has a directory on disk.
@@ -121,13 +121,19 @@ impl RunSummary {
             self.duration_ms = at_ms;
         }
         let matters = ["\"step-", "\"run-finished\""];
-        if !matters.iter().any(|kind| start.contains(kind)) {
+        let uninstall = running.iter_mut().find(|(key, _)| key.0 == UNINSTALL_MKE);
+        if uninstall.is_none() && !matters.iter().any(|kind| start.contains(kind)) {
             return;
         }
         let Ok(Envelope { event, .. }) = serde_json::from_slice(line) else {
             return;
         };
         match event {
+            Event::FactGathered { host, fact, .. } if fact == "mke" => {
+                if let Some((_, changed)) = uninstall {
+                    changed.extend(host);
+                }
+            }
             Event::StepStarted { step } => {
                 let changed = disturbed(&step).filter(|_| changes(&step));
                 let changed: Vec<String> = changed.map(str::to_owned).collect();

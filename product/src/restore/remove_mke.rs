@@ -6,8 +6,10 @@ use phase::{Context, Failure, Loss, LossKind, Phase, Plan, Scope, Step};
 use crate::backup::store::VerifiedBackup;
 use crate::mke::restore_marker::mark;
 use crate::mke::uninstall_mke::{Uninstall, UninstallMke};
+use crate::mke::upgrade_mke::managers;
 use crate::restore::restore_mke::is_under_way;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::swarm::health::observed;
 
 pub(crate) struct RemoveMke(pub(crate) VerifiedBackup);
 
@@ -76,7 +78,7 @@ impl Phase<MkeDomain> for RemoveMke {
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
         mark(cx, step.host, &hosts[step.host].facts, &self.0.labels()).await?;
-        UninstallMke.run(cx, step, hosts).await
+        observed(cx, &managers(hosts), UninstallMke.run(cx, step, hosts)).await
     }
 }
 

@@ -13,8 +13,10 @@ use crate::installer;
 use crate::installer::operation::{Found, Operation, take_secrets};
 use crate::mke::install_mke::settle;
 use crate::mke::restore_marker::{RECOVERING, RESTORING, clear, mark, marked};
+use crate::mke::upgrade_mke::managers;
 use crate::restore::read;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::swarm::health::observed;
 use crate::tool::MKE;
 
 const RESTORE_TIMEOUT: Duration = Duration::from_secs(60 * 60);
@@ -127,10 +129,13 @@ impl Phase<MkeDomain> for RestoreMke {
         step: &Step<&Restore>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
+        let managers = managers(hosts);
         let (id, facts) = (step.host, &mut hosts[step.host].facts);
         mark(cx, id, facts, &self.0.labels()).await?;
         let input = read(&self.0, Part::Mke)?;
-        let restored = installer::run_with_input(cx, id, &operation(&cx.run), facts, input).await;
+        let operation = operation(&cx.run);
+        let restore = installer::run_with_input(cx, id, &operation, facts, input);
+        let restored = observed(cx, &managers, restore).await;
         restored.map_err(|failure| match failure.hint {
             Some(_) => failure,
             None => failure.hint("run the same command again, or restore another backup"),

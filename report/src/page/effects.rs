@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use phase::Disruption;
 
 use super::alike::alike;
-use super::history::{Component, History, Work, disturbed};
+use super::history::{Component, History, UNINSTALL_MKE, Work, disturbed};
 use super::impact::effect;
 use super::markup::Markup;
 use crate::elapsed::Elapsed;
@@ -78,15 +78,38 @@ fn availability(history: &History) -> String {
             .map(|(from, to)| format!("{} (from {})", Elapsed(to - from), Elapsed(*from)))
             .collect();
         return format!(
-            "Health checks saw the MKE API down on all managers for {}. They run between steps, so \
-             an outage may have begun earlier.",
+            "Health checks saw the MKE API down on all managers for {}. An outage may have begun \
+             before the first check that saw it.",
             all.join(", ")
         );
+    }
+    if let Some(work) = history.unobserved_outage() {
+        return unobserved(history, work);
     }
     match history.answers_since() {
         Some(0) => "At each health check, the MKE API answered on at least one manager.".to_owned(),
         Some(since) => format!("The MKE API first answered at {}.", Elapsed(since)),
         None => "No health check of the MKE API was due in this run.".to_owned(),
+    }
+}
+
+/// Describes the availability of the MKE API after a step that no health check has accompanied.
+fn unobserved(history: &History, work: &Work) -> String {
+    let (from, to) = history.period(work);
+    let is_removed = work.step.phase == UNINSTALL_MKE && work.ok == Some(true);
+    let is_restored = history.has_done("restore-mke");
+    let between = format!("between {} and {}", Elapsed(from), Elapsed(to));
+    match (is_removed, history.answer_after(to).map(Elapsed)) {
+        (true, Some(back)) => format!(
+            "The MKE API went down {between}, when MKE was uninstalled. It was seen again at {back}."
+        ),
+        (true, None) if !is_restored => {
+            format!("The MKE API went down for good {between}, when MKE was uninstalled.")
+        }
+        (false, Some(back)) => {
+            format!("The MKE API may have been down until {back}, when it was seen to answer.")
+        }
+        (_, None) => "The MKE API may have been down: the run recorded no answer.".to_owned(),
     }
 }
 
@@ -100,13 +123,14 @@ fn write_versions(page: &mut Markup, history: &History) {
     let of_mke = rows.iter().filter(|row| row.component == Component::Mke);
     let is_one_mke = of_mke.count() == 1;
     for row in rows.iter().take(MAX_ROWS) {
-        let name = match row.component {
-            Component::Engine => "Container engine (MCR)",
-            Component::Mke => "MKE",
-            Component::Msr => "MSR",
+        let (name, is_restored) = match row.component {
+            Component::Engine => ("Container engine (MCR)", false),
+            Component::Mke => ("MKE", history.has_done("restore-mke")),
+            Component::Msr => ("MSR", history.has_done("restore-msr")),
         };
         let change = &row.change;
         let after = match &change.after {
+            Some(after) if is_restored => format!("{after}, restored"),
             after if *after == change.before => "unchanged".to_owned(),
             Some(after) => after.clone(),
             None => "removed".to_owned(),

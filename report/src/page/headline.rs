@@ -126,6 +126,11 @@ fn next(history: &History, circumstances: RunStatus) -> String {
         .map(|(host, _)| host.as_str())
         .collect();
     match history.fold.ended.as_ref().map(|ended| ended.ending) {
+        Some(Ending::Done) if history.has_done("wait-for-mke") => {
+            "The swarm is recovered. If MKE stayed unhealthy, its restore is a separate run: see \
+             `launchpad runs`."
+                .to_owned()
+        }
         Some(Ending::Done) => "Nothing is left to do.".to_owned(),
         Some(Ending::Planned) => match history
             .plan

@@ -24,6 +24,8 @@ const MAX_TAILS: usize = 100;
 const NOT_RECORDED: &str = "not recorded";
 /// Maximum number of distinct warnings.
 const MAX_WARNINGS: usize = 200;
+/// Id of the phase whose only step removes MKE from all hosts.
+pub(crate) const UNINSTALL_MKE: &str = "uninstall-mke";
 
 /// The data for the report of a run.
 #[derive(Debug, Clone, Default)]
@@ -50,6 +52,8 @@ pub struct History {
     pub tails: BTreeMap<String, Tail>,
     /// The time at which MKE was first healthy, by manager.
     managers: BTreeMap<String, u64>,
+    /// The time of each reported health check, and whether the manager was healthy.
+    checks: Vec<(u64, bool)>,
     running: BTreeMap<u64, Tail>,
     open: BTreeMap<(String, String), usize>,
 }
@@ -321,6 +325,30 @@ impl History {
         self.managers.values().min().copied()
     }
 
+    /// Returns the first step that takes the MKE API down without a health check that shows it.
+    pub(super) fn unobserved_outage(&self) -> Option<&Work> {
+        let has_mke = |work: &Work| self.version(Component::Mke, &work.step.host).is_some();
+        self.work.iter().find(|work| {
+            let (from, to) = self.period(work);
+            let is_observed = self.checks.iter().any(|(at, _)| (from..to).contains(at));
+            let phase = work.step.phase.as_str();
+            matches!(phase, UNINSTALL_MKE | "force-new-swarm") && has_mke(work) && !is_observed
+        })
+    }
+
+    /// Returns when a manager was first seen healthy, at `from_ms` or later.
+    pub(super) fn answer_after(&self, from_ms: u64) -> Option<u64> {
+        let mut checks = self.checks.iter();
+        let healthy = checks.find(|(at, is_well)| *is_well && *at >= from_ms);
+        healthy.map(|(at, _)| *at)
+    }
+
+    /// Returns whether a step of a phase has succeeded.
+    pub(super) fn has_done(&self, phase: &str) -> bool {
+        let mut all = self.work.iter();
+        all.any(|work| work.step.phase == phase && work.ok == Some(true))
+    }
+
     fn fail(&mut self, host: &str, message: &str, at_ms: u64) {
         let first = self.first_failures.entry(host.to_owned());
         first.or_insert_with(|| (at_ms, short(message)));
@@ -372,6 +400,16 @@ impl History {
                     change.after = text_of(&prediction.to);
                 }
             }
+            // A restored MKE returns to all nodes, but only the step's host is queried again.
+            if component == Component::Mke && phase == "restore-mke" {
+                let of_mke = self
+                    .versions
+                    .iter_mut()
+                    .filter(|(key, _)| key.0 == component);
+                for (_, change) in of_mke {
+                    change.after = text_of(&prediction.to);
+                }
+            }
         }
     }
 
@@ -384,6 +422,16 @@ impl History {
             _ => return,
         };
         let version = value.get("version").and_then(text_of);
+        if component == Component::Mke {
+            // The step names only the host that runs the uninstaller.
+            let uninstalls = self.open.iter().filter(|(key, _)| key.0 == UNINSTALL_MKE);
+            for (_, place) in uninstalls {
+                let step = &mut self.work[*place].step;
+                if disturbed(step).all(|known| known != host) {
+                    step.also.push(host.to_owned());
+                }
+            }
+        }
         let key = (component, host.to_owned());
         // A version that first appears after planning did not exist before the run.
         let before = version.clone().filter(|_| self.planned_ms.is_none());
@@ -398,6 +446,7 @@ impl History {
     /// installed, so it does not count as down.
     fn record_health(&mut self, host: &str, value: &Value, at_ms: u64) {
         let status = value.as_str().unwrap_or_default();
+        self.checks.push((at_ms, status == "well"));
         let mke = self.versions.get(&(Component::Mke, host.to_owned()));
         if mke.is_some_and(|change| change.before.is_some()) {
             self.managers.entry(host.to_owned()).or_insert(0);
