@@ -36,16 +36,19 @@ fn home(hook: &str) -> TempDir {
     home
 }
 
-/// Like [`rehearse_wrapped`], but joins the wrapped lines of the summary.
+/// Like [`rehearse_wrapped`], but removes the level of failures, and joins wrapped lines.
 fn rehearse(home: &TempDir, words: &[&str]) -> (String, String, i32) {
     let (out, error, status) = rehearse_wrapped(home, words);
     let wide = out.lines().find(|line| line.chars().count() > 80);
     let is_copied = |line: &str| {
         ["command: ", "| ", "`", "printf "]
             .iter()
-            .any(|it| line.trim_start().starts_with(it))
+            .any(|it| line.trim_start_matches("ERROR").trim().starts_with(it))
     };
     assert!(wide.is_none_or(is_copied), "{out}");
+    let is_failed = out.contains("It would fail");
+    assert!(!is_failed || out.contains("\nERROR  "), "{out}");
+    let out = out.replace("\nERROR", "\n");
     let mut joined = String::new();
     let mut previous = "";
     for line in out.lines() {

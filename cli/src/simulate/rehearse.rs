@@ -131,7 +131,7 @@ pub(crate) async fn run(world: &mut World, arguments: &RehearseArguments) -> Res
         )));
     }
     summary.assumed = assumed;
-    world.print(&summary.text(style))?;
+    world.print(&summary.text(style, world.stdout.is_terminal))?;
     let has_unknown = arguments.strict && !summary.not_simulated.is_empty();
     if has_unknown && status == error::DONE {
         world.say("error: the run used something that is not simulated (`--strict`)");

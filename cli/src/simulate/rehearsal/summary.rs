@@ -193,7 +193,7 @@ impl Summary {
     }
 
     /// Returns the summary as text.
-    pub fn text(&self, style: Style) -> String {
+    pub fn text(&self, style: Style, is_terminal: bool) -> String {
         let mut text = String::new();
         if self.steps > 0 {
             self.add_timeline(&mut text, style);
@@ -208,13 +208,16 @@ impl Summary {
                 &mut text,
                 &format!("\n{}", style.paint(Tone::Warn, "Warnings")),
             );
-            self.add_failures(&mut text, &self.warnings, usize::MAX);
+            self.add_failures(&mut text, &self.warnings, usize::MAX, "");
         }
         self.add_verdict(&mut text, style);
+        // Scripts find failures by their level, as in the piped output of other commands.
+        let level = if is_terminal { "" } else { "ERROR" };
+        self.add_failures(&mut text, &self.failures, MAX_FAILURES, level);
         text
     }
 
-    /// Appends the verdict, with any violations and failures.
+    /// Appends the verdict, with any violations.
     fn add_verdict(&self, text: &mut String, style: Style) {
         let length = elapsed(self.ending.map_or(Duration::ZERO, |(_, at)| at));
         let ending = self.ending.map(|(ending, _)| ending);
@@ -251,15 +254,16 @@ impl Summary {
             }
             add_rest(text, violations.len(), MAX_FAILURES);
         }
-        self.add_failures(text, &self.failures, MAX_FAILURES);
     }
 
-    /// Appends up to `limit` distinct failures.
-    fn add_failures(&self, text: &mut String, failures: &[Failure], limit: usize) {
+    /// Appends up to `limit` distinct failures. Each line starts with `level`.
+    fn add_failures(&self, text: &mut String, failures: &[Failure], limit: usize, level: &str) {
         let groups = errors::group(failures);
         for group in groups.iter().take(limit) {
             for line in errors::block(group, &self.titles) {
-                add(text, &format!("  {line}"));
+                for row in wrap(&format!("  {line}"), WIDTH - level.len()).lines() {
+                    let _ = writeln!(text, "{level}{row}");
+                }
             }
         }
         add_rest(text, groups.len(), limit);
