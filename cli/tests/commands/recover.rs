@@ -144,6 +144,21 @@ async fn needs_confirmation() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_earlier_recovery_does_not_hide_the_later_loss_of_one_manager() {
+    let mut site = with_one_survivor().await;
+    site.expect(RECOVER, 0).await;
+    site.hosts = [("m1", ""), ("m4", ""), ("m5", ""), ("w1", "")].into();
+    site.expect("apply", 0).await;
+    lose(&site, &["m5"]).await;
+
+    site.expect_refusal("recover --lost m5 --yes", "needs no recovery")
+        .await;
+    site.hosts.remove("m5");
+    site.expect_refusal("recover --lost 10.77.1.5 --yes", "needs no recovery")
+        .await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn refuses_if_a_stopped_manager_completes_the_majority() {
     let site = Site::installed(&["m1", "m2", "m3"], &[]).await;
     site.expect_refusal(RECOVER, "needs no recovery").await;

@@ -1,6 +1,6 @@
 //! Checks `--lost` against the managers of the swarm, and selects the survivor to recover from.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use phase::{Check, Finding, HostId};
 
@@ -9,7 +9,8 @@ use crate::mke::restore_marker::{RECOVERING, RESTORING, is_marked};
 use crate::recovery::wait_for_mke::is_unhealthy;
 use crate::run::cluster::removed_managers;
 use crate::run::{Hosts, MkeDomain};
-use crate::swarm::majority::{Leaderless, stale_copy};
+use crate::swarm::majority::{Leaderless, node_of, stale_copy};
+use crate::swarm::unlisted_nodes::belongs_to;
 
 pub(crate) struct ValidateRecovery;
 
@@ -187,13 +188,31 @@ fn nothing_to_force(hosts: &Hosts) -> Option<Finding> {
     }
     let was_recovered = !removed_managers(hosts.iter().map(|(_, host)| host)).is_empty()
         || hosts.cluster.nodes.values().any(|node| node.is_expelled());
-    (!was_recovered).then(|| {
+    (!was_recovered || names_a_later_loss(hosts)).then(|| {
         let hint = format!(
             "to replace a lost manager, remove it from `spec.hosts`, set `spec.cluster.prune: true`, and run `{}`",
             config.command_line("apply")
         );
         Finding::error(None, "the swarm has a leader, and needs no recovery", hint)
     })
+}
+
+/// Returns whether `--lost` names an unreachable manager that is still a member of the swarm.
+fn names_a_later_loss(hosts: &Hosts) -> bool {
+    let (lost, nodes) = (&hosts.run.inputs.lost, &hosts.cluster.nodes);
+    let down: BTreeMap<String, String> = nodes
+        .iter()
+        .filter(|(_, node)| node.is_manager() && node.is_down() && !node.is_expelled())
+        .filter(|(id, node)| !hosts.facts().any(|(_, facts)| belongs_to(facts, id, node)))
+        .map(|(id, node)| (id.clone(), node.address.clone()))
+        .collect();
+    let mut names = down
+        .iter()
+        .flat_map(|(id, address)| [id, address, &nodes[id].hostname]);
+    let is_named = |host: &HostId| lost.contains(hosts.run.name(*host));
+    let mut named_hosts = hosts.run.ids().filter(is_named);
+    names.any(|name| lost.contains(name))
+        || named_hosts.any(|host| node_of(hosts, &down, host).is_some())
 }
 
 /// Warns about an MKE that has failed only after the recovery had ended.

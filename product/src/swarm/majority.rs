@@ -86,7 +86,7 @@ impl<'h> Leaderless<'h> {
 }
 
 /// Matches a host with a manager by its node id. Without one, matches by address.
-fn node_of<'m>(
+pub(crate) fn node_of<'m>(
     hosts: &Hosts,
     managers: &'m BTreeMap<String, String>,
     host: HostId,
