@@ -10,6 +10,7 @@ use fleet::{Fleet, HostId};
 use insta::assert_snapshot;
 
 use crate::backup::backups;
+use crate::site::{Site, settle};
 use crate::{END, Given, Ran, bare, run, run_in, run_words, sent};
 
 const CONFIG: &str = "apiVersion: launchpad.mirantis.com/mke/v1.6
@@ -71,6 +72,26 @@ async fn mke_is_upgraded_after_a_backup() {
     hosts.forget_counts();
     let again = run(&hosts, &with("3.8.12"), "apply").await;
     assert_eq!((again.status, sent(&hosts).1), (0, 0), "{}", again.stderr);
+}
+
+#[tokio::test(start_paused = true)]
+async fn worker_that_joins_after_the_upgrade_is_not_drained() {
+    let mut site = Site::installed(&["m1", "w1"], &["w2"]).await;
+    site.mke = "3.8.9";
+    site.hosts.insert("w2", "");
+
+    let plan = site.expect("plan --output json", 3).await;
+    site.expect("apply", 0).await;
+    settle().await;
+
+    let plan: serde_json::Value = serde_json::from_str(&plan.stdout).unwrap();
+    let steps = plan["steps"].as_array().unwrap().iter();
+    let upgrades = steps.filter(|step| step["phase"] == "upgrade-mke-on-workers");
+    let hosts: Vec<_> = upgrades.map(|step| &step["host"]).collect();
+    assert_eq!(hosts, ["w1"; 3]);
+    site.on("w2", "docker ps --format '{{.Image}}' | grep -q 3.8.9")
+        .await;
+    site.expect("plan", 0).await;
 }
 
 #[tokio::test(start_paused = true)]

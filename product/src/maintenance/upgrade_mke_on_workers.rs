@@ -50,7 +50,9 @@ fn is_behind(hosts: &Hosts, facts: &Facts) -> bool {
     // A worker also stays behind if its upgrade fails after the label was removed.
     let has_missed =
         hosts.cluster.mke_version() == Some(wanted) && hosts.run.has_other_release(facts);
-    is_worker && (is_old && has_hold(hosts, facts) || has_missed || hosts.cluster.holds_workers)
+    // A worker that has no node yet joins after the upgrade, with the new release.
+    let will_be_held = hosts.cluster.holds_workers && facts.node_id().is_some();
+    is_worker && (is_old && has_hold(hosts, facts) || has_missed || will_be_held)
 }
 
 fn has_hold(hosts: &Hosts, facts: &Facts) -> bool {
