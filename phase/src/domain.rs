@@ -110,8 +110,9 @@ pub trait Domain: Send + Sync + Sized + 'static {
         Ok(Vec::new())
     }
 
-    /// Returns the facts that the next hop is planned with, given the facts that a hop predicts.
-    fn after_hop(predicted: &Self::Facts) -> Self::Facts {
+    /// Returns the facts of a host that the next hop is planned with, given those that a hop predicts
+    /// for all hosts and for this one.
+    fn after_hop(_hosts: &Hosts<Self>, predicted: &Self::Facts) -> Self::Facts {
         predicted.clone()
     }
 

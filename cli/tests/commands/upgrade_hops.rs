@@ -157,6 +157,23 @@ async fn hooks_and_other_changes_run_once() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn labels_are_planned_only_for_the_first_hop() {
+    let fleet = installed().await;
+    let config = newest().replace("role: worker,", "role: worker, labels: {zone: a},");
+
+    let plan = run(&fleet, &config, "plan --multi-hop --output json").await;
+    let ran = run(&fleet, &config, "apply --multi-hop --no-backup").await;
+
+    let plan: serde_json::Value = serde_json::from_str(&plan.stdout).unwrap();
+    let steps = plan["steps"].as_array().unwrap().iter();
+    let labels = steps.filter(|step| step["phase"] == "label-nodes");
+    assert_eq!(labels.map(|step| &step["hop"]).collect::<Vec<_>>(), [1]);
+    assert_eq!(ran.status, 0, "{}", ran.stderr);
+    let has_label = "docker node inspect --format '{{.Spec.Labels.zone}}' w1 | grep -qx a";
+    assert_eq!(fleet.run_script(MANAGER, has_label).await, 0);
+}
+
+#[tokio::test(start_paused = true)]
 async fn saved_plan_covers_all_hops() {
     let fleet = installed().await;
     let directory = tempfile::tempdir().unwrap();

@@ -38,7 +38,9 @@ impl<D: Domain> Manager<D> {
         let mut plan = PlanReport::default();
         for (index, hop) in route.iter().enumerate() {
             if index > 0 {
-                let predicted = hosts.facts().map(|(id, facts)| (id, D::after_hop(facts)));
+                let predicted = hosts
+                    .facts()
+                    .map(|(id, facts)| (id, D::after_hop(&hosts, facts)));
                 let predicted: BTreeMap<_, _> = predicted.collect();
                 let cx = cx.with_run(&hop.run);
                 let source = Source::Lookups(&predicted);

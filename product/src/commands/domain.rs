@@ -81,8 +81,8 @@ impl Domain for MkeDomain {
         route::route(hosts)
     }
 
-    fn after_hop(predicted: &Facts) -> Facts {
-        route::after_hop(predicted)
+    fn after_hop(hosts: &Hosts, predicted: &Facts) -> Facts {
+        route::after_hop(hosts, predicted)
     }
 
     async fn observe(

@@ -12,6 +12,7 @@ use crate::engine::versions::is_upgraded;
 use crate::facts::Facts;
 use crate::mke::upgrade_mke;
 use crate::run::{Hosts, MkeDomain, Run, RunInputs};
+use crate::swarm::label_nodes;
 use crate::swarm::node_changes::{LABEL_DRAINED, LABEL_HELD, chosen_availability};
 use crate::swarm::unlisted_nodes::orphans;
 use crate::tool::{LABEL_OPERATION, LABEL_VERSION, MKE, MSR, Tool, UPGRADE_OPERATION};
@@ -108,12 +109,13 @@ fn has_unfinished_product(hosts: &Hosts) -> bool {
 }
 
 /// Returns the facts that discovery is expected to find after a hop, given the predicted ones.
-pub(crate) fn after_hop(predicted: &Facts) -> Facts {
+pub(crate) fn after_hop(hosts: &Hosts, predicted: &Facts) -> Facts {
     let mut facts = predicted.clone();
     if facts.engine.version == Some(Known::AfterApply) {
         // Without the version, later hops cannot be planned: see `engine::checks`.
         facts.engine.version = facts.probed.newest_engine.clone().map(Known::Is);
     }
+    label_nodes::predict(hosts, &mut facts.nodes);
     for node in facts.nodes.values_mut() {
         node.labels.remove(LABEL_HELD);
         if node.labels.contains_key(LABEL_DRAINED) {

@@ -14,7 +14,7 @@ use phase::{
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::facts::LABEL_CONFIGURED;
+use crate::facts::{LABEL_CONFIGURED, Node};
 use crate::run::edits;
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::configured_labels::{self, Labels};
@@ -107,6 +107,22 @@ impl SetLabels {
         let set = self.labels.iter();
         let set = set.map(|(key, value)| (key.clone(), Some(value.clone())));
         set.chain(self.remove.iter().map(|key| (key.clone(), None)))
+    }
+}
+
+/// Gives a manager's list of `nodes` the labels that they have after this phase.
+pub(crate) fn predict(hosts: &Hosts, nodes: &mut BTreeMap<String, Node>) {
+    for (id, facts) in hosts.facts() {
+        let Some(node) = facts.node_id().and_then(|own| nodes.get_mut(own)) else {
+            continue;
+        };
+        let change = SetLabels::of(hosts, id);
+        for (key, value) in change.edits().chain(change.records.clone()) {
+            match value {
+                Some(value) => node.labels.insert(key, value),
+                None => node.labels.remove(&key),
+            };
+        }
     }
 }
 
