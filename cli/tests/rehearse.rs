@@ -790,8 +790,17 @@ fn uses_a_built_in_example_without_a_configuration() {
         error.contains("built-in example of 3 managers and 5 workers"),
         "{error}"
     );
-    assert!(out.contains("10.0.0.25"), "{out}");
+    assert!(out.contains("w5"), "{out}");
     assert!(!error.contains("warning["), "{error}");
+}
+
+#[test]
+fn the_documented_drill_works_on_the_built_in_example() {
+    let home = tempfile::tempdir().unwrap();
+
+    let (out, error, status) = rehearse(&home, &["--command", "recover", "--lost", "m2,m3"]);
+
+    assert_eq!(status, 0, "{out}{error}");
 }
 
 #[test]

@@ -5,21 +5,29 @@ metadata:
   name: rehearsal
 spec:
   hosts:
-    - role: manager
+    - name: m1
+      role: manager
       ssh: {address: 10.0.0.11, user: ubuntu}
-    - role: manager
+    - name: m2
+      role: manager
       ssh: {address: 10.0.0.12, user: ubuntu}
-    - role: manager
+    - name: m3
+      role: manager
       ssh: {address: 10.0.0.13, user: ubuntu}
-    - role: worker
+    - name: w1
+      role: worker
       ssh: {address: 10.0.0.21, user: ubuntu}
-    - role: worker
+    - name: w2
+      role: worker
       ssh: {address: 10.0.0.22, user: ubuntu}
-    - role: worker
+    - name: w3
+      role: worker
       ssh: {address: 10.0.0.23, user: ubuntu}
-    - role: worker
+    - name: w4
+      role: worker
       ssh: {address: 10.0.0.24, user: ubuntu}
-    - role: worker
+    - name: w5
+      role: worker
       ssh: {address: 10.0.0.25, user: ubuntu}
       hooks:
         apply:
