@@ -26,6 +26,10 @@ const SHUTDOWNS: &[&str] = &[
     "shutdown.exe",
     "poweroff",
     "halt",
+    "kexec",
+    "soft-reboot",
+    "init",
+    "telinit",
     "restart-computer",
     "stop-computer",
 ];
@@ -35,6 +39,7 @@ const PREFIXES: &[&str] = &[
     "sudo",
     "doas",
     "systemctl",
+    "env",
     "nohup",
     "exec",
     "then",
@@ -107,7 +112,7 @@ fn check_command(words: &[String]) -> Result<(), CliError> {
         .filter_map(|command| {
             let words = command
                 .split_whitespace()
-                .filter(|word| !word.starts_with('-'));
+                .filter(|word| !word.starts_with('-') && !word.contains('='));
             let mut names = words.filter_map(|word| word.rsplit('/').next());
             names.find(|name| !PREFIXES.contains(name))
         });
@@ -210,6 +215,9 @@ mod tests {
             "-Command",
             "Restart-Computer -Force"
         ]));
+        assert!(is_refused(&["systemctl", "kexec"]));
+        assert!(is_refused(&["init", "6"]));
+        assert!(is_refused(&["env", "LANG=C", "reboot"]));
         assert!(!is_refused(&["echo", "reboot"]));
         assert!(!is_refused(&["sh", "-c", "test -f /run/reboot-required"]));
     }

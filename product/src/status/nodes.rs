@@ -137,7 +137,7 @@ fn state(hosts: &Hosts, name: &str, node: &Node, problems: &mut Problems<'_>) {
         return;
     }
     let (message, hint) = if node.labels.contains_key(LABEL_DRAINED) {
-        let message = "an unfinished `apply` has drained the node";
+        let message = "an unfinished `apply` or `roll` has drained the node";
         (message, run_hint(run, "plan"))
     } else {
         let update = ["docker", "node", "update", "--availability", "active"];
