@@ -47,11 +47,15 @@ impl BackupStore for DirectoryStore {
             version: version.to_owned(),
             created: (self.now)().as_second(),
         };
-        let manifest = Manifest {
+        let mut manifest = Manifest {
             format: FORMAT,
             origin,
             parts: BTreeMap::new(),
         };
+        // The time in a name has a resolution of one second.
+        while self.path(&manifest).exists() {
+            manifest.origin.created += 1;
+        }
         self.begin(manifest, Part::Mke, Details::new())
     }
 
@@ -209,4 +213,32 @@ fn write_key(path: &Path, key: &SecretString) -> io::Result<()> {
         .open(path)?;
     writeln!(file, "{}", key.expose_secret())?;
     file.sync_all()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::backups::passphrase::generate;
+
+    #[tokio::test]
+    async fn backups_in_the_same_second_get_different_names() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut files = Vec::new();
+
+        for has_own_key in [false, true] {
+            let store = DirectoryStore {
+                directory: directory.path().to_owned(),
+                name: "toy".to_owned(),
+                passphrase: generate(),
+                has_own_key,
+                now: Arc::new(Timestamp::default),
+                kept: Arc::default(),
+            };
+            let writer = store.open("swarm", "3.8.8").await.unwrap();
+            files.push(PathBuf::from(writer.keep().await.unwrap().file));
+        }
+
+        assert!(files[0] < files[1], "{files:?}");
+        assert!(!key_file(&files[0]).exists() && key_file(&files[1]).exists());
+    }
 }
