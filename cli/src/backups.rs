@@ -28,7 +28,7 @@ use product::backup::store::Backups;
 use rustix::fs::{Access, access, statvfs};
 
 pub(crate) use self::listing::{Listed, list};
-pub(crate) use self::retention::prune;
+pub(crate) use self::retention::{preview_prune, prune};
 pub(crate) use self::verification::verify;
 use crate::arguments::BackupOptions;
 use crate::error::CliError;

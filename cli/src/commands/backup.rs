@@ -10,7 +10,7 @@ use product::backup::store::Part;
 use product::commands::backup::backup;
 
 use crate::arguments::{BackupArguments, BackupCommand, OutputFormat};
-use crate::backups::{Prompt, prepare, prune};
+use crate::backups::{Prompt, prepare, preview_prune, prune};
 use crate::configuration;
 use crate::consent;
 use crate::error::CliError;
@@ -50,8 +50,18 @@ async fn create(world: &mut World, arguments: &BackupArguments) -> Result<u8, Cl
     request.inputs.optional = optional_hosts(&config, |_, _| has_choice);
     let phases = |connecting| backup(connecting, backups.clone(), arguments.swarm);
     let finished = session::run(world, &request, config, phases).await?;
+    let hosts = &finished.report.hosts;
     if finished.report.ending == Ending::Planned {
         output::print_plan(world, &finished, &arguments.print)?;
+        if let Some(count) = arguments.keep {
+            preview_prune(
+                world,
+                hosts,
+                &arguments.backup,
+                arguments.swarm,
+                count.into(),
+            );
+        }
     }
     for kept in backups.store.kept() {
         world.inform(&contents(&kept.parts, &finished.run.config));
@@ -59,7 +69,7 @@ async fn create(world: &mut World, arguments: &BackupArguments) -> Result<u8, Cl
             world.print(&format!("{}\n", kept.file))?;
         }
         if let (Some(count), Ending::Done) = (arguments.keep, finished.report.ending) {
-            prune(world, &finished.run.config, &kept, count.into());
+            prune(world, hosts, &kept, count.into());
         }
     }
     outcome::conclude(world, &finished, &arguments.print)

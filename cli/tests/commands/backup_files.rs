@@ -6,6 +6,8 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use crate::backup::backups;
+use crate::restore::{Backup, fail_pings};
+use crate::site::{Site, assert_has};
 use crate::{CONFIG, Given, bare, installed, run, run_in, run_words};
 
 /// A backup without a manifest, made with `gpg`. Its passphrase begins with a byte order mark.
@@ -169,4 +171,44 @@ async fn keep_removes_whole_backups_of_this_swarm_only_after_a_success() {
     assert!(foreign.exists() && !oldest.exists());
     // Two backups with a key and a manifest each, and the foreign file.
     assert_eq!(oldest.parent().unwrap().read_dir().unwrap().count(), 7);
+}
+
+#[tokio::test(start_paused = true)]
+async fn keep_removes_nothing_while_the_cluster_may_need_an_older_backup() {
+    let site = Site::installed(&["m1"], &[]).await;
+    let backup = Backup::of(&site, "backup").await;
+    let directory = backup.directory.path().display();
+    let keep = format!("backup --keep 1 --backup-dir {directory}");
+
+    for label in ["restoring", "restoring-msr"] {
+        let label = format!("com.mirantis.launchpad.{label}");
+        let update = "docker node update m1";
+        site.on("m1", &format!("{update} --label-add {label}=a"))
+            .await;
+        let ran = site.expect(&keep, 0).await;
+        site.on("m1", &format!("{update} --label-rm {label}")).await;
+
+        assert_has(&ran.stderr, "has not finished");
+    }
+    fail_pings(&site, "m1", None).await;
+    let ran = site.expect(&keep, 0).await;
+
+    assert_has(&ran.stderr, "MKE is not healthy");
+    assert!(backup.file.exists());
+}
+
+#[tokio::test(start_paused = true)]
+async fn dry_run_names_the_backups_that_keep_would_remove() {
+    let site = Site::installed(&["m1"], &[]).await;
+    let backup = Backup::of(&site, "backup").await;
+    let directory = backup.directory.path().display();
+    let keep = |count| format!("backup --dry-run --keep {count} --backup-dir {directory}");
+
+    let one = site.expect(&keep(1), 3).await;
+    let two = site.expect(&keep(2), 3).await;
+
+    let removal = format!("Would remove the backup `{}`", backup.file.display());
+    assert_has(&one.stderr, &removal);
+    assert!(!two.stderr.contains(&removal), "{}", two.stderr);
+    assert!(backup.file.exists());
 }

@@ -7,9 +7,11 @@ use crate::backup::store::Backups;
 use crate::backup::swarm::BackUpSwarm;
 use crate::commands::apply::{closing, observe};
 use crate::discovery::gather_facts::Use;
+use crate::mke::restore_marker;
 use crate::msr::back_up_msr::BackUpMsr;
-use crate::run::MkeDomain;
+use crate::recovery::wait_for_mke::is_unhealthy;
 use crate::run::connect::Connecting;
+use crate::run::{Hosts, MkeDomain};
 
 pub fn backup(connecting: Connecting, backups: Backups, with_swarm: bool) -> Manager<MkeDomain> {
     let swarm = BackUpSwarm(backups.clone());
@@ -31,4 +33,10 @@ pub fn backup(connecting: Connecting, backups: Backups, with_swarm: bool) -> Man
         repair: Box::new(|_| None),
         closing: closing(),
     }
+}
+
+/// Returns why the cluster may need one of its older backups, which must then not be removed.
+pub fn need_for_old_backups(hosts: &Hosts) -> Option<String> {
+    let unfinished = restore_marker::finding(hosts).map(|finding| finding.message);
+    unfinished.or_else(|| is_unhealthy(hosts).then(|| "MKE is not healthy".to_owned()))
 }
