@@ -37,9 +37,6 @@ use crate::world::World;
 /// Minimum free disk space for a backup, in bytes.
 const MIN_FREE_SPACE: u64 = 1 << 30;
 
-/// Hint for an unusable backup directory.
-const HINT: &str = "name another directory with `--backup-dir`, or pass `--no-backup`";
-
 /// Whether to prompt for a missing passphrase.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Prompt {
@@ -73,10 +70,7 @@ pub(crate) async fn prepare(
     Ok(Backups {
         fresh: listing::fresh(&directory, &config.name, (world.now)()),
         obstacle: match directory.as_os_str().is_empty() {
-            true => Some((
-                "no home directory, where backups of MKE are stored".to_owned(),
-                HINT.to_owned(),
-            )),
+            true => Some("no home directory, where backups of MKE are stored".to_owned()),
             false => obstacle(&directory),
         },
         store: Arc::new(store::DirectoryStore {
@@ -118,23 +112,18 @@ pub(crate) fn locate(
     }
 }
 
-/// Returns an error message and a hint if the directory cannot store a backup.
-fn obstacle(directory: &Path) -> Option<(String, String)> {
+/// Returns an error message if the directory cannot store a backup.
+fn obstacle(directory: &Path) -> Option<String> {
     // Missing directories are created later, so check the nearest existing ancestor.
     let above = directory.ancestors().find(|path| path.exists())?;
     let shown = above.display();
-    let hint = HINT.to_owned();
     if !above.is_dir() {
-        return Some((
-            format!("`{shown}` is not a directory: no backup can be kept there"),
-            hint,
+        return Some(format!(
+            "`{shown}` is not a directory: no backup can be kept there"
         ));
     }
     if let Err(error) = access(above, Access::WRITE_OK) {
-        return Some((
-            format!("no backup can be written to `{shown}`: {error}"),
-            hint,
-        ));
+        return Some(format!("no backup can be written to `{shown}`: {error}"));
     }
     // Skip the check if the file system does not report its free space.
     let free = statvfs(above)
@@ -142,9 +131,7 @@ fn obstacle(directory: &Path) -> Option<(String, String)> {
         .map(|found| found.f_bavail.saturating_mul(found.f_frsize))?;
     (free < MIN_FREE_SPACE).then(|| {
         let (free, least) = (free >> 20, MIN_FREE_SPACE >> 20);
-        let message =
-            format!("`{shown}` has {free} MB of free space, and a backup needs {least} MB");
-        (message, hint)
+        format!("`{shown}` has {free} MB of free space, and a backup needs {least} MB")
     })
 }
 
@@ -158,9 +145,8 @@ mod tests {
         let file = home.path().join("file");
         std::fs::write(&file, "").unwrap();
 
-        let (message, hint) = obstacle(&file.join("backups")).unwrap();
+        let message = obstacle(&file.join("backups")).unwrap();
 
         assert!(message.contains("file` is not a directory"), "{message}");
-        assert!(hint.contains("--backup-dir"), "{hint}");
     }
 }

@@ -24,12 +24,8 @@ pub(crate) async fn run(world: &mut World, arguments: &RestoreArguments) -> Resu
     request.inputs.restores_msr = arguments.msr;
     let file = backups::locate(world, &config, &options.backup, &arguments.file);
     let backup = backups::verify(world, &file, &options.backup).await?;
-    // The MKE that starts in a restored swarm has no data of its own.
-    let current = match arguments.swarm {
-        true => None,
-        false => Some(backups::prepare(world, &config, &options.backup, Prompt::Never).await?),
-    };
-    let finished = run_verified(world, request, options, config, backup, current.as_ref()).await?;
+    let current = backups::prepare(world, &config, &options.backup, Prompt::Never).await?;
+    let finished = run_verified(world, request, options, config, backup, Some(&current)).await?;
     outcome::conclude(world, &finished, &options.print)
 }
 

@@ -148,7 +148,9 @@ async fn apply_installs_no_empty_mke_after_a_failed_restore() {
         .plan_blow(site.id("m1"), now, Blow::Bootstrapper(fails.into()));
 
     let failed = site.expect(&backup.restore("--yes"), 1).await;
-    site.expect_refusal("apply", "has not finished").await;
+    let name = backup.file.file_name().unwrap().display();
+    site.expect_refusal("apply", &format!("`launchpad restore {name}`"))
+        .await;
     site.expect(&backup.restore("--yes"), 0).await;
 
     assert_has(&failed.stderr, "no space left");
@@ -350,4 +352,78 @@ async fn starts_stopped_engines_unless_the_swarm_is_to_be_restored() {
     let ran = site.expect(&backup.restore("--yes"), 0).await;
 
     assert_has(&ran.stderr, "Restore MKE: done");
+}
+
+#[tokio::test(start_paused = true)]
+async fn keeps_mke_if_the_release_of_the_backup_does_not_fit_the_installed_engines() {
+    let mut site = Site::installed(&["m1"], &[]).await;
+    let backup = Backup::of(&site, "backup").await;
+    site.mke = "3.8.12";
+    site.expect("apply", 0).await;
+    site.fleet
+        .add_engine_repository(config::REPO_URL, "stable-29.8.0");
+    site.channel = "stable-29.8.0";
+    site.expect("apply", 0).await;
+    (site.mke, site.channel) = ("3.8.8", "stable-25.0");
+
+    let reason = "MKE 3.8.8 is not known to run on the engine 29.8.0";
+    site.expect_refusal(&backup.restore("--yes"), reason).await;
+    site.edits = vec![("--san=", "--force-minimums, --san=")];
+    let forced = site.expect(&backup.restore("--dry-run"), 3).await;
+
+    assert_has(&forced.stderr, reason);
+}
+
+#[tokio::test(start_paused = true)]
+async fn swarm_flag_is_refused_after_a_restore_without_it() {
+    let site = Site::installed(&["m1"], &[]).await;
+    let backup = Backup::of(&site, "backup --swarm --yes").await;
+    let with_swarm = backup.restore("--swarm --yes");
+
+    site.expect(&backup.restore("--yes"), 0).await;
+    settle().await;
+    site.expect_refusal(&with_swarm, "never replaces one").await;
+    site.wipe("m1").await;
+    site.expect(&backup.restore("--yes"), 0).await;
+    fail_pings(&site, "m1", None).await;
+    site.expect_refusal(&with_swarm, "never replaces one").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn swarm_flag_in_the_swarm_of_the_backup_warns_and_backs_up_mke() {
+    let site = Site::installed(&["m1"], &[]).await;
+    let backup = Backup::of(&site, "backup --swarm --yes").await;
+    fail_pings(&site, "m1", None).await;
+
+    let plan = site.expect(&backup.restore("--swarm --dry-run"), 3).await;
+
+    assert_has(&plan.stderr, "only MKE is restored");
+    assert_has(&plan.stdout, "Back up the current MKE");
+}
+
+#[tokio::test(start_paused = true)]
+async fn keeps_mke_if_its_backup_cannot_be_stored() {
+    let site = Site::installed(&["m1"], &[]).await;
+    let backup = Backup::of(&site, "backup").await;
+
+    let flags = format!("--yes --backup-dir {}/below", backup.file.display());
+    let ran = site
+        .expect_refusal(&backup.restore(&flags), "is not a directory")
+        .await;
+
+    assert!(!ran.stderr.contains("--no-backup"), "{}", ran.stderr);
+}
+
+#[tokio::test(start_paused = true)]
+async fn status_and_plan_point_to_the_backups_after_the_removal_of_mke() {
+    let site = Site::installed(&["m1"], &[]).await;
+    let remove = "docker service rm $(docker service ls -q); docker rm -f $(docker ps -aq)";
+    site.on("m1", remove).await;
+
+    let status = site.expect("status", 1).await;
+    let plan = site.expect("plan", 3).await;
+
+    assert_has(&status.stdout, "MKE was removed");
+    assert_has(&plan.stderr, "MKE was removed");
+    assert_has(&plan.stderr, "`launchpad backup list`");
 }

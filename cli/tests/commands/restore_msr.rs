@@ -150,7 +150,7 @@ async fn interrupted_restore_blocks_apply_and_can_be_run_again() {
 
     assert_eq!(interrupted.status, 130, "{}", interrupted.stderr);
     assert_has(&early.stderr, "the MSR installer is still running");
-    assert_has(&apply.stderr, "`launchpad restore BACKUP --msr`");
+    assert_has(&apply.stderr, ".tar.gpg --msr`");
     assert_has(&after_mke.stderr, "has not finished");
     assert!(!repeated.stderr.contains("Back up"), "{}", repeated.stderr);
     assert_eq!(status(&fleet, CONFIG).await, ("2.9.28".to_owned(), 3, 3));
@@ -215,4 +215,22 @@ async fn a_restored_msr_is_backed_up_before_it_is_replaced_again() {
 
     assert_has(&repeated.stdout, "back up the metadata of MSR");
     assert_has(&apply.stderr, "Join MSR replicas: done");
+}
+
+#[tokio::test(start_paused = true)]
+async fn keeps_msr_if_the_release_of_the_backup_does_not_run_on_the_installed_engines() {
+    let mut site = Site::bare(&["m1", "r1"], &[]);
+    site.mke = "3.8.12";
+    site.fleet.add_registry("registry.mirantis.com");
+    site.fleet
+        .add_engine_repository(config::REPO_URL, "stable-29.8.0");
+    site.expect("apply", 0).await;
+    let backup = Backup::of(&site, "backup").await;
+    (site.msr, site.channel) = ("2.10.0", "stable-29.8.0");
+    site.expect("apply --multi-hop", 0).await;
+    (site.msr, site.channel) = ("2.9.27", "stable-25.0");
+
+    let reason = "MSR 2.9.27 does not run on the engine 29.8.0";
+    site.expect_refusal(&backup.restore("--msr --yes"), reason)
+        .await;
 }

@@ -130,6 +130,17 @@ impl BackUpMke {
         Some((version, backups))
     }
 
+    /// Reports that a backup is needed, but cannot be stored.
+    pub(crate) fn obstacle(&self, hosts: &Hosts) -> Option<Finding> {
+        let (_, backups) = self.due(&hosts.run, &hosts.cluster)?;
+        let or_skip = match self.reason {
+            BackupReason::Request => "",
+            BackupReason::Upgrade => ", or pass `--no-backup`",
+        };
+        let hint = format!("name another directory with `--backup-dir`{or_skip}");
+        Some(Finding::error(None, backups.obstacle.as_ref()?, hint))
+    }
+
     /// Backs up a release of MKE, on the manager `chosen` if it has or can get the installer.
     pub(crate) async fn make(
         &self,
@@ -214,16 +225,18 @@ impl Check<MkeDomain> for BackUpMke {
     }
 
     fn check(&self, hosts: &Hosts) -> Vec<Finding> {
+        if let Some(obstacle) = self.obstacle(hosts) {
+            return vec![obstacle];
+        }
         let due = self.due(&hosts.run, &hosts.cluster);
-        match due.map(|(_, backups)| &backups.obstacle) {
-            Some(Some((message, hint))) => vec![Finding::error(None, message, hint)],
+        match due {
             None if self.reason == BackupReason::Request => vec![Finding::error(
                 None,
                 "there is nothing to back up: MKE is not installed, or the swarm has no leader",
                 format!("see `{}`", hosts.run.config.command_line("status")),
             )],
-            Some(None) if self.reason == BackupReason::Request => Vec::from_iter(stale_copy(hosts)),
-            Some(None) | None => match &self.backups {
+            Some(_) if self.reason == BackupReason::Request => Vec::from_iter(stale_copy(hosts)),
+            Some(_) | None => match &self.backups {
                 Some(backups) => {
                     let mut found = existing(backups, &hosts.run, &hosts.cluster);
                     found.extend(due.and_then(|(version, _)| image::finding(hosts, version)));

@@ -142,8 +142,8 @@ pub struct Backups {
     pub store: Arc<dyn BackupStore>,
     /// The files that appear to be fresh backups, judging by their names. Newest first.
     pub fresh: Vec<ExistingBackup>,
-    /// A message and a hint if no backup can be stored.
-    pub obstacle: Option<(String, String)>,
+    /// Why no backup can be stored.
+    pub obstacle: Option<String>,
 }
 
 impl fmt::Debug for Backups {

@@ -73,6 +73,7 @@ pub fn restore(
     observe.push(Box::new(ReadImages));
     observe.push(Box::new(ProbeSources));
     observe.push(Box::new(InspectEngineStorage));
+    let back_up = BackUpCurrentMke::new(backups);
     let mut list = prepare_hosts();
     list.extend::<List>(vec![
         Box::new(CheckPorts),
@@ -88,7 +89,7 @@ pub fn restore(
         Box::new(ConfigureCloudProvider),
         Box::new(InitSwarm),
         Box::new(WaitForWorkers),
-        Box::new(BackUpCurrentMke::new(backups)),
+        Box::new(back_up.clone()),
         Box::new(RemoveMke(backup.clone())),
         Box::new(InstallMkeCertificates),
         Box::new(RestoreMke(backup.clone())),
@@ -110,6 +111,7 @@ pub fn restore(
             Box::new(ValidateWindowsHosts),
             Box::new(ValidateHosts),
             Box::new(ValidateBundle),
+            Box::new(back_up),
         ],
         list,
         repair: Box::new(move |hosts| engines_first(hosts).or_else(|| swarm_first(hosts, &backup))),

@@ -13,6 +13,7 @@ use crate::mke::{hops, install_mke, restore_marker, upgrade_mke};
 use crate::run::cluster::Mke;
 use crate::run::{Hosts, Run};
 use crate::swarm::checks::is_unresponsive;
+use crate::swarm::cluster_name;
 use crate::tool::{LABEL_OPERATION, LABEL_VERSION, MKE};
 
 pub(crate) fn mke_state(hosts: &Hosts) -> Vec<Finding> {
@@ -63,8 +64,23 @@ pub(crate) fn mke_state(hosts: &Hosts) -> Vec<Finding> {
                 },
             )]
         }
+        Mke::Absent if !under_way => Vec::from_iter(
+            removal(hosts).map(|(message, hint)| Finding::warning(None, message, hint)),
+        ),
         Mke::Absent | Mke::Installed(_) | Mke::Partial | Mke::Unknown => Vec::new(),
     }
+}
+
+/// Returns a message and a hint if a cluster without MKE had it before. Its name is recorded only
+/// after an install.
+pub(crate) fn removal(hosts: &Hosts) -> Option<(&'static str, String)> {
+    (!cluster_name::recorded(&hosts.cluster).is_empty()).then(|| {
+        let hint = format!(
+            "to keep its users, settings and Kubernetes objects, `restore` a backup instead: `{}` shows them",
+            hosts.run.config.command_line("backup list")
+        );
+        ("MKE was removed from this cluster, and `apply` installs an empty one", hint)
+    })
 }
 
 /// Returns whether this run might repair a manager whose engine fails to start, either by changing

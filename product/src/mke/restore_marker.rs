@@ -46,18 +46,19 @@ pub(crate) fn repeats_msr_restore(hosts: &Hosts) -> bool {
 /// Reports a restore that has not finished. The command for MSR restores MKE, too.
 pub(crate) fn finding(hosts: &Hosts) -> Option<Finding> {
     let kinds = [
-        (RESTORING_MSR, "MSR", "restore BACKUP --msr"),
-        (RESTORING, "MKE", "restore BACKUP"),
+        (RESTORING_MSR, "MSR", Some("--msr")),
+        (RESTORING, "MKE", None),
     ];
-    kinds.into_iter().find_map(|(label, product, command)| {
+    kinds.into_iter().find_map(|(label, product, flag)| {
         let (node, file) = marked(&hosts.cluster, label).next()?;
+        let command = rig::shell::show(["restore", file].into_iter().chain(flag));
         Some(Finding::error(
             None,
             format!("the restore of {product} from the backup `{file}` has not finished"),
             format!(
                 "run `{}` again. Only to give the restore up, run `docker node update --label-rm {label} \
                  {node}` on a manager: `apply` then installs an empty {product} if there is none",
-                hosts.run.config.command_line(command)
+                hosts.run.config.command_line(&command)
             ),
         ))
     })

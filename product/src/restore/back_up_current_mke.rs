@@ -1,13 +1,14 @@
 //! Tries to back up an MKE that is about to be replaced. It may be broken, so a failure is a warning.
 
 use async_trait::async_trait;
-use phase::{Context, Failure, Phase, Plan, Scope, Step};
+use phase::{Check, Context, Failure, Finding, Phase, Plan, Scope, Step};
 
 use crate::backup::back_up_mke::{BackUp, BackUpMke, BackupReason};
 use crate::backup::store::Backups;
 use crate::mke::restore_marker::{RESTORING, is_marked, repeats_msr_restore};
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
 
+#[derive(Clone)]
 pub(crate) struct BackUpCurrentMke(BackUpMke);
 
 impl BackUpCurrentMke {
@@ -63,6 +64,24 @@ impl Phase<MkeDomain> for BackUpCurrentMke {
                 Ok(())
             }
             result => result,
+        }
+    }
+}
+
+/// Checks that the backup can be stored. Unlike a broken MKE, this can be fixed before the restore.
+impl Check<MkeDomain> for BackUpCurrentMke {
+    fn id(&self) -> &'static str {
+        Check::id(&self.0)
+    }
+
+    fn title(&self) -> &'static str {
+        Check::title(&self.0)
+    }
+
+    fn check(&self, hosts: &Hosts) -> Vec<Finding> {
+        match self.plan(hosts) {
+            Plan::Steps(_) => Vec::from_iter(self.0.obstacle(hosts)),
+            Plan::Skip(_) => Vec::new(),
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Checks that the MSR of a backup can be restored on these hosts.
 
-use config::Role;
+use config::{MsrFit, Role, Version};
 use phase::{Check, Finding};
 
 use crate::backup::store::{MSR_HOSTNAME, MSR_REPLICA, MSR_VERSION, Part, VerifiedBackup};
@@ -8,7 +8,7 @@ use crate::facts::NodeState;
 use crate::mke::restore_marker::{RESTORING_MSR, is_marked};
 use crate::msr;
 use crate::restore::restore_msr::original_host;
-use crate::restore::validate_restore::{running_installer, stopped_engines};
+use crate::restore::validate_restore::{OTHER_ENGINE_HINT, running_installer, stopped_engines};
 use crate::run::{Hosts, MkeDomain};
 use crate::swarm::LABEL_MSR;
 use crate::tool::MSR;
@@ -38,6 +38,7 @@ impl Check<MkeDomain> for ValidateMsrRestore {
             return absent;
         }
         let mut found = Vec::from_iter(other_replica(hosts));
+        found.extend(unfit_engine(hosts));
         found.extend(running_installer(hosts, &MSR));
         found.extend(other_host(hosts, &self.0));
         found
@@ -88,6 +89,24 @@ fn mismatch(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
     msr::login(run)
         .is_none()
         .then(|| Finding::error(None, message, hint))
+}
+
+/// Rejects an engine on which the installer of MSR would fail, after the removal of the replicas.
+fn unfit_engine(hosts: &Hosts) -> Option<Finding> {
+    let run = &hosts.run;
+    let (msr, mke) = (&run.msr()?.version, &run.config.mke.version);
+    let mut replicas = hosts.facts().filter(|(id, _)| run.role(*id) == Role::Msr);
+    replicas.find_map(|(id, facts)| {
+        let coming = facts.probed.newest_engine.as_deref();
+        let engine = Version::parse(facts.engine_version().or(coming)?).ok()?;
+        match run.inputs.compatibility.fits_msr(msr, Some(&engine), mke) {
+            MsrFit::NewEngine(_) | MsrFit::OldEngine(_) => {
+                let message = format!("MSR {msr} does not run on the engine {engine} of this host");
+                Some(Finding::error(id, message, OTHER_ENGINE_HINT))
+            }
+            MsrFit::Yes | MsrFit::OldMke(_) => None,
+        }
+    })
 }
 
 /// Rejects hosts of MSR that are listed, but left out of this run.

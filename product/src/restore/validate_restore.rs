@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use config::{Fit, Version};
 use phase::phases::Severity;
 use phase::{Check, Finding, HostId, Known};
 
 use crate::backup::store::{Part, VerifiedBackup};
-use crate::mke::restore_marker::{RESTORED_FROM, marked};
+use crate::mke::restore_marker::{RESTORED_FROM, RESTORING, is_marked, marked};
 use crate::restore::restore_mke::is_under_way;
 use crate::restore::restore_swarm;
 use crate::run::cluster::Mke;
@@ -15,6 +16,8 @@ use crate::swarm::checks::Purpose;
 use crate::swarm::{self, cluster_name, prune};
 use crate::tool::{LABEL_OPERATION, MKE, Tool};
 use crate::{engine, mke};
+
+pub(super) const OTHER_ENGINE_HINT: &str = "`restore` keeps installed engines: restore the backup of another release, or restore on new hosts";
 
 pub(crate) struct ValidateRestore(pub(crate) VerifiedBackup);
 
@@ -35,7 +38,8 @@ impl Check<MkeDomain> for ValidateRestore {
             found.extend(restore_swarm::target(hosts, &self.0).err());
         } else {
             found.extend(swarm::checks::one_swarm(hosts, Purpose::Apply));
-            found.extend(swarm_part(hosts, &self.0));
+            found.extend(unused_swarm(hosts, &self.0));
+            found.extend(existing_swarm(hosts, &self.0));
         }
         found.extend(swarm::checks::swarm_state(hosts));
         found.extend(swarm::checks::leader(hosts));
@@ -46,6 +50,7 @@ impl Check<MkeDomain> for ValidateRestore {
         found.extend(engine::checks::without_repositories(hosts));
         found.extend(engine::checks::conflicting_packages(hosts));
         found.extend(mke::checks::old_engine(hosts));
+        found.extend(installed_engine(hosts));
         found.extend(mke::certificate_checks::findings(hosts));
         let old_nodes = prune::findings(hosts).into_iter();
         found.extend(old_nodes.filter(|finding| finding.severity == Severity::Error));
@@ -72,6 +77,33 @@ fn release(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
         ),
     };
     Some(Finding::error(None, message, hint))
+}
+
+/// Reports an installed engine that does not fit the release of the backup. A restore neither upgrades
+/// nor downgrades engines, and the vendor's tool would fail only after the removal of MKE.
+fn installed_engine(hosts: &Hosts) -> Option<Finding> {
+    let (mke, inputs) = (&hosts.run.config.mke, &hosts.run.inputs);
+    let wanted = &mke.version;
+    let installed = hosts.cluster.mke_version();
+    let replaces_other_release = installed.is_some_and(|it| it != wanted.as_str());
+    hosts.facts().find_map(|(id, facts)| {
+        let engine = Version::parse(facts.engine_version()?).ok()?;
+        let (problem, is_refused) = match inputs.compatibility.fits(wanted, &engine) {
+            Fit::Yes => return None,
+            Fit::Untested { .. } => ("is not known to run", replaces_other_release),
+            Fit::Refused { .. } => ("does not run", true),
+        };
+        let message = format!("MKE {wanted} {problem} on the engine {engine} of this host");
+        Some(match is_refused && !mke.install_flags.has("--force-minimums") {
+            true => {
+                let hint = format!(
+                    "{OTHER_ENGINE_HINT}. To try it anyway, add `--force-minimums` to `spec.mke.installFlags`"
+                );
+                Finding::error(id, message, hint)
+            }
+            false => Finding::warning(id, message, OTHER_ENGINE_HINT),
+        })
+    })
 }
 
 /// Rejects the backup of another cluster. A swarm with another id is accepted only if it is empty, or
@@ -108,22 +140,39 @@ fn origin(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
     })
 }
 
-/// Warns if a new swarm is created although the backup has the old one. Rejects `--swarm` on a swarm
-/// that is in use.
-fn swarm_part(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
+/// Warns if a new swarm is created although the backup has the old one.
+fn unused_swarm(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
     let is_unused = !hosts.cluster.has_swarm() && backup.parts.contains_key(&Part::Swarm);
     // A stopped engine may be in a swarm.
-    if is_unused && stopped_engines(hosts).is_empty() {
+    (is_unused && stopped_engines(hosts).is_empty()).then(|| {
         let message = "MKE is restored in a new swarm, without services, configs and secrets";
-        let hint = "the backup includes them: pass `--swarm`";
-        return Some(Finding::warning(None, message, hint));
+        Finding::warning(None, message, "the backup includes them: pass `--swarm`")
+    })
+}
+
+/// Rejects `--swarm` on an existing swarm, unless an interrupted run may have restored that swarm.
+fn existing_swarm(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
+    let cluster = &hosts.cluster;
+    let here = cluster.swarm_id.as_ref()?.get();
+    let is_other = here.is_some() && here != backup.cluster.as_ref();
+    if !hosts.run.inputs.restores_swarm || !is_other && is_marked(cluster, RESTORING) {
+        return None;
     }
-    let mut mke = hosts.facts().map(|(_, facts)| &facts.mke);
-    let is_in_use = mke.any(|mke| mke.ping == Some(200));
-    let is_resumed = marked(&hosts.cluster, RESTORED_FROM).next().is_some();
-    (hosts.run.inputs.restores_swarm && is_in_use && !is_resumed).then(|| {
-        let message = "the hosts are in a swarm, and `--swarm` never replaces one";
-        Finding::error(None, message, "leave `--swarm` out to restore only MKE")
+    let is_in_use = hosts.facts().any(|(_, facts)| facts.mke.ping == Some(200));
+    let is_joining = hosts.facts().any(|(_, facts)| !facts.swarm.is_member());
+    let is_resumed = is_joining && is_marked(cluster, RESTORED_FROM);
+    Some(if is_other || is_in_use && !is_resumed {
+        Finding::error(
+            None,
+            "the hosts are in a swarm, and `--swarm` never replaces one",
+            "leave `--swarm` out to restore only MKE, or restore on hosts without a cluster",
+        )
+    } else {
+        Finding::warning(
+            None,
+            "the hosts are already in the swarm of the backup, so only MKE is restored",
+            "to get back its earlier services, configs and secrets, restore on hosts without a cluster",
+        )
     })
 }
 

@@ -8,7 +8,7 @@ use phase::HostId;
 use super::Survey;
 use super::problem::{Level, Problems, exec_hint, run_hint};
 use crate::facts::{Availability, Facts, MsrProblem};
-use crate::mke::restore_marker;
+use crate::mke::{self, restore_marker};
 use crate::msr;
 use crate::run::cluster::Mke;
 use crate::run::{Hosts, Run};
@@ -30,7 +30,10 @@ pub(super) fn check(hosts: &Hosts, problems: &mut Problems<'_>) {
         Mke::Partial => problems.error(None, "MKE is partly installed, and does not run", &plan),
         // The managers that did not answer may have it.
         Mke::Absent if run.managers().iter().all(|id| hosts.get(*id).is_some()) => {
-            problems.error(None, "MKE is not installed", &plan);
+            match mke::checks::removal(hosts) {
+                Some((message, hint)) => problems.error(None, message, &hint),
+                None => problems.error(None, "MKE is not installed", &plan),
+            }
         }
         Mke::Absent | Mke::Unknown if problems.is_healthy() => {
             problems.error(None, "the state of MKE is unknown", &plan);
