@@ -115,7 +115,9 @@ pub(crate) fn locate(
 /// Returns an error message if the directory cannot store a backup.
 fn obstacle(directory: &Path) -> Option<String> {
     // Missing directories are created later, so check the nearest existing ancestor.
-    let above = directory.ancestors().find(|path| path.exists())?;
+    let above = directory
+        .ancestors()
+        .find(|path| path.exists() || path.is_symlink())?;
     let shown = above.display();
     if !above.is_dir() {
         return Some(format!(

@@ -184,6 +184,9 @@ async fn restores_the_swarm_on_a_new_host_with_the_same_address() {
         .await;
     settle().await;
     site.expect("plan", 0).await;
+    // A run that is interrupted in its last steps leaves the same state.
+    let repeated = site.expect(&restore, 0).await;
+    assert_has(&repeated.stderr, "Back up the current MKE: done");
 }
 
 #[tokio::test(start_paused = true)]
@@ -375,16 +378,14 @@ async fn keeps_mke_if_the_release_of_the_backup_does_not_fit_the_installed_engin
 }
 
 #[tokio::test(start_paused = true)]
-async fn swarm_flag_is_refused_after_a_restore_without_it() {
+async fn swarm_flag_is_refused_after_a_restore_in_a_new_swarm() {
     let site = Site::installed(&["m1"], &[]).await;
     let backup = Backup::of(&site, "backup --swarm --yes").await;
     let with_swarm = backup.restore("--swarm --yes");
 
-    site.expect(&backup.restore("--yes"), 0).await;
-    settle().await;
-    site.expect_refusal(&with_swarm, "never replaces one").await;
     site.wipe("m1").await;
     site.expect(&backup.restore("--yes"), 0).await;
+    site.expect_refusal(&with_swarm, "never replaces one").await;
     fail_pings(&site, "m1", None).await;
     site.expect_refusal(&with_swarm, "never replaces one").await;
 }
@@ -412,6 +413,17 @@ async fn keeps_mke_if_its_backup_cannot_be_stored() {
         .await;
 
     assert!(!ran.stderr.contains("--no-backup"), "{}", ran.stderr);
+
+    let unmounted = backup.directory.path().join("share");
+    std::os::unix::fs::symlink("missing", &unmounted).unwrap();
+    let flags = format!("--yes --backup-dir {}", unmounted.display());
+    site.expect_refusal(&backup.restore(&flags), "is not a directory")
+        .await;
+
+    // This name fails only when the directory is created.
+    let flags = format!("--yes --backup-dir {}", "x".repeat(300));
+    let ran = site.expect(&backup.restore(&flags), 1).await;
+    assert!(!ran.stderr.contains("phase: Uninstall"), "{}", ran.stderr);
 }
 
 #[tokio::test(start_paused = true)]
@@ -426,4 +438,17 @@ async fn status_and_plan_point_to_the_backups_after_the_removal_of_mke() {
     assert_has(&status.stdout, "MKE was removed");
     assert_has(&plan.stderr, "MKE was removed");
     assert_has(&plan.stderr, "`launchpad backup list`");
+}
+
+#[tokio::test(start_paused = true)]
+async fn removes_the_remains_of_mke_from_a_worker_that_moves_to_the_new_swarm() {
+    let site = Site::installed(&["m1", "w1"], &[]).await;
+    let backup = Backup::of(&site, "backup").await;
+    site.wipe("m1").await;
+    site.on("w1", "docker swarm leave --force").await;
+
+    let ran = site.expect(&backup.restore("--yes"), 0).await;
+
+    assert_has(&ran.stderr, "remove the remains of MKE");
+    site.assert_nodes("m1 w1").await;
 }

@@ -171,6 +171,24 @@ async fn keeps_msr_if_the_restored_mke_rejects_the_password() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_restore_that_stops_between_mke_and_msr_is_unfinished() {
+    let fleet = installed().await;
+    let (backup, restore) = back_up(&fleet).await;
+    let (directory, _) = backup.stdout.rsplit_once('/').unwrap();
+    let restore = format!("{restore} --yes");
+    expect(&fleet, &CONFIG.replace("${PASSWORD}", "wrong"), &restore, 1).await;
+
+    let status = expect(&fleet, CONFIG, "status", 1).await;
+    let keep = format!("backup --keep 1 --backup-dir {directory}");
+    expect(&fleet, CONFIG, &keep, 0).await;
+    let repeated = expect(&fleet, CONFIG, &restore, 0).await;
+
+    assert_has(&status.stdout, "the restore of MSR");
+    assert_has(&repeated.stderr, "Back up MSR: done");
+    expect(&fleet, CONFIG, "apply", 0).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn backs_up_msr_even_if_an_earlier_run_has_removed_mke() {
     let site = Site::installed(&["m1", "r1"], &[]).await;
     let backup = Backup::of(&site, "backup").await;

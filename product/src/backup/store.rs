@@ -9,7 +9,8 @@ use async_trait::async_trait;
 use secrecy::SecretString;
 use serde::{Deserialize, Serialize};
 
-use crate::mke::restore_marker::{RESTORED_FROM, RESTORING};
+use crate::mke::restore_marker::{MSR_PENDING, RESTORED_FROM, RESTORING};
+use crate::run::Run;
 
 /// One file of a backup. Every backup has the part `Mke`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -103,10 +104,13 @@ impl VerifiedBackup {
         self.file.rsplit('/').next().unwrap_or(&self.file)
     }
 
-    /// Returns the labels that record that the restore of its MKE has begun.
-    pub(crate) fn labels(&self) -> [(&str, &str); 2] {
+    /// Returns the labels that record that its restore has begun.
+    pub(crate) fn labels(&self, run: &Run) -> Vec<(&str, &str)> {
         let origin = self.cluster.as_deref().unwrap_or_default();
-        [(RESTORING, self.file_name()), (RESTORED_FROM, origin)]
+        let file = self.file_name();
+        let mut labels = vec![(RESTORING, file), (RESTORED_FROM, origin)];
+        labels.extend(run.inputs.restores_msr.then_some((MSR_PENDING, file)));
+        labels
     }
 }
 

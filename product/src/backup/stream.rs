@@ -61,9 +61,13 @@ pub(crate) async fn take(
 
 #[expect(clippy::needless_pass_by_value, reason = "what `map_err` calls")]
 pub(crate) fn cannot_write(error: io::Error) -> Failure {
-    Failure::new("cannot write the backup on this machine")
+    let failure = Failure::new("cannot write the backup on this machine")
         .caused_by(&error)
-        .hint("name another directory with `--backup-dir`")
+        .hint("name another directory with `--backup-dir`");
+    Failure {
+        stops_run: true,
+        ..failure
+    }
 }
 
 /// Checks and writes a backup as it arrives.

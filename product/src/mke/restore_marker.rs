@@ -16,6 +16,9 @@ pub(crate) const RESTORING: &str = "com.mirantis.launchpad.restoring";
 /// The file name of the backup whose MSR is being restored.
 pub(crate) const RESTORING_MSR: &str = "com.mirantis.launchpad.restoring-msr";
 
+/// Like [`RESTORING_MSR`], but set from the start of the restore, while the old MSR is still intact.
+pub(crate) const MSR_PENDING: &str = "com.mirantis.launchpad.restoring-with-msr";
+
 /// The id of the swarm whose backup was last restored in this one.
 pub(crate) const RESTORED_FROM: &str = "com.mirantis.launchpad.restored-from";
 
@@ -47,6 +50,7 @@ pub(crate) fn repeats_msr_restore(hosts: &Hosts) -> bool {
 pub(crate) fn finding(hosts: &Hosts) -> Option<Finding> {
     let kinds = [
         (RESTORING_MSR, "MSR", Some("--msr")),
+        (MSR_PENDING, "MSR", Some("--msr")),
         (RESTORING, "MKE", None),
     ];
     kinds.into_iter().find_map(|(label, product, flag)| {
@@ -56,8 +60,8 @@ pub(crate) fn finding(hosts: &Hosts) -> Option<Finding> {
             None,
             format!("the restore of {product} from the backup `{file}` has not finished"),
             format!(
-                "run `{}` again. Only to give the restore up, run `docker node update --label-rm {label} \
-                 {node}` on a manager: `apply` then installs an empty {product} if there is none",
+                "run `{}` again, with the same directory and passphrase. Only to give the restore up, run \
+                 `docker node update --label-rm {label} {node}` on a manager: `apply` then installs an empty {product} if there is none",
                 hosts.run.config.command_line(&command)
             ),
         ))

@@ -1,4 +1,5 @@
-//! Tries to back up an MKE that is about to be replaced. It may be broken, so a failure is a warning.
+//! Tries to back up an MKE that is about to be replaced. It may be broken, so a failure of the
+//! vendor's tool is a warning.
 
 use async_trait::async_trait;
 use phase::{Check, Context, Failure, Finding, Phase, Plan, Scope, Step};
@@ -44,7 +45,7 @@ impl Phase<MkeDomain> for BackUpCurrentMke {
             return Plan::skip("there is nothing to back up");
         };
         for step in &mut steps {
-            "MKE will be replaced, even if this backup fails".clone_into(&mut step.why);
+            "MKE will be replaced, even if it is too broken for a backup".clone_into(&mut step.why);
         }
         Plan::Steps(steps)
     }
@@ -58,7 +59,9 @@ impl Phase<MkeDomain> for BackUpCurrentMke {
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
         match self.0.run(cx, step, hosts).await {
-            Err(failure) if !failure.unreachable && !cx.stop.is_stopping() => {
+            Err(failure)
+                if !failure.unreachable && !failure.stops_run && !cx.stop.is_stopping() =>
+            {
                 let message = format!("the current MKE is not backed up: {failure}");
                 cx.warn(Some(step.host), message, None);
                 Ok(())

@@ -2,6 +2,7 @@
 
 use async_trait::async_trait;
 use phase::{Context, Failure, Loss, LossKind, Phase, Plan, Scope, Step};
+use serde_json::{Value, json};
 
 use crate::backup::store::VerifiedBackup;
 use crate::mke::restore_marker::mark;
@@ -63,6 +64,11 @@ impl Phase<MkeDomain> for RemoveMke {
         plan
     }
 
+    /// The id of a swarm that this run creates is unknown when the plan is made.
+    fn values(&self, step: &Step<&Uninstall>, _: &Hosts) -> Value {
+        json!(step.change.version)
+    }
+
     fn predict(&self, step: &Step<&Uninstall>, hosts: &mut Hosts) {
         UninstallMke.predict(step, hosts);
     }
@@ -77,7 +83,13 @@ impl Phase<MkeDomain> for RemoveMke {
         step: &Step<&Uninstall>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
-        mark(cx, step.host, &hosts[step.host].facts, &self.0.labels()).await?;
+        mark(
+            cx,
+            step.host,
+            &hosts[step.host].facts,
+            &self.0.labels(&cx.run),
+        )
+        .await?;
         observed(cx, &managers(hosts), UninstallMke.run(cx, step, hosts)).await
     }
 }

@@ -131,7 +131,7 @@ impl Phase<MkeDomain> for RestoreMke {
     ) -> Result<(), Failure> {
         let managers = managers(hosts);
         let (id, facts) = (step.host, &mut hosts[step.host].facts);
-        mark(cx, id, facts, &self.0.labels()).await?;
+        mark(cx, id, facts, &self.0.labels(&cx.run)).await?;
         let input = read(&self.0, Part::Mke)?;
         let operation = operation(&cx.run);
         let restore = installer::run_with_input(cx, id, &operation, facts, input);

@@ -16,7 +16,7 @@ use crate::backup::store::{MSR_HOSTNAME, MSR_REPLICA, MSR_VERSION, Part, Verifie
 use crate::discovery::gather;
 use crate::installer;
 use crate::installer::operation::Operation;
-use crate::mke::restore_marker::{RESTORING_MSR, clear, mark};
+use crate::mke::restore_marker::{MSR_PENDING, RESTORING_MSR, clear, mark};
 use crate::msr;
 use crate::restore::read;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
@@ -128,7 +128,7 @@ impl Phase<MkeDomain> for RestoreMsr {
         })?;
         msr::gate(cx, id, hosts).await?;
         let facts = gather(&cx.run, leader).await?;
-        clear(cx, leader, &facts, &[RESTORING_MSR]).await
+        clear(cx, leader, &facts, &[RESTORING_MSR, MSR_PENDING]).await
     }
 }
 

@@ -127,7 +127,7 @@ impl Phase<MkeDomain> for RestoreSwarm {
         }
         wait_until_loaded(cx, id).await?;
         let facts = force_on(cx, id, &cx.run.swarm_address(id, facts)).await?;
-        mark(cx, id, &facts, &self.0.labels()).await?;
+        mark(cx, id, &facts, &self.0.labels(&cx.run)).await?;
         let host = HostState::<MkeDomain>::observed(facts);
         let mut removed = removed_managers(std::iter::once(&host));
         let expelled = host

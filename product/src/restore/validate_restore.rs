@@ -159,21 +159,21 @@ fn existing_swarm(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
         return None;
     }
     let is_in_use = hosts.facts().any(|(_, facts)| facts.mke.ping == Some(200));
-    let is_joining = hosts.facts().any(|(_, facts)| !facts.swarm.is_member());
-    let is_resumed = is_joining && is_marked(cluster, RESTORED_FROM);
-    Some(if is_other || is_in_use && !is_resumed {
-        Finding::error(
-            None,
-            "the hosts are in a swarm, and `--swarm` never replaces one",
-            "leave `--swarm` out to restore only MKE, or restore on hosts without a cluster",
-        )
-    } else {
-        Finding::warning(
-            None,
-            "the hosts are already in the swarm of the backup, so only MKE is restored",
-            "to get back its earlier services, configs and secrets, restore on hosts without a cluster",
-        )
-    })
+    Some(
+        if is_other || is_in_use && !is_marked(cluster, RESTORED_FROM) {
+            Finding::error(
+                None,
+                "the hosts are in a swarm, and `--swarm` never replaces one",
+                "leave `--swarm` out to restore only MKE, or restore on hosts without a cluster",
+            )
+        } else {
+            Finding::warning(
+                None,
+                "the hosts are already in the swarm of the backup, so only MKE is restored",
+                "to get back its earlier services, configs and secrets, restore on hosts without a cluster",
+            )
+        },
+    )
 }
 
 /// Returns the hosts whose engines a first plan starts. With `--swarm`, the first plan is needed for
