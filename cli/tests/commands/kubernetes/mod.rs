@@ -58,7 +58,7 @@ async fn compare(minor: u8) {
     }
 }
 
-/// Runs `apply` on a manager and two workers. Returns its output and the final state of the cluster.
+/// Runs a command on a manager and two workers. Returns its output and the final state of the cluster.
 async fn outcome(index: usize, scenario: &Scenario, real: Option<&Client>) -> String {
     // The scenarios share a control plane, so their workers need different names.
     let workers = [1, 2].map(|last| &*format!("w{}{last}", index + 1).leak());
@@ -67,15 +67,20 @@ async fn outcome(index: usize, scenario: &Scenario, real: Option<&Client>) -> St
     settle().await;
     let before = get(&site, "/api/v1/pods");
     cause_trouble(&site, scenario.trouble, workers[0]).await;
-    match scenario.change {
-        Change::Upgrade => site.channel = "stable-26.1",
+    let command = match scenario.change {
+        Change::Upgrade => {
+            site.channel = "stable-26.1";
+            "apply"
+        }
         Change::Prune => {
             site.hosts.remove(workers[0]);
             site.cluster = "prune: true";
+            "apply"
         }
-    }
+        Change::Roll => "roll --yes --reboot --only worker",
+    };
 
-    let line = format!("apply --drain-timeout 1m {}", scenario.flags);
+    let line = format!("{command} --drain-timeout 1m {}", scenario.flags);
     let ran = run(&site.fleet, &site.config(), line.trim()).await;
     tokio::time::sleep(Duration::from_secs(10)).await;
 

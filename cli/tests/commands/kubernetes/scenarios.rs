@@ -12,7 +12,7 @@ pub(super) struct Scenario {
     pub(super) budgets: Vec<Budget>,
     pub(super) trouble: Trouble,
     pub(super) change: Change,
-    /// Additional flags of `apply`.
+    /// Additional flags of the command.
     pub(super) flags: &'static str,
     /// The oldest minor release of Kubernetes that the scenario is compared with.
     pub(super) since: u8,
@@ -36,6 +36,8 @@ pub(super) enum Change {
     Upgrade,
     /// Removes the first worker.
     Prune,
+    /// Reboots the workers.
+    Roll,
 }
 
 pub(super) fn all() -> Vec<Scenario> {
@@ -86,6 +88,10 @@ pub(super) fn all() -> Vec<Scenario> {
         Scenario::new("prune-forced", vec![web(), bare])
             .prune()
             .forced(),
+        Scenario::new("roll", vec![web()]).budget("web", one).roll(),
+        Scenario::new("roll-strict-budget", vec![web()])
+            .budget("web", Limit::MinAvailable(2))
+            .roll(),
     ]
 }
 
@@ -121,6 +127,11 @@ impl Scenario {
 
     fn prune(self) -> Self {
         let change = Change::Prune;
+        Self { change, ..self }
+    }
+
+    fn roll(self) -> Self {
+        let change = Change::Roll;
         Self { change, ..self }
     }
 
