@@ -148,9 +148,9 @@ async fn apply_installs_no_empty_mke_after_a_failed_restore() {
         .plan_blow(site.id("m1"), now, Blow::Bootstrapper(fails.into()));
 
     let failed = site.expect(&backup.restore("--yes"), 1).await;
+    let refused = site.expect_refusal("apply", "has not finished").await;
     let name = backup.file.file_name().unwrap().display();
-    site.expect_refusal("apply", &format!("`launchpad restore {name}`"))
-        .await;
+    assert_has(&refused.stderr, &format!("`launchpad restore {name}`"));
     site.expect(&backup.restore("--yes"), 0).await;
 
     assert_has(&failed.stderr, "no space left");
@@ -412,6 +412,7 @@ async fn keeps_mke_if_its_backup_cannot_be_stored() {
         .expect_refusal(&backup.restore(&flags), "is not a directory")
         .await;
 
+    assert_has(&ran.stderr, "name another directory with `--backup-dir`");
     assert!(!ran.stderr.contains("--no-backup"), "{}", ran.stderr);
 
     let unmounted = backup.directory.path().join("share");

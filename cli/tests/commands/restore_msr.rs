@@ -120,7 +120,7 @@ async fn refuses_before_any_change() {
 #[tokio::test(start_paused = true)]
 async fn interrupted_restore_blocks_apply_and_can_be_run_again() {
     let fleet = installed().await;
-    let (_backup, restore) = back_up(&fleet).await;
+    let (backup, restore) = back_up(&fleet).await;
     let restore = format!("{restore} --yes");
     let (send, signals) = unbounded_channel();
     let watched = fleet.clone();
@@ -150,7 +150,8 @@ async fn interrupted_restore_blocks_apply_and_can_be_run_again() {
 
     assert_eq!(interrupted.status, 130, "{}", interrupted.stderr);
     assert_has(&early.stderr, "the MSR installer is still running");
-    assert_has(&apply.stderr, ".tar.gpg --msr`");
+    let (_, name) = backup.stdout.trim().rsplit_once('/').unwrap();
+    assert_has(&apply.stderr, &format!("`launchpad restore {name} --msr`"));
     assert_has(&after_mke.stderr, "has not finished");
     assert!(!repeated.stderr.contains("Back up"), "{}", repeated.stderr);
     assert_eq!(status(&fleet, CONFIG).await, ("2.9.28".to_owned(), 3, 3));
