@@ -108,6 +108,11 @@ impl SetLabels {
         let set = set.map(|(key, value)| (key.clone(), Some(value.clone())));
         set.chain(self.remove.iter().map(|key| (key.clone(), None)))
     }
+
+    /// Like [`Self::edits`], but includes launchpad's records.
+    fn updates(&self) -> BTreeMap<String, Option<String>> {
+        self.edits().chain(self.records.clone()).collect()
+    }
 }
 
 /// Gives a manager's list of `nodes` the labels that they have after this phase.
@@ -116,8 +121,7 @@ pub(crate) fn predict(hosts: &Hosts, nodes: &mut BTreeMap<String, Node>) {
         let Some(node) = facts.node_id().and_then(|own| nodes.get_mut(own)) else {
             continue;
         };
-        let change = SetLabels::of(hosts, id);
-        for (key, value) in change.edits().chain(change.records.clone()) {
+        for (key, value) in SetLabels::of(hosts, id).updates() {
             match value {
                 Some(value) => node.labels.insert(key, value),
                 None => node.labels.remove(&key),
@@ -256,8 +260,7 @@ impl Phase<MkeDomain> for LabelNodes {
             true => Some(renewal.0.lock().await),
             false => None,
         };
-        let edits = step.change.edits().chain(step.change.records.clone());
-        let change = Change::Label(edits.collect());
+        let change = Change::Label(step.change.updates());
         nodes::change(cx, step.host, &node, &leader, &change).await?;
         match step.change.renews_certificate {
             true => health::gate_with_delay(cx, step.host, hosts).await,
