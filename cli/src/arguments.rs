@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `apply`, `reset`, `describe`, … | the arguments of a command |
 //! | `options` | options shared by several commands |
+//! | `kept` | the flags that suggested commands keep |
 //! | `syntax` | compatibility with the syntax of older versions |
 //! | `help` | the grouped command list, and suggestions for unknown commands |
 
@@ -18,6 +19,7 @@ mod fleet;
 mod help;
 mod hosts;
 mod init;
+mod kept;
 mod migrate;
 mod options;
 mod recover;
@@ -50,6 +52,7 @@ pub(crate) use self::fleet::{
 pub(crate) use self::help::{command, suggest_command};
 pub(crate) use self::hosts::{DownloadArguments, ExecArguments, HostSelection, UploadArguments};
 pub(crate) use self::init::{ClusterKind, InitArguments};
+pub(crate) use self::kept::kept_flags;
 pub(crate) use self::migrate::MigrateArguments;
 pub(crate) use self::options::on;
 pub(crate) use self::options::{

@@ -1,6 +1,6 @@
 //! Loads the configuration for a command, and reports its problems.
 
-use config::{Code, Compatibility, Config, Diagnostic, Loaded, Reads};
+use config::{Code, Compatibility, Config, Diagnostic, Loaded, Reads, Suggest};
 use product::commands::supported;
 use product::commands::supported::Purpose;
 use product::mke::server_certificates;
@@ -56,7 +56,7 @@ pub(crate) fn print_warning_count(world: &mut World, loaded: &Loaded) {
         world.say(&format!(
             "warning: the configuration has {}; run `{}`",
             parts.join(" and "),
-            loaded.config.command_line("validate")
+            loaded.config.command_line(Suggest::Validate)
         ));
     }
 }

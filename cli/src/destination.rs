@@ -202,9 +202,10 @@ fn claim(world: &World, path: &Path) -> Result<(), CliError> {
 
 fn in_use(path: &Path) -> CliError {
     CliError::Usage(format!(
-        "cannot write to `{}`: this command also uses it for something else\n  hint: name another file",
+        "cannot write to `{}`: this command also uses it for something else",
         path.display()
     ))
+    .hint("name another file")
 }
 
 fn cannot_write(path: &Path) -> impl FnOnce(io::Error) -> CliError + use<> {

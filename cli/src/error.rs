@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 use std::path::PathBuf;
 
-use config::Diagnostics;
+use config::{Diagnostics, Suggest};
 
 /// The command succeeded.
 pub const DONE: u8 = 0;
@@ -56,9 +56,19 @@ pub enum CliError {
     /// A signal arrived before the run started.
     #[error("interrupted")]
     Interrupted(i32),
+    /// Another error, with the next step.
+    #[error("{error}")]
+    Hinted { error: Box<Self>, hint: String },
 }
 
 impl CliError {
+    /// Adds the next step.
+    #[must_use]
+    pub fn hint(self, hint: impl Into<String>) -> Self {
+        let (error, hint) = (Box::new(self), hint.into());
+        Self::Hinted { error, hint }
+    }
+
     /// Returns the exit status.
     pub fn status(&self) -> u8 {
         match self {
@@ -69,35 +79,47 @@ impl CliError {
             | Self::NoDownload => USAGE,
             Self::Prepare(_) | Self::NotConfirmed | Self::Local { .. } => FAILED,
             Self::Interrupted(signal) => signalled(*signal),
+            Self::Hinted { error, .. } => error.status(),
         }
     }
 
     /// Formats the error with its causes and hint.
     pub fn text(&self) -> String {
-        if let Self::Config(diagnostics) = self {
-            return diagnostics.to_string();
-        }
-        let mut text = format!("error: {self}");
-        let mut source = std::error::Error::source(self);
+        self.text_as("error")
+    }
+
+    /// Like [`Self::text`], with another level, such as `warning`.
+    pub(crate) fn text_as(&self, level: &str) -> String {
+        let (error, hint) = match self {
+            Self::Config(diagnostics) => return diagnostics.to_string(),
+            Self::Hinted { error, hint } => (&**error, Some(hint.clone())),
+            Self::NoConfig(_) => {
+                let hint = format!(
+                    "create one with `{}`, or pass `--config PATH`",
+                    Suggest::Init
+                );
+                (self, Some(hint))
+            }
+            _ => (self, self.default_hint().map(str::to_owned)),
+        };
+        let mut text = format!("{level}: {error}");
+        let mut source = std::error::Error::source(error);
         while let Some(cause) = source {
             // Writing to a string cannot fail.
             let _ = write!(text, "\n  because {cause}");
             source = cause.source();
         }
-        if let Some(hint) = self.hint() {
+        if let Some(hint) = hint {
             let _ = write!(text, "\n  hint: {hint}");
         }
         text
     }
 
-    /// Returns a suggested next step, if any.
-    fn hint(&self) -> Option<&'static str> {
+    /// Returns the next step that follows from the kind of error, if any.
+    fn default_hint(&self) -> Option<&'static str> {
         use std::io::ErrorKind;
         let source = match self {
             Self::Local { source, .. } => source,
-            Self::NoConfig(_) => {
-                return Some("create one with `launchpad init`, or pass `--config PATH`");
-            }
             Self::NoDownload => {
                 return Some(
                     "install a newer package, or run `cargo install --locked --path cli` in a newer \

@@ -92,9 +92,14 @@ pub fn run(world: World, arguments: Vec<OsString>) -> BoxFuture<'static, u8> {
 async fn dispatch(mut world: World, arguments: Vec<OsString>) -> u8 {
     let words: Option<Vec<&str>> = arguments.iter().map(|word| word.to_str()).collect();
     world.command_line = words.map(rig::shell::show);
-    let parsed = arguments::command()
-        .try_get_matches_from(normalise(arguments))
-        .and_then(|matches| Arguments::from_arg_matches(&matches));
+    let mut program = arguments::command();
+    let matches = program.try_get_matches_from_mut(normalise(arguments));
+    if let Ok(matches) = &matches {
+        world
+            .kept_flags
+            .get_or_insert_with(|| arguments::kept_flags(&program, matches));
+    }
+    let parsed = matches.and_then(|matches| Arguments::from_arg_matches(&matches));
     let parsed = match parsed {
         Ok(parsed) => parsed.with_positional_config(),
         Err(error) => return usage(&mut world, &error),

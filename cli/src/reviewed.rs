@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use async_trait::async_trait;
-use config::Config;
+use config::{Config, Suggest};
 use hmac::{Hmac, KeyInit, Mac};
 use phase::permission::Permissions;
 use phase::{Consent, Disruption, Failure, PlanReport, PlannedStep, StepKind};
@@ -142,10 +142,8 @@ impl Reviewed {
                  values and hooks: changes of them since the review are not detected"
             ));
         }
-        let path = path.to_string_lossy();
-        let words = ["plan", "--out", &path].into_iter();
-        let words = words.chain(flags.iter().map(String::as_str));
-        let again = config.command_line(&rig::shell::show(words));
+        let (file, options) = (&*path.to_string_lossy(), flags);
+        let again = config.command_line(Suggest::SavePlan { file, options });
         Ok(Self { again, ..found })
     }
 

@@ -282,7 +282,7 @@ fn annotations(
 fn print_lost_majority(world: &mut World, report: &RunReport<MkeDomain>) {
     let is_unreachable = report.failures.iter().any(|failure| failure.unreachable);
     if is_unreachable && let Some((message, hint)) = lost_majority(&report.hosts) {
-        world.say(&format!("error: {message}\n  hint: {hint}"));
+        world.say_with_hint(&format!("error: {message}"), &hint);
     }
 }
 
@@ -299,8 +299,7 @@ fn print_other_run(world: &mut World, report: &RunReport<MkeDomain>) {
              already be out of date",
             by.owner, by.command, by.started_at
         );
-        world.say(&printable(&warning));
-        world.say("  hint: plan again after that run has ended");
+        world.say_with_hint(&printable(&warning), "plan again after that run has ended");
     }
 }
 

@@ -244,6 +244,8 @@ pub struct World {
     /// The original command line, shell-quoted, so that a rerun keeps the same safety flags. `None`
     /// if an argument is not UTF-8 or the command cannot be repeated.
     pub command_line: Option<String>,
+    /// The flags that suggested commands keep. By default, they come from the command line.
+    pub kept_flags: Option<config::KeptFlags>,
     /// Whether the hosts are simulated. If so, the only files written are in the run directory,
     /// which is labelled as a rehearsal.
     pub is_rehearsal: bool,
@@ -260,6 +262,11 @@ pub struct World {
 pub type AmendPhases = Box<dyn Fn(&mut phase::Manager<product::run::MkeDomain>) + Send + Sync>;
 
 impl World {
+    /// Prints a warning or an error, and the next step.
+    pub(crate) fn say_with_hint(&mut self, message: &str, hint: &str) {
+        self.say(&format!("{message}\n  hint: {hint}"));
+    }
+
     /// Returns an environment variable.
     pub fn var(&self, name: &str) -> Option<&str> {
         self.environment.get(name).map(String::as_str)
@@ -342,6 +349,10 @@ impl World {
 impl config::World for World {
     fn var(&self, name: &str) -> Option<String> {
         self.environment.get(name).cloned()
+    }
+
+    fn kept_flags(&self) -> config::KeptFlags {
+        self.kept_flags.clone().unwrap_or_default()
     }
 
     fn home(&self) -> Option<PathBuf> {

@@ -60,6 +60,8 @@ mod exec;
 mod failed_queries;
 #[path = "commands/files.rs"]
 mod files;
+#[path = "commands/hints.rs"]
+mod hints;
 #[path = "commands/images.rs"]
 mod images;
 #[path = "commands/inactive_workers.rs"]

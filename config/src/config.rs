@@ -8,6 +8,7 @@ use secrecy::{ExposeSecret as _, SecretString};
 
 use crate::address;
 use crate::code::Code;
+use crate::command_line::{KeptFlags, Suggest};
 use crate::diagnostic::Diagnostic;
 use crate::flags::Flags;
 use crate::host::{Host, Role};
@@ -62,6 +63,7 @@ pub struct Cluster {
 /// A parsed document, retained for later diagnostics.
 pub(crate) struct Document {
     pub(crate) text: Text,
+    pub(crate) kept_flags: KeptFlags,
     /// The tree after variable substitution.
     pub(crate) root: Node,
     /// The spans to redact in messages.
@@ -98,8 +100,10 @@ impl Config {
 
     /// Returns a ready-to-paste command line that runs `command` on this cluster, for example
     /// `launchpad apply --config prod.yaml`.
-    pub fn command_line(&self, command: &str) -> String {
-        self.document.text.command_line(command)
+    pub fn command_line(&self, command: Suggest<'_>) -> String {
+        self.document
+            .text
+            .command_line(command, &self.document.kept_flags)
     }
 
     /// Returns the secrets that are known at startup, for redaction.

@@ -8,6 +8,7 @@ use std::fmt;
 use serde::Serialize;
 
 use crate::code::{Code, Severity};
+use crate::command_line::Suggest;
 use crate::lookalike;
 use crate::problem::{Findings, Problem};
 use crate::secret::{self, REDACTED};
@@ -313,7 +314,10 @@ impl fmt::Display for Diagnostics {
             more => write!(f, "\n\nand {more} more problems")?,
         }
         match self.items.first() {
-            Some(first) => write!(f, "\n\nto read more: launchpad explain {}", first.code),
+            Some(first) => {
+                let code = Some(&*first.code.to_string());
+                write!(f, "\n\nto read more: {}", Suggest::Explain { code })
+            }
             None => Ok(()),
         }
     }

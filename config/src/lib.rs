@@ -48,6 +48,7 @@
 //!
 //! Diagnostics:
 //! - `code`: problem codes and their explanations
+//! - `command_line`: the commands that hints suggest
 //! - `problem`: collection of problems and their spans
 //! - `diagnostic`: rendering of problems
 //! - `secret`: detection of secrets for redaction
@@ -59,6 +60,7 @@ mod api;
 mod certificates;
 mod channel;
 mod code;
+mod command_line;
 mod compatibility;
 mod config;
 mod connection;
@@ -107,6 +109,7 @@ pub use address::is_label;
 pub use certificates::{CertificatePart, CertificateParts, Certificates};
 pub use channel::{is_fips, version_in};
 pub use code::{Code, Example, Page, Severity, UnknownCode, reference};
+pub use command_line::{KeptFlags, Suggest, option};
 pub use compatibility::{Compatibility, Fit, Hop, MsrFit, NoPath, Versions};
 pub use config::{Cluster, Config, Secrets};
 pub use diagnostic::{Diagnostic, Diagnostics, Snippet};

@@ -140,6 +140,7 @@ pub fn load_for(source: Source, world: &dyn World, reads: Reads) -> Result<Loade
     let embedded = Embedded::find(&root, world);
     let document = Arc::new(Document {
         text,
+        kept_flags: world.kept_flags(),
         root,
         hidden,
         embedded,

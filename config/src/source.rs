@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use crate::command_line::{KeptFlags, Suggest};
+
 /// Maximum document size, in bytes.
 ///
 /// This is enough for 5000 hosts, and a malicious document of this size is rejected in 0.1 s.
@@ -57,25 +59,23 @@ pub(crate) struct Text {
 impl Text {
     /// Returns the command line that runs `command` on this document, for use in hints. Includes
     /// any non-default file name, so that the command does not target a different cluster.
-    pub(crate) fn command_line(&self, command: &str) -> String {
-        let name = match self.name.as_str() {
-            STDIN => "-",
+    pub(crate) fn command_line(&self, command: Suggest<'_>, kept: &KeptFlags) -> String {
+        let path = match self.name.as_str() {
+            STDIN => Some("-"),
             // Built-in documents have no file.
-            name if name == DEFAULT_FILE || name.starts_with('<') => {
-                return format!("launchpad {command}");
-            }
-            name => name,
+            name if name == DEFAULT_FILE || name.starts_with('<') => None,
+            name => Some(name),
         };
-        let quoted = shlex::try_quote(name).unwrap_or_else(|_nul| name.into());
-        format!("launchpad {command} --config {quoted}")
+        command.line(path, kept)
     }
 
     /// Returns the command line that migrates this document, and a description of its effect.
     pub(crate) fn migration(&self) -> (String, &'static str) {
-        match self.name.as_str() {
-            STDIN => (self.command_line("migrate"), "prints it in the newest form"),
-            _ => (self.command_line("migrate --write"), "changes the file"),
-        }
+        let (command, effect) = match self.name.as_str() {
+            STDIN => (Suggest::Migrate, "prints it in the newest form"),
+            _ => (Suggest::MigrateWrite, "changes the file"),
+        };
+        (self.command_line(command, &KeptFlags::new()), effect)
     }
 
     pub(crate) fn new(name: String, text: String) -> Self {

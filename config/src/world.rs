@@ -3,6 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use crate::command_line::KeptFlags;
 use crate::compatibility::Compatibility;
 use crate::source::DEFAULT_FILE;
 
@@ -28,6 +29,10 @@ pub trait World {
     /// Returns the permission bits of a file (`0o600`), if available.
     fn mode(&self, _path: &Path) -> Option<u32> {
         None
+    }
+    /// Returns the flags that suggested commands keep.
+    fn kept_flags(&self) -> KeptFlags {
+        KeptFlags::new()
     }
     /// Returns the release compatibility data. Defaults to the built-in data.
     fn compatibility(&self) -> &Compatibility {

@@ -48,6 +48,9 @@ pub trait Domain: Send + Sync + Sized + 'static {
     /// The subset of the facts that [`Domain::hazard`] reads.
     const HEALTH: Self::Aspect;
 
+    /// Returns the command line that shows a new plan, for hints.
+    fn plan_command(run: &Self::Run) -> String;
+
     /// Derives the cluster facts from the host states. Pure. Cluster facts have no other source.
     fn summarise(run: &Self::Run, hosts: &States<Self>) -> Self::Cluster;
 

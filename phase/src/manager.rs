@@ -404,8 +404,10 @@ impl<D: Domain> Manager<D> {
         let second = self.course(hosts).after(&outcome.report.plan, &cx.roster);
         let damage = damage(cx, &before, hosts);
         let unknown = second.first().map(|first| {
-            Failure::new(format!("cannot make the second plan: {}", first.reason))
-                .hint("run `launchpad plan` to see what is left")
+            Failure::new(format!("cannot make the second plan: {}", first.reason)).hint(format!(
+                "run `{}` to see what is left",
+                D::plan_command(&cx.run)
+            ))
         });
         if let Some(failure) = damage.or(unknown) {
             self.refuse(cx, outcome, failure);

@@ -472,7 +472,10 @@ impl<D: Domain> Walker<'_, D> {
                     "refusing to {}: the displayed plan did not announce this step ({})",
                     step.change.what, step.why
                 ))
-                .hint("the cluster has changed since the plan was made: run `launchpad plan` to see what is left")
+                .hint(format!(
+                    "the cluster has changed since the plan was made: run `{}` to see what is left",
+                    D::plan_command(&self.cx.run)
+                ))
             };
             return Err(EarlyExit::Failed(Box::new(failure.on_host(host))));
         }

@@ -81,6 +81,10 @@ impl Domain for Toy {
 
     const HEALTH: () = ();
 
+    fn plan_command(_: &Self::Run) -> String {
+        "launchpad plan".to_owned()
+    }
+
     fn summarise(_: &Run, hosts: &States<Self>) -> Cluster {
         let formed = hosts.values().any(|host| host.facts.joined);
         Cluster { formed }

@@ -74,18 +74,9 @@ pub(crate) struct ApplyArguments {
 }
 
 impl ApplyArguments {
-    /// Returns the flags with which `plan` makes the same plan.
+    /// Returns the flags with which `plan` makes the same plan, except those that all hints keep.
     pub(crate) fn plan_words(&self) -> Vec<String> {
-        let path = |path: &Option<PathBuf>| path.as_ref().map(|it| it.display().to_string());
-        let values = [
-            ("--backup-dir", path(&self.backup.backup_dir)),
-            ("--bundle", path(&self.bundle)),
-            ("--compatibility", path(&self.releases.compatibility)),
-            (
-                "--only",
-                Some(self.only.join(",")).filter(|it| !it.is_empty()),
-            ),
-        ];
+        let only = (!self.only.is_empty()).then(|| config::option("only", &self.only.join(",")));
         let flags = [
             ("--force-upgrade", self.force_upgrade == Some(true)),
             ("--multi-hop", self.multi_hop),
@@ -93,11 +84,9 @@ impl ApplyArguments {
             ("--rename", self.rename),
             ("--repair-msr", self.repair_msr),
         ];
-        let values = values.into_iter();
-        let values = values.filter_map(|(flag, value)| Some([flag.to_owned(), value?]));
         let flags = flags.into_iter().filter(|(_, is_set)| *is_set);
         let flags = flags.map(|(flag, _)| flag.to_owned());
-        values
+        only.into_iter()
             .flatten()
             .chain(flags)
             .chain(self.run.words())

@@ -52,9 +52,9 @@ pub(crate) async fn verify(
     let source = interruptible(world, move || unlock(&backup, &names, candidates)).await??;
     let source = source.ok_or_else(|| {
         CliError::Prepare(format!(
-            "the passphrase {place} does not open the backup `{file}`\n  \
-             hint: pass the passphrase or the key of this backup with `--passphrase-file`"
+            "the passphrase {place} does not open the backup `{file}`"
         ))
+        .hint("pass the passphrase or the key of this backup with `--passphrase-file`")
     })?;
     Ok(VerifiedBackup {
         file,

@@ -1,6 +1,6 @@
 //! `launchpad apply`: brings the cluster in line with the configuration.
 
-use config::Reads;
+use config::{Reads, Suggest};
 use phase::{Ending, Mode};
 use product::commands::apply::{apply, apply_in_hops, installs_mke};
 use product::commands::supported::Purpose;
@@ -30,7 +30,7 @@ pub(crate) async fn run(world: &mut World, arguments: &ApplyArguments) -> Result
         Some(path) => Some(Reviewed::read(world, path, &config, &arguments.plan_words()).await?),
         None => None,
     };
-    let bundle = bundle::open(world, arguments.bundle.as_deref()).await?;
+    let bundle = bundle::open(world, &config, arguments.bundle.as_deref()).await?;
     let request = Request {
         run: Some(&arguments.run),
         mode: if arguments.dry_run {
@@ -74,7 +74,7 @@ pub(crate) async fn run(world: &mut World, arguments: &ApplyArguments) -> Result
             }
             // Only a new installation needs the hint about client access.
             if installs_mke(&finished.report.plan) && !world.is_rehearsal {
-                let next = config.command_line("client-config --merge");
+                let next = config.command_line(Suggest::MergeClientConfig);
                 world.inform(&format!("  next: {next}"));
             }
         }

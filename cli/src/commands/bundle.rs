@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use config::{Config, Endpoint, Host, Reads, Role, SshEndpoint};
+use config::{Config, Endpoint, Host, Reads, Role, SshEndpoint, Suggest};
 use phase::{Ending, Mode};
 use product::archive::offline_bundle::{BundleWriter, OfflineBundle};
 use product::commands::bundle::collect;
@@ -117,6 +117,7 @@ fn collector(config: &Config, index: usize, target: &str) -> Result<Host, CliErr
 /// Opens and verifies the bundle passed with `--bundle`, if any.
 pub(crate) async fn open(
     world: &mut World,
+    config: &Config,
     path: Option<&Path>,
 ) -> Result<Option<Arc<OfflineBundle>>, CliError> {
     let Some(path) = path else {
@@ -127,9 +128,9 @@ pub(crate) async fn open(
     world.inform(&format!("verifying the bundle `{}`", path.display()));
     let opened = interruptible(world, move || OfflineBundle::open(&path)).await?;
     let opened = opened.map_err(|error| {
-        CliError::Prepare(format!(
-            "{}\n  hint: copy it again, or create a new one with `launchpad bundle`",
-            phase::failure::chain(&error)
+        let create = config.command_line(Suggest::Bundle);
+        CliError::Prepare(phase::failure::chain(&error)).hint(format!(
+            "copy it again, or create a new one with `{create}`"
         ))
     });
     opened.map(|bundle| Some(Arc::new(bundle)))

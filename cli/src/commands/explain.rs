@@ -1,6 +1,6 @@
 //! `launchpad explain`: describes a diagnostic code, with an invalid and a valid example.
 
-use config::Code;
+use config::{Code, Suggest};
 use report::Table;
 use report::line::{fill, wrap};
 
@@ -14,7 +14,8 @@ pub(crate) fn run(world: &mut World, arguments: &ExplainArguments) -> Result<u8,
             let near = error.near.map(|code| format!("did you mean `{code}`? "));
             let near = near.unwrap_or_default();
             CliError::Usage(format!(
-                "{error}: {near}`launchpad explain` lists all codes"
+                "{error}: {near}`{}` lists all codes",
+                Suggest::Explain { code: None }
             ))
         })?),
         None => list(),

@@ -75,9 +75,9 @@ fn print_notes(world: &mut World, migrated: &Migrated, origin: &str) {
         }
     }
     if migrated.is_plain {
-        world.say(
-            "warning: comments and formatting of this text cannot be kept\n  hint: review the \
-             result with `--diff` first",
+        world.say_with_hint(
+            "warning: comments and formatting of this text cannot be kept",
+            "review the result with `--diff` first",
         );
     }
 }

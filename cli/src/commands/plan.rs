@@ -33,7 +33,7 @@ pub(crate) async fn run(world: &mut World, arguments: &PlanArguments) -> Result<
         true => None,
         false => Some(prepare(world, &config, &arguments.backup, Prompt::Never).await?),
     };
-    let bundle = bundle::open(world, arguments.bundle.as_deref()).await?;
+    let bundle = bundle::open(world, &config, arguments.bundle.as_deref()).await?;
     let [facts, out] = [&arguments.facts, &arguments.out].map(|path| {
         path.as_deref()
             .map(|path| Destination::open(world, path))
@@ -100,7 +100,7 @@ async fn path(world: &mut World, arguments: &PlanArguments, to: &Version) -> Res
     let hosts = &finished.report.hosts;
     let rows = hops(hosts, to).map_err(|finding| {
         let hint = finding.hint.unwrap_or_default();
-        CliError::Prepare(format!("{}\n  hint: {hint}", finding.message))
+        CliError::Prepare(finding.message).hint(hint)
     })?;
     let text = match arguments.print.output {
         OutputFormat::Json => {

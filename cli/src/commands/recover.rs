@@ -1,6 +1,6 @@
 //! `launchpad recover`: recovers a swarm that has lost the majority of its managers.
 
-use config::{Config, Reads};
+use config::{Config, Reads, Suggest};
 use phase::{Ending, Failure, Known, Mode};
 use product::backup::store::VerifiedBackup;
 use product::commands::recover::{needs_restore, recover, unfinished_restore};
@@ -78,7 +78,10 @@ async fn conclude(
         true => "",
         false => "replace the lost managers in `spec.hosts`, and ",
     };
-    let next = format!("  next: {replace}run `{}`", config.command_line("apply"));
+    let next = format!(
+        "  next: {replace}run `{}`",
+        config.command_line(Suggest::Apply)
+    );
     if report.ending == Ending::Done && needs_restore(&report.hosts) {
         Box::pin(restore_mke(world, options, runs)).await?;
         status = session::status(&runs.last.report);
@@ -157,12 +160,15 @@ async fn restore_mke(
     let newest = newest_backup(world, &config, options, hosts).await;
     runs.push(salvaged);
     let Some(backup) = newest? else {
+        let restore = config.command_line(Suggest::Restore {
+            backup: "BACKUP",
+            msr: false,
+        });
         return Err(CliError::Prepare(format!(
             "there is no usable backup of MKE {}, so MKE is left as it is. Swarm services, configs and \
-             secrets work; MKE's API, its users and Kubernetes do not\n  hint: if you have a backup elsewhere, run `{}`",
-            config.mke.version,
-            config.command_line("restore BACKUP")
-        )));
+             secrets work; MKE's API, its users and Kubernetes do not",
+            config.mke.version
+)).hint(format!("if you have a backup elsewhere, run `{restore}`")));
     };
     let request = Request {
         notify: None,
@@ -192,7 +198,7 @@ async fn newest_backup(
         match backups::verify(world, &listed.path, &options.backup).await {
             Ok(backup) => return Ok(Some(backup)),
             Err(interrupted @ CliError::Interrupted(_)) => return Err(interrupted),
-            Err(error) => world.say(&format!("warning: {}", phase::failure::chain(&error))),
+            Err(error) => world.say(&error.text_as("warning")),
         }
     }
     Ok(None)

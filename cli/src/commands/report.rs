@@ -4,6 +4,7 @@ use std::fs::File;
 use std::io::{self, BufReader, Read as _};
 use std::path::{Path, PathBuf};
 
+use config::Suggest;
 use report::page::{History, RunStatus, events, html};
 use report::runs::{StoredRun, is_in_progress};
 
@@ -87,10 +88,10 @@ fn find(world: &World, arguments: &ReportArguments) -> Result<PathBuf, CliError>
     let Some(name) = &arguments.run else {
         let newest = runs.iter().find(|run| !run.reads_only());
         return newest.map(StoredRun::events).ok_or_else(|| {
-            CliError::Usage(
-                "no run so far could change a host; `launchpad runs --all` lists the others"
-                    .to_owned(),
-            )
+            CliError::Usage(format!(
+                "no run so far could change a host; `{}` lists the others",
+                Suggest::ListRuns
+            ))
         });
     };
     let mut named = runs.iter().filter(|run| run.id.starts_with(name.as_str()));
@@ -100,7 +101,8 @@ fn find(world: &World, arguments: &ReportArguments) -> Result<PathBuf, CliError>
     match (newest, other) {
         (Some(run), None) => Ok(run.events()),
         (None, _) => Err(CliError::Usage(format!(
-            "no run `{name}`; `launchpad runs --all` lists them"
+            "no run `{name}`; `{}` lists them",
+            Suggest::ListRuns
         ))),
         (Some(_), Some(_)) => Err(CliError::Usage(format!(
             "several runs start with `{name}`; type more of the id"

@@ -1,6 +1,6 @@
 //! `launchpad restore`: replaces MKE with a backup, in the same swarm or on new hosts.
 
-use config::{Config, Reads};
+use config::{Config, Reads, Suggest};
 use phase::{Ending, Known};
 use product::backup::store::{Backups, VerifiedBackup};
 use product::commands::restore::{RestoreScope, restore};
@@ -41,7 +41,7 @@ pub(super) async fn run_verified<'a>(
     request.purpose = Some(Purpose::Install);
     request.backups = current;
     request.inputs.restores = true;
-    request.inputs.bundle = bundle::open(world, options.bundle.as_deref()).await?;
+    request.inputs.bundle = bundle::open(world, &config, options.bundle.as_deref()).await?;
     let scope = match request.inputs.restores_msr {
         true => RestoreScope::WithMsr,
         false => RestoreScope::WithoutMsr,
@@ -69,7 +69,7 @@ fn print_client_bundles(world: &mut World, finished: &Finished, backup: &Verifie
     };
     world.inform(&format!(
         "{invalid}. `{}` downloads a new one\n  MKE: {}",
-        config.command_line("client-config --merge"),
+        config.command_line(Suggest::MergeClientConfig),
         config.mke_url()
     ));
 }

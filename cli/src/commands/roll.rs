@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use config::Reads;
+use config::{Reads, Suggest};
 use phase::event::NextCommand;
 use phase::{Ending, HostId, Mode};
 use product::commands::roll::roll;
@@ -119,8 +119,10 @@ fn check_command(words: &[String]) -> Result<(), CliError> {
     match programs.find(|program| SHUTDOWNS.contains(program)) {
         None => Ok(()),
         Some(program) => Err(CliError::Usage(format!(
-            "the command runs `{program}`, so the next host could go down before this one is \
-             back\n  hint: remove `{program}` from the command, and pass `--reboot`"
+            "the command runs `{program}`, so the next host could go down before this one is back"
+        ))
+        .hint(format!(
+            "remove `{program}` from the command, and pass `--reboot`"
         ))),
     }
 }
@@ -140,7 +142,7 @@ fn next_commands(run: &Run, arguments: &RollArguments) -> Vec<NextCommand> {
                 "Rolled, but not seen ready, and perhaps still drained: {}. Check first",
                 names.join(", ")
             ),
-            command: run.config.command_line("status"),
+            command: run.config.command_line(Suggest::Status),
         });
     }
     let reboot = RollWork {
@@ -177,19 +179,20 @@ fn next_commands(run: &Run, arguments: &RollArguments) -> Vec<NextCommand> {
 
 fn command_line(run: &Run, arguments: &RollArguments, hosts: &[HostId], work: &RollWork) -> String {
     let names: Vec<&str> = hosts.iter().map(|id| run.name(*id)).collect();
-    let mut words = vec!["--only".to_owned(), names.join(",")];
     let options = RunOptions {
         break_lock: false,
         ..arguments.run.clone()
     };
-    words.extend(options.words());
+    let mut words = options.words();
     if let Some(notify) = &arguments.notify.notify {
         words.extend(["--notify".to_owned(), notify.clone()]);
     }
     words.extend(arguments.yes.then(|| "--yes".to_owned()));
     words.extend(work.words());
-    let words = rig::shell::show(words.iter().map(String::as_str));
-    format!("{} {words}", run.config.command_line("roll"))
+    run.config.command_line(Suggest::Roll {
+        only: &names,
+        options: &words,
+    })
 }
 
 #[cfg(test)]

@@ -61,9 +61,10 @@ async fn cluster(world: &mut World, arguments: &RunsArguments) -> Result<Option<
 pub(super) fn all(world: &World) -> Result<Vec<StoredRun>, CliError> {
     match &world.home {
         Some(home) => Ok(kept(home)),
-        None => Err(CliError::Prepare(
-            "no home directory, where runs are stored\n  hint: set `HOME`".to_owned(),
-        )),
+        None => Err(
+            CliError::Prepare("no home directory, where runs are stored".to_owned())
+                .hint("set `HOME`"),
+        ),
     }
 }
 

@@ -97,6 +97,7 @@ pub(crate) fn world(terminal: &Terminal) -> io::Result<World> {
         process: process::identify(&machine),
         connections: Arc::new(ssh),
         command_line: None,
+        kept_flags: None,
         is_rehearsal: false,
         compatibility: None,
         files: cli::world::UsedFiles::default(),

@@ -8,7 +8,7 @@ use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::sync::Arc;
 use std::time::Duration;
 
-use config::{Config, Endpoint, Secrets};
+use config::{Config, Endpoint, Secrets, Suggest};
 use fleet::listener::{Bind, KeyKind, Listeners, Opening, Pace, Simulation};
 use fleet::scenario::Scenario;
 use fleet::{Fleet, HostId};
@@ -293,7 +293,7 @@ fn install<'a>(
         rehearsal::install(fleet, setting, &words).await.map_err(|why| {
             CliError::Usage(format!(
                 "the cluster cannot be installed as the configuration says: {why}\n  hint: see more with `{}`",
-                config.command_line("rehearse")
+                config.command_line(Suggest::Rehearse { options: &[] })
             ))
         })
     })

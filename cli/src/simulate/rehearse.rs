@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use config::{Code, Config, Diagnostic, Loaded, Reads, Secrets};
+use config::{Code, Config, Diagnostic, Loaded, Reads, Secrets, Suggest};
 use fleet::scenario::{Position, Scenario};
 use product::discovery::snapshot::Snapshot;
 use report::errors;
@@ -251,7 +251,7 @@ fn refuse_without_change(
             "`--from installed` starts with hosts that already have this configuration, so there \
              is nothing to rehearse\n  hint: start from the configuration that the cluster has now \
              (`--from OLD.yaml`), or see what changes on the real hosts with `{}`",
-            config.command_line("plan")
+            config.command_line(Suggest::Plan)
         ),
         (Start::Bare, RehearsedCommand::Reset) => {
             "there is nothing to remove from bare hosts\n  hint: leave `--from` out: a reset starts with \
@@ -538,6 +538,8 @@ async fn rehearse(job: Job) -> Result<(u8, Summary), CliError> {
         },
     );
     world.is_quiet = !job.shows_log;
+    // Hints must not name the temporary backup directory of a drill.
+    world.kept_flags = Some(config::KeptFlags::new());
     world.real_now = Some(job.now);
     world.run_id = job.run_id;
     world.color = job.color;

@@ -7,6 +7,7 @@ use serde::Serialize;
 use super::edit::{Change, Edit, Impact};
 use super::{CURRENT, Form};
 use crate::code::Code;
+use crate::command_line::{KeptFlags, Suggest};
 use crate::node::{Kind, Node, item_path, key_path};
 use crate::problem::Problem;
 use crate::source::{Span, Text};
@@ -89,7 +90,7 @@ pub(crate) fn warnings(
         "{name}, of Launchpad {}: it is read as `{CURRENT}`",
         form.releases
     );
-    let look = text.command_line("migrate --diff");
+    let look = text.command_line(Suggest::MigrateDiff, &KeptFlags::new());
     let (migrate, does) = text.migration();
     let hint = format!("`{look}` shows what that changes, `{migrate}` {does}");
     let mut found = vec![Problem::warning(Code::LegacyVersion, version, message).hint(hint)];

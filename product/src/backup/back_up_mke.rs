@@ -3,6 +3,7 @@
 use std::fmt;
 
 use async_trait::async_trait;
+use config::Suggest;
 use phase::{
     Check, Context, Disruption, Failure, Finding, HostId, Known, Phase, Plan, Scope, Step, StepKind,
 };
@@ -101,7 +102,7 @@ fn usable<'a>(
 fn existing(backups: &Backups, run: &Run, cluster: &Cluster) -> Vec<Finding> {
     if let Some(ExistingBackup { file, .. }) = usable(backups, run, cluster) {
         let message = format!("the upgrade relies on the backup `{file}`, and makes no new one");
-        let backup = run.config.command_line("backup");
+        let backup = run.config.command_line(Suggest::Backup);
         let hint = format!("make sure that you have its passphrase, or run `{backup}` first");
         return vec![Finding::warning(None, message, hint)];
     }
@@ -233,7 +234,7 @@ impl Check<MkeDomain> for BackUpMke {
             None if self.reason == BackupReason::Request => vec![Finding::error(
                 None,
                 "there is nothing to back up: MKE is not installed, or the swarm has no leader",
-                format!("see `{}`", hosts.run.config.command_line("status")),
+                format!("see `{}`", hosts.run.config.command_line(Suggest::Status)),
             )],
             Some(_) if self.reason == BackupReason::Request => Vec::from_iter(stale_copy(hosts)),
             Some(_) | None => match &self.backups {

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use config::Config;
+use config::{Config, Suggest};
 use futures_util::StreamExt as _;
 use hyper::StatusCode;
 use phase::{Failure, HostId};
@@ -277,10 +277,13 @@ fn installed<'f>(facts: &'f Facts, config: &Config) -> Result<&'f str, Failure> 
         return Err(failure);
     }
     if facts.mke.containers.is_empty() && facts.mke.services.is_empty() {
-        let hint = format!("install it with `{}`", config.command_line("apply"));
+        let hint = format!("install it with `{}`", config.command_line(Suggest::Apply));
         return Err(Failure::new("MKE is not installed").hint(hint));
     }
-    let hint = format!("see what is missing with `{}`", config.command_line("plan"));
+    let hint = format!(
+        "see what is missing with `{}`",
+        config.command_line(Suggest::Plan)
+    );
     Err(Failure::new("MKE is only partly installed").hint(hint))
 }
 

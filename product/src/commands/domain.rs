@@ -1,7 +1,7 @@
 //! Implements [`Domain`], which provides the product's facts and safety rules to the phase manager.
 
 use async_trait::async_trait;
-use config::Role;
+use config::{Role, Suggest};
 use phase::{AnyStep, Context, Domain, Failure, Finding, Hazard, Hop, HostId, States, Verdict};
 
 use crate::commands::route;
@@ -22,6 +22,10 @@ impl Domain for MkeDomain {
     type Aspect = Aspect;
 
     const HEALTH: Aspect = Aspect::Health;
+
+    fn plan_command(run: &Run) -> String {
+        run.config.command_line(Suggest::Plan)
+    }
 
     fn summarise(run: &Run, hosts: &States<Self>) -> Cluster {
         cluster::summarise(run, hosts)

@@ -1,5 +1,6 @@
 //! Checks for `--only`, which inspects all hosts but changes only the selected ones.
 
+use config::Suggest;
 use phase::Finding;
 
 use crate::run::Hosts;
@@ -11,7 +12,7 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     if run.inputs.only.is_none() {
         return Vec::new();
     }
-    let whole = run.config.command_line("apply");
+    let whole = run.config.command_line(Suggest::Apply);
     if cluster.install_under_way.is_some() || cluster.has_upgrade_under_way {
         let message = "an earlier run has not finished its work on MKE, which concerns every host";
         let hint = format!("let it finish first: `{whole}`");

@@ -45,7 +45,7 @@ impl Check<MkeDomain> for ValidateHosts {
                 found.extend(checks::kubernetes_network(run, id, facts));
                 found.extend(checks::resources(run, id, facts));
                 found.extend(checks::ports_in_use(run, id, facts));
-                found.extend(checks::firewall(id, facts));
+                found.extend(checks::firewall(run, id, facts));
                 found.extend(checks::pod_interfaces(run, id, facts));
             }
             found.extend(engine::checks::sources(id, facts));

@@ -6,6 +6,7 @@ pub mod snapshot;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use config::Suggest;
 use configurer::Platform;
 use phase::{Context, Domain, Event, Failure, HostId};
 use rig::privilege::Privilege;
@@ -69,9 +70,12 @@ async fn run_script(
         clock_margin: (answered_at - asked_at).abs() / 2.0,
     };
     let facts = parse(&output.stdout_text(), &question).map_err(|error| {
+        let check = run
+            .config
+            .command_line(Suggest::CheckSsh { host: run.name(id) });
         Failure::new("cannot read the facts")
             .caused_by(&error)
-            .hint("run `launchpad check ssh` for this host: it shows what the login finds")
+            .hint(format!("run `{check}`: it shows what the login finds"))
     })?;
     let found = Privilege::parse(&facts.system.privilege);
     host.adopt_privilege(

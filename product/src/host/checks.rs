@@ -1,6 +1,6 @@
 //! Pure per-host checks shared by several commands.
 
-use config::{KubernetesNetwork, Role};
+use config::{KubernetesNetwork, Role, Suggest};
 use configurer::environment::TruncatedLine;
 use configurer::proxy;
 use phase::{Finding, HostId};
@@ -222,7 +222,7 @@ pub(crate) fn record(id: HostId, facts: &Facts) -> Option<Finding> {
             facts.paths().record
         ),
         "restore the file from a backup, or use a newer version of launchpad; without the file, \
-         `launchpad reset` does not remove what launchpad created on this host",
+         `reset` does not remove what launchpad created on this host",
     ))
 }
 
@@ -283,12 +283,13 @@ pub(crate) fn resources(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
 }
 
 /// Warns about an active firewall. Not an error, since only a port test can detect closed ports.
-pub(crate) fn firewall(id: HostId, facts: &Facts) -> Option<Finding> {
+pub(crate) fn firewall(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
     let firewall = facts.network.firewall?;
+    let check = run.config.command_line(Suggest::CheckPorts);
     Some(Finding::warning(
         id,
         format!("{firewall} runs on the host, and may close ports that MKE needs"),
-        "`launchpad check ports` shows which ones are closed, and the commands that open them",
+        format!("`{check}` shows which ones are closed, and the commands that open them"),
     ))
 }
 

@@ -14,6 +14,7 @@ use std::io::Read;
 use std::sync::OnceLock;
 use std::time::Duration;
 
+use config::Suggest;
 use phase::{Context, Failure, HostId, Polled, Polling, StopReason, wait_until};
 use rig::Host;
 use rig::command::{Command, Effect};
@@ -363,7 +364,7 @@ async fn read_status(
         ))
         .hint(format!(
             "run `{}` to see the state of the cluster",
-            cx.run.config.command_line("plan")
+            cx.run.config.command_line(Suggest::Plan)
         ))),
         None => Ok(Polled::NotYet(text)),
     }

@@ -5,7 +5,7 @@ use std::fmt;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use config::{Role, Version};
+use config::{Role, Suggest, Version};
 use phase::{Context, Domain as _, Failure, Finding, HostId, Plan, Polled, Polling};
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -16,7 +16,7 @@ use crate::images::read_images;
 use crate::maintenance::rolling_upgrade::{NodeStep, Upgrade};
 use crate::mke::{hops, upgrade_mke};
 use crate::msr;
-use crate::run::{Aspect, Hosts, MkeDomain};
+use crate::run::{Aspect, Hosts, MkeDomain, Run};
 use crate::swarm::node_changes::{Change, LABEL_HELD, chosen_availability};
 
 /// Timeout for MKE to upgrade one worker, including its image pulls.
@@ -85,7 +85,7 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
         if let Some(node) =
             inactive_node(hosts, facts).filter(|_| is_upgrade || is_behind(hosts, facts))
         {
-            found.push(inactive_finding(id, node));
+            found.push(inactive_finding(&hosts.run, id, node));
         }
         let needs_images = is_upgrade || inactive_node(hosts, facts).is_none();
         if needs_images && run.may_change(id) {
@@ -115,7 +115,7 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     found
 }
 
-fn inactive_finding(id: HostId, node: &facts::Node) -> Finding {
+fn inactive_finding(run: &Run, id: HostId, node: &facts::Node) -> Finding {
     let (name, availability) = (&node.hostname, chosen_availability(node));
     Finding::warning(
         id,
@@ -124,7 +124,8 @@ fn inactive_finding(id: HostId, node: &facts::Node) -> Finding {
         ),
         format!(
             "when the node may run tasks again, run `docker node update --availability active {name}` \
-             on a manager, then run `apply` again"
+             on a manager, then run `{}`",
+            run.config.command_line(Suggest::Apply)
         ),
     )
 }

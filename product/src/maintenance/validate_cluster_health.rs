@@ -4,6 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use config::Suggest;
 use phase::{
     ConcurrencyClass, Context, Disruption, Failure, HostId, Phase, Plan, Polled, Polling, Scope,
     Step, StepKind,
@@ -79,7 +80,7 @@ impl Phase<MkeDomain> for ValidateClusterHealth {
             Ok(first.map_or(Polled::Done(()), Polled::NotYet))
         });
         healthy.await.map_err(|failure| {
-            let status = cx.run.config.command_line("status");
+            let status = cx.run.config.command_line(Suggest::Status);
             failure.hint(format!(
                 "see `{status}`, correct the cause, then run the same command again"
             ))

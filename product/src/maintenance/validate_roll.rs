@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use config::Endpoint;
+use config::{Endpoint, Suggest};
 use configurer::Boot;
 use phase::{Finding, HostId};
 
@@ -50,8 +50,8 @@ fn cluster(hosts: &Hosts) -> Option<Finding> {
     if hosts.cluster.nodes.is_empty() {
         let config = &hosts.run.config;
         let hint = format!(
-            "see `{}`; on hosts without a cluster, use `launchpad exec`",
-            config.command_line("status")
+            "see `{}`; on hosts without a cluster, `exec` runs commands",
+            config.command_line(Suggest::Status)
         );
         return Some(Finding::error(None, "no manager reports a swarm", hint));
     }
@@ -64,7 +64,7 @@ fn running_installer(hosts: &Hosts, id: HostId, facts: &Facts) -> Option<Finding
     let (name, _) = facts.installers.iter().find(|(_, one)| one.running)?;
     let hint = format!(
         "let it finish first: `{}`",
-        hosts.run.config.command_line("apply")
+        hosts.run.config.command_line(Suggest::Apply)
     );
     Some(Finding::error(
         id,
@@ -87,7 +87,7 @@ fn unhealthy_managers(hosts: &Hosts) -> Vec<Finding> {
     });
     let hint = format!(
         "see `{}`; to roll a single unhealthy manager, select no other one",
-        run.config.command_line("status")
+        run.config.command_line(Suggest::Status)
     );
     let message = "MKE is not healthy on this manager, so no other manager is rolled";
     unhealthy

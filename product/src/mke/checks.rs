@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use config::{Hop, Version};
+use config::{Hop, Suggest, Version};
 use phase::{Finding, HostId};
 
 use crate::engine::{configure_mcr, versions};
@@ -32,7 +32,7 @@ pub(crate) fn mke_state(hosts: &Hosts) -> Vec<Finding> {
                 "see `docker ps -a` on the managers: MKE may still be starting, or its containers may be \
                  stopped. Only if this is a failed first install, run `{}`: it destroys the cluster, with \
                  the swarm, MKE's data and MSR's images",
-                run.config.command_line("reset")
+                run.config.command_line(Suggest::Reset)
             ),
         )],
         // This is not an error if the run may bring an engine back: the restart phase starts
@@ -77,7 +77,7 @@ pub(crate) fn removal(hosts: &Hosts) -> Option<(&'static str, String)> {
     (!cluster_name::recorded(&hosts.cluster).is_empty()).then(|| {
         let hint = format!(
             "to keep its users, settings and Kubernetes objects, `restore` a backup instead: `{}` shows them",
-            hosts.run.config.command_line("backup list")
+            hosts.run.config.command_line(Suggest::ListBackups)
         );
         ("MKE was removed from this cluster, and `apply` installs an empty one", hint)
     })

@@ -1,6 +1,6 @@
 //! Computes the upgrade path to an MKE release, and the engines that are too old for each hop.
 
-use config::{Fit, Version};
+use config::{Fit, Suggest, Version};
 use phase::{Finding, HostId};
 use serde::Serialize;
 
@@ -28,7 +28,7 @@ pub struct HopRow {
 pub fn hops(hosts: &Hosts, to: &Version) -> Result<Vec<HopRow>, Finding> {
     let Mke::Installed(installed) = &hosts.cluster.mke else {
         let message = "there is nothing to upgrade: MKE is not installed, or no manager answers";
-        let look = hosts.run.config.command_line("describe mke");
+        let look = hosts.run.config.command_line(Suggest::DescribeMke);
         let hint = format!("see `{look}`");
         return Err(Finding::error(None, message, hint));
     };

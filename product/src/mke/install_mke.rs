@@ -4,6 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use config::Suggest;
 use phase::plan::Edit;
 use phase::{
     Cleanup, Context, Disruption, Failure, HostId, LossKind, Phase, Plan, Polled, Polling, Scope,
@@ -308,7 +309,7 @@ async fn keep(
     operation: &Operation,
     hosts: &mut Hosts,
 ) -> Result<(), Failure> {
-    let reset = cx.run.config.command_line("reset");
+    let reset = cx.run.config.command_line(Suggest::Reset);
     let hint = format!(
         "check that all pods in `kube-system` start. If not, and the cluster is not in use yet, `{reset}` destroys \
          it, so that you can install again"

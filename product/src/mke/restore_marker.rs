@@ -3,6 +3,7 @@
 //!
 //! A label with an empty value counts as absent.
 
+use config::Suggest;
 use phase::{Context, Failure, Finding, HostId};
 
 use crate::facts::Facts;
@@ -49,20 +50,20 @@ pub(crate) fn repeats_msr_restore(hosts: &Hosts) -> bool {
 /// Reports a restore that has not finished. The command for MSR restores MKE, too.
 pub(crate) fn finding(hosts: &Hosts) -> Option<Finding> {
     let kinds = [
-        (RESTORING_MSR, "MSR", Some("--msr")),
-        (MSR_PENDING, "MSR", Some("--msr")),
-        (RESTORING, "MKE", None),
+        (RESTORING_MSR, "MSR", true),
+        (MSR_PENDING, "MSR", true),
+        (RESTORING, "MKE", false),
     ];
-    kinds.into_iter().find_map(|(label, product, flag)| {
+    kinds.into_iter().find_map(|(label, product, msr)| {
         let (node, file) = marked(&hosts.cluster, label).next()?;
-        let command = rig::shell::show(["restore", file].into_iter().chain(flag));
+        let command = Suggest::Restore { backup: file, msr };
         Some(Finding::error(
             None,
             format!("the restore of {product} from the backup `{file}` has not finished"),
             format!(
                 "run `{}` again, with the same directory and passphrase. Only to give the restore up, run \
                  `docker node update --label-rm {label} {node}` on a manager: `apply` then installs an empty {product} if there is none",
-                hosts.run.config.command_line(&command)
+                hosts.run.config.command_line(command)
             ),
         ))
     })

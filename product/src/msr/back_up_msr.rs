@@ -7,6 +7,7 @@
 use std::fmt;
 
 use async_trait::async_trait;
+use config::Suggest;
 use phase::{Context, Disruption, Failure, HostId, Phase, Plan, Scope, Step, StepKind};
 use serde::Serialize;
 
@@ -162,7 +163,7 @@ impl BackUpMsr {
         let command = command.title("back up MSR");
         let ended = receive(cx, id, command, &transfer, &mut archive).await?;
         if !ended.status.success() || archive.is_empty {
-            let describe = cx.run.config.command_line("describe msr");
+            let describe = cx.run.config.command_line(Suggest::DescribeMsr);
             let failure = Failure::new("the vendor's tool has printed no complete archive").hint(
                 format!("check the replicas with `{describe}`, then make a new backup"),
             );

@@ -1,6 +1,7 @@
 //! Checks, before any change is made, that the `--bundle` file has everything the hosts need.
 //! Also names the files in `imageDir` that are not loaded.
 
+use config::Suggest;
 use phase::{Check, Finding, HostId};
 
 use crate::archive::offline_bundle::OfflineBundle;
@@ -34,11 +35,12 @@ impl Check<MkeDomain> for ValidateBundle {
     }
 }
 
-fn lacks(id: HostId, bundle: &OfflineBundle, what: &str, from: &str) -> Finding {
+fn lacks(run: &Run, id: HostId, bundle: &OfflineBundle, what: &str, from: &str) -> Finding {
     let supplies: Vec<String> = bundle.supplies().map(ToString::to_string).collect();
     let message = format!("the bundle has no {what}; it has {}", supplies.join(", "));
     let hint = format!(
-        "make a new one with `launchpad bundle --from HOST`, where HOST is a connected host with {from}"
+        "make a new one with `{}`, where HOST is a connected host with {from}",
+        run.config.command_line(Suggest::Bundle)
     );
     Finding::error(id, message, hint)
 }
@@ -53,7 +55,7 @@ fn packages(run: &Run, bundle: &OfflineBundle, id: HostId, facts: &Facts) -> Opt
     }
     let (name, architecture) = (&facts.system.os.name, &support.architecture);
     let what = format!("packages of channel `{channel}` for {name} on {architecture}");
-    Some(lacks(id, bundle, &what, name))
+    Some(lacks(run, id, bundle, &what, name))
 }
 
 /// Reports missing images for a host that needs new images.
@@ -79,7 +81,7 @@ fn images(run: &Run, bundle: &OfflineBundle, id: HostId, facts: &Facts) -> Vec<F
     let find = |(product, version): (&str, String)| {
         let product = product.to_uppercase();
         let what = format!("images of {product} {version} for {machine}");
-        lacks(id, bundle, &what, &format!("an engine, on {machine}"))
+        lacks(run, id, bundle, &what, &format!("an engine, on {machine}"))
     };
     missing.map(find).collect()
 }

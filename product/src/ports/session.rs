@@ -338,7 +338,7 @@ impl Session {
     fn fail(&mut self, why: &str) {
         // Dropping the channel ends the remote command.
         self.line = None;
-        let hint = "check whether the host is overloaded, then test again: `launchpad check ports`";
+        let hint = "check whether the host is overloaded, then run the same command again";
         let failure = Failure::new(format!("the host cannot take part in the test: {why}"));
         self.report.failure.get_or_insert(failure.hint(hint));
     }

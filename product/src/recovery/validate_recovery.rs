@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use config::Suggest;
 use phase::{Check, Finding, HostId};
 
 use crate::facts::{LABEL_REMOVED_MANAGERS, SwarmState};
@@ -166,7 +167,7 @@ fn nothing_to_force(hosts: &Hosts) -> Option<Finding> {
         let hint = format!(
             "start the engine of a manager that still has its data, and unlock it if it is locked. If there is \
              none, restore a backup on new hosts: `{}` lists them",
-            config.command_line("backup list")
+            config.command_line(Suggest::ListBackups)
         );
         return Some(Finding::error(
             None,
@@ -191,7 +192,7 @@ fn nothing_to_force(hosts: &Hosts) -> Option<Finding> {
     (!was_recovered || names_a_later_loss(hosts)).then(|| {
         let hint = format!(
             "to replace a lost manager, remove it from `spec.hosts`, set `spec.cluster.prune: true`, and run `{}`",
-            config.command_line("apply")
+            config.command_line(Suggest::Apply)
         );
         Finding::error(None, "the swarm has a leader, and needs no recovery", hint)
     })
@@ -223,7 +224,7 @@ fn unrelated_failure(hosts: &Hosts) -> Option<Finding> {
         || cluster.nodes.values().any(|node| node.is_expelled());
     (is_unhealthy(hosts) && !is_under_way).then(|| {
         let message = "MKE is not healthy, but the recovery is not the cause: it is left as it is";
-        let hint = format!("see `{}`", hosts.run.config.command_line("status"));
+        let hint = format!("see `{}`", hosts.run.config.command_line(Suggest::Status));
         Finding::warning(None, message, hint)
     })
 }

@@ -7,6 +7,7 @@
 use std::fmt;
 
 use async_trait::async_trait;
+use config::Suggest;
 use phase::{Context, Disruption, Failure, HostId, Phase, Plan, Scope, Step, StepKind};
 use serde::Serialize;
 
@@ -96,7 +97,7 @@ impl Phase<MkeDomain> for WaitForWorkers {
         // One worker that is cut off must not keep the cluster from being recovered.
         if let Some(names) = problem(&gather(&cx.run, step.host).await?) {
             let message = format!("workers have not reconnected: {names}");
-            let check = cx.run.config.command_line("check ports");
+            let check = cx.run.config.command_line(Suggest::CheckPorts);
             let hint = format!("they keep trying; `{check}` tests whether they reach the managers");
             cx.warn(None, message, Some(&hint));
         }

@@ -1,6 +1,6 @@
 //! Checks that the MSR of a backup can be restored on these hosts.
 
-use config::{MsrFit, Role, Version};
+use config::{MsrFit, Role, Suggest, Version};
 use phase::{Check, Finding};
 
 use crate::backup::store::{MSR_HOSTNAME, MSR_REPLICA, MSR_VERSION, Part, VerifiedBackup};
@@ -65,7 +65,7 @@ fn mismatch(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
     else {
         let hint = format!(
             "`{}` shows the parts of each backup",
-            run.config.command_line("backup list")
+            run.config.command_line(Suggest::ListBackups)
         );
         return Some(Finding::error(
             None,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use config::{Fit, Version};
+use config::{Fit, Suggest, Version};
 use phase::phases::Severity;
 use phase::{Check, Finding, HostId, Known};
 
@@ -110,7 +110,7 @@ fn installed_engine(hosts: &Hosts) -> Option<Finding> {
 /// if this cluster was restored in it before.
 fn origin(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
     let (config, cluster) = (&hosts.run.config, &hosts.cluster);
-    let list = config.command_line("backup list");
+    let list = config.command_line(Suggest::ListBackups);
     if let Some(name) = backup.name.as_ref().filter(|name| **name != config.name) {
         return Some(Finding::error(
             None,

@@ -13,7 +13,7 @@
 pub(crate) mod notices;
 pub(crate) mod quorum;
 
-use config::Role;
+use config::{Role, Suggest};
 use phase::{AnyStep, Disruption, Hazard, HostId, Known, LossKind, Target, Verdict};
 
 use crate::facts::{EngineState, Facts, SwarmState};
@@ -126,7 +126,7 @@ fn check_force(witnesses: &Hosts) -> Result<(), Hazard> {
             "the managers have a majority",
             format!(
                 "run `{}` to see the state of the cluster",
-                witnesses.run.config.command_line("plan")
+                witnesses.run.config.command_line(Suggest::Plan)
             ),
         )),
     }
@@ -260,7 +260,7 @@ fn check_restart(
 
 /// Checks that a node keeps its id, and that a manager stays in its original swarm.
 fn check_identity(start: &Hosts, before: &Facts, after: &Facts) -> Result<(), Hazard> {
-    const HINT: &str = "do not run `launchpad apply` again yet: check with `docker info` that the engine uses the \
+    const HINT: &str = "do not run the command again yet: check with `docker info` that the engine uses the \
                         same data directory and storage settings as before, and restore them";
     if let Some(node) = before.node_id().filter(|_| before.swarm.is_member()) {
         let is_another = after.node_id().is_some_and(|id| id != node);

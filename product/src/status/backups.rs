@@ -1,5 +1,6 @@
 //! Reports a missing or old backup.
 
+use config::Suggest;
 use serde::Serialize;
 
 use super::DAY_SECONDS;
@@ -7,13 +8,6 @@ use super::problem::{Problems, run_hint};
 use crate::run::Hosts;
 
 const MAX_AGE_DAYS: i64 = 7;
-
-/// The stored backups with the name of the cluster.
-pub struct Backups {
-    pub all: Vec<Backup>,
-    /// The arguments of launchpad that add another one.
-    pub command: String,
-}
 
 #[derive(Debug, Clone, Serialize)]
 pub struct Backup {
@@ -27,14 +21,14 @@ pub struct Backup {
 /// Returns the newest backup. Those of an earlier swarm with the same name do not count.
 pub(super) fn check(
     hosts: &Hosts,
-    backups: &Backups,
+    backups: &[Backup],
     now: i64,
     problems: &mut Problems<'_>,
 ) -> Option<Backup> {
     let swarm_id = hosts.cluster.swarm_id.as_ref().and_then(|id| id.get());
     let counts =
         |one: &&Backup| one.created <= now && swarm_id.is_none_or(|id| *id == one.swarm_id);
-    let own = backups.all.iter().filter(counts);
+    let own = backups.iter().filter(counts);
     let last = own.max_by_key(|one| one.created);
     let message = match last {
         None => Some("there is no backup of this cluster".to_owned()),
@@ -43,7 +37,7 @@ pub(super) fn check(
     };
     // Without a working MKE, the next step would fail.
     if let Some(message) = message.filter(|_| hosts.cluster.mke_version().is_some()) {
-        problems.warning(None, &message, &run_hint(&hosts.run, &backups.command));
+        problems.warning(None, &message, &run_hint(&hosts.run, Suggest::Backup));
     }
     last.cloned()
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use config::Suggest;
 use phase::HostId;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
@@ -40,7 +41,7 @@ impl Kind {
             Self::Mke | Self::Msr => format!(
                 "put a new certificate and its key into `spec.{}`, then {}",
                 self.names().0,
-                run_hint(run, "plan")
+                run_hint(run, Suggest::Plan)
             ),
             Self::SwarmNode => format!(
                 "the engine should have renewed it: check the clock, and {}",

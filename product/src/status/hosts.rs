@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use config::Suggest;
 use phase::{Failure, HostId};
 use rig::access::Place;
 
@@ -19,8 +20,10 @@ const MIN_FREE_BYTES: u64 = 2_000_000_000;
 pub(super) fn check(survey: &Survey, problems: &mut Problems<'_>) {
     let run = &survey.hosts.run;
     for (id, failure) in &survey.failures {
-        let check = rig::shell::show(["check", "ssh", "-t", run.name(*id)]);
-        problems.error(*id, &reason(run, *id, failure), &run_hint(run, &check));
+        let check = Suggest::CheckSsh {
+            host: run.name(*id),
+        };
+        problems.error(*id, &reason(run, *id, failure), &run_hint(run, check));
     }
     for (id, facts) in survey.hosts.facts() {
         if facts.has_root() {
@@ -55,16 +58,19 @@ fn engine(run: &Run, id: HostId, facts: &Facts, problems: &mut Problems<'_>) {
     let inspect = || exec_hint(run, id, &facts.engine_command("status"));
     let (message, hint) = match &facts.engine.state {
         EngineState::Running => return,
-        EngineState::Absent => ("no engine is installed".to_owned(), run_hint(run, "plan")),
+        EngineState::Absent => (
+            "no engine is installed".to_owned(),
+            run_hint(run, Suggest::Plan),
+        ),
         // The engine of a manager also hangs while the swarm loses its quorum; `plan` waits longer.
         EngineState::Silent(_) if facts.is_hanging() => (
             "the engine accepts queries, but does not answer in time".to_owned(),
-            run_hint(run, "plan"),
+            run_hint(run, Suggest::Plan),
         ),
         EngineState::Silent(reason) => (
             format!("the engine does not answer: {reason}"),
             match facts.is_windows() {
-                true => run_hint(run, "plan"),
+                true => run_hint(run, Suggest::Plan),
                 false => inspect(),
             },
         ),

@@ -30,7 +30,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-pub use self::backups::{Backup, Backups};
+pub use self::backups::Backup;
 pub use self::groups::Group;
 pub use self::nodes::Nodes;
 pub use self::problem::{Level, Problem};
@@ -62,7 +62,7 @@ pub struct Status {
 
 impl Status {
     /// Judges the answers of the hosts at `now`, in seconds since the Unix epoch.
-    pub fn of(survey: &Survey, backups: &Backups, now: i64) -> Self {
+    pub fn of(survey: &Survey, backups: &[Backup], now: i64) -> Self {
         let hosts = &survey.hosts;
         let mut problems = Problems::new(&hosts.run);
         nodes::check_swarm(hosts, &mut problems);

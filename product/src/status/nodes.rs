@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use config::Suggest;
 use phase::HostId;
 use serde::Serialize;
 
@@ -41,7 +42,11 @@ pub(super) fn check(hosts: &Hosts, problems: &mut Problems<'_>) -> Option<Nodes>
     }
     if nodes.is_empty() {
         if problems.is_healthy() {
-            problems.error(None, "no manager lists the nodes", &run_hint(run, "plan"));
+            problems.error(
+                None,
+                "no manager lists the nodes",
+                &run_hint(run, Suggest::Plan),
+            );
         }
         return None;
     }
@@ -93,7 +98,7 @@ fn node_of(hosts: &Hosts, id: HostId) -> Option<&str> {
 /// Reports what a running engine says about its own node.
 fn membership(hosts: &Hosts, id: HostId, facts: &Facts, problems: &mut Problems<'_>) {
     let (run, nodes, swarm) = (&hosts.run, &hosts.cluster.nodes, &facts.swarm);
-    let plan = || run_hint(run, "plan");
+    let plan = || run_hint(run, Suggest::Plan);
     let info = || exec_hint(run, id, "docker info");
     let is_listed = facts.node_id().is_some_and(|own| nodes.contains_key(own));
     let (message, hint) = match (&swarm.state, &swarm.error) {
@@ -106,7 +111,7 @@ fn membership(hosts: &Hosts, id: HostId, facts: &Facts, problems: &mut Problems<
         _ if nodes.is_empty() && facts.reports_no_leader() => return,
         _ if facts.reports_no_leader() => (
             "the manager has no contact with the leader".to_owned(),
-            run_hint(run, "check ports"),
+            run_hint(run, Suggest::CheckPorts),
         ),
         (_, Some(error)) => (format!("the node has an error: {error}"), info()),
         (SwarmState::Active, None) if !is_listed && !nodes.is_empty() => (
@@ -138,7 +143,7 @@ fn state(hosts: &Hosts, name: &str, node: &Node, problems: &mut Problems<'_>) {
     }
     let (message, hint) = if node.labels.contains_key(LABEL_DRAINED) {
         let message = "an unfinished `apply` or `roll` has drained the node";
-        (message, run_hint(run, "plan"))
+        (message, run_hint(run, Suggest::Plan))
     } else {
         let update = ["docker", "node", "update", "--availability", "active"];
         let update = rig::shell::show(update.into_iter().chain([node.hostname.as_str()]));

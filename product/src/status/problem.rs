@@ -1,5 +1,6 @@
 //! Collects problems, and folds equal ones of different hosts.
 
+use config::Suggest;
 use phase::phases::Severity;
 use phase::{Finding, HostId};
 use serde::Serialize;
@@ -88,12 +89,13 @@ impl<'r> Problems<'r> {
 }
 
 /// Returns the hint to run a command of launchpad on this cluster.
-pub(super) fn run_hint(run: &Run, command: &str) -> String {
+pub(super) fn run_hint(run: &Run, command: Suggest<'_>) -> String {
     format!("run `{}`", run.config.command_line(command))
 }
 
 /// Returns the hint to run a read-only command as root on a host.
 pub(super) fn exec_hint(run: &Run, id: HostId, command: &str) -> String {
-    let exec = rig::shell::show(["exec", "-t", run.name(id), "--sudo"]);
-    format!("see `{} {command}`", run.config.command_line(&exec))
+    let (host, command) = (run.name(id), &Vec::from_iter(command.split(' ')));
+    let exec = run.config.command_line(Suggest::Exec { host, command });
+    format!("see `{exec}`")
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use config::Role;
+use config::{Role, Suggest};
 use phase::HostId;
 
 use super::Survey;
@@ -15,7 +15,7 @@ use crate::run::{Hosts, Run};
 
 pub(super) fn check(hosts: &Hosts, problems: &mut Problems<'_>) {
     let run = &hosts.run;
-    let plan = run_hint(run, "plan");
+    let plan = run_hint(run, Suggest::Plan);
     let restore = restore_marker::finding(hosts);
     // A restore of MKE removes it for a while; one of MSR needs a healthy MKE.
     let is_replaced = restore_marker::is_marked(&hosts.cluster, restore_marker::RESTORING);
@@ -62,7 +62,7 @@ pub(super) fn check_login(survey: &Survey, problems: &mut Problems<'_>) {
         Some(Err(failure)) => {
             let cause = failure.causes.last().unwrap_or(&failure.message);
             let message = format!("`spec.mke.adminPassword` was not tested: {cause}");
-            problems.warning(None, &message, &run_hint(&survey.hosts.run, "plan"));
+            problems.warning(None, &message, &run_hint(&survey.hosts.run, Suggest::Plan));
         }
     }
 }
@@ -91,7 +91,11 @@ fn mke_on_host(hosts: &Hosts, id: HostId, facts: &Facts, problems: &mut Problems
 fn replica(hosts: &Hosts, id: HostId, facts: &Facts, problems: &mut Problems<'_>) {
     let run = &hosts.run;
     let Some(own) = facts.replica_id() else {
-        return problems.error(id, "the host has no MSR replica", &run_hint(run, "plan"));
+        return problems.error(
+            id,
+            "the host has no MSR replica",
+            &run_hint(run, Suggest::Plan),
+        );
     };
     let members = msr::members(hosts);
     let message = match &facts.msr_problem {

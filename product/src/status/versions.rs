@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use config::Version;
+use config::{Suggest, Version};
 
 use super::problem::{Problems, run_hint};
 use crate::facts::Facts;
@@ -30,7 +30,7 @@ pub(super) fn check(
             run.msr().map(|msr| &msr.version),
         ),
     ];
-    let hint = run_hint(run, "plan");
+    let hint = run_hint(run, Suggest::Plan);
     let mut all = BTreeMap::new();
     for (key, installed, wanted) in products {
         let name = key.to_uppercase();

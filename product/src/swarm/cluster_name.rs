@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use config::Suggest;
 use phase::Finding;
 
 use crate::run::{Cluster, Hosts};
@@ -37,7 +38,8 @@ pub(crate) fn mismatch(hosts: &Hosts) -> Option<(String, String)> {
         ),
         format!(
             "check the addresses in `spec.hosts`. If they are correct, set `metadata.name` to `{recorded}`, or \
-             rename the cluster with `launchpad apply --rename` in a run that removes nothing"
+             rename the cluster with `{}` in a run that removes nothing",
+            hosts.run.config.command_line(Suggest::Rename)
         ),
     ))
 }

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use config::{Flags, Role};
+use config::{Flags, Role, Suggest};
 use phase::{Finding, HostId, Known};
 use rig::hash::sha256;
 use secrecy::{ExposeSecret as _, SecretString};
@@ -214,7 +214,7 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
             format!(
                 "{procedure}. Then, to end this warning, run `docker node update --label-add {label}={ACCEPT} \
                  {node}` on a manager, and `{}`",
-                hosts.run.config.command_line("apply")
+                hosts.run.config.command_line(Suggest::Apply)
             ),
         ))
     };

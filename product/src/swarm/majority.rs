@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use config::Suggest;
 use phase::{Finding, HostId};
 
 use crate::facts::Facts;
@@ -75,12 +76,12 @@ impl<'h> Leaderless<'h> {
     /// Returns the next step for a swarm whose survivors are not a majority.
     pub(crate) fn hint(&self) -> String {
         let lost = self.names(self.missing());
-        let recover = format!("recover --lost {}", lost.join(","));
+        let recover = Suggest::Recover { lost: &lost };
         format!(
             "start the other managers ({}): more than half of all managers have to answer. Only if \
              they are lost for good, run `{}`",
             lost.join(", "),
-            self.hosts.run.config.command_line(&recover)
+            self.hosts.run.config.command_line(recover)
         )
     }
 }
@@ -134,14 +135,14 @@ pub(crate) fn former_managers(hosts: &Hosts) -> BTreeSet<HostId> {
 pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     let former = former_managers(hosts);
     let names: Vec<&str> = former.iter().map(|id| hosts.run.name(*id)).collect();
-    let recover = format!("recover --lost {}", names.join(","));
+    let recover = Suggest::Recover { lost: &names };
     let finding = |id| {
         Finding::error(
             id,
             "the host has the old state of a manager that was removed when the swarm was recovered",
             format!(
                 "run `{}`: it discards that state, and joins the host again",
-                hosts.run.config.command_line(&recover)
+                hosts.run.config.command_line(recover)
             ),
         )
     };

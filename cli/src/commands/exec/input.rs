@@ -48,7 +48,7 @@ impl Input {
         if all.len() > MAX_BUFFERED {
             return Err(CliError::Usage(format!(
                 "standard input has more than {} MiB, the limit for several hosts: copy it with \
-                 `launchpad upload`",
+                 the `upload` command",
                 MAX_BUFFERED >> 20
             )));
         }

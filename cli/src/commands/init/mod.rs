@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use config::{
     Code, Compatibility, Inventory, ListedHost, LoadBalancer, Loaded, PASSWORD_VARIABLE, Source,
-    Starter,
+    Starter, Suggest,
 };
 
 use crate::arguments::{ClusterKind, InitArguments};
@@ -207,7 +207,10 @@ fn final_message(world: &World, target: Option<&Path>, loaded: &Loaded) -> Strin
             "run `export {PASSWORD_VARIABLE}=…` with the password of your choice"
         ));
     }
-    steps.push(format!("run `{}`", loaded.config.command_line("plan")));
+    steps.push(format!(
+        "run `{}`",
+        loaded.config.command_line(Suggest::Plan)
+    ));
     let written = target.map_or_else(String::new, |path| {
         let hosts = &loaded.config.hosts;
         let path = path.strip_prefix(&world.current_dir).unwrap_or(path);

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use config::{Config, Reads};
 use product::run::{Clock, Run, RunInputs};
-use product::status::{Backup, Backups, Status, survey};
+use product::status::{Backup, Status, survey};
 
 use crate::arguments::{BackupOptions, OutputFormat, StatusArguments};
 use crate::error::{self, CliError};
@@ -55,7 +55,7 @@ pub(crate) async fn run(world: &mut World, arguments: &StatusArguments) -> Resul
     })
 }
 
-fn stored_backups(world: &World, config: &Config, arguments: &StatusArguments) -> Backups {
+fn stored_backups(world: &World, config: &Config, arguments: &StatusArguments) -> Vec<Backup> {
     let options = BackupOptions {
         backup_dir: arguments.backup_dir.clone(),
         ..BackupOptions::default()
@@ -66,12 +66,5 @@ fn stored_backups(world: &World, config: &Config, arguments: &StatusArguments) -
         created: one.created,
         swarm_id: one.cluster,
     });
-    let command = match &arguments.backup_dir {
-        Some(path) => rig::shell::show(["backup", "--backup-dir", &path.to_string_lossy()]),
-        None => "backup".to_owned(),
-    };
-    Backups {
-        all: all.collect(),
-        command,
-    }
+    all.collect()
 }

@@ -153,7 +153,7 @@ impl Apply {
         // Unset the home directory, so that the plan does not create a run directory.
         world.home = None;
         arguments.cluster.confirm = None;
-        let bundle = bundle::open(world, arguments.bundle.as_deref()).await;
+        let bundle = bundle::open(world, &self.config, arguments.bundle.as_deref()).await;
         let request = Request {
             mode: Mode::Plan,
             purpose: Some(Purpose::Install),

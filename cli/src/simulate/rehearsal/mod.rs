@@ -101,6 +101,7 @@ pub fn world(fleet: &Fleet, setting: Setting) -> World {
         process: None,
         connections: Arc::new(FleetConnections(fleet.clone())),
         command_line: None,
+        kept_flags: None,
         is_rehearsal: true,
         compatibility: None,
         files: UsedFiles::default(),
