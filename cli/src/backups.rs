@@ -1,41 +1,20 @@
-//! Local storage for backups. A backup is a file of MKE, and other files whose names extend its name.
-//!
-//! | module | contains |
-//! |---|---|
-//! | `manifest` | the names of the files, and what the manifest records |
-//! | `store` | writes backups |
-//! | `discard` | the store of rehearsals |
-//! | `listing` | finds the backups of a cluster |
-//! | `retention` | removes old backups |
-//! | `verification` | checks and opens a backup |
-//! | `passphrase` | the sources of the passphrase |
-//! | `openpgp` | encrypts and decrypts streams |
+//! Connects the crate `backups` with flags, prompts and messages.
 
-mod discard;
-mod listing;
-mod manifest;
-mod openpgp;
 mod passphrase;
-mod retention;
-mod store;
-mod verification;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use backups::{Checked, Fate, Listed, Unusable};
 use config::Config;
-use product::backup::store::Backups;
-use rustix::fs::{Access, access, statvfs};
+use product::backup::store::{Backups, SavedBackup, VerifiedBackup};
+use product::commands::backup::need_for_old_backups;
+use product::run::Hosts;
 
-pub(crate) use self::listing::{Listed, list};
-pub(crate) use self::retention::{preview_prune, prune};
-pub(crate) use self::verification::verify;
 use crate::arguments::BackupOptions;
 use crate::error::CliError;
+use crate::signals::interruptible;
 use crate::world::World;
-
-/// Minimum free disk space for a backup, in bytes.
-const MIN_FREE_SPACE: u64 = 1 << 30;
 
 /// Whether to prompt for a missing passphrase.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -56,7 +35,7 @@ pub(crate) async fn prepare(
     // A drill names a temporary directory.
     if world.is_rehearsal && options.backup_dir.is_none() {
         return Ok(Backups {
-            store: Arc::new(discard::NullStore),
+            store: Arc::new(backups::NullStore),
             fresh: Vec::new(),
             obstacle: None,
         });
@@ -67,21 +46,8 @@ pub(crate) async fn prepare(
         let question = "Passphrase for the backup (empty: generate a key): ";
         given = passphrase::ask(world, question).await?;
     }
-    Ok(Backups {
-        fresh: listing::fresh(&directory, &config.name, (world.now)()),
-        obstacle: match directory.as_os_str().is_empty() {
-            true => Some("no home directory, where backups of MKE are stored".to_owned()),
-            false => obstacle(&directory),
-        },
-        store: Arc::new(store::DirectoryStore {
-            has_own_key: given.is_none(),
-            passphrase: given.unwrap_or_else(passphrase::generate),
-            directory,
-            name: config.name.clone(),
-            now: Arc::clone(&world.now),
-            kept: Arc::default(),
-        }),
-    })
+    let now = Arc::clone(&world.now);
+    Ok(backups::open(directory, &config.name, given, now))
 }
 
 /// Returns the backup directory. The path is empty if neither `--backup-dir` nor a home is set.
@@ -112,43 +78,71 @@ pub(crate) fn locate(
     }
 }
 
-/// Returns an error message if the directory cannot store a backup.
-fn obstacle(directory: &Path) -> Option<String> {
-    // Missing directories are created later, so check the nearest existing ancestor.
-    let above = directory
-        .ancestors()
-        .find(|path| path.exists() || path.is_symlink())?;
-    let shown = above.display();
-    if !above.is_dir() {
-        return Some(format!(
-            "`{shown}` is not a directory: no backup can be kept there"
-        ));
-    }
-    if let Err(error) = access(above, Access::WRITE_OK) {
-        return Some(format!("no backup can be written to `{shown}`: {error}"));
-    }
-    // Skip the check if the file system does not report its free space.
-    let free = statvfs(above)
-        .ok()
-        .map(|found| found.f_bavail.saturating_mul(found.f_frsize))?;
-    (free < MIN_FREE_SPACE).then(|| {
-        let (free, least) = (free >> 20, MIN_FREE_SPACE >> 20);
-        format!("`{shown}` has {free} MB of free space, and a backup needs {least} MB")
-    })
+/// Lists the backups with the name of this cluster, newest first.
+pub(crate) fn list(world: &World, config: &Config, options: &BackupOptions) -> Vec<Listed> {
+    backups::list(&directory(world, config, options), &config.name)
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+/// Checks and decrypts a backup. `path` is the file of MKE or the manifest.
+pub(crate) async fn verify(
+    world: &mut World,
+    path: &Path,
+    options: &BackupOptions,
+) -> Result<VerifiedBackup, CliError> {
+    let local = |Unusable { what, source }| CliError::Local { what, source };
+    let path = world.current_dir.join(path);
+    let checked = interruptible(world, move || Checked::of(path).map_err(local)).await??;
+    let (passphrase, place) = passphrase::find(world, &checked.backup, options).await?;
+    let file = checked.backup.display();
+    let wrong = format!("the passphrase {place} does not open the backup `{file}`");
+    let hint = "pass the passphrase or the key of this backup with `--passphrase-file`";
+    let opened = interruptible(world, move || checked.verify(passphrase).map_err(local)).await??;
+    opened.ok_or_else(|| CliError::Prepare(wrong).hint(hint))
+}
 
-    #[test]
-    fn reports_an_unusable_backup_directory() {
-        let home = tempfile::tempdir().unwrap();
-        let file = home.path().join("file");
-        std::fs::write(&file, "").unwrap();
-
-        let message = obstacle(&file.join("backups")).unwrap();
-
-        assert!(message.contains("file` is not a directory"), "{message}");
+/// Removes the backups of a swarm that are older than the `count` newest. Failures are warnings,
+/// because the new backup is complete.
+pub(crate) fn prune(world: &mut World, hosts: &Hosts, new: &SavedBackup, count: usize) {
+    for old in removable(world, hosts, backups::after_backup(hosts, new, count)) {
+        let shown = old.display();
+        match backups::remove(&old) {
+            Ok(()) => world.inform(&format!("Removed the backup `{shown}`")),
+            Err(error) => world.say(&format!(
+                "warning: cannot remove the backup `{shown}`: {error}"
+            )),
+        }
     }
+}
+
+/// Names the backups that [`prune`] would remove after a complete backup.
+pub(crate) fn preview_prune(
+    world: &mut World,
+    hosts: &Hosts,
+    options: &BackupOptions,
+    with_swarm: bool,
+    count: usize,
+) {
+    let all = list(world, &hosts.run.config, options);
+    let older = backups::before_backup(hosts, &all, (world.now)().as_second(), with_swarm, count);
+    for old in removable(world, hosts, older) {
+        world.inform(&format!("Would remove the backup `{}`", old.display()));
+    }
+}
+
+/// Returns the backups to remove, and says why the others are kept.
+fn removable(world: &mut World, hosts: &Hosts, older: Vec<(PathBuf, Fate)>) -> Vec<PathBuf> {
+    if let Some(reason) = need_for_old_backups(hosts) {
+        world.say(&format!("warning: `--keep` removes nothing: {reason}"));
+        return Vec::new();
+    }
+    let removable = older.into_iter().filter_map(|(path, fate)| {
+        let reason = match fate {
+            Fate::Remove => return Some(path),
+            Fate::KeepForMsr => "because the new backup lacks MSR",
+            Fate::KeepForSwarm => "the newest backup that includes the swarm",
+        };
+        world.inform(&format!("Kept `{}`, {reason}", path.display()));
+        None
+    });
+    removable.collect()
 }

@@ -8,10 +8,10 @@ use std::fs::{File, OpenOptions};
 use std::io::{self, Seek as _, Write as _};
 use std::path::{Path, PathBuf};
 
+use localfile::private;
 use tempfile::NamedTempFile;
 
 use crate::error::CliError;
-use crate::private;
 use crate::signals::next_signal;
 use crate::world::{Stream, World};
 

@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 use std::path::PathBuf;
 
 use config::{Diagnostics, Suggest};
+use localfile::private::PrivateError;
 
 /// The command succeeded.
 pub const DONE: u8 = 0;
@@ -137,6 +138,15 @@ impl CliError {
                 Some("set `HOME` to a directory that can be written to")
             }
             _ => None,
+        }
+    }
+}
+
+impl From<PrivateError> for CliError {
+    fn from(error: PrivateError) -> Self {
+        Self::Local {
+            what: error.to_string(),
+            source: error.source,
         }
     }
 }

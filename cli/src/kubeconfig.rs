@@ -5,13 +5,13 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use localfile::private;
 use phase::wait::wait_until;
 use phase::{Failure, Polled, Polling};
 use product::client_bundle::kubeconfig::{self, Access, CurrentContext, KubeconfigError};
 use secrecy::ExposeSecret as _;
 
 use crate::error::CliError;
-use crate::private;
 use crate::signals::next_signal;
 use crate::world::World;
 

@@ -8,7 +8,7 @@
 //! |---|---|
 //! | [`world`] | the external dependencies of the program |
 //! | `arguments` | the command line definition, including legacy syntax |
-//! | `backups` | local storage for MKE backups and their keys |
+//! | `backups` | the directory, passphrase and messages for the crate `backups` |
 //! | `commands` | one file per command |
 //! | `hosts` | per-host commands: selection, concurrency, results |
 //! | `reading` | reads the configuration and other input files |
@@ -21,7 +21,7 @@
 //! | `outcome` | the result of a run as JSON |
 //! | `connecting` | connection setup: keys and secret redaction |
 //! | `simulate` | simulated hosts: `rehearse` and `fleet` |
-//! | `private` | atomic writes of owner-only files and directories |
+//! | `sys` | code that depends on the operating system; the binary has its own in `real` |
 //! | `kubeconfig` | the files and the lock of `client-config --merge` |
 //! | `notify` | runs the `--notify` command |
 //! | `reviewed` | the saved plan of `apply --plan` |
@@ -43,7 +43,6 @@ mod kubeconfig;
 mod notify;
 mod outcome;
 mod output;
-mod private;
 mod reading;
 mod registries;
 mod reviewed;
@@ -51,6 +50,7 @@ mod session;
 mod signals;
 #[cfg(feature = "fleet")]
 pub mod simulate;
+mod sys;
 pub mod world;
 
 use std::ffi::OsString;

@@ -9,7 +9,7 @@ fn main() -> ExitCode {
     if let Some(status) = real::run_as_askpass() {
         return status;
     }
-    save_memory();
+    real::save_memory();
     let runtime = match tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()
@@ -41,14 +41,3 @@ fn main() -> ExitCode {
     runtime.shutdown_background();
     ExitCode::from(status)
 }
-
-/// Disables transparent huge pages, which stay mostly unused but count as resident memory. With 500
-/// hosts, memory use drops from 142 MB to 97 MB with no slowdown (Linux 6.12, 2 MiB pages).
-#[cfg(target_os = "linux")]
-fn save_memory() {
-    // If the kernel does not support huge pages, there is nothing to disable.
-    let _ = rustix::thread::disable_transparent_huge_pages(true);
-}
-
-#[cfg(not(target_os = "linux"))]
-fn save_memory() {}

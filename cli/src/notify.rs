@@ -5,7 +5,6 @@
 
 use std::collections::BTreeMap;
 use std::io::{self, Read};
-use std::os::unix::process::CommandExt as _;
 use std::process::{Command, ExitStatus, Stdio};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::time::Duration;
@@ -16,10 +15,10 @@ use report::elapsed::Elapsed;
 use report::errors::one_line;
 use report::printable::printable;
 use report::{FinishReport, Fold};
-use rustix::process::{Pid, Signal, kill_process_group};
 
 use crate::error::CliError;
 use crate::signals::interruptible;
+use crate::sys;
 use crate::world::World;
 
 /// Timeout for the command.
@@ -58,9 +57,9 @@ pub(crate) async fn notify(
         .envs(environment)
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        // Ctrl-C should reach only launchpad, which then kills the whole process group.
-        .process_group(0);
+        .stderr(Stdio::piped());
+    // Ctrl-C should reach only launchpad, which then kills the whole process group.
+    sys::in_own_group(&mut command);
     let problem = match run(world, command).await {
         Ok(Ended::Exited(status)) if status.success() => return,
         Ok(Ended::Exited(status)) => format!("it ended with {status}"),
@@ -82,7 +81,7 @@ enum Ended {
 
 async fn run(world: &mut World, mut command: Command) -> io::Result<Ended> {
     let mut child = command.spawn()?;
-    let group = i32::try_from(child.id()).ok().and_then(Pid::from_raw);
+    let group = child.id();
     let outputs = [
         child.stdout.take().map(follow),
         child.stderr.take().map(follow),
@@ -92,12 +91,7 @@ async fn run(world: &mut World, mut command: Command) -> io::Result<Ended> {
         // The receiver is dropped if launchpad has stopped waiting.
         let _ = sender.send(child.wait());
     });
-    let end = move || {
-        if let Some(group) = group {
-            // This fails if the group has already exited.
-            let _ = kill_process_group(group, Signal::KILL);
-        }
-    };
+    let end = move || sys::kill_group(group);
     let waited = interruptible(world, move || match ended.recv_timeout(TIMEOUT) {
         Ok(status) => status.map(Ended::Exited),
         Err(RecvTimeoutError::Timeout | RecvTimeoutError::Disconnected) => Ok(Ended::TimedOut),

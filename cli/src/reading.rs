@@ -3,13 +3,10 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
-use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use config::Source;
-use serde::de::DeserializeOwned;
-use serde_json::Value;
 
 use crate::error::CliError;
 use crate::signals::interruptible;
@@ -87,25 +84,6 @@ async fn blocking<T: Send + 'static>(
     interruptible(world, move || read(&path)).await
 }
 
-/// Parses a JSON file whose format number is in `key`. A newer format is reported before anything
-/// else, because it may lack any field.
-pub(crate) fn versioned<T: DeserializeOwned>(
-    text: &str,
-    key: &str,
-    format: u32,
-) -> Result<T, String> {
-    let value: Value = serde_json::from_str(text).map_err(|error| error.to_string())?;
-    match value[key].as_u64() {
-        Some(found) if found == u64::from(format) => {
-            serde_json::from_value(value).map_err(|error| error.to_string())
-        }
-        Some(found) if found > u64::from(format) => {
-            Err("it was written by a newer launchpad".to_owned())
-        }
-        Some(_) | None => Err(format!("it has no valid `{key}`")),
-    }
-}
-
 /// The local files that a command reads or writes. The value is true for outputs.
 #[derive(Debug, Default)]
 pub struct UsedFiles(Mutex<BTreeMap<FileId, bool>>);
@@ -113,14 +91,14 @@ pub struct UsedFiles(Mutex<BTreeMap<FileId, bool>>);
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum FileId {
     /// The device and the inode, which all links to a file share.
-    Existing(u64, u64),
+    Existing((u64, u64)),
     New(PathBuf),
 }
 
 impl FileId {
     fn of(path: &Path) -> Self {
         match std::fs::metadata(path) {
-            Ok(found) if path.is_absolute() => Self::Existing(found.dev(), found.ino()),
+            Ok(found) if path.is_absolute() => Self::Existing(localfile::file_id(&found)),
             Ok(_) | Err(_) => Self::New(path.components().collect()),
         }
     }

@@ -112,7 +112,7 @@ impl Reviewed {
         let (shown, cluster) = (path.display(), &config.name);
         let text = reading::text(world, "the plan", path, MAX_FILE_SIZE).await?;
         let usage = |message: String| Err(CliError::Usage(message));
-        let mut found: Self = match reading::versioned(&text, "format", FORMAT) {
+        let mut found: Self = match localfile::versioned(&text, "format", FORMAT) {
             Ok(found) => found,
             Err(why) => {
                 return usage(format!(

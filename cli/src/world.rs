@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::io::{self, IsTerminal, Read, Write};
-use std::os::fd::AsFd;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -15,11 +14,12 @@ use report::terminal::Size;
 use report::{Style, Table, Tone};
 use rig::connection::{TerminalSize, Unprepared};
 use rig::{Connector, Endpoint};
-use rustix::fs::{FileType, Stat};
 use secrecy::SecretString;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::sync::watch;
+
+use crate::sys::{Descriptor, StreamFile};
 
 pub use crate::reading::UsedFiles;
 
@@ -31,7 +31,7 @@ pub struct Stream {
     /// Whether writes never block, so that no writer thread is needed.
     pub is_in_memory: bool,
     /// The file behind a standard stream.
-    file: Option<Stat>,
+    file: Option<StreamFile>,
 }
 
 impl Stream {
@@ -45,22 +45,17 @@ impl Stream {
     }
 
     /// Wraps standard output or standard error.
-    pub fn standard(stream: impl Write + AsFd + IsTerminal + Send + 'static) -> Self {
+    pub fn standard(stream: impl Write + Descriptor + IsTerminal + Send + 'static) -> Self {
         let is_terminal = stream.is_terminal();
-        // Any number of outputs may share a device such as `/dev/null`.
-        let is_exclusive = |file: &Stat| {
-            is_terminal || FileType::from_raw_mode(file.st_mode) != FileType::CharacterDevice
-        };
         Self {
-            file: rustix::fs::fstat(&stream).ok().filter(is_exclusive),
+            file: StreamFile::of(&stream, is_terminal),
             ..Self::new(stream, is_terminal)
         }
     }
 
     /// Returns whether `path` is a name of the file behind the stream.
     pub(crate) fn writes_to(&self, path: &Path) -> bool {
-        let both = self.file.zip(rustix::fs::stat(path).ok());
-        both.is_some_and(|(own, other)| (own.st_dev, own.st_ino) == (other.st_dev, other.st_ino))
+        self.file.is_some_and(|file| file.is_at(path))
     }
 
     /// Makes writes happen inline, as for an in-memory stream, even though they may block. For
@@ -365,7 +360,7 @@ impl config::World for World {
 
     fn read(&self, path: &Path) -> io::Result<Vec<u8>> {
         self.files.claim(path);
-        let (is_special, path) = (crate::private::is_special(path), path.to_owned());
+        let (is_special, path) = (localfile::private::is_special(path), path.to_owned());
         let read = move || textfile::read_start(std::fs::File::open(path)?, config::MAX_FILE_SIZE);
         match is_special {
             true => crate::signals::until_signal(self, read),
@@ -381,11 +376,10 @@ impl config::World for World {
     }
 
     fn mode(&self, path: &Path) -> Option<u32> {
-        use std::os::unix::fs::PermissionsExt as _;
         // The loader asks for the mode of SSH keys, which are read later.
         self.files.claim(path);
         let metadata = std::fs::metadata(path).ok()?;
-        Some(metadata.permissions().mode() & 0o7777)
+        Some(localfile::mode(&metadata))
     }
 
     fn compatibility(&self) -> &Compatibility {

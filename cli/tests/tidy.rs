@@ -16,6 +16,11 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("phase", &[]),
     ("product", &["config", "rig", "configurer", "phase"]),
     ("report", &["phase"]),
+    ("localfile", &["textfile"]),
+    (
+        "backups",
+        &["config", "localfile", "phase", "product", "textfile"],
+    ),
     ("sim/fake-mke", &[]),
     ("sim/fleet", &["fake-mke", "winrm-host"]),
     ("sim/userland", &["fleet", "fake-mke"]),
@@ -24,6 +29,8 @@ const MAY_USE: &[(&str, &[&str])] = &[
     (
         "cli",
         &[
+            "backups",
+            "localfile",
             "config",
             "rig",
             "configurer",

@@ -12,6 +12,8 @@ use std::path::{Path, PathBuf};
 use jiff::Timestamp;
 use secrecy::{ExposeSecret as _, SecretString};
 
+use crate::sys::{private, private_file, symlink};
+
 /// Maximum number of numeric suffixes to try if a name is taken.
 const TRIES: usize = 100;
 
@@ -122,9 +124,7 @@ impl RunDirectory {
     pub fn create_file(&self, path: &Path) -> io::Result<File> {
         let mut options = OpenOptions::new();
         options.append(true).create_new(true);
-        #[cfg(unix)]
-        std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-        options.open(path)
+        private_file(&mut options).open(path)
     }
 
     /// Atomically points the cluster's `apply.log` to the log of this run. On failure, the previous
@@ -152,19 +152,13 @@ impl RunDirectory {
         })
     }
 
-    #[cfg(unix)]
     fn point(&self, fresh: &Path, target: &Path) -> io::Result<()> {
-        std::os::unix::fs::symlink(target, fresh).or_else(|error| match error.kind() {
+        symlink(target, fresh).or_else(|error| match error.kind() {
             io::ErrorKind::Unsupported | io::ErrorKind::PermissionDenied => {
                 self.point_by_text(fresh, target)
             }
             _ => Err(error),
         })
-    }
-
-    #[cfg(not(unix))]
-    fn point(&self, fresh: &Path, target: &Path) -> io::Result<()> {
-        self.point_by_text(fresh, target)
     }
 
     fn point_by_text(&self, fresh: &Path, target: &Path) -> io::Result<()> {
@@ -234,9 +228,9 @@ pub fn save_password(home: &Path, cluster: &str, password: &SecretString) -> io:
         let path = directory.join(name);
         let mut options = OpenOptions::new();
         options.write(true).create_new(true);
-        #[cfg(unix)]
-        std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-        options.open(&path).map(|file| (path, file))
+        private_file(&mut options)
+            .open(&path)
+            .map(|file| (path, file))
     })?;
     writeln!(file, "{}", password.expose_secret())?;
     Ok(path)
@@ -259,12 +253,6 @@ fn is_plain(char: char) -> bool {
 
 fn is_plain_name(name: &str) -> bool {
     !name.is_empty() && name != "." && name != ".." && name.chars().all(is_plain)
-}
-
-fn private(builder: &mut DirBuilder) -> &mut DirBuilder {
-    #[cfg(unix)]
-    std::os::unix::fs::DirBuilderExt::mode(builder, 0o700);
-    builder
 }
 
 /// Calls `make` with `name`, `name-2`, `name-3` and so on, until an unused name is found.

@@ -43,6 +43,7 @@ pub mod runs;
 pub mod sinks;
 pub mod style;
 pub mod summary;
+mod sys;
 pub mod table;
 pub mod terminal;
 mod writer;

@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use backups::{MAX_PASSPHRASE_LEN, passphrase_in};
 use secrecy::{ExposeSecret as _, SecretString};
 
 use crate::arguments::BackupOptions;
@@ -12,9 +13,7 @@ use crate::signals::interruptible;
 use crate::world::World;
 
 /// Environment variable for the backup passphrase.
-pub(super) const VARIABLE: &str = "MKE_BACKUP_PASSPHRASE";
-/// Maximum size of the passphrase file, in bytes.
-const MAX_PASSPHRASE_LEN: usize = 4096;
+const VARIABLE: &str = "MKE_BACKUP_PASSPHRASE";
 
 /// Returns the passphrase from `--passphrase-file` or from the environment, if any.
 pub(super) async fn given(
@@ -32,16 +31,10 @@ pub(super) async fn given(
     Ok(text.map(SecretString::from))
 }
 
-pub(super) async fn read(world: &mut World, path: &Path) -> Result<SecretString, CliError> {
+async fn read(world: &mut World, path: &Path) -> Result<SecretString, CliError> {
     let shown = path.display();
     let text = reading::text(world, "the passphrase in", path, MAX_PASSPHRASE_LEN).await?;
-    let lines = text.lines().map(|line| line.trim_end_matches('\r'));
-    let mut lines: Vec<&str> = lines.filter(|line| !line.is_empty()).collect();
-    // A single line counts even if it is blank: existing backups may be encrypted with it.
-    if lines.len() > 1 {
-        lines.retain(|line| !line.trim().is_empty());
-    }
-    let [line] = lines[..] else {
+    let Some(line) = passphrase_in(&text) else {
         return Err(CliError::Usage(format!(
             "`{shown}` has to hold the passphrase and nothing else, in one line"
         )));
@@ -68,8 +61,30 @@ pub(super) async fn ask(
     Ok(answer.filter(|text| !text.expose_secret().is_empty()))
 }
 
-/// Generates a random 256-bit key.
-pub(super) fn generate() -> SecretString {
-    let halves: [u128; 2] = rand::random();
-    SecretString::from(format!("{:032x}{:032x}", halves[0], halves[1]))
+/// Returns the passphrase, and a phrase that says where it was found.
+pub(super) async fn find(
+    world: &mut World,
+    backup: &Path,
+    options: &BackupOptions,
+) -> Result<(SecretString, String), CliError> {
+    let within = |path: &Path| format!("in `{}`", path.display());
+    if let Some(given) = given(world, options).await? {
+        let file = options.passphrase_file.as_deref();
+        return Ok((
+            given,
+            file.map_or_else(|| format!("in `{VARIABLE}`"), within),
+        ));
+    }
+    let key = backups::key_file(backup);
+    if key.exists() {
+        return Ok((read(world, &key).await?, within(&key)));
+    }
+    match ask(world, "Passphrase of the backup: ").await? {
+        Some(answer) => Ok((answer, "that you entered".to_owned())),
+        None => Err(CliError::Usage(format!(
+            "the backup `{}` needs its passphrase: pass `--passphrase-file`, or set `{}`",
+            backup.display(),
+            VARIABLE
+        ))),
+    }
 }

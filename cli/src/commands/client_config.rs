@@ -1,12 +1,12 @@
 //! `launchpad client-config`: downloads an MKE client bundle and can merge it into a kubeconfig.
 
-use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::SystemTime;
 
 use config::{Code, Config, Reads, Role};
 use jiff::Timestamp;
+use localfile::private::Staging;
 use product::client_bundle::kubeconfig::{Access, CurrentContext};
 use product::client_bundle::{ClientBundle, Download, KUBE_YML};
 use product::commands::client_config::client_config;
@@ -20,7 +20,6 @@ use crate::configuration;
 use crate::error::{self, CliError};
 use crate::kubeconfig::{Kubeconfigs, Merge};
 use crate::output;
-use crate::private::Staging;
 use crate::session::{self, Request};
 use crate::world::World;
 
@@ -132,7 +131,7 @@ async fn merge_into(
     if merged
         .path
         .metadata()
-        .is_ok_and(|found| found.mode() & 0o077 != 0)
+        .is_ok_and(|found| localfile::mode(&found) & 0o077 != 0)
     {
         let chmod = rig::shell::show(["chmod", "600", &merged.path.to_string_lossy()]);
         world.say(&format!("warning: other users can read the key in the kubeconfig; to prevent that, run `{chmod}`"));

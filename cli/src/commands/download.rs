@@ -1,8 +1,6 @@
 //! `launchpad download`: copies a file from hosts atomically.
 
 use std::error::Error as _;
-use std::fs::Permissions;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use phase::{Failure, Stop};
@@ -185,7 +183,7 @@ impl Job<'_> {
         let unwritten = |error| local(output.error(error));
         file.flush().await.map_err(unwritten)?;
         file.sync_all().await.map_err(unwritten)?;
-        let mode = Permissions::from_mode(downloaded.mode & 0o777);
+        let mode = localfile::permissions(downloaded.mode & 0o777);
         file.set_permissions(mode).await.map_err(unwritten)?;
         output.commit().await.map_err(local)?;
         Ok(downloaded)

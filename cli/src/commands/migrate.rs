@@ -1,15 +1,14 @@
 //! `launchpad migrate`: converts an older configuration to the current format.
 
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
 use config::{Migrated, Note};
+use localfile::private;
 use report::{Style, Tone};
 use similar::{ChangeTag, TextDiff};
 
 use crate::arguments::MigrateArguments;
 use crate::error::{CliError, DONE};
-use crate::private;
 use crate::reading;
 use crate::world::World;
 
@@ -134,7 +133,7 @@ fn write(
         what: format!("cannot read `{origin}`"),
         source,
     })?;
-    let mode = metadata.permissions().mode() & 0o777;
+    let mode = localfile::mode(&metadata) & 0o777;
     let copy = private::keep_copy(&path, mode, bytes)?;
     let replaced = private::replace_file(&path, Some(bytes), migrated.text.as_bytes());
     if !matches!(replaced, Ok(true)) {

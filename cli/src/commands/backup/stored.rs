@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use ::backups::Listed;
 use config::Reads;
 use jiff::Timestamp;
 use product::backup::store::Part;
@@ -10,7 +11,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use crate::arguments::{OutputFormat, StoredOptions};
-use crate::backups::{self, Listed};
+use crate::backups;
 use crate::configuration;
 use crate::error::{CliError, DONE};
 use crate::output::pretty;

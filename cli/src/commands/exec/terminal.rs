@@ -1,7 +1,5 @@
 //! Connects the user's terminal to a shell or an interactive command on a host.
 
-use std::os::unix::process::ExitStatusExt as _;
-
 use product::run::failure::explain_briefly;
 use rig::connection::{Interactive, Process, Terminal};
 use rig::{CommandError, ConnectionError, ExitStatus};
@@ -155,7 +153,7 @@ async fn run_local_program(
             }
         }
     };
-    Ok(match (status.code(), status.signal()) {
+    Ok(match (status.code(), crate::sys::signal_of(status)) {
         (Some(code), _) => ExitStatus::Code(code.unsigned_abs()),
         (None, Some(signal)) => ExitStatus::Signal(signal.to_string()),
         (None, None) => ExitStatus::Code(u32::from(error::FAILED)),

@@ -67,7 +67,7 @@ fn usage(error: impl ToString) -> CliError {
 
 /// Fails if the file exists and must not be replaced, or if its directory is missing.
 fn check_target(path: &Path, may_replace: bool) -> Result<(), CliError> {
-    if !may_replace && !crate::private::is_special(path) && path.symlink_metadata().is_ok() {
+    if !may_replace && !localfile::private::is_special(path) && path.symlink_metadata().is_ok() {
         return Err(already_exists(path));
     }
     match path.parent() {

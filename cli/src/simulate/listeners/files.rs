@@ -8,8 +8,7 @@ use std::path::{Path, PathBuf};
 use config::{Config, Endpoint, Secrets, SshEndpoint, WinRmEndpoint, WinRmTls};
 use fleet::listener::{KeyKind, Listeners, Opened, key_of};
 use fleet::{Fleet, HostId};
-
-use crate::private::{self, PrivateError};
+use localfile::private::{self, PrivateError};
 
 /// An SSH key pair that all hosts of a fleet accept.
 pub(crate) struct Identity {

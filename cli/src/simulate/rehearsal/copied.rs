@@ -26,7 +26,7 @@ pub(crate) fn read(text: &str, config: &Config) -> Result<Option<Snapshot>, Stri
     if !is_json || !text.contains("\"snapshot\"") || text.contains("\"apiVersion\"") {
         return Ok(None);
     }
-    let snapshot: Snapshot = crate::reading::versioned(text, "snapshot", FORMAT)?;
+    let snapshot: Snapshot = localfile::versioned(text, "snapshot", FORMAT)?;
     let configured: BTreeSet<&str> = config.hosts.iter().map(Host::address).collect();
     if !snapshot
         .hosts

@@ -4,39 +4,32 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use config::Config;
 use jiff::Timestamp;
 use product::backup::store::{ExistingBackup, MSR_VERSION, Part};
 
-use super::manifest::{Manifest, Origin};
-use super::verification::check_files;
-use crate::arguments::BackupOptions;
-use crate::world::World;
+use crate::manifest::{Manifest, Origin};
+use crate::verification::check_files;
 
 /// Maximum age of a backup that counts as fresh, in seconds.
 const MAX_FRESH_AGE: i64 = 3600;
 
 /// A backup as its name and its manifest describe it. The content is not verified.
 #[derive(Debug, Clone)]
-pub(crate) struct Listed {
+pub struct Listed {
     /// The file of MKE.
-    pub(crate) path: PathBuf,
+    pub path: PathBuf,
     /// The swarm id.
-    pub(crate) cluster: String,
+    pub cluster: String,
     /// The MKE release.
-    pub(crate) version: String,
+    pub version: String,
     /// Unix seconds.
-    pub(crate) created: i64,
-    pub(crate) parts: BTreeSet<Part>,
+    pub created: i64,
+    pub parts: BTreeSet<Part>,
 }
 
 /// Lists the backups with the name of this cluster, newest first. A directory that cannot be read
 /// has none.
-pub(crate) fn list(world: &World, config: &Config, options: &BackupOptions) -> Vec<Listed> {
-    list_in(&super::directory(world, config, options), &config.name)
-}
-
-pub(super) fn list_in(directory: &Path, name: &str) -> Vec<Listed> {
+pub fn list(directory: &Path, name: &str) -> Vec<Listed> {
     let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
     let found = entries.filter_map(|entry| {
         let path = entry.path();
@@ -60,9 +53,9 @@ pub(super) fn list_in(directory: &Path, name: &str) -> Vec<Listed> {
 }
 
 /// Finds the fresh backups of a cluster, newest first, and checks them without a passphrase.
-pub(super) fn fresh(directory: &Path, name: &str, now: Timestamp) -> Vec<ExistingBackup> {
+pub(crate) fn fresh(directory: &Path, name: &str, now: Timestamp) -> Vec<ExistingBackup> {
     let now = now.as_second();
-    let all = list_in(directory, name).into_iter();
+    let all = list(directory, name).into_iter();
     let fresh = all.filter(|one| one.created >= now - MAX_FRESH_AGE);
     let checked = fresh.map(|one| ExistingBackup {
         problem: match one.created > now {

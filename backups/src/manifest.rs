@@ -11,50 +11,48 @@ use std::path::{Path, PathBuf};
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::Offset;
+use localfile::private::{persist, temp_file_beside};
 use product::backup::store::{Details, Part};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use crate::private::{persist, temp_file_beside};
-use crate::reading;
-
-pub(super) const FORMAT: u32 = 1;
+pub(crate) const FORMAT: u32 = 1;
 const MAX_MANIFEST_SIZE: usize = 1 << 20;
 /// File extension of backups. They are OpenPGP messages that `gpg --decrypt` can read.
 const EXTENSION: &str = ".tar.gpg";
 const TIME: &str = "%Y%m%dT%H%M%SZ";
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(super) struct Manifest {
-    pub(super) format: u32,
+pub(crate) struct Manifest {
+    pub(crate) format: u32,
     #[serde(flatten)]
-    pub(super) origin: Origin,
-    pub(super) parts: BTreeMap<Part, Entry>,
+    pub(crate) origin: Origin,
+    pub(crate) parts: BTreeMap<Part, Entry>,
 }
 
 /// What was backed up, and when.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(super) struct Origin {
+pub(crate) struct Origin {
     /// The `metadata.name` of the cluster.
-    pub(super) name: String,
+    pub(crate) name: String,
     /// The swarm id.
-    pub(super) cluster: String,
+    pub(crate) cluster: String,
     /// The MKE release.
-    pub(super) version: String,
+    pub(crate) version: String,
     /// Unix seconds.
-    pub(super) created: i64,
+    pub(crate) created: i64,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(super) struct Entry {
+pub(crate) struct Entry {
     /// The checksum of the encrypted file.
-    pub(super) sha256: String,
-    pub(super) details: Details,
+    pub(crate) sha256: String,
+    pub(crate) details: Details,
 }
 
 impl Manifest {
     /// Reads the manifest of a backup. Backups of older versions have none.
-    pub(super) fn read(backup: &Path) -> io::Result<Option<Self>> {
+    pub(crate) fn read(backup: &Path) -> io::Result<Option<Self>> {
         let path = manifest_file(backup);
         if !path.try_exists()? {
             return Ok(None);
@@ -62,14 +60,14 @@ impl Manifest {
         require_regular(&path)?;
         let text = textfile::read(&path, MAX_MANIFEST_SIZE)?;
         let manifest: Self =
-            reading::versioned(&text, "format", FORMAT).map_err(io::Error::other)?;
+            localfile::versioned(&text, "format", FORMAT).map_err(io::Error::other)?;
         match manifest.parts.contains_key(&Part::Mke) {
             true => Ok(Some(manifest)),
             false => Err(io::Error::other("it does not list the part `mke`")),
         }
     }
 
-    pub(super) fn write(&self, backup: &Path) -> io::Result<()> {
+    pub(crate) fn write(&self, backup: &Path) -> io::Result<()> {
         let path = manifest_file(backup);
         let mut temporary = temp_file_beside(&path)?;
         writeln!(temporary, "{}", serde_json::to_string_pretty(self)?)?;
@@ -79,7 +77,7 @@ impl Manifest {
 
 impl Origin {
     /// Parses the name of the file of MKE.
-    pub(super) fn of_file(backup: &Path) -> Option<Self> {
+    pub(crate) fn of_file(backup: &Path) -> Option<Self> {
         let stem = backup.file_name()?.to_str()?.strip_suffix(EXTENSION)?;
         let (rest, cluster) = stem.rsplit_once('-')?;
         let (rest, time) = rest.rsplit_once('-')?;
@@ -93,7 +91,7 @@ impl Origin {
         })
     }
 
-    pub(super) fn file_name(&self) -> String {
+    pub(crate) fn file_name(&self) -> String {
         let Self {
             name,
             cluster,
@@ -107,7 +105,7 @@ impl Origin {
     }
 }
 
-pub(super) fn part_file(backup: &Path, part: Part) -> PathBuf {
+pub(crate) fn part_file(backup: &Path, part: Part) -> PathBuf {
     match part {
         Part::Mke => backup.to_owned(),
         Part::Msr => backup.with_added_extension("msr.gpg"),
@@ -115,23 +113,24 @@ pub(super) fn part_file(backup: &Path, part: Part) -> PathBuf {
     }
 }
 
-pub(super) fn manifest_file(backup: &Path) -> PathBuf {
+pub(crate) fn manifest_file(backup: &Path) -> PathBuf {
     backup.with_added_extension("json")
 }
 
-pub(super) fn key_file(backup: &Path) -> PathBuf {
+/// Returns the path of the generated passphrase of a backup.
+pub fn key_file(backup: &Path) -> PathBuf {
     backup.with_added_extension("key")
 }
 
 /// Fails for anything but a regular file. Opening a named pipe would block.
-pub(super) fn require_regular(path: &Path) -> io::Result<()> {
+pub(crate) fn require_regular(path: &Path) -> io::Result<()> {
     match path.metadata()?.is_file() {
         true => Ok(()),
         false => Err(io::Error::other("it is not a regular file")),
     }
 }
 
-pub(super) fn checksum(path: &Path) -> io::Result<String> {
+pub(crate) fn checksum(path: &Path) -> io::Result<String> {
     let mut file = BufReader::new(File::open(path)?);
     let mut hash = Sha256::new();
     while let piece @ [_, ..] = file.fill_buf()? {

@@ -6,7 +6,8 @@ use async_trait::async_trait;
 use product::backup::store::{BackupStore, BackupWriter, Details, Part, SavedBackup};
 use secrecy::SecretString;
 
-pub(super) struct NullStore;
+/// Accepts backups, and discards them.
+pub struct NullStore;
 
 #[async_trait]
 impl BackupStore for NullStore {

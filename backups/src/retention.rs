@@ -2,68 +2,56 @@
 
 use std::collections::BTreeSet;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use config::Role;
 use phase::Known;
 use product::backup::store::{Part, SavedBackup};
-use product::commands::backup::need_for_old_backups;
 use product::run::Hosts;
 
-use super::listing::{Listed, list, list_in};
-use super::manifest::{Manifest, key_file, manifest_file, part_file};
-use crate::arguments::BackupOptions;
-use crate::world::World;
+use crate::listing::{Listed, list};
+use crate::manifest::{Manifest, key_file, manifest_file, part_file};
 
-/// Removes the backups of a swarm that are older than the `count` newest. Failures are warnings,
-/// because the new backup is complete.
-pub(crate) fn prune(world: &mut World, hosts: &Hosts, new: &SavedBackup, count: usize) {
-    let path = Path::new(&new.file);
-    let all = list_in(path.parent().unwrap_or(path), &hosts.run.config.name);
-    // Starts to count at the new backup, so that files with a time in the future cannot displace it.
-    let older = all.iter().skip_while(|one| one.path != path).skip(1);
-    for old in surplus(world, hosts, &new.parts, older, count) {
-        let shown = old.path.display();
-        match remove(&old.path) {
-            Ok(()) => world.inform(&format!("Removed the backup `{shown}`")),
-            Err(error) => world.say(&format!(
-                "warning: cannot remove the backup `{shown}`: {error}"
-            )),
-        }
-    }
+/// What happens to a backup that is not among the newest.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Fate {
+    Remove,
+    /// The new backup lacks MSR.
+    KeepForMsr,
+    /// It is the newest backup that includes the swarm.
+    KeepForSwarm,
 }
 
-/// Names the backups that [`prune`] would remove after a complete backup.
-pub(crate) fn preview_prune(
-    world: &mut World,
+/// Returns the backups of this swarm that are older than the `count` newest.
+pub fn after_backup(hosts: &Hosts, new: &SavedBackup, count: usize) -> Vec<(PathBuf, Fate)> {
+    let path = Path::new(&new.file);
+    let all = list(path.parent().unwrap_or(path), &hosts.run.config.name);
+    // Starts to count at the new backup, so that files with a time in the future cannot displace it.
+    let older = all.iter().skip_while(|one| one.path != path).skip(1);
+    surplus(hosts, &new.parts, older, count)
+}
+
+/// Predicts [`after_backup`] for a complete backup at `now`, in Unix seconds.
+pub fn before_backup(
     hosts: &Hosts,
-    options: &BackupOptions,
+    all: &[Listed],
+    now: i64,
     with_swarm: bool,
     count: usize,
-) {
-    let all = list(world, &hosts.run.config, options);
-    let now = (world.now)().as_second();
+) -> Vec<(PathBuf, Fate)> {
     let older = all.iter().filter(|one| one.created <= now);
     let mut parts = BTreeSet::from([Part::Mke, Part::Msr]);
     parts.extend(with_swarm.then_some(Part::Swarm));
-    for old in surplus(world, hosts, &parts, older, count) {
-        world.inform(&format!("Would remove the backup `{}`", old.path.display()));
-    }
+    surplus(hosts, &parts, older, count)
 }
 
-/// Selects from the backups that are `older` than a new one with the parts `new`, and says why others
-/// are kept beyond `count`.
+/// Selects from the backups that are `older` than a new one with the parts `new`.
 fn surplus<'a>(
-    world: &mut World,
     hosts: &Hosts,
     new: &BTreeSet<Part>,
     older: impl Iterator<Item = &'a Listed>,
     count: usize,
-) -> Vec<&'a Listed> {
-    if let Some(reason) = need_for_old_backups(hosts) {
-        world.say(&format!("warning: `--keep` removes nothing: {reason}"));
-        return Vec::new();
-    }
+) -> Vec<(PathBuf, Fate)> {
     let swarm = hosts.cluster.swarm_id.as_ref().and_then(Known::get);
     let older: Vec<&Listed> = older.filter(|one| Some(&one.cluster) == swarm).collect();
     let mut roles = hosts.run.config.hosts.iter().map(|host| host.role);
@@ -74,21 +62,20 @@ fn surplus<'a>(
     let last_swarm = last_swarm.filter(|_| !new.contains(&Part::Swarm));
     let mut surplus = Vec::new();
     for (index, old) in older.into_iter().enumerate().skip(count.saturating_sub(1)) {
-        let shown = old.path.display();
-        if lacks_msr && old.parts.contains(&Part::Msr) {
-            world.inform(&format!("Kept `{shown}`, because the new backup lacks MSR"));
+        let fate = if lacks_msr && old.parts.contains(&Part::Msr) {
+            Fate::KeepForMsr
         } else if last_swarm == Some(index) {
-            world.inform(&format!(
-                "Kept `{shown}`, the newest backup that includes the swarm"
-            ));
+            Fate::KeepForSwarm
         } else {
-            surplus.push(old);
-        }
+            Fate::Remove
+        };
+        surplus.push((old.path.clone(), fate));
     }
     surplus
 }
 
-fn remove(backup: &Path) -> io::Result<()> {
+/// Removes all files of a backup.
+pub fn remove(backup: &Path) -> io::Result<()> {
     // A manifest of a newer format may describe files that this version does not know.
     Manifest::read(backup)?;
     // The backup is listed until the file of MKE is gone, so the next run finishes a partial removal.

@@ -3,17 +3,14 @@
 //! New content is written next to the target and then renamed into place. An interrupted write
 //! leaves the old content intact, and readers never see partial content.
 
-use std::fs::{DirBuilder, File, OpenOptions, Permissions};
+use std::fs::File;
 use std::io::{self, Write as _};
-use std::os::unix::fs::{
-    DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown,
-};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
-use rustix::fs::{CWD, RenameFlags, renameat_with};
-use rustix::io::Errno;
 use tempfile::NamedTempFile;
+
+use crate::sys;
 
 /// Age after which a staging directory is assumed to be left over from a killed process.
 const STALE_AFTER: Duration = Duration::from_secs(3600);
@@ -27,21 +24,12 @@ const TEMPORARY: &str = ".launchpad-partial-";
 /// A failed operation on a local file or directory.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot {what} `{}`", path.display())]
-pub(crate) struct PrivateError {
+pub struct PrivateError {
     /// The failed operation, as a verb phrase.
     what: &'static str,
     path: PathBuf,
     #[source]
-    source: io::Error,
-}
-
-impl From<PrivateError> for crate::error::CliError {
-    fn from(error: PrivateError) -> Self {
-        Self::Local {
-            what: error.to_string(),
-            source: error.source,
-        }
-    }
+    pub source: io::Error,
 }
 
 fn cannot<'p>(what: &'static str, path: &'p Path) -> impl FnOnce(io::Error) -> PrivateError + 'p {
@@ -53,26 +41,21 @@ fn cannot<'p>(what: &'static str, path: &'p Path) -> impl FnOnce(io::Error) -> P
 }
 
 /// Creates a directory and any missing parents with mode 0700.
-pub(crate) fn create_private_dirs(path: &Path) -> Result<(), PrivateError> {
-    DirBuilder::new()
+pub fn create_private_dirs(path: &Path) -> Result<(), PrivateError> {
+    sys::private_directory()
         .recursive(true)
-        .mode(0o700)
         .create(path)
         .map_err(cannot("create the directory", path))
 }
 
 /// File mode that grants read and write access to the owner only.
-pub(crate) const PRIVATE: u32 = 0o600;
+pub const PRIVATE: u32 = 0o600;
 
 fn create_file(path: &Path, mode: u32, content: &[u8]) -> io::Result<()> {
-    let mut file: File = OpenOptions::new()
-        .write(true)
-        .create_new(true)
-        .mode(PRIVATE)
-        .open(path)?;
+    let mut file = sys::create_new(path, PRIVATE)?;
     let written = file.write_all(content).and_then(|()| {
         // Set the mode explicitly, so that the umask does not apply.
-        file.set_permissions(Permissions::from_mode(mode))
+        file.set_permissions(sys::permissions(mode))
     });
     if written.is_err() {
         // Do not leave a partial file behind.
@@ -83,7 +66,7 @@ fn create_file(path: &Path, mode: u32, content: &[u8]) -> io::Result<()> {
 }
 
 /// Returns whether a path is a device, a pipe or a socket.
-pub(crate) fn is_special(path: &Path) -> bool {
+pub fn is_special(path: &Path) -> bool {
     path.metadata()
         .is_ok_and(|found| !found.is_file() && !found.is_dir())
 }
@@ -100,7 +83,7 @@ fn refuse_special(path: &Path) -> io::Result<()> {
 /// in that directory. The file is deleted on drop unless it is persisted.
 ///
 /// Each temporary file is locked while it is open, so an unlocked one has no owner.
-pub(crate) fn temp_file_beside(place: &Path) -> io::Result<NamedTempFile> {
+pub fn temp_file_beside(place: &Path) -> io::Result<NamedTempFile> {
     refuse_special(place)?;
     let directory = place.parent().unwrap_or_else(|| Path::new("/"));
     for entry in std::fs::read_dir(directory)?.flatten() {
@@ -127,20 +110,21 @@ pub(crate) fn temp_file_beside(place: &Path) -> io::Result<NamedTempFile> {
 }
 
 /// Removes a file unless a process holds a lock on it.
-pub(crate) fn remove_if_unlocked(path: &Path) {
+pub fn remove_if_unlocked(path: &Path) {
     let Ok(file) = File::open(path) else { return };
     // If the opened file is no longer at `path`, the path may belong to a newer one.
-    let is_in_place = || Some(file.metadata().ok()?.ino() == path.metadata().ok()?.ino());
+    let is_in_place =
+        || Some(sys::file_id(&file.metadata().ok()?) == sys::file_id(&path.metadata().ok()?));
     if file.try_lock().is_ok() && is_in_place() == Some(true) {
         remove(path);
     }
 }
 
 /// Replaces `place` with a temporary file, which takes over the owner of the old file.
-pub(crate) fn persist(temporary: NamedTempFile, place: &Path) -> io::Result<()> {
+pub fn persist(temporary: NamedTempFile, place: &Path) -> io::Result<()> {
     if let Ok(old) = std::fs::metadata(place) {
         // Only root may give a file away.
-        let _ = fchown(temporary.as_file(), Some(old.uid()), Some(old.gid()));
+        let _ = sys::copy_owner(&old, temporary.as_file());
     }
     temporary.as_file().sync_all()?;
     temporary
@@ -151,25 +135,24 @@ pub(crate) fn persist(temporary: NamedTempFile, place: &Path) -> io::Result<()> 
 
 /// A temporary directory that will replace `target`. It is removed with its contents on drop.
 #[derive(Debug)]
-pub(crate) struct Staging {
+pub struct Staging {
     directory: PathBuf,
     target: PathBuf,
 }
 
 impl Staging {
     /// Creates an empty directory next to `target`, and removes leftovers from killed runs.
-    pub(crate) fn create(target: &Path, id: &str, now: SystemTime) -> Result<Self, PrivateError> {
+    pub fn create(target: &Path, id: &str, now: SystemTime) -> Result<Self, PrivateError> {
         let parent = target.parent().unwrap_or(target);
         create_private_dirs(parent)?;
         // Older versions created this directory world-readable.
-        std::fs::set_permissions(parent, Permissions::from_mode(0o700))
+        std::fs::set_permissions(parent, sys::permissions(0o700))
             .map_err(cannot("make private", parent))?;
         let name = target.file_name().unwrap_or_default().to_string_lossy();
         let prefix = format!(".{name}.new-");
         sweep(parent, &prefix, now);
         let directory = parent.join(format!("{prefix}{id}"));
-        DirBuilder::new()
-            .mode(0o700)
+        sys::private_directory()
             .create(&directory)
             .map_err(cannot("create the directory", &directory))?;
         let target = target.to_owned();
@@ -177,7 +160,7 @@ impl Staging {
     }
 
     /// Writes a file. Each component of `path` must be a plain name.
-    pub(crate) fn add(&self, path: &[String], content: &[u8]) -> Result<(), PrivateError> {
+    pub fn add(&self, path: &[String], content: &[u8]) -> Result<(), PrivateError> {
         let mut directory = self.directory.clone();
         let mut file = directory.clone();
         for part in path {
@@ -191,7 +174,7 @@ impl Staging {
     }
 
     /// Replaces the target with the staged directory.
-    pub(crate) fn swap(self) -> Result<(), PrivateError> {
+    pub fn swap(self) -> Result<(), PrivateError> {
         let (directory, target) = (&self.directory, &self.target);
         let swapped = match std::fs::symlink_metadata(target) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
@@ -213,7 +196,7 @@ impl Drop for Staging {
 
 /// Removes a directory or file. Errors are ignored: leftovers are harmless, and the next run
 /// retries.
-pub(crate) fn remove(path: &Path) {
+pub fn remove(path: &Path) {
     if std::fs::remove_dir_all(path).is_err() {
         let _ = std::fs::remove_file(path);
     }
@@ -236,11 +219,7 @@ fn sweep(parent: &Path, prefix: &str, now: SystemTime) {
 
 /// Swaps two directories, atomically if the file system supports it.
 fn exchange(new: &Path, old: &Path) -> io::Result<()> {
-    match renameat_with(CWD, new, CWD, old, RenameFlags::EXCHANGE) {
-        Ok(()) => Ok(()),
-        Err(Errno::NOSYS | Errno::INVAL | Errno::OPNOTSUPP) => exchange_in_steps(new, old),
-        Err(error) => Err(error.into()),
-    }
+    sys::exchange(new, old).unwrap_or_else(|| exchange_in_steps(new, old))
 }
 
 fn exchange_in_steps(new: &Path, old: &Path) -> io::Result<()> {
@@ -257,7 +236,7 @@ fn exchange_in_steps(new: &Path, old: &Path) -> io::Result<()> {
 }
 
 /// Resolves symbolic links to the final path, which does not have to exist.
-pub(crate) fn resolve_links(path: &Path) -> Result<PathBuf, PrivateError> {
+pub fn resolve_links(path: &Path) -> Result<PathBuf, PrivateError> {
     let mut path = path.to_owned();
     for _ in 0..MAX_LINKS {
         match std::fs::read_link(&path) {
@@ -273,7 +252,7 @@ pub(crate) fn resolve_links(path: &Path) -> Result<PathBuf, PrivateError> {
 }
 
 /// Reads a file that is to be edited, or returns `None` if it does not exist.
-pub(crate) fn read(path: &Path) -> Result<Option<Vec<u8>>, PrivateError> {
+pub fn read(path: &Path) -> Result<Option<Vec<u8>>, PrivateError> {
     match refuse_special(path).and_then(|()| textfile::read_bytes(path, MAX_EDITED_SIZE)) {
         Ok(content) => Ok(Some(content)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -283,11 +262,7 @@ pub(crate) fn read(path: &Path) -> Result<Option<Vec<u8>>, PrivateError> {
 
 /// Replaces a file if its content still equals `was`, and keeps its owner and mode. Returns whether
 /// the file was replaced.
-pub(crate) fn replace_file(
-    path: &Path,
-    was: Option<&[u8]>,
-    content: &[u8],
-) -> Result<bool, PrivateError> {
+pub fn replace_file(path: &Path, was: Option<&[u8]>, content: &[u8]) -> Result<bool, PrivateError> {
     create_private_dirs(path.parent().unwrap_or(Path::new(".")))?;
     let temporary = temp_file_beside(path).and_then(|mut temporary| {
         temporary.write_all(content)?;
@@ -305,8 +280,7 @@ pub(crate) fn replace_file(
 }
 
 /// Writes an owner-only file. An existing file is removed first, so its mode is not inherited.
-#[cfg(feature = "fleet")]
-pub(crate) fn recreate_file(path: &Path, content: &[u8]) -> Result<(), PrivateError> {
+pub fn recreate_file(path: &Path, content: &[u8]) -> Result<(), PrivateError> {
     match std::fs::remove_file(path) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => {
             return Err(cannot("remove", path)(error));
@@ -317,7 +291,7 @@ pub(crate) fn recreate_file(path: &Path, content: &[u8]) -> Result<(), PrivateEr
 }
 
 /// Saves `content` next to `path` under an unused name (`config.bak`, `config.bak-2`).
-pub(crate) fn keep_copy(path: &Path, mode: u32, content: &[u8]) -> Result<PathBuf, PrivateError> {
+pub fn keep_copy(path: &Path, mode: u32, content: &[u8]) -> Result<PathBuf, PrivateError> {
     let mut number = 1;
     loop {
         let mut copy = path.as_os_str().to_owned();
@@ -341,7 +315,7 @@ mod tests {
     use super::*;
 
     fn mode(path: &Path) -> u32 {
-        std::fs::metadata(path).unwrap().permissions().mode() & 0o777
+        sys::mode(&path.metadata().unwrap()) & 0o777
     }
 
     fn names(directory: &Path) -> Vec<String> {

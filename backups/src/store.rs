@@ -1,36 +1,90 @@
 //! Writes backups to a local directory.
 
 use std::collections::BTreeMap;
-use std::fs::File;
 use std::io::{self, Write as _};
-use std::os::fd::OwnedFd;
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 
 use async_trait::async_trait;
 use jiff::Timestamp;
-use product::backup::store::{BackupStore, BackupWriter, Details, Part, SavedBackup};
+use localfile::private::{PRIVATE, create_private_dirs, temp_file_beside};
+use product::backup::store::{BackupStore, BackupWriter, Backups, Details, Part, SavedBackup};
 use secrecy::{ExposeSecret as _, SecretString};
 use tempfile::NamedTempFile;
 use tokio::io::AsyncWriteExt as _;
 
-use super::manifest::{Entry, FORMAT, Manifest, Origin, checksum, key_file, part_file};
-use super::openpgp;
-use crate::private::{PRIVATE, create_private_dirs, temp_file_beside};
+use crate::manifest::{Entry, FORMAT, Manifest, Origin, checksum, key_file, part_file};
+use crate::{listing, openpgp, sys};
+
+/// Minimum free disk space for a backup, in bytes.
+const MIN_FREE_SPACE: u64 = 1 << 30;
+
+/// Opens the store of the cluster `name`. Without a passphrase, a key is generated. An empty
+/// `directory` means that there is no home directory.
+pub fn open(
+    directory: PathBuf,
+    name: &str,
+    passphrase: Option<SecretString>,
+    now: Arc<dyn Fn() -> Timestamp + Send + Sync>,
+) -> Backups {
+    Backups {
+        fresh: listing::fresh(&directory, name, now()),
+        obstacle: obstacle(&directory),
+        store: Arc::new(DirectoryStore {
+            has_own_key: passphrase.is_none(),
+            passphrase: passphrase.unwrap_or_else(generate),
+            directory,
+            name: name.to_owned(),
+            now,
+            kept: Arc::default(),
+        }),
+    }
+}
+
+/// Returns an error message if the directory cannot store a backup.
+fn obstacle(directory: &Path) -> Option<String> {
+    if directory.as_os_str().is_empty() {
+        return Some("no home directory, where backups of MKE are stored".to_owned());
+    }
+    // Missing directories are created later, so check the nearest existing ancestor.
+    let above = directory
+        .ancestors()
+        .find(|path| path.exists() || path.is_symlink())?;
+    let shown = above.display();
+    if !above.is_dir() {
+        return Some(format!(
+            "`{shown}` is not a directory: no backup can be kept there"
+        ));
+    }
+    if let Err(error) = sys::check_writable(above) {
+        return Some(format!("no backup can be written to `{shown}`: {error}"));
+    }
+    // Skip the check if the file system does not report its free space.
+    let free = sys::free_space(above)?;
+    (free < MIN_FREE_SPACE).then(|| {
+        let (free, least) = (free >> 20, MIN_FREE_SPACE >> 20);
+        format!("`{shown}` has {free} MB of free space, and a backup needs {least} MB")
+    })
+}
+
+/// Generates a random 256-bit key.
+fn generate() -> SecretString {
+    let halves: [u128; 2] = rand::random();
+    SecretString::from(format!("{:032x}{:032x}", halves[0], halves[1]))
+}
 
 #[derive(Clone)]
-pub(super) struct DirectoryStore {
-    pub(super) directory: PathBuf,
+struct DirectoryStore {
+    directory: PathBuf,
     /// The `metadata.name` of the cluster.
-    pub(super) name: String,
-    pub(super) passphrase: SecretString,
+    name: String,
+    passphrase: SecretString,
     /// Whether the passphrase was generated. If so, it is saved next to each backup.
-    pub(super) has_own_key: bool,
-    pub(super) now: Arc<dyn Fn() -> Timestamp + Send + Sync>,
+    has_own_key: bool,
+    now: Arc<dyn Fn() -> Timestamp + Send + Sync>,
     /// The backups of this run, oldest first.
-    pub(super) kept: Arc<Mutex<Vec<Manifest>>>,
+    kept: Arc<Mutex<Vec<Manifest>>>,
 }
 
 #[async_trait]
@@ -108,7 +162,7 @@ impl DirectoryStore {
             let passphrase = self.passphrase.clone();
             // A blocking task of the runtime would stop the virtual clock of tests.
             let thread = std::thread::spawn(move || openpgp::encrypt(plain, file, &passphrase));
-            (File::from(OwnedFd::from(input)), Some(thread))
+            (sys::pipe_as_file(input), Some(thread))
         };
         Ok(Box::new(Writer {
             input: tokio::fs::File::from_std(input),
@@ -206,11 +260,7 @@ impl Pending {
 }
 
 fn write_key(path: &Path, key: &SecretString) -> io::Result<()> {
-    let mut file = File::options()
-        .write(true)
-        .create_new(true)
-        .mode(PRIVATE)
-        .open(path)?;
+    let mut file = localfile::create_new(path, PRIVATE)?;
     writeln!(file, "{}", key.expose_secret())?;
     file.sync_all()
 }
@@ -218,7 +268,6 @@ fn write_key(path: &Path, key: &SecretString) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::backups::passphrase::generate;
 
     #[tokio::test]
     async fn backups_in_the_same_second_get_different_names() {
@@ -240,5 +289,16 @@ mod tests {
 
         assert!(files[0] < files[1], "{files:?}");
         assert!(!key_file(&files[0]).exists() && key_file(&files[1]).exists());
+    }
+
+    #[test]
+    fn reports_an_unusable_backup_directory() {
+        let home = tempfile::tempdir().unwrap();
+        let file = home.path().join("file");
+        std::fs::write(&file, "").unwrap();
+
+        let message = obstacle(&file.join("backups")).unwrap();
+
+        assert!(message.contains("file` is not a directory"), "{message}");
     }
 }

@@ -10,7 +10,7 @@ use rand_0_8::rngs::OsRng;
 use secrecy::{ExposeSecret as _, SecretString};
 
 /// Writes the format of RFC 4880, because `gpg` cannot read that of RFC 9580.
-pub(super) fn encrypt(plain: impl Read, out: File, passphrase: &SecretString) -> io::Result<()> {
+pub(crate) fn encrypt(plain: impl Read, out: File, passphrase: &SecretString) -> io::Result<()> {
     let mut out = BufWriter::new(out);
     let message = MessageBuilder::from_reader("", plain);
     let mut message = message.seipd_v1(OsRng, SymmetricKeyAlgorithm::AES256);
@@ -25,7 +25,7 @@ pub(super) fn encrypt(plain: impl Read, out: File, passphrase: &SecretString) ->
 }
 
 /// Opens a message. A wrong passphrase fails here, and changed data fails at the end of the stream.
-pub(super) fn decrypt(file: File, passphrase: &SecretString) -> io::Result<Box<dyn Read + Send>> {
+pub(crate) fn decrypt(file: File, passphrase: &SecretString) -> io::Result<Box<dyn Read + Send>> {
     let password = Password::from(passphrase.expose_secret());
     let ring = TheRing {
         message_password: vec![&password],

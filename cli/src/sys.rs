@@ -1,0 +1,41 @@
+//! Code that depends on the operating system of this machine.
+
+pub(crate) use std::os::fd::AsFd as Descriptor;
+use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
+use std::path::Path;
+use std::process::{Command, ExitStatus};
+
+use rustix::fs::{FileType, Stat, fstat, stat};
+use rustix::process::{Pid, Signal, kill_process_group};
+
+/// The file behind a standard stream.
+#[derive(Clone, Copy)]
+pub(crate) struct StreamFile(Stat);
+
+impl StreamFile {
+    /// Returns `None` for a device such as `/dev/null`, which any number of outputs may share.
+    pub(crate) fn of(stream: impl Descriptor, is_terminal: bool) -> Option<Self> {
+        let file = fstat(stream).ok()?;
+        let is_device = FileType::from_raw_mode(file.st_mode) == FileType::CharacterDevice;
+        (is_terminal || !is_device).then_some(Self(file))
+    }
+
+    pub(crate) fn is_at(&self, path: &Path) -> bool {
+        stat(path).is_ok_and(|it| (it.st_dev, it.st_ino) == (self.0.st_dev, self.0.st_ino))
+    }
+}
+
+pub(crate) fn signal_of(status: ExitStatus) -> Option<i32> {
+    status.signal()
+}
+
+pub(crate) fn in_own_group(command: &mut Command) {
+    command.process_group(0);
+}
+
+pub(crate) fn kill_group(leader: u32) {
+    if let Some(group) = i32::try_from(leader).ok().and_then(Pid::from_raw) {
+        // This fails if the group has already exited.
+        let _ = kill_process_group(group, Signal::KILL);
+    }
+}

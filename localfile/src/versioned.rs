@@ -1,0 +1,19 @@
+//! Reads JSON files that have a format number.
+
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+/// Parses a JSON file whose format number is in `key`. A newer format is reported before anything
+/// else, because it may lack any field.
+pub fn versioned<T: DeserializeOwned>(text: &str, key: &str, format: u32) -> Result<T, String> {
+    let value: Value = serde_json::from_str(text).map_err(|error| error.to_string())?;
+    match value[key].as_u64() {
+        Some(found) if found == u64::from(format) => {
+            serde_json::from_value(value).map_err(|error| error.to_string())
+        }
+        Some(found) if found > u64::from(format) => {
+            Err("it was written by a newer launchpad".to_owned())
+        }
+        Some(_) | None => Err(format!("it has no valid `{key}`")),
+    }
+}
