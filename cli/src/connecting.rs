@@ -15,7 +15,7 @@ use rig::{Confirm, Connector};
 use secrecy::SecretString;
 
 use crate::arguments::{ClusterOptions, on};
-use crate::confirm::Confirmer;
+use crate::command_prompt::Confirmer;
 use crate::destination;
 use crate::error::CliError;
 use crate::signals::next_signal;

@@ -25,15 +25,15 @@
 //! | `kubeconfig` | the files and the lock of `client-config --merge` |
 //! | `notify` | runs the `--notify` command |
 //! | `reviewed` | the saved plan of `apply --plan` |
-//! | `confirm` | the prompt before each remote command |
+//! | `command_prompt` | the prompt before each remote command |
 //! | `consent` | the prompt before a disruptive plan |
 //! | [`error`] | errors outside a run, and exit statuses |
 
 mod arguments;
 mod backups;
+mod command_prompt;
 mod commands;
 mod configuration;
-mod confirm;
 mod connecting;
 mod consent;
 mod destination;

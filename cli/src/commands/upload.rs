@@ -12,9 +12,9 @@ use tokio::time::Instant;
 
 use crate::arguments::UploadArguments;
 use crate::error::CliError;
-use crate::hosts::outcome::{Ended, Outcome};
 use crate::hosts::parallel::Pace;
 use crate::hosts::reach::Hosts;
+use crate::hosts::results::{Ended, Outcome};
 use crate::hosts::selection::SelectedHost;
 use crate::hosts::transfer::{self, Progress};
 use crate::world::World;

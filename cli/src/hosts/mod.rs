@@ -7,13 +7,13 @@
 //! | `parallel` | sequential or concurrent execution, and Ctrl-C handling |
 //! | `live` | the progress line on a terminal |
 //! | `transfer` | code shared by `upload` and `download` |
-//! | `outcome` | per-host results as text, JSON and an exit status |
+//! | `results` | per-host results as text, JSON and an exit status |
 //! | `writer` | asynchronous writes to stdout and stderr |
 
 mod live;
-pub(crate) mod outcome;
 pub(crate) mod parallel;
 pub(crate) mod reach;
+pub(crate) mod results;
 pub(crate) mod selection;
 pub(crate) mod transfer;
 pub(crate) mod writer;

@@ -9,7 +9,7 @@ use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::Instant;
 
 use super::live::{INITIAL_DELAY, Live, REFRESH};
-use super::outcome::{Ended, Outcome};
+use super::results::{Ended, Outcome};
 use super::selection::SelectedHost;
 use super::writer::Writer;
 use crate::error::{self, CliError};

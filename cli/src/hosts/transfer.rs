@@ -8,9 +8,9 @@ use rig::transfer::TransferError;
 use serde_json::Value;
 use tokio::time::Instant;
 
-use super::outcome::{self, Ended, Outcome};
 use super::parallel::{self, Pace};
 use super::reach::{self, Hosts};
+use super::results::{self, Ended, Outcome};
 use super::selection::{Cardinality, SelectedHost};
 use super::writer::Writer;
 use crate::arguments::{ClusterOptions, Common, HostSelection, OutputFormat};
@@ -52,15 +52,15 @@ pub(crate) async fn run_all<F: Future<Output = Outcome>>(
     let writer = &progress.writer;
     let done = parallel::each(&mut world.signals, writer, chosen, pace, amount, work).await?;
     if progress.output == OutputFormat::Json {
-        outcome::write_not_started(&done.outcomes, writer).await;
-    } else if let Some(text) = outcome::summary(&done.outcomes) {
+        results::write_not_started(&done.outcomes, writer).await;
+    } else if let Some(text) = results::summary(&done.outcomes) {
         let text = format!("{text}\n");
         writer.write(OutputStream::Stderr, text.into_bytes()).await;
     }
     writer.flush().await;
     Ok(done
         .status
-        .unwrap_or_else(|| outcome::status(&done.outcomes)))
+        .unwrap_or_else(|| results::status(&done.outcomes)))
 }
 
 impl Progress {

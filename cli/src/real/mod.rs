@@ -1,7 +1,7 @@
 //! The production [`World`]: environment, streams, signals, terminal and connections.
 
 mod process;
-mod signals;
+mod signal_handlers;
 mod ssh;
 mod terminal;
 
@@ -18,7 +18,7 @@ use nix::unistd::{Uid, User};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use secrecy::SecretString;
 
-use self::signals::signals;
+use self::signal_handlers::signals;
 pub(crate) use self::ssh::run_as_askpass;
 use self::ssh::{SSH_PASSWORD, SshSetup};
 pub(crate) use self::terminal::Terminal;

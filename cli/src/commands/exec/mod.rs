@@ -17,9 +17,9 @@ use rig::observer::OutputStream;
 
 use crate::arguments::{ExecArguments, OutputFormat, on};
 use crate::error::{self, CliError};
-use crate::hosts::outcome::{self, Ended, Outcome};
 use crate::hosts::parallel::{self, Pace};
 use crate::hosts::reach;
+use crate::hosts::results::{self, Ended, Outcome};
 use crate::hosts::selection::Cardinality;
 use crate::hosts::writer::Writer;
 use crate::world::World;
@@ -74,10 +74,10 @@ pub(crate) async fn run(world: &mut World, arguments: &ExecArguments) -> Result<
     let work = |number: usize, stop| job.run(number, &chosen[number], stop);
     let done = parallel::each(&mut world.signals, &writer, &chosen, pace, || None, work).await?;
     if arguments.output == OutputFormat::Json {
-        outcome::write_not_started(&done.outcomes, &writer).await;
+        results::write_not_started(&done.outcomes, &writer).await;
     } else {
         let told = [
-            outcome::summary(&done.outcomes),
+            results::summary(&done.outcomes),
             hint(&words, &done.outcomes),
         ];
         for text in told.into_iter().flatten() {
@@ -88,7 +88,7 @@ pub(crate) async fn run(world: &mut World, arguments: &ExecArguments) -> Result<
     writer.flush().await;
     Ok(done
         .status
-        .unwrap_or_else(|| outcome::status(&done.outcomes)))
+        .unwrap_or_else(|| results::status(&done.outcomes)))
 }
 
 /// Suggests `sh -c` if a quoted command line was not found. Unlike `ssh`, `exec` treats a single

@@ -13,8 +13,8 @@ use tokio::time::Instant;
 
 use super::input::Input;
 use super::show::{Output, Show};
-use crate::hosts::outcome::{Ended, Outcome};
 use crate::hosts::reach::Hosts;
+use crate::hosts::results::{Ended, Outcome};
 use crate::hosts::selection::SelectedHost;
 use crate::hosts::writer::Writer;
 

@@ -6,7 +6,7 @@ use rig::observer::OutputStream;
 use serde_json::{Value, json};
 
 use crate::arguments::OutputFormat;
-use crate::hosts::outcome::{Outcome, keep_tail};
+use crate::hosts::results::{Outcome, keep_tail};
 use crate::hosts::selection::SelectedHost;
 use crate::hosts::writer::Writer;
 use crate::world::World;

@@ -6,8 +6,8 @@ use rig::{CommandError, ConnectionError, ExitStatus};
 use tokio::io::AsyncWriteExt as _;
 
 use crate::error::{self, CliError};
-use crate::hosts::outcome::{self, Ended, Outcome};
 use crate::hosts::reach::Hosts;
+use crate::hosts::results::{self, Ended, Outcome};
 use crate::hosts::selection::SelectedHost;
 use crate::world::{RawTerminal, World};
 
@@ -79,10 +79,10 @@ fn no_terminal(source: std::io::Error) -> CliError {
 
 fn report_outcome(world: &mut World, chosen: &SelectedHost, ended: Ended) -> u8 {
     let outcomes = [Outcome::of(&chosen.name, ended)];
-    if let Some(text) = outcome::summary(&outcomes) {
+    if let Some(text) = results::summary(&outcomes) {
         world.say(&text);
     }
-    outcome::status(&outcomes)
+    results::status(&outcomes)
 }
 
 /// Forwards keystrokes to the host and output to the terminal. Ctrl-C is forwarded like any key.
