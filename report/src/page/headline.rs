@@ -108,14 +108,11 @@ fn next(history: &History, circumstances: RunStatus) -> String {
         return "This run used simulated hosts. Your hosts were not contacted.".to_owned();
     }
     let run = history.fold.run.as_ref();
-    let command = run.map_or("apply", |run| run.command.as_str());
+    // The events do not record the flags, without which a command may reach another cluster.
     let again = if run.is_none_or(|run| run.is_resumable) {
-        format!("run `launchpad {command}` again: it continues from where this run stopped.")
+        "run the same command again: it continues from where this run stopped.".to_owned()
     } else if history.fold.next().is_empty() {
-        format!(
-            "select the remaining hosts with `launchpad {command} --only`: it does not skip hosts \
-             that are done."
-        )
+        "repeat the command with `--only` and the remaining hosts: it does not skip hosts that are done.".to_owned()
     } else {
         "run the following commands.".to_owned()
     };
@@ -137,9 +134,7 @@ fn next(history: &History, circumstances: RunStatus) -> String {
             .as_ref()
             .is_some_and(phase::PlanReport::has_changes)
         {
-            true => {
-                "The plan is at the end of this page. `launchpad apply` carries it out.".to_owned()
-            }
+            true => "The plan is at the end of this page. Nothing was changed.".to_owned(),
             false => "The cluster is as the configuration says.".to_owned(),
         },
         Some(Ending::Partial) => format!(
