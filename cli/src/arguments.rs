@@ -38,7 +38,7 @@ mod validate;
 
 use clap::{ColorChoice, Parser, Subcommand};
 
-pub(crate) use self::apply::{ApplyArguments, PlanArguments};
+pub(crate) use self::apply::{ApplyArguments, ChangeOptions, PlanArguments};
 pub(crate) use self::backup::{BackupArguments, BackupCommand, BackupOptions, StoredOptions};
 pub(crate) use self::bundle::BundleArguments;
 pub(crate) use self::check::{CheckCommand, CheckPortsArguments, CheckSshArguments};

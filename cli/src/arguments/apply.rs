@@ -23,28 +23,8 @@ pub(crate) struct ApplyArguments {
     /// Apply a plan saved by `plan --out`; fail if the cluster has changed since
     #[arg(long, value_name = "FILE", conflicts_with = "dry_run")]
     pub(crate) plan: Option<PathBuf>,
-    /// Install offline from a file created by `bundle`
-    #[arg(long, value_name = "FILE")]
-    pub(crate) bundle: Option<PathBuf>,
-    /// Change only these hosts of an installed cluster; all hosts are still checked
-    #[arg(long, value_name = "HOSTS", value_delimiter = ',')]
-    pub(crate) only: Vec<String>,
-    /// Upgrade every engine to the latest release in its channel
-    #[arg(long, num_args = 0..=1, require_equals = true,
-        default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
-    pub(crate) force_upgrade: Option<bool>,
-    /// Upgrade through all intermediate releases of the engines, MKE and MSR
-    #[arg(long, conflicts_with_all = ["only", "bundle", "repair_msr"])]
-    pub(crate) multi_hop: bool,
-    /// Rebuild MSR from a surviving replica after a permanent loss of quorum
-    #[arg(long)]
-    pub(crate) repair_msr: bool,
-    /// Rename the cluster to `metadata.name`
-    #[arg(long, conflicts_with = "only")]
-    pub(crate) rename: bool,
-    /// Skip the backup before an MKE upgrade
-    #[arg(long)]
-    pub(crate) no_backup: bool,
+    #[command(flatten)]
+    pub(crate) change: ChangeOptions,
     #[command(flatten)]
     pub(crate) print: PlanPrinting,
     #[command(flatten)]
@@ -73,45 +53,13 @@ pub(crate) struct ApplyArguments {
     pub(crate) disable_logo: Option<bool>,
 }
 
-impl ApplyArguments {
-    /// Returns the flags with which `plan` makes the same plan, except those that all hints keep.
-    pub(crate) fn plan_words(&self) -> Vec<String> {
-        let only = (!self.only.is_empty()).then(|| config::option("only", &self.only.join(",")));
-        let flags = [
-            ("--force-upgrade", self.force_upgrade == Some(true)),
-            ("--multi-hop", self.multi_hop),
-            ("--no-backup", self.no_backup),
-            ("--rename", self.rename),
-            ("--repair-msr", self.repair_msr),
-        ];
-        let flags = flags.into_iter().filter(|(_, is_set)| *is_set);
-        let flags = flags.map(|(flag, _)| flag.to_owned());
-        only.into_iter()
-            .flatten()
-            .chain(flags)
-            .chain(self.run.words())
-            .collect()
-    }
-}
-
+/// The options that select the changes of `apply` and `plan`.
 #[derive(Debug, Clone, Args)]
-pub(crate) struct PlanArguments {
-    /// Configuration file (same as `--config`)
-    #[arg(value_name = "PATH", conflicts_with = "config")]
-    pub(crate) path: Option<String>,
-    /// Save the plan to a file for `apply --plan`
-    #[arg(long, value_name = "FILE")]
-    pub(crate) out: Option<PathBuf>,
-    /// Save host facts, without secrets, for `rehearse --from`
-    #[arg(long, value_name = "FILE")]
-    pub(crate) facts: Option<PathBuf>,
-    /// Show the upgrade path to this MKE version, with the required engine versions
-    #[arg(long = "path", value_name = "VERSION", value_parser = release, conflicts_with = "multi_hop")]
-    pub(crate) upgrade_path: Option<Version>,
-    /// Plan an offline installation from a file created by `bundle`
+pub(crate) struct ChangeOptions {
+    /// Install offline from a file created by `bundle`
     #[arg(long, value_name = "FILE")]
     pub(crate) bundle: Option<PathBuf>,
-    /// Limit the plan to these hosts, like `apply --only`
+    /// Change only these hosts of an installed cluster; all hosts are still checked
     #[arg(long, value_name = "HOSTS", value_delimiter = ',')]
     pub(crate) only: Vec<String>,
     /// Upgrade every engine to the latest release in its channel
@@ -130,6 +78,45 @@ pub(crate) struct PlanArguments {
     /// Skip the backup before an MKE upgrade
     #[arg(long)]
     pub(crate) no_backup: bool,
+}
+
+impl ChangeOptions {
+    /// Returns the flags with which `plan` makes the same plan, except those that all hints keep.
+    pub(crate) fn plan_words(&self, run: &RunOptions) -> Vec<String> {
+        let only = (!self.only.is_empty()).then(|| config::option("only", &self.only.join(",")));
+        let flags = [
+            ("--force-upgrade", self.force_upgrade == Some(true)),
+            ("--multi-hop", self.multi_hop),
+            ("--no-backup", self.no_backup),
+            ("--rename", self.rename),
+            ("--repair-msr", self.repair_msr),
+        ];
+        let flags = flags.into_iter().filter(|(_, is_set)| *is_set);
+        let flags = flags.map(|(flag, _)| flag.to_owned());
+        only.into_iter()
+            .flatten()
+            .chain(flags)
+            .chain(run.words())
+            .collect()
+    }
+}
+
+#[derive(Debug, Clone, Args)]
+pub(crate) struct PlanArguments {
+    /// Configuration file (same as `--config`)
+    #[arg(value_name = "PATH", conflicts_with = "config")]
+    pub(crate) path: Option<String>,
+    /// Save the plan to a file for `apply --plan`
+    #[arg(long, value_name = "FILE")]
+    pub(crate) out: Option<PathBuf>,
+    /// Save host facts, without secrets, for `rehearse --from`
+    #[arg(long, value_name = "FILE")]
+    pub(crate) facts: Option<PathBuf>,
+    /// Show the upgrade path to this MKE version, with the required engine versions
+    #[arg(long = "path", value_name = "VERSION", value_parser = release, conflicts_with = "multi_hop")]
+    pub(crate) upgrade_path: Option<Version>,
+    #[command(flatten)]
+    pub(crate) change: ChangeOptions,
     #[command(flatten)]
     pub(crate) print: PlanPrinting,
     #[command(flatten)]

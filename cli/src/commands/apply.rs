@@ -1,12 +1,14 @@
 //! `launchpad apply`: brings the cluster in line with the configuration.
 
-use config::{Reads, Suggest};
-use phase::{Ending, Mode};
+use config::{Config, Reads, Suggest};
+use phase::{Ending, Manager, Mode};
+use product::backup::store::Backups;
 use product::commands::apply::{apply, apply_in_hops, installs_mke};
 use product::commands::supported::Purpose;
-use product::run::RunInputs;
+use product::run::connect::Connecting;
+use product::run::{MkeDomain, RunInputs};
 
-use crate::arguments::{ApplyArguments, on};
+use crate::arguments::{ApplyArguments, ChangeOptions, on};
 use crate::backups::{Prompt, prepare};
 use crate::commands::bundle;
 use crate::configuration;
@@ -22,15 +24,16 @@ use crate::world::World;
 pub(crate) async fn run(world: &mut World, arguments: &ApplyArguments) -> Result<u8, CliError> {
     configuration::read_compatibility(world, &arguments.releases).await?;
     let config = configuration::load(world, &arguments.cluster, Reads::Everything).await?;
-    let backups = match arguments.no_backup {
+    let backups = match arguments.change.no_backup {
         true => None,
         false => Some(prepare(world, &config, &arguments.backup, Prompt::Never).await?),
     };
+    let flags = arguments.change.plan_words(&arguments.run);
     let reviewed = match arguments.plan.as_deref() {
-        Some(path) => Some(Reviewed::read(world, path, &config, &arguments.plan_words()).await?),
+        Some(path) => Some(Reviewed::read(world, path, &config, &flags).await?),
         None => None,
     };
-    let bundle = bundle::open(world, &config, arguments.bundle.as_deref()).await?;
+    let inputs = inputs(world, &config, &arguments.change).await?;
     let request = Request {
         run: Some(&arguments.run),
         mode: if arguments.dry_run {
@@ -44,21 +47,10 @@ pub(crate) async fn run(world: &mut World, arguments: &ApplyArguments) -> Result
         reviewed,
         notify: arguments.notify.notify.as_deref(),
         backups: backups.as_ref(),
-        inputs: RunInputs {
-            only: selection::chosen(&config, &arguments.only)?,
-            forces_upgrade: on(arguments.force_upgrade),
-            repairs_msr: arguments.repair_msr,
-            renames: arguments.rename,
-            is_multi_hop: arguments.multi_hop,
-            bundle,
-            ..RunInputs::default()
-        },
+        inputs,
         ..Request::observing("apply", &arguments.common, &arguments.cluster)
     };
-    let phases = |connecting| match arguments.multi_hop {
-        true => apply_in_hops(connecting, backups.clone()),
-        false => apply(connecting, backups.clone()),
-    };
+    let phases = |connecting| phases(&arguments.change, connecting, backups.clone());
     let finished = session::run(world, &request, config, phases).await?;
     match finished.report.ending {
         Ending::Planned => output::print_plan(world, &finished, &arguments.print)?,
@@ -81,4 +73,31 @@ pub(crate) async fn run(world: &mut World, arguments: &ApplyArguments) -> Result
         Ending::Failed | Ending::Interrupted | Ending::Panicked => {}
     }
     outcome::conclude(world, &finished, &arguments.print)
+}
+
+pub(super) async fn inputs(
+    world: &mut World,
+    config: &Config,
+    options: &ChangeOptions,
+) -> Result<RunInputs, CliError> {
+    Ok(RunInputs {
+        bundle: bundle::open(world, config, options.bundle.as_deref()).await?,
+        only: selection::chosen(config, &options.only)?,
+        forces_upgrade: on(options.force_upgrade),
+        repairs_msr: options.repair_msr,
+        renames: options.rename,
+        is_multi_hop: options.multi_hop,
+        ..RunInputs::default()
+    })
+}
+
+pub(super) fn phases(
+    options: &ChangeOptions,
+    connecting: Connecting,
+    backups: Option<Backups>,
+) -> Manager<MkeDomain> {
+    match options.multi_hop {
+        true => apply_in_hops(connecting, backups),
+        false => apply(connecting, backups),
+    }
 }

@@ -2,22 +2,19 @@
 
 use config::{Reads, Version};
 use phase::{Ending, Mode};
-use product::commands::apply::{apply, apply_in_hops};
 use product::commands::describe::describe;
 use product::commands::supported::Purpose;
 use product::discovery::snapshot::Snapshot;
 use product::mke::hops::{HopRow, hops};
-use product::run::RunInputs;
 use report::Table;
 use serde::Serialize;
 
-use crate::arguments::{OutputFormat, PlanArguments, on};
+use crate::arguments::{OutputFormat, PlanArguments};
 use crate::backups::{Prompt, prepare};
-use crate::commands::bundle;
+use crate::commands::apply::{inputs, phases};
 use crate::configuration;
 use crate::destination::{self, Destination};
 use crate::error::CliError;
-use crate::hosts::selection;
 use crate::output;
 use crate::reviewed::Reviewed;
 use crate::session::{self, Request};
@@ -29,11 +26,11 @@ pub(crate) async fn run(world: &mut World, arguments: &PlanArguments) -> Result<
         return path(world, arguments, to).await;
     }
     let config = configuration::load(world, &arguments.cluster, Reads::Everything).await?;
-    let backups = match arguments.no_backup {
+    let backups = match arguments.change.no_backup {
         true => None,
         false => Some(prepare(world, &config, &arguments.backup, Prompt::Never).await?),
     };
-    let bundle = bundle::open(world, &config, arguments.bundle.as_deref()).await?;
+    let inputs = inputs(world, &config, &arguments.change).await?;
     let [facts, out] = [&arguments.facts, &arguments.out].map(|path| {
         path.as_deref()
             .map(|path| Destination::open(world, path))
@@ -48,21 +45,10 @@ pub(crate) async fn run(world: &mut World, arguments: &PlanArguments) -> Result<
         clean_up: true,
         purpose: Some(Purpose::Install),
         backups: backups.as_ref(),
-        inputs: RunInputs {
-            only: selection::chosen(&config, &arguments.only)?,
-            forces_upgrade: on(arguments.force_upgrade),
-            repairs_msr: arguments.repair_msr,
-            renames: arguments.rename,
-            is_multi_hop: arguments.multi_hop,
-            bundle,
-            ..RunInputs::default()
-        },
+        inputs,
         ..Request::observing("plan", &arguments.common, &arguments.cluster)
     };
-    let phases = |connecting| match arguments.multi_hop {
-        true => apply_in_hops(connecting, backups.clone()),
-        false => apply(connecting, backups.clone()),
-    };
+    let phases = |connecting| phases(&arguments.change, connecting, backups.clone());
     let finished = session::run(world, &request, config, phases).await?;
     let status = session::status(&finished.report);
     if finished.report.ending != Ending::Planned {

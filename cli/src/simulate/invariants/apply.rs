@@ -119,7 +119,7 @@ impl Apply {
         layout: &Layout,
         violations: &mut Violations,
     ) {
-        let Some(arguments) = self.arguments.take().filter(|it| it.only.is_empty()) else {
+        let Some(arguments) = self.arguments.take().filter(|it| it.change.only.is_empty()) else {
             return;
         };
         let planned = fleet.uncounted(self.plan(arguments)).await;
@@ -153,12 +153,12 @@ impl Apply {
         // Unset the home directory, so that the plan does not create a run directory.
         world.home = None;
         arguments.cluster.confirm = None;
-        let bundle = bundle::open(world, &self.config, arguments.bundle.as_deref()).await;
+        let bundle = bundle::open(world, &self.config, arguments.change.bundle.as_deref()).await;
         let request = Request {
             mode: Mode::Plan,
             purpose: Some(Purpose::Install),
             inputs: RunInputs {
-                forces_upgrade: on(arguments.force_upgrade),
+                forces_upgrade: on(arguments.change.force_upgrade),
                 bundle: bundle.map_err(|error| error.text())?,
                 ..RunInputs::default()
             },
