@@ -16,7 +16,7 @@ use std::process::ExitCode;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use cli::simulate::rehearsal::{self, Setting};
+use cli::simulate::{self, Setting};
 use cli::world::Stream;
 use figures::{Figure, median, memory, report};
 use fleet::Fleet;
@@ -245,7 +245,7 @@ async fn apply(fleet: &Fleet, config: &str) -> RunMetrics {
         seed: 1,
         signals: None,
     };
-    let mut world = rehearsal::world(fleet, setting);
+    let mut world = simulate::world(fleet, setting);
     world.listeners.push(Arc::new(steps.clone()));
     reset_peak();
     let (started, began) = (Instant::now(), fleet.elapsed());

@@ -33,7 +33,7 @@ pub(crate) async fn prepare(
     prompt: Prompt,
 ) -> Result<Backups, CliError> {
     // A drill names a temporary directory.
-    if world.is_rehearsal && options.backup_dir.is_none() {
+    if !world.policy.stores_results && options.backup_dir.is_none() {
         return Ok(Backups {
             store: Arc::new(backups::NullStore),
             fresh: Vec::new(),

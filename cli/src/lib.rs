@@ -46,6 +46,7 @@ mod output;
 mod reading;
 mod registries;
 mod reviewed;
+mod run_policy;
 mod session;
 mod signals;
 #[cfg(feature = "fleet")]

@@ -121,15 +121,7 @@ pub(crate) async fn run(
     mut config: Config,
     build: impl FnOnce(Connecting) -> Manager<MkeDomain>,
 ) -> Result<Finished, CliError> {
-    if world.is_rehearsal {
-        // Simulated hosts would keep uploaded archives in memory, so pull from a registry instead.
-        config
-            .hosts
-            .iter_mut()
-            .for_each(|host| host.image_dir = None);
-        // Only the vendor's Windows installer is simulated.
-        config.mcr.use_default_installer();
-    }
+    (world.policy.adapt_config)(&mut config);
     if let Some(purpose) = request.purpose {
         refuse_unsupported(&config, purpose)?;
     }
@@ -173,6 +165,7 @@ pub(crate) async fn run(
     let sinks = open_sinks(world, request, &cluster, &run_id, now);
     let mut receivers = sinks.sinks();
     receivers.extend(world.listeners.iter().cloned());
+    receivers.extend(world.observer.iter().map(|observer| observer(&run)));
     let redaction = ready.redaction();
     let emitter = Emitter::new(receivers).redacting(redaction.clone());
     let emitter = emitter.annotating(annotations(world, request, &run, ready.redactor()));
@@ -184,7 +177,9 @@ pub(crate) async fn run(
     let stop = Stop::new();
     let mut options = options(request, &run, run_id, cluster, now, world.owner.clone());
     options.consent = Some(Arc::new(Question {
-        confirm_policy: request.confirm_policy.filter(|_| !world.is_rehearsal),
+        confirm_policy: request
+            .confirm_policy
+            .filter(|_| world.policy.is_interactive),
         reviewed: request.reviewed.clone(),
         cluster: run.config.name.clone(),
         titles: Titles::new(&manager.phases()),
@@ -221,10 +216,9 @@ pub(crate) async fn run(
         print_other_run(world, &report);
     }
     save_generated_password(world, &run);
-    // A rehearsal keeps no backup.
     if let Some(backups) = request
         .backups
-        .filter(|_| !(world.is_rehearsal && world.is_quiet))
+        .filter(|_| world.policy.stores_results || !world.is_quiet)
     {
         print_backups(world, backups);
     }
@@ -251,18 +245,16 @@ fn annotations(
     run: &Arc<Run>,
     redactor: rig::redact::Redactor,
 ) -> impl Fn(&Event) -> Annotations + use<> {
-    let (is_rehearsal, remaining) = (world.is_rehearsal, request.remaining.clone());
+    let (policy, remaining) = (world.policy, request.remaining.clone());
     // The hosts of the run hold the emitter.
     let run = Arc::downgrade(run);
     move |event| match event {
         Event::RunStarted { .. } => Annotations {
-            rehearsal: Some(is_rehearsal),
             resumable: Some(remaining.is_none()),
-            ..Annotations::default()
+            ..policy.labels()
         },
-        // After a rehearsal, a suggested command would start a real run.
         Event::RunFinished { ending, .. }
-            if !is_rehearsal && !matches!(ending, Ending::Done | Ending::Planned) =>
+            if policy.suggests_commands && !matches!(ending, Ending::Done | Ending::Planned) =>
         {
             let both = remaining.as_ref().zip(run.upgrade());
             let mut next = both.map_or_else(Vec::new, |(remaining, run)| remaining(&run));
@@ -310,7 +302,7 @@ fn save_generated_password(world: &mut World, run: &Run) {
     };
     let user = run.config.mke.admin_username.as_deref();
     let user = user.unwrap_or("admin");
-    if world.is_rehearsal {
+    if !world.policy.stores_results {
         world.say(&format!(
             "warning: MKE would generate a password for `{user}`: set `spec.mke.adminPassword`"
         ));
@@ -423,8 +415,7 @@ fn open_sinks(
         world.say(&format!("warning: this run has no log: {why}"));
         None
     });
-    // After a rehearsal, the suggested command would start a real run.
-    let is_repeatable = !world.is_rehearsal && request.remaining.is_none();
+    let is_repeatable = world.policy.suggests_commands && request.remaining.is_none();
     Sinks::open(SinksOptions {
         stderr: display(world, request),
         directory,
@@ -436,16 +427,15 @@ fn open_sinks(
 
 /// Returns the stream for the progress of a run.
 fn display(world: &World, request: &Request<'_>) -> Output {
-    // The summary of a rehearsal has the warnings and failures.
-    if world.is_rehearsal && world.is_quiet {
+    if world.policy.has_own_summary && world.is_quiet {
         return Output::new(Box::new(std::io::sink()), false, Style::Plain).in_memory();
     }
     let stderr = &world.stderr;
-    // Live lines would overwrite the `--confirm` prompts, and flicker in virtual time.
+    // Live lines would overwrite the `--confirm` prompts.
     let is_live = stderr.is_terminal
         && world.var("TERM") != Some("dumb")
         && !on(request.cluster.confirm)
-        && !world.is_rehearsal;
+        && world.policy.is_interactive;
     let size = Arc::clone(&world.terminal_size);
     let mut output = Output::new(Box::new(stderr.clone()), is_live, world.style(stderr))
         .sized_by(move || size());
@@ -457,7 +447,7 @@ fn display(world: &World, request: &Request<'_>) -> Output {
     }
 }
 
-/// Returns the run kind used in file names. Plans and rehearsals have separate kinds, so that
+/// Returns the run kind used in file names. Plans have separate kinds, so that
 /// `apply.log` always belongs to a real `apply`.
 fn kind(world: &World, request: &Request<'_>) -> String {
     let kind = match (request.mode, request.command) {
@@ -469,11 +459,7 @@ fn kind(world: &World, request: &Request<'_>) -> String {
         (Mode::Plan, _) => "plan",
         (Mode::Observe | Mode::Run, command) => command,
     };
-    if world.is_rehearsal {
-        format!("rehearse-{kind}")
-    } else {
-        kind.to_owned()
-    }
+    world.policy.labelled(kind)
 }
 
 fn verbosity(world: &World, request: &Request<'_>) -> Verbosity {

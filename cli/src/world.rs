@@ -22,6 +22,7 @@ use tokio::sync::watch;
 use crate::sys::{Descriptor, StreamFile};
 
 pub use crate::reading::UsedFiles;
+pub use crate::run_policy::RunPolicy;
 
 /// A shared output stream with serialized writes.
 #[derive(Clone)]
@@ -241,18 +242,20 @@ pub struct World {
     pub command_line: Option<String>,
     /// The flags that suggested commands keep. By default, they come from the command line.
     pub kept_flags: Option<config::KeptFlags>,
-    /// Whether the hosts are simulated. If so, the only files written are in the run directory,
-    /// which is labelled as a rehearsal.
-    pub is_rehearsal: bool,
+    pub policy: RunPolicy,
     /// Release compatibility data from `--compatibility`.
     pub compatibility: Option<Compatibility>,
     /// The files that the command has used so far.
     pub files: UsedFiles,
     /// Additional sinks that receive every event of a run.
     pub listeners: Vec<Arc<dyn phase::Sink>>,
+    /// Creates a further sink that needs the configuration and the inputs of the run.
+    pub observer: Option<Observer>,
     /// Modifies the phases of a run, so that tests can add unsafe ones.
     pub amend_phases: Option<AmendPhases>,
 }
+
+pub type Observer = Box<dyn Fn(&product::run::Run) -> Arc<dyn phase::Sink> + Send + Sync>;
 
 pub type AmendPhases = Box<dyn Fn(&mut phase::Manager<product::run::MkeDomain>) + Send + Sync>;
 

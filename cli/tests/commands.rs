@@ -11,8 +11,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cli::simulate::invariants::Judge;
-use cli::simulate::rehearsal::{self, Setting};
+use cli::simulate::{self, Setting};
 use cli::world::{Ask, Capture, Stream};
 use fleet::build::HostSpec;
 use fleet::host::Sshd;
@@ -329,9 +328,9 @@ async fn run_words(fleet: &Fleet, config: &str, words: &[&str], given: Given) ->
         seed: 1,
         signals: given.signals,
     };
-    let mut world = rehearsal::world(fleet, setting);
+    let mut world = simulate::world(fleet, setting);
     world.stdin = Box::new(Cursor::new(given.stdin));
-    world.is_rehearsal = false;
+    world.policy = cli::world::RunPolicy::REAL;
     world.boot_id = given.boot_id;
     let asked = Capture::default();
     if let Some(answer) = given.answer {
@@ -340,18 +339,20 @@ async fn run_words(fleet: &Fleet, config: &str, words: &[&str], given: Given) ->
     let line = format!("launchpad {}", words.join(" "));
     let words = std::iter::once("launchpad").chain(words.iter().copied());
     let words: Vec<OsString> = words.map(Into::into).collect();
-    let judge = Judge::attach(fleet, &mut world, &words).await;
+    let judge = simulate::judge(fleet, &mut world);
     let status = cli::run(world, words).await;
     let violations = judge.verdict().await;
     assert!(violations.is_empty(), "{violations:#?}\n{}", stderr.text());
-    Ran {
+    let ran = Ran {
         line,
         status,
         stdout: stdout.text(),
         stderr: stderr.text(),
         asked: asked.text(),
         home,
-    }
+    };
+    hints::assert_valid(&ran);
+    ran
 }
 
 /// Returns the total number of commands sent to hosts, and the number of mutating commands.

@@ -56,7 +56,7 @@ struct Comparison {
 fn run(state: &str, rules: &Rules) -> Vec<Comparison> {
     let state = State::named(state).unwrap();
     let recordings = Recording::read_all(&root(), state).unwrap();
-    let runtime = cli::simulate::rehearsal::runtime().unwrap();
+    let runtime = rehearsal::runtime().unwrap();
     runtime.block_on(async {
         let lab = lab::Lab::of(state).await;
         let mut judged = Vec::new();
@@ -261,7 +261,7 @@ fn equivalent_scripts_give_the_same_results() {
     let mut compared = 0;
     for state in ["bare", "changes", "el9", "sles15", "openrc", "uutils"] {
         let plain = run(state, &rules);
-        let runtime = cli::simulate::rehearsal::runtime().unwrap();
+        let runtime = rehearsal::runtime().unwrap();
         let mutated: Vec<(String, String)> = runtime.block_on(async {
             let state = State::named(state).unwrap();
             let lab = lab::Lab::of(state).await;

@@ -1,5 +1,5 @@
 //! Random trials on simulated hosts. Every run must satisfy the invariants in
-//! `cli::simulate::invariants`.
+//! `rehearsal::judge`.
 //!
 //! Each seed produces one trial of each kind:
 //!

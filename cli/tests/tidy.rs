@@ -41,6 +41,20 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "fake-mke",
             "fleet",
             "hosts",
+            "rehearsal",
+        ],
+    ),
+    (
+        "rehearsal",
+        &[
+            "config",
+            "rig",
+            "phase",
+            "product",
+            "report",
+            "fleet",
+            "hosts",
+            "localfile",
         ],
     ),
     ("sim/conformance", &[]),
@@ -196,7 +210,9 @@ fn production_code_has_no_fixed_sleeps() {
     for (path, text) in files(&["rs"]) {
         let shown = path.display().to_string();
         // Simulated hosts sleep in virtual time, which costs nothing.
-        let is_simulated = path.starts_with("sim") || path.starts_with("cli/src/simulate");
+        let is_simulated = ["sim", "rehearsal", "cli/src/simulate"]
+            .iter()
+            .any(|folder| path.starts_with(folder));
         let may = is_simulated || may_wait.contains(&shown.as_str());
         if is_test(&path) || path.starts_with("lab") || may {
             continue;

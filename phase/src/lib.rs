@@ -70,6 +70,6 @@ pub use redaction::Redaction;
 pub use rollout::{Bound, Rollout, Scope};
 pub use roster::{HostId, Roster, natural_order};
 pub use safety::{Hazard, Verdict};
-pub use step::{Cleanup, Disruption, Loss, LossKind, Step, StepKind, Target};
+pub use step::{Cleanup, Disruption, Loss, LossKind, Resource, Step, StepKind, Target};
 pub use stop::{Stop, StopReason};
 pub use wait::{Polled, Polling, wait_until};

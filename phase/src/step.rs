@@ -108,9 +108,20 @@ impl<C> Step<C> {
 
     /// Declares a loss; `what` is a noun phrase.
     #[must_use]
-    pub fn losing(mut self, kind: LossKind, what: impl Into<String>) -> Self {
-        let what = what.into();
-        self.losses.push(Loss { kind, what });
+    pub fn losing(self, kind: LossKind, what: impl Into<String>) -> Self {
+        self.losing_all(kind, what, [])
+    }
+
+    /// Declares a loss of resources that its kind and the step's target do not identify.
+    #[must_use]
+    pub fn losing_all(
+        mut self,
+        kind: LossKind,
+        what: impl Into<String>,
+        covers: impl Into<Vec<Resource>>,
+    ) -> Self {
+        let (what, covers) = (what.into(), covers.into());
+        self.losses.push(Loss { kind, what, covers });
         self
     }
 
@@ -208,6 +219,26 @@ pub struct Loss {
     pub kind: LossKind,
     /// A noun phrase ("the worker `w1` (10.0.0.21)").
     pub what: String,
+    /// The resources that `what` names, beyond the step's target. Set only in the current run's plan.
+    #[serde(skip)]
+    pub covers: Vec<Resource>,
+}
+
+/// A part of a [`Loss`], in a form that can be compared with the state of the hosts.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Resource {
+    /// The swarm, with its nodes, settings and objects.
+    Swarm,
+    /// The installation of MKE, with its Kubernetes objects.
+    Mke,
+    /// The images in the registry.
+    RegistryImages,
+    /// The nodes of managers whose hosts no longer have their state.
+    FormerManagers,
+    /// The node with this id.
+    Node(String),
+    /// The services, configs, secrets and volumes whose names have this prefix.
+    Prefixed(&'static str),
 }
 
 /// The kind of a [`Loss`], from most to least severe.

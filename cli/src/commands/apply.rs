@@ -65,7 +65,7 @@ pub(crate) async fn run(world: &mut World, arguments: &ApplyArguments) -> Result
                 world.inform(&format!("  MSR: {url}"));
             }
             // Only a new installation needs the hint about client access.
-            if installs_mke(&finished.report.plan) && !world.is_rehearsal {
+            if installs_mke(&finished.report.plan) && world.policy.suggests_commands {
                 let next = config.command_line(Suggest::MergeClientConfig);
                 world.inform(&format!("  next: {next}"));
             }

@@ -90,7 +90,7 @@ pub(crate) async fn run(world: &mut World, arguments: &RollArguments) -> Result<
     match finished.report.ending {
         Ending::Planned => output::print_plan(world, &finished, &arguments.print)?,
         Ending::Done => {}
-        _ if world.is_rehearsal => {}
+        _ if !world.policy.suggests_commands => {}
         _ => {
             for NextCommand { why, command } in next_commands(&finished.run, arguments) {
                 world.say(&format!("{why}:\n  {command}"));

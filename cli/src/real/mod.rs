@@ -98,10 +98,11 @@ pub(crate) fn world(terminal: &Terminal) -> io::Result<World> {
         connections: Arc::new(ssh),
         command_line: None,
         kept_flags: None,
-        is_rehearsal: false,
+        policy: cli::world::RunPolicy::REAL,
         compatibility: None,
         files: cli::world::UsedFiles::default(),
         listeners: Vec::new(),
+        observer: None,
         amend_phases: None,
     })
 }

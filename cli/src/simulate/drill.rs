@@ -8,7 +8,7 @@ use tempfile::TempDir;
 
 use crate::arguments::{RehearseArguments, RehearsedCommand};
 use crate::error::CliError;
-use crate::simulate::rehearsal::{self, Setting};
+use crate::simulate::{self, Setting};
 
 /// Time for the survivors to notice that they have no leader.
 const NOTICE: Duration = Duration::from_secs(60);
@@ -52,7 +52,7 @@ impl Drill {
         let config = words.iter().skip_while(|word| *word != "--config").take(2);
         let mut backup = vec!["launchpad", "backup", &directory];
         backup.extend(config.map(String::as_str));
-        let made = rehearsal::install(fleet, setting, &backup).await;
+        let made = simulate::install(fleet, setting, &backup).await;
         made.map_err(|why| {
             CliError::Usage(format!("the simulated cluster cannot be backed up: {why}"))
         })?;

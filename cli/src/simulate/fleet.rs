@@ -31,7 +31,7 @@ use crate::output;
 use crate::signals::next_signal;
 use crate::simulate::listeners::control::{Call, Frame, Request};
 use crate::simulate::listeners::{ControlServer, Files, Identity, write};
-use crate::simulate::rehearsal::{self, Setting};
+use crate::simulate::{self, Setting};
 use crate::world::{Stream, World};
 
 /// Default password for WinRM hosts.
@@ -290,7 +290,7 @@ fn install<'a>(
             signals: None,
         };
         let words = ["launchpad", "apply", "--config", "-"];
-        rehearsal::install(fleet, setting, &words).await.map_err(|why| {
+        simulate::install(fleet, setting, &words).await.map_err(|why| {
             CliError::Usage(format!(
                 "the cluster cannot be installed as the configuration says: {why}\n  hint: see more with `{}`",
                 config.command_line(Suggest::Rehearse { options: &[] })

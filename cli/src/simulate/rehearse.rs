@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use config::{Code, Config, Diagnostic, Loaded, Reads, Secrets, Suggest};
 use fleet::scenario::{Position, Scenario};
 use product::discovery::snapshot::Snapshot;
+use rehearsal::{Place, Problem, Summary, Tape, Watch, copied};
 use report::errors;
 use report::phrases::count;
 use report::terminal::Size;
@@ -19,8 +20,7 @@ use crate::configuration;
 use crate::error::{self, CliError};
 use crate::reading;
 use crate::simulate::drill::Drill;
-use crate::simulate::invariants::Judge;
-use crate::simulate::rehearsal::{self, Place, Problem, Setting, Summary, Tape, Watch, copied};
+use crate::simulate::{self, Setting};
 use crate::world::{Capture, Stream, World};
 
 /// Maximum size of a snapshot, in bytes. A snapshot of 1000 hosts is 1 MB.
@@ -486,7 +486,7 @@ async fn rehearse(job: Job) -> Result<(u8, Summary), CliError> {
         let of_releases = flags.skip_while(|word| *word != "--compatibility");
         let given = config.iter().chain(of_releases.take(2)).map(String::as_str);
         let words: Vec<&str> = ["launchpad", "apply"].into_iter().chain(given).collect();
-        let installed = rehearsal::install(&fleet, setting(silent(), silent()), &words).await;
+        let installed = simulate::install(&fleet, setting(silent(), silent()), &words).await;
         installed.map_err(|why| {
             let typed = rig::shell::show(words[2..].iter().copied());
             CliError::Usage(format!(
@@ -503,7 +503,7 @@ async fn rehearse(job: Job) -> Result<(u8, Summary), CliError> {
             ..setting(silent(), silent())
         };
         let words = ["launchpad", "apply", "--config", "-"];
-        let built = rehearsal::install(&fleet, setting, &words).await;
+        let built = simulate::install(&fleet, setting, &words).await;
         built.map_err(|why| {
             CliError::Usage(format!(
                 "the cluster that the facts describe cannot be built: {why}\n  hint: start from the configuration \
@@ -530,7 +530,7 @@ async fn rehearse(job: Job) -> Result<(u8, Summary), CliError> {
     }
     let tape = Tape::default();
     let watch = Watch::start(&fleet, job.config.mke.controller_port());
-    let mut world = rehearsal::world(
+    let mut world = simulate::world(
         &fleet,
         Setting {
             signals: Some(job.signals),
@@ -546,7 +546,7 @@ async fn rehearse(job: Job) -> Result<(u8, Summary), CliError> {
     world.terminal_size = job.terminal_size;
     world.listeners.push(Arc::new(tape.clone()));
     let words: Vec<std::ffi::OsString> = words.iter().map(Into::into).collect();
-    let judge = Judge::attach(&fleet, &mut world, &words).await;
+    let judge = simulate::judge(&fleet, &mut world);
     let status = crate::run(world, words).await;
     let mut summary = rehearsal::summarise(&fleet, &tape, &watch, started.elapsed());
     let occurred = scenario.events.iter();
@@ -575,7 +575,7 @@ async fn check_bundle(
 ) -> Result<(), CliError> {
     let printed = Capture::default();
     let stderr = Stream::in_memory(printed.clone());
-    let mut world = rehearsal::world(fleet, Setting { stderr, ..setting });
+    let mut world = simulate::world(fleet, Setting { stderr, ..setting });
     world.stores_runs = false;
     let more = ["--dry-run".into(), "--bundle".into(), bundle.into()];
     let words = words.iter().map(Into::into).chain(more).collect();
@@ -584,7 +584,7 @@ async fn check_bundle(
         _ => Err(CliError::Prepare(format!(
             "the plan with the bundle `{}` fails: {}",
             bundle.display(),
-            rehearsal::first_error(&printed.text())
+            simulate::first_error(&printed.text())
         ))),
     }
 }

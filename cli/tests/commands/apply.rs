@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use cli::simulate::rehearsal::Watch;
 use fleet::access::Trouble;
 use fleet::build::HostSpec;
 use fleet::fault::{Blow, When};
 use fleet::{Fleet, HostId};
 use insta::assert_snapshot;
+use rehearsal::Watch;
 
 use crate::{CONFIG, EPOCH, bare, installed, run, sent};
 

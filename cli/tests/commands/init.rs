@@ -67,8 +67,8 @@ async fn init_on(
         signals: None,
     };
     let fleet = empty_fleet();
-    let mut world = rehearsal::world(&fleet, setting);
-    world.is_rehearsal = false;
+    let mut world = simulate::world(&fleet, setting);
+    world.policy = cli::world::RunPolicy::REAL;
     world.stdout.is_terminal = is_terminal;
     let asked = Arc::new(Mutex::new(Vec::new()));
     if !answers.is_empty() {
@@ -352,7 +352,7 @@ async fn signal_during_a_prompt_writes_no_file() {
         signals: Some(signals),
     };
     let (answer, waits) = std::sync::mpsc::channel();
-    let mut world = rehearsal::world(&empty_fleet(), setting);
+    let mut world = simulate::world(&empty_fleet(), setting);
     world.ask = Arc::new(BlockingPrompt(Mutex::new(waits)));
     let words = ["launchpad", "init", "--output", "x.yaml"].map(OsString::from);
 

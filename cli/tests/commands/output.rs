@@ -155,8 +155,8 @@ async fn on_terminal(fleet: &Fleet, config: &str, line: &str) -> String {
         seed: 1,
         signals: None,
     };
-    let mut world = rehearsal::world(fleet, setting);
-    world.is_rehearsal = false;
+    let mut world = simulate::world(fleet, setting);
+    world.policy = cli::world::RunPolicy::REAL;
     let line = format!("launchpad --color=never {line}");
     cli::run(world, line.split(' ').map(Into::into).collect()).await;
     screen.text()

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cli::simulate::rehearsal::{self, Setting};
+use cli::simulate::{self, Setting};
 use cli::world::{Capture, Stream};
 use fleet::Fleet;
 use fleet::fault::Blow;
@@ -67,7 +67,7 @@ async fn apply_as(process: u64, hosts: &Fleet, config: &str) -> (u8, String) {
         seed: process * 100,
         signals: None,
     };
-    let mut world = rehearsal::world(hosts, setting);
+    let mut world = simulate::world(hosts, setting);
     world.process = Some(Arc::new(Process(process)));
     let status = cli::run(world, vec!["launchpad".into(), "apply".into()]).await;
     (status, output.text())

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cli::simulate::rehearsal::{self, Setting};
+use cli::simulate::{self, Setting};
 use cli::world::{Capture, Stream};
 use fleet::build::HostSpec;
 use fleet::files::{Credentials, Mount};
@@ -257,7 +257,8 @@ async fn install(fleet: &Fleet) {
         seed: 1,
         signals: None,
     };
-    let status = rehearsal::run(fleet, setting, &["launchpad", "apply", "-c", "-"]).await;
+    let words = ["launchpad", "apply", "-c", "-"].map(Into::into);
+    let status = cli::run(simulate::world(fleet, setting), words.to_vec()).await;
     assert_eq!(status, 0, "{}", seen.text());
     assert_eq!(fleet.host(HostId(0), |host| host.name.clone()), "m1");
     // Wait for the agents on all nodes to settle.

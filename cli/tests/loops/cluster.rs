@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use cli::simulate::invariants::Judge;
-use cli::simulate::rehearsal::{self, Setting};
+use cli::simulate::{self, Setting};
 use cli::world::{Capture, Stream};
 use fleet::build::HostSpec;
 use fleet::host::Init;
@@ -269,7 +268,7 @@ pub(crate) fn world(
         seed: fleet.elapsed().as_millis() as u64,
         signals,
     };
-    rehearsal::world(fleet, setting)
+    simulate::world(fleet, setting)
 }
 
 /// Runs a command. Fails if it exceeds six hours of simulated time or violates an invariant.
@@ -297,7 +296,7 @@ pub(crate) async fn run_amended(
     world.listeners.push(Arc::new(event_log.clone()));
     let line = [&["launchpad", words[0], "-c", "-"], &words[1..]].concat();
     let line: Vec<std::ffi::OsString> = line.iter().map(Into::into).collect();
-    let judge = Judge::attach(fleet, &mut world, &line).await;
+    let judge = simulate::judge(fleet, &mut world);
     let limit = Duration::from_secs(6 * 3600);
     let status = tokio::time::timeout(limit, cli::run(world, line)).await;
     let printed = printed.text();

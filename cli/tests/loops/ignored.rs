@@ -129,7 +129,7 @@ fn own_values(directory: &std::path::Path) -> Vec<(&'static str, Value)> {
 async fn run(fleet: &Fleet, draft: &Draft, command: &str) -> Ran {
     let (printed, home) = (Capture::default(), tempfile::tempdir().unwrap());
     let mut world = cluster::world(fleet, draft.document.to_string(), &printed, None);
-    (world.is_rehearsal, world.home) = (false, Some(home.path().to_owned()));
+    (world.policy, world.home) = (cli::world::RunPolicy::REAL, Some(home.path().to_owned()));
     let line = ["launchpad", command, "-c", "-"].map(OsString::from);
     Ran {
         status: cli::run(world, line.to_vec()).await,

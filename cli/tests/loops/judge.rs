@@ -3,11 +3,10 @@
 
 use std::time::Duration;
 
-use cli::simulate::invariants::Judge;
 use cli::world::Capture;
 use fleet::fault::Blow;
 use fleet::{Fleet, HostId};
-use phase::{Emitter, Ending, Event};
+use phase::{Emitter, Ending, Event, PlanReport, Resource};
 use serde_json::{Value, json};
 
 use crate::cluster::{self, EPOCH, block_on_simulated, settle};
@@ -69,12 +68,14 @@ fn judge(count: usize, ending: Ending, play: impl AsyncFnOnce(&Run)) -> Vec<Stri
         must_succeed(&installed.unwrap()).unwrap();
         settle().await;
         let mut world = cluster::world(&fleet, config.clone(), &Capture::default(), None);
+        let judge = cli::simulate::judge(&fleet, &mut world);
+        // An `apply` with nothing to do gives the judge its configuration.
         let words = ["launchpad", "apply", "-c", "-"].map(Into::into);
-        let judge = Judge::attach(&fleet, &mut world, &words).await;
+        assert_eq!(cli::run(world, words.to_vec()).await, 0);
         let run = Run {
             fleet,
             config,
-            events: Emitter::new(world.listeners),
+            events: Emitter::new(vec![std::sync::Arc::new(judge.clone())]),
         };
         play(&run).await;
         run.events.emit(Event::RunFinished {
@@ -224,5 +225,80 @@ fn detects_unplanned_steps_and_missing_convergence() {
     assert!(
         found[1].starts_with("convergence: the next plan has a step"),
         "{found:#?}"
+    );
+}
+
+#[test]
+fn loss_of_the_cluster_exempts_only_the_resources_that_it_names() {
+    let found = judge(4, Ending::Failed, async |run| {
+        let create = "for name in ucp-own own; do echo a | docker secret create $name -; docker volume create $name; done";
+        run.exec("m1", create).await;
+        let step = with(
+            step("m1"),
+            "losses",
+            json!([{"kind": "cluster", "what": "MKE"}]),
+        );
+        let mut plan: PlanReport =
+            serde_json::from_value(json!({"steps": [step], "skipped": []})).unwrap();
+        plan.steps[0].losses[0].covers = vec![Resource::Mke, Resource::Prefixed("ucp-")];
+        run.events.emit(Event::Planned { plan });
+        run.emit(json!({"event": "step-started", "step": step}));
+        let remove = "docker secret rm ucp-own own && docker volume rm ucp-own own && \
+            docker service rm ucp-agent canary && docker node rm --force w1 && \
+            docker swarm update --task-history-limit 1";
+        run.exec("m1", remove).await;
+    });
+
+    assert_eq!(
+        found,
+        [
+            "identity: the node of w1 was removed from the swarm",
+            "identity: the settings of the swarm have changed",
+            "data: m1 has lost the volume `own`",
+            "data: the secret `own` is gone",
+            "data: the service of a user is gone",
+        ]
+    );
+}
+
+#[test]
+fn detects_engines_that_the_run_leaves_unable_to_restart() {
+    let write = |text| format!("mkdir -p /etc/docker; echo '{text}' >/etc/docker/daemon.json");
+    let found = judge(5, Ending::Failed, async |run| {
+        run.exec("w2", &write("{")).await;
+        for (host, text) in [
+            ("m1", r#"{"data-root": "/srv/docker"}"#),
+            ("m2", r#"{"live-restore": true}"#),
+            ("m3", r#"{"hosts": ["unix:///run/other.sock"]}"#),
+            ("w1", r#"{"debug": true}"#),
+        ] {
+            run.step(host, &write(text)).await;
+        }
+    });
+
+    assert_eq!(found.len(), 3, "{found:#?}");
+    for (found, host) in found.iter().zip(["m1", "m2", "m3"]) {
+        assert!(
+            found.starts_with(&format!("restart: the engine of {host} ")),
+            "{found}"
+        );
+    }
+}
+
+#[test]
+fn detects_a_lost_majority_of_mke() {
+    let found = judge(3, Ending::Failed, async |run| {
+        let fault = "events: [{host: m3, do: api-answers, path: /_ping}]";
+        fleet::scenario::Scenario::parse(fault)
+            .unwrap()
+            .apply(&run.fleet)
+            .unwrap();
+        settle().await;
+        run.step("m2", STOP).await;
+    });
+
+    assert_eq!(
+        found,
+        ["majority: stopping m2 left 1 of 3 controllers of MKE running"]
     );
 }

@@ -35,7 +35,7 @@ pub(crate) fn run(seed: u64) -> Result<(), String> {
     let (mut rng, order, _) = event::draw(seed);
     let (command, survivor) = (rng.random_range(0..5), rng.random_range(0..3));
     let prepare = || Trial::new(seed, &order, command, HostId(survivor));
-    let runtime = cli::simulate::rehearsal::runtime().unwrap();
+    let runtime = rehearsal::runtime().unwrap();
     let counted = runtime.block_on(async {
         let trial = prepare().await?;
         let started = trial.cluster.fleet.elapsed();
@@ -56,7 +56,7 @@ pub(crate) fn run(seed: u64) -> Result<(), String> {
         &trial.cluster.fleet,
         &run,
     );
-    let runtime = cli::simulate::rehearsal::runtime().unwrap();
+    let runtime = rehearsal::runtime().unwrap();
     let disturbed = runtime.block_on(async {
         let trial = prepare().await?;
         let fleet = &trial.cluster.fleet;

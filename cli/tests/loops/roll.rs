@@ -21,7 +21,7 @@ pub(crate) fn run(seed: u64) -> Result<(), String> {
         return Ok(());
     }
     let (rng, order, _) = event::draw(seed);
-    let runtime = cli::simulate::rehearsal::runtime().unwrap();
+    let runtime = rehearsal::runtime().unwrap();
     let counted = runtime.block_on(async {
         let cluster = installed(seed, &order).await?;
         let started = cluster.fleet.elapsed();
@@ -35,7 +35,7 @@ pub(crate) fn run(seed: u64) -> Result<(), String> {
     let (cluster, run) = counted.map_err(|why| format!("seed {seed}: without a fault: {why}"))?;
     drop(runtime);
     let plan = event::plan(seed, rng, order.clone(), Work::Again, &cluster.fleet, &run);
-    let runtime = cli::simulate::rehearsal::runtime().unwrap();
+    let runtime = rehearsal::runtime().unwrap();
     let disturbed = runtime.block_on(async {
         let cluster = installed(seed, &order).await?;
         let signals = plan.event.prepare(&cluster.fleet, (plan.host, plan.number));

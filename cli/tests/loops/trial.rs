@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use cli::simulate::rehearsal::Watch;
 use fleet::Fleet;
 use fleet::scenario::{EventSpec, What};
 use fleet::snapshot::{Snapshot, differences};
 use fleet::traffic::Kind;
+use rehearsal::Watch;
 
 use crate::cluster::{Cluster, Ran, SECRET, settle};
 use crate::event::{self, Event, Plan, Undisturbed, Work};
@@ -19,14 +19,14 @@ const ELECTION: Duration = Duration::from_secs(21);
 
 /// Runs the trial for a seed.
 pub(crate) fn run(seed: u64) -> Result<(), String> {
-    let runtime = cli::simulate::rehearsal::runtime().unwrap();
+    let runtime = rehearsal::runtime().unwrap();
     let (rng, order, work) = event::draw(seed);
     let (cluster, undisturbed, expected) = runtime
         .block_on(undisturbed(seed, &order, work))
         .map_err(|why| format!("seed {seed}: undisturbed {work:?}: {why}"))?;
     drop(runtime);
     let plan = event::plan(seed, rng, order, work, &cluster.fleet, &undisturbed);
-    let runtime = cli::simulate::rehearsal::runtime().unwrap();
+    let runtime = rehearsal::runtime().unwrap();
     runtime
         .block_on(disturbed(&plan, &expected))
         .map_err(|why| format!("{plan}\n{why}\nagain: ./dev simulate --seed {seed}"))
@@ -277,12 +277,12 @@ fn install_converges_after_a_lost_response() {
         host: fleet::HostId(0),
         number: 5,
     };
-    let runtime = cli::simulate::rehearsal::runtime().unwrap();
+    let runtime = rehearsal::runtime().unwrap();
     let (_, _, expected) = runtime
         .block_on(undisturbed(0, &plan.order, plan.work))
         .unwrap();
     drop(runtime);
-    let runtime = cli::simulate::rehearsal::runtime().unwrap();
+    let runtime = rehearsal::runtime().unwrap();
 
     let result = runtime.block_on(disturbed(&plan, &expected));
 

@@ -30,7 +30,7 @@ pub(crate) struct Simulated {
 
 impl Simulated {
     pub(crate) fn new(setup: Setup) -> Self {
-        let runtime = cli::simulate::rehearsal::runtime().unwrap();
+        let runtime = rehearsal::runtime().unwrap();
         let (fleet, join_token) = runtime.block_on(async {
             let fleet = fleet(setup);
             let manager = host(&fleet, MANAGER);

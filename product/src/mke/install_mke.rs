@@ -186,9 +186,10 @@ impl Phase<MkeDomain> for InstallMke {
         let cleanup = Cleanup::Remove("remove what the installer has created");
         match earlier_attempt {
             Some(Earlier::Keep) => step,
-            Some(Earlier::Remove) => step.on_failure(cleanup).losing(
+            Some(Earlier::Remove) => step.on_failure(cleanup).losing_all(
                 LossKind::Data,
                 "the containers, configs and secrets of the unfinished MKE (`ucp-*`, `com.docker.ucp.*`)",
+                crate::mke::remains::NAMES,
             ),
             None => step.on_failure(cleanup),
         }

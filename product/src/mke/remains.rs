@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use phase::{ConcurrencyClass, Context, Failure, HostId};
+use phase::{ConcurrencyClass, Context, Failure, HostId, Resource};
 use rig::{Command, Effect};
 
 use crate::facts::Facts;
@@ -12,6 +12,15 @@ use crate::run::{Hosts, MkeDomain};
 
 /// Removes the services of MKE and its uninstaller, so that the swarm does not recreate containers.
 const REMOVE_SERVICES: &str = include_str!("scripts/remove_mke_services.sh");
+
+/// Describes what [`remove`] destroys. It selects by name, so it also removes objects of users.
+pub(crate) const LOSS: &str = "every service, config, secret, container and volume named `ucp-*` or \
+    `com.docker.ucp*`, including Interlock's and your own";
+
+pub(crate) const NAMES: [Resource; 2] = [
+    Resource::Prefixed("ucp-"),
+    Resource::Prefixed("com.docker.ucp"),
+];
 
 /// Removes MKE from all hosts with a running engine.
 ///

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use async_trait::async_trait;
-use phase::{Context, Disruption, Failure, LossKind, Phase, Plan, Step};
+use phase::{Context, Disruption, Failure, LossKind, Phase, Plan, Resource, Step};
 use serde::Serialize;
 
 use crate::facts::MsrOnHost;
@@ -49,7 +49,8 @@ impl Phase<MkeDomain> for UninstallMsr {
                 version: msr.version.clone(),
             };
             let step = Step::new(id, change, "the cluster is reset", Disruption::Destroy);
-            Some(step.losing(LossKind::Registry, "MSR, and all images in the registry"))
+            let loss = "MSR, and all images in the registry";
+            Some(step.losing_all(LossKind::Registry, loss, [Resource::RegistryImages]))
         })
     }
 

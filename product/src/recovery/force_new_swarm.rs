@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use phase::{
-    Context, Disruption, Failure, HostId, LossKind, Phase, Plan, Polled, Polling, Scope, Step,
+    Context, Disruption, Failure, HostId, LossKind, Phase, Plan, Polled, Polling, Resource, Scope,
+    Step,
 };
 use rig::Command;
 use serde::Serialize;
@@ -69,9 +70,10 @@ impl Phase<MkeDomain> for ForceNewSwarm {
             None => finish(hosts),
         };
         let with_losses = step.map(|step| {
-            let names: Vec<String> = step.change.removed.values().cloned().collect();
-            names.iter().fold(step, |step, name| {
-                step.losing(LossKind::Manager, format!("the manager node `{name}`"))
+            let removed = step.change.removed.clone();
+            removed.into_iter().fold(step, |step, (id, name)| {
+                let loss = format!("the manager node `{name}`");
+                step.losing_all(LossKind::Manager, loss, [Resource::Node(id)])
             })
         });
         Plan::steps_or_skip(Vec::from_iter(with_losses), "the swarm has a leader")

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use phase::{
-    Context, Disruption, Failure, Finding, HostId, HostState, Known, Phase, Plan, Polled, Polling,
-    Scope, Step,
+    Context, Disruption, Failure, Finding, HostId, HostState, Known, LossKind, Phase, Plan, Polled,
+    Polling, Resource, Scope, Step,
 };
 use rig::{Command, Effect};
 use serde::Serialize;
@@ -97,7 +97,12 @@ impl Phase<MkeDomain> for RestoreSwarm {
         }
         let steps = target(hosts, &self.0).map(|id| {
             let why = "it has the address of the manager that was backed up";
-            Step::new(id, Restore, why, Disruption::Live)
+            let loss = "the nodes of all other managers that the backup lists";
+            Step::new(id, Restore, why, Disruption::Live).losing_all(
+                LossKind::Cluster,
+                loss,
+                [Resource::FormerManagers],
+            )
         });
         Plan::steps_or_skip(Vec::from_iter(steps), "no manager fits the backup")
     }

@@ -5,7 +5,8 @@ use std::fmt;
 use async_trait::async_trait;
 use config::Role;
 use phase::{
-    ConcurrencyClass, Context, Disruption, Failure, LossKind, Phase, Plan, Rollout, Scope, Step,
+    ConcurrencyClass, Context, Disruption, Failure, LossKind, Phase, Plan, Resource, Rollout,
+    Scope, Step,
 };
 use serde::Serialize;
 
@@ -98,9 +99,10 @@ impl Phase<MkeDomain> for LeaveSwarm {
             .flatten();
         let step = |id| {
             let step = Step::new(id, Leave, "the cluster is reset", Disruption::Destroy);
-            let step = step.losing(
+            let step = step.losing_all(
                 LossKind::Cluster,
                 "the swarm, with its services, configs and secrets",
+                [Resource::Swarm],
             );
             unlisted
                 .iter()

@@ -11,8 +11,7 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 
 use cli::World;
-use cli::simulate::invariants::Judge;
-use cli::simulate::rehearsal::{self, Setting};
+use cli::simulate::{self, Setting};
 use cli::world::{Capture, Stream};
 use config::{Secrets, Source};
 use fleet::Fleet;
@@ -166,7 +165,7 @@ impl Shell {
         let output = Capture::default();
         let mut world = self.world(&output);
         let words: Vec<OsString> = words.iter().map(Into::into).collect();
-        let judge = Judge::attach(&self.fleet, &mut world, &words).await;
+        let judge = simulate::judge(&self.fleet, &mut world);
         let status = cli::run(world, words).await;
         let violations = judge.verdict().await;
         assert!(violations.is_empty(), "{violations:#?}\n{}", output.text());
@@ -187,8 +186,8 @@ impl Shell {
             seed: self.count,
             signals: None,
         };
-        let mut world = rehearsal::world(&self.fleet, setting);
-        world.is_rehearsal = false;
+        let mut world = simulate::world(&self.fleet, setting);
+        world.policy = cli::world::RunPolicy::REAL;
         world
     }
 }

@@ -13,14 +13,14 @@ use serde_json::json;
 const USED: u64 = 12_000_000_000;
 
 /// Maximum number of processors of a simulated host.
-pub(crate) const MAX_PROCESSORS: u64 = 1024;
+pub const MAX_PROCESSORS: u64 = 1024;
 
 /// Parses a snapshot. Returns `None` if the text is not a snapshot.
 ///
 /// # Errors
 ///
 /// Fails if the snapshot is malformed, has a newer format, or describes other hosts.
-pub(crate) fn read(text: &str, config: &Config) -> Result<Option<Snapshot>, String> {
+pub fn read(text: &str, config: &Config) -> Result<Option<Snapshot>, String> {
     // A configuration can be JSON, too. A damaged snapshot may not be.
     let is_json = text.trim_start().starts_with('{');
     if !is_json || !text.contains("\"snapshot\"") || text.contains("\"apiVersion\"") {
@@ -40,7 +40,7 @@ pub(crate) fn read(text: &str, config: &Config) -> Result<Option<Snapshot>, Stri
 
 /// Adds the operating system and hardware of each real host to the scenario, unless the scenario
 /// already describes that host.
-pub(crate) fn describe(snapshot: &Snapshot, scenario: &mut Scenario) {
+pub fn describe(snapshot: &Snapshot, scenario: &mut Scenario) {
     for host in &snapshot.hosts {
         if scenario.traits_of(&[&host.address]).is_none() {
             scenario.hosts.extend(traits(host));
@@ -78,7 +78,7 @@ fn traits(host: &HostSnapshot) -> Option<HostTraits> {
 
 /// Returns the configurations to apply, in order, to reproduce the snapshot on bare hosts. The
 /// first installs the cluster and the rest upgrade engines. Empty if the snapshot has no cluster.
-pub(crate) fn stages(snapshot: &Snapshot, config: &Config) -> Vec<Config> {
+pub fn stages(snapshot: &Snapshot, config: &Config) -> Vec<Config> {
     let Some(mke) = snapshot
         .mke
         .as_deref()
@@ -168,7 +168,7 @@ fn host_of(node: &HostSnapshot, config: &Config) -> Option<Host> {
 }
 
 /// Restores the labels and availability of the nodes from the snapshot.
-pub(crate) async fn restore_node_settings(fleet: &Fleet, snapshot: &Snapshot) {
+pub async fn restore_node_settings(fleet: &Fleet, snapshot: &Snapshot) {
     let place = |host: &HostSnapshot| fleet.world(|world| world.host_at(&host.address));
     let leader = snapshot.hosts.iter().find(|host| {
         let node = host.node.as_ref();
@@ -207,7 +207,7 @@ pub(crate) async fn restore_node_settings(fleet: &Fleet, snapshot: &Snapshot) {
 }
 
 /// Lists the parts of the real cluster that are not copied, for the summary.
-pub(crate) fn assumed(path: &str, snapshot: &Snapshot) -> Vec<String> {
+pub fn assumed(path: &str, snapshot: &Snapshot) -> Vec<String> {
     let mut all = vec![format!(
         "whether the hosts are still as `{path}` describes them; services, pods and data are not copied"
     )];

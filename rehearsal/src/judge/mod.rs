@@ -2,39 +2,34 @@
 //!
 //! Convergence alone proves little, because a new empty cluster also converges. A [`Judge`]
 //! observes one command. It takes the announced plan and the step start times from events, and
-//! everything else from the state of the hosts.
-//!
-//! | module | contents |
-//! |---|---|
-//! | `apply` | the configuration and flags of the `apply` or `roll` under test, and the follow-up plan |
-//! | `steps` | planned and started steps, and the losses that they declare |
-//! | `inventory` | the ids and data that must survive, and the canaries |
-//! | `availability` | majorities and the limit on unavailable workers |
+//! everything else from the state of the hosts. Only a declared loss exempts a run from a rule.
 
-mod apply;
 mod availability;
+mod convergence;
 mod inventory;
+mod layout;
+mod restart;
 mod steps;
 
 use std::collections::BTreeSet;
-use std::ffi::OsString;
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use fleet::Fleet;
 use fleet::daemon::clock::enter;
 use phase::{Ending, Envelope, Event, Sink};
+use product::run::Run;
 
-use self::apply::{Apply, Layout};
 use self::availability::Availability;
+use self::convergence::NextPlan;
 use self::inventory::Inventory;
+use self::layout::Layout;
 use self::steps::Steps;
-use crate::world::World;
 
 /// A property that every run must preserve.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Invariant {
-    /// The swarm, its nodes and MKE keep their ids.
+    /// The swarm, its nodes and MKE keep their ids, and the swarm keeps its settings.
     Identity,
     /// Workloads and data survive, unless the plan declares their loss.
     Data,
@@ -42,6 +37,8 @@ pub enum Invariant {
     Majority,
     /// Unavailable workers stay within the limit and return to their initial availability.
     Availability,
+    /// An engine that could restart before the run can restart after it.
+    Restart,
     /// Every executed step was in a displayed plan.
     Plan,
     /// After a successful `apply`, the next plan contains only hooks.
@@ -56,21 +53,18 @@ pub struct Violation {
 }
 
 /// Checks the invariants for one command on a fleet.
+#[derive(Clone)]
 pub struct Judge {
-    run: Arc<Run>,
-    apply: Option<Apply>,
-}
-
-/// Receives the events of the run.
-struct Run {
     fleet: Fleet,
-    /// Set only for `apply` and `roll`. Other commands either leave the cluster unchanged or destroy it.
-    layout: Option<Layout>,
-    state: Mutex<State>,
+    /// `None` until the command starts a run.
+    state: Arc<Mutex<Option<State>>>,
 }
 
-#[derive(Default)]
 struct State {
+    layout: Layout,
+    next_plan: Option<NextPlan>,
+    /// Whether the command promises a cluster that matches the configuration.
+    converges: bool,
     steps: Steps,
     /// Captured at the first step, so that a run without steps has no overhead.
     cluster: Option<(Inventory, Availability)>,
@@ -82,77 +76,101 @@ struct State {
 struct Violations(BTreeSet<Violation>);
 
 impl Judge {
-    /// Starts observing the command line that is about to run in `world`.
-    pub async fn attach(fleet: &Fleet, world: &mut World, words: &[OsString]) -> Self {
-        let apply = Apply::read(fleet, world, words).await;
-        let run = Arc::new(Run {
+    pub fn new(fleet: &Fleet) -> Self {
+        Self {
             fleet: fleet.clone(),
-            layout: apply.as_ref().map(|apply| apply.layout(fleet)),
-            state: Mutex::default(),
+            state: Arc::default(),
+        }
+    }
+
+    /// Returns the sink for the events of a run that is about to start.
+    pub fn observe(&self, run: &Run) -> Arc<dyn Sink> {
+        self.state().get_or_insert_with(|| State {
+            layout: Layout::of(&self.fleet, run),
+            next_plan: NextPlan::after(run),
+            converges: false,
+            steps: Steps::default(),
+            cluster: None,
+            ending: None,
+            violations: Violations::default(),
         });
-        world.listeners.push(run.clone());
-        Self { run, apply }
+        Arc::new(self.clone())
     }
 
     /// Returns the violations and removes the canaries. Call this after the command has finished.
     pub async fn verdict(self) -> Vec<Violation> {
-        let mut state = std::mem::take(&mut *self.run.state());
-        let (fleet, violations) = (&self.run.fleet, &mut state.violations);
-        let (Some((inventory, mut availability)), Some(layout), Some(apply)) =
-            (state.cluster, &self.run.layout, self.apply)
-        else {
-            return state.violations.0.into_iter().collect();
+        let Some(mut state) = self.state().take() else {
+            return Vec::new();
         };
+        let Some((inventory, mut availability)) = state.cluster else {
+            return Vec::new();
+        };
+        let (layout, steps, violations) = (&state.layout, &state.steps, &mut state.violations);
         let is_done = state.ending == Some(Ending::Done);
-        enter(fleet, |world, now| {
-            availability.follow(world, layout, &state.steps, violations);
+        enter(&self.fleet, |world, now| {
+            availability.follow(world, layout, steps, violations);
             availability.check_returned(world, is_done, violations);
-            inventory.check(world, &state.steps, violations);
+            inventory.check(world, steps, violations);
             inventory.remove_canaries(world, now);
         });
-        if is_done {
+        if let Some(next_plan) = state.next_plan.filter(|_| is_done && state.converges) {
             // This future holds a whole run. Unboxed, it overflows the stack of a test with many commands.
-            Box::pin(apply.check_next_plan(fleet, layout, violations)).await;
+            Box::pin(next_plan.check(&self.fleet, layout, violations)).await;
         }
         state.violations.0.into_iter().collect()
     }
-}
 
-impl Run {
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, Option<State>> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
 
+impl State {
     /// Checks recent changes on the hosts against the steps that were running at the time.
-    fn follow(&self, state: &mut State) {
-        let Some(layout) = &self.layout else { return };
-        enter(&self.fleet, |world, now| {
-            let (_, availability) = state.cluster.get_or_insert_with(|| {
-                let inventory = Inventory::take(world, layout, now);
-                let availability = Availability::of(world, layout, &inventory);
+    fn follow(&mut self, fleet: &Fleet) {
+        enter(fleet, |world, now| {
+            let (_, availability) = self.cluster.get_or_insert_with(|| {
+                let inventory = Inventory::take(world, &self.layout, now);
+                let availability = Availability::of(world, &self.layout, &inventory);
                 (inventory, availability)
             });
-            availability.follow(world, layout, &state.steps, &mut state.violations);
+            availability.follow(world, &self.layout, &self.steps, &mut self.violations);
         });
     }
 }
 
-impl Sink for Run {
+impl Sink for Judge {
     fn receive(&self, envelope: &Envelope) {
-        let state = &mut *self.state();
+        let Some(state) = &mut *self.state() else {
+            return;
+        };
         match &envelope.event {
-            Event::Planned { plan } => state.steps.show(plan),
+            Event::RunStarted { command, .. } => state.converges = command == "apply",
+            Event::Planned { plan } => {
+                if plan
+                    .steps
+                    .iter()
+                    .any(|step| state.layout.disrupts_manager(step))
+                {
+                    state.steps.probe_mke(&self.fleet, &state.layout);
+                }
+                state.steps.show(plan);
+            }
             Event::StepStarted { step } => {
-                self.follow(state);
-                let layout = self.layout.as_ref();
+                state.follow(&self.fleet);
+                if state.layout.disrupts_manager(step) {
+                    state.steps.probe_mke(&self.fleet, &state.layout);
+                }
                 enter(&self.fleet, |world, now| {
                     let violations = &mut state.violations;
-                    state.steps.start(step, world, layout, now, violations);
+                    state
+                        .steps
+                        .start(step, world, &state.layout, now, violations);
                 });
             }
             Event::StepFinished { phase, host, .. } => {
-                self.follow(state);
-                state.steps.finish(phase, host, self.layout.as_ref());
+                state.follow(&self.fleet);
+                state.steps.finish(phase, host, &state.layout);
             }
             Event::RunFinished { ending, .. } => state.ending = Some(*ending),
             _ => {}
@@ -173,6 +191,7 @@ impl fmt::Display for Violation {
             Invariant::Data => "data",
             Invariant::Majority => "majority",
             Invariant::Availability => "availability",
+            Invariant::Restart => "restart",
             Invariant::Plan => "plan",
             Invariant::Convergence => "convergence",
         };

@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use fleet::HostId;
 use fleet::world::World;
-use phase::{Disruption, LossKind, PlanReport, PlannedStep};
+use fleet::{Fleet, HostId};
+use phase::{Disruption, Loss, LossKind, PlanReport, PlannedStep, Resource};
 
-use super::apply::Layout;
 use super::inventory::{Replica, replicas};
+use super::layout::Layout;
 use super::{Invariant, Violations};
 
 /// The steps of a run.
@@ -22,12 +22,16 @@ pub(super) struct Steps {
     hooks: BTreeSet<(String, String)>,
     /// The kind and target of each loss declared by a started step.
     losses: BTreeSet<(LossKind, Target)>,
+    /// The hosts on which MKE has been unhealthy since the first plan with a restart.
+    without_mke: Option<BTreeSet<HostId>>,
+    /// The resources that these losses name.
+    covered: BTreeSet<Resource>,
 }
 
 #[derive(Default, Clone)]
 struct Permission {
     disruption: Disruption,
-    losses: BTreeSet<LossKind>,
+    losses: BTreeSet<Loss>,
     has_outage: bool,
 }
 
@@ -59,9 +63,7 @@ impl Steps {
             let key = (step.phase.clone(), step.target.clone());
             let known = self.shown.entry(key).or_default();
             known.disruption = known.disruption.max(step.disruption);
-            known
-                .losses
-                .extend(step.losses.iter().map(|loss| loss.kind));
+            known.losses.extend(step.losses.iter().cloned());
             known.has_outage |= step.outage.is_some();
         }
     }
@@ -70,7 +72,7 @@ impl Steps {
         &mut self,
         step: &PlannedStep,
         world: &World,
-        layout: Option<&Layout>,
+        layout: &Layout,
         now: Duration,
         violations: &mut Violations,
     ) {
@@ -81,9 +83,7 @@ impl Steps {
             let what = format!("no plan showed this step for {}: {}", step.host, step.what);
             violations.add(Invariant::Plan, what);
         }
-        let (shown, Some(layout)) = (shown.unwrap_or_default(), layout) else {
-            return;
-        };
+        let shown = shown.unwrap_or_default();
         let is_hook = step.disruption == Disruption::None;
         if is_hook {
             self.hooks.insert((step.phase.clone(), step.host.clone()));
@@ -107,18 +107,34 @@ impl Steps {
             None if step.target == "cluster" => vec![Target::Cluster],
             None => hosts.into_iter().map(Target::Host).collect(),
         };
-        for kind in shown.losses {
+        for Loss { kind, covers, .. } in shown.losses {
+            self.covered.extend(covers);
             let losses = targets.iter().map(|target| (kind, target.clone()));
             self.losses.extend(losses);
         }
     }
 
-    pub(super) fn finish(&mut self, phase: &str, host: &str, layout: Option<&Layout>) {
+    pub(super) fn finish(&mut self, phase: &str, host: &str, layout: &Layout) {
         self.hooks.remove(&(phase.to_owned(), host.to_owned()));
-        let host = layout.and_then(|layout| layout.hosts.get(host));
+        let host = layout.hosts.get(host);
         if let Some(started) = host.and_then(|host| self.latest.get_mut(host)) {
             started.is_rebooting = false;
         }
+    }
+
+    /// Updates the hosts on which MKE is unhealthy. Faults that begin later do not count against the run.
+    pub(super) fn probe_mke(&mut self, fleet: &Fleet, layout: &Layout) {
+        let answers = fleet.api_answers(layout.mke_port);
+        let all = || (0..answers.len()).map(HostId).collect();
+        self.without_mke
+            .get_or_insert_with(all)
+            .retain(|host| !answers[host.0]);
+    }
+
+    pub(super) fn has_healthy_mke(&self, host: HostId) -> bool {
+        self.without_mke
+            .as_ref()
+            .is_some_and(|hosts| !hosts.contains(&host))
     }
 
     pub(super) fn latest_on(&self, host: HostId) -> Option<&Started> {
@@ -127,6 +143,17 @@ impl Steps {
 
     pub(super) fn is_hook_running(&self) -> bool {
         !self.hooks.is_empty()
+    }
+
+    /// Returns whether a step has declared the loss of a resource.
+    pub(super) fn covers(&self, resource: &Resource) -> bool {
+        self.covered.contains(resource)
+    }
+
+    /// Returns whether a step has declared the loss of the objects and volumes with this name.
+    pub(super) fn covers_name(&self, name: &str) -> bool {
+        let mut all = self.covered.iter();
+        all.any(|one| matches!(one, Resource::Prefixed(prefix) if name.starts_with(prefix)))
     }
 
     /// Returns whether a step has declared a loss of this kind.

@@ -1,15 +1,4 @@
-//! Rehearsals: runs the regular commands on simulated hosts, in virtual time.
-//!
-//! A rehearsal has its own thread and a runtime with a paused clock, which advances whenever all
-//! tasks are idle. It uses no sockets, blocking threads or child processes. The user sees a
-//! summary derived from the fleet and, on request, the output of [`crate::run`].
-
-mod assumed;
-mod build;
-pub(crate) mod copied;
-mod summary;
-mod tape;
-mod watch;
+//! Runs command lines on simulated hosts, without sockets, blocking threads or child processes.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -20,23 +9,27 @@ use std::time::Duration;
 use async_trait::async_trait;
 use fleet::Fleet;
 use jiff::Timestamp;
+use rehearsal::judge::Judge;
 use rig::Endpoint;
 use secrecy::SecretString;
 use tokio::sync::mpsc::unbounded_channel;
 
 use crate::error;
 use crate::world::{
-    Ask, Capture, ConnectOptions, Connections, NoTerminal, Opened, Stream, UsedFiles, World,
+    Ask, Capture, ConnectOptions, Connections, NoTerminal, Opened, RunPolicy, Stream, UsedFiles,
+    World,
 };
 
-pub use assumed::assumed;
-pub use build::{Place, Problem, fleet_of};
-pub use summary::{Summary, summarise};
-pub use tape::Tape;
-pub use watch::{Outage, Watch};
-
-/// The configuration of the built-in example.
-pub const EXAMPLE: &str = include_str!("example.yaml");
+const REHEARSED: RunPolicy = RunPolicy {
+    adapt_config: rehearsal::adapt,
+    is_labelled_rehearsal: true,
+    // Live lines would flicker in virtual time.
+    is_interactive: false,
+    // A suggested command would start a real run.
+    suggests_commands: false,
+    stores_results: false,
+    has_own_summary: true,
+};
 
 /// Inputs of a rehearsal, in addition to the fleet.
 pub struct Setting {
@@ -52,14 +45,6 @@ pub struct Setting {
     pub seed: u64,
     /// Incoming signal numbers, or `None` to disable signals.
     pub signals: Option<tokio::sync::mpsc::UnboundedReceiver<i32>>,
-}
-
-/// Creates a single-threaded runtime with a paused clock.
-pub fn runtime() -> io::Result<tokio::runtime::Runtime> {
-    tokio::runtime::Builder::new_current_thread()
-        .enable_time()
-        .start_paused(true)
-        .build()
 }
 
 /// Returns a [`World`] that is backed by a fleet.
@@ -102,18 +87,21 @@ pub fn world(fleet: &Fleet, setting: Setting) -> World {
         connections: Arc::new(FleetConnections(fleet.clone())),
         command_line: None,
         kept_flags: None,
-        is_rehearsal: true,
+        policy: REHEARSED,
         compatibility: None,
         files: UsedFiles::default(),
         listeners: Vec::new(),
+        observer: None,
         amend_phases: None,
     }
 }
 
-/// Runs one command line on a fleet.
-pub async fn run(fleet: &Fleet, setting: Setting, words: &[&str]) -> u8 {
-    let arguments: Vec<OsString> = words.iter().map(OsString::from).collect();
-    crate::run(world(fleet, setting), arguments).await
+/// Returns a judge that observes the command that is about to run in `world`.
+pub fn judge(fleet: &Fleet, world: &mut World) -> Judge {
+    let judge = Judge::new(fleet);
+    let observer = judge.clone();
+    world.observer = Some(Box::new(move |run| observer.observe(run)));
+    judge
 }
 
 /// Age of a preinstalled cluster. Managers keep updating a node object shortly after the node

@@ -2,7 +2,6 @@
 //!
 //! Canaries start no processes and exist only during the run, so they do not affect it.
 
-use phase::LossKind;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -14,12 +13,13 @@ use fleet::daemon::{lifecycle, msr, volume};
 use fleet::engine::swarm::objects::Kind;
 use fleet::engine::{Volume, container, swarm};
 use fleet::world::World;
+use phase::{LossKind, Resource};
 use rand::SeedableRng as _;
 use rand::rngs::SmallRng;
 
-use super::apply::Layout;
+use super::layout::Layout;
 use super::steps::{Steps, Target};
-use super::{Invariant, Violations};
+use super::{Invariant, Violations, restart};
 
 /// The name of every canary.
 const CANARY: &str = "canary";
@@ -36,6 +36,20 @@ const MSR_VOLUMES: &str = "dtr-";
 /// Name prefix of the volumes that store MSR images.
 const MSR_IMAGES: &str = "dtr-registry-";
 
+/// Name prefixes of the objects that the vendor's tools create and replace as they work.
+const TRANSIENT: [&str; 5] = [
+    "ucp-backup-",
+    "ucp-kubernetes-",
+    "ucp-worker-agent",
+    "dtr-members-",
+    "dtr-phase2",
+];
+
+const KINDS: [Kind; 2] = [Kind::Config, Kind::Secret];
+
+/// The kind, name and id of a service, config or secret.
+type Object = (&'static str, String, String);
+
 /// The state before the first step.
 pub(super) struct Inventory {
     /// Number of swarms in the fleet.
@@ -46,8 +60,9 @@ pub(super) struct Inventory {
 
 struct Cluster {
     mke: Option<String>,
-    /// The swarm canaries and all Kubernetes objects.
-    objects: BTreeSet<String>,
+    settings: swarm::Settings,
+    objects: BTreeSet<Object>,
+    kubernetes: Vec<String>,
     nodes: BTreeMap<String, Node>,
     /// The hosts of the MSR replicas.
     replicas: Vec<HostId>,
@@ -57,6 +72,8 @@ struct Node {
     host: HostId,
     /// The data in the node's engine. `None` if the host has lost its state or left the swarm.
     data: Option<BTreeSet<Data>>,
+    is_manager: bool,
+    could_restart: bool,
 }
 
 /// Data on a host. The creation time distinguishes a recreated volume from the original.
@@ -109,27 +126,25 @@ impl Inventory {
     }
 
     pub(super) fn check(&self, world: &World, steps: &Steps, violations: &mut Violations) {
-        if steps.declares(LossKind::Cluster) {
-            return;
-        }
-        if !self.clusters.is_empty() && world.engines.swarms.len() > self.swarms {
+        // A forced swarm leaves a copy with the same id on the other managers.
+        let (old, new) = world.engines.swarms.split_at(self.swarms);
+        let is_copy = |id: &str| old.iter().any(|swarm| swarm.id == id);
+        if !self.clusters.is_empty() && new.iter().any(|swarm| !is_copy(&swarm.id)) {
             let what = "the run created a new swarm, although the cluster had one";
             violations.add(Invariant::Identity, what.to_owned());
         }
         for (swarm, cluster) in &self.clusters {
-            if cluster.mke.is_some() && cluster.mke != mke_id(world, *swarm) {
-                violations.add(
-                    Invariant::Identity,
-                    "MKE was removed or replaced".to_owned(),
-                );
+            let mut members = cluster.nodes.values().filter(|node| node.data.is_some());
+            let is_given_up = steps.covers(&Resource::Swarm)
+                || members
+                    .all(|node| steps.declares_for(LossKind::Membership, Target::Host(node.host)));
+            if !is_given_up {
+                cluster.check(world, *swarm, steps, violations);
             }
-            for object in cluster.objects.difference(&objects_of(world, *swarm)) {
-                violations.add(Invariant::Data, format!("the {object} is gone"));
+            for node in cluster.nodes.values() {
+                node.check_data(world, steps, violations);
             }
-            for (id, node) in &cluster.nodes {
-                node.check(world, *swarm, id, steps, violations);
-            }
-            if !steps.declares(LossKind::Registry) && cluster.has_lost_images(world) {
+            if !steps.covers(&Resource::RegistryImages) && cluster.has_lost_images(world) {
                 violations.add(Invariant::Data, "the images in MSR are gone".to_owned());
             }
         }
@@ -143,7 +158,9 @@ impl Inventory {
         // Ignore missing canaries: their loss was reported as a violation or declared in the plan.
         for (swarm, cluster) in &self.clusters {
             let _ = service::remove(world, *swarm, CANARY, now);
-            let _ = objects::remove(world, *swarm, Kind::Config, CANARY, now);
+            for kind in KINDS {
+                let _ = objects::remove(world, *swarm, kind, CANARY, now);
+            }
             for node in cluster.nodes.values().filter(|node| node.data.is_some()) {
                 let _ = lifecycle::remove(world, node.host, CANARY, how(), now);
                 let _ = volume::remove(world, node.host, CANARY, true, now);
@@ -162,16 +179,10 @@ impl Cluster {
         };
         // Creation fails only if the name is taken; the existing object then serves as the canary.
         let _ = service::create(world, swarm, spec, now);
-        let labels = BTreeMap::new();
-        let _ = objects::create(
-            world,
-            swarm,
-            Kind::Config,
-            CANARY,
-            CANARY.into(),
-            labels,
-            now,
-        );
+        for kind in KINDS {
+            let (data, labels) = (CANARY.into(), BTreeMap::new());
+            let _ = objects::create(world, swarm, kind, CANARY, data, labels, now);
+        }
         let nodes = world.swarm(swarm).nodes.values();
         let nodes: Vec<_> = nodes.map(|node| (node.id.clone(), node.host)).collect();
         let replicas = nodes.iter().map(|(_, host)| replicas(world, *host));
@@ -182,13 +193,51 @@ impl Cluster {
                 plant(world, host, now);
                 data_of(world, host)
             });
-            (id, Node { host, data })
+            let could_restart = restart::check(world, host).is_ok();
+            let node = Node {
+                is_manager: world.swarm(swarm).nodes[&id].is_manager,
+                host,
+                data,
+                could_restart,
+            };
+            (id, node)
         });
         Self {
             nodes: nodes.collect(),
             mke: mke_id(world, swarm),
+            settings: world.swarm(swarm).settings.clone(),
             objects: objects_of(world, swarm),
+            kubernetes: kubernetes::objects(world, swarm),
             replicas: replicas.iter().map(|replica| replica.host).collect(),
+        }
+    }
+
+    fn check(&self, world: &World, swarm: usize, steps: &Steps, violations: &mut Violations) {
+        if self.settings != world.swarm(swarm).settings {
+            let what = "the settings of the swarm have changed";
+            violations.add(Invariant::Identity, what.to_owned());
+        }
+        for (id, node) in &self.nodes {
+            node.check(world, swarm, id, steps, violations);
+        }
+        for (kind, name, _) in self.objects.difference(&objects_of(world, swarm)) {
+            let what = match name.as_str() {
+                name if steps.covers_name(name) => continue,
+                CANARY => format!("the {kind} of a user is gone"),
+                name => format!("the {kind} `{name}` is gone"),
+            };
+            violations.add(Invariant::Data, what);
+        }
+        if steps.covers(&Resource::Mke) {
+            return;
+        }
+        if self.mke.is_some() && self.mke != mke_id(world, swarm) {
+            let what = "MKE was removed or replaced";
+            violations.add(Invariant::Identity, what.to_owned());
+        }
+        let left = BTreeSet::from_iter(kubernetes::objects(world, swarm));
+        for object in self.kubernetes.iter().filter(|one| !left.contains(*one)) {
+            violations.add(Invariant::Data, format!("the {object} is gone"));
         }
     }
 
@@ -218,18 +267,37 @@ impl Node {
                 || steps.declares_for(kind, Target::Host(self.host))
         };
         let name = &world.hosts[self.host.0].name;
-        let is_given_up = declares(LossKind::Manager) || declares(LossKind::Worker);
-        if !is_given_up && !world.swarm(swarm).nodes.contains_key(id) {
+        let kinds = [LossKind::Manager, LossKind::Worker, LossKind::Membership];
+        let is_former = self.is_manager && self.data.is_none();
+        if kinds.into_iter().any(declares)
+            || is_former && steps.covers(&Resource::FormerManagers)
+            || steps.covers(&Resource::Node(id.to_owned()))
+        {
+            return;
+        }
+        if !world.swarm(swarm).nodes.contains_key(id) {
             let what = format!("the node of {name} was removed from the swarm");
             violations.add(Invariant::Identity, what);
         }
-        let Some(before) = &self.data else { return };
         let own = world.engine(self.host).membership.as_ref();
-        if !is_given_up && own.is_none_or(|own| own.node != id) {
+        if self.data.is_some() && own.is_none_or(|own| own.node != id) {
             violations.add(Invariant::Identity, format!("{name} has lost its node id"));
         }
-        if declares(LossKind::Data) {
+    }
+
+    /// Checks the engine and its data, which outlive the node.
+    fn check_data(&self, world: &World, steps: &Steps, violations: &mut Violations) {
+        let declares = |kind| steps.declares_for(kind, Target::Host(self.host));
+        let Some(before) = self.data.as_ref().filter(|_| !declares(LossKind::Data)) else {
             return;
+        };
+        let name = &world.hosts[self.host.0].name;
+        if self.could_restart
+            && !declares(LossKind::Software)
+            && let Err(why) = restart::check(world, self.host)
+        {
+            let what = format!("the engine of {name} can no longer restart: {why}");
+            violations.add(Invariant::Restart, what);
         }
         // Replica removal runs on another replica's host, so the step may not name this host.
         let may_lose_msr =
@@ -237,6 +305,7 @@ impl Node {
         for data in before.difference(&data_of(world, self.host)) {
             let what = match data {
                 _ if may_lose_msr && data.is_volume(MSR_VOLUMES) => continue,
+                Data::Volume(name, _) if steps.covers_name(name) => continue,
                 Data::Container => "a user's container".to_owned(),
                 Data::Volume(name, _) if name == CANARY => "a user's volume".to_owned(),
                 Data::Volume(name, _) => format!("the volume `{name}`"),
@@ -305,21 +374,21 @@ fn plant(world: &mut World, host: HostId, now: Duration) {
 fn data_of(world: &World, host: HostId) -> BTreeSet<Data> {
     let engine = world.engine(host);
     let volumes = engine.volumes.values();
-    let volumes = volumes.filter(|one| one.name == CANARY || one.name.starts_with(MSR_VOLUMES));
     let volumes = volumes.map(|one| Data::Volume(one.name.clone(), one.created));
     let container = engine.find(CANARY).map(|_| Data::Container);
     volumes.chain(container).collect()
 }
 
-fn objects_of(world: &World, swarm: usize) -> BTreeSet<String> {
+fn objects_of(world: &World, swarm: usize) -> BTreeSet<Object> {
     let state = world.swarm(swarm);
-    let canaries = [
-        state.find_service(CANARY).map(|_| "service"),
-        state.find_object(Kind::Config, CANARY).map(|_| "config"),
-    ];
-    let canaries = canaries.into_iter().flatten();
-    let canaries = canaries.map(|kind| format!("{kind} of a user"));
-    canaries.chain(kubernetes::objects(world, swarm)).collect()
+    let services = state.services.iter();
+    let services = services.map(|(id, one)| ("service", one.spec.name.clone(), id.clone()));
+    let others = KINDS.into_iter().flat_map(|kind| {
+        let objects = state.objects(kind).values();
+        objects.map(move |one| (kind.name(), one.name.clone(), one.id.clone()))
+    });
+    let is_lasting = |(_, name, _): &Object| !TRANSIENT.iter().any(|one| name.starts_with(one));
+    services.chain(others).filter(is_lasting).collect()
 }
 
 /// Returns the id of the MKE installation, if any. The installer writes the state config before

@@ -21,7 +21,7 @@ use report::table::Table;
 
 use super::tape::{PhaseTime, Tape};
 use super::watch::{Outage, Watch};
-use crate::simulate::invariants::Violation;
+use crate::judge::Violation;
 
 /// Width of the summary, in columns.
 const WIDTH: usize = 80;
@@ -170,7 +170,7 @@ pub fn summarise(fleet: &Fleet, tape: &Tape, watch: &Watch, real: Duration) -> S
 impl Summary {
     /// Adds the engines that were killed by scenario events. Comparing the initial and final states
     /// would miss engines that first started during this run.
-    pub(crate) fn add_killed<'e>(
+    pub fn add_killed<'e>(
         &mut self,
         fleet: &Fleet,
         watch: &Watch,

@@ -11,10 +11,11 @@ use fleet::HostId;
 use fleet::engine::swarm::history::{Happening, Record};
 use fleet::engine::swarm::node::Availability as Scheduling;
 use fleet::world::World;
+use phase::Resource;
 
-use super::apply::Layout;
 use super::inventory::Inventory;
-use super::steps::{Started, Steps};
+use super::layout::Layout;
+use super::steps::Steps;
 use super::{Invariant, Violations};
 
 /// Maximum age of the facts at the start of a step.
@@ -106,6 +107,9 @@ impl Availability {
         steps: &Steps,
         violations: &mut Violations,
     ) {
+        if steps.covers(&Resource::Swarm) {
+            return self.0.clear();
+        }
         let swarms = &world.engines.swarms;
         self.0.resize_with(swarms.len(), Swarm::default);
         for (swarm, real) in self.0.iter_mut().zip(swarms) {
@@ -163,7 +167,7 @@ impl Swarm {
         };
         let is_stopped = matches!(record.what, Happening::Stopped | Happening::Left);
         if is_stopped && node.down.is_none() {
-            for lost in self.lost_without(node, step, record.at) {
+            for lost in self.lost_without(node, steps, record.at) {
                 violations.add(Invariant::Majority, format!("stopping {name} left {lost}"));
             }
         }
@@ -189,7 +193,8 @@ impl Swarm {
     }
 
     /// Describes the majorities that stopping `node` would break, except for permitted outages.
-    fn lost_without(&self, node: &Node, step: Option<&Started>, now: Duration) -> Vec<String> {
+    fn lost_without(&self, node: &Node, steps: &Steps, now: Duration) -> Vec<String> {
+        let step = steps.latest_on(node.host);
         let known = step.map_or(now, |step| step.at).saturating_sub(FACTS_AGE);
         let seems_up = |node: &Node| {
             let down = node.down;
@@ -201,7 +206,16 @@ impl Swarm {
         let mut groups = Vec::new();
         if node.is_manager && !is_exempt(self.managers) {
             let managers = self.nodes.values().filter(|node| node.is_manager);
-            groups.push(("managers", managers.map(seems_up).collect::<Vec<bool>>()));
+            let of_swarm: Vec<bool> = managers.clone().map(seems_up).collect();
+            let of_mke = managers.map(|one| seems_up(one) && steps.has_healthy_mke(one.host));
+            let of_mke: Vec<bool> = of_mke.collect();
+            if of_mke != of_swarm
+                && steps.has_healthy_mke(node.host)
+                && !steps.covers(&Resource::Mke)
+            {
+                groups.push(("controllers of MKE", of_mke));
+            }
+            groups.push(("managers", of_swarm));
         }
         let replicas = step.map_or(&[][..], |step| &step.replicas);
         let is_replica = replicas

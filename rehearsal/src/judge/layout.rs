@@ -1,0 +1,56 @@
+//! Maps the hosts of a run to simulated hosts.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use config::{Role, Share};
+use fleet::{Fleet, HostId};
+use phase::{Bound, Disruption, PlannedStep};
+use product::run::Run;
+
+/// The simulated hosts that correspond to the configuration.
+pub(super) struct Layout {
+    /// The hosts, keyed by the name used in events.
+    pub(super) hosts: BTreeMap<String, HostId>,
+    /// The hosts with the role `worker`.
+    pub(super) workers: BTreeSet<HostId>,
+    /// Maximum number of workers that may be unavailable at the same time.
+    pub(super) window: usize,
+    pub(super) mke_port: u16,
+    /// Start time of the run, relative to the start of the fleet.
+    pub(super) began: Duration,
+}
+
+impl Layout {
+    pub(super) fn of(fleet: &Fleet, run: &Run) -> Self {
+        let (mut hosts, mut workers) = (BTreeMap::new(), BTreeSet::new());
+        for (name, host) in run.config.host_names().into_iter().zip(&run.config.hosts) {
+            if let Some(id) = fleet.world(|world| world.host_at(host.address())) {
+                hosts.insert(name, id);
+                workers.extend((host.role == Role::Worker).then_some(id));
+            }
+        }
+        let configured = run.config.update.max_unavailable.map(|share| match share {
+            Share::Hosts(count) => Bound::Hosts(count as usize),
+            Share::Percent(percent) => Bound::Percent(percent),
+        });
+        let window = match run.inputs.max_unavailable.or(configured) {
+            Some(bound) => bound.of(workers.len()),
+            None => (workers.len() / 10).min(5),
+        };
+        Self {
+            hosts,
+            workers,
+            window: window.max(1),
+            mke_port: run.config.mke.controller_port(),
+            began: fleet.elapsed(),
+        }
+    }
+
+    /// Returns whether a step may stop the engine of a host that is not a worker.
+    pub(super) fn disrupts_manager(&self, step: &PlannedStep) -> bool {
+        let host = self.hosts.get(&step.host);
+        step.disruption >= Disruption::Restart
+            && host.is_some_and(|host| !self.workers.contains(host))
+    }
+}

@@ -1,0 +1,38 @@
+//! Rehearsals: builds simulated hosts for a configuration, and judges and summarises the runs on them.
+//!
+//! The caller runs the command, on a [`runtime`] whose clock advances whenever all tasks are idle.
+
+mod assumed;
+mod build;
+pub mod copied;
+pub mod judge;
+mod summary;
+mod tape;
+mod watch;
+
+pub use assumed::assumed;
+pub use build::{Place, Problem, fleet_of};
+pub use summary::{Summary, summarise};
+pub use tape::Tape;
+pub use watch::{Outage, Watch};
+
+/// The configuration of the built-in example.
+pub const EXAMPLE: &str = include_str!("example.yaml");
+
+/// Creates a single-threaded runtime with a paused clock.
+pub fn runtime() -> std::io::Result<tokio::runtime::Runtime> {
+    tokio::runtime::Builder::new_current_thread()
+        .enable_time()
+        .start_paused(true)
+        .build()
+}
+
+/// Removes the settings that simulated hosts cannot follow.
+pub fn adapt(config: &mut config::Config) {
+    // Simulated hosts would keep uploaded archives in memory, so pull from a registry instead.
+    for host in &mut config.hosts {
+        host.image_dir = None;
+    }
+    // Only the vendor's Windows installer is simulated.
+    config.mcr.use_default_installer();
+}
