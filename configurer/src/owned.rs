@@ -52,6 +52,10 @@ pub struct Owned {
     /// Hash of the flags that MKE was installed with.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mke_install_flags: Option<String>,
+    /// Start time of the engine that was running when launchpad removed the proxy drop-in. That
+    /// engine needs a restart, and a removed file has no time stamp that would show it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub engine_with_removed_proxies: Option<u64>,
     /// Unknown keys from a newer version, preserved unchanged.
     #[serde(flatten)]
     pub other: BTreeMap<String, Value>,

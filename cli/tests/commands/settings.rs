@@ -253,3 +253,24 @@ async fn apply_and_reset_work_with_sudooverride() {
     assert_eq!(ran.status, 0, "{}", ran.stderr);
     assert_eq!(run(&hosts, &config, "reset --force").await.status, 0);
 }
+
+#[tokio::test(start_paused = true)]
+async fn only_launchpads_own_changes_of_the_unit_restart_the_engine() {
+    let mut site = crate::site::Site::installed(&["m1"], &[]).await;
+    let foreign = "touch /lib/systemd/system/docker.service && cd /etc/systemd/system && \
+        mkdir -p docker.service.d && echo '[Service]' >docker.service.d/$(date +%s).conf && \
+        systemctl show docker -p NeedDaemonReload | grep -q =yes";
+    site.on("m1", foreign).await;
+    site.expect("plan", 0).await;
+
+    for keys in ["environment: {FTP_PROXY: 'http://proxy:3128'}", ""] {
+        site.hosts.insert("m1", keys);
+        let ran = site.expect("apply", 0).await;
+        crate::site::assert_has(&ran.log(), "restart the engine");
+        crate::site::settle().await;
+
+        site.on("m1", foreign).await;
+
+        site.expect("plan", 0).await;
+    }
+}

@@ -10,7 +10,7 @@ use secrecy::{ExposeSecret, SecretString};
 use crate::owned::{Owned, hash};
 
 /// The path of the drop-in.
-pub(crate) const PATH: &str = "/etc/systemd/system/docker.service.d/http-proxy.conf";
+pub const PATH: &str = "/etc/systemd/system/docker.service.d/http-proxy.conf";
 
 /// Renders the drop-in for the proxy variables in `environment`. Returns `None` if there are none.
 pub fn drop_in(environment: &BTreeMap<String, String>) -> Option<String> {

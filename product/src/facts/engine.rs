@@ -27,7 +27,7 @@ pub struct Engine {
     /// change the data directory.
     #[serde(skip)]
     pub layout: Option<configurer::storage::Layout>,
-    /// Whether the configuration files changed after the engine started.
+    /// Whether launchpad changed the configuration files after the engine started.
     pub needs_restart: bool,
     /// The start time in microseconds since boot, or since the Unix epoch with OpenRC. Changes with
     /// every restart.

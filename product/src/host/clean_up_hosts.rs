@@ -82,6 +82,7 @@ fn decide(facts: &Facts) -> CleanUp {
     // Stop tracking any files that remain in the data directory, leaving them for a later apply.
     owned.files.clear();
     owned.mke_install_flags = None;
+    owned.engine_with_removed_proxies = None;
     CleanUp {
         unset: edit.iter().flat_map(|edit| edit.unset.clone()).collect(),
         files,

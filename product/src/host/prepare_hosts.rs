@@ -89,6 +89,10 @@ fn decide(run: &Run, id: HostId, facts: &Facts) -> Prepare {
     let proxy_settings = platform
         .as_ref()
         .and_then(|platform| platform.plan_proxies(proxies, &wanted, &mut owned));
+    if let Some(edit) = &proxy_settings {
+        let started = facts.engine.started.as_ref().and_then(phase::Known::get);
+        owned.engine_with_removed_proxies = started.copied().filter(|_| edit.text.is_none());
+    }
     let changes_proxies = match (&platform, &edit) {
         (Some(platform), Some(edit)) => platform.restarts_engine_for(edit),
         _ => false,

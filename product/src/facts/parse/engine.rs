@@ -109,7 +109,7 @@ pub(super) fn engine(facts: &mut Facts, part: &impl Fn(&str) -> Part) {
             && changed_after_start(&part("daemon-json"), times),
         layout: None,
         has_timed_out: matches!(responses.status, 124 | 137),
-        needs_restart: state == EngineState::Running && needs_restart(facts, &part, &unit, times),
+        needs_restart: state == EngineState::Running && needs_restart(facts, &part, started, times),
         age_seconds: times.map(|times| times.now - times.started),
         state,
         version,
@@ -244,22 +244,23 @@ fn seconds(text: &str) -> Option<f64> {
     text.trim().parse().ok()
 }
 
-/// Returns whether the engine's configuration files changed after it started.
+/// Returns whether launchpad changed the engine's configuration after the engine started.
+///
+/// An administrator's edits do not count, and neither does `NeedDaemonReload`: since version 255,
+/// systemd sets it for all units when any unit is enabled without a reload.
 fn needs_restart(
     facts: &Facts,
     part: &impl Fn(&str) -> Part,
-    unit: &BTreeMap<String, String>,
+    started: Option<u64>,
     times: Option<Times>,
 ) -> bool {
-    if unit
-        .get("NeedDaemonReload")
-        .is_some_and(|answer| answer == "yes")
-    {
-        return true;
-    }
-    // Manual edits of daemon.json do not trigger a restart.
-    (owns_settings(facts) && changed_after_start(&part("daemon-json"), times))
-        || changed_after_start(&part("drop-ins"), times)
+    let is_newer = |name| changed_after_start(&part(name), times);
+    let owned = &facts.files.owned;
+    let has_stale_proxies = match &facts.files.texts.proxy_drop_in {
+        Some(text) => owned.owns_file(configurer::proxy::PATH, text) && is_newer("proxy-drop-in"),
+        None => owned.engine_with_removed_proxies == started && is_newer("drop-ins"),
+    };
+    has_stale_proxies || owns_settings(facts) && is_newer("daemon-json")
 }
 
 /// Returns whether daemon.json is unchanged since launchpad wrote it.
