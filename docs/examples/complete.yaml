@@ -119,7 +119,6 @@ spec:
     installFlags:
       - --san=mke.example.net
       - --pod-cidr=10.244.0.0/16
-      - --calico-vxlan=true
     upgradeFlags:
       - --manual-worker-upgrade
     # configFile: ./ucp.toml                # or the text itself:

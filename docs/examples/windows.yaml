@@ -23,4 +23,3 @@ spec:
     adminPassword: ${MKE_ADMIN_PASSWORD}
     installFlags:
       - --san=mke.example.com
-      - --calico-vxlan=true # required for Windows, and cannot be added later

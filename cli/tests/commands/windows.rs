@@ -112,9 +112,7 @@ async fn uploads_and_downloads_files_intact() {
 
 /// Returns the configuration of a cluster with a Windows worker.
 pub(super) fn with_windows() -> String {
-    CONFIG
-        .replace("stable-20.10", "stable-25.0")
-        .replace("--force-minimums", "--force-minimums, --calico-vxlan=true")
+    CONFIG.replace("stable-20.10", "stable-25.0")
 }
 
 #[tokio::test(start_paused = true)]
@@ -203,9 +201,9 @@ async fn rejects_invalid_windows_configurations_before_any_change() {
             "a host with Windows cannot have the role `manager`",
         ),
         (
-            config.replace(", --calico-vxlan=true", ""),
+            config.replace("--force-minimums", "--calico-vxlan=false"),
             1,
-            "add `--calico-vxlan=true`",
+            "which `--calico-vxlan=false` turns off",
         ),
         (
             config.replace("stable-25.0", by_http),
@@ -237,20 +235,23 @@ async fn rejects_invalid_windows_configurations_before_any_change() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn rejects_a_windows_worker_in_a_cluster_without_vxlan() {
-    let fleet = mixed("windows-2022");
-    let config = with_windows();
-    let (start, rest) = config.split_once("  - role: worker").unwrap();
-    let (_, end) = rest.split_once("  mcr:").unwrap();
-    let before = format!("{start}  mcr:{end}").replace(", --calico-vxlan=true", "");
-    let first = run(&fleet, &before, "apply").await;
-    assert_eq!(first.status, 0, "{}", first.log());
+async fn a_windows_worker_can_be_added_unless_the_install_turned_vxlan_off() {
+    let with =
+        |flag: &str| with_windows().replace("--force-minimums", &format!("{flag}--force-minimums"));
+    for (installed, status) in [("", 3), ("--calico-vxlan=false, ", 1)] {
+        let (fleet, config) = (mixed("windows-2022"), with(installed));
+        let (start, rest) = config.split_once("  - role: worker").unwrap();
+        let (_, end) = rest.split_once("  mcr:").unwrap();
+        let first = run(&fleet, &format!("{start}  mcr:{end}"), "apply").await;
+        assert_eq!(first.status, 0, "{}", first.log());
 
-    let ran = run(&fleet, &config, "apply").await;
+        for flag in ["", "--calico-vxlan=true, "] {
+            let ran = run(&fleet, &with(flag), "plan").await;
 
-    assert_eq!(ran.status, 1, "{}", ran.stderr);
-    let told = "MKE was installed without `--calico-vxlan`";
-    assert!(ran.stderr.contains(told), "{}", ran.stderr);
+            assert_eq!(ran.status, status, "{}", ran.stderr);
+            assert_eq!(ran.stderr.contains("vxlan"), status == 1, "{}", ran.stderr);
+        }
+    }
 }
 
 #[tokio::test(start_paused = true)]

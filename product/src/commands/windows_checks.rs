@@ -7,7 +7,12 @@ use crate::engine;
 use crate::engine::versions::needs_engine;
 use crate::facts::Facts;
 use crate::run::cluster::Mke;
-use crate::run::{Hosts, MkeDomain};
+use crate::run::{Hosts, MkeDomain, Run};
+
+const VXLAN: &str = "--calico-vxlan";
+
+/// The values that Go's `strconv.ParseBool` reads as false.
+const FALSE: [&str; 6] = ["false", "False", "FALSE", "f", "F", "0"];
 
 /// These checks alone, for a command without `validate-facts`.
 pub(crate) struct ValidateWindowsHosts;
@@ -50,43 +55,37 @@ fn role(hosts: &Hosts, id: HostId) -> Option<Finding> {
     Some(Finding::error(id, message, hint))
 }
 
-/// Pods on Windows need VXLAN, which can be enabled only when MKE is installed.
+/// Pods on Windows need VXLAN. It is MKE's default, and only an install can turn it off.
 fn data_plane(hosts: &Hosts, windows: &[(HostId, &Facts)]) -> Option<Finding> {
     let flags = &hosts.run.config.mke.install_flags;
     let has_calico = !flags.has("--swarm-only") && !flags.has("--unmanaged-cni");
-    let is_chosen = match flags.value("--calico-vxlan") {
-        Some(value) => matches!(value.to_lowercase().as_str(), "" | "true" | "1" | "t"),
-        None => flags.has("--calico-vxlan"),
-    };
     let joins = windows.iter().any(|(_, facts)| !facts.swarm.is_member());
     if !has_calico || !joins {
         return None;
     }
-    if is_chosen {
-        let run = &hosts.run;
-        let before = run.install_flags_digest_without(&["--calico-vxlan"]);
-        let mut recorded = hosts
-            .facts()
-            .map(|(_, facts)| &facts.files.owned.mke_install_flags);
-        let is_late = recorded.any(|recorded| recorded.as_ref() == Some(&before));
-        return is_late.then(|| {
-            let message = "MKE was installed without `--calico-vxlan`, so pods on Windows workers would have no network";
-            let hint = "remove the Windows hosts and the flag from the configuration. Otherwise, the cluster has to be \
-                        installed again, and the `reset` before that destroys it with its workloads";
-            Finding::error(None, message, hint)
-        });
+    if hosts.cluster.mke != Mke::Absent && was_installed_without_vxlan(hosts) {
+        let message = "MKE was installed with `--calico-vxlan=false`, so pods on Windows workers would have no network";
+        let hint = "remove the Windows hosts from the configuration; the network of an installed MKE cannot be changed";
+        return Some(Finding::error(None, message, hint));
     }
-    let hint = "add `--calico-vxlan=true` to `spec.mke.installFlags`";
-    Some(match hosts.cluster.mke {
-        Mke::Absent => {
-            let message = "pods on Windows workers need VXLAN between nodes, which cannot be chosen after the install of MKE";
-            Finding::error(None, message, hint)
-        }
-        Mke::Installed(_) | Mke::Partial | Mke::Unknown => Finding::warning(
-            None,
-            "pods on Windows workers have no network if MKE was installed without `--calico-vxlan`",
-            "if it was installed with it, add it to `spec.mke.installFlags`, too; otherwise, only a new cluster can have \
-             such workers",
-        ),
+    FALSE.contains(flags.values(VXLAN).last()?).then(|| {
+        let message = "pods on Windows workers need VXLAN, which `--calico-vxlan=false` turns off";
+        let hint = "remove the flag from `spec.mke.installFlags`; if MKE was installed with it, remove the Windows hosts";
+        Finding::error(None, message, hint)
     })
+}
+
+/// Only a hash of the install flags is recorded, so this tries the flag at each position among the
+/// configured ones. Returns false if other flags have changed, too.
+fn was_installed_without_vxlan(hosts: &Hosts) -> bool {
+    let others = hosts.run.install_only_flags(&[VXLAN]);
+    let is_recorded = |flag: String| {
+        (0..=others.len()).any(|at| {
+            let mut flags = others.clone();
+            flags.insert(at, flag.clone());
+            hosts.cluster.mke_install_flags == Some(Run::flags_digest(&flags))
+        })
+    };
+    let spellings = |value| ['=', ' '].map(|sign| format!("{VXLAN}{sign}{value}"));
+    FALSE.into_iter().flat_map(spellings).any(is_recorded)
 }

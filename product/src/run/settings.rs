@@ -89,22 +89,20 @@ impl Run {
         installed.is_some_and(|version| version != self.config.mke.version)
     }
 
-    /// Hashes the flags that only apply during installation. `--san` is excluded, because it can be
-    /// changed later.
+    /// Hashes the flags that only apply during installation.
     pub fn install_flags_digest(&self) -> String {
-        self.install_flags_digest_without(&[])
+        Self::flags_digest(&self.install_only_flags(&[]))
     }
 
-    /// Like [`Self::install_flags_digest`], but also excludes the flags in `names`.
-    pub fn install_flags_digest_without(&self, names: &[&str]) -> String {
-        let text: Vec<String> = self
-            .given_install_flags()
-            .without(names)
-            .shell_words()
-            .into_iter()
-            .filter(|flag| !flag.starts_with("--san"))
-            .collect();
-        configurer::owned::hash(&text.join("\n"))
+    pub(crate) fn flags_digest(flags: &[String]) -> String {
+        configurer::owned::hash(&flags.join("\n"))
+    }
+
+    /// Returns the install flags without those in `except`, and without `--san`, which can change later.
+    pub(crate) fn install_only_flags(&self, except: &[&str]) -> Vec<String> {
+        let mut flags = self.given_install_flags().without(except).shell_words();
+        flags.retain(|flag| !flag.starts_with("--san"));
+        flags
     }
 
     /// Returns the desired contents of daemon.json on a host.
