@@ -1,7 +1,7 @@
 //! The cluster configuration and the values derived from it.
 
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use endpoint::Endpoint;
 use secrecy::{ExposeSecret as _, SecretString};
@@ -69,6 +69,8 @@ pub(crate) struct Document {
     /// The spans to redact in messages.
     pub(crate) hidden: Vec<Span>,
     pub(crate) embedded: Embedded,
+    /// A cache of [`Config::secrets`], longest first.
+    pub(crate) known_secrets: OnceLock<Vec<SecretString>>,
 }
 
 impl fmt::Debug for Document {

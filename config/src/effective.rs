@@ -16,7 +16,7 @@ use crate::mke::Mke;
 use crate::msr::{Msr, ReplicaIds};
 use crate::node::{self, Node};
 use crate::secret::{self, REDACTED};
-use crate::secret_values::MIN_LENGTH;
+use crate::secret_values::{MIN_LENGTH, is_secret_label};
 use crate::update::{ENGINES, POLICIES, Share, Update};
 use crate::yaml_out::{self, Tree};
 
@@ -271,7 +271,10 @@ impl Writer<'_> {
 
     fn labels(&self, host: &Host, path: &str) -> Option<Tree> {
         let entries = host.labels.iter().map(|(key, value)| {
-            let value = self.maybe_secret(value, &node::key_path(path, key));
+            let value = match is_secret_label(key) && !self.shown {
+                true => Tree::Text(REDACTED.to_owned()),
+                false => self.maybe_secret(value, &node::key_path(path, key)),
+            };
             (key.clone(), value)
         });
         (!host.labels.is_empty()).then(|| Tree::Map(entries.collect()))

@@ -53,6 +53,7 @@
 //! - `diagnostic`: rendering of problems
 //! - `secret`: detection of secrets for redaction
 //! - `secret_values`: secrets inside other values, and in variables
+//! - `mask`: the values of hosts in plans, facts and support bundles
 //! - `shown`: formatting of user input in messages
 
 mod address;
@@ -77,6 +78,7 @@ mod host;
 mod labels;
 mod load;
 mod lookalike;
+mod mask;
 mod mcr;
 mod migration;
 mod mke;
@@ -118,6 +120,7 @@ pub use engine::{settings_to_validate, swarm_conflict_hint};
 pub use flags::Flags;
 pub use host::{HookPair, Hooks, Host, Role, UnknownRole};
 pub use load::{Loaded, load, load_for};
+pub use mask::{Mask, Section};
 pub use mcr::{Mcr, REPO_URL};
 pub use migration::{Migrated, Note, migrated};
 pub use mke::{Cloud, Mke};
@@ -126,7 +129,7 @@ pub use networks::KubernetesNetwork;
 pub use reads::Reads;
 pub use releases::Incompatibility;
 pub use schema::json_schema;
-pub use secret::{holds_secret, is_secret_host_variable, is_secret_text, without_password};
+pub use secret::{is_secret_text, without_password};
 pub use source::{MAX_DOCUMENT_SIZE, Position, SIMULATED, STDIN, Source};
 pub use starter::{
     DEFAULT_MKE, Inventory, ListedHost, LoadBalancer, PASSWORD_VARIABLE, Starter, StarterError,

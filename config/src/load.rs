@@ -3,7 +3,7 @@
 //! All problems in a document are collected. Loading stops early only if an error makes the later
 //! stages meaningless.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use crate::api::{self, Version};
 use crate::code::Code;
@@ -144,6 +144,7 @@ pub fn load_for(source: Source, world: &dyn World, reads: Reads) -> Result<Loade
         root,
         hidden,
         embedded,
+        known_secrets: OnceLock::new(),
     });
     let config = Config {
         name,

@@ -49,7 +49,7 @@ pub(crate) fn is_secret_name(name: &str) -> bool {
 }
 
 /// Returns whether a host environment variable with this name holds a secret.
-pub fn is_secret_host_variable(name: &str) -> bool {
+pub(crate) fn is_secret_host_variable(name: &str) -> bool {
     let low = name.to_lowercase();
     is_secret_name(name)
         || ["pass", "key", "auth", "cred", "webhook"]
@@ -85,12 +85,23 @@ pub(crate) fn passwords(text: &str) -> Vec<&str> {
 }
 
 fn password(address: &str) -> Option<&str> {
-    let end = address.find(['/', '?', '#', ' ', '"']);
-    let (user, _) = address
-        .get(..end.unwrap_or(address.len()))?
-        .rsplit_once('@')?;
-    let (_, password) = user.split_once(':')?;
+    let authority = address.split(['/', '?', '#', ' ', '"']).next()?;
+    let user = authority.rsplit_once('@').map(|(user, _)| user);
+    let (_, password) = user
+        .or_else(|| unescaped_user(address, authority))?
+        .split_once(':')?;
     (!password.is_empty()).then_some(password)
+}
+
+/// Returns `user:password` if an unescaped `/`, `?` or `#` in the password has ended `authority`.
+fn unescaped_user<'a>(address: &'a str, authority: &str) -> Option<&'a str> {
+    let has_port = |host: &str| {
+        host.rsplit_once(':')
+            .is_some_and(|(_, port)| port.parse::<u16>().is_ok())
+    };
+    let (user, rest) = address.split([' ', '"', '\n']).next()?.rsplit_once('@')?;
+    let is_user = authority.contains(':') && !authority.starts_with('[');
+    (is_user && (!has_port(authority) || has_port(rest.split('/').next()?))).then_some(user)
 }
 
 /// Redacts the password in a URL, for display.
@@ -100,13 +111,6 @@ pub fn without_password(address: &str) -> String {
         shown = shown.replace(&format!(":{password}@"), &format!(":{REDACTED}@"));
     }
     shown
-}
-
-/// Returns whether an engine setting may contain a secret.
-pub fn holds_secret(key: &str, value: &Json) -> bool {
-    let mut found = Vec::new();
-    in_json(key, value, &mut found);
-    !found.is_empty()
 }
 
 /// Collects the secrets in a JSON value, detected by key name or as URL passwords.

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use percent_encoding::percent_decode_str;
 use secrecy::SecretString;
 
-use crate::node::{Kind, Node};
+use crate::node::{Kind, Node, Scalar};
 use crate::secret;
 use crate::substitute::expand_with;
 use crate::world::World;
@@ -33,6 +33,7 @@ const OWN: &[&str] = &[
 const ENDINGS: &[&str] = &[
     "password",
     "passwd",
+    "pass",
     "passphrase",
     "pwd",
     "secret",
@@ -43,6 +44,20 @@ const ENDINGS: &[&str] = &[
 
 /// Commands for which `-p` gives a password. Elsewhere, it is a port or means "parents".
 const PASSWORD_PROGRAMS: &[&str] = &[" login", "sshpass", "mysql", "mariadb"];
+
+/// Commands that read a password from their standard input.
+const PASSWORD_READERS: &[&str] = &["--password-stdin", "passwd", "sudo -S"];
+
+/// The last words of the names of variables and labels that hold a secret.
+const LAST_WORDS: &[&str] = &[
+    "KEY", "PASS", "PW", "AUTH", "WEBHOOK", "PAT", "CREDS", "DSN",
+];
+
+/// The keys of a host whose values launchpad only passes on.
+const FREE_TEXT: &[&str] = &["hooks", "environment", "mcrConfig", "labels"];
+
+/// Minimum length of a word that is taken for a generated token.
+const MIN_TOKEN_LENGTH: usize = 10;
 
 /// The secrets in the values of a document.
 #[derive(Default)]
@@ -56,7 +71,12 @@ impl Embedded {
     /// Searches a document after variable substitution.
     pub(crate) fn find(root: &Node, world: &dyn World) -> Self {
         let (mut found, mut values) = (Self::default(), BTreeSet::new());
-        visit(root, "", &mut |key, text, written| {
+        let (mut passed_on, mut public) = (BTreeSet::new(), String::new());
+        visit(root, "", false, &mut |key, scalar, is_free| {
+            let (text, written) = (scalar.text.as_str(), scalar.written.as_deref());
+            if !is_free {
+                public.extend([text, " "]);
+            }
             values.extend(in_text(text).into_iter().map(str::to_owned));
             // The URL of a proxy needs no scheme.
             if key.to_ascii_lowercase().ends_with("proxy") {
@@ -73,10 +93,19 @@ impl Embedded {
                 let is_secret = is_own || !is_path && supplies_secret(&name);
                 if is_secret && value.len() >= MIN_LENGTH {
                     values.insert(value);
+                } else if is_free {
+                    passed_on.insert(value);
                 }
                 found.own_variables.extend(is_own.then_some(name));
             }
         });
+        // A hook or an engine may print a variable. Plain words, and the names and addresses of the
+        // cluster, must stay readable in messages.
+        values.extend(
+            passed_on
+                .into_iter()
+                .filter(|value| has_token(value, &public)),
+        );
         let decoded = values
             .iter()
             .map(|value| percent_decode_str(value).decode_utf8());
@@ -96,17 +125,41 @@ pub(crate) fn supplies_secret(name: &str) -> bool {
         .rsplit(['_', '-', '.', '/'])
         .next()
         .unwrap_or_default();
-    secret::is_secret_name(name) || ["KEY", "PASS", "PW", "AUTH", "WEBHOOK"].contains(&last)
+    secret::is_secret_name(name) || LAST_WORDS.contains(&last)
 }
 
-/// Calls `take` with the key, the text and the text before substitution of each scalar.
-fn visit(node: &Node, key: &str, take: &mut impl FnMut(&str, &str, Option<&str>)) {
+/// Returns whether the value of a label is hidden. Unlike [`supplies_secret`], this tests every word
+/// of the name, because the value is hidden only under that name.
+pub(crate) fn is_secret_label(name: &str) -> bool {
+    let upper = name.to_uppercase();
+    let is_secret =
+        |word: &str| LAST_WORDS.contains(&word) || word.ends_with("PASS") || word.ends_with("KEY");
+    secret::is_secret_name(name) || upper.split(['_', '-', '.', '/']).any(is_secret)
+}
+
+/// Returns whether `text` has a word that looks generated and is not in `public`.
+pub(crate) fn has_token(text: &str, public: &str) -> bool {
+    let is_random = |c: char| c.is_ascii_digit() || c.is_ascii_uppercase();
+    text.split(|c: char| !c.is_ascii_alphanumeric())
+        .any(|word| {
+            word.len() >= MIN_TOKEN_LENGTH
+                && word.chars().skip(1).any(is_random)
+                && word.chars().any(|c| c.is_ascii_alphabetic())
+                && !public.contains(word)
+        })
+}
+
+/// Calls `take` with each scalar, its key, and whether it is below one of [`FREE_TEXT`].
+fn visit(node: &Node, key: &str, is_free: bool, take: &mut impl FnMut(&str, &Scalar, bool)) {
+    let is_free = is_free || FREE_TEXT.contains(&key);
     match &node.kind {
-        Kind::Scalar(scalar) => take(key, &scalar.text, scalar.written.as_deref()),
-        Kind::List(items) => items.iter().for_each(|item| visit(item, key, take)),
+        Kind::Scalar(scalar) => take(key, scalar, is_free),
+        Kind::List(items) => items
+            .iter()
+            .for_each(|item| visit(item, key, is_free, take)),
         Kind::Map(entries) => entries
             .iter()
-            .for_each(|one| visit(&one.value, &one.key, take)),
+            .for_each(|one| visit(&one.value, &one.key, is_free, take)),
     }
 }
 
@@ -125,10 +178,15 @@ fn variables(text: &str, world: &dyn World) -> Vec<(String, String)> {
 /// `--password …` or `"secret": "…"`.
 pub(crate) fn in_text(text: &str) -> Vec<&str> {
     let mut found = assigned(text, ends_word);
-    found.extend(after_short_flag(text));
+    if text.contains(' ') {
+        found.extend(after_short_flag(text));
+        let others = http_credentials(text).into_iter().chain(piped(text));
+        found.extend(others.filter(|value| is_literal(value)));
+    }
     if text.contains("://") {
         found.extend(secret::passwords(text));
     }
+    found.dedup();
     found
 }
 
@@ -147,6 +205,69 @@ fn after_short_flag(text: &str) -> impl Iterator<Item = &str> {
     });
     let is_port = |value: &str| value.contains(':') && !value.contains(char::is_alphabetic);
     values.filter(move |value| is_literal(value) && !is_port(value))
+}
+
+/// Returns the passwords of `curl --user name:password`, and the values of `Authorization` headers.
+fn http_credentials(text: &str) -> Vec<&str> {
+    let low = text.to_ascii_lowercase();
+    let after =
+        |(at, start): (usize, &str)| text[at + start.len()..].trim_start_matches([' ', '=']);
+    // For other programs, such as `docker run`, the same flags give a user and a group.
+    let is_of_curl = |(at, _): &(usize, &str)| {
+        let command = low[..*at].rsplit([';', '|']).next();
+        command
+            .and_then(|it| it.rsplit("&&").next())
+            .is_some_and(|it| it.contains("curl"))
+    };
+    let flags = [" -u", " --user", " --proxy-user"].into_iter();
+    let users = flags
+        .flat_map(|flag| low.match_indices(flag))
+        .filter(is_of_curl);
+    let passwords = users.filter_map(|flag| unquoted(after(flag), ends_word).split_once(':'));
+    let headers = low.match_indices("authorization:").filter_map(|header| {
+        let value = after(header).split(['"', '\'', '\n']).next()?;
+        value.split(' ').take(2).last()
+    });
+    passwords
+        .map(|(_, password)| password)
+        .chain(headers)
+        .collect()
+}
+
+/// Returns the passwords that `echo`, `printf` or `<<<` pass to one of [`PASSWORD_READERS`].
+fn piped(text: &str) -> impl Iterator<Item = &str> {
+    let sources = [""].into_iter().chain(text.split('|'));
+    sources.zip(text.split('|')).filter_map(|(source, reader)| {
+        let command = reader
+            .split([';', '&', '\n'])
+            .next()?
+            .replace("/etc/passwd", "");
+        PASSWORD_READERS
+            .iter()
+            .find(|name| command.contains(**name))?;
+        let value = match reader.split_once("<<<") {
+            Some((_, input)) => unquoted(input.trim_start(), ends_word),
+            None => last_word(
+                source
+                    .rsplit_once("echo ")
+                    .or(source.rsplit_once("printf "))?
+                    .1,
+            )?,
+        };
+        let account = value
+            .split_once(':')
+            .filter(|_| command.contains("chpasswd"));
+        Some(account.map_or(value, |(_, password)| password))
+    })
+}
+
+/// Returns the last word of a command, without its quotes.
+fn last_word(command: &str) -> Option<&str> {
+    let command = command.trim_end();
+    match command.chars().next_back()? {
+        quote @ ('"' | '\'') => command.rsplit(quote).nth(1),
+        _ => command.rsplit(' ').next(),
+    }
 }
 
 /// Returns whether a value may be a secret. Paths, flags and shell expansions only refer to one.
@@ -177,6 +298,9 @@ fn assigned(text: &str, ends_value: fn(char) -> bool) -> Vec<&str> {
             .rsplit(char::is_whitespace)
             .next()
             .unwrap_or_default();
+        if ending == "pass" && word.ends_with("by") {
+            return None;
+        }
         let takes_next_word = word.starts_with('-') || ending == "bearer";
         let value = match after.trim_start_matches(' ').strip_prefix(['=', ':']) {
             Some(value) => value,
@@ -216,6 +340,29 @@ mod tests {
             ),
             ("docker login --password-stdin registry.example.com", &[]),
             ("docker secret create settings", &[]),
+            ("curl --user bob:s3cr3t host", &["s3cr3t"]),
+            ("curl -O x && docker run --user nobody:nogroup x", &[]),
+            (
+                "wget --header 'Authorization: Basic Ym9iOng=' x",
+                &["Ym9iOng="],
+            ),
+            (
+                "echo -n s3cr3t | docker login --password-stdin",
+                &["s3cr3t"],
+            ),
+            ("docker login --password-stdin <<< s3cr3t", &["s3cr3t"]),
+            ("cat secrets | docker login --password-stdin", &[]),
+            ("echo 'ops:two words' | sudo chpasswd", &["two words"]),
+            ("echo account | tee -a /etc/passwd", &[]),
+            (
+                "DB_PASS=s3cr3t run pass=second bypass=public",
+                &["s3cr3t", "second"],
+            ),
+            (
+                "http://eve:s3/cr3t@proxy http://eve:12/34@proxy:3128",
+                &["s3/cr3t", "12/34"],
+            ),
+            ("https://registry:5000/image@sha256:abc", &[]),
             ("docker login -u me -p 'two words' host", &["two words"]),
             ("sshpass -p s3cr3t ssh -p 222222 host", &["s3cr3t"]),
             ("docker run --name mysql -p 3306:3306 image", &[]),

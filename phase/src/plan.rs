@@ -188,7 +188,7 @@ pub enum Edit {
     },
     Remove {
         name: String,
-        /// The value, if it is an item of a list.
+        /// For an item of a list, a placeholder that keeps the key of `key=value`.
         #[serde(skip_serializing_if = "Option::is_none")]
         from: Option<String>,
     },

@@ -35,7 +35,7 @@ pub fn read(text: &str, config: &Config) -> Result<Option<Snapshot>, String> {
     {
         return Err("none of its hosts is in the configuration".to_owned());
     }
-    Ok(Some(snapshot))
+    Ok(Some(snapshot.assuming(config)))
 }
 
 /// Adds the operating system and hardware of each real host to the scenario, unless the scenario

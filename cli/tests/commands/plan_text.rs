@@ -51,7 +51,7 @@ async fn a_list_shows_only_the_items_that_change_unless_they_are_reordered() {
     let edits = plan.stdout.lines().map(str::trim).skip(2).take(3);
     let expected = [
         "~ dns-search: [x.example, y.example] → [y.example, x.example]",
-        "- labels[1]: b=2",
+        "- labels[1]: b=[REDACTED]",
         "+ labels[2]: d=4",
     ];
     assert_eq!(Vec::from_iter(edits), expected, "{}", plan.stdout);

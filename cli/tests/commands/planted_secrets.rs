@@ -1,13 +1,11 @@
 //! Plants a different secret in every place of the configuration that can hold one, and searches
 //! everything that the commands print or write. Also tests the limit on the output of hosts.
 
-use std::io::Read as _;
-
 use rand::distr::{Alphanumeric, SampleString as _};
 use rand::rngs::SmallRng;
 use rand::{Rng as _, SeedableRng as _};
 
-use super::site::assert_has;
+use super::site::{Site, assert_has};
 use super::*;
 
 /// Each `@@` becomes a secret, either literally or through a variable with a neutral name. Each `%%`
@@ -100,14 +98,7 @@ async fn no_output_contains_a_secret() {
             home = Some(ran.home);
         }
         let work = home.as_ref().unwrap().path().join("work");
-        let (mut bundle, file) = (
-            String::new(),
-            std::fs::File::open(work.join("support.tar.gz")),
-        );
-        flate2::read::GzDecoder::new(file.unwrap())
-            .read_to_string(&mut bundle)
-            .unwrap();
-        outputs.insert("the support bundle".into(), bundle);
+        outputs.insert("the support bundle".into(), support_bundle(&work));
         outputs.remove(&work.join("launchpad.yaml"));
 
         let mut leaks = Vec::new();
@@ -118,6 +109,97 @@ async fn no_output_contains_a_secret() {
             leaks.extend(lines.map(|line| format!("{}: {line:.300}", name.display())));
         }
         assert!(leaks.is_empty(), "seed {seed}:\n{}", leaks.join("\n"));
+    }
+}
+
+fn support_bundle(directory: &Path) -> String {
+    let file = std::fs::File::open(directory.join("support.tar.gz")).unwrap();
+    std::io::read_to_string(flate2::read::GzDecoder::new(file)).unwrap()
+}
+
+/// Neither the names nor the values look secret, except for the variable that a hook prints.
+#[tokio::test(start_paused = true)]
+async fn variables_are_shown_as_written_when_added_and_rotated_and_never_when_removed() {
+    let mut site = Site::installed(&["m1"], &[]).await;
+    let keys = "environment: {SITE: '${A}'}, labels: {agent: 'x-${B}', db-pass: own-planted, zone: east}, \
+        mcrConfig: {labels: [rack=7, 'site=${C}'], log-opts: {tag: $D}}, \
+        hooks: {apply: {before: ['true ${E}', 'echo --from ${F}']}}";
+    let added = [
+        "+ SITE: ${A}",
+        "+ agent: x-${B}",
+        "site=${C}",
+        "tag: $D",
+        "$ true ${E}",
+    ];
+    let rotated = ["SITE: [REDACTED] → ${A}", "agent: [REDACTED] → x-${B}"];
+    let removed = ["- SITE", "- agent", "- labels[1]: site=[REDACTED]"];
+    let leak = regex::Regex::new(".{0,80}planted.{0,20}").unwrap();
+
+    for (round, keys, parts) in [
+        ("first", keys, &added[..]),
+        ("second", keys, &rotated),
+        ("third", "mcrConfig: {labels: [rack=7]}", &removed),
+    ] {
+        site.hosts.insert("m1", keys);
+        let variable = |name: &str| (name.to_owned(), format!("{name}-planted-{round}"));
+        let mut environment = BTreeMap::from(["A", "B", "C", "D", "E"].map(variable));
+        environment.insert("F".into(), format!("Xk7planted{round}"));
+        let (mut home, mut texts) = (None, Vec::new());
+        for (line, status) in [
+            ("plan --verbose", 3),
+            ("plan --output json --out plan.json --facts facts.json", 3),
+            ("support-bundle --output support.tar.gz", 0),
+            ("apply --plan plan.json --trace", 0),
+            ("report", 0),
+            ("status --output json", 0),
+        ] {
+            let given = Given {
+                home,
+                environment: environment.clone(),
+                ..Given::default()
+            };
+            let ran = site.expect_with(given, line, status).await;
+            let mut files = ran.files();
+            files.retain(|path, _| !path.ends_with("launchpad.yaml"));
+            texts.extend(
+                [ran.stdout, ran.stderr]
+                    .into_iter()
+                    .chain(files.into_values()),
+            );
+            home = Some(ran.home);
+        }
+        texts.push(support_bundle(&home.unwrap().path().join("work")));
+
+        parts.iter().for_each(|part| assert_has(&texts[0], part));
+        let all = texts.join("\n");
+        let leaks = Vec::from_iter(leak.find_iter(&all).map(|found| found.as_str()));
+        assert!(leaks.is_empty(), "{round}: {leaks:#?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn saved_plans_pin_the_values_of_variables() {
+    let mut site = Site::installed(&["m1"], &[]).await;
+    let given = |value: &str, home| Given {
+        home,
+        environment: [("A".into(), value.into())].into(),
+        ..Given::default()
+    };
+    for keys in [
+        "labels: {site: $A}",
+        "environment: {SITE: $A}",
+        "mcrConfig: {labels: [site=$A]}",
+        "labels: {a: b}, hooks: {apply: {before: [echo $A]}}",
+    ] {
+        site.hosts.insert("m1", keys);
+        let plan = site
+            .expect_with(given("east", None), "plan --out plan.json", 3)
+            .await;
+
+        let other = given("west", Some(plan.home));
+        let refused = site.expect_with(other, "apply --plan plan.json", 1).await;
+
+        assert_has(&refused.stderr, "values differ from the plan");
     }
 }
 

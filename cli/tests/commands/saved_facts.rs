@@ -82,3 +82,17 @@ async fn removed_host_does_not_take_the_name_of_the_first_one() {
 
     assert_has(&rehearse(&site.config(), &facts), "Upgrade MSR");
 }
+
+#[tokio::test(start_paused = true)]
+async fn masked_labels_are_assumed_to_match_the_configuration() {
+    let mut site = Site::bare(&["m1"], &[]);
+    site.hosts.insert("m1", "labels: {agent-token: hidden}");
+    site.expect("apply", 0).await;
+
+    let facts = site.expect("plan --facts -", 0).await.stdout;
+
+    assert!(!facts.contains("hidden"), "{facts}");
+    site.channel = "stable-26.1";
+    let out = rehearse(&site.config(), &facts);
+    assert!(!out.contains("Label nodes"), "{out}");
+}

@@ -3,10 +3,11 @@
 
 use std::collections::BTreeMap;
 
+use config::{Config, Section};
 use phase::HostId;
-use secrecy::{ExposeSecret as _, SecretString};
+use rig::redact::REDACTED;
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
 use crate::facts::{Facts, LABEL_CONFIGURED};
 use crate::run::Hosts;
@@ -64,32 +65,52 @@ pub struct NodeSnapshot {
     /// `active`, `pause` or `drain`.
     pub availability: String,
     /// Excludes the labels of MKE and launchpad, except for the record of configured labels.
+    /// Values that may be secrets are masked.
     pub labels: BTreeMap<String, String>,
 }
 
 impl Snapshot {
     pub fn of(hosts: &Hosts) -> Self {
-        let secrets = hosts.run.config.secrets();
         Self {
             snapshot: FORMAT,
             cluster: hosts.run.config.name.clone(),
             mke: hosts.cluster.mke_version().map(str::to_owned),
             hosts: hosts
                 .facts()
-                .map(|(id, facts)| host(hosts, id, facts, &secrets))
+                .map(|(id, facts)| host(hosts, id, facts))
                 .collect(),
         }
     }
+
+    /// Gives masked labels their configured values, so that a rehearsal does not change them.
+    #[must_use]
+    pub fn assuming(mut self, config: &Config) -> Self {
+        for host in &mut self.hosts {
+            let configured = config
+                .hosts
+                .iter()
+                .find(|one| one.address() == host.address);
+            if let Some((node, configured)) = host.node.as_mut().zip(configured) {
+                replace_values(&mut node.labels, |key, value, _| {
+                    configured
+                        .labels
+                        .get(key)
+                        .filter(|_| value == REDACTED)
+                        .cloned()
+                });
+            }
+        }
+        self
+    }
 }
 
-fn host(hosts: &Hosts, id: HostId, facts: &Facts, secrets: &[SecretString]) -> HostSnapshot {
+fn host(hosts: &Hosts, id: HostId, facts: &Facts) -> HostSnapshot {
     let text = facts.files.texts.daemon_json.as_deref().unwrap_or_default();
     let settings: Map<String, Value> = serde_json::from_str(text).unwrap_or_default();
-    let (withheld, settings): (Vec<_>, Vec<_>) = settings.into_iter().partition(|(key, value)| {
-        let text = value.to_string();
-        let has_known = secrets.iter().any(|one| text.contains(one.expose_secret()));
-        has_known || config::holds_secret(key, value)
-    });
+    let mask = hosts.run.mask(id, Section::McrConfig);
+    let (withheld, settings): (Vec<_>, Vec<_>) = settings
+        .into_iter()
+        .partition(|(key, value)| mask.hides(key, value));
     let channel = facts.files.texts.repository.as_deref();
     let channel = channel.and_then(configurer::repository::channel_of);
     HostSnapshot {
@@ -105,24 +126,44 @@ fn host(hosts: &Hosts, id: HostId, facts: &Facts, secrets: &[SecretString]) -> H
         is_fips: channel.is_some_and(config::is_fips),
         settings: settings.into_iter().collect(),
         withheld_settings: withheld.into_iter().map(|(key, _)| key).collect(),
-        node: node(hosts, facts),
+        node: node(hosts, id, facts),
         msr: facts.msr.as_ref().and_then(|msr| msr.version.clone()),
     }
 }
 
-fn node(hosts: &Hosts, facts: &Facts) -> Option<NodeSnapshot> {
+fn node(hosts: &Hosts, id: HostId, facts: &Facts) -> Option<NodeSnapshot> {
     let node = hosts.cluster.nodes.get(facts.node_id()?)?;
     let is_own = |label: &str| OWN_LABELS.iter().any(|start| label.starts_with(start));
-    let labels = node
-        .labels
-        .iter()
-        .filter(|(label, _)| !is_own(label) || *label == LABEL_CONFIGURED);
+    let mut labels = node.labels.clone();
+    labels.retain(|label, _| !is_own(label) || label == LABEL_CONFIGURED);
+    let mask = hosts.run.mask(id, Section::Labels);
+    replace_values(&mut labels, |key, value, is_recorded| {
+        let is_removed = is_recorded && !hosts.run.host_config(id).labels.contains_key(key);
+        (is_removed || mask.hides(key, &json!(value))).then(|| REDACTED.to_owned())
+    });
     Some(NodeSnapshot {
         is_manager: facts.swarm.is_manager,
         is_leader: facts.swarm.is_leader,
         availability: node.availability.to_string(),
-        labels: labels
-            .map(|(label, value)| (label.clone(), value.clone()))
-            .collect(),
+        labels,
     })
+}
+
+/// Replaces values of labels, also in the record of configured labels. `new` gets the key, the
+/// value, and whether launchpad has set that value.
+fn replace_values(
+    labels: &mut BTreeMap<String, String>,
+    new: impl Fn(&str, &str, bool) -> Option<String>,
+) {
+    let record = labels.remove(LABEL_CONFIGURED).unwrap_or_default();
+    let mut record: BTreeMap<String, String> = serde_json::from_str(&record).unwrap_or_default();
+    let recorded = record.clone();
+    for (key, value) in labels.iter_mut().chain(&mut record) {
+        if let Some(new) = new(key, value, recorded.get(key) == Some(value)) {
+            *value = new;
+        }
+    }
+    if !record.is_empty() {
+        labels.insert(LABEL_CONFIGURED.to_owned(), json!(record).to_string());
+    }
 }

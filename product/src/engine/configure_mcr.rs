@@ -206,7 +206,8 @@ impl Phase<MkeDomain> for ConfigureMcr {
         let parse = |text: &str| serde_json::from_str(text).unwrap_or_else(|_| json!({}));
         let old = hosts[step.host].facts.files.texts.daemon_json.as_deref();
         let (old, new) = (parse(old.unwrap_or_default()), parse(step.change.text()));
-        edits::between(&hosts.run, &old, &new)
+        let mask = hosts.run.mask(step.host, config::Section::McrConfig);
+        edits::between(&mask, &old, &new)
     }
 
     fn predict(&self, step: &Step<&WriteDaemonJson>, hosts: &mut Hosts) {

@@ -158,14 +158,8 @@ impl Phase<MkeDomain> for PrepareHosts {
         let wanted = hosts.run.environment(step.host);
         let text = hosts[step.host].facts.files.texts.environment.as_deref();
         let old = |name| configurer::environment::find(text.unwrap_or_default(), name);
-        let edit = |name| {
-            edits::of(
-                &hosts.run,
-                name,
-                old(name),
-                wanted.get(name).map(|new| &**new),
-            )
-        };
+        let mask = hosts.run.mask(step.host, config::Section::Environment);
+        let edit = |name| edits::of(&mask, name, old(name), wanted.get(name).map(|new| &**new));
         set.iter()
             .chain(unset)
             .map(String::as_str)

@@ -13,7 +13,6 @@ use rig::command::{Command, Effect};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::run::edits;
 use crate::run::failure::{explain, last_lines};
 use crate::run::{Hosts, MkeDomain};
 
@@ -96,7 +95,8 @@ impl Phase<MkeDomain> for RunHooks {
 
     fn edits(&self, step: &Step<&RunHooksOfHost>, hosts: &Hosts) -> Vec<Edit> {
         let commands = self.commands(hosts.run.host_config(step.host)).iter();
-        let commands = commands.map(|text| edits::masked(&hosts.run, text));
+        let mask = hosts.run.mask(step.host, config::Section::Hooks);
+        let commands = commands.map(|text| mask.configured("", &json!(text)));
         commands.map(|command| Edit::Run { command }).collect()
     }
 

@@ -23,7 +23,6 @@ use crate::installer::operation::{Found, Operation, Secret, take_secrets};
 use crate::mke::api::ca::cluster_ca;
 use crate::mke::installer_config;
 use crate::run::cluster::Mke;
-use crate::run::edits;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::tool::{LABEL_OPERATION, LABEL_VERSION, MKE};
 
@@ -206,8 +205,8 @@ impl Phase<MkeDomain> for InstallMke {
 
     fn edits(&self, step: &Step<&Install>, hosts: &Hosts) -> Vec<Edit> {
         let flags = step.change.flags.join(" ");
-        let edit = edits::of(&hosts.run, "flags", None, Some(&flags));
-        Vec::from_iter((!flags.is_empty()).then_some(edit))
+        let (name, to) = ("flags".to_owned(), hosts.run.config.masked(&flags));
+        Vec::from_iter((!flags.is_empty()).then_some(Edit::Add { name, to }))
     }
 
     fn predict(&self, step: &Step<&Install>, hosts: &mut Hosts) {

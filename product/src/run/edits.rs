@@ -1,142 +1,73 @@
-//! Describes the values that a step writes, for the plan, and masks the secrets in them.
-//!
-//! The secrets of the configuration are known. A former secret on a host is not, so an old value is
-//! shown only if nothing suggests a secret, and the value of a removed key is never shown.
+//! Describes the values that a step writes, for the plan. [`Mask`] decides what may be shown.
 
-use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::sync::OnceLock;
 
-use config::{holds_secret, is_secret_host_variable, is_secret_text};
+use config::Mask;
 use phase::plan::Edit;
-use rig::redact::REDACTED;
-use secrecy::{ExposeSecret, SecretString};
 use serde_json::Value;
 
-use crate::run::Run;
-
-/// Minimum length of a known secret that is masked inside a text, as in the redactor.
-const MIN_SECRET_LENGTH: usize = 4;
-
-/// Minimum length of a word that is taken for a generated token.
-const MIN_TOKEN_LENGTH: usize = 10;
-
-/// The secrets of the configuration, longest first.
-#[derive(Default)]
-struct KnownSecrets(OnceLock<Vec<SecretString>>);
-
 /// Returns the edits that turn one JSON object into another. Nested keys are joined with dots.
-pub(crate) fn between(run: &Run, old: &Value, new: &Value) -> Vec<Edit> {
+pub(crate) fn between(mask: &Mask<'_>, old: &Value, new: &Value) -> Vec<Edit> {
     let (old, new) = (leaves(old), leaves(new));
     let mut names: Vec<&String> = old.keys().chain(new.keys()).collect();
     names.sort_unstable();
     names.dedup();
     names.retain(|name| old.get(*name) != new.get(*name));
-    let edit = |name: &String| {
-        let values = [&old, &new].map(|values| values.get(name).copied());
-        let [old, new] = values.map(|value| value.map(text));
-        let whole = of(run, name, old.as_deref(), new.as_deref());
-        // A list is split only if all of it may be shown.
-        let is_open = matches!(&whole, Edit::Change { from, .. } if Some(from) == old.as_ref());
-        match values {
-            [Some(Value::Array(old)), Some(Value::Array(new))] if is_open => {
-                of_items(name, old, new).unwrap_or_else(|| vec![whole])
-            }
-            _ => vec![whole],
-        }
+    let edit = |name: &String| match [&old, &new].map(|values| values.get(name).copied()) {
+        [Some(Value::Array(old)), Some(Value::Array(new))] => of_list(mask, name, old, new),
+        [old, new] => vec![of(mask, name, old.cloned(), new.cloned())],
     };
     names.into_iter().flat_map(edit).collect()
 }
 
-/// Returns the items that a list loses and gains. `None` unless it keeps some, in the same order.
-fn of_items(name: &str, old: &[Value], new: &[Value]) -> Option<Vec<Edit>> {
+/// Returns the items that a list loses and gains if it keeps some in the same order, and otherwise
+/// both lists.
+fn of_list(mask: &Mask<'_>, name: &str, old: &[Value], new: &[Value]) -> Vec<Edit> {
+    let shown = |item: &Value| match new.contains(item) {
+        true => mask.configured(name, item),
+        false => Mask::removed(item),
+    };
     let split = |list: &[Value], other: &[Value]| {
         let (mut kept, mut own) = (Vec::new(), Vec::new());
         for (index, item) in list.iter().enumerate() {
             match other.contains(item) {
-                true => kept.push(text(item)),
-                false => own.push((format!("{name}[{index}]"), text(item))),
+                true => kept.push(item.clone()),
+                false => own.push((format!("{name}[{index}]"), shown(item))),
             }
         }
         (kept, own)
     };
     let ((before, removed), (after, added)) = (split(old, new), split(new, old));
+    if before.is_empty() || before != after {
+        let whole =
+            |list: &[Value]| format!("[{}]", Vec::from_iter(list.iter().map(shown)).join(", "));
+        let (name, from, to) = (name.to_owned(), whole(old), whole(new));
+        return vec![Edit::Change { name, from, to }];
+    }
     let removed = removed.into_iter().map(|(name, from)| Edit::Remove {
         name,
         from: Some(from),
     });
     let added = added.into_iter().map(|(name, to)| Edit::Add { name, to });
-    (!before.is_empty() && before == after).then(|| removed.chain(added).collect())
+    removed.chain(added).collect()
 }
 
 /// Returns the edit of one value. `None` means that the value is not set.
-pub(crate) fn of(run: &Run, name: &str, old: Option<&str>, new: Option<&str>) -> Edit {
+pub(crate) fn of<V: Into<Value>>(
+    mask: &Mask<'_>,
+    name: &str,
+    old: Option<V>,
+    new: Option<V>,
+) -> Edit {
     let name = name.to_owned();
-    let Some(new) = new else {
+    let Some(new) = new.map(Into::into) else {
         return Edit::Remove { name, from: None };
     };
-    let to = match is_secret_host_variable(&name) {
-        true => REDACTED.to_owned(),
-        false => masked(run, new),
-    };
-    let Some(old) = old else {
-        return Edit::Add { name, to };
-    };
-    // What a secret replaces was probably a secret, too.
-    let is_hidden = to != new || may_be_secret(old, new) || masked(run, old) != old;
-    let from = if is_hidden { REDACTED } else { old }.to_owned();
-    Edit::Change { name, from, to }
-}
-
-/// Masks the known secrets in a text, and the words that look like one.
-pub(crate) fn masked(run: &Run, text: &str) -> String {
-    let cache = run.cache::<KnownSecrets>();
-    let known = cache.0.get_or_init(|| {
-        let mut secrets = run.config.secrets();
-        secrets.retain(|secret| secret.expose_secret().len() >= MIN_SECRET_LENGTH);
-        secrets.sort_by_key(|secret| Reverse(secret.expose_secret().len()));
-        secrets
-    });
-    let known = known.iter().map(ExposeSecret::expose_secret);
-    mask_words(&known.fold(text.to_owned(), |text, secret| {
-        text.replace(secret, REDACTED)
-    }))
-}
-
-/// Masks words such as `token=abc`, and the word after `--password` or `-u`.
-fn mask_words(text: &str) -> String {
-    if text.contains("-----BEGIN") {
-        return REDACTED.to_owned();
+    let to = mask.configured(&name, &new);
+    match old.map(|old| mask.replaced(&name, &old.into(), &new)) {
+        Some(from) => Edit::Change { name, from, to },
+        None => Edit::Add { name, to },
     }
-    let (mut shown, mut previous) = (String::new(), "");
-    for piece in text.split_inclusive(char::is_whitespace) {
-        let word = piece.trim_end();
-        let follows_name =
-            !is_secret_text(previous) && is_secret_text(&format!(" {previous} {word}"));
-        let is_secret = is_secret_text(word) || follows_name;
-        match is_secret && !word.is_empty() && !word.contains(REDACTED) {
-            true => shown.extend([REDACTED, &piece[word.len()..]]),
-            false => shown.push_str(piece),
-        }
-        if !word.is_empty() {
-            previous = word;
-        }
-    }
-    shown
-}
-
-/// Returns whether a value from a host has credentials, or a word that looks generated and is not
-/// in the new value.
-fn may_be_secret(text: &str, new: &str) -> bool {
-    let is_token = |word: &str| {
-        let is_random = |c: char| c.is_ascii_digit() || c.is_ascii_uppercase();
-        word.len() >= MIN_TOKEN_LENGTH
-            && !new.contains(word)
-            && word.chars().skip(1).any(is_random)
-            && word.chars().any(|c| c.is_ascii_alphabetic())
-    };
-    let mut words = text.split(|c: char| !c.is_ascii_alphanumeric());
-    text.contains('@') || holds_secret("", &text.into()) || words.any(is_token)
 }
 
 fn leaves(value: &Value) -> BTreeMap<String, &Value> {
@@ -150,18 +81,4 @@ fn leaves(value: &Value) -> BTreeMap<String, &Value> {
         found.extend(nested.map(|(name, value)| (format!("{key}.{name}"), value)));
     }
     found
-}
-
-/// Formats a value without JSON's escapes, which would keep a secret from being recognised.
-fn text(value: &Value) -> String {
-    let join = |items: Vec<String>| items.join(", ");
-    match value {
-        Value::String(text) => text.clone(),
-        Value::Array(items) => format!("[{}]", join(items.iter().map(text).collect())),
-        Value::Object(entries) => {
-            let entry = |(key, value): (&String, &Value)| format!("{key}: {}", text(value));
-            format!("{{{}}}", join(entries.iter().map(entry).collect()))
-        }
-        Value::Null | Value::Bool(_) | Value::Number(_) => value.to_string(),
-    }
 }

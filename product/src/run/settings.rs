@@ -119,6 +119,10 @@ impl Run {
         wanted
     }
 
+    pub(crate) fn mask(&self, id: HostId, section: config::Section) -> config::Mask<'_> {
+        self.config.mask(self.host_config(id), section)
+    }
+
     pub fn environment(&self, id: HostId) -> BTreeMap<String, String> {
         self.host_config(id)
             .environment

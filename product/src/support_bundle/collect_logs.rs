@@ -43,8 +43,12 @@ impl Observe<MkeDomain> for CollectLogs {
                 return Ok(());
             }
         };
+        let settings = facts.files.texts.daemon_json.as_deref().unwrap_or_default();
+        let settings = serde_json::from_str(settings).unwrap_or_default();
+        let (config, host) = (&cx.run.config, cx.run.host_config(id));
         let keep = |part: Option<Part>| {
             if let Some(Part { name, text }) = part {
+                let text = config.masked_output(host, &settings, &text);
                 bundle.add(&format!("{directory}/{name}"), text.as_bytes());
             }
         };

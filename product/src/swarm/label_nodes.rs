@@ -4,18 +4,18 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use async_trait::async_trait;
-use config::Role;
+use config::{Role, Section};
 use phase::plan::Edit;
 use phase::plan::Prediction;
 use phase::{
     ConcurrencyClass, Context, Disruption, Failure, HostId, Phase, Plan, Rollout, Scope, Step,
     StepKind,
 };
+use rig::redact::REDACTED;
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::facts::{LABEL_CONFIGURED, Node};
-use crate::run::edits;
 use crate::run::{Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::configured_labels::{self, Labels};
 use crate::swarm::node_changes::Change;
@@ -26,7 +26,11 @@ pub struct LabelNodes;
 #[derive(Debug, Serialize)]
 pub struct SetLabels {
     /// The labels that are missing or differ.
+    #[serde(skip)]
     pub labels: BTreeMap<String, String>,
+    /// The same labels, masked.
+    #[serde(rename = "labels")]
+    pub shown: BTreeMap<String, String>,
     /// The labels that launchpad has set, and that are no longer configured.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub remove: Vec<String>,
@@ -39,9 +43,9 @@ pub struct SetLabels {
     /// The labels in which launchpad keeps its records, if they differ. `None` removes a record.
     #[serde(skip)]
     pub records: BTreeMap<String, Option<String>>,
-    /// The node's current labels.
+    /// The masked values that are replaced.
     #[serde(skip)]
-    pub present: BTreeMap<String, String>,
+    pub replaced: BTreeMap<String, String>,
     /// Whether the change makes MKE issue a new certificate for the node.
     #[serde(skip)]
     pub renews_certificate: bool,
@@ -52,7 +56,7 @@ impl fmt::Display for SetLabels {
         if self.only_records() {
             return f.write_str("record the settings that only an install reads");
         }
-        let labels = self.labels.iter();
+        let labels = self.shown.iter();
         let labels: Vec<String> = labels
             .map(|(key, value)| format!("{key}={value}"))
             .collect();
@@ -83,6 +87,14 @@ impl SetLabels {
         let records = records
             .chain([(LABEL_CONFIGURED, configured.record)])
             .filter(|(key, value)| present.get(*key) != value.as_ref());
+        let (mut shown, mut replaced) = (Labels::new(), Labels::new());
+        let mask = hosts.run.mask(id, Section::Labels);
+        for (key, new) in &labels {
+            shown.insert(key.clone(), mask.configured(key, &json!(new)));
+            if let Some(old) = present.get(key) {
+                replaced.insert(key.clone(), mask.replaced(key, &json!(old), &json!(new)));
+            }
+        }
         Self {
             renews_certificate: present.contains_key(LABEL_SANS) && labels.contains_key(LABEL_SANS),
             labels,
@@ -92,7 +104,8 @@ impl SetLabels {
             records: records
                 .map(|(key, value)| (key.to_owned(), value))
                 .collect(),
-            present,
+            shown,
+            replaced,
         }
     }
 
@@ -102,16 +115,20 @@ impl SetLabels {
         self.labels.is_empty() && keys.iter().all(|keys| keys.is_empty())
     }
 
-    /// Returns the labels to set, and those to remove with the value `None`.
-    fn edits(&self) -> impl Iterator<Item = (String, Option<String>)> {
+    /// Returns the labels and records to set, and those to remove with the value `None`.
+    fn updates(&self) -> BTreeMap<String, Option<String>> {
         let set = self.labels.iter();
         let set = set.map(|(key, value)| (key.clone(), Some(value.clone())));
-        set.chain(self.remove.iter().map(|key| (key.clone(), None)))
+        let removed = self.remove.iter().map(|key| (key.clone(), None));
+        set.chain(removed).chain(self.records.clone()).collect()
     }
 
-    /// Like [`Self::edits`], but includes launchpad's records.
-    fn updates(&self) -> BTreeMap<String, Option<String>> {
-        self.edits().chain(self.records.clone()).collect()
+    /// Returns the name, and the masked old and new value, of each label that changes.
+    fn edits(&self) -> impl Iterator<Item = (String, Option<String>, Option<String>)> {
+        let set = self.shown.clone().into_iter();
+        let set = set.map(|(key, new)| (key.clone(), self.replaced.get(&key).cloned(), Some(new)));
+        let removed = self.remove.iter();
+        set.chain(removed.map(|key| (key.clone(), Some(REDACTED.to_owned()), None)))
     }
 }
 
@@ -218,24 +235,23 @@ impl Phase<MkeDomain> for LabelNodes {
     /// Labels are not part of a worker's facts: only managers can read them.
     fn predict(&self, _: &Step<&SetLabels>, _: &mut Hosts) {}
 
-    fn edits(&self, step: &Step<&SetLabels>, hosts: &Hosts) -> Vec<Edit> {
-        // Every new node gets launchpad's own label.
-        let is_shown = |name: &str| name != LABEL_MANAGED || step.change.present.contains_key(name);
-        let labels = step.change.edits().filter(|(name, _)| is_shown(name));
-        let edit = |(name, new): (String, Option<String>)| {
-            let old = step.change.present.get(&name).map(String::as_str);
-            edits::of(&hosts.run, &name, old, new.as_deref())
+    fn edits(&self, step: &Step<&SetLabels>, _: &Hosts) -> Vec<Edit> {
+        let edit = |edit| match edit {
+            (name, _, None) => Some(Edit::Remove { name, from: None }),
+            (name, Some(from), Some(to)) => Some(Edit::Change { name, from, to }),
+            // Every new node gets launchpad's own label.
+            (name, None, Some(to)) => (name != LABEL_MANAGED).then_some(Edit::Add { name, to }),
         };
-        labels.map(edit).collect()
+        step.change.edits().filter_map(edit).collect()
     }
 
     fn shows(&self, change: &SetLabels) -> Vec<Prediction> {
         change
             .edits()
-            .map(|(name, value)| Prediction {
+            .map(|(name, from, to)| Prediction {
                 fact: format!("labels_set.{name}"),
-                from: change.present.get(&name).cloned().into(),
-                to: value.into(),
+                from: from.into(),
+                to: to.into(),
             })
             .collect()
     }

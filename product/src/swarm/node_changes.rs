@@ -212,6 +212,8 @@ pub(crate) fn read_nodes<'a>(nodes: impl IntoIterator<Item = &'a str>, limit: Du
     Command::script(READ, Effect::Read)
         .args(nodes)
         .title("read nodes of the swarm")
+        // Labels may hold secrets.
+        .sensitive_output()
         .timeout(limit)
         .docker()
 }
