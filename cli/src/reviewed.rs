@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use config::{Config, Suggest};
 use hmac::{Hmac, KeyInit, Mac};
 use phase::permission::Permissions;
-use phase::{Consent, Disruption, Failure, PlanReport, PlannedStep, StepKind};
+use phase::{Consent, Disruption, Failure, PlanReport, PlannedStep};
 use product::run::{DrainSettings, Run};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -173,9 +173,7 @@ impl Reviewed {
 
     /// Returns the steps of `plan` that were not reviewed.
     fn unreviewed<'p>(&self, plan: &'p PlanReport) -> Vec<&'p PlannedStep> {
-        let steps = plan.steps.iter();
-        let steps =
-            steps.filter(|step| !matches!(step.kind, StepKind::Recovery | StepKind::Record));
+        let steps = plan.steps.iter().filter(|step| step.needs_review());
         if let Some(pins) = &self.pins {
             let mut permissions = Permissions::of(&self.plan);
             let is_new = |step: &&PlannedStep| {
@@ -189,10 +187,8 @@ impl Reviewed {
         }
         let mut unused: Vec<&PlannedStep> = self.plan.steps.iter().collect();
         let is_new = |step: &&PlannedStep| {
-            // Legacy plan files predate the step that records the cluster name.
-            let adds_name = step.phase == "record-cluster-name" && step.change["renames"] == false;
             let found = unused.iter().position(|old| is_same_step(old, step));
-            found.map(|index| unused.remove(index)).is_none() && !adds_name
+            found.map(|index| unused.remove(index)).is_none()
         };
         steps.filter(is_new).collect()
     }
@@ -212,8 +208,18 @@ fn has_keys_of(old: &Value, new: &Value) -> bool {
     if let (Some(old), Some(new)) = (old.get("change"), new.get("change")) {
         return has_keys_of(old, new);
     }
+    let unpinned = new["unpinned_flags"].as_array();
+    let pinned = |flags: &Value| {
+        let mut flags = flags.as_array()?.clone();
+        flags.retain(|flag| flag != "--debug" && !unpinned.is_some_and(|all| all.contains(flag)));
+        Some(flags)
+    };
+    let is_same = |(key, value): (&String, &Value)| match key.as_str() {
+        "flags" => pinned(value) == pinned(&new[key]),
+        _ => new.get(key) == Some(value),
+    };
     match old.as_object() {
-        Some(old) => old.iter().all(|(key, value)| new.get(key) == Some(value)),
+        Some(old) => old.iter().all(is_same),
         None => old == new,
     }
 }

@@ -129,7 +129,7 @@ pub use networks::KubernetesNetwork;
 pub use reads::Reads;
 pub use releases::Incompatibility;
 pub use schema::json_schema;
-pub use secret::{is_secret_text, without_password};
+pub use secret::without_password;
 pub use source::{MAX_DOCUMENT_SIZE, Position, SIMULATED, STDIN, Source};
 pub use starter::{
     DEFAULT_MKE, Inventory, ListedHost, LoadBalancer, PASSWORD_VARIABLE, Starter, StarterError,

@@ -59,7 +59,7 @@ pub(crate) fn is_secret_host_variable(name: &str) -> bool {
 }
 
 /// Returns whether `text` appears to contain a secret.
-pub fn is_secret_text(text: &str) -> bool {
+pub(crate) fn is_secret_text(text: &str) -> bool {
     let low = text.to_lowercase();
     low.contains("-----begin") || has_user_info(&low) || names_secret(&low)
 }

@@ -151,6 +151,18 @@ pub struct PlannedStep {
 }
 
 impl PlannedStep {
+    /// Returns whether a saved plan must list the step. Waits, backups and records need no entry, so
+    /// that a release can add them without invalidating the plans of earlier releases.
+    pub fn needs_review(&self) -> bool {
+        let is_exempt = match self.kind {
+            // Finishing an interrupted upgrade restarts MKE.
+            StepKind::Recovery => true,
+            StepKind::Backup | StepKind::Record => self.disruption <= Disruption::Live,
+            StepKind::Change | StepKind::Add | StepKind::Remove | StepKind::Drain => false,
+        };
+        !is_exempt || !self.losses.is_empty()
+    }
+
     /// Returns whether the target is the host that executes the step.
     pub fn changes_host(&self) -> bool {
         self.target.is_empty() || self.target.starts_with(HOST)

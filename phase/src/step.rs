@@ -33,7 +33,8 @@ pub struct Step<C> {
     pub kind: StepKind,
 }
 
-/// The purpose of a step, for code that presents or reviews a plan.
+/// The purpose of a step, for code that presents or reviews a plan; see
+/// [`PlannedStep::needs_review`](crate::PlannedStep::needs_review).
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum StepKind {
     #[default]
@@ -45,11 +46,9 @@ pub enum StepKind {
     /// Moves the workloads off a node.
     Drain,
     Backup,
-    /// Only writes launchpad's own records. Allowed to run even if it is missing from a saved plan,
-    /// because earlier releases did not plan it.
+    /// Only writes launchpad's own records.
     Record,
-    /// Completes the work of an interrupted run, or waits for the cluster to recover. Allowed to
-    /// run even if it is missing from a saved plan.
+    /// Waits for the cluster, or completes the work of an interrupted run.
     Recovery,
 }
 

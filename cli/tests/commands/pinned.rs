@@ -1,10 +1,12 @@
 //! Tests that applying a saved plan runs only the reviewed steps, with the reviewed values.
 
+use std::path::Path;
+
 use insta::assert_snapshot;
 use serde_json::Value;
 
 use crate::site::{Site, settle};
-use crate::{Given, Ran, sent};
+use crate::{Given, Ran, run_in, sent};
 
 /// A plan saved in the format of commit 0508bb08. Its steps match the changes made by the test.
 const WITHOUT_PINS: &str = include_str!("data/plan-without-pins.json");
@@ -16,12 +18,16 @@ async fn save(site: &Site, flags: &str) -> String {
     std::fs::read_to_string(ran.home.path().join("work/plan.json")).unwrap()
 }
 
-async fn apply(site: &Site, plan: &str, status: u8) -> Ran {
+fn home_with(plan: &str) -> tempfile::TempDir {
     let home = tempfile::tempdir().unwrap();
     std::fs::create_dir(home.path().join("work")).unwrap();
     std::fs::write(home.path().join("work/plan.json"), plan).unwrap();
+    home
+}
+
+async fn apply(site: &Site, plan: &str, status: u8) -> Ran {
     let given = Given {
-        home: Some(home),
+        home: Some(home_with(plan)),
         ..Given::default()
     };
     site.expect_with(given, "apply --no-backup --plan plan.json", status)
@@ -146,4 +152,53 @@ async fn reviewed_steps_that_do_not_run_are_listed() {
     let ran = apply(&site, &plan, 0).await;
 
     assert_snapshot!(ran.transcript());
+}
+
+/// Applies the plans that `data/released-plans/record.sh` has saved with a release, in their order.
+async fn apply_plans_of(release: &str) {
+    let samples = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/commands/data/released-plans");
+    let read = |name: &str| std::fs::read_to_string(samples.join(name)).unwrap();
+    let id_after = |start: &str, plan: &str| Some(plan.split_once(start)?.1[..25].to_owned());
+    let site = Site::bare(&["m1", "r1", "w1", "w2"], &[]);
+    let mut config = read("launchpad.yaml");
+    for line in read("changes.txt").lines() {
+        let [name, old, new] = Vec::from_iter(line.split('|')).try_into().unwrap();
+        config = config.replace(old, new);
+        let mut plan = read(&format!("{release}/{name}.json"));
+        // Ids are random. Digests cover the id of the swarm, so the hosts take that of the sample.
+        site.fleet.world(|world| {
+            if let Some(id) = id_after("--id=", &plan) {
+                world.swarm_mut(0).id = id;
+            }
+            if let Some(id) = id_after(r#""node":""#, &plan).filter(|_| name == "prune") {
+                let member = world.engine(site.id("w2")).membership.clone().unwrap();
+                plan = plan.replace(&id, &member.node);
+            }
+        });
+
+        // `--debug` makes launchpad add a flag for each installer.
+        let line = "apply --debug --plan plan.json";
+        let ran = run_in(home_with(&plan), &site.fleet, &config, line).await;
+
+        assert_eq!(ran.status, 0, "{name}: {}", ran.stderr);
+        assert!(
+            !ran.stderr.contains("did not run"),
+            "{name}: {}",
+            ran.stderr
+        );
+        settle().await;
+    }
+    site.assert_nodes("m1 r1 w1").await;
+    let is_upgraded = "docker version | grep -q 26.1 && docker ps | grep -q :3.8.12 && docker ps | grep -q :2.9.28";
+    site.on("r1", is_upgraded).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn plans_of_0508bb08_still_run() {
+    apply_plans_of("0508bb08").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn plans_of_32c7200a_still_run() {
+    apply_plans_of("32c7200a").await;
 }

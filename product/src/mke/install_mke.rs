@@ -40,6 +40,9 @@ pub struct Install {
     pub image: String,
     /// The flags, without secrets.
     pub flags: Vec<String>,
+    /// See [`Operation::unpinned_flags`].
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub unpinned_flags: Vec<String>,
     pub is_under_way: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub earlier_attempt: Option<Earlier>,
@@ -168,6 +171,7 @@ impl Phase<MkeDomain> for InstallMke {
             }
         }
         let change = Install {
+            unpinned_flags: operation.unpinned_flags(&hosts.run.config.mke.install_flags),
             version: operation.version,
             image: operation.image,
             flags: operation.flags,
@@ -198,7 +202,7 @@ impl Phase<MkeDomain> for InstallMke {
     fn values(&self, _: &Step<&Install>, hosts: &Hosts) -> Value {
         let config = hosts.run.config.mke.config_data.as_ref();
         json!([
-            operation(&hosts.run).values(),
+            operation(&hosts.run).values(&hosts.run.config.mke.install_flags),
             config.map(ExposeSecret::expose_secret)
         ])
     }

@@ -44,6 +44,9 @@ pub struct Upgrade {
     pub image: String,
     /// The flags, without secrets.
     pub flags: Vec<String>,
+    /// See [`Operation::unpinned_flags`].
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub unpinned_flags: Vec<String>,
 }
 
 impl fmt::Display for Upgrade {
@@ -106,6 +109,7 @@ pub(crate) fn operation(run: &Run, cluster: &Cluster) -> Operation {
 pub(crate) fn change(hosts: &Hosts, from: &str) -> Upgrade {
     let operation = operation(&hosts.run, &hosts.cluster);
     Upgrade {
+        unpinned_flags: operation.unpinned_flags(&hosts.run.config.mke.upgrade_flags),
         from: from.to_owned(),
         to: operation.version,
         image: operation.image,
@@ -146,7 +150,7 @@ impl Phase<MkeDomain> for UpgradeMke {
     }
 
     fn values(&self, _: &Step<&Upgrade>, hosts: &Hosts) -> Value {
-        operation(&hosts.run, &hosts.cluster).values()
+        operation(&hosts.run, &hosts.cluster).values(&hosts.run.config.mke.upgrade_flags)
     }
 
     fn predict(&self, step: &Step<&Upgrade>, hosts: &mut Hosts) {

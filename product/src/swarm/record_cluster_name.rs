@@ -72,6 +72,9 @@ impl Phase<MkeDomain> for RecordClusterName {
         let mut step = Step::new(leader, change, why, Disruption::Live).for_cluster();
         // A missing name label is not, by itself, a reason to change the cluster.
         step.is_incidental = !renames;
+        if !renames {
+            step.kind = phase::StepKind::Record;
+        }
         step.into()
     }
 

@@ -1,0 +1,25 @@
+#!/bin/sh
+# Saves and applies one plan for each line of changes.txt (name|old text|new text) on simulated hosts.
+# $1 the absolute path of a released binary, $2 the name of the release. Needs jq.
+set -eu
+launchpad=$1 samples=$(cd "$(dirname "$0")" && pwd)
+HOME=$(mktemp -d)
+export HOME PASSWORD=s3cret-of-admin
+cd
+mkdir -p .ssh "$samples/$2"
+cp "$samples/launchpad.yaml" .
+"$launchpad" fleet up --directory "$HOME/fleet" --time instant &
+fleet=$!
+trap 'kill $fleet; rm -rf "$HOME"' EXIT
+until [ -S fleet/control ]; do
+  kill -0 $fleet
+  sleep 1
+done
+# The plans must have the addresses of the configuration, not those of the listeners.
+sed 's/^Host m1/& 10.77.1.1/; s/^Host r1/& 10.77.1.21/; s/^Host w\([12]\)/& 10.77.1.1\1/' fleet/ssh_config >.ssh/config
+while IFS='|' read -r name old new; do
+  sed -i "s|$old|$new|" launchpad.yaml
+  "$launchpad" plan --out "$name.json" </dev/null || [ $? = 3 ]
+  jq -c . "$name.json" >"$samples/$2/$name.json"
+  "$launchpad" apply --plan "$name.json" </dev/null
+done <"$samples/changes.txt"
