@@ -154,6 +154,7 @@ fn crates_use_only_allowed_dependencies() {
 fn modules_use_only_lower_layers() {
     assert_layered("sim/fleet/src");
     assert_layered("product/src");
+    assert_layered("config/src");
 }
 
 /// Checks a crate's imports against the module table in its `lib.rs`, which lists the lowest layer

@@ -5,29 +5,27 @@
 
 use std::sync::{Arc, OnceLock};
 
-use crate::api::{self, Version};
-use crate::code::Code;
-use crate::config::{Config, Document};
-use crate::decode::{Context, Value};
-use crate::defaults;
-use crate::diagnostic::{Diagnostic, Diagnostics, tell};
-use crate::encoding;
-use crate::lookalike;
-use crate::mcr;
-use crate::migration::{Paths, Purpose, migrate, warnings};
-use crate::mke;
-use crate::node::{Kind, Node, Style};
-use crate::parse::{Duplicates, Parsed, parse};
-use crate::partial;
-use crate::problem::{Problem, Problems};
-use crate::reads::Reads;
-use crate::secret;
-use crate::secret_values::Embedded;
-use crate::source::{SIMULATED, Source, Span, Text};
-use crate::substitute::substitute;
-use crate::unrendered;
-use crate::validate;
-use crate::world::World;
+use crate::decoding::decode::{Context, Value};
+use crate::decoding::defaults;
+use crate::decoding::embedded::Embedded;
+use crate::decoding::substitute::substitute;
+use crate::decoding::world::World;
+use crate::diagnostics::code::Code;
+use crate::diagnostics::diagnostic::{Diagnostic, Diagnostics, tell};
+use crate::diagnostics::problem::Problems;
+use crate::diagnostics::secret;
+use crate::migration::api::{self, Version};
+use crate::migration::read::{failed, read};
+use crate::migration::{Migrated, Paths, Purpose, migrate, migrate_text, warnings};
+use crate::model::config::{Config, Document};
+use crate::model::mcr;
+use crate::model::mke;
+use crate::model::partial;
+use crate::parsing::encoding;
+use crate::text::node::{Kind, Node};
+use crate::text::source::{SIMULATED, Source, Span};
+use crate::validation::reads::Reads;
+use crate::validation::validate;
 
 /// A successfully loaded configuration and its warnings.
 #[derive(Debug, Clone)]
@@ -164,6 +162,23 @@ pub fn load_for(source: Source, world: &dyn World, reads: Reads) -> Result<Loade
     })
 }
 
+/// Migrates a document to the current API version, without expanding variables.
+///
+/// # Errors
+///
+/// Fails if the document cannot be parsed.
+pub fn migrated(source: Source, world: &dyn World) -> Result<Migrated, Diagnostics> {
+    migrate_text(source, |root| unknown(root, world))
+}
+
+/// Returns the paths of all keys that no decoder reads.
+fn unknown(root: &Node, world: &dyn World) -> Vec<String> {
+    let problems = Problems::default();
+    let cx = Context::new(world, &problems, &[]).ignoring_unknown(true);
+    let _ = partial::decode(&Value::root(&cx, root));
+    cx.unknown()
+}
+
 /// Decodes an omitted block as if it were an empty mapping.
 fn unset<T>(world: &dyn World, decode: fn(&Value<'_>) -> Option<T>) -> Option<T> {
     let root = Node {
@@ -176,130 +191,7 @@ fn unset<T>(world: &dyn World, decode: fn(&Value<'_>) -> Option<T>) -> Option<T>
     decode(&Value::root(&cx, &root))
 }
 
-/// Parses a document, applying the parsing rules of its API version.
-pub(crate) fn read(text: &Text, problems: &Problems) -> Result<(Node, Version), Diagnostics> {
-    let mut parsed = parsed(text, Duplicates::Refused)?;
-    check_pasted_text(&parsed, text, problems)?;
-    let is_map = matches!(parsed.root.kind, Kind::Map(_));
-    let version = if is_map {
-        api::version(&parsed.root, problems)
-    } else {
-        Version::Unknown
-    };
-    let has_duplicates = || {
-        let mut problems = parsed.problems.iter();
-        problems.any(|problem| problem.code == Code::DuplicateKey)
-    };
-    if matches!(version, Version::Older(_)) && has_duplicates() {
-        // Free the first tree before building the second, because both may be large.
-        drop(parsed);
-        parsed = self::parsed(text, Duplicates::LastCounts)?;
-    }
-    let Parsed {
-        root,
-        problems: found,
-        dropped,
-    } = parsed;
-    found.into_iter().for_each(|problem| problems.add(problem));
-    dropped.into_iter().for_each(|span| problems.hide(span));
-    check_mapping(&root, problems);
-    Ok((root, version))
-}
-
-/// Parses `text`, converting a fatal problem to diagnostics.
-pub(crate) fn parsed(text: &Text, duplicates: Duplicates) -> Result<Parsed, Diagnostics> {
-    parse(text, duplicates).map_err(|problem| {
-        let problems = Problems::default();
-        problems.add(*problem);
-        tell(problems.finish(), text, &[])
-    })
-}
-
-/// Checks for copy-and-paste errors: unrendered templates and lookalikes of YAML syntax.
-///
-/// # Errors
-///
-/// Fails if any check finds an error, reporting only these problems to avoid follow-on errors.
-fn check_pasted_text(parsed: &Parsed, text: &Text, problems: &Problems) -> Result<(), Diagnostics> {
-    let found = Problems::default();
-    let keys = parsed.problems.iter();
-    let keys = keys.filter(|problem| problem.code == Code::KeyNotText);
-    let keys = keys.filter_map(|problem| unrendered::of_key(text, problem.span?));
-    keys.for_each(|problem| found.add(problem));
-    find_pasted_text(&parsed.root, text, &found);
-    if !found.has_errors() {
-        let warnings = found.finish().problems;
-        warnings
-            .into_iter()
-            .for_each(|problem| problems.add(problem));
-        return Ok(());
-    }
-    // Variable names in a template are not secrets.
-    let is_name = |c: char| c.is_alphanumeric() || matches!(c, '_' | '.');
-    let dropped = parsed.dropped.iter();
-    let dropped = dropped.filter(|span| !text.slice(**span).chars().all(is_name));
-    dropped.for_each(|span| found.hide(*span));
-    Err(failed(found, text, &parsed.root, Vec::new()))
-}
-
-fn find_pasted_text(node: &Node, text: &Text, found: &Problems) {
-    match &node.kind {
-        Kind::List(items) => items
-            .iter()
-            .for_each(|item| find_pasted_text(item, text, found)),
-        Kind::Map(entries) => {
-            for entry in entries {
-                if lookalike::has_lookalike_prefix(&entry.key) {
-                    let problem = lookalike::problem(text, entry.key_span.start);
-                    problem.into_iter().for_each(|problem| found.add(problem));
-                }
-                find_pasted_text(&entry.value, text, found);
-            }
-        }
-        Kind::Scalar(scalar) => {
-            if let Some(problem) = unrendered::of_value(&scalar.text, node.span) {
-                found.add(problem);
-            }
-            let around = lookalike::around(&scalar.text);
-            if let Some(what) = around.filter(|_| scalar.style == Style::Plain) {
-                let message = format!("the value begins or ends with {what}");
-                let problem = Problem::warning(Code::TypographicDelimiter, node.span, message);
-                found.add(problem.hint("type it again; quote the value if it is meant so"));
-            }
-        }
-    }
-}
-
 fn start_of(root: &Node) -> Span {
     let start = root.span.start;
     Span { start, end: start }
-}
-
-/// Reports an error if the document root is not a mapping.
-fn check_mapping(root: &Node, problems: &Problems) {
-    if matches!(root.kind, Kind::Map(_)) {
-        return;
-    }
-    let whole = root.scalar();
-    if let Some(problem) = whole.and_then(|it| unrendered::of_whole(&it.text, root.span)) {
-        problems.add(problem);
-        return;
-    }
-    let start = root.span.start;
-    let message = format!("expected a mapping, found {}", root.describe());
-    let problem = Problem::error(Code::WrongType, Span { start, end: start }, message);
-    problems.add(problem.hint(format!("start with `apiVersion: {}`", api::CURRENT)));
-}
-
-/// Converts all recorded problems to diagnostics.
-pub(crate) fn failed(
-    problems: Problems,
-    text: &Text,
-    root: &Node,
-    mut secrets: Vec<Span>,
-) -> Diagnostics {
-    if secrets.is_empty() {
-        secrets = secret::spans(root);
-    }
-    tell(problems.finish(), text, &secrets)
 }

@@ -1,10 +1,10 @@
 //! The YAML parser and the quoting rules of the configuration, for other files that launchpad edits.
 
-use crate::code::{Code, Severity};
-use crate::node::{self, Style};
-use crate::parse::{self, Duplicates};
-use crate::problem::Problem;
-use crate::source::Text;
+use crate::diagnostics::code::{Code, Severity};
+use crate::diagnostics::problem::Problem;
+use crate::parsing::parse::{self, Duplicates};
+use crate::text::node::{self, Style};
+use crate::text::source::Text;
 
 /// A value and its byte range in the text.
 #[derive(Clone)]
@@ -62,7 +62,7 @@ pub fn parse(text: &str) -> Result<Option<Node>, SyntaxError> {
     }
     let is_content =
         |line: &str| !matches!(line.split('#').next().map(str::trim), Some("" | "---"));
-    let next = crate::documents::first(text).next;
+    let next = crate::text::documents::first(text).next;
     if let Some(offset) = next.filter(|at| text[*at..].lines().any(is_content)) {
         let message = "the file has more than one YAML document".to_owned();
         return Err(SyntaxError { offset, message });
@@ -112,7 +112,7 @@ fn convert(source: &str, node: &node::Node, after: usize) -> Node {
 
 /// Formats a string as a scalar, quoting it if necessary.
 pub fn quote(text: &str) -> String {
-    crate::yaml_out::text(text)
+    crate::text::yaml_out::text(text)
 }
 
 impl Node {

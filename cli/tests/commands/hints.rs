@@ -110,7 +110,7 @@ fn every_kind_of_suggestion_parses_and_keeps_its_values() {
         tested.extend(shown.split(' ').next().map(str::to_owned));
     }
 
-    let source = include_str!("../../../config/src/command_line.rs");
+    let source = include_str!("../../../config/src/text/command_line.rs");
     let variant = Regex::new(r"Self::(\w+)").unwrap();
     let variants = variant
         .captures_iter(source)

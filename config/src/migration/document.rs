@@ -3,16 +3,13 @@
 use super::draft::{Draft, semantic};
 use super::notes::{Note, Paths, notes};
 use super::{CURRENT, Purpose, migrate, rewrite};
-use crate::api::Version;
-use crate::decode::{Context, Value};
-use crate::diagnostic::Diagnostics;
-use crate::encoding;
-use crate::load;
-use crate::node::Node;
-use crate::partial;
-use crate::problem::Problems;
-use crate::source::Source;
-use crate::world::World;
+use crate::diagnostics::diagnostic::Diagnostics;
+use crate::diagnostics::problem::Problems;
+use crate::migration::api::Version;
+use crate::migration::read::{failed, read};
+use crate::parsing::encoding;
+use crate::text::node::Node;
+use crate::text::source::Source;
 
 /// The result of migrating a document to the current API version.
 #[derive(Debug, Clone)]
@@ -31,17 +28,16 @@ pub struct Migrated {
     pub is_plain: bool,
 }
 
-/// Migrates a document to the current API version, without expanding variables.
-///
-/// # Errors
-///
-/// Fails if the document cannot be parsed.
-pub fn migrated(source: Source, world: &dyn World) -> Result<Migrated, Diagnostics> {
+/// See [`migrated`](crate::migrated). `unknown` returns the paths of the keys that no decoder reads.
+pub(crate) fn migrate_text(
+    source: Source,
+    unknown: impl Fn(&Node) -> Vec<String>,
+) -> Result<Migrated, Diagnostics> {
     let text = encoding::decode(source).map_err(|problem| vec![*problem])?;
     let problems = Problems::default();
-    let (old, version) = load::read(&text, &problems)?;
+    let (old, version) = read(&text, &problems)?;
     if problems.has_errors() {
-        return Err(load::failed(problems, &text, &old, Vec::new()));
+        return Err(failed(problems, &text, &old, Vec::new()));
     }
     let Version::Older(form) = version else {
         return Ok(Migrated {
@@ -57,7 +53,7 @@ pub fn migrated(source: Source, world: &dyn World) -> Result<Migrated, Diagnosti
     let mut changes = migrate(&mut new, form, Purpose::Rewrite).changes;
     if form.ignores_unknown {
         let mut draft = Draft::new(new, form, Purpose::Rewrite);
-        for path in unknown(&draft, world) {
+        for path in unknown(draft.root()) {
             let why = "unknown key: it was ignored";
             draft.drop(&path, semantic(why, "check that it is not misspelt"));
         }
@@ -75,13 +71,4 @@ pub fn migrated(source: Source, world: &dyn World) -> Result<Migrated, Diagnosti
         notes,
         is_plain: written.is_plain,
     })
-}
-
-/// Returns the paths of all keys that no decoder reads.
-fn unknown(draft: &Draft, world: &dyn World) -> Vec<String> {
-    let problems = Problems::default();
-    let cx = Context::new(world, &problems, &[]).ignoring_unknown(true);
-    let root: &Node = draft.root();
-    let _ = partial::decode(&Value::root(&cx, root));
-    cx.unknown()
 }

@@ -4,10 +4,10 @@ use std::borrow::Cow;
 
 use super::edit::{Change, Edit, Impact, apply};
 use super::{Form, Purpose};
-use crate::node::{self, Kind, Node, Style, item_path, key_path};
-use crate::scalar;
-use crate::source::Span;
-use crate::substitute::has_expression;
+use crate::text::expression::has_expression;
+use crate::text::node::{self, Kind, Node, Style, item_path, key_path};
+use crate::text::scalar;
+use crate::text::source::Span;
 
 /// A document that is being migrated.
 pub(crate) struct Draft {

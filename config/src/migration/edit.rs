@@ -2,8 +2,8 @@
 
 use std::borrow::Cow;
 
-use crate::node::{Entry, Kind, Node, Scalar, Step, Style, steps};
-use crate::source::Span;
+use crate::text::node::{Entry, Kind, Node, Scalar, Step, Style, steps};
+use crate::text::source::Span;
 
 /// A change to a document. Paths refer to the tree as it is when the edit is applied.
 #[derive(Debug, Clone, PartialEq, Eq)]

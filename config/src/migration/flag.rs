@@ -1,6 +1,6 @@
 //! Parses flags in old documents, which have one flag per list item.
 
-use crate::flags::Flags;
+use crate::parsing::flags::Flags;
 
 /// Returns the unquoted value of `item` if it is the flag `name`. Returns `None` for a different
 /// flag or a missing value.

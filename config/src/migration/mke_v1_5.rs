@@ -2,8 +2,8 @@
 //! `spec.mcr.version`.
 
 use super::draft::{Draft, semantic, syntactic};
-use crate::node::Kind;
-use crate::substitute::only_expression;
+use crate::text::expression::only_expression;
+use crate::text::node::Kind;
 
 const VERSION: &str = "spec.mcr.version";
 const CHANNEL: &str = "spec.mcr.channel";

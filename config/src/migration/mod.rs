@@ -7,6 +7,7 @@
 //!
 //! Changes that affect the meaning of a document are reported as warnings when it is loaded.
 
+pub(crate) mod api;
 mod bare;
 mod document;
 mod draft;
@@ -18,21 +19,21 @@ mod mke_v1_3;
 mod mke_v1_4;
 mod mke_v1_5;
 mod notes;
+pub(crate) mod read;
 mod rewrite;
 mod v1;
 mod v1beta1;
 mod v1beta2;
 mod v1beta3;
 
-use crate::node::Node;
+use crate::text::CURRENT;
+use crate::text::node::Node;
 
-pub use document::{Migrated, migrated};
+pub use document::Migrated;
+pub(crate) use document::migrate_text;
 use draft::{Draft, Outcome};
 pub use notes::Note;
 pub(crate) use notes::{Paths, warnings};
-
-/// The current `apiVersion`.
-pub(crate) const CURRENT: &str = "launchpad.mirantis.com/mke/v1.6";
 
 /// An old API version of the document format.
 pub(crate) struct Form {

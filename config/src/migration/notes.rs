@@ -6,11 +6,11 @@ use serde::Serialize;
 
 use super::edit::{Change, Edit, Impact};
 use super::{CURRENT, Form};
-use crate::code::Code;
-use crate::command_line::{KeptFlags, Suggest};
-use crate::node::{Kind, Node, item_path, key_path};
-use crate::problem::Problem;
-use crate::source::{Span, Text};
+use crate::diagnostics::code::Code;
+use crate::diagnostics::problem::Problem;
+use crate::text::command_line::{KeptFlags, Suggest};
+use crate::text::node::{Kind, Node, item_path, key_path};
+use crate::text::source::{Span, Text};
 
 /// A change that was made automatically, or that the user must make manually.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

@@ -3,7 +3,7 @@
 
 use super::draft::{Draft, semantic, syntactic};
 use super::{Purpose, flag};
-use crate::node::{Kind, item_path};
+use crate::text::node::{Kind, item_path};
 
 /// Migrates to `v1.1`.
 pub(super) fn step(draft: &mut Draft) {

@@ -3,7 +3,8 @@
 use super::host::{HOST, HOST_DEFAULTS};
 use super::products::{MCR, MKE, MSR};
 use super::{Block, Kind, key, switch};
-use crate::api::{CURRENT, KINDS};
+use crate::migration::api::KINDS;
+use crate::text::CURRENT;
 
 /// The top level of the document.
 pub(crate) static DOCUMENT: Block = Block {

@@ -7,9 +7,9 @@
 use serde_json::{Map, Value, json};
 
 use super::{Absent, Block, CONNECTIONS, DOCUMENT, Key, Kind, Support, all_keys};
-use crate::node::{Kind as Shape, Node};
-use crate::scalar;
-use crate::source::Text;
+use crate::text::node::{Kind as Shape, Node};
+use crate::text::scalar;
+use crate::text::source::Text;
 
 const DRAFT: &str = "https://json-schema.org/draft/2020-12/schema";
 /// Matches a string that references an environment variable, whose value is not known yet.
@@ -276,7 +276,7 @@ fn or_null(mut value: Value) -> Value {
 /// Converts a default or example from YAML to JSON, according to the type of its key.
 pub(super) fn read(yaml: &str, kind: &Kind) -> Value {
     let text = Text::new(String::new(), yaml.to_owned());
-    let parsed = crate::parse::parse(&text, crate::parse::Duplicates::Refused);
+    let parsed = crate::parsing::parse::parse(&text, crate::parsing::parse::Duplicates::Refused);
     // The fallback is never used: a test parses every default and example.
     parsed.map_or(Value::Null, |parsed| converted(&parsed.root, kind))
 }

@@ -5,7 +5,7 @@
 
 use super::{Absent, Block, Key, Kind, Support, all_keys};
 use crate::schema::DOCUMENT;
-use crate::shown::one_of;
+use crate::text::shown::one_of;
 
 const BEGIN: &str = "<!-- keys: ";
 const END: &str = "<!-- end of keys -->\n";

@@ -19,6 +19,7 @@ mod json;
 #[cfg(test)]
 mod markdown;
 mod products;
+pub(crate) mod suggest;
 #[cfg(test)]
 mod tests;
 
@@ -248,7 +249,7 @@ pub(crate) struct Placed {
 impl Placed {
     /// Returns the full path of the key, such as `spec.hosts[].ssh.port`.
     pub(crate) fn path(&self) -> String {
-        crate::node::key_path(&self.parent, self.key.name)
+        crate::text::node::key_path(&self.parent, self.key.name)
     }
 }
 

@@ -9,9 +9,9 @@ use jsonschema::Validator;
 use serde_json::{Value as Json, json};
 
 use super::{Absent, Block, Kind, Placed, Support, all_keys, json as schema_of, markdown};
+use crate::decoding::world::World;
 use crate::load::load;
-use crate::source::{Source, Text};
-use crate::world::World;
+use crate::text::source::{Source, Text};
 
 /// A fake machine on which every variable is set and every file exists.
 struct Machine;
@@ -65,11 +65,11 @@ fn errors_at(text: &str, path: &str) -> Vec<String> {
 /// Converts a document to JSON the way an editor does.
 fn as_json(text: &str) -> Json {
     let text = Text::new(String::new(), text.to_owned());
-    let root = crate::parse::parse(&text, crate::parse::Duplicates::Refused)
+    let root = crate::parsing::parse::parse(&text, crate::parsing::parse::Duplicates::Refused)
         .ok()
         .unwrap()
         .root;
-    crate::decode::json(&root)
+    crate::decoding::decode::json(&root)
 }
 
 /// Returns a minimal value for `block`: its required keys, set to their examples.
@@ -87,7 +87,7 @@ fn document(placed: &Placed, yaml: &str) -> (String, String) {
     let host = json!({"role": "manager", "ssh": {"address": "10.0.0.1"}});
     let other = json!({"role": "manager", "ssh": {"address": "10.0.0.2"}});
     let mut root = json!({
-        "apiVersion": crate::api::CURRENT,
+        "apiVersion": crate::text::CURRENT,
         "kind": "mke",
         "spec": {
             "hosts": [host, other],
@@ -318,7 +318,7 @@ fn decoders_and_schema_require_exactly_one_connection() {
         format!(
             "apiVersion: {}\nkind: mke\nspec:\n  hosts: [{{role: manager, {ways}}}]\n  \
              mcr: {{channel: stable}}\n  mke: {{version: 3.8.8}}\n",
-            crate::api::CURRENT
+            crate::text::CURRENT
         )
     };
     for (ways, is_valid) in [

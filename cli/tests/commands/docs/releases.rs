@@ -9,7 +9,7 @@ const PAGE: &str = "docs/reference/releases.md";
 
 #[test]
 fn supported_releases_match_the_data() {
-    let data = read("config/src/compatibility.yaml");
+    let data = read("config/src/releases/compatibility.yaml");
     let data = config::yaml::parse(&data).unwrap().unwrap();
 
     let page = regenerate(&read(PAGE), |name| match name {

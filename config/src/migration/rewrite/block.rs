@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use super::emit::{Emitter, Place, tag_of};
 use super::pieces::{Pair, Piece, Shape, Tag};
 use super::same;
-use crate::node::{Entry, Kind, Node};
+use crate::text::node::{Entry, Kind, Node};
 
 /// Start and end byte offsets.
 type Extent = (usize, usize);

@@ -7,7 +7,7 @@ use super::flow::is_json;
 use super::pieces::{Index, Location, Pair, Piece, Shape, Tag};
 use super::plain::Comments;
 use super::{plain, same};
-use crate::node::{Entry, Kind, Node};
+use crate::text::node::{Entry, Kind, Node};
 
 /// The inputs of an [`Emitter`].
 pub(super) struct Input<'a> {

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use super::emit::{Emitter, Place};
 use super::pieces::{Pair, Piece, Shape};
 use super::plain;
-use crate::node::{Entry, Kind, Node};
+use crate::text::node::{Entry, Kind, Node};
 
 /// A rendered entry or item, with its index in the original collection, if any.
 type Part = (Option<usize>, String);

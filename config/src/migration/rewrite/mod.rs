@@ -17,11 +17,11 @@ use pieces::pieces;
 use plain::Comments;
 
 use super::edit::{Change, Edit};
-use crate::code::Severity;
-use crate::node::{Entry, Kind, Node};
-use crate::parse::{Duplicates, parse};
-use crate::problem::Problem;
-use crate::source::Text;
+use crate::diagnostics::code::Severity;
+use crate::diagnostics::problem::Problem;
+use crate::parsing::parse::{Duplicates, parse};
+use crate::text::node::{Entry, Kind, Node};
+use crate::text::source::Text;
 
 pub(super) struct Rewritten {
     pub(super) text: String,

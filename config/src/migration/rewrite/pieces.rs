@@ -1,12 +1,12 @@
 //! A syntax tree with the source spans of keys, values, aliases and merge keys.
 //!
-//! Unlike the tree in [`crate::node`], this tree leaves aliases and merge keys unresolved.
+//! Unlike the tree in [`crate::text::node`], this tree leaves aliases and merge keys unresolved.
 
 use std::collections::HashMap;
 
 use granit_parser::{Event, Parser, ScalarStyle, StructureStyle};
 
-use crate::source::Span;
+use crate::text::source::Span;
 
 /// A value in the source text.
 pub(super) struct Piece {

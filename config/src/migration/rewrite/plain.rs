@@ -2,8 +2,8 @@
 
 use std::collections::HashMap;
 
-use crate::node::{Entry, Kind, Node, Scalar, Style};
-use crate::yaml_out;
+use crate::text::node::{Entry, Kind, Node, Scalar, Style};
+use crate::text::yaml_out;
 
 /// Comment lines to insert above keys, indexed by the source offset of the key.
 pub(super) type Comments = HashMap<usize, Vec<String>>;
@@ -97,7 +97,7 @@ pub(super) fn scalar(scalar: &Scalar, is_json: bool) -> String {
     match scalar.style {
         // Leave values such as numbers and booleans unquoted to preserve their YAML type.
         Style::Plain | Style::Tagged if scalar.written.is_none() => {
-            let is_word = crate::scalar::is_ambiguous(&scalar.text);
+            let is_word = crate::text::scalar::is_ambiguous(&scalar.text);
             if is_word {
                 return scalar.text.clone();
             }

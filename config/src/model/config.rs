@@ -1,0 +1,260 @@
+//! The cluster configuration and the values derived from it.
+
+use std::fmt;
+use std::sync::{Arc, OnceLock};
+
+use endpoint::Endpoint;
+use secrecy::{ExposeSecret as _, SecretString};
+
+use crate::decoding::embedded::Embedded;
+use crate::diagnostics::code::Code;
+use crate::diagnostics::diagnostic::Diagnostic;
+use crate::diagnostics::problem::Problem;
+use crate::diagnostics::secret;
+use crate::diagnostics::secret_values;
+use crate::model::address;
+use crate::model::host::{Host, Role};
+use crate::model::mcr::Mcr;
+use crate::model::mke::Mke;
+use crate::model::msr::Msr;
+use crate::model::update::Update;
+use crate::parsing::flags::Flags;
+use crate::text::command_line::{KeptFlags, Suggest};
+use crate::text::node::{self, Node};
+use crate::text::source::{Position, Span, Text};
+
+/// Whether output includes secrets.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Secrets {
+    Masked,
+    /// Secrets are printed. Used only if the user explicitly requests them.
+    Shown,
+}
+
+/// A cluster configuration. Only the sections that the current command uses are guaranteed to be
+/// valid; see [`Reads`](crate::Reads).
+#[derive(Debug, Clone)]
+pub struct Config {
+    pub name: String,
+    /// The cluster kind: `mke` or `mke+msr`.
+    pub kind: String,
+    /// The hosts, including at least one manager.
+    pub hosts: Vec<Host>,
+    /// The container runtime.
+    pub mcr: Mcr,
+    pub mke: Mke,
+    pub msr: Option<Msr>,
+    /// Cluster-wide settings.
+    pub cluster: Cluster,
+    /// Rolling update settings.
+    pub update: Update,
+    /// The source document.
+    pub(crate) document: Arc<Document>,
+}
+
+/// Cluster-wide settings (`spec.cluster`).
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Cluster {
+    /// Whether to remove nodes that are not in the configuration.
+    pub prune: bool,
+    /// Whether to reject destructive plans.
+    pub protect: bool,
+}
+
+/// A parsed document, retained for later diagnostics.
+pub(crate) struct Document {
+    pub(crate) text: Text,
+    pub(crate) kept_flags: KeptFlags,
+    /// The tree after variable substitution.
+    pub(crate) root: Node,
+    /// The spans to redact in messages.
+    pub(crate) hidden: Vec<Span>,
+    pub(crate) embedded: Embedded,
+    /// A cache of [`Config::secrets`], longest first.
+    pub(crate) known_secrets: OnceLock<Vec<SecretString>>,
+}
+
+impl fmt::Debug for Document {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Document({})", self.text.name)
+    }
+}
+
+impl Config {
+    /// Returns the position of a path such as `spec.hosts[2].role`, or of its closest existing
+    /// ancestor.
+    pub fn position(&self, path: &str) -> Option<Position> {
+        let span = node::find(&self.document.root, path)?;
+        Some(self.document.text.position(span.start))
+    }
+
+    /// Builds an error diagnostic, including the source line, for the value at `path`.
+    pub fn problem_at(&self, code: Code, path: &str, message: String) -> Diagnostic {
+        let problem = match node::find(&self.document.root, path) {
+            Some(span) => Problem::error(code, span, message),
+            None => Problem::whole(code, message),
+        };
+        Diagnostic::of(
+            problem.path(path),
+            &self.document.text,
+            &self.document.hidden,
+        )
+    }
+
+    /// Returns a ready-to-paste command line that runs `command` on this cluster, for example
+    /// `launchpad apply --config prod.yaml`.
+    pub fn command_line(&self, command: Suggest<'_>) -> String {
+        self.document
+            .text
+            .command_line(command, &self.document.kept_flags)
+    }
+
+    /// Returns the secrets that are known at startup, for redaction.
+    pub fn secrets(&self) -> Vec<SecretString> {
+        let (mcr, mke, msr) = (&self.mcr, &self.mke, self.msr.as_ref());
+        let whole = [
+            &mke.admin_password,
+            &mke.license,
+            &mcr.license,
+            &mke.config_data,
+        ];
+        let keys = [
+            Some(&mke.certificate_parts),
+            msr.map(|msr| &msr.certificates),
+        ];
+        let keys = keys.into_iter().flatten();
+        let keys = keys.filter_map(|parts| parts.key.data.as_ref());
+        let cloud = mke
+            .cloud
+            .iter()
+            .filter_map(|cloud| cloud.config_data.as_ref());
+        let whole = whole.into_iter().flatten().chain(keys).chain(cloud);
+        let mut found: Vec<SecretString> = whole.cloned().collect();
+
+        found.extend(self.document.embedded.values.iter().cloned());
+
+        let mut texts = secret::passwords(&mcr.repo_url);
+        let files = mke.cloud.iter().map(|cloud| &cloud.config_data);
+        for file in files.chain([&mke.config_data]).flatten() {
+            texts.extend(secret_values::in_file(file.expose_secret()));
+        }
+        let flags = [
+            &mcr.swarm_install_flags,
+            &mke.install_flags,
+            &mke.upgrade_flags,
+        ];
+        let of_msr = msr.map(|msr| [&msr.install_flags, &msr.upgrade_flags]);
+        let flags = flags.into_iter().chain(of_msr.into_iter().flatten());
+        texts.extend(flags.flat_map(Flags::secrets));
+        for host in &self.hosts {
+            for (name, value) in &host.environment {
+                match secret::is_secret_host_variable(name) {
+                    // Short values, as in `USE_AUTH: yes`, are not secrets.
+                    true if value.len() >= secret_values::MIN_LENGTH => texts.push(value),
+                    _ => texts.extend(secret::passwords(value)),
+                }
+            }
+            let labels = host.labels.iter().filter(|(name, value)| {
+                secret_values::supplies_secret(name) && value.len() >= secret_values::MIN_LENGTH
+            });
+            texts.extend(labels.map(|(_, value)| value.as_str()));
+            let settings = host.mcr_config.iter();
+            settings.for_each(|(key, value)| secret::in_json(key, value, &mut texts));
+        }
+        texts.sort_unstable();
+        texts.dedup();
+        found.extend(texts.into_iter().map(SecretString::from));
+        found
+    }
+
+    /// Returns whether an environment variable supplies one of launchpad's own passwords or licenses.
+    pub fn is_own_secret(&self, variable: &str) -> bool {
+        self.document.embedded.own_variables.contains(variable)
+    }
+
+    /// Returns the managers in configuration order.
+    pub fn managers(&self) -> impl Iterator<Item = &Host> {
+        self.hosts.iter().filter(|host| host.role == Role::Manager)
+    }
+
+    /// Returns a unique display name for each host: its configured name, or else its entry in
+    /// [`Config::host_addresses`].
+    pub fn host_names(&self) -> Vec<String> {
+        let named = self.host_addresses().into_iter().zip(&self.hosts);
+        named
+            .map(|(address, host)| host.name.clone().unwrap_or(address))
+            .collect()
+    }
+
+    /// Returns a unique address for each host. Duplicates are disambiguated by adding the port and,
+    /// if necessary, the bastion chain.
+    pub fn host_addresses(&self) -> Vec<String> {
+        let addresses = self.hosts.iter().map(|it| it.plain_address().to_owned());
+        let mut names: Vec<String> = addresses.collect();
+        let longer: [fn(&Host) -> String; 2] =
+            [Host::address_with_port, Host::address_with_bastions];
+        for longer in longer {
+            let mut count = std::collections::HashMap::new();
+            for name in &names {
+                *count.entry(name.clone()).or_insert(0) += 1;
+            }
+            for (name, host) in names.iter_mut().zip(&self.hosts) {
+                if count[name.as_str()] > 1 {
+                    *name = longer(host);
+                }
+            }
+        }
+        names
+    }
+
+    /// Returns the URL of the MKE web UI. Uses MSR's `--ucp-url` if set, then the first `--san`,
+    /// then the address of the first manager.
+    pub fn mke_url(&self) -> String {
+        let flags = self.msr.as_ref().map(|msr| &msr.install_flags);
+        if let Some(url) = flags.and_then(|flags| flags.value("--ucp-url")) {
+            return complete_url(url);
+        }
+        let sans = self.mke.install_flags.values("--san");
+        let san = sans
+            .into_iter()
+            .flat_map(|value| value.split(','))
+            .map(str::trim)
+            // Skip shell expressions, which only the host can evaluate.
+            .find(|name| address::check(name).is_ok());
+        let first = self.managers().next().map(|host| &host.connection);
+        let host = san.or(first.map(Endpoint::address)).unwrap_or_default();
+        url_of(host, self.mke.controller_port())
+    }
+
+    /// Returns the URL of the MSR web UI. Uses `--dtr-external-url` if set, otherwise the address
+    /// of the first MSR host.
+    pub fn msr_url(&self) -> Option<String> {
+        let msr = self.msr.as_ref()?;
+        if let Some(url) = msr.install_flags.value("--dtr-external-url") {
+            return Some(complete_url(url));
+        }
+        let host = self.hosts.iter().find(|host| host.role == Role::Msr)?;
+        Some(url_of(host.connection.address(), msr.https_port()))
+    }
+}
+
+fn url_of(host: &str, port: u16) -> String {
+    let host = address::in_url(host);
+    match port {
+        443 => format!("https://{host}/"),
+        port => format!("https://{host}:{port}/"),
+    }
+}
+
+/// Adds a scheme and a path if they are missing.
+fn complete_url(url: &str) -> String {
+    let url = if url.contains("://") {
+        url.to_owned()
+    } else {
+        format!("https://{url}")
+    };
+    let has_path = url
+        .split_once("://")
+        .is_some_and(|(_, rest)| rest.contains('/'));
+    if has_path { url } else { format!("{url}/") }
+}

@@ -1,0 +1,164 @@
+//! `spec.update`: rolling update settings.
+
+use std::time::Duration;
+
+use crate::decoding::decode::Value;
+use crate::schema;
+
+/// Settings for updating hosts that run workloads.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Update {
+    /// Maximum number of workers that may be unavailable at the same time.
+    pub max_unavailable: Option<Share>,
+    /// Number of worker failures to tolerate before the run stops.
+    pub max_failures: u32,
+    /// Timeout for draining a worker.
+    pub drain_timeout: Duration,
+    pub drain_policy: DrainPolicy,
+    pub mcr: Engines,
+}
+
+impl Default for Update {
+    fn default() -> Self {
+        Self {
+            max_unavailable: None,
+            max_failures: 0,
+            drain_timeout: Duration::from_secs(600),
+            drain_policy: DrainPolicy::Stop,
+            mcr: Engines::Channel,
+        }
+    }
+}
+
+/// An absolute or relative number of workers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Share {
+    Hosts(u32),
+    Percent(u8),
+}
+
+/// The action to take if draining a worker times out.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DrainPolicy {
+    /// Return the worker to service and stop the run.
+    Stop,
+    /// Skip the update of this worker, return it to service and continue with the others.
+    Skip,
+    /// Stop the remaining workloads on the worker.
+    Force,
+}
+
+/// Selects the engines to upgrade.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Engines {
+    /// Upgrade engines that are older than every version in the channel.
+    Channel,
+    /// Upgrade engines that are older than the latest version in the channel.
+    Newest,
+}
+
+/// The valid values of `drainPolicy`.
+pub(crate) const POLICIES: [(&str, DrainPolicy); 3] = [
+    ("stop", DrainPolicy::Stop),
+    ("skip", DrainPolicy::Skip),
+    ("force", DrainPolicy::Force),
+];
+
+/// The valid values of `mcr`.
+pub(crate) const ENGINES: [(&str, Engines); 2] =
+    [("channel", Engines::Channel), ("newest", Engines::Newest)];
+
+/// Decodes `spec.update`.
+pub(crate) fn decode(value: &Value<'_>) -> Option<Update> {
+    let mut fields = value.fields(&schema::UPDATE)?;
+    let otherwise = Update::default();
+    let max_unavailable = fields.take("maxUnavailable");
+    let max_unavailable = max_unavailable
+        .and_then(|value| value.parsed("a number or a percentage, 1 or more", share));
+    let max_failures = fields.take("maxFailures");
+    let max_failures = max_failures.and_then(|value| value.number(0, u32::MAX));
+    let drain_timeout = fields.take("drainTimeout");
+    let drain_timeout = drain_timeout
+        .and_then(|value| value.parsed("a time such as `10m`, not 0", nonzero_duration));
+    let drain_policy = fields.take("drainPolicy");
+    let drain_policy = drain_policy.and_then(|value| value.one_of("a policy", &POLICIES));
+    let mcr = fields.take("mcr");
+    let mcr = mcr.and_then(|value| value.one_of("a choice of engines", &ENGINES));
+    fields.finish();
+    Some(Update {
+        max_unavailable,
+        max_failures: max_failures.unwrap_or(otherwise.max_failures),
+        drain_timeout: drain_timeout.unwrap_or(otherwise.drain_timeout),
+        drain_policy: drain_policy.unwrap_or(otherwise.drain_policy),
+        mcr: mcr.unwrap_or(otherwise.mcr),
+    })
+}
+
+/// Parses `5` or `10%`. Zero is rejected, because no worker could be updated.
+fn share(text: &str) -> Option<Share> {
+    match text.strip_suffix('%') {
+        Some(percent) => {
+            let percent = percent.parse().ok();
+            percent
+                .filter(|number| (1..=100).contains(number))
+                .map(Share::Percent)
+        }
+        None => text
+            .parse()
+            .ok()
+            .filter(|number| *number > 0)
+            .map(Share::Hosts),
+    }
+}
+
+/// Parses a non-zero duration.
+fn nonzero_duration(text: &str) -> Option<Duration> {
+    duration(text).filter(|time| !time.is_zero())
+}
+
+/// Parses a duration such as `90s`, `30m` or `1h30m0s`. A number without a unit is in seconds.
+pub fn duration(text: &str) -> Option<Duration> {
+    if let Ok(seconds) = text.parse() {
+        return Some(Duration::from_secs(seconds));
+    }
+    let mut total: u64 = 0;
+    let mut rest = text;
+    while !rest.is_empty() {
+        let digits = rest.find(|letter: char| !letter.is_ascii_digit())?;
+        let number: u64 = rest[..digits].parse().ok()?;
+        let mut after = rest[digits..].chars();
+        let factor = match after.next()? {
+            's' => 1,
+            'm' => 60,
+            'h' => 3600,
+            _ => return None,
+        };
+        total = total.checked_add(number.checked_mul(factor)?)?;
+        rest = after.as_str();
+    }
+    (!text.is_empty()).then_some(Duration::from_secs(total))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn parses_a_share_as_a_count_or_percentage() {
+        assert_eq!(share("5"), Some(Share::Hosts(5)));
+        assert_eq!(share("10%"), Some(Share::Percent(10)));
+        for text in ["", "0", "0%", "101%", "-1", "1.5", "%", "five"] {
+            assert_eq!(share(text), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn parses_durations() {
+        for (text, seconds) in [("90", 90), ("2h", 7200), ("1h30m5s", 5405), ("0", 0)] {
+            assert_eq!(duration(text), Some(Duration::from_secs(seconds)), "{text}");
+        }
+        for text in ["", "5d", "m", "1h30", "99999999999999999999s"] {
+            assert_eq!(duration(text), None, "{text}");
+        }
+    }
+}

@@ -1,0 +1,149 @@
+//! Checks that the configured MKE, MSR and MCR releases are known and compatible.
+
+use std::time::Duration;
+
+use jiff::civil::date;
+
+use crate::model::config::Config;
+use crate::model::mcr::Mcr;
+use crate::model::mke::Mke;
+use crate::model::msr::Msr;
+use crate::releases::channel::{engine_of, version_in};
+use crate::releases::compatibility::{Compatibility, Fit, MsrFit};
+use crate::releases::version::Version;
+
+/// The flag that makes the MKE installer accept any engine version.
+const FORCE: &str = "--force-minimums";
+
+/// An incompatibility between the configured releases.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Incompatibility {
+    /// A phrase that describes the incompatibility.
+    pub message: String,
+    /// A suggested fix.
+    pub hint: String,
+    /// Whether the installer rejects the combination. If `false`, it is merely untested.
+    pub is_refused: bool,
+}
+
+/// Checks MKE against the channel's engine version, if the channel name includes a version.
+pub(crate) fn incompatibility(
+    compatibility: &Compatibility,
+    mke: &Mke,
+    mcr: &Mcr,
+) -> Option<Incompatibility> {
+    let (version, channel) = (&mke.version, &mcr.channel);
+    if version.major() != 3 || mcr.keeps_engine {
+        return None;
+    }
+    let engine = engine_of(channel)?;
+    match compatibility.fits(version, &engine) {
+        Fit::Refused { least } if !mke.install_flags.has(FORCE) => Some(Incompatibility {
+            message: format!(
+                "MKE {version} needs MCR {least} or newer, and the channel `{channel}` has an older one"
+            ),
+            hint: format!(
+                "set `spec.mcr.channel: stable-{}.{}`",
+                least.major(),
+                least.minor()
+            ),
+            is_refused: true,
+        }),
+        Fit::Untested { since } => Some(Incompatibility {
+            message: format!(
+                "MKE {version} is not known to run on MCR {}, which the channel `{channel}` has",
+                engine.major()
+            ),
+            hint: format!(
+                "set `spec.mcr.channel: stable-25.0`, or `spec.mke.version` to {since} or newer"
+            ),
+            is_refused: false,
+        }),
+        Fit::Refused { .. } | Fit::Yes => None,
+    }
+}
+
+/// Checks MSR against the configured MKE and engine versions.
+pub(crate) fn misfit_of_msr(
+    compatibility: &Compatibility,
+    msr: &Msr,
+    mke: &Mke,
+    mcr: &Mcr,
+) -> Option<Incompatibility> {
+    let engine = engine_of(&mcr.channel).filter(|_| !mcr.keeps_engine);
+    let (version, channel) = (&msr.version, &mcr.channel);
+    let (message, hint) = match compatibility.fits_msr(version, engine.as_ref(), &mke.version) {
+        MsrFit::Yes => return None,
+        MsrFit::NewEngine(until) => (
+            format!(
+                "MSR {version} does not run on MCR {}, which the channel `{channel}` has",
+                until.major()
+            ),
+            "set `spec.msr.version` to a newer release, or a channel with older engines".to_owned(),
+        ),
+        MsrFit::OldEngine(least) => (
+            format!(
+                "MSR {version} needs MCR {least} or newer, and the channel `{channel}` has an older one"
+            ),
+            format!(
+                "set `spec.mcr.channel: stable-{}.{}`",
+                least.major(),
+                least.minor()
+            ),
+        ),
+        MsrFit::OldMke(least) => (
+            format!("MSR {version} needs MKE {least} or newer"),
+            format!("set `spec.mke.version` to {least} or newer"),
+        ),
+    };
+    Some(Incompatibility {
+        message,
+        hint,
+        is_refused: true,
+    })
+}
+
+impl Mcr {
+    /// Returns the highest engine version that the channel name allows. If the name has no patch
+    /// number (`25.0`), the result sorts after every real patch release.
+    pub fn newest_engine(&self) -> Option<Version> {
+        engine_of(&self.channel)
+    }
+}
+
+impl Config {
+    /// Returns the known incompatibility between MKE and the channel's engines, if any.
+    pub fn incompatibility(&self, compatibility: &Compatibility) -> Option<Incompatibility> {
+        incompatibility(compatibility, &self.mke, &self.mcr)
+    }
+
+    /// Returns the known incompatibility of MSR with MKE or the channel's engines, if any.
+    pub fn msr_incompatibility(&self, compatibility: &Compatibility) -> Option<Incompatibility> {
+        let msr = self.msr.as_ref()?;
+        misfit_of_msr(compatibility, msr, &self.mke, &self.mcr)
+    }
+
+    /// Describes the configured releases that are past their end of life at `now`, which is the time
+    /// since the Unix epoch.
+    pub fn ended_releases(&self, compatibility: &Compatibility, now: Duration) -> Vec<String> {
+        let today = date(1970, 1, 1).saturating_add(now);
+        let msr = self.msr.as_ref().map(|msr| &msr.version);
+        compatibility.ended(&self.mke.version, msr, today)
+    }
+
+    /// Returns the configured releases that are missing from the compatibility data.
+    pub fn unknown_releases(&self, compatibility: &Compatibility) -> Vec<String> {
+        let version = &self.mke.version;
+        let channel = &self.mcr.channel;
+        let is_listed = match version_in(channel) {
+            Some(version) => compatibility.knows_channel(version),
+            None => ["stable", "test"].contains(&channel.as_str()),
+        };
+        let mke = (!compatibility.knows_mke(version)).then(|| format!("MKE {version}"));
+        let mcr = (!is_listed).then(|| format!("the channel `{channel}` of MCR"));
+        let msr = self.msr.as_ref().map(|msr| &msr.version);
+        let msr = msr.filter(|version| !compatibility.knows_msr(version));
+        let msr = msr.map(|version| format!("MSR {version}"));
+        mke.into_iter().chain(mcr).chain(msr).collect()
+    }
+}
