@@ -97,7 +97,11 @@ impl Mask<'_> {
     /// Formats a value of the configuration.
     pub fn configured(&self, name: &str, value: &Value) -> String {
         format(name, value, &mut |name, text| {
-            let mut same = self.named(name).filter(|scalar| scalar.text == text);
+            // Decoding may have changed the text, as from `0x10` to `16`.
+            let is_verbatim = self.named(name).any(|scalar| scalar.text == text);
+            let mut same = self
+                .named(name)
+                .filter(|scalar| !is_verbatim || scalar.text == text);
             let is_secret = self.is_secret_name(name);
             match same.find_map(|scalar| scalar.written.as_deref()) {
                 Some(written) if !is_secret || literal_part(written).is_empty() => {

@@ -1,6 +1,6 @@
 //! Checks that diagnostics and debug output never contain a secret, even for invalid documents.
 
-use config::{Code, Secrets};
+use config::{Code, Secrets, Section};
 
 use serde_json::json;
 
@@ -149,4 +149,56 @@ fn a_dollar_sign_in_a_secret_does_not_reveal_the_rest() {
 
         assert_eq!(leaks(&Machine::default(), &text), is_named, "{mke}");
     }
+}
+
+#[test]
+fn a_variable_is_shown_as_written_even_if_decoding_changes_its_text() {
+    let text = document("mcrConfig: {mtu: $SIZE}", "", "", "");
+    let config = Machine::default().var("SIZE", "0x500").config(&text);
+    let host = &config.hosts[0];
+
+    let shown = config
+        .mask(host, Section::McrConfig)
+        .configured("mtu", &host.mcr_config["mtu"]);
+
+    assert_eq!((&host.mcr_config["mtu"], &*shown), (&json!(1280), "$SIZE"));
+}
+
+#[test]
+fn literal_credentials_in_hooks_and_proxies_are_masked() {
+    for hook in [
+        "curl --user bob:hunter2 host",
+        "curl -H 'Authorization: Basic hunter2' host",
+        "echo hunter2 | docker login --password-stdin",
+        "echo ops:hunter2 | chpasswd",
+        "mount -o pass=hunter2 share",
+        "DB_PASS=hunter2 migrate",
+        "https_proxy=http://eve:a/hunter2@proxy fetch",
+    ] {
+        let text = document(
+            &format!("hooks: {{apply: {{before: [{hook:?}]}}}}"),
+            "",
+            "",
+            "",
+        );
+        let config = Machine::default().config(&text);
+
+        let shown = config
+            .mask(&config.hosts[0], Section::Hooks)
+            .configured("", &json!(hook));
+
+        assert!(!shown.contains("hunter"), "{shown}");
+        assert!(!leaks(&Machine::default(), &text), "{hook}");
+    }
+}
+
+#[test]
+fn former_labels_of_a_running_engine_are_masked_in_its_output() {
+    let text = document("mcrConfig: {labels: [site=$SITE, rack=7]}", "", "", "");
+    let config = Machine::default().var("SITE", "new").config(&text);
+    let info = " Labels:\n  api_token=old\n  site=old\n  rack=7\n";
+
+    let shown = config.masked_output(&config.hosts[0], &json!({}), info);
+
+    assert_eq!(shown, info.replace("old", "[REDACTED]"));
 }
