@@ -393,6 +393,24 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_backup_needs_a_review_only_if_it_restarts_or_destroys_something() {
+        let backup = |disruption, losses| PlannedStep {
+            kind: StepKind::Backup,
+            disruption,
+            losses,
+            ..PlannedStep::default()
+        };
+        let loss = Loss {
+            kind: crate::LossKind::Data,
+            what: "a volume".to_owned(),
+        };
+
+        assert!(!backup(Disruption::Live, Vec::new()).needs_review());
+        assert!(backup(Disruption::Restart, Vec::new()).needs_review());
+        assert!(backup(Disruption::Live, vec![loss]).needs_review());
+    }
+
+    #[test]
     fn unmet_postcondition_reports_expected_and_actual_values() {
         let before = json!({"engine": {"version": null}, "labels": {"a.b": "1"}});
         let predicted = json!({"engine": {"version": "25.0"}, "labels": {"a.b": "2"}});
