@@ -96,9 +96,12 @@ impl Reviewed {
             return Ok(());
         }
         Err(CliError::Usage(format!(
-            "workers would be handled differently from the plan\n  plan: {}\n  now:  {workers}\n  \
-             hint: pass the flags that the plan was created with, or review a new one: `{}`",
-            self.workers, self.again
+            "workers would be handled differently from the plan\n  plan: {}\n  now:  {workers}",
+            self.workers
+        ))
+        .hint(format!(
+            "pass the flags that the plan was created with, or review a new one: `{}`",
+            self.again
         )))
     }
 
@@ -165,7 +168,7 @@ impl Reviewed {
         (!omitted.is_empty()).then(|| {
             format!(
                 "warning: {} of the reviewed steps did not run: they were already done, or are no longer \
-                 requested{lines}\n  hint: check that the configuration and the flags are those of the plan",
+                 requested{lines}",
                 omitted.len()
             )
         })

@@ -39,3 +39,12 @@ pub(crate) fn kill_group(leader: u32) {
         let _ = kill_process_group(group, Signal::KILL);
     }
 }
+
+/// The sockets of a fleet.
+#[cfg(feature = "fleet")]
+pub(crate) mod socket {
+    pub(crate) use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};
+    pub(crate) use tokio::net::{UnixListener, UnixStream};
+
+    pub(crate) const TOO_MANY_FILES: i32 = rustix::io::Errno::MFILE.raw_os_error();
+}

@@ -326,10 +326,68 @@ fn recordings_contain_no_copies_of_scripts() {
     }
 }
 
-/// Hints are pasted at night. Only the words before the first placeholder or argument are checked.
+/// Returns the matching lines in the code of launchpad itself, as `path:number: line`.
+fn product_lines(pattern: &str, except: &[&str]) -> Vec<String> {
+    let pattern = regex::Regex::new(pattern).unwrap();
+    let mut found = Vec::new();
+    for (path, text) in files(&["rs"]) {
+        if is_test(&path) || path.starts_with("sim") || path.starts_with("lab") {
+            continue;
+        }
+        let lines = code(&text)
+            .filter(|(_, line)| !line.trim().starts_with("//") && pattern.is_match(line));
+        found.extend(lines.map(|(number, line)| format!("{}:{number}: {line}", path.display())));
+    }
+    found.retain(|line| !except.iter().any(|part| line.contains(part)));
+    found
+}
+
+#[test]
+fn hints_have_no_hand_written_commands() {
+    let program = cli::definition();
+    let names = Vec::from_iter(program.get_subcommands().map(clap::Command::get_name)).join("|");
+    let except = [
+        // Help, documentation, and comments in generated files.
+        "cli/src/arguments",
+        "code/page.rs",
+        "starter/write.rs",
+        "listeners/files.rs",
+        // These name a command, and do not suggest it.
+        "`launchpad {}` on this cluster",
+        "as a plan of `launchpad",
+        // These need no flags, and `report` cannot use `config`.
+        "launchpad report {id}",
+        "`launchpad runs`",
+    ];
+
+    let found = product_lines(
+        &format!(r#"([`"]|: |run )launchpad ({names})\b|`launchpad [{{\\]"#),
+        &except,
+    );
+
+    assert!(found.is_empty(), "use `config::Suggest`: {found:#?}");
+}
+
+#[test]
+fn messages_have_no_embedded_hints() {
+    let renderers = [
+        "cli/src/error.rs",
+        "cli/src/world.rs",
+        "cli/src/arguments/help.rs",
+    ];
+
+    let found = product_lines(r"\\n  hint: |^ +hint: [a-z]+ [a-z]+ .*`", &renderers);
+
+    assert!(
+        found.is_empty(),
+        "use `CliError::hint` or `say_with_hint`: {found:#?}"
+    );
+}
+
+/// Commands in the documentation are pasted, too. Only the words before the first placeholder or argument are checked.
 #[test]
 fn suggested_commands_and_flags_exist() {
-    let suggestion = r#"(?:`launchpad |command_line\((?:&format!\()?")([a-z][^`"]*)"#;
+    let suggestion = r#"`launchpad ([a-z][^`"]*)"#;
     let suggestion = regex::Regex::new(suggestion).unwrap();
     let mut program = cli::definition();
     program.build();

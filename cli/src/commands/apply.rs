@@ -57,7 +57,8 @@ pub(crate) async fn run(world: &mut World, arguments: &ApplyArguments) -> Result
         Ending::Done | Ending::Partial => {
             let reviewed = request.reviewed.as_ref();
             if let Some(warning) = reviewed.and_then(|saved| saved.omitted(&finished.report.plan)) {
-                world.say(&warning);
+                let hint = "check that the configuration and the flags are those of the plan";
+                world.say_with_hint(&warning, hint);
             }
             let config = &finished.run.config;
             world.inform(&format!("  MKE: {}", config.mke_url()));

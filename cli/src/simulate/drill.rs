@@ -98,10 +98,10 @@ fn lost_managers(named: &[String], config: &Config) -> Result<Vec<(String, Strin
         .map(|(name, host)| (name, host.address().to_owned()))
         .collect();
     if managers.len() < 2 {
-        return Err(CliError::Usage(
-            "a cluster with one manager has no survivor\n  hint: rehearse `--command restore`"
-                .to_owned(),
-        ));
+        return Err(
+            CliError::Usage("a cluster with one manager has no survivor".to_owned())
+                .hint("rehearse `--command restore`"),
+        );
     }
     if named.is_empty() {
         return Ok(managers[1..].to_vec());

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::future::pending;
 use std::io;
-use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,7 +15,6 @@ use futures_util::future::BoxFuture;
 use report::Table;
 use secrecy::ExposeSecret as _;
 use serde_json::Value;
-use tokio::net::UnixListener;
 use tokio::sync::mpsc::unbounded_channel;
 
 use super::rehearse;
@@ -32,6 +30,7 @@ use crate::signals::next_signal;
 use crate::simulate::listeners::control::{Call, Frame, Request};
 use crate::simulate::listeners::{ControlServer, Files, Identity, write};
 use crate::simulate::{self, Setting};
+use crate::sys::socket::{TOO_MANY_FILES, UnixListener, UnixStream};
 use crate::world::{Stream, World};
 
 /// Default password for WinRM hosts.
@@ -78,8 +77,8 @@ fn command_line<const N: usize>(words: [&dyn std::fmt::Display; N]) -> String {
 
 /// Returns a command line that stops the fleet from any working directory.
 fn down(files: &Files) -> String {
-    let directory = files.directory.display();
-    command_line([&"launchpad", &"fleet", &"down", &"--directory", &directory])
+    let directory = &files.directory.to_string_lossy();
+    Suggest::FleetDown { directory }.to_string()
 }
 
 async fn up(world: &mut World, arguments: &FleetUpArguments) -> Result<u8, CliError> {
@@ -194,13 +193,14 @@ fn refused(error: fleet::listener::ListenError) -> CliError {
         let errno = cause
             .downcast_ref::<io::Error>()
             .and_then(io::Error::raw_os_error);
-        is_full |= errno == Some(rustix::io::Errno::MFILE.raw_os_error());
+        is_full |= errno == Some(TOO_MANY_FILES);
         source = cause.source();
     }
-    if is_full {
-        text.push_str("\n  hint: raise the limit of open files (`ulimit -n`), two for each host");
+    let error = CliError::Prepare(text);
+    match is_full {
+        true => error.hint("raise the limit of open files (`ulimit -n`), two for each host"),
+        false => error,
     }
-    CliError::Prepare(text)
 }
 
 /// Creates the owner-only fleet directory and binds the control socket. Fails if another fleet is
@@ -208,20 +208,16 @@ fn refused(error: fleet::listener::ListenError) -> CliError {
 async fn take_directory(files: &Files) -> Result<UnixListener, CliError> {
     let directory = &files.directory;
     let shown = directory.display();
-    std::fs::DirBuilder::new()
-        .recursive(true)
-        .mode(0o700)
-        .create(directory)
-        .map_err(local(format!("cannot create the directory `{shown}`")))?;
-    let rights = std::fs::Permissions::from_mode(0o700);
+    localfile::private::create_private_dirs(directory)?;
+    let rights = localfile::permissions(0o700);
     std::fs::set_permissions(directory, rights)
         .map_err(local(format!("cannot make `{shown}` private")))?;
     let socket = files.socket();
-    if tokio::net::UnixStream::connect(&socket).await.is_ok() {
+    if UnixStream::connect(&socket).await.is_ok() {
         return Err(CliError::Usage(format!(
-            "a fleet is already running in `{shown}`: stop it, or use another directory\n  hint: {}",
-            down(files)
-        )));
+            "a fleet is already running in `{shown}`: stop it, or use another directory"
+        ))
+        .hint(down(files)));
     }
     match std::fs::remove_file(&socket) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => {
@@ -233,7 +229,7 @@ async fn take_directory(files: &Files) -> Result<UnixListener, CliError> {
     }
     let listener = UnixListener::bind(&socket)
         .map_err(local(format!("cannot listen at `{}`", socket.display())))?;
-    std::fs::set_permissions(&socket, std::fs::Permissions::from_mode(0o600))
+    std::fs::set_permissions(&socket, localfile::permissions(0o600))
         .map_err(local(format!("cannot make `{}` private", socket.display())))?;
     Ok(listener)
 }
@@ -290,12 +286,14 @@ fn install<'a>(
             signals: None,
         };
         let words = ["launchpad", "apply", "--config", "-"];
-        simulate::install(fleet, setting, &words).await.map_err(|why| {
-            CliError::Usage(format!(
-                "the cluster cannot be installed as the configuration says: {why}\n  hint: see more with `{}`",
-                config.command_line(Suggest::Rehearse { options: &[] })
-            ))
-        })
+        simulate::install(fleet, setting, &words)
+            .await
+            .map_err(|why| {
+                let rehearse = config.command_line(Suggest::Rehearse { options: &[] });
+                let message =
+                    format!("the cluster cannot be installed as the configuration says: {why}");
+                CliError::Usage(message).hint(format!("see more with `{rehearse}`"))
+            })
     })
 }
 
@@ -348,7 +346,10 @@ fn greeting(files: &Files, listeners: &Listeners, pace: Pace) -> String {
             &"-a",
             &"uptime",
         ]),
-        command_line([&"launchpad", &"apply", &"--config", &launchpad.display()]),
+        Suggest::Apply.line(
+            Some(&launchpad.to_string_lossy()),
+            &config::KeptFlags::new(),
+        ),
     ];
     format!(
         "{}\n{}\nTime on the hosts: {time}. The files are in {}:\n\n  {}\n\nTo stop, press \
@@ -389,10 +390,12 @@ async fn call_with(
                 io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused
             ) =>
         {
-            return Err(CliError::Usage(format!(
-                "no fleet is running in `{shown}`: start one with `launchpad fleet up`, or pass \
-                 its directory with `--directory PATH`"
-            )));
+            let up = Suggest::FleetUp {
+                directory: &shown.to_string(),
+            };
+            let hint =
+                format!("start one with `{up}`, or pass its directory with `--directory PATH`");
+            return Err(CliError::Usage(format!("no fleet is running in `{shown}`")).hint(hint));
         }
         Err(error) => return Err(local(format!("cannot reach the fleet in `{shown}`"))(error)),
     };

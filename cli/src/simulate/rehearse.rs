@@ -214,10 +214,13 @@ async fn start(
         Ok(Some(snapshot)) if snapshot.mke.is_none() => return Ok(Start::Bare),
         Ok(Some(snapshot)) => return Ok(Start::Copied(path, Box::new(snapshot))),
         Err(error) => {
-            return Err(CliError::Usage(format!(
-                "cannot use the facts in `{path}`: {error}\n  hint: save them again with \
-                 `launchpad plan --facts {path}`"
-            )));
+            let save = Suggest::SaveFacts { file: &path };
+            let save = save.line(
+                arguments.cluster.config.as_deref(),
+                &config::World::kept_flags(world),
+            );
+            let error = CliError::Usage(format!("cannot use the facts in `{path}`: {error}"));
+            return Err(error.hint(format!("save them again with `{save}`")));
         }
     }
     let cluster = ClusterOptions {
@@ -246,31 +249,32 @@ fn refuse_without_change(
     scenario: &Scenario,
     command: RehearsedCommand,
 ) -> Result<(), CliError> {
-    let text = match (start, command) {
-        (Start::Installed, RehearsedCommand::Apply) if is_fault_free(scenario) => format!(
+    let omit = |what| format!("leave `--from` out: {what} starts with an installed cluster");
+    let (message, hint) = match (start, command) {
+        (Start::Installed, RehearsedCommand::Apply) if is_fault_free(scenario) => (
             "`--from installed` starts with hosts that already have this configuration, so there \
-             is nothing to rehearse\n  hint: start from the configuration that the cluster has now \
-             (`--from OLD.yaml`), or see what changes on the real hosts with `{}`",
-            config.command_line(Suggest::Plan)
+             is nothing to rehearse",
+            format!(
+                "start from the configuration that the cluster has now (`--from OLD.yaml`), or see \
+                 what changes on the real hosts with `{}`",
+                config.command_line(Suggest::Plan)
+            ),
         ),
-        (Start::Bare, RehearsedCommand::Reset) => {
-            "there is nothing to remove from bare hosts\n  hint: leave `--from` out: a reset starts with \
-             an installed cluster"
-                .to_owned()
-        }
-        (Start::Bare, RehearsedCommand::Roll) => {
-            "bare hosts have no cluster to keep available\n  hint: leave `--from` out: a roll starts with \
-             an installed cluster"
-                .to_owned()
-        }
-        (Start::Bare, RehearsedCommand::Restore | RehearsedCommand::Recover) => {
-            "bare hosts have nothing to back up or to lose\n  hint: leave `--from` out: the drill starts with \
-             an installed cluster"
-                .to_owned()
-        }
+        (Start::Bare, RehearsedCommand::Reset) => (
+            "there is nothing to remove from bare hosts",
+            omit("a reset"),
+        ),
+        (Start::Bare, RehearsedCommand::Roll) => (
+            "bare hosts have no cluster to keep available",
+            omit("a roll"),
+        ),
+        (Start::Bare, RehearsedCommand::Restore | RehearsedCommand::Recover) => (
+            "bare hosts have nothing to back up or to lose",
+            omit("the drill"),
+        ),
         _ => return Ok(()),
     };
-    Err(CliError::Usage(text))
+    Err(CliError::Usage(message.to_owned()).hint(hint))
 }
 
 /// Loads the configuration without printing warnings. Also returns the configuration text if it
@@ -488,12 +492,11 @@ async fn rehearse(job: Job) -> Result<(u8, Summary), CliError> {
         let words: Vec<&str> = ["launchpad", "apply"].into_iter().chain(given).collect();
         let installed = simulate::install(&fleet, setting(silent(), silent()), &words).await;
         installed.map_err(|why| {
-            let typed = rig::shell::show(words[2..].iter().copied());
-            CliError::Usage(format!(
-                "the cluster that the rehearsal starts from cannot be installed: {why}\n  hint: see more with \
-                 `{}`",
-                format!("launchpad rehearse {typed}").trim_end()
-            ))
+            let options = &Vec::from_iter(words[2..].iter().map(ToString::to_string));
+            let message =
+                format!("the cluster that the rehearsal starts from cannot be installed: {why}");
+            CliError::Usage(message)
+                .hint(format!("see more with `{}`", Suggest::Rehearse { options }))
         })?;
     }
     for stage in &stages {
@@ -506,9 +509,9 @@ async fn rehearse(job: Job) -> Result<(u8, Summary), CliError> {
         let built = simulate::install(&fleet, setting, &words).await;
         built.map_err(|why| {
             CliError::Usage(format!(
-                "the cluster that the facts describe cannot be built: {why}\n  hint: start from the configuration \
-                 that it has (`--from OLD.yaml`)"
+                "the cluster that the facts describe cannot be built: {why}"
             ))
+            .hint("start from the configuration that it has (`--from OLD.yaml`)")
         })?;
     }
     if let Start::Copied(_, snapshot) = &job.start {

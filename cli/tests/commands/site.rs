@@ -106,7 +106,6 @@ spec:
         let words: Vec<&str> = line.split(' ').collect();
         let ran = run_words(&self.fleet, &self.config(), &words, given).await;
         assert_eq!(ran.status, status, "{line}: {}{}", ran.stdout, ran.stderr);
-        hints::assert_valid(&ran);
         ran
     }
 

@@ -7,10 +7,10 @@ use fleet::listener::{Listeners, Said, Simulation};
 use fleet::scenario::Scenario;
 use fleet::{Fleet, HostId};
 use serde_json::{Value, json};
-use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::mpsc;
 
 use super::control::{Frame, Request, receive, send};
+use crate::sys::socket::{UnixListener, UnixStream};
 
 /// A running fleet that serves control requests.
 pub(crate) struct ControlServer {

@@ -8,8 +8,8 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
-use tokio::net::UnixStream;
-use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};
+
+use crate::sys::socket::{OwnedReadHalf, OwnedWriteHalf, UnixStream};
 
 /// Maximum length of a request, in bytes.
 const MAX_REQUEST_LEN: usize = 1 << 20;
