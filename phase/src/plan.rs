@@ -403,6 +403,7 @@ mod tests {
         let loss = Loss {
             kind: crate::LossKind::Data,
             what: "a volume".to_owned(),
+            covers: Vec::new(),
         };
 
         assert!(!backup(Disruption::Live, Vec::new()).needs_review());
