@@ -175,7 +175,8 @@ fn assert_layered(sources: &str) {
         };
         let own = inner.iter().next().unwrap().to_str().unwrap();
         let own = own.trim_end_matches(".rs");
-        if own == "lib" {
+        // Unit tests may use any layer, whether they are inline or in a file of their own.
+        if own == "lib" || is_test(&path) {
             continue;
         }
         let own_place = place(own).unwrap_or_else(|| panic!("lib.rs does not list `{own}`"));
