@@ -4,8 +4,7 @@ use std::io::Write as _;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use phase::{Consent, Disruption, Failure, PlanReport, Redaction};
-use product::commands::apply::upgrades_without_backup;
+use phase::{Consent, Disruption, Effect, Failure, PlanReport, Redaction, StepKind};
 use report::fold::Titles;
 use report::plan::{Detail, Summary};
 use report::{PauseHandle, Style};
@@ -60,7 +59,11 @@ pub(crate) struct Question {
 
 /// Returns a warning if the plan upgrades MKE without making a backup.
 fn without_backup(plan: &PlanReport) -> &'static str {
-    match upgrades_without_backup(plan) {
+    let mut new = plan
+        .steps
+        .iter()
+        .filter(|step| step.kind != StepKind::Recovery);
+    match new.any(|step| step.has(Effect::UpgradesMke)) && !plan.has(Effect::BacksUp) {
         true => "MKE is upgraded without a new backup. Only a backup can undo an upgrade.\n",
         false => "",
     }

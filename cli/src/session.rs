@@ -182,7 +182,7 @@ pub(crate) async fn run(
             .filter(|_| world.policy.is_interactive),
         reviewed: request.reviewed.clone(),
         cluster: run.config.name.clone(),
-        titles: Titles::new(&manager.phases()),
+        titles: Titles::new(&manager.phases(&run)),
         ask: Arc::clone(&world.ask),
         display: sinks.holder(),
         stderr: (!world.is_quiet).then(|| world.stderr.clone()),

@@ -101,6 +101,8 @@ mod pinned;
 mod planted_secrets;
 #[path = "commands/ports.rs"]
 mod ports;
+#[path = "commands/preconditions.rs"]
+mod preconditions;
 #[path = "commands/recover.rs"]
 mod recover;
 #[path = "commands/recovery_guide.rs"]

@@ -9,8 +9,8 @@ use crate::context::Context;
 use crate::erased::AnyStep;
 use crate::failure::Failure;
 use crate::hosts::{Hosts, States};
-use crate::phases::Finding;
-use crate::plan::PlannedStep;
+use crate::phases::{Finding, Observe};
+use crate::plan::{PlanReport, PlannedStep};
 use crate::roster::HostId;
 use crate::safety::{Hazard, Verdict};
 
@@ -82,6 +82,45 @@ pub trait Domain: Send + Sync + Sized + 'static {
     /// `start` contains the facts that the plan was based on. `witnesses` contains the current
     /// facts of all reachable witnesses.
     fn hazard(step: &AnyStep, start: &Hosts<Self>, witnesses: &Hosts<Self>) -> Verdict;
+
+    /// Checks the preconditions that the effects of a step have on its host. Pure. Called during
+    /// planning, and again before the step runs. `after` contains the predicted facts of the host.
+    fn check_host(
+        _step: &AnyStep,
+        _before: &Hosts<Self>,
+        _after: &Self::Facts,
+    ) -> Result<(), Hazard> {
+        Ok(())
+    }
+
+    /// Returns the unmet preconditions that concern a whole plan, as errors. Pure.
+    fn check_plan(_start: &Hosts<Self>, _plan: &PlanReport) -> Vec<Finding> {
+        Vec::new()
+    }
+
+    /// Returns the phases that gather the facts which the preconditions of a plan require. `end`
+    /// contains the facts that the plan predicts.
+    fn probes(
+        _start: &Hosts<Self>,
+        _plan: &PlanReport,
+        _end: &Hosts<Self>,
+    ) -> Vec<Box<dyn Observe<Self>>> {
+        Vec::new()
+    }
+
+    /// Tests the [needs](crate::Need) of a safe plan before it is confirmed. Must not change hosts.
+    async fn check_needs(
+        _cx: &Context<Self>,
+        _start: &Hosts<Self>,
+        _plan: &PlanReport,
+    ) -> Result<(), Failure> {
+        Ok(())
+    }
+
+    /// Returns whether no other step may run at the same time as this one.
+    fn runs_alone(_step: &AnyStep, _start: &Hosts<Self>) -> bool {
+        false
+    }
 
     /// Compares the facts of a host before and after `step`, and fails on any loss that the step
     /// does not declare. Pure.

@@ -64,7 +64,7 @@ pub trait AnyPhase<D: Domain>: Send + Sync {
 /// Erases the type of a step's change.
 fn erased<D: Domain, P: Phase<D>>(phase: &P, step: Step<P::Change>, hosts: &Hosts<D>) -> AnyStep {
     let values = phase.values(&step.with_change(&step.change), hosts);
-    let bare = step.with_change(());
+    let bare = step.with_change(()).with_implied_effects();
     bare.with_change(AnyChange {
         what: step.change.to_string(),
         value: serde_json::to_value(&step.change).unwrap_or_default(),

@@ -20,7 +20,7 @@ use crate::step::Disruption;
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Folded {
     pub plan: PlanReport,
-    /// The first unsafe step, and rollouts that cannot proceed because too many hosts are down.
+    /// Unmet preconditions, the first unsafe step, and rollouts for which too many hosts are down.
     pub blocked: Vec<Failure>,
 }
 
@@ -41,6 +41,7 @@ pub(crate) fn fold_to_end<D: Domain>(
         all: observed.clone(),
         values: BTreeMap::new(),
         refusal: None,
+        unmet: BTreeMap::new(),
         is_needed: false,
     };
     let mut folded = Folded::default();
@@ -98,6 +99,11 @@ pub(crate) fn fold_to_end<D: Domain>(
     folded.plan.sizes = resized(observed, &folding.all);
     D::announce(observed, &mut folded.plan.steps);
     folded.plan.plan_again = course.first().map(|first| first.reason.clone());
+    let findings = D::check_plan(observed, &folded.plan).into_iter();
+    let unmet = findings.map(|finding| finding.into_failure(roster));
+    folded
+        .blocked
+        .extend(unmet.chain(folding.unmet.into_values()));
     folded.blocked.extend(folding.refusal);
     (folded, folding.all)
 }
@@ -113,6 +119,8 @@ struct Folding<'a, D: Domain> {
     /// The failure for the first unsafe step. Later steps are not reported, because their checks
     /// assume that this step has run.
     refusal: Option<Failure>,
+    /// The first unmet precondition of each host.
+    unmet: BTreeMap<HostId, Failure>,
     /// Whether the plan has a change that is needed in its own right (see `Step::is_incidental`).
     is_needed: bool,
 }
@@ -138,6 +146,10 @@ impl<D: Domain> Folding<'_, D> {
         planned.predicts = predictions(step, &before, &after);
         if let Some(state) = hosts.states.get(&step.host) {
             self.values.insert(step.host, (Arc::clone(state), after));
+        }
+        if let Err(hazard) = safety::check_host(step, &earlier, hosts) {
+            let refusal = hazard.damage(&planned.host).in_phase(phase.id());
+            self.unmet.entry(step.host).or_insert(refusal);
         }
         let predicted = safety::judge_prediction(phase, step, self.start, &earlier, hosts);
         match verdict.and_then(|outage| predicted.map(|()| outage)) {
@@ -269,6 +281,8 @@ pub(crate) fn describe(phase: &str, roster: &Roster, step: &AnyStep) -> PlannedS
         cleanup: step.cleanup.map(|cleanup| cleanup.what().to_owned()),
         digest: step.change.digest,
         kind: step.kind,
+        effects: step.effects.clone(),
+        needs: step.needs.clone(),
         hop: None,
     }
 }

@@ -13,6 +13,7 @@
 //! | [`phases`] | traits for phases that gather facts, validate, make changes and clean up |
 //! | [`rollout`] | the scope of a phase, and the limit on unavailable hosts |
 //! | [`step`] | steps: target, disruption, losses, cleanup |
+//! | [`effect`] | what a step does and needs |
 //! | [`plan`] | plans, and facts known only after apply |
 //! | [`course`] | selects the phases to plan: normal or repair |
 //! | [`safety`] | the safety check, during planning and before each step |
@@ -33,6 +34,7 @@ pub mod consent;
 pub mod context;
 pub mod course;
 pub mod domain;
+pub mod effect;
 pub mod erased;
 pub mod event;
 pub mod failure;
@@ -58,6 +60,7 @@ pub use consent::Consent;
 pub use context::Context;
 pub use course::{Course, FirstPlan, Repair};
 pub use domain::{Domain, Hop};
+pub use effect::{Effect, Need};
 pub use erased::{AnyPhase, AnyStep};
 pub use event::{Emitter, Ending, Envelope, Event, Sink};
 pub use failure::Failure;

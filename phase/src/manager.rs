@@ -160,7 +160,7 @@ impl<D: Domain> Manager<D> {
             store,
             stop,
         } = stage;
-        emitter.emit(self.started(options, &roster));
+        emitter.emit(self.started(options, &roster, &run));
         let cx = Context {
             run,
             stop: stop.clone(),
@@ -189,16 +189,24 @@ impl<D: Domain> Manager<D> {
     }
 
     /// Returns the names of all phases in execution order.
-    pub fn phases(&self) -> Vec<PhaseName> {
+    pub fn phases(&self, run: &Arc<D::Run>) -> Vec<PhaseName> {
+        let none = Hosts::new(Arc::clone(run), BTreeMap::new());
+        let probes = match self.list.is_empty() {
+            true => Vec::new(),
+            false => D::probes(&none, &PlanReport::default(), &none),
+        };
+        let probed = probes.iter().map(|phase| (phase.id(), phase.title()));
         let observed = self.observe.iter().map(|phase| (phase.id(), phase.title()));
         let checked = self.checks.iter().map(|phase| (phase.id(), phase.title()));
         let listed = self.list.iter().map(|phase| (phase.id(), phase.title()));
-        let all = observed.chain(checked).chain(listed);
-        all.map(|(id, title)| PhaseName {
-            id: id.to_owned(),
-            title: title.to_owned(),
-        })
-        .collect()
+        let all = observed.chain(checked).chain(probed).chain(listed);
+        let mut seen = BTreeSet::new();
+        all.filter(|(id, _)| seen.insert(*id))
+            .map(|(id, title)| PhaseName {
+                id: id.to_owned(),
+                title: title.to_owned(),
+            })
+            .collect()
     }
 
     /// Returns the phases for a cluster with these facts.
@@ -206,7 +214,7 @@ impl<D: Domain> Manager<D> {
         Course::new(&self.list, (self.repair)(hosts))
     }
 
-    fn started(&self, options: &Options, roster: &Roster) -> Event {
+    fn started(&self, options: &Options, roster: &Roster, run: &Arc<D::Run>) -> Event {
         Event::RunStarted {
             run_id: options.run_id.clone(),
             version: options.version.clone(),
@@ -214,7 +222,7 @@ impl<D: Domain> Manager<D> {
             cluster: options.cluster.clone(),
             started_at: options.started_at.clone(),
             hosts: roster.names().to_vec(),
-            phases: self.phases(),
+            phases: self.phases(run),
         }
     }
 
@@ -263,24 +271,21 @@ impl<D: Domain> Manager<D> {
             && self.has_consent(cx, options, outcome).await
     }
 
-    /// Checks what the steps of the plan need. Returns false as soon as the run is asked to stop.
+    /// Tests what the steps of the plan need. Returns false as soon as the run is asked to stop.
     async fn is_feasible(&self, cx: &Context<D>, outcome: &mut Outcome<D>) -> bool {
-        for check in &self.checks {
-            let cx = Context {
-                phase: check.id(),
-                ..cx.with_run(&outcome.report.hosts.run)
-            };
-            let checked = tokio::select! {
-                biased;
-                () = cx.stop.stopping() => return false,
-                checked = check.check_plan(&cx, &outcome.report.hosts, &outcome.report.plan) => checked,
-            };
-            if let Err(failure) = checked {
-                self.refuse(&cx, outcome, failure.in_phase(check.id()));
-                return false;
-            }
-        }
-        true
+        let report = &outcome.report;
+        let cx = Context {
+            phase: self.checks.first().map_or("", |check| check.id()),
+            ..cx.with_run(&report.hosts.run)
+        };
+        let checked = tokio::select! {
+            biased;
+            () = cx.stop.stopping() => return false,
+            checked = D::check_needs(&cx, &report.hosts, &report.plan) => checked,
+        };
+        checked
+            .map_err(|failure| self.refuse(&cx, outcome, failure.in_phase(cx.phase)))
+            .is_ok()
     }
 
     /// Requests confirmation of the plan. Returns false as soon as the run is asked to stop.

@@ -10,9 +10,9 @@ use crate::domain::Domain;
 use crate::failure::Failure;
 use crate::hosts::{HostState, Hosts};
 use crate::limits::ConcurrencyClass;
-use crate::plan::{Edit, Plan, PlanReport, Prediction};
+use crate::plan::{Edit, Plan, Prediction};
 use crate::rollout::{Rollout, Scope};
-use crate::roster::HostId;
+use crate::roster::{HostId, Roster};
 use crate::step::Step;
 
 /// A read-only phase that gathers the facts of a host.
@@ -71,6 +71,14 @@ pub struct Finding {
 }
 
 impl Finding {
+    pub(crate) fn into_failure(self, roster: &Roster) -> Failure {
+        Failure {
+            host: self.host.map(|host| roster.name(host).to_owned()),
+            hint: self.hint,
+            ..Failure::new(self.message)
+        }
+    }
+
     pub fn error(
         host: impl Into<Option<HostId>>,
         message: impl Into<String>,
@@ -97,7 +105,6 @@ impl Finding {
 }
 
 /// A check of the gathered facts. The findings of all checks are reported together.
-#[async_trait]
 pub trait Check<D: Domain>: Send + Sync + 'static {
     /// Id of the phase, for example `validate-facts`.
     fn id(&self) -> &'static str;
@@ -107,17 +114,6 @@ pub trait Check<D: Domain>: Send + Sync + 'static {
 
     /// Returns all findings. Pure.
     fn check(&self, hosts: &Hosts<D>) -> Vec<Finding>;
-
-    /// Checks what the steps of a plan will need, such as a login. May query hosts, but must not
-    /// change them. Called for every safe, non-empty plan, before it is confirmed.
-    async fn check_plan(
-        &self,
-        _cx: &Context<D>,
-        _hosts: &Hosts<D>,
-        _plan: &PlanReport,
-    ) -> Result<(), Failure> {
-        Ok(())
-    }
 }
 
 /// A phase that changes hosts. `plan` selects the steps, `predict` computes the effect of a step,

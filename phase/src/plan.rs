@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
+use crate::effect::{Effect, Need};
 use crate::roster::HostId;
 use crate::step::{Disruption, HOST, Loss, NODE, Step, StepKind};
 
@@ -148,6 +149,11 @@ pub struct PlannedStep {
     /// The purpose of the step. Not serialised, so it is set only in the current run's plan.
     #[serde(skip)]
     pub kind: StepKind,
+    /// Empty in files from releases that predate effects.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub effects: Vec<Effect>,
+    #[serde(skip)]
+    pub needs: Vec<Need>,
 }
 
 impl PlannedStep {
@@ -158,9 +164,18 @@ impl PlannedStep {
             // Finishing an interrupted upgrade restarts MKE.
             StepKind::Recovery => true,
             StepKind::Backup | StepKind::Record => self.disruption <= Disruption::Live,
-            StepKind::Change | StepKind::Add | StepKind::Remove | StepKind::Drain => false,
+            StepKind::Change | StepKind::Add | StepKind::Remove => false,
         };
         !is_exempt || !self.losses.is_empty()
+    }
+
+    pub fn has(&self, effect: Effect) -> bool {
+        self.effects.contains(&effect)
+    }
+
+    /// Returns the id of the target, if it is a node.
+    pub fn node(&self) -> Option<&str> {
+        self.target.strip_prefix(NODE)
     }
 
     /// Returns whether the target is the host that executes the step.
@@ -275,6 +290,11 @@ impl PlanReport {
         self.steps
             .iter()
             .any(|step| step.disruption > Disruption::None)
+    }
+
+    /// Returns whether any step has this effect.
+    pub fn has(&self, effect: Effect) -> bool {
+        self.steps.iter().any(|step| step.has(effect))
     }
 
     /// Returns the distinct losses of the plan, most severe first.

@@ -1,8 +1,8 @@
 //! The safety check. The manager applies it to every step, during planning and again before
 //! execution. Phases cannot bypass it.
 //!
-//! The [`Domain`] supplies the rules. They consider only a step's target, disruption, losses and
-//! prediction, not the phase that it belongs to.
+//! The [`Domain`] supplies the rules. They consider only a step's target, effects, disruption, losses
+//! and prediction, not the phase that it belongs to.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -54,7 +54,7 @@ impl Hazard {
         }
     }
 
-    /// Converts the hazard into a failure that reports damage on a host.
+    /// Converts the hazard into a failure that reports the state of a host.
     pub(crate) fn damage(self, host: &str) -> Failure {
         let failure = Failure::new(self.reason).hint(self.hint);
         failure.on_host(host).stopping_run()
@@ -74,6 +74,16 @@ pub(crate) fn judge<D: Domain>(step: &AnyStep, start: &Hosts<D>, witnesses: &Hos
         ));
     }
     D::hazard(step, start, witnesses)
+}
+
+/// Checks the preconditions of a step on its host. Pure.
+pub(crate) fn check_host<D: Domain>(
+    step: &AnyStep,
+    before: &Hosts<D>,
+    predicted: &Hosts<D>,
+) -> Result<(), Hazard> {
+    let after = predicted.facts_of(step.host);
+    after.map_or(Ok(()), |after| D::check_host(step, before, after))
 }
 
 /// Checks the predicted effect of a step on every host that it changes. Pure.

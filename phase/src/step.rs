@@ -4,6 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::effect::{Effect, Need};
 use crate::roster::{HostId, Roster};
 
 /// One change to a host, a node or the cluster.
@@ -31,6 +32,8 @@ pub struct Step<C> {
     /// reattaches and waits instead of starting it again.
     pub joins: Option<&'static str>,
     pub kind: StepKind,
+    pub effects: Vec<Effect>,
+    pub needs: Vec<Need>,
 }
 
 /// The purpose of a step, for code that presents or reviews a plan; see
@@ -43,8 +46,7 @@ pub enum StepKind {
     Add,
     /// Removes something that no workload depends on. Other removals declare a [`Loss`].
     Remove,
-    /// Moves the workloads off a node.
-    Drain,
+
     Backup,
     /// Only writes launchpad's own records.
     Record,
@@ -67,6 +69,8 @@ impl<C> Step<C> {
             is_incidental: false,
             joins: None,
             kind: StepKind::Change,
+            effects: Vec::new(),
+            needs: Vec::new(),
         }
     }
 
@@ -82,6 +86,32 @@ impl<C> Step<C> {
     pub fn of_kind(mut self, kind: StepKind) -> Self {
         self.kind = kind;
         self
+    }
+
+    /// Declares effects. The manager checks their preconditions.
+    #[must_use]
+    pub fn doing(mut self, effects: impl IntoIterator<Item = Effect>) -> Self {
+        self.effects.extend(effects);
+        self
+    }
+
+    #[must_use]
+    pub fn needing(mut self, needs: impl IntoIterator<Item = Need>) -> Self {
+        self.needs.extend(needs);
+        self
+    }
+
+    /// Adds the effects that follow from the disruption, so that a phase cannot omit them.
+    pub(crate) fn with_implied_effects(self) -> Self {
+        match self.disruption {
+            Disruption::Reboot => self.doing([Effect::StopsEngine, Effect::Reboots]),
+            Disruption::Restart if self.effects.is_empty() => self.doing([Effect::StopsEngine]),
+            _ => self,
+        }
+    }
+
+    pub fn has(&self, effect: Effect) -> bool {
+        self.effects.contains(&effect)
     }
 
     /// Sets the target to the cluster.
@@ -150,6 +180,8 @@ impl<C> Step<C> {
             is_incidental: self.is_incidental,
             joins: self.joins,
             kind: self.kind,
+            effects: self.effects.clone(),
+            needs: self.needs.clone(),
         }
     }
 

@@ -74,6 +74,7 @@ pub async fn walk<D: Domain>(
         start: hosts.clone(),
         permissions: Mutex::new(Permissions::of(rules.shown)),
         hazardous: tokio::sync::Mutex::default(),
+        running: tokio::sync::RwLock::default(),
         phase_states: list
             .iter()
             .map(|phase| PhaseState::new(hosts.states.len(), due(phase.id(), rules.shown, &ids)))
@@ -134,6 +135,8 @@ struct Walker<'a, D: Domain> {
     /// Ensures that steps with witnesses run one at a time. Held from the safety check to the end
     /// of the step, because two such steps can be safe individually but unsafe together.
     hazardous: tokio::sync::Mutex<()>,
+    /// Shared by the running steps, and held exclusively by a step that must run alone.
+    running: tokio::sync::RwLock<()>,
     phase_states: Vec<PhaseState<D>>,
     window: Window,
     state: Mutex<State<D>>,

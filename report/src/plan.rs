@@ -237,6 +237,7 @@ pub fn to_json(plan: &PlanReport, titles: &Titles) -> Value {
             "what": step.what,
             "why": step.why,
             "disruption": step.disruption,
+            "effects": step.effects,
             "also": step.also,
             "change": step.change,
             "predicts": step.predicts,

@@ -9,9 +9,10 @@ use std::io::{self, BufReader};
 use std::path::{Path, PathBuf};
 
 use jiff::{SignedDuration, Timestamp};
-use phase::{Ending, Envelope, Event};
+use phase::{Effect, Ending, Envelope, Event, PlannedStep};
 
-use crate::page::history::{UNINSTALL_MKE, changes, disturbed};
+use crate::page::history::{changes, disturbed};
+use crate::page::impact::recorded_effects;
 use crate::page::read::lines;
 
 /// A run that has a directory on disk.
@@ -112,7 +113,7 @@ impl StoredRun {
 }
 
 impl RunSummary {
-    fn take(&mut self, line: &[u8], running: &mut BTreeMap<(String, String), Vec<String>>) {
+    fn take(&mut self, line: &[u8], running: &mut BTreeMap<(String, String), PlannedStep>) {
         // Most lines are command output. Skip parsing them and extract only the timestamp.
         let start = String::from_utf8_lossy(&line[..line.len().min(120)]);
         let time = start.split_once("\"at_ms\":").map(|(_, rest)| rest);
@@ -121,7 +122,9 @@ impl RunSummary {
             self.duration_ms = at_ms;
         }
         let matters = ["\"step-", "\"run-finished\""];
-        let uninstall = running.iter_mut().find(|(key, _)| key.0 == UNINSTALL_MKE);
+        let uninstall = running
+            .values_mut()
+            .find(|step| step.has(Effect::RemovesMke));
         if uninstall.is_none() && !matters.iter().any(|kind| start.contains(kind)) {
             return;
         }
@@ -130,20 +133,22 @@ impl RunSummary {
         };
         match event {
             Event::FactGathered { host, fact, .. } if fact == "mke" => {
-                if let Some((_, changed)) = uninstall {
-                    changed.extend(host);
+                if let Some(step) = uninstall {
+                    step.also.extend(host);
                 }
             }
-            Event::StepStarted { step } => {
-                let changed = disturbed(&step).filter(|_| changes(&step));
-                let changed: Vec<String> = changed.map(str::to_owned).collect();
-                running.insert((step.phase, step.host), changed);
+            Event::StepStarted { mut step } => {
+                step.effects = recorded_effects(&step);
+                running.insert((step.phase.clone(), step.host.clone()), step);
             }
             Event::StepFinished {
                 phase, host, ok, ..
             } => {
-                let changed = running.remove(&(phase, host)).filter(|_| ok);
-                self.changed.extend(changed.into_iter().flatten());
+                let step = running
+                    .remove(&(phase, host))
+                    .filter(|step| ok && changes(step));
+                self.changed
+                    .extend(step.iter().flat_map(disturbed).map(str::to_owned));
             }
             Event::RunFinished {
                 ending,

@@ -1,9 +1,9 @@
 //! `launchpad apply`: brings the cluster in line with the configuration.
 
 use config::{Config, Reads, Suggest};
-use phase::{Ending, Manager, Mode};
+use phase::{Effect, Ending, Manager, Mode};
 use product::backup::store::Backups;
-use product::commands::apply::{apply, apply_in_hops, installs_mke};
+use product::commands::apply::{apply, apply_in_hops};
 use product::commands::supported::Purpose;
 use product::run::connect::Connecting;
 use product::run::{MkeDomain, RunInputs};
@@ -66,7 +66,7 @@ pub(crate) async fn run(world: &mut World, arguments: &ApplyArguments) -> Result
                 world.inform(&format!("  MSR: {url}"));
             }
             // Only a new installation needs the hint about client access.
-            if installs_mke(&finished.report.plan) && world.policy.suggests_commands {
+            if finished.report.plan.has(Effect::InstallsMke) && world.policy.suggests_commands {
                 let next = config.command_line(Suggest::MergeClientConfig);
                 world.inform(&format!("  next: {next}"));
             }

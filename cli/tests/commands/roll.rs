@@ -306,7 +306,7 @@ async fn no_manager_is_rolled_while_mke_is_unhealthy_on_another() {
     site.fleet.plan_blow(site.id("m3"), now, fault);
     settle().await;
 
-    site.expect_refusal("roll --yes --reboot", "m3: MKE is not healthy")
+    site.expect_refusal("roll --yes --reboot", "MKE is not healthy: m3")
         .await;
     site.expect("roll --dry-run --reboot --only m3", 3).await;
 }

@@ -15,11 +15,14 @@ pub struct Settings {
     pub driver: Option<String>,
     /// `features.containerd-snapshotter`.
     pub containerd_store: Option<bool>,
+    /// The keys of the sockets that a service sets with flags. They must not be in the file, too.
+    pub sockets: Vec<&'static str>,
 }
 
 impl Settings {
     /// Parses the content of `daemon.json`. Returns `None` if it is not JSON.
     pub fn of_file(text: Option<&str>) -> Option<Self> {
+        let text = text.map(|text| text.trim_start_matches('\u{feff}'));
         let Some(text) = text.filter(|text| !text.trim().is_empty()) else {
             return Some(Self::default());
         };
@@ -33,6 +36,7 @@ impl Settings {
             userns_remap: text("userns-remap"),
             driver: text("storage-driver"),
             containerd_store: file["features"]["containerd-snapshotter"].as_bool(),
+            sockets: Vec::new(),
         })
     }
 
@@ -62,6 +66,13 @@ impl Settings {
             userns_remap: flag(&["--userns-remap"]),
             driver: flag(&["--storage-driver", "-s"]),
             containerd_store: flag(&["containerd-snapshotter"]).map(|value| value != "false"),
+            sockets: [
+                ("hosts", &["-H", "--host"][..]),
+                ("containerd", &["--containerd"]),
+            ]
+            .into_iter()
+            .filter_map(|(key, names)| flag(names).map(|_| key))
+            .collect(),
         }
     }
 
@@ -73,6 +84,7 @@ impl Settings {
             userns_remap: self.userns_remap.or_else(|| other.userns_remap.clone()),
             driver: self.driver.or_else(|| other.driver.clone()),
             containerd_store: self.containerd_store.or(other.containerd_store),
+            sockets: self.sockets,
         }
     }
 }

@@ -97,6 +97,7 @@ pub(crate) async fn roll(scene: &mut Scene) -> Result<()> {
     let path = scene.save(&scene.lab.config())?;
     let patch = ["--sudo", "--", "sh", "-c", "echo patched >>/root/patched"];
     let words = [&["roll", "-c", &path, "--yes", "--reboot"], &patch[..]].concat();
+    damaged::reboot_with_pending_data_root(scene, &words).await?;
 
     let clients = Clients::start(scene, scene.lab.managers()[0]).await?;
     let run = scene.launchpad()?.run(&words).await;

@@ -9,11 +9,13 @@ use tokio::time::Instant;
 
 use super::{Manager, Mode, Options, Outcome, route};
 use crate::context::Context;
+use crate::course::Course;
 use crate::domain::Domain;
 use crate::event::{Event, millis};
 use crate::failure::Failure;
+use crate::fold::{Folded, fold_to_end};
 use crate::hosts::Hosts;
-use crate::phases::{Finding, Observe, Severity};
+use crate::phases::{Observe, Severity};
 use crate::roster::HostId;
 
 /// Selects the phases that gather facts.
@@ -22,17 +24,9 @@ pub(super) enum Source<'a, D: Domain> {
     /// All phases except the lookups.
     Hosts,
     /// The lookups, which complete these facts.
-    Lookups(&'a BTreeMap<HostId, D::Facts>),
-}
-
-impl<D: Domain> Source<'_, D> {
-    fn includes(&self, phase: &dyn Observe<D>) -> bool {
-        match self {
-            Self::All => true,
-            Self::Hosts => !phase.is_lookup(),
-            Self::Lookups(_) => phase.is_lookup(),
-        }
-    }
+    Lookups(&'a Hosts<D>),
+    /// The probes of a plan, which complete these facts.
+    Probes(&'a Hosts<D>, &'a [Box<dyn Observe<D>>]),
 }
 
 impl<D: Domain> Manager<D> {
@@ -67,7 +61,7 @@ impl<D: Domain> Manager<D> {
     async fn enter_route(&self, cx: &Context<D>, options: &Options, outcome: &mut Outcome<D>) {
         outcome.route = D::route(&outcome.report.hosts).unwrap_or_else(|findings| {
             for finding in findings {
-                self.refuse(cx, outcome, failure(cx, finding));
+                self.refuse(cx, outcome, finding.into_failure(&cx.roster));
             }
             Vec::new()
         });
@@ -76,11 +70,38 @@ impl<D: Domain> Manager<D> {
             return;
         }
         let cx = cx.with_run(outcome.route.first().map_or(&cx.run, |hop| &hop.run));
-        let known = outcome.report.hosts.facts();
-        let known: BTreeMap<_, _> = known.map(|(id, facts)| (id, facts.clone())).collect();
+        let known = outcome.report.hosts.clone();
         let source = Source::Lookups(&known);
         let facts = self.observe_all(&cx, options, &source, outcome).await;
         outcome.report.hosts = Hosts::new(cx.run, facts);
+    }
+
+    /// Plans `course`, and returns the plan with the facts that it predicts. If its preconditions
+    /// require more facts, adds them to `hosts` and plans again. Returns `None` if that fails.
+    pub(super) async fn plan(
+        &self,
+        cx: &Context<D>,
+        options: &Options,
+        course: &Course<'_, D>,
+        hosts: &mut Hosts<D>,
+        outcome: &mut Outcome<D>,
+    ) -> Option<(Folded, Hosts<D>)> {
+        let (folded, end) = fold_to_end(course, &cx.roster, hosts);
+        let mut probes = D::probes(hosts, &folded.plan, &end);
+        probes.retain(|probe| {
+            hosts
+                .facts()
+                .any(|(id, facts)| probe.is_needed(&hosts.run, id, facts))
+        });
+        if probes.is_empty() {
+            return Some((folded, end));
+        }
+        let (cx, source) = (cx.with_run(&hosts.run), Source::Probes(hosts, &probes));
+        let facts = self.observe_all(&cx, options, &source, outcome).await;
+        *hosts = Hosts::new(Arc::clone(&cx.run), facts);
+        outcome
+            .may_continue(&cx)
+            .then(|| fold_to_end(course, &cx.roster, hosts))
     }
 
     /// Runs all checks. `hop` names the hop that they are for, if there are several.
@@ -108,7 +129,7 @@ impl<D: Domain> Manager<D> {
                     continue;
                 }
                 ok = false;
-                let mut failure = failure(cx, finding).in_phase(check.id());
+                let mut failure = finding.into_failure(&cx.roster).in_phase(check.id());
                 if let Some(hop) = hop {
                     failure.message = format!("{hop}: {}", failure.message);
                 }
@@ -131,8 +152,13 @@ impl<D: Domain> Manager<D> {
         outcome: &mut Outcome<D>,
     ) -> BTreeMap<HostId, D::Facts> {
         let started = Instant::now();
-        let phases = self.observe.iter().map(|phase| &**phase);
-        let phases: Vec<_> = phases.filter(|phase| source.includes(*phase)).collect();
+        let own = self.observe.iter().map(|phase| &**phase);
+        let phases: Vec<_> = match source {
+            Source::All => own.collect(),
+            Source::Hosts => own.filter(|phase| !phase.is_lookup()).collect(),
+            Source::Lookups(_) => own.filter(|phase| phase.is_lookup()).collect(),
+            Source::Probes(_, probes) => probes.iter().map(|phase| &**phase).collect(),
+        };
         for phase in &phases {
             cx.emit(Event::PhaseStarted {
                 phase: phase.id().to_owned(),
@@ -140,7 +166,7 @@ impl<D: Domain> Manager<D> {
         }
         let known = |host| match source {
             Source::All | Source::Hosts => Some(D::Facts::default()),
-            Source::Lookups(known) => known.get(&host).cloned(),
+            Source::Lookups(known) | Source::Probes(known, _) => known.facts_of(host).cloned(),
         };
         let excluded = &outcome.report.excluded;
         let mut running: FuturesUnordered<_> = cx
@@ -195,13 +221,6 @@ impl<D: Domain> Manager<D> {
         }
         facts
     }
-}
-
-fn failure<D: Domain>(cx: &Context<D>, finding: Finding) -> Failure {
-    let mut failure = Failure::new(finding.message);
-    failure.host = finding.host.map(|host| cx.roster.name(host).to_owned());
-    failure.hint = finding.hint;
-    failure
 }
 
 async fn observe_one<D: Domain>(

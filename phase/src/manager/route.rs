@@ -4,7 +4,6 @@
 //! confirmed as one plan. Before a hop runs, it is checked and planned again with observed facts.
 //! It runs only if that plan stays within the confirmed one.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::discover::Source;
@@ -14,7 +13,7 @@ use crate::course::Course;
 use crate::domain::{Domain, Hop};
 use crate::event::Event;
 use crate::failure::Failure;
-use crate::fold::{Folded, fold, fold_to_end, some};
+use crate::fold::{Folded, some};
 use crate::hosts::Hosts;
 use crate::permission::unannounced;
 use crate::plan::PlanReport;
@@ -30,7 +29,9 @@ impl<D: Domain> Manager<D> {
         course: &Course<'_, D>,
         outcome: &mut Outcome<D>,
     ) -> Option<Folded> {
-        let (mut folded, mut hosts) = fold_to_end(course, &cx.roster, &outcome.report.hosts);
+        let mut start = outcome.report.hosts.clone();
+        let (mut folded, mut hosts) = self.plan(cx, options, course, &mut start, outcome).await?;
+        outcome.report.hosts = start;
         if outcome.route.is_empty() || course.first().is_some() {
             return Some(folded);
         }
@@ -41,7 +42,7 @@ impl<D: Domain> Manager<D> {
                 let predicted = hosts
                     .facts()
                     .map(|(id, facts)| (id, D::after_hop(&hosts, facts)));
-                let predicted: BTreeMap<_, _> = predicted.collect();
+                let predicted = Hosts::new(Arc::clone(&hop.run), predicted.collect());
                 let cx = cx.with_run(&hop.run);
                 let source = Source::Lookups(&predicted);
                 let facts = self.observe_all(&cx, options, &source, outcome).await;
@@ -52,7 +53,10 @@ impl<D: Domain> Manager<D> {
                 if !self.has_all_hosts(&cx, outcome) {
                     return None;
                 }
-                (folded, hosts) = fold_to_end(&self.course(&hosts), &cx.roster, &hosts);
+                let course = self.course(&hosts);
+                (folded, hosts) = self
+                    .plan(&cx, options, &course, &mut hosts, outcome)
+                    .await?;
             }
             plan.add_hop(&hop.title, std::mem::take(&mut folded.plan));
             if !folded.blocked.is_empty() {
@@ -89,7 +93,7 @@ impl<D: Domain> Manager<D> {
             let cx = &cx.with_run(&hop.run);
             let before = outcome.report.hosts.clone();
             let facts = self.observe_all(cx, options, &Source::All, outcome).await;
-            let hosts = Hosts::new(Arc::clone(&hop.run), facts);
+            let mut hosts = Hosts::new(Arc::clone(&hop.run), facts);
             outcome.report.hosts = hosts.clone();
             if self.has_all_hosts(cx, outcome) {
                 self.check(cx, &hosts, Some(&name(&route, index)), outcome);
@@ -98,7 +102,11 @@ impl<D: Domain> Manager<D> {
                 return;
             }
             let course = self.course(&hosts);
-            let Folded { plan, blocked } = fold(&course, &cx.roster, &hosts);
+            let planned = self.plan(cx, options, &course, &mut hosts, outcome).await;
+            let Some((Folded { plan, blocked }, _)) = planned else {
+                return;
+            };
+            outcome.report.hosts = hosts.clone();
             let refusal = super::damage(cx, &before, &hosts)
                 .or_else(|| deviation(&name(&route, index), &confirmed.of_hop(index + 1), &plan))
                 .or_else(|| blocked.into_iter().next());

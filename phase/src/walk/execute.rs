@@ -1,6 +1,7 @@
 //! Executes one step: the safety check, the step itself, its postconditions, and its cleanup.
 
 use futures_util::StreamExt;
+use futures_util::future::Either;
 use futures_util::stream;
 use tokio::time::Instant;
 
@@ -38,13 +39,18 @@ impl<D: Domain> Walker<'_, D> {
         let witnesses = safety::witnesses(step, hosts, &lock(&self.state).known);
         let check = async {
             let predicts = safety::judge_prediction(phase, step, &self.start, hosts, &predicted);
-            predicts.map_err(|hazard| hazard.refusal(step, &cx.roster))?;
+            let is_safe = predicts.and_then(|()| safety::check_host(step, hosts, &predicted));
+            is_safe.map_err(|hazard| hazard.refusal(step, &cx.roster))?;
+            let running = match D::runs_alone(step, &self.start) {
+                true => Either::Left(self.running.write().await),
+                false => Either::Right(self.running.read().await),
+            };
             let turn = match witnesses.is_empty() {
                 true => None,
                 false => Some(self.hazardous.lock().await),
             };
             let confirmed = safety::confirm(cx, step, &self.start, &witnesses).await;
-            confirmed.map(|()| turn)
+            confirmed.map(|()| (running, turn))
         };
         let may_stop = previous.is_none() && !witnesses.is_empty();
         let checked = tokio::select! {

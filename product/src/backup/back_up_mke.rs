@@ -5,7 +5,8 @@ use std::fmt;
 use async_trait::async_trait;
 use config::Suggest;
 use phase::{
-    Check, Context, Disruption, Failure, Finding, HostId, Known, Phase, Plan, Scope, Step, StepKind,
+    Check, Context, Disruption, Effect, Failure, Finding, HostId, Known, Phase, Plan, Scope, Step,
+    StepKind,
 };
 use serde::Serialize;
 
@@ -198,7 +199,7 @@ impl Phase<MkeDomain> for BackUpMke {
             }
             BackupReason::Upgrade => "MKE will be upgraded, and there is no fresh backup",
         };
-        let step = Step::new(manager, change, why, Disruption::Live);
+        let step = Step::new(manager, change, why, Disruption::Live).doing([Effect::BacksUp]);
         step.for_cluster().of_kind(StepKind::Backup).into()
     }
 

@@ -54,7 +54,7 @@ pub(super) async fn provide(
 
 pub(super) fn healthy_managers(hosts: &Hosts) -> Vec<HostId> {
     let healthy = hosts.facts().filter(|(_, facts)| {
-        facts.swarm.is_manager && !facts.is_without_leader() && facts.mke.ping == Some(200)
+        facts.swarm.is_manager && !facts.is_without_leader() && facts.mke_health().is_healthy()
     });
     let former = former_managers(hosts);
     let healthy = healthy.map(|(id, _)| id);

@@ -12,9 +12,8 @@ use serde::Serialize;
 
 use crate::backup::store::{BackupWriter, Backups, Details, Part};
 use crate::backup::stream::cannot_write;
-use crate::engine::restart::wait_until_ready;
+use crate::engine::restart::{start, wait_until_ready};
 use crate::facts::Facts;
-use crate::run::failure::explain;
 use crate::run::receive::{ChunkSink, Transfer, receive};
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::health;
@@ -59,8 +58,7 @@ impl Phase<MkeDomain> for BackUpSwarm {
         let former = former_managers(hosts);
         let members = hosts.facts();
         let members = members.filter(|(id, facts)| !facts.nodes.is_empty() && !former.contains(id));
-        // Stopping a follower causes no election.
-        let chosen = members.min_by_key(|(_, facts)| facts.swarm.is_leader);
+        let chosen = members.min_by_key(|(_, facts)| facts.restart_order());
         let steps = chosen.map(|(id, _)| {
             let step = Step::new(id, CopyState, "you asked for it", Disruption::Restart);
             step.on_failure(Cleanup::Restore("start the engine"))
@@ -115,10 +113,7 @@ impl Phase<MkeDomain> for BackUpSwarm {
         step: &Step<&CopyState>,
         hosts: &mut Hosts,
     ) -> Result<bool, Failure> {
-        let start = hosts[step.host].facts.engine_command("start");
-        let command = Command::raw(start, Effect::Change).timeout(Duration::from_secs(300));
-        let started = cx.run.host(step.host)?.run(command.elevated()).await;
-        started.map_err(|error| explain("cannot start the engine", &error))?;
+        start(cx, step.host, &hosts[step.host].facts).await?;
         Ok(true)
     }
 }

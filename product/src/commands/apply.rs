@@ -4,9 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use config::Role;
-use phase::{
-    AnyPhase, Check, Closing, FirstPlan, HostId, Manager, Observe, PlanReport, Repair, StepKind,
-};
+use phase::{AnyPhase, Check, Closing, FirstPlan, HostId, Manager, Observe, Repair};
 
 use crate::backup::back_up_mke::{BackUpMke, BackupReason};
 use crate::backup::store::Backups;
@@ -15,7 +13,6 @@ use crate::commands::validate_hosts::ValidateHosts;
 use crate::discovery::gather_facts::{GatherFacts, Use};
 use crate::drain::return_nodes::ReturnNodes;
 use crate::engine::configure_mcr::ConfigureMcr;
-use crate::engine::inspect_engine_storage::InspectEngineStorage;
 use crate::engine::install_mcr::InstallMcr;
 use crate::engine::install_mcr_license::InstallMcrLicense;
 use crate::engine::probe_sources::ProbeSources;
@@ -84,10 +81,13 @@ pub fn apply(connecting: Connecting, backups: Option<Backups>) -> Manager<MkeDom
         backups,
     };
     let mut observe = observe(connecting, Use::Run);
-    observe.push(Box::new(InspectMsr));
+    observe.push(Box::new(InspectMsr {
+        members: true,
+        volumes: true,
+    }));
     observe.push(Box::new(ReadImages));
     observe.push(Box::new(ProbeSources));
-    observe.push(Box::new(InspectEngineStorage));
+
     let checks: Vec<Box<dyn Check<MkeDomain>>> = vec![
         Box::new(ValidateFacts),
         Box::new(ValidateHosts),
@@ -247,17 +247,4 @@ fn engines() -> List {
         Box::new(RestartMcr(Role::Worker)),
         Box::new(RestartMcr(Role::Msr)),
     ]
-}
-
-pub fn installs_mke(plan: &PlanReport) -> bool {
-    has_steps(plan, &InstallMke)
-}
-
-pub fn upgrades_without_backup(plan: &PlanReport) -> bool {
-    let backs_up = plan.steps.iter().any(|step| step.kind == StepKind::Backup);
-    has_steps(plan, &UpgradeMke) && !backs_up
-}
-
-fn has_steps(plan: &PlanReport, phase: &dyn AnyPhase<MkeDomain>) -> bool {
-    plan.steps.iter().any(|step| step.phase == phase.id())
 }

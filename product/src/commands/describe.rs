@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use crate::commands::apply::{closing, observe};
 use crate::discovery::gather_facts::Use;
-use crate::facts::{EngineState, NodeState};
+use crate::facts::{EngineState, Health, NodeState};
 use crate::host::checks::privilege;
 use crate::msr;
 use crate::run::cluster::Mke;
@@ -106,7 +106,9 @@ pub fn msr_status(hosts: &Hosts) -> MsrStatus {
             .as_ref()
             .map(|msr| msr.version.to_string()),
         url: hosts.run.config.msr_url(),
-        replicas_healthy: replicas().filter(|msr| msr.ping == Some(200)).count(),
+        replicas_healthy: replicas()
+            .filter(|msr| Health::of_ping(msr.ping).is_healthy())
+            .count(),
         replicas: replicas().count(),
     }
 }
@@ -161,7 +163,7 @@ pub fn mke_status(hosts: &Hosts) -> MkeStatus {
         url: run.config.mke_url(),
         managers_healthy: hosts
             .facts()
-            .filter(|(_, facts)| facts.mke.ping == Some(200))
+            .filter(|(_, facts)| facts.mke_health().is_healthy())
             .count(),
         managers: run.managers().len(),
         nodes_ready: cluster

@@ -2,16 +2,20 @@
 
 use async_trait::async_trait;
 use config::{Role, Suggest};
-use phase::{AnyStep, Context, Domain, Failure, Finding, Hazard, Hop, HostId, States, Verdict};
+use phase::{
+    AnyStep, Context, Domain, Failure, Finding, Hazard, Hop, HostId, Observe, PlanReport, States,
+    Verdict,
+};
 
 use crate::commands::route;
 use crate::discovery::{emit_versions, gather, read_membership};
 use crate::facts::{Facts, NodeState, Notes};
+use crate::mke::inspect_mke;
 use crate::msr;
-use crate::msr::health::Health;
+use crate::msr::health::Answer;
 use crate::run::retry::retry;
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run, cluster};
-use crate::safety;
+use crate::safety::{self, needs, preconditions};
 
 #[async_trait]
 impl Domain for MkeDomain {
@@ -64,6 +68,30 @@ impl Domain for MkeDomain {
         safety::hazard(step, start, witnesses)
     }
 
+    fn check_host(step: &AnyStep, before: &Hosts, after: &Facts) -> Result<(), Hazard> {
+        preconditions::check_host(step, before, after)
+    }
+
+    fn check_plan(start: &Hosts, plan: &PlanReport) -> Vec<Finding> {
+        preconditions::check_plan(start, plan)
+    }
+
+    fn probes(start: &Hosts, plan: &PlanReport, end: &Hosts) -> Vec<Box<dyn Observe<Self>>> {
+        preconditions::probes(start, plan, end)
+    }
+
+    async fn check_needs(
+        cx: &Context<Self>,
+        start: &Hosts,
+        plan: &PlanReport,
+    ) -> Result<(), Failure> {
+        needs::check(cx, start, plan).await
+    }
+
+    fn runs_alone(step: &AnyStep, start: &Hosts) -> bool {
+        preconditions::runs_alone(&step.effects, step.host, start)
+    }
+
     fn check_transition(
         step: Option<&AnyStep>,
         start: &Hosts,
@@ -111,12 +139,14 @@ impl Domain for MkeDomain {
             Aspect::Reported => Ok(()),
             Aspect::Health => {
                 Self::observe(cx, host, Aspect::Everything, facts).await?;
+                let others = Vec::from_iter(facts.probed.other_managers.keys().cloned());
+                inspect_mke::ask_others(&cx.run, host, &others, facts).await;
                 facts.probed.msr_members.clear();
                 if msr::health::can_ask(&cx.run, host, facts) {
                     let port = msr::health::port(&cx.run, facts.msr.as_ref());
                     match msr::health::ask(cx, host, port).await? {
-                        Health::Known(members) => facts.probed.msr_members = members,
-                        Health::Trouble(trouble) => facts.msr_problem = Some(trouble),
+                        Answer::Known(members) => facts.probed.msr_members = members,
+                        Answer::Trouble(trouble) => facts.msr_problem = Some(trouble),
                     }
                 }
                 Ok(())

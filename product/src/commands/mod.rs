@@ -18,7 +18,6 @@ mod route;
 pub(crate) mod selection;
 pub mod support_bundle;
 pub mod supported;
-mod validate_access;
 pub mod validate_facts;
 pub mod validate_hosts;
 pub(crate) mod windows_checks;

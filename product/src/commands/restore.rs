@@ -10,7 +10,6 @@ use crate::commands::validate_hosts::ValidateHosts;
 use crate::commands::windows_checks::ValidateWindowsHosts;
 use crate::discovery::gather_facts::Use;
 use crate::engine::configure_mcr::ConfigureMcr;
-use crate::engine::inspect_engine_storage::InspectEngineStorage;
 use crate::engine::install_mcr::InstallMcr;
 use crate::engine::probe_sources::ProbeSources;
 use crate::host::prepare_hosts::PrepareHosts;
@@ -66,13 +65,17 @@ pub fn restore(
     let mut observe = observe(connecting, Use::Run);
     let (mut msr_images, mut msr): (List, List) = (Vec::new(), Vec::new());
     if scope == RestoreScope::WithMsr {
-        observe.push(Box::new(InspectMsr));
+        // A restore does not need the old replicas to respond.
+        observe.push(Box::new(InspectMsr {
+            members: false,
+            volumes: true,
+        }));
         msr_images.push(Box::new(PullMsrImages));
         msr = restore_msr(&backup, backups.clone());
     }
     observe.push(Box::new(ReadImages));
     observe.push(Box::new(ProbeSources));
-    observe.push(Box::new(InspectEngineStorage));
+
     let back_up = BackUpCurrentMke::new(backups);
     let mut list = prepare_hosts();
     list.extend::<List>(vec![

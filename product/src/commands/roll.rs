@@ -1,11 +1,9 @@
 //! The phases of `roll`.
 
-use async_trait::async_trait;
 use config::Role;
-use phase::{Check, Context, Failure, Finding, Manager, PlanReport};
+use phase::{Check, Finding, Manager};
 
 use crate::commands::apply::{closing, observe};
-use crate::commands::validate_access;
 use crate::discovery::gather_facts::Use;
 use crate::drain::return_nodes::ReturnNodes;
 use crate::maintenance::roll::Roll;
@@ -17,7 +15,10 @@ use crate::run::{Hosts, MkeDomain};
 
 pub fn roll(connecting: Connecting) -> Manager<MkeDomain> {
     let mut observe = observe(connecting, Use::Run);
-    observe.push(Box::new(InspectMsr));
+    observe.push(Box::new(InspectMsr {
+        members: true,
+        volumes: false,
+    }));
     Manager {
         observe,
         checks: vec![Box::new(ValidateRoll)],
@@ -34,7 +35,6 @@ pub fn roll(connecting: Connecting) -> Manager<MkeDomain> {
 
 struct ValidateRoll;
 
-#[async_trait]
 impl Check<MkeDomain> for ValidateRoll {
     fn id(&self) -> &'static str {
         "validate-roll"
@@ -46,14 +46,5 @@ impl Check<MkeDomain> for ValidateRoll {
 
     fn check(&self, hosts: &Hosts) -> Vec<Finding> {
         validate_roll::findings(hosts)
-    }
-
-    async fn check_plan(
-        &self,
-        cx: &Context<MkeDomain>,
-        hosts: &Hosts,
-        plan: &PlanReport,
-    ) -> Result<(), Failure> {
-        validate_access::check(cx, hosts, plan).await
     }
 }

@@ -1,10 +1,9 @@
 //! Checks the facts against the configuration: versions, swarms, address pools, and required
 //! changes that no phase supports yet.
 
-use async_trait::async_trait;
-use phase::{Check, Context, Failure, Finding, HostId, PlanReport};
+use phase::{Check, Finding, HostId};
 
-use crate::commands::{selection, validate_access, windows_checks};
+use crate::commands::{selection, windows_checks};
 use crate::drain;
 use crate::engine::{self};
 use crate::facts::Facts;
@@ -17,7 +16,6 @@ use crate::swarm::{self, cluster_name, prune};
 
 pub struct ValidateFacts;
 
-#[async_trait]
 impl Check<MkeDomain> for ValidateFacts {
     fn id(&self) -> &'static str {
         "validate-facts"
@@ -60,15 +58,6 @@ impl Check<MkeDomain> for ValidateFacts {
         found.extend(msr::checks::findings(hosts));
         found.extend(windows_checks::findings(hosts));
         found
-    }
-
-    async fn check_plan(
-        &self,
-        cx: &Context<MkeDomain>,
-        hosts: &Hosts,
-        plan: &PlanReport,
-    ) -> Result<(), Failure> {
-        validate_access::check(cx, hosts, plan).await
     }
 }
 

@@ -2,7 +2,7 @@
 
 use phase::{Check, Finding};
 
-use crate::engine::{self, configure_mcr, inspect_engine_storage};
+use crate::engine::{self, configure_mcr};
 use crate::facts::EngineState;
 use crate::host::checks::{self};
 use crate::host::conflicts;
@@ -52,7 +52,6 @@ impl Check<MkeDomain> for ValidateHosts {
             found.extend(checks::files(run, id, facts));
             let settings = configure_mcr::problem(run, id, facts);
             found.extend(settings.map(|(problem, hint)| Finding::error(id, problem, hint)));
-            found.extend(inspect_engine_storage::findings(hosts, id, facts));
         }
         found.extend(swarm::checks::pod_network(hosts));
         found.extend(conflicts::duplicates(hosts));

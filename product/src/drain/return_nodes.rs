@@ -4,7 +4,7 @@
 use std::fmt;
 
 use async_trait::async_trait;
-use phase::{Context, Disruption, Failure, Phase, Plan, Scope, Step, StepKind};
+use phase::{Context, Disruption, Failure, Need, Phase, Plan, Scope, Step, StepKind};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -58,7 +58,8 @@ impl Phase<MkeDomain> for ReturnNodes {
             return Plan::skip("no run has left a node out of service");
         };
         let why = "an earlier run was cut off";
-        let step = Step::new(leader, ReturnToService { nodes }, why, Disruption::Live);
+        let step = Step::new(leader, ReturnToService { nodes }, why, Disruption::Live)
+            .needing([Need::Kubernetes]);
         step.for_cluster().of_kind(StepKind::Recovery).into()
     }
 

@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use configurer::paths::LINUX;
 use configurer::{Owned, Platform, daemon_json};
 use phase::plan::Edit;
-use phase::{Context, Disruption, Failure, HostId, Phase, Plan, Step};
+use phase::{Context, Disruption, Effect, Failure, HostId, Phase, Plan, Step};
 use secrecy::{ExposeSecret, SecretString};
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -192,7 +192,7 @@ impl Phase<MkeDomain> for ConfigureMcr {
         Plan::for_each(hosts, reason, |id, host| {
             let change = change(&hosts.run, id, &host.facts)?;
             let why = "`mcrConfig` of the host differs";
-            Some(Step::new(id, change, why, Disruption::Live))
+            Some(Step::new(id, change, why, Disruption::Live).doing([Effect::WritesEngineSettings]))
         })
     }
 

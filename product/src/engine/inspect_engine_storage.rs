@@ -1,49 +1,85 @@
-//! Inspects an engine's data directories if new settings could hide existing data after a restart.
+//! Probes the facts that [`next_start`] needs: the flags of the engine's service, its data
+//! directories, and whether it accepts a daemon.json that launchpad has not tested.
+
+use std::collections::BTreeMap;
 
 use async_trait::async_trait;
 use configurer::storage::{Layout, Settings};
-use phase::{Context, Failure, Finding, HostId, Observe};
+use phase::{ConcurrencyClass, Context, Failure, HostId, Observe};
 
-use crate::engine::storage::{self, Change};
-use crate::engine::{configure_mcr, versions};
-use crate::facts::{EngineState, Facts};
-use crate::host::prepare_hosts;
+use crate::engine::{next_start, refused_setting, storage};
+use crate::facts::{EngineState, Facts, text_hash};
 use crate::run::failure::explain;
-use crate::run::{Hosts, MkeDomain, Run};
+use crate::run::{MkeDomain, Run};
 
-pub struct InspectEngineStorage;
+/// Contains the daemon.json that each host will start with.
+pub(crate) struct InspectEngineStorage(pub(crate) BTreeMap<HostId, Option<String>>);
 
-/// Returns the settings that an existing engine will start with, if this run starts or restarts it.
-fn next_settings(run: &Run, id: HostId, facts: &Facts) -> Option<Settings> {
-    if facts.engine.state == EngineState::Absent || !run.may_change(id) || !facts.has_root() {
-        return None;
-    }
-    if let Some(change) = configure_mcr::change(run, id, facts) {
-        return Settings::of_file(Some(change.text()));
-    }
-    let restarts = facts.is_unresponsive()
-        || facts.engine.needs_restart
-        || !facts.packages.broken.is_empty()
-        || versions::outdated(run, id, facts).is_some()
-        || prepare_hosts::changes_proxies(run, id, facts);
-    restarts.then(|| Settings::of_file(facts.files.texts.daemon_json.as_deref()))?
+/// Returns whether a node has settings from outside launchpad that only its engine can validate.
+fn is_doubtful(facts: &Facts) -> bool {
+    let text = facts.files.texts.daemon_json.as_deref();
+    let is_own =
+        text.is_none_or(|text| facts.files.owned.owns_file(facts.paths().daemon_json, text));
+    let settings = || next_start::parse(text).into_iter().flatten().collect();
+    facts.has_swarm_state()
+        && (!is_own || facts.engine.needs_restart)
+        && !config::settings_to_validate(&settings()).is_empty()
 }
 
-/// Rejects settings that would make a node lose its data.
-pub(crate) fn findings(hosts: &Hosts, id: HostId, facts: &Facts) -> Vec<Finding> {
-    let Some(next) = next_settings(&hosts.run, id, facts) else {
-        return Vec::new();
+/// Returns the storage settings in `text`, if the facts do not suffice to judge a start with them.
+fn unclear_settings(facts: &Facts, text: Option<&str>) -> Option<Settings> {
+    if facts.engine.state == EngineState::Absent || !facts.has_root() {
+        return None;
+    }
+    Settings::of_file(text).filter(|next| {
+        facts.is_unresponsive()
+            || facts.files.has_drop_ins
+            || is_doubtful(facts)
+            || !storage::changes(facts, next).is_empty()
+    })
+}
+
+/// Completes the facts of a host for a start with `text` as its daemon.json.
+pub(crate) async fn inspect(
+    run: &Run,
+    id: HostId,
+    facts: &mut Facts,
+    text: Option<&str>,
+) -> Result<(), Failure> {
+    // Validation rejects hosts without a supported platform.
+    let (Some(next), Ok(platform)) = (unclear_settings(facts, text), facts.platform()) else {
+        return Ok(());
     };
-    // If swarm membership is unknown from both the engine and the disk, check the node list.
-    if facts.is_unresponsive() && facts.engine.layout.is_none() {
-        let mut nodes = hosts.cluster.nodes.values();
-        if !nodes.any(|node| node.hostname.eq_ignore_ascii_case(&facts.system.hostname)) {
-            return Vec::new();
+    // The first pass may find flags that point to another directory.
+    for _ in 0..2 {
+        let roots = storage::roots(facts, &next);
+        let Some(command) = platform.read_storage(&roots) else {
+            break;
+        };
+        let output = run.host(id)?.run(command).await;
+        let output = output
+            .map_err(|error| explain("cannot read where the engine keeps its data", &error))?;
+        facts.probed.layout = Some(Layout::parse(&output.stdout_text(), &roots));
+        if storage::roots(facts, &next) == roots {
+            break;
         }
     }
-    let finding = |change: &Change| Finding::error(id, change.message(), change.hint(facts));
-    let changes = storage::changes(facts, &next);
-    changes.iter().map(finding).collect()
+    if let Some(text) = text.filter(|_| is_doubtful(facts))
+        && let Err(error) = run
+            .host(id)?
+            .run(platform.check_settings(text.into()))
+            .await
+    {
+        let unknown = || explain("cannot validate the settings of the engine", &error);
+        let (_, _, stderr) = error.exited().ok_or_else(unknown)?;
+        let settings = next_start::parse(Some(text)).unwrap_or_default();
+        let reason = match refused_setting::mentioned_key(&settings, stderr) {
+            Some(key) => format!("has `{key}`, which `dockerd --validate` rejects"),
+            None => "is rejected by `dockerd --validate`".to_owned(),
+        };
+        facts.probed.rejected_settings = Some((text_hash(text), reason));
+    }
+    Ok(())
 }
 
 #[async_trait]
@@ -56,16 +92,13 @@ impl Observe<MkeDomain> for InspectEngineStorage {
         "Inspect engine storage"
     }
 
-    fn is_lookup(&self) -> bool {
-        true
+    fn class(&self) -> ConcurrencyClass {
+        ConcurrencyClass::Gather
     }
 
-    fn is_needed(&self, run: &Run, id: HostId, facts: &Facts) -> bool {
-        next_settings(run, id, facts).is_some_and(|next| {
-            facts.is_unresponsive()
-                || facts.files.has_drop_ins
-                || !storage::changes(facts, &next).is_empty()
-        })
+    fn is_needed(&self, _: &Run, id: HostId, facts: &Facts) -> bool {
+        let text = self.0.get(&id);
+        text.is_some_and(|text| unclear_settings(facts, text.as_deref()).is_some())
     }
 
     async fn observe(
@@ -74,25 +107,12 @@ impl Observe<MkeDomain> for InspectEngineStorage {
         id: HostId,
         facts: &mut Facts,
     ) -> Result<(), Failure> {
-        // Validation rejects hosts without a supported platform.
-        let (Some(next), Ok(platform)) = (next_settings(&cx.run, id, facts), facts.platform())
-        else {
-            return Ok(());
-        };
-        // The first pass may find flags that point to another directory.
-        for _ in 0..2 {
-            let roots = storage::roots(facts, &next);
-            let Some(command) = platform.read_storage(&roots) else {
-                break;
-            };
-            let output = cx.run.host(id)?.run(command).await;
-            let output = output
-                .map_err(|error| explain("cannot read where the engine keeps its data", &error))?;
-            facts.engine.layout = Some(Layout::parse(&output.stdout_text(), &roots));
-            if storage::roots(facts, &next) == roots {
-                break;
-            }
-        }
-        Ok(())
+        inspect(
+            &cx.run,
+            id,
+            facts,
+            self.0.get(&id).and_then(Option::as_deref),
+        )
+        .await
     }
 }

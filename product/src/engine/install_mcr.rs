@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use configurer::family::Needed;
 use configurer::mcr;
 use configurer::repository::Repository;
-use phase::{Context, Disruption, Failure, HostId, Known, Phase, Plan, Step, StepKind};
+use phase::{Context, Disruption, Effect, Failure, HostId, Known, Phase, Plan, Step, StepKind};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -193,7 +193,13 @@ impl Phase<MkeDomain> for InstallMcr {
                 false if host.facts.swarm.is_member() => Disruption::Restart,
                 false => Disruption::Live,
             };
-            Some(Step::new(id, change, why, disruption).of_kind(StepKind::Add))
+            let stops =
+                host.facts.engine.state != EngineState::Absent && disruption != Disruption::Reboot;
+            let step = Step::new(id, change, why, disruption).of_kind(StepKind::Add);
+            Some(
+                step.doing(stops.then_some(Effect::StopsEngine))
+                    .doing([Effect::StartsEngine]),
+            )
         })
     }
 

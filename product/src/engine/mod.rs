@@ -5,9 +5,10 @@
 pub(crate) mod checks;
 pub mod configure_mcr;
 pub(crate) mod disk_checks;
-pub mod inspect_engine_storage;
+pub(crate) mod inspect_engine_storage;
 pub mod install_mcr;
 pub mod install_mcr_license;
+pub(crate) mod next_start;
 pub(crate) mod offers;
 pub(crate) mod package_checks;
 pub mod probe_sources;

@@ -54,7 +54,7 @@ fn error_message(output: &str) -> Option<&str> {
 
 /// Returns the key of the setting that the error refers to. Errors may quote the key, the value, or
 /// the key with spaces instead of hyphens (`invalid max concurrent downloads: -1`).
-fn mentioned_key<'s>(settings: &'s Map<String, Value>, output: &str) -> Option<&'s str> {
+pub(super) fn mentioned_key<'s>(settings: &'s Map<String, Value>, output: &str) -> Option<&'s str> {
     let output = error_message(output)?;
     // Words in the file path must not match a setting.
     let output = output.replace(LINUX.daemon_json, "");

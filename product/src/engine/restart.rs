@@ -7,7 +7,7 @@ use std::time::Duration;
 use config::{Role, Version};
 use configurer::Platform;
 use phase::{Context, Failure, HostId, Polled, Polling, Rollout, Scope};
-use rig::Host;
+use rig::{Command, Effect, Host};
 
 use crate::discovery::read_membership;
 use crate::facts::{Facts, Swarm, SwarmState};
@@ -72,6 +72,23 @@ pub(crate) async fn restart_if_outdated(
         ));
     }
     wait_until_ready(cx, id, platform, true).await
+}
+
+/// Starts the engine if it is stopped.
+pub(crate) async fn start(
+    cx: &Context<MkeDomain>,
+    id: HostId,
+    facts: &Facts,
+) -> Result<(), Failure> {
+    let command = Command::raw(facts.engine_command("start"), Effect::Change);
+    let started = cx
+        .run
+        .host(id)?
+        .run(command.timeout(START_TIMEOUT).elevated())
+        .await;
+    started
+        .map(drop)
+        .map_err(|error| explain("cannot start the engine", &error))
 }
 
 /// Waits for the engine to respond and, if `has_quorum` is set, to rejoin the swarm. Returns the

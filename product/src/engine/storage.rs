@@ -3,7 +3,7 @@
 use config::Version;
 use configurer::storage::{Layout, Settings};
 
-use crate::facts::{Facts, Init, SwarmState};
+use crate::facts::{Facts, Init};
 
 const DEFAULT_DRIVERS: [&str; 3] = ["overlay2", "overlayfs", "windowsfilter"];
 
@@ -70,7 +70,7 @@ fn current(facts: &Facts) -> Settings {
 }
 
 fn with_flags(facts: &Facts, file: Settings) -> Settings {
-    match &facts.engine.layout {
+    match &facts.probed.layout {
         Some(layout) => file.or(&layout.flags),
         None => file,
     }
@@ -82,11 +82,7 @@ fn reported(facts: &Facts) -> Option<Storage> {
     let root = engine.root_dir.as_deref()?;
     // With `userns-remap`, the engine reports the `UID.GID` subdirectory of the data directory.
     let parent = root.rsplit_once('/').filter(|_| engine.remaps_users);
-    (!matches!(
-        facts.swarm.state,
-        SwarmState::Unknown | SwarmState::Inactive
-    ))
-    .then(|| Storage {
+    facts.has_swarm_state().then(|| Storage {
         root: parent.map_or(root, |(parent, _)| parent).to_owned(),
         is_remapped: engine.remaps_users,
         driver: engine.storage_driver.clone(),
@@ -99,7 +95,7 @@ fn reported(facts: &Facts) -> Option<Storage> {
 fn on_disk(facts: &Facts, current: &Settings, next: &Settings) -> Option<Storage> {
     let roots = roots(facts, next);
     let is_remapped = current.userns_remap.is_some();
-    let Some(Layout { directories, .. }) = &facts.engine.layout else {
+    let Some(Layout { directories, .. }) = &facts.probed.layout else {
         return Some(Storage {
             root: roots.into_iter().next()?,
             is_remapped,
@@ -131,7 +127,7 @@ fn on_disk(facts: &Facts, current: &Settings, next: &Settings) -> Option<Storage
 fn data_root(facts: &Facts, now: &Storage, next: &Settings) -> Option<Change> {
     let root = next.data_root.as_deref();
     let root = root.unwrap_or(facts.paths().data_root);
-    let layout = facts.engine.layout.as_ref();
+    let layout = facts.probed.layout.as_ref();
     let resolved = layout.and_then(|layout| layout.directories.get(root));
     let resolved = resolved.map_or(root, |directory| &directory.path);
     let normal = |path: &str| {
@@ -202,7 +198,7 @@ impl Change {
             _ => "its swarm membership, volumes, containers and images",
         };
         format!(
-            "`{key}` would change from `{from}` to `{to}` when this run restarts the engine, and the node would \
+            "`{key}` would change from `{from}` to `{to}` when the engine restarts, and the node would \
              lose {lost}"
         )
     }
@@ -260,6 +256,7 @@ mod tests {
 
     use super::*;
     use crate::facts::EngineState;
+    use crate::facts::SwarmState;
 
     const STORE: &str = r#"{"features": {"containerd-snapshotter": true}}"#;
     const REMAP: &str = r#"{"userns-remap": "default"}"#;

@@ -23,10 +23,8 @@ pub struct Engine {
     /// Whether daemon.json was edited by hand after the engine started.
     #[serde(skip)]
     pub has_edited_settings: bool,
-    /// The service's flags and the candidate data directories. Only gathered if a restart could
-    /// change the data directory.
     #[serde(skip)]
-    pub layout: Option<configurer::storage::Layout>,
+    pub unit: UnitState,
     /// Whether launchpad changed the configuration files after the engine started.
     pub needs_restart: bool,
     /// The start time in microseconds since boot, or since the Unix epoch with OpenRC. Changes with
@@ -45,4 +43,16 @@ pub enum EngineState {
     /// The engine is installed but does not respond. Contains the error message.
     Silent(String),
     Running,
+}
+
+/// Whether systemd starts the engine.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum UnitState {
+    /// Enabled, or not reported by the service manager.
+    #[default]
+    Other,
+    /// The engine does not start at boot.
+    Disabled,
+    /// The engine cannot be started.
+    Masked,
 }

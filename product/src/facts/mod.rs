@@ -6,6 +6,7 @@
 
 mod certificate;
 mod engine;
+mod health;
 mod notes;
 pub mod parse;
 mod probed;
@@ -23,7 +24,8 @@ use phase::{Failure, Known};
 use serde::Serialize;
 
 pub use certificate::Certificate;
-pub use engine::{Engine, EngineState};
+pub use engine::{Engine, EngineState, UnitState};
+pub use health::Health;
 pub use notes::{Attempt, FormerSettings, Inventory, Notes, Object};
 pub use parse::part::{ParseContext, text_hash};
 pub use probed::Probed;
@@ -170,6 +172,11 @@ impl Facts {
             }
             _ => format!("systemctl {verb} docker"),
         }
+    }
+
+    /// Returns whether a running engine is a node, even a locked or failed one.
+    pub fn has_swarm_state(&self) -> bool {
+        !matches!(self.swarm.state, SwarmState::Unknown | SwarmState::Inactive)
     }
 
     /// Returns whether the engine responds.

@@ -9,7 +9,7 @@ use serde::Serialize;
 
 use crate::archive::image_directory::Listing;
 use crate::archive::images::ImageFile;
-use crate::facts::Certificate;
+use crate::facts::{Certificate, Health};
 
 /// Facts that the discovery script does not report. Phases probe them before planning, and they
 /// are preserved when the other facts are refreshed.
@@ -71,4 +71,17 @@ pub struct Probed {
     /// The MSR database volumes. Only probed on MSR hosts without a replica.
     #[serde(skip)]
     pub msr_databases: Vec<String>,
+    /// The service's flags and the candidate data directories. Only probed if they could affect the
+    /// next start of the engine.
+    #[serde(skip)]
+    pub layout: Option<configurer::storage::Layout>,
+    /// The hash of a daemon.json that the engine rejects, and the reason.
+    #[serde(skip)]
+    pub rejected_settings: Option<(String, String)>,
+    /// The health of MKE on the managers that the run is not connected to, by node id.
+    #[serde(skip)]
+    pub other_managers: BTreeMap<String, Health>,
+    /// The address that the SSH connection comes from. Only probed if the plan reboots a node.
+    #[serde(skip)]
+    pub ssh_client: Option<String>,
 }

@@ -26,6 +26,9 @@ pub struct MkeOnHost {
     pub services: Vec<String>,
     /// The HTTP status of `/_ping` on this host, if the controller responded.
     pub ping: Option<u16>,
+    /// Whether the port of the controller refused the connection.
+    #[serde(skip)]
+    pub is_port_closed: bool,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]

@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use phase::{Context, Disruption, Failure, Phase, Plan, Scope, Step, StepKind};
+use phase::{Context, Disruption, Effect, Failure, Phase, Plan, Scope, Step, StepKind};
 use serde::Serialize;
 
 use crate::images::parse_listing;
@@ -64,6 +64,7 @@ impl Phase<MkeDomain> for ListMkeImages {
             let change = ListImages { image };
             Some(
                 Step::new(leader, change, why, Disruption::Live)
+                    .doing([Effect::LoadsImages])
                     .of_kind(StepKind::Add)
                     .for_cluster(),
             )

@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use phase::limits::ConcurrencyClass;
-use phase::{Context, Disruption, Failure, HostState, Phase, Plan, Rollout, Scope, Step, StepKind};
+use phase::{
+    Context, Disruption, Effect, Failure, HostState, Phase, Plan, Rollout, Scope, Step, StepKind,
+};
 use serde::Serialize;
 
 use crate::images::{in_repository, needed, needs_images, pull, vendor_name};
@@ -61,8 +63,11 @@ impl Phase<MkeDomain> for PullMkeImages {
                 repository: mke.image_repo.clone(),
             };
             let why = "the host will run this release of MKE";
-            needs_images(hosts, id)
-                .then(|| Step::new(id, change, why, Disruption::Live).of_kind(StepKind::Add))
+            needs_images(hosts, id).then(|| {
+                Step::new(id, change, why, Disruption::Live)
+                    .doing([Effect::LoadsImages])
+                    .of_kind(StepKind::Add)
+            })
         })
     }
 

@@ -6,7 +6,9 @@ use std::path::PathBuf;
 
 use async_trait::async_trait;
 use configurer::docker;
-use phase::{Context, Disruption, Failure, HostId, Phase, Plan, Rollout, Scope, Step, StepKind};
+use phase::{
+    Context, Disruption, Effect, Failure, HostId, Phase, Plan, Rollout, Scope, Step, StepKind,
+};
 use rig::transfer::Part;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -112,7 +114,11 @@ impl Phase<MkeDomain> for UploadImages {
                 let change = change(hosts, id, &host.facts);
                 let change = change.filter(|_| !host.notes.images_loaded)?;
                 let why = "the host does not have them";
-                Some(Step::new(id, change, why, Disruption::Live).of_kind(StepKind::Add))
+                Some(
+                    Step::new(id, change, why, Disruption::Live)
+                        .doing([Effect::LoadsImages])
+                        .of_kind(StepKind::Add),
+                )
             },
         )
     }

@@ -5,21 +5,17 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use async_trait::async_trait;
-use config::Version;
 use phase::plan::Edit;
-use phase::{Context, Disruption, Failure, HostId, Phase, Plan, Scope, Step};
+use phase::{Context, Disruption, Effect, Failure, HostId, Phase, Plan, Scope, Step};
 use serde::Serialize;
 use serde_json::Value;
 
 use crate::engine::configure_mcr::{ConfigureMcr, WriteDaemonJson};
 use crate::engine::install_mcr::{InstallEngine, InstallMcr};
-use crate::engine::{configure_mcr, install_mcr};
+use crate::engine::{configure_mcr, install_mcr, next_start};
 use crate::facts::{EngineState, Facts};
 use crate::maintenance::restart_mcr::{RestartEngine, RestartMcr};
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
-
-/// The first major version of the engine that supports `dockerd --validate`.
-const FIRST_VALIDATING_MAJOR: u64 = 23;
 
 pub struct ProveSettings;
 
@@ -43,14 +39,10 @@ impl fmt::Display for Prove {
 
 /// Returns the settings that can be tested only by starting the engine, because the host's engine
 /// cannot validate them or is not installed yet.
-fn untested_settings(run: &Run, id: HostId, facts: &Facts) -> Option<String> {
-    let version = facts.engine_version().map(Version::parse);
-    let cannot_check = version.is_some_and(|version| {
-        version.is_ok_and(|version| version.major() < FIRST_VALIDATING_MAJOR)
-    });
+pub(crate) fn untested_settings(run: &Run, id: HostId, facts: &Facts) -> Option<String> {
     let settings = run.daemon_json(id, facts).into_iter().collect();
     let doubtful = config::settings_to_validate(&settings);
-    let is_needed = cannot_check || facts.engine.state == EngineState::Absent;
+    let is_needed = next_start::cannot_validate(facts) || facts.engine.state == EngineState::Absent;
     (is_needed && !doubtful.is_empty()).then(|| format!("{doubtful:?}"))
 }
 
@@ -59,7 +51,8 @@ fn untested_settings(run: &Run, id: HostId, facts: &Facts) -> Option<String> {
 fn test_hosts(hosts: &Hosts) -> Vec<(HostId, WriteDaemonJson)> {
     let mut groups: BTreeMap<String, Vec<(HostId, WriteDaemonJson)>> = BTreeMap::new();
     for (id, facts) in hosts.facts() {
-        if let Some(doubtful) = untested_settings(&hosts.run, id, facts)
+        if hosts.run.may_change(id)
+            && let Some(doubtful) = untested_settings(&hosts.run, id, facts)
             && let Some(change) = configure_mcr::change(&hosts.run, id, facts)
         {
             groups.entry(doubtful).or_default().push((id, change));
@@ -95,11 +88,13 @@ impl Phase<MkeDomain> for ProveSettings {
         let steps = test_hosts(hosts).into_iter().flat_map(|(id, change)| {
             let why = "other hosts get these settings only if this engine starts with them";
             let start = match install_mcr::change(&hosts.run, &hosts[id].facts) {
-                Some((install, _)) => Step::new(id, Prove::Install(install), why, Disruption::Live),
+                Some((install, _)) => Step::new(id, Prove::Install(install), why, Disruption::Live)
+                    .doing([Effect::StartsEngine]),
                 None => Step::new(id, Prove::Restart(RestartEngine), why, Disruption::Restart),
             };
             [
-                Step::new(id, Prove::Write(change), why, Disruption::Live),
+                Step::new(id, Prove::Write(change), why, Disruption::Live)
+                    .doing([Effect::WritesEngineSettings]),
                 start,
             ]
         });

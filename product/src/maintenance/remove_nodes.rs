@@ -4,7 +4,9 @@
 use std::fmt;
 
 use async_trait::async_trait;
-use phase::{Context, Disruption, Failure, HostId, LossKind, Phase, Plan, Scope, Step};
+use phase::{
+    Context, Disruption, Effect, Failure, HostId, LossKind, Need, Phase, Plan, Scope, Step,
+};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -99,11 +101,14 @@ impl Phase<MkeDomain> for RemoveNodes {
                 Some(_) => "its host has lost its swarm state",
                 None => "it is not in the configuration",
             };
-            let cleanup = (!change.is_down).then_some(drain::RETURN);
             let step = Step::new(leader, change, why, Disruption::Destroy);
-            Step {
-                cleanup,
-                ..step.for_node(id).losing(kind, loss)
+            let step = step.for_node(id).losing(kind, loss);
+            match step.change.is_down {
+                true => step,
+                false => step
+                    .doing([Effect::Drains])
+                    .needing([Need::Kubernetes])
+                    .on_failure(drain::RETURN),
             }
         });
         Plan::steps_or_skip(steps.collect(), "no node is to be removed")

@@ -73,12 +73,7 @@ impl Phase<MkeDomain> for RestartMcr {
             .filter_map(|(host, facts)| Some((host, why_restart(facts)?)))
             .map(|(host, why)| Step::new(host, RestartEngine, why, Disruption::Restart))
             .collect();
-        // Restart managers that are down first, because the quorum may depend on them. The raft
-        // leader is always restarted last.
-        steps.sort_by_key(|step| {
-            let facts = &hosts[step.host].facts;
-            (!facts.is_unresponsive(), facts.swarm.is_leader)
-        });
+        steps.sort_by_key(|step| hosts[step.host].facts.restart_order());
         Plan::steps_or_skip(steps, "every engine runs with its configuration")
     }
 

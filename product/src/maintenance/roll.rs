@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 
 use crate::drain::DrainScope;
 use crate::engine::restart;
-use crate::facts::{EngineState, Facts, SwarmState};
+use crate::facts::{EngineState, Facts, SwarmState, UnitState};
 use crate::host::reboot::reboot;
 use crate::maintenance::rolling_upgrade::{NodeStep, Upgrade};
 use crate::msr;
@@ -65,9 +65,7 @@ impl Upgrade for Roll {
     fn plan(hosts: &Hosts) -> Plan<NodeStep<Task>> {
         let selected = hosts.facts().filter(|(id, _)| hosts.run.may_change(*id));
         let mut selected: Vec<(HostId, &Facts)> = selected.collect();
-        // Members that are down come first, because the quorum may depend on them. The raft leader
-        // comes last, so that only one election is needed.
-        selected.sort_by_key(|(_, facts)| (!facts.is_unresponsive(), facts.swarm.is_leader));
+        selected.sort_by_key(|(_, facts)| facts.restart_order());
         let steps = selected.into_iter();
         let steps = steps.flat_map(|(id, facts)| self::steps(&hosts.run, id, facts));
         Plan::steps_or_skip(steps.collect(), "no such host is selected")
@@ -130,10 +128,10 @@ fn steps(run: &Run, id: HostId, facts: &Facts) -> Vec<Step<NodeStep<Task>>> {
             is_elevated: job.is_elevated,
         };
         // Any command may restart the engine, for example by upgrading a package.
-        steps.push(step(task, Disruption::Restart));
+        steps.push(step(task, Disruption::Restart).doing([phase::Effect::RunsCommand]));
     }
     if job.reboots {
-        steps.push(step(Task::Reboot, Disruption::Reboot));
+        steps.push(step(Task::Reboot, Disruption::Reboot).doing([phase::Effect::StartsEngine]));
     }
     // Managers are not drained, because that would stop MKE's containers.
     match !run.is_manager(id) && facts.swarm.is_member() {
@@ -195,6 +193,9 @@ async fn wait_until_ready(
     let facts = &hosts[id].facts;
     if facts.engine.state == EngineState::Absent {
         return Ok(());
+    }
+    if matches!(task, Task::Reboot) && facts.engine.unit == UnitState::Disabled {
+        restart::start(cx, id, facts).await?;
     }
     let swarm = restart::wait_until_ready(cx, id, &*facts.platform()?, true).await?;
     if matches!(swarm.state, SwarmState::Locked | SwarmState::Error) {

@@ -7,7 +7,9 @@ use std::fmt;
 
 use async_trait::async_trait;
 use config::Role;
-use phase::{Cleanup, Context, Disruption, Failure, HostId, Phase, Plan, Scope, Step, StepKind};
+use phase::{
+    Cleanup, Context, Disruption, Effect, Failure, HostId, Need, Phase, Plan, Scope, Step,
+};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -152,18 +154,26 @@ impl<U: Upgrade> Phase<MkeDomain> for Rolling<U> {
 
 impl<C> NodeStep<C> {
     /// Returns the steps that drain a node, apply `change`, and return the node to service.
-    pub(super) fn around(host: HostId, change: C, why: &str) -> Vec<Step<Self>> {
+    pub(super) fn around(host: HostId, change: C, effect: Effect, why: &str) -> Vec<Step<Self>> {
         let change = Step::new(host, Self::Change(change), why, Disruption::Restart);
-        Self::around_all(host, vec![change], why)
+        Self::around_all(host, vec![change.doing([effect])], why)
     }
 
     /// Like [`Self::around`], for several steps.
     pub(super) fn around_all(host: HostId, changes: Vec<Step<Self>>, why: &str) -> Vec<Step<Self>> {
         let drain = Step::new(host, Self::Drain, why, Disruption::Restart);
-        let mut steps = vec![drain.of_kind(StepKind::Drain).on_failure(RETURN)];
+        let drain = drain.doing([Effect::Drains]).needing([Need::Kubernetes]);
+        let mut steps = vec![drain.on_failure(RETURN)];
         steps.extend(changes.into_iter().map(|step| step.on_failure(REPORT)));
-        steps.push(Step::new(host, Self::Return, why, Disruption::Live));
+        steps.push(Self::returning(host, why));
         steps
+    }
+
+    /// Returns the step that returns a node to service.
+    pub(super) fn returning(host: HostId, why: &str) -> Step<Self> {
+        Step::new(host, Self::Return, why, Disruption::Live)
+            .doing([Effect::ReturnsToService])
+            .needing([Need::Kubernetes])
     }
 }
 

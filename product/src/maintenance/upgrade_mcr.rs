@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use config::Role;
-use phase::{Context, Disruption, Failure, HostId, Known, Plan, Step};
+use phase::{Context, Disruption, Effect, Failure, HostId, Known, Plan, Step};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -46,7 +46,7 @@ fn steps(hosts: &Hosts, id: HostId, facts: &Facts) -> Vec<Step<NodeStep<ReplaceE
     let run = &hosts.run;
     let node = facts.node_id().and_then(|id| hosts.cluster.nodes.get(id));
     let is_marked = node.is_some_and(|node| node.labels.contains_key(LABEL_DRAINED));
-    let back = |why| Step::new(id, NodeStep::Return, why, Disruption::Live);
+    let back = |why| NodeStep::returning(id, why);
     let Some(from) = outdated(run, id, facts) else {
         let back = is_marked.then(|| back("an upgrade was cut off"));
         return back.into_iter().collect();
@@ -59,7 +59,7 @@ fn steps(hosts: &Hosts, id: HostId, facts: &Facts) -> Vec<Step<NodeStep<ReplaceE
     };
     // Managers are not drained, because that would stop MKE's containers.
     if !run.is_manager(id) && facts.swarm.is_member() {
-        return NodeStep::around(id, change, why);
+        return NodeStep::around(id, change, Effect::StopsEngine, why);
     }
     let replace = Step::new(id, NodeStep::Change(change), why, Disruption::Restart);
     let back = is_marked.then(|| back(why));
@@ -85,8 +85,7 @@ impl Upgrade for UpgradeMcr {
         let mut steps: Vec<Step<NodeStep<ReplaceEngine>>> = all
             .flat_map(|(id, facts)| steps(hosts, id, facts))
             .collect();
-        // Upgrade the raft leader last, so that only one election is needed.
-        steps.sort_by_key(|step| hosts[step.host].facts.swarm.is_leader);
+        steps.sort_by_key(|step| hosts[step.host].facts.restart_order());
         Plan::steps_or_skip(steps, "no engine is to be upgraded")
     }
 

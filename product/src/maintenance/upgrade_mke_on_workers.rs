@@ -153,7 +153,8 @@ impl Upgrade for UpgradeMkeOnWorkers {
                 from: facts.mke.proxy_version.clone(),
                 to: mke.version.to_string(),
             };
-            NodeStep::around(id, change, "the managers have a newer release")
+            let why = "the managers have a newer release";
+            NodeStep::around(id, change, phase::Effect::RestartsMke, why)
         };
         let behind = hosts.facts().filter(|(_, facts)| is_behind(hosts, facts));
         let due = behind.filter(|(_, facts)| inactive_node(hosts, facts).is_none());

@@ -102,7 +102,7 @@ fn problem(hosts: &Hosts, id: HostId, facts: &Facts) -> Option<String> {
         Some("the engine does not answer".to_owned())
     } else if has_agent && facts.mke.proxy_version.is_none() {
         Some("MKE does not run".to_owned())
-    } else if hosts.run.is_manager(id) && facts.mke.ping != Some(200) {
+    } else if hosts.run.is_manager(id) && !facts.mke_health().is_healthy() {
         Some("MKE does not answer".to_owned())
     } else {
         let node = nodes.find(|node| node.state != NodeState::Ready)?;

@@ -22,7 +22,7 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
         found.extend(cluster(hosts));
     }
     found.extend(drain::checks::left_drained(hosts));
-    found.extend(unhealthy_managers(hosts));
+
     found.extend(autolock(hosts));
     found.extend(pods(hosts));
     found.extend(mixed_systems(hosts));
@@ -71,28 +71,6 @@ fn running_installer(hosts: &Hosts, id: HostId, facts: &Facts) -> Option<Finding
         format!("the installer `{name}` is running on this host"),
         hint,
     ))
-}
-
-/// Reports managers whose MKE is unhealthy, if another manager is selected. The swarm may have its
-/// majority while MKE's own databases cannot spare a member.
-fn unhealthy_managers(hosts: &Hosts) -> Vec<Finding> {
-    let run = &hosts.run;
-    let has_mke = hosts.cluster.mke_version().is_some();
-    let managers = hosts
-        .facts()
-        .filter(|(_, facts)| has_mke && facts.swarm.is_manager);
-    let unhealthy = managers.filter(|(id, facts)| {
-        let has_other = selected(hosts).any(|(other, _)| other != *id && run.is_manager(other));
-        has_other && facts.mke.ping != Some(200)
-    });
-    let hint = format!(
-        "see `{}`; to roll a single unhealthy manager, select no other one",
-        run.config.command_line(Suggest::Status)
-    );
-    let message = "MKE is not healthy on this manager, so no other manager is rolled";
-    unhealthy
-        .map(|(id, _)| Finding::error(id, message, &hint))
-        .collect()
 }
 
 /// Warns that a command may lock a manager. The safety check refuses a reboot, which always does.

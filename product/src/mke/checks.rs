@@ -228,12 +228,17 @@ pub(crate) fn running_installer(hosts: &Hosts) -> Vec<Finding> {
         install_mke::operation(&hosts.run),
         upgrade_mke::operation(&hosts.run, &hosts.cluster),
     ];
+    installer_other_than(hosts, &ours)
+}
+
+/// Reports an MKE installer that runs none of these operations.
+pub(crate) fn installer_other_than(hosts: &Hosts, ours: &[Operation]) -> Vec<Finding> {
     hosts
         .facts()
         .filter_map(|(id, facts)| {
             let found = facts.installers.get(MKE.container)?;
             let is_other = |ours: &Operation| ours.compare(Some(found)) == Found::RunningOther;
-            ours.iter().all(is_other).then(|| {
+            (found.running && ours.iter().all(is_other)).then(|| {
                 Finding::error(
                     id,
                     format!(

@@ -1,7 +1,7 @@
 //! Completes an MKE upgrade that an earlier run left unfinished, before making any other change.
 
 use async_trait::async_trait;
-use phase::{Context, Disruption, Failure, HostId, Phase, Plan, Scope, Step, StepKind};
+use phase::{Context, Disruption, Effect, Failure, HostId, Phase, Plan, Scope, Step, StepKind};
 use serde_json::Value;
 
 use crate::installer::operation::Found;
@@ -52,7 +52,7 @@ impl Phase<MkeDomain> for FinishMkeUpgrade {
             .unwrap_or(hosts.run.config.mke.version.as_str());
         let change = upgrade_mke::change(hosts, installed);
         let why = "the upgrade that an earlier run has started is not finished";
-        let step = Step::new(host, change, why, Disruption::Restart);
+        let step = Step::new(host, change, why, Disruption::Restart).doing([Effect::UpgradesMke]);
         step.for_cluster()
             .of_kind(StepKind::Recovery)
             .joining(MKE.container)

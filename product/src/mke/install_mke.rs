@@ -7,8 +7,8 @@ use async_trait::async_trait;
 use config::Suggest;
 use phase::plan::Edit;
 use phase::{
-    Cleanup, Context, Disruption, Failure, HostId, LossKind, Phase, Plan, Polled, Polling, Scope,
-    Step, StepKind,
+    Cleanup, Context, Disruption, Effect, Failure, HostId, LossKind, Phase, Plan, Polled, Polling,
+    Scope, Step, StepKind,
 };
 use secrecy::{ExposeSecret, SecretString};
 use serde::Serialize;
@@ -184,6 +184,7 @@ impl Phase<MkeDomain> for InstallMke {
             (None, false) => "MKE is not installed",
         };
         let step = Step::new(leader, change, why, Disruption::Live)
+            .doing([Effect::InstallsMke])
             .of_kind(StepKind::Add)
             .for_cluster();
         let cleanup = Cleanup::Remove("remove what the installer has created");

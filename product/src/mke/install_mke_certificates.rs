@@ -6,7 +6,7 @@ use std::fmt;
 
 use async_trait::async_trait;
 use phase::plan::Edit;
-use phase::{Context, Disruption, Failure, Phase, Plan, Scope, Step};
+use phase::{Context, Disruption, Effect, Failure, Phase, Plan, Scope, Step};
 use rig::hash::sha256;
 use rig::redact::REDACTED;
 use secrecy::{ExposeSecret, SecretString};
@@ -98,7 +98,10 @@ impl Phase<MkeDomain> for InstallMkeCertificates {
             .facts()
             .map(|(host, facts)| (host, missing(&hosts.run, facts)))
             .filter(|(_, files)| !files.is_empty())
-            .map(|(host, files)| Step::new(host, WriteCertificates { files }, why, disruption))
+            .map(|(host, files)| {
+                Step::new(host, WriteCertificates { files }, why, disruption)
+                    .doing([Effect::WritesMkeCertificates])
+            })
             .collect();
         steps.sort_by_key(|step| Some(step.host) == hosts.cluster.leader);
         Plan::steps_or_skip(steps, "the server certificate is in its place")

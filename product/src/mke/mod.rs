@@ -8,6 +8,7 @@ pub(crate) mod checks;
 pub mod configure_cloud_provider;
 pub mod finish_mke_upgrade;
 pub mod hops;
+pub(crate) mod inspect_mke;
 pub mod install_mke;
 pub mod install_mke_certificates;
 pub(crate) mod installer_config;

@@ -5,7 +5,9 @@ use std::fmt;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use phase::{Context, Disruption, Failure, HostId, LossKind, Phase, Plan, Resource, Scope, Step};
+use phase::{
+    Context, Disruption, Effect, Failure, HostId, LossKind, Phase, Plan, Resource, Scope, Step,
+};
 use serde::Serialize;
 
 use crate::facts::{Facts, MkeOnHost};
@@ -85,7 +87,9 @@ impl Phase<MkeDomain> for UninstallMke {
             version,
             cluster_id,
         };
-        let step = Step::new(leader, change, why, Disruption::Destroy).for_cluster();
+        let step = Step::new(leader, change, why, Disruption::Destroy)
+            .doing([Effect::RemovesMke])
+            .for_cluster();
         let loss = "MKE, with its users, its settings and all Kubernetes workloads";
         step.losing_all(LossKind::Cluster, loss, [Resource::Mke])
             .losing_all(LossKind::Cluster, remains::LOSS, remains::NAMES)

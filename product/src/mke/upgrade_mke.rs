@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use phase::{
-    Context, Disruption, Domain as _, Failure, HostId, Known, Phase, Plan, Polled, Polling, Scope,
-    Step,
+    Context, Disruption, Domain as _, Effect, Failure, HostId, Known, Need, Phase, Plan, Polled,
+    Polling, Scope, Step,
 };
 use secrecy::SecretString;
 use serde::Serialize;
@@ -145,7 +145,9 @@ impl Phase<MkeDomain> for UpgradeMke {
             });
         };
         let why = format!("MKE {from} is installed");
-        let step = Step::new(leader, change(hosts, from), why, Disruption::Restart);
+        let step = Step::new(leader, change(hosts, from), why, Disruption::Restart)
+            .doing([Effect::UpgradesMke])
+            .needing([Need::MkeLogin]);
         step.for_cluster().also_on(managers(hosts)).into()
     }
 

@@ -7,11 +7,11 @@ use async_trait::async_trait;
 use hyper::Method;
 use phase::failure::chain;
 use phase::{
-    Context, Disruption, Failure, HostId, Phase, Plan, Polled, Polling, Scope, Step, StepKind,
+    Context, Disruption, Failure, HostId, Need, Phase, Plan, Polled, Polling, Scope, Step, StepKind,
 };
 use serde::{Deserialize, Serialize};
 
-use crate::facts::Facts;
+use crate::facts::{Facts, Health};
 use crate::mke::api::session::{Session, SessionError};
 use crate::mke::api::{Api, ca};
 use crate::run::cluster::Mke;
@@ -73,11 +73,12 @@ impl Phase<MkeDomain> for ValidateMkeHealth {
         let (Mke::Installed(_), Some(leader)) = (&cluster.mke, cluster.leader) else {
             return Plan::skip("MKE is not installed");
         };
-        let all_answer = managers(hosts).all(|id| hosts[id].facts.mke.ping == Some(200));
+        let all_answer = managers(hosts).all(|id| hosts[id].facts.mke_health().is_healthy());
         if all_answer && !cluster.is_disturbed {
             return Plan::skip("MKE answered on every manager when the facts were gathered");
         }
-        let mut unhealthy = managers(hosts).filter(|id| hosts[*id].facts.mke.ping != Some(200));
+        let mut unhealthy =
+            managers(hosts).filter(|id| !hosts[*id].facts.mke_health().is_healthy());
         let restarts = unhealthy.any(|id| starting(&hosts[id].facts).is_some());
         let change = WaitForMke {
             node_rounds: hosts.run.config.mke.nodes_health_retry,
@@ -92,7 +93,8 @@ impl Phase<MkeDomain> for ValidateMkeHealth {
         } else {
             "not every manager answered when the facts were gathered"
         };
-        let step = Step::new(leader, change, why, Disruption::None);
+        let login = (change.node_rounds > 0).then_some(Need::MkeLogin);
+        let step = Step::new(leader, change, why, Disruption::None).needing(login);
         step.for_cluster().of_kind(StepKind::Recovery).into()
     }
 
@@ -118,7 +120,7 @@ impl Phase<MkeDomain> for ValidateMkeHealth {
         let managers: Vec<HostId> = managers(hosts).collect();
         for &id in managers.iter().filter(|_| !hosts.cluster.is_disturbed) {
             let facts = &hosts[id].facts;
-            if let Some(reason) = starting(facts).filter(|_| facts.mke.ping != Some(200)) {
+            if let Some(reason) = starting(facts).filter(|_| !facts.mke_health().is_healthy()) {
                 let message =
                     format!("MKE does not answer yet, and {reason}: waiting up to 10 minutes");
                 cx.warn(Some(id), message, None);
@@ -149,7 +151,7 @@ impl Phase<MkeDomain> for ValidateMkeHealth {
 }
 
 /// Returns the reason to expect that MKE is still starting on a manager.
-fn starting(facts: &Facts) -> Option<String> {
+pub(super) fn starting(facts: &Facts) -> Option<String> {
     if let Some(name) = &facts.mke.recently_started {
         return Some(format!("`{name}` started less than 10 minutes ago"));
     }
@@ -183,7 +185,7 @@ async fn ping_all(
     .await;
     for (id, answer) in managers.iter().zip(answers) {
         let problem = match answer? {
-            Ok(answer) if answer.status.as_u16() == 200 => continue,
+            Ok(answer) if Health::of_ping(Some(answer.status.as_u16())).is_healthy() => continue,
             Ok(answer) => format!("status {}", answer.status.as_u16()),
             Err(error) => chain(&error),
         };

@@ -8,13 +8,14 @@ use std::fmt;
 
 use async_trait::async_trait;
 use config::Suggest;
-use phase::{Context, Disruption, Failure, HostId, Phase, Plan, Scope, Step, StepKind};
+use phase::{Context, Disruption, Effect, Failure, HostId, Phase, Plan, Scope, Step, StepKind};
 use serde::Serialize;
 
 use crate::archive::images::plain_name;
 use crate::backup::back_up_mke::BackUpMke;
 use crate::backup::store::{BackupWriter, Details, MSR_HOSTNAME, MSR_REPLICA, MSR_VERSION, Part};
 use crate::backup::stream::{IDLE_TIMEOUT, cannot_write};
+use crate::facts::Health;
 use crate::images::pull::pull_installer;
 use crate::images::read_images::list_images;
 use crate::mke::restore_marker::repeats_msr_restore;
@@ -77,12 +78,13 @@ impl Phase<MkeDomain> for BackUpMsr {
                 version: found?.version.clone()?,
                 replica: msr::replica(hosts, found)?.get()?.clone(),
             };
-            Some((found?.ping != Some(200), id, change))
+            Some((!Health::of_ping(found?.ping).is_healthy(), id, change))
         });
         let Some((_, id, change)) = replicas.min_by_key(|(is_unhealthy, ..)| *is_unhealthy) else {
             return Plan::skip("no host of this run has a replica of MSR");
         };
-        let step = Step::new(id, change, "it belongs to the backup", Disruption::Live);
+        let step = Step::new(id, change, "it belongs to the backup", Disruption::Live)
+            .doing([Effect::BacksUp]);
         step.for_cluster().of_kind(StepKind::Backup).into()
     }
 

@@ -46,7 +46,7 @@ pub(crate) fn no_password() -> Failure {
 
 /// One replica's view of the MSR cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Health {
+pub(crate) enum Answer {
     /// The id of each replica, and whether it is healthy.
     Known(BTreeMap<String, bool>),
     /// The replica did not report the members.
@@ -102,12 +102,12 @@ pub(crate) async fn ask(
     cx: &Context<impl Domain<Run = Run>>,
     id: HostId,
     port: u16,
-) -> Result<Health, Failure> {
+) -> Result<Answer, Failure> {
     query(&cx.run, id, port).await
 }
 
 /// Like [`ask`], outside a phase.
-pub(crate) async fn query(run: &Run, id: HostId, port: u16) -> Result<Health, Failure> {
+pub(crate) async fn query(run: &Run, id: HostId, port: u16) -> Result<Answer, Failure> {
     let (username, password) = login(run).ok_or_else(no_password)?;
     let host: LinuxHost = run.msr_host(id)?;
     let escaped = |text: &str| text.replace('\\', "\\\\").replace('"', "\\\"");
@@ -131,7 +131,7 @@ pub(crate) async fn query(run: &Run, id: HostId, port: u16) -> Result<Health, Fa
         Err(error) if error.is_connection_lost() => {
             return Err(crate::run::failure::explain("cannot ask MSR", &error));
         }
-        Err(error) => Health::Trouble(MsrProblem::Silent(last_error_line(&error))),
+        Err(error) => Answer::Trouble(MsrProblem::Silent(last_error_line(&error))),
     })
 }
 
@@ -142,15 +142,15 @@ pub(crate) fn last_error_line(error: &rig::CommandError) -> String {
 }
 
 /// Parses curl's output: the response body, followed by a line with the HTTP status.
-fn read(text: &str) -> Health {
+fn read(text: &str) -> Answer {
     let (body, status) = text.rsplit_once('\n').unwrap_or((text, ""));
     let known = serde_json::from_str::<Status>(body);
     match (status.trim(), known) {
-        ("200", Ok(known)) => Health::Known(known.members()),
-        ("401", _) => Health::Trouble(MsrProblem::Login),
+        ("200", Ok(known)) => Answer::Known(known.members()),
+        ("401", _) => Answer::Trouble(MsrProblem::Login),
         (status, _) => {
             let said = format!("status {status}: {}", first_line(body));
-            Health::Trouble(match status.starts_with('5') {
+            Answer::Trouble(match status.starts_with('5') {
                 true => MsrProblem::CannotServe(said),
                 false => MsrProblem::Silent(said),
             })
@@ -171,14 +171,14 @@ mod tests {
         let body = r#"{"current_issues":[],"replica_health":{"a":"OK","b":"UNREACHABLE"}}"#;
 
         let members = [("a".to_owned(), true), ("b".to_owned(), false)];
-        assert_eq!(read(&format!("{body}\n200")), Health::Known(members.into()));
+        assert_eq!(read(&format!("{body}\n200")), Answer::Known(members.into()));
         assert_eq!(
             read("{\"errors\":[]}\n500"),
-            Health::Trouble(MsrProblem::CannotServe(
+            Answer::Trouble(MsrProblem::CannotServe(
                 "status 500: {\"errors\":[]}".to_owned()
             ))
         );
-        assert_eq!(read("\n401"), Health::Trouble(MsrProblem::Login));
+        assert_eq!(read("\n401"), Answer::Trouble(MsrProblem::Login));
     }
 
     #[test]
@@ -196,7 +196,7 @@ mod tests {
         ] {
             let answer = read(&format!("{{{issues}, {health}}}\n200"));
 
-            assert_eq!(answer, Health::Known(members.clone().into()));
+            assert_eq!(answer, Answer::Known(members.clone().into()));
         }
     }
 }

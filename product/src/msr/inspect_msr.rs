@@ -12,7 +12,7 @@ use phase::{Context, Failure, HostId, Observe, Polled, Polling};
 use crate::discovery::is_msr_changing;
 use crate::facts::{Certificate, Facts, MsrProblem};
 use crate::installer::inventory::{self, Product};
-use crate::msr::{self, Health, certificate};
+use crate::msr::{self, Answer, certificate};
 use crate::run::{MkeDomain, Run};
 
 /// Timeout for a newly started replica to respond.
@@ -21,7 +21,12 @@ const STARTUP_TIMEOUT: Duration = Duration::from_secs(60);
 /// The name prefix of a replica's database volume.
 const DATABASE: &str = "dtr-rethink-";
 
-pub struct InspectMsr;
+pub struct InspectMsr {
+    /// Whether replicas are asked for the health of all members.
+    pub members: bool,
+    /// Whether MSR hosts without a replica are searched for databases.
+    pub volumes: bool,
+}
 
 #[async_trait]
 impl Observe<MkeDomain> for InspectMsr {
@@ -36,8 +41,9 @@ impl Observe<MkeDomain> for InspectMsr {
     fn is_needed(&self, run: &Run, id: HostId, facts: &Facts) -> bool {
         let is_idle = facts.engine_runs() && facts.installers.is_empty() && facts.has_root();
         let may_have_volumes = run.role(id) == Role::Msr && !facts.has_replica() && is_idle;
-        // A restore does not need the old replicas to respond.
-        msr::can_ask(run, id, facts) && !run.inputs.restores_msr || may_have_volumes
+        let is_asked = !facts.probed.msr_members.is_empty() || facts.msr_problem.is_some();
+        self.members && !is_asked && msr::can_ask(run, id, facts)
+            || self.volumes && may_have_volumes
     }
 
     async fn observe(
@@ -86,11 +92,11 @@ async fn members(
     let what = "MSR to answer";
     let known = cx.wait_until(id, what, Polling::until(limit), || async {
         let trouble = match msr::ask(cx, id, port).await? {
-            Health::Known(members) => match msr::trouble(&members) {
+            Answer::Known(members) => match msr::trouble(&members) {
                 Some(lost) if is_msr_changing(&cx.run) => MsrProblem::Silent(lost),
                 Some(_) | None => return Ok(Polled::Done(members)),
             },
-            Health::Trouble(trouble) => trouble,
+            Answer::Trouble(trouble) => trouble,
         };
         // Never repeat a rejected login: MKE may lock the account.
         let is_final = trouble == MsrProblem::Login && !is_msr_changing(&cx.run);

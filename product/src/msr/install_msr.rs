@@ -3,7 +3,7 @@
 use std::fmt;
 
 use async_trait::async_trait;
-use phase::{Context, Disruption, Failure, Phase, Plan, Scope, Step, StepKind};
+use phase::{Context, Disruption, Effect, Failure, Need, Phase, Plan, Scope, Step, StepKind};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -103,7 +103,10 @@ impl Phase<MkeDomain> for InstallMsr {
             true => "the installer of an earlier run is there",
             false => "MSR is not installed",
         };
-        let step = Step::new(first, change, why, Disruption::Live).of_kind(StepKind::Add);
+        let step = Step::new(first, change, why, Disruption::Live)
+            .doing([Effect::Joins])
+            .needing([Need::MsrLogin])
+            .of_kind(StepKind::Add);
         step.on_failure(msr::CLEANUP).into()
     }
 

@@ -3,7 +3,10 @@
 use std::fmt;
 
 use async_trait::async_trait;
-use phase::{Context, Disruption, Failure, HostId, LossKind, Phase, Plan, Scope, Step, StepKind};
+use phase::{
+    Context, Disruption, Effect, Failure, HostId, LossKind, Need, Phase, Plan, Scope, Step,
+    StepKind,
+};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -75,7 +78,7 @@ impl Phase<MkeDomain> for JoinMsrReplicas {
                 former: former.cloned(),
             };
             let step = Step::new(id, change, "the host has no replica", disruption).of_kind(StepKind::Add);
-            let step = step.on_failure(msr::CLEANUP);
+            let step = step.on_failure(msr::CLEANUP).doing([Effect::Joins]).needing([Need::MsrLogin]);
             match former {
                 Some(former) => {
                     let host = hosts.run.name(id);

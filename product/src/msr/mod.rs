@@ -40,7 +40,7 @@ use crate::run::{Cluster, Hosts, MkeDomain, Run};
 use crate::swarm::LABEL_MSR;
 use crate::tool::MSR;
 
-pub(crate) use crate::msr::health::{Health, ask, can_ask, login, port};
+pub(crate) use crate::msr::health::{Answer, ask, can_ask, login, port};
 
 /// Timeout for an installer operation. Long, because replicas are processed one at a time.
 const OPERATION_TIMEOUT: Duration = Duration::from_secs(4 * 60 * 60);
@@ -417,12 +417,12 @@ pub(crate) async fn wait(
         let mut known = BTreeMap::new();
         for (id, answer) in futures_util::future::join_all(answers).await {
             let trouble = match answer {
-                Ok(Health::Known(members)) => {
+                Ok(Answer::Known(members)) => {
                     let trouble = trouble(&members);
                     known.extend(members);
                     trouble
                 }
-                Ok(Health::Trouble(trouble)) => Some(trouble.to_string()),
+                Ok(Answer::Trouble(trouble)) => Some(trouble.to_string()),
                 Err(failure) if failure.unreachable => Some(failure.to_string()),
                 Err(failure) => return Err(failure),
             };

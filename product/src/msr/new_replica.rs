@@ -9,7 +9,7 @@ use crate::facts::{Attempt, Object};
 use crate::installer::inventory;
 use crate::installer::inventory::Product;
 use crate::installer::operation::Operation;
-use crate::msr::{self, Health};
+use crate::msr::{self, Answer};
 use crate::run::{Hosts, MkeDomain};
 use crate::tool::MSR;
 
@@ -92,8 +92,8 @@ async fn members(
     let what = "MSR to list its replicas";
     let members = cx.wait_until(id, what, Polling::until(MEMBERS_TIMEOUT), || async {
         Ok(match msr::ask(cx, id, port).await? {
-            Health::Known(members) => Polled::Done(members.into_keys().collect()),
-            Health::Trouble(trouble) => Polled::NotYet(trouble.to_string()),
+            Answer::Known(members) => Polled::Done(members.into_keys().collect()),
+            Answer::Trouble(trouble) => Polled::NotYet(trouble.to_string()),
         })
     });
     members.await

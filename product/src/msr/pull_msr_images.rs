@@ -4,7 +4,9 @@ use std::fmt;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use phase::{Context, Disruption, Failure, HostId, Phase, Plan, Rollout, Scope, Step, StepKind};
+use phase::{
+    Context, Disruption, Effect, Failure, HostId, Phase, Plan, Rollout, Scope, Step, StepKind,
+};
 use serde::Serialize;
 
 use crate::archive::images::plain_name;
@@ -67,7 +69,11 @@ impl Phase<MkeDomain> for PullMsrImages {
                 repository: msr.image_repo.clone(),
             };
             let why = "the host will run this version of MSR";
-            needs_them.then(|| Step::new(id, change, why, Disruption::Live).of_kind(StepKind::Add))
+            needs_them.then(|| {
+                Step::new(id, change, why, Disruption::Live)
+                    .doing([Effect::LoadsImages])
+                    .of_kind(StepKind::Add)
+            })
         })
     }
 

@@ -6,7 +6,7 @@
 use std::fmt;
 
 use async_trait::async_trait;
-use phase::{Context, Disruption, Failure, Finding, Phase, Plan, Scope, Step};
+use phase::{Context, Disruption, Effect, Failure, Finding, Need, Phase, Plan, Scope, Step};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -115,7 +115,9 @@ impl Phase<MkeDomain> for ReconfigureMsr {
             certificate: renewal.map(|(configured, _)| configured),
             has_new_mke_ca: trusts_cluster_ca(&hosts.run) && gets_new_mke_ca(hosts),
         };
-        let step = Step::new(leader, change, why, Disruption::Restart);
+        let step = Step::new(leader, change, why, Disruption::Restart)
+            .doing([Effect::RestartsMsr])
+            .needing([Need::MsrLogin]);
         let step = step.for_cluster().joining(MSR.container);
         step.also_on(hosts.run.msr_hosts()).into()
     }

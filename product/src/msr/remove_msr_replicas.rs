@@ -5,13 +5,14 @@ use std::fmt;
 
 use async_trait::async_trait;
 use phase::{
-    Context, Disruption, Failure, Finding, LossKind, Phase, Plan, Polled, Polling, Scope, Step,
+    Context, Disruption, Failure, Finding, LossKind, Need, Phase, Plan, Polled, Polling, Scope,
+    Step,
 };
 use serde::Serialize;
 use serde_json::Value;
 
 use crate::facts::Facts;
-use crate::msr::{self, Health, pull_msr_images};
+use crate::msr::{self, Answer, pull_msr_images};
 use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
 
 pub struct RemoveMsrReplicas;
@@ -100,7 +101,9 @@ impl Phase<MkeDomain> for RemoveMsrReplicas {
                 is_lost: !answers,
             };
             let why = "no host of the configuration has it";
-            let step = Step::new(leader, change, why, Disruption::Destroy).for_node(id);
+            let step = Step::new(leader, change, why, Disruption::Destroy)
+                .needing([Need::MsrLogin])
+                .for_node(id);
             step.losing(LossKind::MsrReplica, format!("the MSR replica {id}"))
         });
         Plan::steps_or_skip(steps.collect(), "no replica is to be removed")
@@ -157,9 +160,9 @@ impl Phase<MkeDomain> for RemoveMsrReplicas {
             Polling::until(msr::HEALTH_TIMEOUT),
             || async {
                 Ok(match msr::ask(cx, asked, port).await? {
-                    Health::Known(members) if !members.contains_key(replica) => Polled::Done(()),
-                    Health::Known(_) => Polled::NotYet("it is still listed".to_owned()),
-                    Health::Trouble(trouble) => Polled::NotYet(trouble.to_string()),
+                    Answer::Known(members) if !members.contains_key(replica) => Polled::Done(()),
+                    Answer::Known(_) => Polled::NotYet("it is still listed".to_owned()),
+                    Answer::Trouble(trouble) => Polled::NotYet(trouble.to_string()),
                 })
             },
         )

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use async_trait::async_trait;
-use phase::{Context, Disruption, Failure, LossKind, Phase, Plan, Scope, Step};
+use phase::{Context, Disruption, Failure, LossKind, Need, Phase, Plan, Scope, Step};
 use serde::Serialize;
 
 use crate::msr::{self, pull_msr_images};
@@ -63,7 +63,9 @@ impl Phase<MkeDomain> for RepairMsr {
         };
         let why = "most replicas are lost, and `--repair-msr` asks for it";
         let loss = format!("all MSR replicas except {replica}, and the data that only they have");
-        let step = Step::new(id, change, why, Disruption::Destroy).for_cluster();
+        let step = Step::new(id, change, why, Disruption::Destroy)
+            .needing([Need::MsrLogin])
+            .for_cluster();
         step.losing(LossKind::Registry, loss).into()
     }
 

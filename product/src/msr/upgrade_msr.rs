@@ -4,7 +4,7 @@ use std::fmt;
 
 use async_trait::async_trait;
 use config::Version;
-use phase::{Context, Disruption, Failure, HostId, Phase, Plan, Scope, Step};
+use phase::{Context, Disruption, Effect, Failure, HostId, Need, Phase, Plan, Scope, Step};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -60,7 +60,9 @@ impl Phase<MkeDomain> for UpgradeMsr {
             to: msr.version.to_string(),
         };
         let why = format!("MSR {from} is installed");
-        let step = Step::new(leader, change, why, Disruption::Restart);
+        let step = Step::new(leader, change, why, Disruption::Restart)
+            .doing([Effect::RestartsMsr])
+            .needing([Need::MsrLogin]);
         let step = step.for_cluster().joining(MSR.container);
         step.also_on(hosts.run.msr_hosts()).into()
     }

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use phase::{
-    Context, Disruption, Failure, HostId, LossKind, Phase, Plan, Polled, Polling, Resource, Scope,
-    Step,
+    Context, Disruption, Effect, Failure, HostId, LossKind, Phase, Plan, Polled, Polling, Resource,
+    Scope, Step,
 };
 use rig::Command;
 use serde::Serialize;
@@ -129,7 +129,7 @@ fn force(hosts: &Hosts, swarm: &Leaderless<'_>) -> Option<Step<Force>> {
     let (count, all) = (swarm.survivors.len(), swarm.managers.len());
     let why = format!("{count} of {all} managers survived, and this one has the newest state");
     let loss = "any change to the swarm that reached only the lost managers";
-    let step = Step::new(survivor, change, why, Disruption::Destroy);
+    let step = Step::new(survivor, change, why, Disruption::Destroy).doing([Effect::ForcesSwarm]);
     Some(step.for_cluster().losing(LossKind::Majority, loss))
 }
 

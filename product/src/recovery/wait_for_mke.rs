@@ -27,13 +27,13 @@ impl fmt::Display for Wait {
 
 /// Returns whether the managers have MKE, but it responds on none of them.
 pub(crate) fn is_unhealthy(hosts: &Hosts) -> bool {
-    has_mke(hosts) && managers(hosts).all(|facts| facts.mke.ping != Some(200))
+    has_mke(hosts) && managers(hosts).all(|facts| !facts.mke_health().is_healthy())
 }
 
 /// Returns whether MKE has survived an earlier recovery, and responds on the leader.
 pub(super) fn has_healthy_mke(hosts: &Hosts) -> bool {
     let leader = hosts.cluster.leader.and_then(|id| hosts.facts_of(id));
-    !is_recovering(hosts) && leader.is_some_and(|facts| facts.mke.ping == Some(200))
+    !is_recovering(hosts) && leader.is_some_and(|facts| facts.mke_health().is_healthy())
 }
 
 /// Returns whether the swarm was forced, and MKE has not been seen healthy since.
@@ -93,7 +93,7 @@ impl Phase<MkeDomain> for WaitForMke {
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
         let problem = |facts: &Facts| match facts.mke.ping {
-            Some(200) => None,
+            _ if facts.mke_health().is_healthy() => None,
             Some(status) => Some(format!("status {status}")),
             None => Some("no answer".to_owned()),
         };
@@ -101,7 +101,7 @@ impl Phase<MkeDomain> for WaitForMke {
         for id in Vec::from_iter(hosts.ids()) {
             hosts[id].facts.update(gather(&cx.run, id).await?);
         }
-        if managers(hosts).any(|facts| facts.mke.ping == Some(200)) {
+        if managers(hosts).any(|facts| facts.mke_health().is_healthy()) {
             clear(cx, step.host, &hosts[step.host].facts, &[RECOVERING]).await?;
         }
         Ok(())

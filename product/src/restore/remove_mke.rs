@@ -1,7 +1,7 @@
 //! Uninstalls MKE, because the vendor's tool restores only into a swarm without it.
 
 use async_trait::async_trait;
-use phase::{Context, Failure, Phase, Plan, Resource, Scope, Step};
+use phase::{Context, Effect, Failure, Phase, Plan, Resource, Scope, Step};
 use serde_json::{Value, json};
 
 use crate::backup::store::VerifiedBackup;
@@ -55,6 +55,7 @@ impl Phase<MkeDomain> for RemoveMke {
             let now = *planned_at.0.get_or_init(|| hosts.run.clock.now() as i64);
             for step in steps {
                 "a backup replaces it".clone_into(&mut step.why);
+                step.effects.push(Effect::ReplacesMke);
                 let losses = step.losses.iter_mut();
                 for of_mke in losses.filter(|one| one.covers.contains(&Resource::Mke)) {
                     of_mke.what = loss(self.0.created, now);

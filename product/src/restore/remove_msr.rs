@@ -7,7 +7,7 @@
 use std::fmt;
 
 use async_trait::async_trait;
-use phase::{Context, Disruption, Failure, HostId, LossKind, Phase, Plan, Scope, Step};
+use phase::{Context, Disruption, Effect, Failure, HostId, LossKind, Phase, Plan, Scope, Step};
 use serde::Serialize;
 
 use crate::backup::store::VerifiedBackup;
@@ -47,7 +47,7 @@ impl Phase<MkeDomain> for RemoveMsr {
 
     fn plan(&self, hosts: &Hosts) -> Plan<Remove> {
         let steps = hosts_with_parts(hosts).map(|id| {
-            let step = Step::new(id, Remove, "a backup replaces it", Disruption::Destroy);
+            let step = Step::new(id, Remove, "a backup replaces it", Disruption::Destroy).doing([Effect::ReplacesMsr]);
             let loss = "every change to MSR's repositories, tags, permissions and settings since the backup";
             step.losing(LossKind::Registry, loss)
         });

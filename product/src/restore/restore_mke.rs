@@ -5,7 +5,7 @@ use std::fmt;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use phase::{Context, Disruption, Failure, HostId, Phase, Plan, Scope, Step};
+use phase::{Context, Disruption, Effect, Failure, HostId, Phase, Plan, Scope, Step};
 use serde::Serialize;
 
 use crate::backup::store::{Part, VerifiedBackup};
@@ -107,7 +107,7 @@ impl Phase<MkeDomain> for RestoreMke {
             Some(_) => "the restore of an earlier run is under way",
             None => "you asked for it",
         };
-        let step = Step::new(manager, change, why, Disruption::Live);
+        let step = Step::new(manager, change, why, Disruption::Live).doing([Effect::RestoresMke]);
         step.for_cluster().into()
     }
 

@@ -8,7 +8,7 @@
 use std::fmt;
 
 use async_trait::async_trait;
-use phase::{Context, Disruption, Failure, HostId, Phase, Plan, Scope, Step};
+use phase::{Context, Disruption, Effect, Failure, HostId, Phase, Plan, Scope, Step};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -87,7 +87,9 @@ impl Phase<MkeDomain> for RestoreMsr {
             replica: replica.to_owned(),
             backup: self.0.file_name().to_owned(),
         };
-        Step::new(host, change, "you asked for it", Disruption::Live).into()
+        Step::new(host, change, "you asked for it", Disruption::Live)
+            .doing([Effect::RestoresMsr])
+            .into()
     }
 
     fn values(&self, step: &Step<&Restore>, hosts: &Hosts) -> Value {

@@ -158,7 +158,9 @@ fn existing_swarm(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
     if !hosts.run.inputs.restores_swarm || !is_other && is_marked(cluster, RESTORING) {
         return None;
     }
-    let is_in_use = hosts.facts().any(|(_, facts)| facts.mke.ping == Some(200));
+    let is_in_use = hosts
+        .facts()
+        .any(|(_, facts)| facts.mke_health().is_healthy());
     Some(
         if is_other || is_in_use && !is_marked(cluster, RESTORED_FROM) {
             Finding::error(

@@ -1,20 +1,23 @@
 //! The safety rules of an MKE cluster. The phase manager applies them to every step. `quorum`
-//! computes the two majorities, and this file implements the other rules.
+//! computes the majorities, `preconditions` has the rules of single effects, and this file the others.
 //!
 //! | rule | meaning |
 //! |---|---|
 //! | identity | A run that found a swarm never creates one, and a node keeps its id. |
 //! | swarm majority | A majority of the managers stays up while a step's target is down. |
+//! | MKE majority | MKE stays healthy on a majority of the managers while an engine is stopped. |
 //! | recovery | A swarm is forced only if its surviving managers are not a majority. Only the managers that this removes may discard their state. |
 //! | MSR majority | A majority of the MSR replicas stays up while a step's target is down. |
 //! | data | A step may remove a replica or the engine's data only if it declares that loss. |
 //! | consent to losses | No loss is allowed if the cluster is protected or has a different name. |
 
+pub(crate) mod needs;
 pub(crate) mod notices;
+pub(crate) mod preconditions;
 pub(crate) mod quorum;
 
 use config::{Role, Suggest};
-use phase::{AnyStep, Disruption, Hazard, HostId, Known, LossKind, Target, Verdict};
+use phase::{AnyStep, Disruption, Effect, Hazard, HostId, Known, LossKind, Target, Verdict};
 
 use crate::facts::{EngineState, Facts, SwarmState};
 use crate::run::Hosts;
@@ -103,15 +106,33 @@ pub(crate) fn hazard(step: &AnyStep, start: &Hosts, witnesses: &Hosts) -> Verdic
             ..hazard
         })?;
     }
+    check_majorities(step, start, witnesses)
+}
+
+fn check_majorities(step: &AnyStep, start: &Hosts, witnesses: &Hosts) -> Verdict {
+    let stops_engine = preconditions::stops_members(step);
+    // The health during an unfinished upgrade blocks neither its completion nor later steps.
+    let is_outdated = start.cluster.has_upgrade_under_way
+        && (step.has(Effect::UpgradesMke)
+            || witnesses.iter().any(|(_, host)| host.notes.mke_disturbed));
+    let mut groups: Vec<fn(&Hosts, &Hosts) -> Quorum> = vec![Quorum::of_swarm, Quorum::of_msr];
+    if stops_engine && start.cluster.mke_version().is_some() && !is_outdated {
+        groups.push(Quorum::of_mke);
+    }
     let mut outage = None;
-    for quorum in [Quorum::of_swarm, Quorum::of_msr] {
-        let (now, at_start) = (quorum(start, witnesses), quorum(start, start));
-        match &step.target {
-            Target::Node(id) => now.without_member(id)?,
-            Target::Host | Target::Cluster => {
-                for host in disturbed(step) {
-                    outage = now.during_restart(host, at_start.size())?.or(outage);
-                }
+    for quorum in groups {
+        let (mut now, at_start) = (quorum(start, witnesses), quorum(start, start));
+        if let Target::Node(id) = &step.target {
+            now.without_member(id)?;
+            continue;
+        }
+        if stops_engine && at_start.is_lost() {
+            now.expect_recovery(witnesses, step.host);
+        }
+        for host in disturbed(step) {
+            match now.during_restart(host, at_start.size()) {
+                Err(_) if stops_engine && now.is_down(host) => {}
+                verdict => outage = verdict?.or(outage),
             }
         }
     }
@@ -227,8 +248,7 @@ fn undeclared(what: String) -> Hazard {
     )
 }
 
-/// Checks that a step declares any restart of a node's running engine, and that the restart would
-/// not leave a manager locked by autolock.
+/// Checks that a step declares any restart of a node's running engine.
 fn check_restart(
     step: &AnyStep,
     start: &Hosts,
@@ -237,22 +257,13 @@ fn check_restart(
 ) -> Result<(), Hazard> {
     let restarts = after.engine.started == Some(Known::AfterApply)
         && before.engine.started != after.engine.started;
-    let is_manager = may_run_manager(start, before);
-    let is_node = is_manager || before.engine_runs() && before.swarm.is_member();
-    if !restarts || !is_node {
-        return Ok(());
-    }
-    if step.disruption < Disruption::Restart {
+    let is_node =
+        may_run_manager(start, before) || before.engine_runs() && before.swarm.is_member();
+    let is_declared = step.disruption >= Disruption::Restart && step.has(Effect::StopsEngine);
+    if restarts && is_node && !is_declared {
         return Err(Hazard::new(
             "the step restarts the engine of a node, and does not declare it",
             "this is a bug in launchpad; please report it",
-        ));
-    }
-    if is_manager && start.facts().any(|(_, facts)| facts.swarm.has_autolock) {
-        return Err(Hazard::new(
-            "the swarm has autolock enabled, so the manager would stay locked after its engine restarts",
-            "run `docker swarm update --autolock=false` on a manager, run again, then enable autolock again, \
-             which creates a new unlock key",
         ));
     }
     Ok(())

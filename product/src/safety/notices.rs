@@ -4,11 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use config::Role;
-use phase::{Disruption, HostId, Phase as _, PlannedStep, StepKind};
+use phase::{Effect, HostId, PlannedStep, StepKind};
 
 use crate::facts::Facts;
-use crate::mke::upgrade_mke::{UpgradeMke, releases_workers};
+use crate::mke::upgrade_mke::releases_workers;
 use crate::run::{DrainSettings, Hosts};
+use crate::safety::preconditions::runs_alone;
 use crate::swarm::unlisted_nodes::unlisted_nodes;
 
 /// Maximum number of hosts that a notice names.
@@ -20,9 +21,13 @@ pub(crate) fn announce(start: &Hosts, steps: &mut [PlannedStep]) {
     let nodes = start.facts().filter(|(_, facts)| facts.swarm.is_member());
     let nodes: BTreeMap<&str, (HostId, &Facts)> =
         nodes.map(|node| (run.name(node.0), node)).collect();
-    let restarted = |step: &PlannedStep| nodes.get(&*step.host).filter(|_| restarts_engine(step));
+    let restarted = |step: &PlannedStep| {
+        nodes
+            .get(&*step.host)
+            .filter(|_| step.has(Effect::StopsEngine))
+    };
     let place = |step: &PlannedStep| (step.phase.clone(), step.host.clone());
-    let drains = steps.iter().filter(|step| step.kind == StepKind::Drain);
+    let drains = steps.iter().filter(|step| drains_host(step));
     let drained: BTreeSet<_> = drains.map(place).collect();
     let lacks_drain =
         |step: &PlannedStep| restarted(step).is_some() && !drained.contains(&place(step));
@@ -39,7 +44,7 @@ pub(crate) fn announce(start: &Hosts, steps: &mut [PlannedStep]) {
     };
     let unlisted = unlisted_workers(start);
     for step in steps {
-        if step.phase == UpgradeMke.id() {
+        if step.has(Effect::UpgradesMke) && step.kind != StepKind::Recovery {
             step.notices.extend(unlisted.clone());
         }
         let node = restarted(step);
@@ -54,13 +59,18 @@ pub(crate) fn announce(start: &Hosts, steps: &mut [PlannedStep]) {
                 ));
             }
         }
+        if node.is_some_and(|(id, _)| runs_alone(&step.effects, *id, start)) {
+            step.notices.push(format!(
+                "Bastion: other hosts are reached through {}, so they wait while it reboots.",
+                step.host
+            ));
+        }
         if lacks_drain(step) {
             step.notices.push(format!(
                 "No drain: containers on {undrained} stop while the engine restarts."
             ));
         }
-        if step.kind == StepKind::Drain || node.is_some_and(|(id, _)| run.role(*id) == Role::Worker)
-        {
+        if drains_host(step) || node.is_some_and(|(id, _)| run.role(*id) == Role::Worker) {
             step.notices.push(format!("Workers: {window}."));
         }
     }
@@ -79,20 +89,17 @@ fn unlisted_workers(start: &Hosts) -> Option<String> {
 
 /// Returns the outage of a step that replaces MKE on all managers.
 fn mke_outage(step: &PlannedStep) -> Option<&'static str> {
-    match step.phase.as_str() {
-        "upgrade-mke" | "finish-mke-upgrade" => {
+    step.effects.iter().find_map(|effect| match effect {
+        Effect::UpgradesMke => {
             Some("Outage: MKE's API can be unavailable while the managers are upgraded.")
         }
-        "restore-mke" => Some("Outage: MKE's API is unavailable until the restore has finished."),
+        Effect::RestoresMke => {
+            Some("Outage: MKE's API is unavailable until the restore has finished.")
+        }
         _ => None,
-    }
+    })
 }
 
-fn restarts_engine(step: &PlannedStep) -> bool {
-    let mut facts = step.predicts.iter();
-    match step.disruption {
-        Disruption::Reboot => true,
-        Disruption::Restart => facts.any(|one| one.fact == "engine.started"),
-        Disruption::None | Disruption::Live | Disruption::Destroy => false,
-    }
+fn drains_host(step: &PlannedStep) -> bool {
+    step.has(Effect::Drains) && step.changes_host()
 }

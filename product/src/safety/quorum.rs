@@ -1,10 +1,11 @@
-//! Quorum checks for the groups that need a majority: swarm managers and MSR replicas.
+//! Quorum checks for the groups that need a majority: the swarm, MKE and MSR. They are counted
+//! separately, because a manager with a broken MKE still votes in the swarm.
 
 use std::collections::BTreeMap;
 
 use phase::{Hazard, HostId, Known, Verdict};
 
-use crate::facts::{Facts, Node, Reachability, SwarmState};
+use crate::facts::{Facts, Health, Node, Reachability, SwarmState};
 use crate::run::Hosts;
 use crate::swarm::majority::former_managers;
 use crate::swarm::unlisted_nodes::belongs_to;
@@ -25,6 +26,8 @@ struct Kind {
     service: &'static str,
     /// Describes a member that is not up. A running replica does not serve without a quorum.
     state: &'static str,
+    /// How to get a member back.
+    repair: &'static str,
     /// Instructions for removing a permanently lost member.
     removal: &'static str,
 }
@@ -34,8 +37,15 @@ const SWARM: Kind = Kind {
     members: "managers",
     service: "the cluster's API",
     state: "down",
+    repair: "start the manager that is down",
     removal: "replace its host in `spec.hosts`, set `spec.cluster.prune: true`, and run `apply` without `--only`: this \
               removes its node",
+};
+
+const MKE: Kind = Kind {
+    state: "MKE is not healthy",
+    repair: "repair MKE on that manager first (see `docker ps -a` and `docker logs ucp-controller` there)",
+    ..SWARM
 };
 
 const MSR: Kind = Kind {
@@ -43,13 +53,14 @@ const MSR: Kind = Kind {
     members: "MSR replicas",
     service: "the registry",
     state: "not serving",
+    repair: "start the MSR replica that is down",
     removal: "replace its host in `spec.hosts`, and run `apply`: this removes its replica",
 };
 
 struct Member {
     name: String,
     host: Option<HostId>,
-    is_up: bool,
+    health: Health,
 }
 
 impl Quorum {
@@ -74,7 +85,7 @@ impl Quorum {
                 let member = Member {
                     name: node.hostname.clone(),
                     host: host.map(|(host, _)| *host),
-                    is_up: !node.is_down(),
+                    health: Health::known(!node.is_down()),
                 };
                 (id.clone(), member)
             })
@@ -105,12 +116,73 @@ impl Quorum {
             let member = Member {
                 name,
                 host: Some(host),
-                is_up: will_join || (is_reachable && is_active),
+                health: match will_join || (is_reachable && is_active) {
+                    true => Health::Healthy,
+                    false => Health::Unknown,
+                },
             };
             members.insert(id, member);
         }
         let kind = &SWARM;
         Self { kind, members }
+    }
+
+    /// Returns the managers with the health of their MKE.
+    pub(crate) fn of_mke(start: &Hosts, now: &Hosts) -> Self {
+        let mut members = Self::of_swarm(start, now).members;
+        for (id, member) in &mut members {
+            let own = member.host.and_then(|host| now.facts_of(host));
+            let asked = now
+                .facts()
+                .filter_map(|(_, facts)| facts.probed.other_managers.get(id));
+            let answers = asked.copied().filter(|health| *health != Health::Unknown);
+            member.health = match own.filter(|facts| facts.engine_runs()) {
+                Some(facts) if facts.swarm.node_id == Some(Known::AfterApply) => Health::Healthy,
+                Some(facts) => facts.mke_health(),
+                None => answers.min().unwrap_or(Health::Unknown),
+            };
+        }
+        Self {
+            kind: &MKE,
+            members,
+        }
+    }
+
+    /// Counts a member as healthy only if it is healthy in `other`, too.
+    pub(crate) fn and(mut self, other: &Self) -> Self {
+        for (member, other) in self.members.values_mut().zip(other.members.values()) {
+            member.health = member.health.min(other.health);
+        }
+        self
+    }
+
+    /// Returns whether so many members are known to be down that the others are no majority.
+    pub(super) fn is_lost(&self) -> bool {
+        let left = self
+            .members
+            .values()
+            .filter(|member| member.health != Health::Unhealthy);
+        left.count() <= self.size() / 2
+    }
+
+    /// Counts the other members that earlier steps of the plan restart as healthy. Fresh facts have
+    /// no notes, so the check before a step sees whether they are.
+    pub(super) fn expect_recovery(&mut self, now: &Hosts, target: HostId) {
+        for member in self.members.values_mut() {
+            let state = member
+                .host
+                .filter(|host| *host != target)
+                .and_then(|host| now.get(host));
+            if state.is_some_and(|state| state.notes.mke_disturbed) {
+                member.health = Health::Healthy;
+            }
+        }
+    }
+
+    /// Returns whether the member on a host is known to be down, so that stopping it costs nothing.
+    pub(super) fn is_down(&self, host: HostId) -> bool {
+        let mut members = self.members.values();
+        members.any(|member| member.host == Some(host) && member.health == Health::Unhealthy)
     }
 
     /// Returns the replicas as reported by the hosts in `now`. A replica counts as up only if no
@@ -122,9 +194,9 @@ impl Quorum {
             let member = members.entry(id.clone()).or_insert_with(|| Member {
                 name: id.clone(),
                 host: None,
-                is_up: true,
+                health: Health::Healthy,
             });
-            member.is_up &= is_up;
+            member.health = member.health.min(Health::known(*is_up));
         }
         // The member list is unavailable without credentials, so count the hosts instead.
         let is_listed = !members.is_empty();
@@ -136,8 +208,9 @@ impl Quorum {
             }
             let name = run.name(host).to_owned();
             let id = answer.or(start.facts_of(host)).and_then(Facts::replica_id);
+            let own = answer.map_or(Health::Unknown, Facts::msr_health);
             if let Some(member) = id.and_then(|id| members.get_mut(id)) {
-                member.is_up &= answer.is_some_and(|facts| facts.msr_problem.is_none());
+                member.health = member.health.min(own);
                 (member.name, member.host) = (name, Some(host));
                 continue;
             }
@@ -147,7 +220,7 @@ impl Quorum {
                 let member = Member {
                     name: name.clone(),
                     host: Some(host),
-                    is_up: will_join || msr.is_some_and(|msr| msr.ping == Some(200)),
+                    health: if will_join { Health::Healthy } else { own },
                 };
                 members.insert(name, member);
             }
@@ -159,7 +232,7 @@ impl Quorum {
                 continue;
             }
             let unmapped = members.values_mut().filter(|member| member.host.is_none());
-            if let Some(member) = unmapped.max_by_key(|member| member.is_up) {
+            if let Some(member) = unmapped.max_by_key(|member| member.health) {
                 member.host = Some(host);
             }
         }
@@ -173,7 +246,10 @@ impl Quorum {
 
     /// Returns the members that are up, each with its host if that is known.
     pub(crate) fn up(&self) -> impl Iterator<Item = Option<HostId>> {
-        let up = self.members.values().filter(|member| member.is_up);
+        let up = self
+            .members
+            .values()
+            .filter(|member| member.health.is_healthy());
         up.map(|member| member.host)
     }
 
@@ -218,19 +294,21 @@ impl Quorum {
 
     fn up_except(&self, id: &str) -> usize {
         let others = self.members.iter().filter(|(other, _)| *other != id);
-        others.filter(|(_, member)| member.is_up).count()
+        others
+            .filter(|(_, member)| member.health.is_healthy())
+            .count()
     }
 
     fn hazard(&self, target: &str, up: usize, size: usize) -> Hazard {
         let Kind {
-            member,
+            repair,
             members,
             removal,
             state,
             ..
         } = self.kind;
         let others = self.members.iter().filter(|(id, _)| *id != target);
-        let down = others.filter(|(_, member)| !member.is_up);
+        let down = others.filter(|(_, member)| !member.health.is_healthy());
         let down: Vec<&str> = down.map(|(_, member)| member.name.as_str()).collect();
         let needed = size / 2 + 1;
         let reason = format!(
@@ -248,9 +326,7 @@ impl Quorum {
         }
         Hazard::new(
             format!("{reason} ({state}: {})", down.join(", ")),
-            format!(
-                "start the {member} that is down, then run again. If it is lost permanently, {removal}"
-            ),
+            format!("{repair}, then run again. If it is lost permanently, {removal}"),
         )
     }
 }

@@ -9,10 +9,9 @@ use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 
 use super::problem::{Problems, exec_hint, run_hint};
-use super::products::is_pinged;
 use super::survey::Served;
 use super::{DAY_SECONDS, Survey};
-use crate::facts::{Certificate, Facts};
+use crate::facts::{Certificate, Facts, Health};
 use crate::run::Run;
 
 const NOTICE: Duration = Duration::from_secs(30 * 86_400);
@@ -109,7 +108,10 @@ pub(super) fn check(
 fn of_host(survey: &Survey, id: HostId, facts: &Facts) -> impl Iterator<Item = (Kind, Served)> {
     let (kind, answers) = match survey.hosts.run.is_manager(id) {
         true => (Kind::Mke, facts.mke.ping.is_some()),
-        false => (Kind::Msr, is_pinged(facts)),
+        false => (
+            Kind::Msr,
+            Health::of_ping(facts.msr.as_ref().and_then(|msr| msr.ping)).is_healthy(),
+        ),
     };
     // A server that does not answer at all is reported elsewhere.
     let served = survey.served.get(&id);

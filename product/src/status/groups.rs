@@ -3,9 +3,9 @@
 use phase::HostId;
 use serde::Serialize;
 
-use super::products::is_pinged;
 use crate::facts::Facts;
 use crate::run::Hosts;
+use crate::run::cluster::Mke;
 use crate::safety::quorum::Quorum;
 use crate::swarm::majority::Leaderless;
 
@@ -26,30 +26,23 @@ impl Group {
             return Self::new(0, known.unwrap_or(configured.len()));
         }
         // MKE's store needs a majority of the managers, too.
-        let has_mke = hosts.cluster.mke_version().is_some();
-        let serves = |facts: &Facts| !has_mke || facts.mke.ping == Some(200);
-        Self::of(&Quorum::of_swarm(hosts, hosts), hosts, &configured, serves)
+        let quorum = match (&hosts.cluster.mke, Quorum::of_swarm(hosts, hosts)) {
+            (Mke::Absent, swarm) => swarm,
+            (_, swarm) => swarm.and(&Quorum::of_mke(hosts, hosts)),
+        };
+        Self::of(&quorum, hosts, &configured)
     }
 
     pub(super) fn of_replicas(hosts: &Hosts) -> Option<Self> {
         let (quorum, configured) = (Quorum::of_msr(hosts, hosts), hosts.run.msr_hosts());
         let has_msr = quorum.size() > 0 || !configured.is_empty();
-        has_msr.then(|| Self::of(&quorum, hosts, &configured, is_pinged))
+        has_msr.then(|| Self::of(&quorum, hosts, &configured))
     }
 
-    fn of(
-        quorum: &Quorum,
-        hosts: &Hosts,
-        configured: &[HostId],
-        serves: impl Fn(&Facts) -> bool,
-    ) -> Self {
+    fn of(quorum: &Quorum, hosts: &Hosts, configured: &[HostId]) -> Self {
         let is_silent = |id: &&HostId| hosts.facts_of(**id).is_none_or(Facts::is_unresponsive);
         let silent = configured.iter().filter(is_silent).count();
-        let is_up =
-            |host: &Option<HostId>| host.is_none_or(|id| hosts.facts_of(id).is_some_and(&serves));
-        let up = quorum.up().filter(is_up).count();
-        let has_answered = |host: &Option<HostId>| host.is_some() && is_up(host);
-        let answered = quorum.up().filter(has_answered).count();
+        let (up, answered) = (quorum.up().count(), quorum.up().flatten().count());
         // The other members may not have noticed yet that a host is gone. A silent host may also be
         // no member at all.
         let most = quorum.size().saturating_sub(silent).max(answered);

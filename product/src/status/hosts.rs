@@ -8,6 +8,7 @@ use rig::access::Place;
 
 use super::Survey;
 use super::problem::{Problems, exec_hint, run_hint};
+use crate::engine::next_start;
 use crate::facts::{EngineState, Facts};
 use crate::host::checks::{file_systems, min_disk, privilege};
 use crate::run::Run;
@@ -29,6 +30,7 @@ pub(super) fn check(survey: &Survey, problems: &mut Problems<'_>) {
         if facts.has_root() {
             engine(run, id, facts, problems);
             disks(run, id, facts, problems);
+            restart(survey, id, facts, problems);
         } else {
             problems.extend(privilege(id, facts));
         }
@@ -76,6 +78,15 @@ fn engine(run: &Run, id: HostId, facts: &Facts, problems: &mut Problems<'_>) {
         ),
     };
     problems.error(id, &message, &hint);
+}
+
+/// Warns about a running node that would not survive a restart.
+fn restart(survey: &Survey, id: HostId, facts: &Facts, problems: &mut Problems<'_>) {
+    let settings = facts.files.texts.daemon_json.as_deref();
+    let hazard = next_start::hazard(&survey.hosts, facts, settings).filter(|_| facts.engine_runs());
+    for hazard in hazard.into_iter().chain(next_start::boot_hazard(facts)) {
+        problems.warning(id, &hazard.reason, &hazard.hint);
+    }
 }
 
 fn disks(run: &Run, id: HostId, facts: &Facts, problems: &mut Problems<'_>) {

@@ -26,6 +26,7 @@ pub(super) fn check_swarm(hosts: &Hosts, problems: &mut Problems<'_>) {
         problems.extend(checks::without_leader(hosts));
     }
     problems.extend(majority::findings(hosts));
+    problems.extend(checks::clones(hosts));
     if let Some((message, _)) = cluster_name::mismatch(hosts) {
         problems.error(None, &message, "check `metadata.name` and `spec.hosts`");
     }

@@ -7,11 +7,12 @@ use phase::HostId;
 
 use super::Survey;
 use super::problem::{Level, Problems, exec_hint, run_hint};
-use crate::facts::{Availability, Facts, MsrProblem};
+use crate::facts::{Availability, Facts, Health, MsrProblem};
 use crate::mke::{self, restore_marker};
 use crate::msr;
 use crate::run::cluster::Mke;
 use crate::run::{Hosts, Run};
+use crate::swarm::unlisted_nodes::unlisted;
 
 pub(super) fn check(hosts: &Hosts, problems: &mut Problems<'_>) {
     let run = &hosts.run;
@@ -26,6 +27,7 @@ pub(super) fn check(hosts: &Hosts, problems: &mut Problems<'_>) {
             for (id, facts) in hosts.facts() {
                 mke_on_host(hosts, id, facts, problems);
             }
+            other_managers(hosts, problems);
         }
         Mke::Partial => problems.error(None, "MKE is partly installed, and does not run", &plan),
         // The managers that did not answer may have it.
@@ -74,7 +76,9 @@ fn mke_on_host(hosts: &Hosts, id: HostId, facts: &Facts, problems: &mut Problems
     let message = match facts.mke.ping {
         _ if !facts.engine_runs() => return,
         None if node.is_manager() => "MKE does not answer".to_owned(),
-        Some(status) if status != 200 => format!("MKE is not healthy: status {status}"),
+        Some(status) if !facts.mke_health().is_healthy() => {
+            format!("MKE is not healthy: status {status}")
+        }
         // A drained node may have no agent.
         _ if facts.mke.proxy_version.is_none() && node.availability == Availability::Active => {
             if facts.mke.recently_started.is_some() {
@@ -104,7 +108,7 @@ fn replica(hosts: &Hosts, id: HostId, facts: &Facts, problems: &mut Problems<'_>
             return problems.error(id, "MSR refuses the login of MKE's administrator", hint);
         }
         Some(problem) => format!("the MSR replica does not serve: {problem}"),
-        None if !is_pinged(facts) => "the MSR replica does not serve".to_owned(),
+        None if !facts.msr_health().is_healthy() => "the MSR replica does not serve".to_owned(),
         None if members.is_empty() => {
             let message = "the MSR replica was only pinged, and not asked about the others";
             let hint = "set `spec.mke.adminPassword`, and `role: msr` for the host";
@@ -116,9 +120,23 @@ fn replica(hosts: &Hosts, id: HostId, facts: &Facts, problems: &mut Problems<'_>
     problems.error(id, &message, &containers(run, id, "dtr-"));
 }
 
-/// Returns whether the replica on a host answered its ping.
-pub(super) fn is_pinged(facts: &Facts) -> bool {
-    facts.msr.as_ref().is_some_and(|msr| msr.ping == Some(200))
+/// Reports MKE on the running managers that the configuration omits.
+fn other_managers(hosts: &Hosts, problems: &mut Problems<'_>) {
+    let nodes = unlisted(hosts).into_iter();
+    for (id, node) in nodes.filter(|(_, node)| node.is_manager() && !node.is_down()) {
+        let message = match hosts
+            .facts()
+            .find_map(|(_, facts)| facts.probed.other_managers.get(id))
+        {
+            Some(Health::Healthy) => continue,
+            Some(Health::Unhealthy) => "MKE is not healthy",
+            Some(Health::Unknown) | None => {
+                "the health of MKE is unknown: it does not answer the other managers"
+            }
+        };
+        let hint = "add the host to `spec.hosts`, and see `docker ps -a -f name=ucp-` on it";
+        problems.add(Level::Error, Some(&node.hostname), message, hint);
+    }
 }
 
 /// Reports unhealthy replicas that no answering host has.

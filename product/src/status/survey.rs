@@ -15,8 +15,10 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use super::login::{self, Login};
 use crate::discovery::gather_with;
+use crate::engine::inspect_engine_storage;
 use crate::facts::{Certificate, Facts, MsrProblem};
-use crate::msr::{self, Health};
+use crate::mke::inspect_mke::{ask_others, unasked_managers};
+use crate::msr::{self, Answer};
 use crate::run::connect::Connecting;
 use crate::run::{Hosts, Run};
 
@@ -43,7 +45,7 @@ pub struct Survey {
 /// Connects to all hosts, asks them, and closes the connections, all within `limit`.
 pub async fn survey(run: Arc<Run>, mut connecting: Connecting, limit: Duration) -> Survey {
     // Of 15 s: 3 s to retry refused connections, 5 s for each query of an engine, 13 s for all
-    // answers of a host, and 1 s to close.
+    // answers of a host, 1 s for the managers that were not asked, and 1 s to close.
     let second = limit.min(MAX_LIMIT) / 15;
     connecting.backoff.deadline = second * 3;
     let asking = Asking {
@@ -71,12 +73,19 @@ pub async fn survey(run: Arc<Run>, mut connecting: Connecting, limit: Duration) 
             Err(failure) => drop(failures.insert(id, failure)),
         }
     }
+    let mut hosts = Hosts::new(Arc::clone(&run), facts);
+    if let Some(leader) = hosts.cluster.leader.filter(|id| hosts.get(*id).is_some()) {
+        let nodes = unasked_managers(&hosts);
+        let asked = ask_others(&run, leader, &nodes, &mut hosts[leader].facts);
+        // Without an answer in time, the health of these managers stays unknown.
+        let _ = timeout_at(asking.deadline + second, asked).await;
+    }
     let login = asking.login.lock().await.take();
     let closing = join_all(run.connected_hosts().into_values().map(Host::close));
     // The connections of frozen hosts end with the process.
     let _ = timeout(second, closing).await;
     Survey {
-        hosts: Hosts::new(Arc::clone(&run), facts),
+        hosts,
         failures,
         served,
         login,
@@ -100,7 +109,14 @@ impl Asking<'_> {
         let opening = self.connecting.open(id, run.name(id), run.host_config(id));
         run.connected(id, self.in_time(opening).await?);
         let host = run.host(id)?;
-        let gathering = self.in_time(gather_with(run, id, Some(self.query_limit)));
+        let gathering = self.in_time(async {
+            let mut facts = gather_with(run, id, Some(self.query_limit)).await?;
+            if facts.engine_runs() {
+                let settings = facts.files.texts.daemon_json.clone();
+                inspect_engine_storage::inspect(run, id, &mut facts, settings.as_deref()).await?;
+            }
+            Ok(facts)
+        });
         if run.is_manager(id) {
             let certificate = self.certificate(host, run.config.mke.controller_port());
             let (facts, certificate) = tokio::join!(gathering, certificate);
@@ -123,7 +139,7 @@ impl Asking<'_> {
     /// Tests the login on a manager whose MKE is healthy, unless another manager has done so.
     async fn test_login(&self, id: HostId, facts: &Facts) {
         let credentials = login::credentials(self.run);
-        let Some(credentials) = credentials.filter(|_| facts.mke.ping == Some(200)) else {
+        let Some(credentials) = credentials.filter(|_| facts.mke_health().is_healthy()) else {
             return;
         };
         let mut login = self.login.lock().await;
@@ -146,11 +162,11 @@ impl Asking<'_> {
         }
         let silent = |reason| Some(MsrProblem::Silent(reason));
         match self.in_time(msr::health::query(self.run, id, port)).await {
-            Ok(Health::Known(members)) if members.is_empty() => {
+            Ok(Answer::Known(members)) if members.is_empty() => {
                 facts.msr_problem = silent("it names no replica".to_owned());
             }
-            Ok(Health::Known(members)) => facts.probed.msr_members = members,
-            Ok(Health::Trouble(problem)) => facts.msr_problem = Some(problem),
+            Ok(Answer::Known(members)) => facts.probed.msr_members = members,
+            Ok(Answer::Trouble(problem)) => facts.msr_problem = Some(problem),
             Err(failure) => facts.msr_problem = silent(failure.to_string()),
         }
         if let Ok(mut is_refused) = turn {

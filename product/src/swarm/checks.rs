@@ -1,6 +1,6 @@
 //! Checks that the hosts belong to one working swarm.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use config::Role;
@@ -24,6 +24,7 @@ pub(crate) enum Purpose {
 pub(crate) fn one_swarm(hosts: &Hosts, purpose: Purpose) -> Vec<Finding> {
     let (run, cluster) = (&hosts.run, &hosts.cluster);
     let mut found = majority::findings(hosts);
+    found.extend(clones(hosts));
     if !found.is_empty() && purpose == Purpose::Apply {
         return found;
     }
@@ -107,6 +108,36 @@ pub(crate) fn one_swarm(hosts: &Hosts, purpose: Purpose) -> Vec<Finding> {
                 "change `role`, or promote or demote the node with `docker node`",
             ));
         }
+    }
+    found
+}
+
+/// Reports hosts that share a node id. A drain or removal of one would hit the other.
+pub(crate) fn clones(hosts: &Hosts) -> Vec<Finding> {
+    let mut nodes: BTreeMap<&str, BTreeMap<&str, HostId>> = BTreeMap::new();
+    for (id, facts) in hosts.facts() {
+        // A machine that is listed twice has one address, and is not a clone.
+        if let Some(node) = facts.node_id() {
+            nodes
+                .entry(node)
+                .or_default()
+                .insert(&facts.network.internal_address, id);
+        }
+    }
+    let mut found = Vec::new();
+    for (node, sharing) in nodes.iter().filter(|(_, sharing)| sharing.len() > 1) {
+        let names: Vec<&str> = sharing.values().map(|id| hosts.run.name(*id)).collect();
+        let message = format!(
+            "the hosts {} have the same node id {node}: one has a copy of another's swarm state",
+            phase::fold::some(&names)
+        );
+        let hint = "find out which host is the copy. On that host only, run `docker swarm leave --force`; \
+                    `apply` then joins it as a new node";
+        found.extend(
+            sharing
+                .values()
+                .map(|id| Finding::error(*id, &message, hint)),
+        );
     }
     found
 }

@@ -12,6 +12,7 @@ use std::time::Duration;
 use phase::{Context, Event, Failure, HostId, Polled, Polling};
 use rig::command::{Command, Effect};
 
+use crate::facts::Health;
 use crate::run::cluster::Mke;
 use crate::run::{Hosts, MkeDomain};
 
@@ -79,6 +80,7 @@ pub(crate) async fn observed<T>(
     work: impl Future<Output = T>,
 ) -> T {
     let port = Some(cx.run.config.mke.controller_port());
+    let managers: Vec<_> = managers.iter().map(|id| (*id, port)).collect();
     let reports = HealthReports::default();
     let polling = Polling {
         first: WATCH_INTERVAL,
@@ -87,7 +89,7 @@ pub(crate) async fn observed<T>(
     };
     let watch = phase::wait_until("the end of the work", polling, || async {
         // These probes are informational: only the operation decides the result.
-        let _ = round(cx, managers, port, &reports).await;
+        let _ = round(cx, &managers, &reports).await;
         Ok(Polled::<()>::NotYet(String::new()))
     });
     let mut work = std::pin::pin!(work);
@@ -129,22 +131,15 @@ async fn pass(
     mke_port: Option<u16>,
     healthy_rounds: u32,
 ) -> Result<(), Failure> {
-    let managers: Vec<HostId> = hosts
-        .facts()
-        .filter(|(id, facts)| facts.swarm.is_manager || *id == disturbed)
-        .map(|(id, _)| id)
-        .collect();
+    let is_manager = |id: &HostId| hosts[*id].facts.swarm.is_manager || *id == disturbed;
+    let managers: Vec<HostId> = hosts.ids().filter(is_manager).collect();
+    // An MKE that was unhealthy before may recover only after the last such manager was restarted.
+    let was_unhealthy = |id: HostId| hosts[id].facts.mke_health() == Health::Unhealthy;
+    let is_pending = |id: &HostId| was_unhealthy(*id) && !hosts[*id].notes.mke_disturbed;
+    let is_early = managers.iter().any(is_pending);
+    let with_port = |id: HostId| (id, mke_port.filter(|_| !(is_early && was_unhealthy(id))));
+    let managers: Vec<_> = managers.into_iter().map(with_port).collect();
     cx.progress(disturbed, "waiting until all managers are healthy");
-    wait(cx, disturbed, &managers, mke_port, healthy_rounds).await
-}
-
-async fn wait(
-    cx: &Context<MkeDomain>,
-    disturbed: HostId,
-    managers: &[HostId],
-    mke_port: Option<u16>,
-    healthy_rounds: u32,
-) -> Result<(), Failure> {
     let (good, wanted) = (AtomicU32::new(0), AtomicU32::new(healthy_rounds));
     let polling = Polling {
         first: Duration::from_millis(250),
@@ -153,7 +148,7 @@ async fn wait(
     };
     let reports = HealthReports::default();
     cx.wait_until(disturbed, "healthy managers", polling, || async {
-        match round(cx, managers, mke_port, &reports).await? {
+        match round(cx, &managers, &reports).await? {
             None => {
                 let times = good.fetch_add(1, Ordering::Relaxed) + 1;
                 let wanted = wanted.load(Ordering::Relaxed);
@@ -173,42 +168,46 @@ async fn wait(
     .await
 }
 
-/// Probes every manager once, and returns the problem of the first unhealthy one.
+/// Probes every manager once, each with its port of MKE. Returns the first problem.
 async fn round(
     cx: &Context<MkeDomain>,
-    managers: &[HostId],
-    mke_port: Option<u16>,
+    managers: &[(HostId, Option<u16>)],
     reports: &HealthReports,
 ) -> Result<Option<String>, Failure> {
-    let port = mke_port.map(|port| port.to_string()).unwrap_or_default();
-    let answers = futures_util::future::join_all(managers.iter().map(|&id| {
-        let command = Command::script(PROBE, Effect::Read)
-            .arg(&port)
-            .title("check the health of the manager")
-            .timeout(Duration::from_secs(20))
-            .docker();
-        async move {
-            let host = cx.run.manager(id)?;
-            Ok::<_, Failure>(match host.run(command).await {
+    let problems =
+        futures_util::future::try_join_all(managers.iter().map(|&(id, port)| async move {
+            let answer = match cx.run.manager(id)?.run(probe(port)).await {
                 Ok(output) => {
                     let answer = output.stdout_text().trim().to_owned();
-                    if mke_port.is_some() {
+                    if port.is_some() {
                         reports.report(cx, id, &answer);
                     }
                     answer
                 }
                 Err(error) => error.to_string(),
-            })
-        }
-    }))
-    .await;
-    for (id, answer) in managers.iter().zip(answers) {
-        let answer = answer?;
-        if answer != "well" {
-            return Ok(Some(format!("{}: {answer}", cx.roster.name(*id))));
-        }
+            };
+            let problem = || format!("{}: {answer}", cx.roster.name(id));
+            Ok::<_, Failure>((!health_of(&answer).is_healthy()).then(problem))
+        }));
+    Ok(problems.await?.into_iter().flatten().next())
+}
+
+/// Returns the command that probes a manager. A further argument selects the MKE of another one.
+pub(crate) fn probe(mke_port: Option<u16>) -> Command {
+    Command::script(PROBE, Effect::Read)
+        .arg(mke_port.map(|port| port.to_string()).unwrap_or_default())
+        .title("check the health of the manager")
+        .timeout(Duration::from_secs(20))
+        .docker()
+}
+
+/// Interprets the output of [`probe`].
+pub(crate) fn health_of(answer: &str) -> Health {
+    let status = answer.trim().strip_prefix("MKE answers with status ");
+    match answer.trim() {
+        "well" => Health::Healthy,
+        _ => Health::of_ping(status.and_then(|status| status.parse().ok())),
     }
-    Ok(None)
 }
 
 /// Returns the container id of `ucp-proxy` on a host. It changes with every upgrade and rollback.

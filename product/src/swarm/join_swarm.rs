@@ -6,8 +6,8 @@ use std::fmt;
 use async_trait::async_trait;
 use config::Role;
 use phase::{
-    ConcurrencyClass, Context, Disruption, Failure, Known, Phase, Plan, Rollout, Scope, Step,
-    StepKind,
+    ConcurrencyClass, Context, Disruption, Effect, Failure, Known, Phase, Plan, Rollout, Scope,
+    Step, StepKind,
 };
 use serde::Serialize;
 
@@ -95,7 +95,11 @@ impl Phase<MkeDomain> for JoinSwarm {
             // If the engine is down, its swarm state is unknown until it has been started.
             let is_known = host.facts.swarm.state != SwarmState::Unknown;
             let joins = is_stuck || (is_known && !host.facts.swarm.is_member());
-            joins.then(|| Step::new(id, change, why, Disruption::Live).of_kind(StepKind::Add))
+            joins.then(|| {
+                Step::new(id, change, why, Disruption::Live)
+                    .doing([Effect::Joins])
+                    .of_kind(StepKind::Add)
+            })
         })
     }
 

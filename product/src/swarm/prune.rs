@@ -1,7 +1,8 @@
 //! Selects the nodes that `spec.cluster.prune` removes, and reports the unlisted nodes it keeps.
 
 use config::Role;
-use phase::{Finding, HostId};
+use phase::phases::Severity;
+use phase::{Finding, Hazard, HostId};
 
 use crate::facts::Node;
 use crate::run::Hosts;
@@ -83,6 +84,24 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
         }
     };
     orphans(hosts).into_iter().filter_map(finding).collect()
+}
+
+/// Returns a hazard if a manager or an MSR host would join beside its old node.
+pub(crate) fn join_hazard(hosts: &Hosts, host: HostId) -> Option<Hazard> {
+    if hosts.run.role(host) == Role::Worker {
+        return None;
+    }
+    let facts = &hosts[host].facts;
+    let address = hosts.run.advertise_address(host, facts);
+    let is_in_use = |id: &str| hosts.facts().any(|(_, facts)| facts.node_id() == Some(id));
+    let mut nodes = hosts.cluster.nodes.iter();
+    let (_, node) = nodes
+        .find(|(id, node)| node.address == address && !node.is_expelled() && !is_in_use(id))?;
+    let finding = old_node(hosts, host, node);
+    let hint = finding
+        .hint
+        .filter(|_| finding.severity == Severity::Error)?;
+    Some(Hazard::new(finding.message, hint))
 }
 
 /// Reports the old node of a wiped host. The old node prevents the host from joining as a manager,

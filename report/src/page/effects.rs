@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use phase::Disruption;
+use phase::{Disruption, Effect};
 
 use super::alike::alike;
-use super::history::{Component, History, UNINSTALL_MKE, Work, disturbed};
+use super::history::{Component, History, Work, disturbed};
 use super::impact::effect;
 use super::markup::Markup;
 use crate::elapsed::Elapsed;
@@ -96,8 +96,8 @@ fn availability(history: &History) -> String {
 /// Describes the availability of the MKE API after a step that no health check has accompanied.
 fn unobserved(history: &History, work: &Work) -> String {
     let (from, to) = history.period(work);
-    let is_removed = work.step.phase == UNINSTALL_MKE && work.ok == Some(true);
-    let is_restored = history.has_done("restore-mke");
+    let is_removed = work.step.has(Effect::RemovesMke) && work.ok == Some(true);
+    let is_restored = history.has_done(Effect::RestoresMke);
     let between = format!("between {} and {}", Elapsed(from), Elapsed(to));
     match (is_removed, history.answer_after(to).map(Elapsed)) {
         (true, Some(back)) => format!(
@@ -125,8 +125,8 @@ fn write_versions(page: &mut Markup, history: &History) {
     for row in rows.iter().take(MAX_ROWS) {
         let (name, is_restored) = match row.component {
             Component::Engine => ("Container engine (MCR)", false),
-            Component::Mke => ("MKE", history.has_done("restore-mke")),
-            Component::Msr => ("MSR", history.has_done("restore-msr")),
+            Component::Mke => ("MKE", history.has_done(Effect::RestoresMke)),
+            Component::Msr => ("MSR", history.has_done(Effect::RestoresMsr)),
         };
         let change = &row.change;
         let after = match &change.after {

@@ -1,6 +1,6 @@
 //! The report header: result, changes, duration and next step.
 
-use phase::{Disruption, Ending};
+use phase::{Disruption, Effect, Ending};
 
 use super::RunStatus;
 use super::history::{History, changes};
@@ -123,7 +123,7 @@ fn next(history: &History, circumstances: RunStatus) -> String {
         .map(|(host, _)| host.as_str())
         .collect();
     match history.fold.ended.as_ref().map(|ended| ended.ending) {
-        Some(Ending::Done) if history.has_done("wait-for-mke") => {
+        Some(Ending::Done) if history.has_done(Effect::ForcesSwarm) => {
             "The swarm is recovered. If MKE stayed unhealthy, its restore is a separate run: see \
              `launchpad runs`."
                 .to_owned()

@@ -6,10 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use phase::plan::{KNOWN_AFTER_APPLY, Prediction};
-use phase::{Envelope, Event, PlanReport, PlannedStep};
+use phase::{Effect, Envelope, Event, PlanReport, PlannedStep};
 use serde_json::Value;
 
-use super::impact::Impact;
+use super::impact::{Impact, recorded_effects};
 use crate::fold::Fold;
 use crate::periods::Periods;
 use crate::printable::{fit, printable};
@@ -24,8 +24,6 @@ const MAX_TAILS: usize = 100;
 const NOT_RECORDED: &str = "not recorded";
 /// Maximum number of distinct warnings.
 const MAX_WARNINGS: usize = 200;
-/// Id of the phase whose only step removes MKE from all hosts.
-pub(crate) const UNINSTALL_MKE: &str = "uninstall-mke";
 
 /// The data for the report of a run.
 #[derive(Debug, Clone, Default)]
@@ -331,8 +329,9 @@ impl History {
         self.work.iter().find(|work| {
             let (from, to) = self.period(work);
             let is_observed = self.checks.iter().any(|(at, _)| (from..to).contains(at));
-            let phase = work.step.phase.as_str();
-            matches!(phase, UNINSTALL_MKE | "force-new-swarm") && has_mke(work) && !is_observed
+            (work.step.has(Effect::RemovesMke) || work.step.has(Effect::ForcesSwarm))
+                && has_mke(work)
+                && !is_observed
         })
     }
 
@@ -343,10 +342,10 @@ impl History {
         healthy.map(|(at, _)| *at)
     }
 
-    /// Returns whether a step of a phase has succeeded.
-    pub(super) fn has_done(&self, phase: &str) -> bool {
+    /// Returns whether a step with an effect has succeeded.
+    pub(super) fn has_done(&self, effect: Effect) -> bool {
         let mut all = self.work.iter();
-        all.any(|work| work.step.phase == phase && work.ok == Some(true))
+        all.any(|work| work.step.has(effect) && work.ok == Some(true))
     }
 
     fn fail(&mut self, host: &str, message: &str, at_ms: u64) {
@@ -401,7 +400,7 @@ impl History {
                 }
             }
             // A restored MKE returns to all nodes, but only the step's host is queried again.
-            if component == Component::Mke && phase == "restore-mke" {
+            if component == Component::Mke && work.step.has(Effect::RestoresMke) {
                 let of_mke = self
                     .versions
                     .iter_mut()
@@ -424,10 +423,9 @@ impl History {
         let version = value.get("version").and_then(text_of);
         if component == Component::Mke {
             // The step names only the host that runs the uninstaller.
-            let uninstalls = self.open.iter().filter(|(key, _)| key.0 == UNINSTALL_MKE);
-            for (_, place) in uninstalls {
+            for place in self.open.values() {
                 let step = &mut self.work[*place].step;
-                if disturbed(step).all(|known| known != host) {
+                if step.has(Effect::RemovesMke) && disturbed(step).all(|known| known != host) {
                     step.also.push(host.to_owned());
                 }
             }
@@ -516,6 +514,7 @@ fn without_change(step: &PlannedStep) -> PlannedStep {
     PlannedStep {
         change: step.change.as_str().map_or(Value::Null, Value::from),
         predicts: Vec::new(),
+        effects: recorded_effects(step),
         ..step.clone()
     }
 }

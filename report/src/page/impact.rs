@@ -1,8 +1,6 @@
 //! What a step does to its host, in more detail than its [`Disruption`].
-//!
-//! The impact is derived from keys that the events of earlier releases have too.
 
-use phase::{Disruption, PlannedStep};
+use phase::{Disruption, Effect, PlannedStep};
 
 /// What a step does to its host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -27,12 +25,12 @@ impl Impact {
     pub(super) fn of(step: &PlannedStep) -> Self {
         match step.disruption {
             Disruption::None => Self::None,
-            Disruption::Live if step.change == "return" => Self::Return,
-            Disruption::Live if step.phase.ends_with("-images") => Self::Images,
-            Disruption::Live if step.phase.starts_with("back-up-") => Self::Backup,
+            Disruption::Live if step.has(Effect::ReturnsToService) => Self::Return,
+            Disruption::Live if step.has(Effect::LoadsImages) => Self::Images,
+            Disruption::Live if step.has(Effect::BacksUp) => Self::Backup,
             Disruption::Live => Self::Live,
-            Disruption::Restart if step.change == "drain" => Self::Drain,
-            Disruption::Restart if step.phase.starts_with("roll-") => Self::Command,
+            Disruption::Restart if step.has(Effect::Drains) => Self::Drain,
+            Disruption::Restart if step.has(Effect::RunsCommand) => Self::Command,
             Disruption::Restart => Self::Restart,
             Disruption::Reboot => Self::Reboot,
             Disruption::Destroy => Self::Removal,
@@ -42,18 +40,47 @@ impl Impact {
 
 /// Describes the impact of a step.
 pub(super) fn effect(step: &PlannedStep) -> &'static str {
-    let is_about = |component| step.phase.split('-').any(|word| word == component);
+    let of_mke = [
+        Effect::UpgradesMke,
+        Effect::RestartsMke,
+        Effect::WritesMkeCertificates,
+    ];
     match Impact::of(step) {
         Impact::None => "none",
         Impact::Backup | Impact::Images | Impact::Live => "workloads keep running",
         Impact::Drain => "moves workloads to other nodes",
         Impact::Return => "accepts workloads again",
         Impact::Command => "depends on your command",
-        Impact::Restart if is_about("mcr") => "restarts the engine",
-        Impact::Restart if is_about("mke") => "restarts containers of MKE",
-        Impact::Restart if is_about("msr") => "restarts containers of MSR",
+        Impact::Restart if step.has(Effect::StopsEngine) => "restarts the engine",
+        Impact::Restart if of_mke.iter().any(|effect| step.has(*effect)) => {
+            "restarts containers of MKE"
+        }
+        Impact::Restart if step.has(Effect::RestartsMsr) => "restarts containers of MSR",
         Impact::Restart => "restarts the engine or containers",
         Impact::Reboot => "reboots the host",
         Impact::Removal => "removes software or data",
     }
+}
+
+/// Returns the effects of a step. Earlier releases recorded none, so theirs follow from the phase.
+pub(crate) fn recorded_effects(step: &PlannedStep) -> Vec<Effect> {
+    if !step.effects.is_empty() {
+        return step.effects.clone();
+    }
+    let restarts = |part| step.disruption == Disruption::Restart && step.phase.contains(part);
+    vec![match step.phase.as_str() {
+        _ if step.change == "drain" => Effect::Drains,
+        _ if step.change == "return" => Effect::ReturnsToService,
+        "uninstall-mke" => Effect::RemovesMke,
+        "restore-mke" => Effect::RestoresMke,
+        "restore-msr" => Effect::RestoresMsr,
+        "force-new-swarm" => Effect::ForcesSwarm,
+        id if id.ends_with("-images") => Effect::LoadsImages,
+        id if id.starts_with("back-up-") => Effect::BacksUp,
+        id if id.starts_with("roll-") => Effect::RunsCommand,
+        _ if restarts("-mcr") => Effect::StopsEngine,
+        _ if restarts("-mke") => Effect::RestartsMke,
+        _ if restarts("-msr") => Effect::RestartsMsr,
+        _ => return Vec::new(),
+    }]
 }

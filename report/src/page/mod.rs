@@ -23,7 +23,7 @@ mod effects;
 mod headline;
 pub mod history;
 mod hosts;
-mod impact;
+pub(crate) mod impact;
 mod markup;
 mod problems;
 pub mod read;

@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, HashMap};
 
 use phase::fold::some;
 use phase::plan::Edit;
-use phase::{Disruption, PlanReport, PlannedStep, StepKind};
+use phase::{Disruption, Effect, PlanReport, PlannedStep, StepKind};
 use serde_json::Value;
 
 use super::{Detail, Summary, consequences, hops, is_hook};
@@ -92,7 +92,7 @@ impl Page<'_> {
             indent += 2;
         }
         // After a drain, cleanups only return the node to service or report that they have not.
-        let is_drained = block[0].step.kind == StepKind::Drain;
+        let is_drained = is_drain(block[0].step);
         let shows_cleanup = self.detail == Detail::Full || !is_drained;
         for Group { step, .. } in block {
             self.step(indent, &hosts, step);
@@ -132,7 +132,7 @@ impl Page<'_> {
             Disruption::Restart | Disruption::Reboot => Tone::Warn,
             Disruption::Destroy => Tone::Bad,
         };
-        let is_notable = step.disruption > Disruption::Live && step.kind != StepKind::Drain;
+        let is_notable = step.disruption > Disruption::Live && !is_drain(step);
         let tag = match is_notable || self.detail == Detail::Full {
             true => format!("[{}]", step.disruption),
             false => String::new(),
@@ -224,4 +224,9 @@ fn merged<'a>(steps: impl Iterator<Item = &'a PlannedStep>, detail: Detail) -> V
         groups[place].hosts.push(&step.host);
     }
     groups
+}
+
+/// Returns whether a step only drains a host, as opposed to removing its node.
+fn is_drain(step: &PlannedStep) -> bool {
+    step.has(Effect::Drains) && step.losses.is_empty()
 }

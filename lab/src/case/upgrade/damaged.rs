@@ -35,6 +35,30 @@ pub(super) async fn change_data_root(scene: &mut Scene) -> Result<()> {
     check_refused(scene, &config, &refusal).await
 }
 
+/// Runs a `roll --reboot` while the last host has a `data-root` that its engine has not read yet.
+pub(super) async fn reboot_with_pending_data_root(scene: &mut Scene, words: &[&str]) -> Result<()> {
+    let host = scene
+        .lab
+        .hosts
+        .last()
+        .context("the lab has no host")?
+        .clone();
+    host.sh(r#"cp -a /etc/docker /root/docker && echo '{"data-root": "/srv/docker"}' >/etc/docker/daemon.json"#).await?;
+    let run = scene.launchpad()?.run(words).await?;
+    host.sh("rm /etc/docker/daemon.json && cp -a /root/docker /etc/")
+        .await?;
+    let is_refused = ["`data-root` would change", "Nothing was changed"]
+        .iter()
+        .all(|part| run.text().contains(part));
+    scene.check(run.code == 1 && is_refused, || {
+        format!(
+            "a reboot with a pending data-root is not refused:\n{}",
+            run.text()
+        )
+    });
+    Ok(())
+}
+
 /// Stops the engine of a manager, and upgrades it and one other: a first plan starts it, and a second plan upgrades.
 pub(super) async fn upgrade_with_stopped_manager(
     scene: &mut Scene,

@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::facts::parse::part::{Part, hashes};
 use crate::facts::swarm::SWARM_NOT_LISTED;
 use crate::facts::{
-    Engine, EngineState, Facts, InstallerContainer, MkeOnHost, MsrOnHost, Node, Swarm,
+    Engine, EngineState, Facts, InstallerContainer, MkeOnHost, MsrOnHost, Node, Swarm, UnitState,
 };
 use crate::tool::TOOLS;
 
@@ -107,7 +107,11 @@ pub(super) fn engine(facts: &mut Facts, part: &impl Fn(&str) -> Part) {
         has_containerd_store: lists("DriverStatus", "io.containerd.snapshotter"),
         has_edited_settings: !owns_settings(facts)
             && changed_after_start(&part("daemon-json"), times),
-        layout: None,
+        unit: match unit.get("UnitFileState").map(String::as_str) {
+            Some("disabled" | "enabled-runtime") => UnitState::Disabled,
+            Some("masked" | "masked-runtime") => UnitState::Masked,
+            _ => UnitState::Other,
+        },
         has_timed_out: matches!(responses.status, 124 | 137),
         needs_restart: state == EngineState::Running && needs_restart(facts, &part, started, times),
         age_seconds: times.map(|times| times.now - times.started),
@@ -453,6 +457,8 @@ fn mke(
         .collect();
     services.sort();
     MkeOnHost {
+        // The exit status of curl if it cannot connect.
+        is_port_closed: ping.status == 7,
         proxy_version: proxy.map(|one| tag(named.unwrap_or(&one.image))),
         deployed_version,
         agents,

@@ -3,29 +3,16 @@
 
 use std::time::Duration;
 
-use config::Role;
 use phase::failure::chain;
-use phase::{Context, Failure, HostId, Phase, PlanReport, PlannedStep, Polled, Polling, StepKind};
+use phase::{Context, Effect, Failure, HostId, Need, PlanReport, PlannedStep, Polled, Polling};
 use secrecy::ExposeSecret;
 
 use crate::drain::kubernetes::Kubernetes;
-use crate::drain::return_nodes::ReturnNodes;
 use crate::drain::{self, DrainScope};
-use crate::maintenance::remove_nodes::RemoveNodes;
-use crate::maintenance::rolling_upgrade::NodeStep;
 use crate::mke::api::ca;
 use crate::mke::api::login::{Credentials, LoginError, verify};
 use crate::mke::api::session::Session;
-use crate::mke::install_mke_certificates::InstallMkeCertificates;
-use crate::mke::upgrade_mke::UpgradeMke;
-use crate::mke::validate_mke_health::ValidateMkeHealth;
 use crate::msr;
-use crate::msr::install_msr::InstallMsr;
-use crate::msr::join_msr_replicas::JoinMsrReplicas;
-use crate::msr::reconfigure_msr::ReconfigureMsr;
-use crate::msr::remove_msr_replicas::RemoveMsrReplicas;
-use crate::msr::repair_msr::RepairMsr;
-use crate::msr::upgrade_msr::UpgradeMsr;
 use crate::run::{Hosts, MkeDomain};
 
 /// Timeout for each check. Short, because the manager responded during discovery.
@@ -41,7 +28,7 @@ struct Needs {
     msr: bool,
 }
 
-pub(super) async fn check(
+pub(crate) async fn check(
     cx: &Context<MkeDomain>,
     hosts: &Hosts,
     plan: &PlanReport,
@@ -75,7 +62,7 @@ async fn check_on(
         return Ok(());
     }
     let (api, host) = (ca::client(cx, manager, hosts).await?, cx.run.host(manager)?);
-    if has_steps(plan, &[InstallMkeCertificates.id()]) {
+    if plan.has(Effect::WritesMkeCertificates) {
         let ping = api.get(host, "/_ping", None, TIMEOUT).await;
         if ping.is_err_and(|error| error.is_untrusted()) {
             warn_unchecked(cx, "MKE's certificate is not trusted until it is replaced");
@@ -103,27 +90,21 @@ async fn check_on(
 impl Needs {
     fn of(hosts: &Hosts, plan: &PlanReport) -> Self {
         let mke = &hosts.run.config.mke;
-        let returns = |step: &PlannedStep| step.change == serde_json::json!(NodeStep::<()>::Return);
-        let uses_pods = |step| returns(step) || drain_scope(step).is_some();
-        let kubernetes = Kubernetes::is_used(hosts)
-            && (plan.steps.iter().any(uses_pods) || has_steps(plan, &[ReturnNodes.id()]));
-        let operations = [
-            InstallMsr.id(),
-            JoinMsrReplicas.id(),
-            RemoveMsrReplicas.id(),
-            ReconfigureMsr.id(),
-            RepairMsr.id(),
-            UpgradeMsr.id(),
-        ];
-        let operates_msr = has_steps(plan, &operations);
+        // The current MKE says nothing about the one that replaces it.
+        let steps = plan
+            .steps
+            .iter()
+            .take_while(|step| !step.has(Effect::RemovesMke) && !step.has(Effect::RestoresMke));
+        let has = |need| steps.clone().any(|step| step.needs.contains(&need));
+        let kubernetes = Kubernetes::is_used(hosts) && has(Need::Kubernetes);
+        let operates_msr = has(Need::MsrLogin);
         let admin = Credentials::of(mke).ok();
         let is_shared = admin
             .zip(msr::login(&hosts.run))
             .is_some_and(|(admin, own)| {
                 admin.username == own.0 && admin.password.expose_secret() == own.1.expose_secret()
             });
-        let lists_nodes = mke.nodes_health_retry > 0 && has_steps(plan, &[ValidateMkeHealth.id()]);
-        let logs_in = kubernetes || lists_nodes || has_steps(plan, &[UpgradeMke.id()]);
+        let logs_in = kubernetes || has(Need::MkeLogin);
         Self {
             admin: admin.is_some() && (logs_in || operates_msr && is_shared),
             kubernetes,
@@ -132,37 +113,24 @@ impl Needs {
     }
 }
 
-fn has_steps(plan: &PlanReport, phases: &[&str]) -> bool {
-    let mut steps = plan.steps.iter();
-    steps.any(|step| phases.contains(&step.phase.as_str()))
-}
-
-/// Returns the scope of the drain that a step performs, if any.
-fn drain_scope(step: &PlannedStep) -> Option<DrainScope> {
-    if step.phase == RemoveNodes::All.id() {
-        return (step.change["is_down"] == false).then_some(DrainScope::Removal);
-    }
-    (step.kind == StepKind::Drain).then_some(DrainScope::Pods)
-}
-
 /// Returns the nodes that the plan drains, except those that are down or have yet to join.
 fn drains(hosts: &Hosts, plan: &PlanReport, manager: HostId) -> Vec<(drain::Node, DrainScope)> {
     let drain = |step: &PlannedStep| {
-        let scope = drain_scope(step)?;
-        let node = match scope {
-            DrainScope::Removal => {
-                let text = |key: &str| step.change[key].as_str();
-                drain::Node::listed(manager, text("node")?, text("hostname")?, hosts)
-            }
-            DrainScope::Everything | DrainScope::Pods => {
-                let host = hosts.ids().find(|id| hosts.run.name(*id) == step.host)?;
-                drain::Node::of(host, hosts).ok()?
-            }
+        let (node, scope) = if let Some(id) = step.node() {
+            let hostname = &hosts.cluster.nodes.get(id)?.hostname;
+            (
+                drain::Node::listed(manager, id, hostname, hosts),
+                DrainScope::Removal,
+            )
+        } else {
+            let host = hosts.ids().find(|id| hosts.run.name(*id) == step.host)?;
+            (drain::Node::of(host, hosts).ok()?, DrainScope::Pods)
         };
         let listed = hosts.cluster.nodes.get(&node.id)?;
         (!listed.is_down()).then_some((node, scope))
     };
-    let mut drains: Vec<_> = plan.steps.iter().filter_map(drain).collect();
+    let steps = plan.steps.iter().filter(|step| step.has(Effect::Drains));
+    let mut drains: Vec<_> = steps.filter_map(drain).collect();
     // A worker is drained twice if both its engine and MKE are upgraded.
     drains.sort_by(|(one, _), (other, _)| {
         (&one.hostname, &one.id).cmp(&(&other.hostname, &other.id))
@@ -174,8 +142,8 @@ fn drains(hosts: &Hosts, plan: &PlanReport, manager: HostId) -> Vec<(drain::Node
 /// Returns a manager on which MKE responded during discovery, preferably the leader.
 fn responding_manager(hosts: &Hosts) -> Option<HostId> {
     let responds = |id: &HostId| {
-        let ping = hosts.facts_of(*id).and_then(|facts| facts.mke.ping);
-        hosts.run.role(*id) == Role::Manager && ping == Some(200)
+        let facts = hosts.facts_of(*id).filter(|_| hosts.run.is_manager(*id));
+        facts.is_some_and(|facts| facts.mke_health().is_healthy())
     };
     let leader = hosts.cluster.leader.into_iter();
     leader.chain(hosts.ids()).find(responds)

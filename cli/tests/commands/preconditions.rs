@@ -1,0 +1,156 @@
+//! Tests that the preconditions of a restart hold for every command, and that `status` reports them.
+
+use serde_json::{Value, json};
+
+use crate::restore::fail_pings;
+use crate::site::{Site, assert_has, settle};
+use crate::{Given, run_words};
+
+const DEBUG: &str = "mcrConfig: {debug: true}";
+
+fn write_settings(text: &str) -> String {
+    format!("mkdir -p /etc/docker; echo '{text}' >/etc/docker/daemon.json")
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_command_stops_an_engine_that_would_not_return() {
+    let mut site = Site::installed(&["m1"], &[]).await;
+    site.channel = "stable-26.1";
+    for (settings, reason) in [
+        (
+            r#"{"data-root": "/srv/docker"}"#,
+            "`data-root` would change",
+        ),
+        (
+            r#"{"userns-remap": "default"}"#,
+            "`userns-remap` would change",
+        ),
+        (r#"{"live-restore": true}"#, "`live-restore`"),
+        (r#"{"hosts": ["tcp://127.0.0.1:2375"]}"#, "`hosts`"),
+        (r#"{"no-such-key": 1}"#, "`no-such-key`"),
+        ("{", "is not a JSON object"),
+    ] {
+        site.on("m1", &write_settings(settings)).await;
+        settle().await;
+
+        for command in [
+            "apply",
+            "backup --swarm --yes",
+            "roll --yes --reboot",
+            "roll --yes -- true",
+        ] {
+            site.expect_refusal(command, reason).await;
+        }
+        assert_has(&site.expect("status", 0).await.stdout, reason);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reboot_is_refused_if_the_command_has_broken_the_settings() {
+    let site = Site::installed(&["m1"], &[]).await;
+    let script = write_settings(r#"{"data-root": "/srv/docker"}"#);
+    let words = [
+        "roll", "--yes", "--reboot", "--sudo", "--", "sh", "-c", &script,
+    ];
+
+    let ran = run_words(&site.fleet, &site.config(), &words, Given::default()).await;
+
+    assert_has(&ran.stderr, "refusing to reboot the host: `data-root`");
+    site.assert_nodes("m1").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn roll_starts_an_engine_that_is_disabled_at_boot() {
+    let site = Site::installed(&["m1"], &[]).await;
+    site.on("m1", "systemctl disable docker.socket docker.service")
+        .await;
+
+    let status = site.expect("status", 0).await;
+    site.expect("roll --yes --reboot", 0).await;
+
+    assert_has(&status.stdout, "does not start at boot");
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_the_unhealthy_manager_may_stop_if_mke_has_no_margin() {
+    let mut site = Site::installed(&["m1", "m2", "m3"], &[]).await;
+    fail_pings(&site, "m3", None).await;
+
+    let backup = site.expect("backup --swarm --yes", 0).await;
+    site.hosts.insert("m2", DEBUG);
+
+    assert_has(&backup.stderr, "m3: stop the engine");
+    site.expect_refusal("apply", "MKE is not healthy: m3").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lost_majority_of_mke_does_not_block_its_repair() {
+    let mut site = Site::installed(&["m1", "m2", "m3"], &[]).await;
+    fail_pings(&site, "m1", None).await;
+    fail_pings(&site, "m3", None).await;
+    site.hosts.values_mut().for_each(|keys| *keys = DEBUG);
+
+    let plan = site.expect("plan --output json", 3).await;
+
+    let plan: Value = serde_json::from_str(&plan.stdout).unwrap();
+    let steps = plan["steps"].as_array().unwrap().iter();
+    let restarts = steps.filter(|step| step["effects"] == json!(["stops-engine"]));
+    assert_eq!(
+        Vec::from_iter(restarts.map(|step| &step["host"])),
+        ["m3", "m1", "m2"]
+    );
+    site.expect_refusal("apply --only m2", "MKE is not healthy")
+        .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn managers_that_the_configuration_omits_are_asked_through_a_listed_one() {
+    let mut site = Site::installed(&["m1", "m2", "m3"], &[]).await;
+    site.hosts = [("m1", "")].into();
+    site.expect("backup --swarm --yes", 0).await;
+    settle().await;
+    assert_has(&site.expect("status", 0).await.stdout, "3 of 3 healthy");
+
+    fail_pings(&site, "m3", None).await;
+
+    assert_has(&site.expect("status", 1).await.stdout, "2 of 3 healthy");
+    site.expect_refusal("backup --swarm --yes", "MKE is not healthy: m3")
+        .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn hosts_with_the_same_node_id_are_reported_without_any_planned_change() {
+    let site = Site::installed(&["m1", "w1", "w2"], &[]).await;
+    let path = "/var/lib/docker/swarm/docker-state.json";
+    let state = site
+        .fleet
+        .host(site.id("w1"), |host| host.files.text(path))
+        .unwrap();
+    let copy = format!("docker swarm leave && echo '{state}' >{path} && systemctl restart docker");
+    site.on("w2", &copy).await;
+    settle().await;
+
+    let reason = "w1, w2 have the same node id";
+    site.expect_refusal("plan", reason).await;
+    assert_has(&site.expect("status", 1).await.stdout, reason);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_bastion_reboots_while_no_other_step_runs() {
+    let mut site = Site::installed(&["m1", "w1", "w2"], &[]).await;
+    site.edits.push((
+        "address: 10.77.1.12,",
+        "address: 10.77.1.12, bastion: {address: 10.77.1.11, user: lab},",
+    ));
+    let script = "[ $(hostname) = w1 ] || sleep 300";
+    let words = "roll --yes --reboot --concurrency 2 --only worker -- sh -c".split(' ');
+    let words = Vec::from_iter(words.chain([script]));
+
+    let ran = run_words(&site.fleet, &site.config(), &words, Given::default()).await;
+
+    assert_eq!(ran.status, 0, "{}", ran.stderr);
+    assert_has(&ran.stderr, "other hosts are reached through w1");
+    // Without the wait for the command of w2, w1 would have been up for over four minutes.
+    site.on("w1", "test $(cut -d. -f1 /proc/uptime) -lt 200")
+        .await;
+}

@@ -1,0 +1,54 @@
+//! What a step does and what it needs, as data.
+//!
+//! Preconditions, login checks, notices and reports are derived from these values, so that none of
+//! them depends on a phase or a command.
+
+use serde::{Deserialize, Serialize};
+
+/// Something that a step does to a host or to the cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Effect {
+    WritesEngineSettings,
+    /// Stops or restarts the engine. Implied by a restart that declares no other effect.
+    StopsEngine,
+    /// Starts an engine that would not start by itself.
+    StartsEngine,
+    /// Implied by [`Disruption::Reboot`](crate::Disruption::Reboot), with `StopsEngine`.
+    Reboots,
+    /// Runs a command of the operator, which may restart the engine.
+    RunsCommand,
+    Drains,
+    /// Ends a drain.
+    ReturnsToService,
+    /// Adds the host to the swarm, or its replica to MSR.
+    Joins,
+    ForcesSwarm,
+    LoadsImages,
+    BacksUp,
+    InstallsMke,
+    /// Upgrades MKE on all managers.
+    UpgradesMke,
+    /// Restarts containers of MKE on the host.
+    RestartsMke,
+    WritesMkeCertificates,
+    RestartsMsr,
+    RemovesMke,
+    /// Removes MKE, so that a backup can replace it.
+    ReplacesMke,
+    /// Removes MSR, so that a backup can replace it.
+    ReplacesMsr,
+    RestoresMke,
+    RestoresMsr,
+}
+
+/// Access that a step requires. It is tested before the first change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Need {
+    /// The administrator's login to MKE.
+    MkeLogin,
+    /// The login of the MSR installer to MKE.
+    MsrLogin,
+    /// The Kubernetes API, if the cluster has one.
+    Kubernetes,
+}

@@ -1,0 +1,93 @@
+//! Completes the facts on the health of MKE before a manager is stopped.
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+use futures_util::future::join_all;
+use phase::{Context, Failure, HostId, Observe, Polled, Polling};
+
+use crate::discovery::gather;
+use crate::facts::{Facts, Health};
+use crate::mke::validate_mke_health::starting;
+use crate::run::{Hosts, MkeDomain, Run};
+use crate::swarm::health::{health_of, probe};
+use crate::swarm::unlisted_nodes::belongs_to;
+
+/// Time to wait for an MKE that is starting, for example after an interrupted run.
+const START_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// Contains the result of [`unasked_managers`], or `None` if the plan stops no manager.
+pub(crate) struct InspectMke(pub(crate) Option<Vec<String>>);
+
+/// Returns the node ids of the running managers that the run is not connected to.
+pub(crate) fn unasked_managers(hosts: &Hosts) -> Vec<String> {
+    let unasked = hosts.cluster.nodes.iter().filter(|(id, node)| {
+        let is_own = |(_, facts): (_, &Facts)| facts.engine_runs() && belongs_to(facts, id, node);
+        node.is_manager() && !node.is_down() && !hosts.facts().any(is_own)
+    });
+    unasked.map(|(id, _)| id.clone()).collect()
+}
+
+/// Asks for the health of MKE on `nodes` through the manager `id`, and stores it in its `facts`.
+pub(crate) async fn ask_others(run: &Run, id: HostId, nodes: &[String], facts: &mut Facts) {
+    let addresses = &facts.swarm.managers;
+    let ask = |node| async move {
+        let address: &String = addresses.get(node)?;
+        let command = probe(Some(run.config.mke.controller_port()));
+        let command = match address.contains(':') {
+            true => command.arg(format!("[{}]", address.trim_matches(['[', ']']))),
+            false => command.arg(address),
+        };
+        let output = run.manager(id).ok()?.run(command).await.ok()?;
+        Some(health_of(&output.stdout_text()))
+    };
+    let answers = join_all(nodes.iter().map(ask)).await.into_iter();
+    let answers = answers.map(|answer| answer.unwrap_or(Health::Unknown));
+    facts.probed.other_managers = nodes.iter().cloned().zip(answers).collect();
+}
+
+fn is_starting(facts: &Facts) -> bool {
+    facts.mke.ping.is_none() && starting(facts).is_some()
+}
+
+#[async_trait]
+impl Observe<MkeDomain> for InspectMke {
+    fn id(&self) -> &'static str {
+        "inspect-mke"
+    }
+
+    fn title(&self) -> &'static str {
+        "Inspect MKE"
+    }
+
+    fn is_needed(&self, _: &Run, _: HostId, facts: &Facts) -> bool {
+        let unasked = self.0.as_ref().filter(|_| !facts.nodes.is_empty());
+        unasked.is_some_and(|unasked| !unasked.is_empty() || is_starting(facts))
+    }
+
+    async fn observe(
+        &self,
+        cx: &Context<MkeDomain>,
+        id: HostId,
+        facts: &mut Facts,
+    ) -> Result<(), Failure> {
+        if is_starting(facts) {
+            let started = cx.wait_until(
+                id,
+                "MKE to start",
+                Polling::until(START_TIMEOUT),
+                || async {
+                    let seen = gather(&cx.run, id).await?;
+                    Ok(match seen.mke_health() {
+                        Health::Healthy => Polled::Done(seen.mke.ping),
+                        _ => Polled::NotYet("MKE is not healthy".to_owned()),
+                    })
+                },
+            );
+            // After the timeout, the safety check decides with what is known.
+            facts.mke.ping = started.await.ok().flatten();
+        }
+        ask_others(&cx.run, id, self.0.as_deref().unwrap_or_default(), facts).await;
+        Ok(())
+    }
+}

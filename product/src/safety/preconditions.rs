@@ -1,0 +1,215 @@
+//! The preconditions of each effect, and the probes for the facts that they require.
+//!
+//! A command gets them by having a step with the effect. A plan without the effect probes nothing.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use config::Role;
+use phase::{AnyStep, Effect, Finding, Hazard, HostId, Observe, PlanReport, PlannedStep};
+
+use crate::engine::inspect_engine_storage::InspectEngineStorage;
+use crate::engine::next_start;
+use crate::facts::Facts;
+use crate::host::inspect_routes::{InspectRoutes, hosts_behind};
+use crate::maintenance::prove_settings::untested_settings;
+use crate::mke::inspect_mke::{InspectMke, unasked_managers};
+use crate::mke::{self, restore_marker};
+use crate::msr::inspect_msr::InspectMsr;
+use crate::run::{Hosts, MkeDomain};
+use crate::safety::may_run_manager;
+use crate::swarm::checks::{self, Purpose};
+use crate::swarm::prune;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Precondition {
+    /// The engine starts with its files as they will be, and finds its data.
+    EngineReturns,
+    /// The node is an ordinary member of a swarm with a leader, and no other operation is under way.
+    ClusterIsSteady,
+    /// The majorities remain. `super::hazard` checks them with fresh facts.
+    Majorities,
+    NoAutolock,
+    StartsAtBoot,
+    /// No other step runs if other hosts are reached through this one.
+    NotInUseAsBastion,
+    /// Settings that the engine cannot validate are started on one host before others get them.
+    SettingsProved,
+    NoOldNode,
+    /// A later step has this effect.
+    FollowedBy(Effect),
+}
+
+use Precondition::*;
+
+/// Returns the preconditions of the effects of a step.
+fn required(effects: &[Effect]) -> impl Iterator<Item = Precondition> {
+    let of = |effect: &Effect| -> &'static [Precondition] {
+        match effect {
+            Effect::StopsEngine => &[EngineReturns, ClusterIsSteady, Majorities, NoAutolock],
+            // Most commands restart nothing, so `roll` only warns of autolock.
+            Effect::RunsCommand => &[EngineReturns, ClusterIsSteady, Majorities],
+            Effect::Reboots => &[StartsAtBoot, NotInUseAsBastion],
+            Effect::WritesEngineSettings => &[EngineReturns, SettingsProved],
+            Effect::UpgradesMke => &[Majorities],
+            Effect::Joins => &[NoOldNode],
+            Effect::ReplacesMke => &[FollowedBy(Effect::RestoresMke)],
+            Effect::ReplacesMsr => &[FollowedBy(Effect::RestoresMsr)],
+            _ => &[],
+        }
+    };
+    effects.iter().flat_map(of).copied()
+}
+
+/// Returns whether a step may take away the vote of its host in the swarm, MKE and MSR.
+pub(super) fn stops_members(step: &AnyStep) -> bool {
+    required(&step.effects).any(|one| one == Majorities)
+}
+
+/// See [`phase::Domain::runs_alone`].
+pub(crate) fn runs_alone(effects: &[Effect], host: HostId, start: &Hosts) -> bool {
+    required(effects).any(|one| one == NotInUseAsBastion) && !hosts_behind(start, host).is_empty()
+}
+
+/// See [`phase::Domain::check_host`].
+pub(crate) fn check_host(step: &AnyStep, before: &Hosts, after: &Facts) -> Result<(), Hazard> {
+    let (facts, settings) = (&before[step.host].facts, &after.files.texts.daemon_json);
+    let hazard = required(&step.effects).find_map(|precondition| match precondition {
+        EngineReturns => next_start::hazard(before, facts, settings.as_deref()),
+        StartsAtBoot if !step.has(Effect::StartsEngine) => next_start::boot_hazard(facts),
+        NoOldNode => prune::join_hazard(before, step.host),
+        _ => None,
+    });
+    hazard.map_or(Ok(()), Err)
+}
+
+/// See [`phase::Domain::check_plan`].
+pub(crate) fn check_plan(start: &Hosts, plan: &PlanReport) -> Vec<Finding> {
+    let check = |(precondition, hosts): (_, BTreeSet<HostId>)| match precondition {
+        ClusterIsSteady => unsteady(start, plan, &hosts),
+        NoAutolock => Vec::from_iter(autolock(start, &hosts)),
+        SettingsProved => Vec::from_iter(unproved(start, plan)),
+        FollowedBy(effect) if !plan.has(effect) => {
+            vec![bug(
+                None,
+                "the plan removes MKE or MSR without restoring it",
+            )]
+        }
+        _ => Vec::new(),
+    };
+    subjects(start, plan).into_iter().flat_map(check).collect()
+}
+
+/// See [`phase::Domain::probes`].
+pub(crate) fn probes(
+    start: &Hosts,
+    plan: &PlanReport,
+    end: &Hosts,
+) -> Vec<Box<dyn Observe<MkeDomain>>> {
+    let subjects = subjects(start, plan);
+    let of = |precondition| subjects.get(&precondition).into_iter().flatten().copied();
+    let settings = |id: HostId| (id, end[id].facts.files.texts.daemon_json.clone());
+    let stops = |role| of(Majorities).any(|id| start.run.role(id) == role);
+    let has_mke = start.cluster.mke_version().is_some() && !start.cluster.has_upgrade_under_way;
+    // Managers are rebooted while no other step runs.
+    let is_worker = |id: HostId| !start.run.is_manager(id) && start[id].facts.engine_runs();
+    vec![
+        Box::new(InspectEngineStorage(
+            of(EngineReturns).map(settings).collect(),
+        )),
+        Box::new(InspectMke(
+            (has_mke && stops(Role::Manager)).then(|| unasked_managers(start)),
+        )),
+        Box::new(InspectMsr {
+            members: stops(Role::Msr),
+            volumes: false,
+        }),
+        Box::new(InspectRoutes(of(NotInUseAsBastion).any(is_worker))),
+    ]
+}
+
+/// Returns the steps of a plan, each with its host.
+fn steps<'p>(
+    start: &'p Hosts,
+    plan: &'p PlanReport,
+) -> impl Iterator<Item = (HostId, &'p PlannedStep)> {
+    let ids: BTreeMap<&str, HostId> = start.ids().map(|id| (start.run.name(id), id)).collect();
+    let steps = plan.steps.iter();
+    steps.filter_map(move |step| Some((*ids.get(&*step.host)?, step)))
+}
+
+/// Returns the preconditions of a plan, each with the hosts that it applies to.
+fn subjects(start: &Hosts, plan: &PlanReport) -> BTreeMap<Precondition, BTreeSet<HostId>> {
+    let mut subjects = BTreeMap::<_, BTreeSet<_>>::new();
+    for (id, step) in steps(start, plan) {
+        for precondition in required(&step.effects) {
+            subjects.entry(precondition).or_default().insert(id);
+        }
+    }
+    subjects
+}
+
+/// Reports why the running nodes among `stopped` must not be stopped now.
+fn unsteady(start: &Hosts, plan: &PlanReport, stopped: &BTreeSet<HostId>) -> Vec<Finding> {
+    let is_stopped = |id: HostId| stopped.contains(&id) && start[id].facts.has_swarm_state();
+    if !start.ids().any(is_stopped) {
+        return Vec::new();
+    }
+    let mut found = checks::one_swarm(start, Purpose::Apply);
+    found.extend(checks::swarm_state(start));
+    found.retain(|finding| finding.host.is_none_or(is_stopped));
+    found.extend(checks::leader(start));
+    found.extend(restore_marker::finding(start).filter(|_| !plan.has(Effect::RestoresMke)));
+    if !plan.has(Effect::UpgradesMke) && !plan.has(Effect::InstallsMke) {
+        found.extend(mke::checks::installer_other_than(start, &[]));
+    }
+    found
+}
+
+fn autolock(start: &Hosts, stopped: &BTreeSet<HostId>) -> Option<Finding> {
+    start.facts().find(|(_, facts)| facts.swarm.has_autolock)?;
+    let mut stopped = stopped.iter().copied();
+    Some(Finding::error(
+        stopped.find(|id| may_run_manager(start, &start[*id].facts))?,
+        "refusing to restart the engine: the swarm has autolock enabled, so the manager would stay locked",
+        "run `docker swarm update --autolock=false` on a manager, run again, then enable autolock again, \
+         which creates a new unlock key",
+    ))
+}
+
+/// Reports a running engine that gets settings with which no engine has started, unless it is the
+/// one that tests them.
+fn unproved(start: &Hosts, plan: &PlanReport) -> Option<Finding> {
+    let finding = |id| {
+        bug(
+            Some(id),
+            "the plan writes engine settings without testing them on one host",
+        )
+    };
+    let (mut proved, mut pending) = (BTreeSet::new(), BTreeMap::new());
+    for (id, step) in steps(start, plan) {
+        let starts = step.has(Effect::StopsEngine) || step.has(Effect::StartsEngine);
+        if step.has(Effect::WritesEngineSettings)
+            && let Some(settings) = untested_settings(&start.run, id, &start[id].facts)
+            && !proved.contains(&settings)
+        {
+            if start[id].facts.engine_runs() && pending.values().any(|other| *other == settings) {
+                return Some(finding(id));
+            }
+            pending.insert(id, settings);
+        } else if starts {
+            proved.extend(pending.remove(&id));
+        }
+    }
+    let mut pending = pending.into_keys();
+    pending
+        .find(|id| start[*id].facts.engine_runs())
+        .map(finding)
+}
+
+fn bug(host: Option<HostId>, message: &str) -> Finding {
+    Finding::error(
+        host,
+        message,
+        "this is a bug in launchpad; please report it",
+    )
+}
