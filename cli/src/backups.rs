@@ -1,5 +1,6 @@
 //! Connects the crate `backups` with flags, prompts and messages.
 
+mod finder;
 mod passphrase;
 
 use std::path::{Path, PathBuf};
@@ -11,6 +12,7 @@ use product::backup::store::{Backups, SavedBackup, VerifiedBackup};
 use product::commands::backup::need_for_old_backups;
 use product::run::Hosts;
 
+pub(crate) use self::finder::finder;
 use crate::arguments::BackupOptions;
 use crate::error::CliError;
 use crate::signals::interruptible;

@@ -4,6 +4,7 @@ use std::io::Write as _;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use phase::event::PhaseName;
 use phase::{Consent, Disruption, Effect, Failure, PlanReport, Redaction, StepKind};
 use report::fold::Titles;
 use report::plan::{Detail, Summary};
@@ -18,7 +19,7 @@ use crate::world::{Ask, Stream, World};
 pub(crate) enum ConfirmPolicy {
     /// Prompt only if the plan includes data loss or a restart.
     Apply,
-    /// Prompt if the plan changes anything.
+    /// Prompt if the plan does more than a backup.
     AnyChange,
     /// Always prompt.
     Reset,
@@ -48,7 +49,7 @@ pub(crate) struct Question {
     /// A saved plan, which replaces the prompt.
     pub(crate) reviewed: Option<Reviewed>,
     pub(crate) cluster: String,
-    pub(crate) titles: Titles,
+
     pub(crate) ask: Arc<dyn Ask>,
     pub(crate) display: PauseHandle,
     /// Receives a plan that needs no prompt. `None` omits such a plan.
@@ -79,7 +80,12 @@ impl Question {
         match self.confirm_policy? {
             _ if !self.ask.is_possible() || self.reviewed.is_some() => None,
             ConfirmPolicy::Apply if !disturbs => None,
-            ConfirmPolicy::AnyChange if !plan.has_changes() => None,
+            ConfirmPolicy::AnyChange
+                if !plan.has_changes()
+                    || plan.steps.iter().all(|step| step.has(Effect::BacksUp)) =>
+            {
+                None
+            }
             ConfirmPolicy::Apply | ConfirmPolicy::AnyChange => {
                 Some((format!("Apply this plan to `{cluster}`?"), "--yes"))
             }
@@ -87,18 +93,18 @@ impl Question {
         }
     }
 
-    fn text(&self, plan: &PlanReport, style: Style) -> String {
+    fn text(&self, plan: &PlanReport, phases: &[PhaseName], style: Style) -> String {
         let mut shown = plan.clone();
         self.redaction.plan(&mut shown);
-        report::plan::text(&shown, &self.titles, style, Detail::Short)
+        report::plan::text(&shown, &Titles::new(phases), style, Detail::Short)
     }
 
-    async fn show(&self, plan: &PlanReport) {
+    async fn show(&self, plan: &PlanReport, phases: &[PhaseName]) {
         let is_empty = !plan.has_changes() && Summary::of(plan).hooks == 0;
         let Some(mut stderr) = self.stderr.clone().filter(|_| !is_empty) else {
             return;
         };
-        let text = format!("\n{}\n", self.text(plan, self.style));
+        let text = format!("\n{}\n", self.text(plan, phases, self.style));
         let is_in_memory = stderr.is_in_memory;
         // A write error on stderr cannot be reported.
         let mut write = move || drop(stderr.write_all(text.as_bytes()));
@@ -112,15 +118,15 @@ impl Question {
 
 #[async_trait]
 impl Consent for Question {
-    async fn ask(&self, plan: &PlanReport) -> Result<(), Failure> {
+    async fn ask(&self, plan: &PlanReport, phases: &[PhaseName]) -> Result<(), Failure> {
         if let Some(reviewed) = &self.reviewed {
-            reviewed.ask(plan).await?;
+            reviewed.ask(plan, phases).await?;
         }
         let Some((question, flag)) = self.question(plan) else {
-            self.show(plan).await;
+            self.show(plan, phases).await;
             return Ok(());
         };
-        let shown = self.text(plan, Style::Plain);
+        let shown = self.text(plan, phases, Style::Plain);
         let question = format!("{shown}\n{}{question} [y/N] ", without_backup(plan));
         let _quiet = self.display.hold().await;
         let ask = Arc::clone(&self.ask);

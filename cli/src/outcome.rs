@@ -15,33 +15,11 @@ pub(crate) fn conclude(
     finished: &Finished,
     printing: &PlanPrinting,
 ) -> Result<u8, CliError> {
-    let status = session::status(&finished.report);
-    print(world, finished, &[], printing, status)?;
-    Ok(status)
-}
-
-/// Prints the result of a command if JSON is requested. A dry run prints its plan instead.
-///
-/// If the command had `earlier` runs, the totals include them.
-pub(crate) fn print(
-    world: &mut World,
-    finished: &Finished,
-    earlier: &[Finished],
-    printing: &PlanPrinting,
-    status: u8,
-) -> Result<(), CliError> {
-    if printing.output != OutputFormat::Json || finished.mode != Mode::Run {
-        return Ok(());
+    // A dry run prints its plan instead.
+    if printing.output == OutputFormat::Json && finished.mode == Mode::Run {
+        world.print(&output::pretty(&describe(finished)))?;
     }
-    let all = || earlier.iter().chain([finished]);
-    let mut result = describe(finished);
-    result["status"] = status.into();
-    result["duration_ms"] = all().map(duration_ms).sum::<u64>().into();
-    let steps = all().map(|one| one.summary.fold.counts.steps_done);
-    result["steps_done"] = steps.sum::<u64>().into();
-    result["backups"] = all().flat_map(|one| one.backups.clone()).collect();
-    result["earlier_runs"] = earlier.iter().map(describe).collect();
-    world.print(&output::pretty(&result))
+    Ok(session::status(&finished.report))
 }
 
 fn describe(finished: &Finished) -> Value {
@@ -51,8 +29,8 @@ fn describe(finished: &Finished) -> Value {
     let excluded = fold.excluded.iter();
     let excluded = excluded.map(|(host, failure)| json!({"host": host, "failure": failure}));
     let directory = finished.summary.directory.as_ref();
-    let plan = (fold.counts.plans > 0)
-        .then(|| report::plan::to_json(&finished.report.plan, finished.titles()));
+    let to_json = |plan| report::plan::to_json(plan, finished.titles());
+    let plan = (fold.counts.plans > 0).then(|| to_json(&finished.report.plan));
     json!({
         "command": run.map(|run| &run.command),
         "cluster": finished.run.config.name,
@@ -67,6 +45,8 @@ fn describe(finished: &Finished) -> Value {
         "backups": finished.backups,
         "directory": directory.map(|path| path.display().to_string()),
         "plan": plan,
+        "earlier_plans": Vec::from_iter(finished.report.earlier_plans.iter().map(to_json)),
+        "earlier_runs": [],
     })
 }
 

@@ -6,6 +6,7 @@ use std::path::Path;
 use async_trait::async_trait;
 use config::{Config, Suggest};
 use hmac::{Hmac, KeyInit, Mac};
+use phase::event::PhaseName;
 use phase::permission::Permissions;
 use phase::{Consent, Disruption, Failure, PlanReport, PlannedStep};
 use product::run::{DrainSettings, Run};
@@ -230,7 +231,7 @@ fn has_keys_of(old: &Value, new: &Value) -> bool {
 #[async_trait]
 impl Consent for Reviewed {
     /// Rejects unreviewed steps. Reviewed steps may be absent if an interrupted run completed them.
-    async fn ask(&self, plan: &PlanReport) -> Result<(), Failure> {
+    async fn ask(&self, plan: &PlanReport, _: &[PhaseName]) -> Result<(), Failure> {
         let new = self.unreviewed(plan);
         if new.is_empty() {
             return Ok(());

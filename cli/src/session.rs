@@ -9,7 +9,7 @@ use phase::event::{Annotations, NextCommand};
 use phase::failure::chain;
 use phase::lock::STALE_AFTER;
 use phase::{
-    Emitter, Ending, Event, Limits, Manager, Mode, Options, Roster, RunReport, Stage, Stop,
+    Emitter, Ending, Environment, Event, Limits, Manager, Mode, Options, Roster, RunReport, Stop,
     StopReason,
 };
 use product::backup::store::{Backups, SavedBackup};
@@ -21,7 +21,9 @@ use product::run::lock::HostLocks;
 use product::run::{Clock, DrainSettings, MkeDomain, Run, RunInputs};
 use report::fold::Titles;
 use report::printable::printable;
-use report::{FinishReport, Output, RunDirectory, Sinks, SinksOptions, Style, Verbosity};
+use report::{
+    FinishReport, Output, PauseHandle, RunDirectory, Sinks, SinksOptions, Style, Verbosity,
+};
 
 use crate::VERSION;
 use crate::arguments::{ClusterOptions, Common, RunOptions, on};
@@ -104,7 +106,7 @@ pub(crate) struct Finished {
     pub(crate) run: Arc<Run>,
     /// Colour style for stdout.
     pub(crate) style: Style,
-    /// The input of `--notify`, for a command with several runs.
+    /// What the sinks have recorded.
     pub(crate) summary: FinishReport,
 }
 
@@ -118,8 +120,18 @@ impl Finished {
 pub(crate) async fn run(
     world: &mut World,
     request: &Request<'_>,
-    mut config: Config,
+    config: Config,
     build: impl FnOnce(Connecting) -> Manager<MkeDomain>,
+) -> Result<Finished, CliError> {
+    run_with_prompts(world, request, config, |connecting, _| build(connecting)).await
+}
+
+/// Like [`run`]. `build` also gets the handle that pauses the display during a prompt.
+pub(crate) async fn run_with_prompts(
+    world: &mut World,
+    request: &Request<'_>,
+    mut config: Config,
+    build: impl FnOnce(Connecting, PauseHandle) -> Manager<MkeDomain>,
 ) -> Result<Finished, CliError> {
     (world.policy.adapt_config)(&mut config);
     if let Some(purpose) = request.purpose {
@@ -169,7 +181,10 @@ pub(crate) async fn run(
     let redaction = ready.redaction();
     let emitter = Emitter::new(receivers).redacting(redaction.clone());
     let emitter = emitter.annotating(annotations(world, request, &run, ready.redactor()));
-    let mut manager = build(ready.connecting(emitter.clone(), request.mode));
+    let mut manager = build(
+        ready.connecting(emitter.clone(), request.mode),
+        sinks.holder(),
+    );
     if let Some(amend) = &world.amend_phases {
         amend(&mut manager);
     }
@@ -182,14 +197,14 @@ pub(crate) async fn run(
             .filter(|_| world.policy.is_interactive),
         reviewed: request.reviewed.clone(),
         cluster: run.config.name.clone(),
-        titles: Titles::new(&manager.phases(&run)),
+
         ask: Arc::clone(&world.ask),
         display: sinks.holder(),
         stderr: (!world.is_quiet).then(|| world.stderr.clone()),
         style: world.style(&world.stderr),
         redaction,
     }));
-    let stage = Stage {
+    let environment = Environment {
         run: Arc::clone(&run),
         roster: Roster::new(run.names().iter().cloned()),
         emitter: emitter.clone(),
@@ -197,7 +212,7 @@ pub(crate) async fn run(
         stop: stop.clone(),
     };
     let report = {
-        let mut running = std::pin::pin!(manager.run(stage, &options));
+        let mut running = std::pin::pin!(manager.run(environment, &options));
         loop {
             tokio::select! {
                 biased;
@@ -451,12 +466,8 @@ fn display(world: &World, request: &Request<'_>) -> Output {
 /// `apply.log` always belongs to a real `apply`.
 fn kind(world: &World, request: &Request<'_>) -> String {
     let kind = match (request.mode, request.command) {
-        (Mode::Plan, "backup") => "backup-plan",
-        (Mode::Plan, "reset") => "reset-plan",
-        (Mode::Plan, "recover") => "recover-plan",
-        (Mode::Plan, "restore") => "restore-plan",
-        (Mode::Plan, "roll") => "roll-plan",
-        (Mode::Plan, _) => "plan",
+        (Mode::Plan, "apply" | "plan") => "plan",
+        (Mode::Plan, command) => &format!("{command}-plan"),
         (Mode::Observe | Mode::Run, command) => command,
     };
     world.policy.labelled(kind)

@@ -2,6 +2,7 @@
 
 use async_trait::async_trait;
 
+use crate::event::PhaseName;
 use crate::failure::Failure;
 use crate::plan::PlanReport;
 
@@ -9,5 +10,5 @@ use crate::plan::PlanReport;
 #[async_trait]
 pub trait Consent: Send + Sync {
     /// Returns `Ok` if the plan is approved. An error ends the run without executing the plan.
-    async fn ask(&self, plan: &PlanReport) -> Result<(), Failure>;
+    async fn ask(&self, plan: &PlanReport, phases: &[PhaseName]) -> Result<(), Failure>;
 }

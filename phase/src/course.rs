@@ -42,12 +42,15 @@ impl<'a, D: Domain> Course<'a, D> {
         }
     }
 
-    /// Excludes the non-repeatable steps that the `first` plan has already executed.
-    pub(crate) fn after(mut self, first: &PlanReport, roster: &Roster) -> Self {
-        let executed = first.steps.iter().filter_map(|step| {
-            let host = roster.ids().find(|id| roster.name(*id) == step.host)?;
-            Some((step.phase.clone(), host))
-        });
+    /// Excludes the non-repeatable steps that the `first` plans have already executed.
+    pub(crate) fn after(mut self, first: &[PlanReport], roster: &Roster) -> Self {
+        let executed = first
+            .iter()
+            .flat_map(|plan| &plan.steps)
+            .filter_map(|step| {
+                let host = roster.ids().find(|id| roster.name(*id) == step.host)?;
+                Some((step.phase.clone(), host))
+            });
         self.executed = executed.collect();
         self
     }

@@ -111,6 +111,11 @@ pub enum Event {
     Planned {
         plan: PlanReport,
     },
+    /// A later stage of the command begins, with its own discovery and plan.
+    StageStarted {
+        /// The phases of the stage, in execution order.
+        phases: Vec<PhaseName>,
+    },
     /// A hop of the plan begins. The phases run once in each hop.
     HopStarted {
         /// Number of the hop, from 1.

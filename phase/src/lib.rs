@@ -66,7 +66,7 @@ pub use event::{Emitter, Ending, Envelope, Event, Sink};
 pub use failure::Failure;
 pub use hosts::{HostState, Hosts, States};
 pub use limits::{ConcurrencyClass, Limits};
-pub use manager::{Manager, Mode, Options, RunReport, Stage};
+pub use manager::{Environment, Manager, Mode, NextStage, Options, RunReport, Stage};
 pub use phases::{Check, Closing, Finding, Observe, Phase};
 pub use plan::{Known, Plan, PlanReport, PlannedStep};
 pub use redaction::Redaction;

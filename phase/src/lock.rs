@@ -4,10 +4,12 @@
 //! measure its age with the clock of the host that stores it. The holder renews the lock every
 //! 10 s. After 60 s without a heartbeat, the lock is stale and may be taken over.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
+use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use crate::failure::Failure;
@@ -98,6 +100,73 @@ pub fn held_failure(by: &LockRecord, age: Duration) -> Failure {
 
 /// Polling interval while another run holds the lock.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The lock of one run. It is acquired before the first change, and held until the run ends.
+pub(crate) struct RunLock<'a> {
+    /// `None` for read-only commands.
+    store: Option<&'a dyn LockStore>,
+    record: LockRecord,
+    is_held: AtomicBool,
+    acquired: Notify,
+}
+
+impl<'a> RunLock<'a> {
+    pub(crate) fn new(store: Option<&'a dyn LockStore>, record: LockRecord) -> Self {
+        Self {
+            store,
+            record,
+            is_held: AtomicBool::new(false),
+            acquired: Notify::new(),
+        }
+    }
+
+    /// Like [`take`]. Does nothing if the run already holds the lock.
+    pub(crate) async fn take(
+        &self,
+        break_lock: bool,
+        stop: &Stop,
+        waiting: impl Fn(&LockRecord),
+    ) -> Result<bool, Failure> {
+        let Some(store) = self.store.filter(|_| !self.is_held.load(Ordering::Relaxed)) else {
+            return Ok(true);
+        };
+        let undisturbed = take(store, &self.record, break_lock, stop, waiting).await?;
+        self.is_held.store(true, Ordering::Relaxed);
+        self.acquired.notify_one();
+        Ok(undisturbed)
+    }
+
+    /// Awaits `work`, and sends heartbeats once it has acquired the lock. Fails if the lock is lost.
+    pub(crate) async fn keep_during(
+        &self,
+        mut work: impl Future<Output = ()> + Unpin,
+        stop: &Stop,
+    ) -> Result<(), Failure> {
+        let keeping = async {
+            self.acquired.notified().await;
+            Some(keep(self.store?, &self.record, stop).await)
+        };
+        tokio::select! {
+            biased;
+            () = &mut work => Ok(()),
+            Some(failure) = keeping => {
+                // Let running steps finish. No new steps start.
+                work.await;
+                Err(failure)
+            }
+        }
+    }
+
+    pub(crate) async fn release(&self) -> Result<(), Failure> {
+        match self
+            .store
+            .filter(|_| self.is_held.swap(false, Ordering::Relaxed))
+        {
+            Some(store) => store.release(&self.record).await,
+            None => Ok(()),
+        }
+    }
+}
 
 /// Acquires the lock and returns whether the gathered facts are still current.
 ///

@@ -2,6 +2,7 @@
 
 mod discover;
 mod route;
+mod stages;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::AssertUnwindSafe;
@@ -21,12 +22,13 @@ use crate::event::{Emitter, Ending, Event, PhaseName};
 use crate::failure::Failure;
 use crate::hosts::{HostState, Hosts};
 use crate::limits::Limits;
-use crate::lock::{self, LockRecord, LockStore};
+use crate::lock::{LockRecord, LockStore, RunLock};
 use crate::phases::{Check, Closing, Observe};
 use crate::plan::PlanReport;
 use crate::roster::{HostId, Roster};
 use crate::stop::{Stop, StopReason};
-use crate::walk::{Rules, walk};
+
+pub use self::stages::{NextStage, Stage};
 
 /// Timeout for the cleanup at the end of a run.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -48,10 +50,25 @@ pub struct Manager<D: Domain> {
     pub repair: Box<RepairFn<D>>,
     /// The cleanup phases, which run after both success and failure.
     pub closing: Vec<Box<dyn Closing<D>>>,
+    /// Supplies the stage that follows these phases.
+    pub next: Option<Box<dyn NextStage<D>>>,
+}
+
+impl<D: Domain> Default for Manager<D> {
+    fn default() -> Self {
+        Self {
+            observe: Vec::new(),
+            checks: Vec::new(),
+            list: Vec::new(),
+            repair: Box::new(|_| None),
+            closing: Vec::new(),
+            next: None,
+        }
+    }
 }
 
 /// The environment of a run.
-pub struct Stage<'a, D: Domain> {
+pub struct Environment<'a, D: Domain> {
     /// Configuration and host handles.
     pub run: Arc<D::Run>,
     pub roster: Roster,
@@ -62,7 +79,7 @@ pub struct Stage<'a, D: Domain> {
     pub stop: Stop,
 }
 
-/// Selects which stages of a run are executed.
+/// Selects how far a run goes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mode {
     /// Only gather facts (`describe`). Unreachable hosts are reported, but are not fatal.
@@ -104,8 +121,10 @@ pub struct Options {
 /// The result and final state of a run.
 pub struct RunReport<D: Domain> {
     pub ending: Ending,
-    /// The plan that was shown.
+    /// The last plan that was shown.
     pub plan: PlanReport,
+    /// The plans that were executed before it.
+    pub earlier_plans: Vec<PlanReport>,
     /// The hosts that were observed successfully, and the cluster facts.
     pub hosts: Hosts<D>,
     /// All failures, in order of occurrence.
@@ -118,7 +137,10 @@ pub struct RunReport<D: Domain> {
 /// The state of a run. Stored outside the run's future, so that it survives an interruption.
 struct Outcome<D: Domain> {
     report: RunReport<D>,
-    lock: Option<LockRecord>,
+    /// The hosts of the current stage.
+    roster: Roster,
+    /// Whether `report.plan` was executed.
+    is_executed: bool,
     /// Optional hosts that could not be observed.
     left_out: BTreeSet<HostId>,
     /// Validation warnings that have already been reported.
@@ -128,17 +150,19 @@ struct Outcome<D: Domain> {
 }
 
 impl<D: Domain> Outcome<D> {
-    fn new(run: Arc<D::Run>) -> Self {
+    fn new(run: Arc<D::Run>, roster: Roster) -> Self {
         Self {
             report: RunReport {
                 ending: Ending::Done,
                 plan: PlanReport::default(),
+                earlier_plans: Vec::new(),
                 hosts: Hosts::new(run, BTreeMap::new()),
                 failures: Vec::new(),
                 excluded: Vec::new(),
                 stopped: None,
             },
-            lock: None,
+            roster,
+            is_executed: false,
             left_out: BTreeSet::new(),
             warned: BTreeSet::new(),
             route: Vec::new(),
@@ -152,14 +176,14 @@ impl<D: Domain> Outcome<D> {
 
 impl<D: Domain> Manager<D> {
     /// Runs the phases. Failures are returned in the report.
-    pub async fn run(&self, stage: Stage<'_, D>, options: &Options) -> RunReport<D> {
-        let Stage {
+    pub async fn run(&self, environment: Environment<'_, D>, options: &Options) -> RunReport<D> {
+        let Environment {
             run,
             roster,
             emitter,
             store,
             stop,
-        } = stage;
+        } = environment;
         emitter.emit(self.started(options, &roster, &run));
         let cx = Context {
             run,
@@ -169,10 +193,19 @@ impl<D: Domain> Manager<D> {
             phase: "",
             emitter,
         };
-        let mut outcome = Outcome::new(Arc::clone(&cx.run));
+        let mut outcome = Outcome::new(Arc::clone(&cx.run), cx.roster.clone());
+        let lock = RunLock::new(
+            store,
+            LockRecord {
+                run_id: options.run_id.clone(),
+                owner: options.owner.clone(),
+                command: options.command.clone(),
+                started_at: options.started_at.clone(),
+            },
+        );
         let panicked = {
             let body =
-                AssertUnwindSafe(self.body(&cx, options, store, &mut outcome)).catch_unwind();
+                AssertUnwindSafe(self.body(&cx, options, &lock, &mut outcome)).catch_unwind();
             tokio::select! {
                 biased;
                 () = stop.immediate() => false,
@@ -180,11 +213,9 @@ impl<D: Domain> Manager<D> {
                 result = body => result.is_err(),
             }
         };
-        if let (Some(store), Some(record)) = (store, outcome.lock.take()) {
-            // After an immediate stop or a panic, release the lock so that the next run does not
-            // have to wait 60 s for it to go stale.
-            let _ = tokio::time::timeout(RELEASE_TIMEOUT, store.release(&record)).await;
-        }
+        // After an immediate stop or a panic, release the lock so that the next run does not have
+        // to wait 60 s for it to go stale.
+        let _ = tokio::time::timeout(RELEASE_TIMEOUT, lock.release()).await;
         self.finish(&cx, outcome, panicked, options.mode)
     }
 
@@ -230,155 +261,18 @@ impl<D: Domain> Manager<D> {
         &self,
         cx: &Context<D>,
         options: &Options,
-        store: Option<&dyn LockStore>,
+        lock: &RunLock<'_>,
         outcome: &mut Outcome<D>,
     ) {
-        self.discover(cx, options, outcome).await;
-        if options.mode != Mode::Observe && outcome.may_continue(cx) {
-            let course = self.course(&outcome.report.hosts);
-            if self.is_approved(cx, options, &course, outcome).await {
-                match store.filter(|_| outcome.report.plan.has_changes()) {
-                    None => self.walk(cx, options, &course, outcome).await,
-                    Some(store) => self.locked_walk(cx, options, store, course, outcome).await,
-                }
-            }
+        let stages = Box::pin(self.run_stages(cx.clone(), options, lock, outcome));
+        if let Err(lost) = lock.keep_during(stages, &cx.stop).await {
+            self.refuse(cx, outcome, lost);
+        }
+        if let Err(failure) = lock.release().await {
+            let message = format!("cannot release the run lock: {failure}");
+            cx.warn(None, message, None);
         }
         self.close(cx, outcome).await;
-    }
-
-    /// Computes and emits a plan. Returns whether it is non-empty, safe, feasible and confirmed.
-    async fn is_approved(
-        &self,
-        cx: &Context<D>,
-        options: &Options,
-        course: &Course<'_, D>,
-        outcome: &mut Outcome<D>,
-    ) -> bool {
-        let Some(folded) = self.plan_route(cx, options, course, outcome).await else {
-            return false;
-        };
-        cx.emit(Event::Planned {
-            plan: folded.plan.clone(),
-        });
-        let may_begin = folded.blocked.is_empty() && !folded.plan.steps.is_empty();
-        outcome.report.plan = folded.plan;
-        for failure in folded.blocked {
-            self.refuse(cx, outcome, failure);
-        }
-        may_begin
-            && self.is_feasible(cx, outcome).await
-            && options.mode == Mode::Run
-            && self.has_consent(cx, options, outcome).await
-    }
-
-    /// Tests what the steps of the plan need. Returns false as soon as the run is asked to stop.
-    async fn is_feasible(&self, cx: &Context<D>, outcome: &mut Outcome<D>) -> bool {
-        let report = &outcome.report;
-        let cx = Context {
-            phase: self.checks.first().map_or("", |check| check.id()),
-            ..cx.with_run(&report.hosts.run)
-        };
-        let checked = tokio::select! {
-            biased;
-            () = cx.stop.stopping() => return false,
-            checked = D::check_needs(&cx, &report.hosts, &report.plan) => checked,
-        };
-        checked
-            .map_err(|failure| self.refuse(&cx, outcome, failure.in_phase(cx.phase)))
-            .is_ok()
-    }
-
-    /// Requests confirmation of the plan. Returns false as soon as the run is asked to stop.
-    async fn has_consent(
-        &self,
-        cx: &Context<D>,
-        options: &Options,
-        outcome: &mut Outcome<D>,
-    ) -> bool {
-        let Some(consent) = &options.consent else {
-            return true;
-        };
-        let asked = tokio::select! {
-            biased;
-            () = cx.stop.stopping() => return false,
-            asked = consent.ask(&outcome.report.plan) => asked,
-        };
-        match asked {
-            Ok(()) => true,
-            Err(failure) => {
-                self.refuse(cx, outcome, failure);
-                false
-            }
-        }
-    }
-
-    async fn locked_walk<'a>(
-        &'a self,
-        cx: &Context<D>,
-        options: &Options,
-        store: &dyn LockStore,
-        mut course: Course<'a, D>,
-        outcome: &mut Outcome<D>,
-    ) {
-        let record = LockRecord {
-            run_id: options.run_id.clone(),
-            owner: options.owner.clone(),
-            command: options.command.clone(),
-            started_at: options.started_at.clone(),
-        };
-        let waiting = |by: &LockRecord| {
-            let message = format!(
-                "`{}` runs `launchpad {}` on this cluster since {}: waiting for its next heartbeat",
-                by.owner, by.command, by.started_at
-            );
-            cx.warn(None, message, None);
-        };
-        let taken = lock::take(store, &record, options.break_lock, &cx.stop, waiting).await;
-        let undisturbed = match taken {
-            Ok(undisturbed) => {
-                outcome.lock = Some(record.clone());
-                undisturbed
-            }
-            Err(failure) => return self.refuse(cx, outcome, failure),
-        };
-        let walked = async {
-            if !undisturbed {
-                // Another run has finished since discovery. Refresh the facts and replan.
-                outcome.report.excluded.clear();
-                self.discover(cx, options, outcome).await;
-                if !outcome.may_continue(cx) {
-                    return;
-                }
-                course = self.course(&outcome.report.hosts);
-                if !self.is_approved(cx, options, &course, outcome).await {
-                    return;
-                }
-            }
-            self.walk(cx, options, &course, outcome).await;
-        };
-        let lost = {
-            let mut walked = std::pin::pin!(walked);
-            let keeping = lock::keep(store, &record, &cx.stop);
-            tokio::select! {
-                () = &mut walked => None,
-                failure = keeping => {
-                    // Let running steps finish. No new steps start.
-                    walked.await;
-                    Some(failure)
-                }
-            }
-        };
-        if let Some(failure) = lost {
-            self.refuse(cx, outcome, failure);
-        }
-        outcome.lock = None;
-        if let Err(failure) = store.release(&record).await {
-            cx.warn(
-                None,
-                format!("cannot release the run lock: {failure}"),
-                None,
-            );
-        }
     }
 
     fn refuse(&self, cx: &Context<D>, outcome: &mut Outcome<D>, failure: Failure) {
@@ -388,62 +282,11 @@ impl<D: Domain> Manager<D> {
         outcome.report.failures.push(failure);
     }
 
-    /// Executes the plan. If it is a preliminary plan, also computes and executes the main plan.
-    async fn walk(
-        &self,
-        cx: &Context<D>,
-        options: &Options,
-        course: &Course<'_, D>,
-        outcome: &mut Outcome<D>,
-    ) {
-        self.walk_route(cx, options, course, outcome).await;
-        if course.first().is_none() || !outcome.may_continue(cx) {
-            return;
-        }
-        let before = outcome.report.hosts.clone();
-        self.discover(cx, options, outcome).await;
-        if !outcome.may_continue(cx) {
-            return;
-        }
-        let hosts = &outcome.report.hosts;
-        let second = self.course(hosts).after(&outcome.report.plan, &cx.roster);
-        let damage = damage(cx, &before, hosts);
-        let unknown = second.first().map(|first| {
-            Failure::new(format!("cannot make the second plan: {}", first.reason)).hint(format!(
-                "run `{}` to see what is left",
-                D::plan_command(&cx.run)
-            ))
-        });
-        if let Some(failure) = damage.or(unknown) {
-            self.refuse(cx, outcome, failure);
-        } else if self.is_approved(cx, options, &second, outcome).await {
-            self.walk_route(cx, options, &second, outcome).await;
-        }
-    }
-
-    async fn walk_once(
-        &self,
-        cx: &Context<D>,
-        options: &Options,
-        course: &Course<'_, D>,
-        shown: &PlanReport,
-        outcome: &mut Outcome<D>,
-    ) {
-        let report = &mut outcome.report;
-        let cx = &cx.with_run(&report.hosts.run);
-        let used = report.excluded.len();
-        let rules = Rules {
-            shown,
-            budget: options.allow_unreachable.saturating_sub(used),
-            clean_up: options.clean_up,
-        };
-        let walked = walk(cx, course, &rules, report.hosts.clone()).await;
-        report.hosts = walked.hosts;
-        report.failures.extend(walked.failures);
-        report.excluded.extend(walked.excluded);
-    }
-
     async fn close(&self, cx: &Context<D>, outcome: &Outcome<D>) {
+        let cx = &Context {
+            roster: outcome.roster.clone(),
+            ..cx.with_run(&outcome.report.hosts.run)
+        };
         let closing = async {
             let hosts = outcome.report.hosts.iter();
             let mut running: FuturesUnordered<_> = hosts
@@ -481,7 +324,9 @@ impl<D: Domain> Manager<D> {
     ) -> RunReport<D> {
         let mut report = outcome.report;
         let redaction = &cx.emitter.redaction;
-        redaction.plan(&mut report.plan);
+        for plan in report.earlier_plans.iter_mut().chain([&mut report.plan]) {
+            redaction.plan(plan);
+        }
         let excluded = report.excluded.iter_mut().map(|(_, failure)| failure);
         excluded
             .chain(&mut report.failures)
@@ -510,20 +355,12 @@ impl<D: Domain> Manager<D> {
             excluded: report
                 .excluded
                 .iter()
-                .map(|(host, _)| cx.roster.name(*host).to_owned())
+                .map(|(host, _)| outcome.roster.name(*host).to_owned())
                 .collect(),
             duration_ms: cx.emitter.elapsed_ms(),
         });
         report
     }
-}
-
-/// Returns a failure if a host has lost something between two discoveries.
-fn damage<D: Domain>(cx: &Context<D>, before: &Hosts<D>, now: &Hosts<D>) -> Option<Failure> {
-    now.facts().find_map(|(id, facts)| {
-        let checked = D::check_transition(None, before, before.facts_of(id)?, facts);
-        Some(checked.err()?.damage(cx.roster.name(id)))
-    })
 }
 
 /// Stops the run gracefully when `timeout` expires, and emits [`Event::Stopping`] when the run

@@ -41,6 +41,7 @@ impl Redaction {
             | Event::OutputLine { .. }
             | Event::CommandFinished { .. } => {}
             Event::RunStarted { .. }
+            | Event::StageStarted { .. }
             | Event::PhaseStarted { .. }
             | Event::PhaseFinished { .. }
             | Event::StepFinished { .. }

@@ -18,9 +18,9 @@ use phase::lock::LockStore;
 use phase::phases::{Finding, Severity};
 use phase::{
     AnyPhase, AnyStep, Bound, Check, Cleanup, Consent, Context, Disruption, Domain, Emitter,
-    Ending, Envelope, Event, Failure, Hazard, HostId, Hosts, Limits, Manager, Mode, Observe,
-    Options, Phase, Plan, PlanReport, Rollout, Roster, RunReport, Scope, Sink, Stage, States, Step,
-    Stop, StopReason, Verdict,
+    Ending, Envelope, Environment, Event, Failure, Hazard, HostId, Hosts, Limits, Manager, Mode,
+    Observe, Options, Phase, Plan, PlanReport, Rollout, Roster, RunReport, Scope, Sink, States,
+    Step, Stop, StopReason, Verdict,
 };
 use serde::Serialize;
 use tokio::time::Instant;
@@ -413,20 +413,19 @@ async fn run_with(world: World, store: Option<&dyn LockStore>) -> Ran {
         observe: vec![Box::new(Gather)],
         checks: world.checks,
         list: world.list,
-        repair: Box::new(|_| None),
-        closing: vec![],
+        ..Manager::default()
     };
     let recorder = Arc::new(Recorder::default());
     let run = Arc::new(world.run);
     let started = Instant::now();
-    let stage = Stage {
+    let environment = Environment {
         run: Arc::clone(&run),
         roster: Roster::new((0..world.hosts).map(|index| format!("h{index}"))),
         emitter: Emitter::new(vec![Arc::clone(&recorder) as Arc<dyn Sink>]),
         store,
         stop: world.stop,
     };
-    let report = manager.run(stage, &world.options).await;
+    let report = manager.run(environment, &world.options).await;
     let events = recorder.0.lock().unwrap().clone();
     let seconds = started.elapsed().as_secs();
     let first = events.first().map(|envelope| &envelope.event);
@@ -835,7 +834,7 @@ struct Refuses;
 
 #[async_trait]
 impl Consent for Refuses {
-    async fn ask(&self, plan: &PlanReport) -> Result<(), Failure> {
+    async fn ask(&self, plan: &PlanReport, _: &[phase::event::PhaseName]) -> Result<(), Failure> {
         assert!(plan.has_changes(), "{plan:?}");
         Err(Failure::new("not confirmed"))
     }

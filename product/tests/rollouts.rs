@@ -20,8 +20,8 @@ use config::Source;
 use fleet::build::HostSpec;
 use fleet::{Fleet, HostId};
 use phase::{
-    Bound, Emitter, Ending, Envelope, Event, Known, Limits, Manager, Mode, Options, Roster,
-    RunReport, Sink, Stage, Stop,
+    Bound, Emitter, Ending, Envelope, Environment, Event, Known, Limits, Manager, Mode, Options,
+    Roster, RunReport, Sink, Stop,
 };
 use product::run::connect::Connecting;
 use product::run::{Clock, MkeDomain, Run, RunInputs};
@@ -124,7 +124,7 @@ impl Cluster {
             (fleet.epoch() + fleet.elapsed()).as_secs_f64()
         }));
         let run = Run::new(loaded.config, "run".to_owned(), RunInputs::default(), clock);
-        let stage = Stage {
+        let environment = Environment {
             roster: Roster::new(run.names().iter().cloned()),
             run: Arc::new(run),
             emitter,
@@ -146,7 +146,7 @@ impl Cluster {
             break_lock: false,
             consent: None,
         };
-        let report = manager.run(stage, &options).await;
+        let report = manager.run(environment, &options).await;
         let events = recorder.0.lock().unwrap().clone();
         (report, events)
     }

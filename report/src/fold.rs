@@ -213,6 +213,7 @@ impl Fold {
         self.ended_command = None;
         match &envelope.event {
             Event::RunStarted { .. } => self.begin(envelope),
+            Event::StageStarted { phases } => self.titles.0.extend(Titles::new(phases).0),
             Event::Planned { plan } => self.take_plan(plan),
             Event::HopStarted { hop, plan, .. } => self.start_hop(*hop, plan),
             Event::PhaseStarted { phase } => {

@@ -89,6 +89,7 @@ fn is_detail(fold: &Fold, event: &Event) -> bool {
         Event::Stopping { reason } => reason.starts_with("signal"),
         Event::RunStarted { .. }
         | Event::Planned { .. }
+        | Event::StageStarted { .. }
         | Event::HopStarted { .. }
         | Event::FactGathered { .. }
         | Event::CommandStarted { .. }
@@ -114,6 +115,7 @@ fn most_severe_level(event: &Event) -> Level {
         }
         Event::RunStarted { .. }
         | Event::Planned { .. }
+        | Event::StageStarted { .. }
         | Event::HopStarted { .. }
         | Event::PhaseStarted { .. }
         | Event::PhaseSkipped { .. }
@@ -138,6 +140,7 @@ fn format_event(fold: &Fold, event: &Event) -> Vec<Line> {
             "launchpad {version}: {command} of cluster `{cluster}`, {}, run {run_id}",
             count(hosts.len(), "host")
         )))],
+        Event::StageStarted { .. } => Vec::new(),
         Event::Planned { plan } => planned(fold, plan),
         Event::HopStarted {
             hop, hops, title, ..

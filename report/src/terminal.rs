@@ -62,6 +62,7 @@ pub fn scrolls(event: &Event, verbosity: Verbosity) -> bool {
         Event::StepFinished { .. }
         | Event::RunStarted { .. }
         | Event::Planned { .. }
+        | Event::StageStarted { .. }
         | Event::HopStarted { .. }
         | Event::PhaseSkipped { .. }
         | Event::PhaseFinished { .. }

@@ -1,12 +1,10 @@
 //! `launchpad apply`: brings the cluster in line with the configuration.
 
 use config::{Config, Reads, Suggest};
-use phase::{Effect, Ending, Manager, Mode};
-use product::backup::store::Backups;
-use product::commands::apply::{apply, apply_in_hops};
+use phase::{Effect, Ending, Mode};
+use product::commands::apply::apply;
 use product::commands::supported::Purpose;
-use product::run::connect::Connecting;
-use product::run::{MkeDomain, RunInputs};
+use product::run::{ApplyJob, Job, RunInputs};
 
 use crate::arguments::{ApplyArguments, ChangeOptions, on};
 use crate::backups::{Prompt, prepare};
@@ -50,7 +48,7 @@ pub(crate) async fn run(world: &mut World, arguments: &ApplyArguments) -> Result
         inputs,
         ..Request::observing("apply", &arguments.common, &arguments.cluster)
     };
-    let phases = |connecting| phases(&arguments.change, connecting, backups.clone());
+    let phases = |connecting| apply(connecting, backups.clone());
     let finished = session::run(world, &request, config, phases).await?;
     match finished.report.ending {
         Ending::Planned => output::print_plan(world, &finished, &arguments.print)?,
@@ -84,21 +82,13 @@ pub(super) async fn inputs(
     Ok(RunInputs {
         bundle: bundle::open(world, config, options.bundle.as_deref()).await?,
         only: selection::chosen(config, &options.only)?,
-        forces_upgrade: on(options.force_upgrade),
-        repairs_msr: options.repair_msr,
-        renames: options.rename,
-        is_multi_hop: options.multi_hop,
+        job: Job::Apply(ApplyJob {
+            forces_upgrade: on(options.force_upgrade),
+            repairs_msr: options.repair_msr,
+            renames: options.rename,
+            is_multi_hop: options.multi_hop,
+            requires_health: false,
+        }),
         ..RunInputs::default()
     })
-}
-
-pub(super) fn phases(
-    options: &ChangeOptions,
-    connecting: Connecting,
-    backups: Option<Backups>,
-) -> Manager<MkeDomain> {
-    match options.multi_hop {
-        true => apply_in_hops(connecting, backups),
-        false => apply(connecting, backups),
-    }
 }

@@ -8,7 +8,7 @@ use phase::{Ending, Mode};
 use product::archive::offline_bundle::{BundleWriter, OfflineBundle};
 use product::commands::bundle::collect;
 use product::commands::supported::Purpose;
-use product::run::RunInputs;
+use product::run::{Job, RunInputs};
 use tokio::sync::Mutex;
 
 use crate::arguments::BundleArguments;
@@ -39,7 +39,7 @@ pub(crate) async fn run(world: &mut World, arguments: &BundleArguments) -> Resul
         sums_up_plan: false,
         purpose: Some(Purpose::Install),
         inputs: RunInputs {
-            collects_bundle: true,
+            job: Job::Bundle,
             ..RunInputs::default()
         },
         ..Request::observing("bundle", &arguments.common, &arguments.cluster)

@@ -2,6 +2,7 @@
 
 use config::{Reads, Version};
 use phase::{Ending, Mode};
+use product::commands::apply::apply;
 use product::commands::describe::describe;
 use product::commands::supported::Purpose;
 use product::discovery::snapshot::Snapshot;
@@ -11,7 +12,7 @@ use serde::Serialize;
 
 use crate::arguments::{OutputFormat, PlanArguments};
 use crate::backups::{Prompt, prepare};
-use crate::commands::apply::{inputs, phases};
+use crate::commands::apply::inputs;
 use crate::configuration;
 use crate::destination::{self, Destination};
 use crate::error::CliError;
@@ -48,7 +49,7 @@ pub(crate) async fn run(world: &mut World, arguments: &PlanArguments) -> Result<
         inputs,
         ..Request::observing("plan", &arguments.common, &arguments.cluster)
     };
-    let phases = |connecting| phases(&arguments.change, connecting, backups.clone());
+    let phases = |connecting| apply(connecting, backups.clone());
     let finished = session::run(world, &request, config, phases).await?;
     let status = session::status(&finished.report);
     if finished.report.ending != Ending::Planned {

@@ -1,122 +1,71 @@
 //! `launchpad recover`: recovers a swarm that has lost the majority of its managers.
 
-use config::{Config, Reads, Suggest};
-use phase::{Ending, Failure, Known, Mode};
-use product::backup::store::VerifiedBackup;
-use product::commands::recover::{needs_restore, recover, unfinished_restore};
-use product::commands::restore::salvage;
-use product::run::Hosts;
+use std::collections::BTreeSet;
+
+use config::{Reads, Suggest};
+use phase::{Effect, Ending, Mode};
+use product::commands::recover::{needs_restore, recover};
+use product::run::{Hosts, Job};
 
 use crate::arguments::{RecoverArguments, RecoveryOptions};
 use crate::backups::{self, Prompt};
 use crate::commands::backup::optional_hosts;
-use crate::commands::restore;
+use crate::commands::{bundle, restore};
 use crate::configuration;
 use crate::consent;
 use crate::error::{self, CliError};
-use crate::notify::notify;
 use crate::outcome;
 use crate::output;
-use crate::session::{self, Finished, Request};
+use crate::session::{self, Request};
 use crate::world::World;
 
 pub(crate) async fn run(world: &mut World, arguments: &RecoverArguments) -> Result<u8, CliError> {
     let options = &arguments.options;
     let config = configuration::load(world, &options.cluster, Reads::Everything).await?;
     let mut request = request(world, "recover", options)?;
-    request.inputs.lost = arguments.lost.iter().cloned().collect();
-    let lost = &request.inputs.lost;
+    let lost: BTreeSet<String> = arguments.lost.iter().cloned().collect();
     request.inputs.optional = optional_hosts(&config, |host, name| {
         lost.contains(name) || lost.contains(host.address())
     });
-    let notify_line = request.notify.take();
-    let mut runs = Runs {
-        last: session::run(world, &request, config, recover).await?,
-        earlier: Vec::new(),
-    };
-    let result = conclude(world, options, &mut runs).await;
-    let Runs { mut last, earlier } = runs;
-    let status = merge(&mut last, &result);
-    if let Some(line) = notify_line {
-        notify(world, line, &last.run.config, &last.summary, status).await;
-    }
-    outcome::print(world, &last, &earlier, &options.print, status)?;
-    result
-}
-
-/// The runs of the command: the recovery of the swarm, and then a backup and a restore of MKE.
-struct Runs {
-    last: Finished,
-    earlier: Vec<Finished>,
-}
-
-impl Runs {
-    fn push(&mut self, run: Finished) {
-        self.earlier.push(std::mem::replace(&mut self.last, run));
-    }
-}
-
-/// Restores MKE if that is necessary. Returns the exit status of the command.
-async fn conclude(
-    world: &mut World,
-    options: &RecoveryOptions,
-    runs: &mut Runs,
-) -> Result<u8, CliError> {
-    let (report, config) = (&runs.last.report, &runs.last.run.config);
-    let mut status = session::status(report);
-    if report.ending == Ending::Planned {
-        output::print_plan(world, &runs.last, &options.print)?;
-        if status != error::FAILED && needs_restore(&report.hosts) {
-            world.say(
-                "The swarm is recovered. MKE is not: without `--dry-run`, its restore is planned next",
-            );
-            status = error::PENDING;
+    request.inputs.job = Job::Recover { lost };
+    request.inputs.bundle = bundle::open(world, &config, options.bundle.as_deref()).await?;
+    let store = backups::prepare(world, &config, &options.backup, Prompt::Never).await?;
+    request.backups = Some(&store);
+    let finder = backups::finder(world, &config, &options.backup).await?;
+    let phases = |connecting, display| recover(connecting, store.clone(), finder(display));
+    let finished = session::run_with_prompts(world, &request, config, phases).await?;
+    let (hosts, config) = (&finished.report.hosts, &finished.run.config);
+    match finished.report.ending {
+        Ending::Planned => {
+            output::print_plan(world, &finished, &options.print)?;
+            if needs_restore(hosts) {
+                world.say("The swarm is recovered. MKE is not: without `--dry-run`, its restore is planned next");
+                return Ok(error::PENDING);
+            }
         }
-        return Ok(status);
+        Ending::Done => {
+            if finished.report.plan.has(Effect::RestoresMke) {
+                restore::print_client_bundles(world, &hosts.run.config, true);
+            }
+            let replace = match has_rejoined(hosts, &arguments.lost) {
+                true => "",
+                false => "replace the lost managers in `spec.hosts`, and ",
+            };
+            let next = format!(
+                "  next: {replace}run `{}`",
+                config.command_line(Suggest::Apply)
+            );
+            world.inform(&next);
+        }
+        _ => {}
     }
-    let replace = match has_rejoined(&report.hosts) {
-        true => "",
-        false => "replace the lost managers in `spec.hosts`, and ",
-    };
-    let next = format!(
-        "  next: {replace}run `{}`",
-        config.command_line(Suggest::Apply)
-    );
-    if report.ending == Ending::Done && needs_restore(&report.hosts) {
-        Box::pin(restore_mke(world, options, runs)).await?;
-        status = session::status(&runs.last.report);
-    }
-    if status == error::DONE {
-        world.inform(&next);
-    }
-    Ok(status)
-}
-
-/// Makes the last run the end of `recover`, with the error that followed it, if any. Returns the
-/// exit status.
-fn merge(last: &mut Finished, outcome: &Result<u8, CliError>) -> u8 {
-    let fold = &mut last.summary.fold;
-    if let Some(run) = &mut fold.run {
-        "recover".clone_into(&mut run.command);
-    }
-    if let (Err(error), Some(ended)) = (outcome, &mut fold.ended) {
-        ended.ending = match error {
-            CliError::Interrupted(_) => Ending::Interrupted,
-            _ => Ending::Failed,
-        };
-        let message = error.to_string();
-        fold.failures
-            .push(Failure::new(message.lines().next().unwrap_or_default()));
-    }
-    outcome
-        .as_ref()
-        .map_or_else(CliError::status, |status| *status)
+    outcome::conclude(world, &finished, &options.print)
 }
 
 /// Returns whether every name in `--lost` is that of a host which is a manager again.
-fn has_rejoined(hosts: &Hosts) -> bool {
+fn has_rejoined(hosts: &Hosts, lost: &[String]) -> bool {
     let run = &hosts.run;
-    run.inputs.lost.iter().all(|lost| {
+    lost.iter().all(|lost| {
         hosts.facts().any(|(id, facts)| {
             let names = [
                 run.name(id),
@@ -126,82 +75,6 @@ fn has_rejoined(hosts: &Hosts) -> bool {
             facts.swarm.is_manager && names.contains(&lost.as_str())
         })
     })
-}
-
-/// Restores an MKE that has stayed unhealthy in the recovered swarm. This is a run of its own, with
-/// its own plan and question.
-async fn restore_mke(
-    world: &mut World,
-    options: &RecoveryOptions,
-    runs: &mut Runs,
-) -> Result<(), CliError> {
-    world.inform("The swarm is recovered, but MKE stays unhealthy: trying to back it up as it is");
-    // Hosts that are not in the swarm, such as replacements, are left to `apply`.
-    let hosts = &runs.last.report.hosts;
-    let mut config = runs.last.run.config.clone();
-    let mut is_member = hosts.run.ids().map(|id| {
-        let facts = hosts.facts_of(id);
-        facts.is_some_and(|facts| facts.swarm.is_member())
-    });
-    config.hosts.retain(|_| is_member.next() == Some(true));
-    let store = backups::prepare(world, &config, &options.backup, Prompt::Never).await?;
-    let backup_request = Request {
-        backups: Some(&store),
-        confirm_policy: None,
-        notify: None,
-        ..request(world, "backup", options)?
-    };
-    let phases = |connecting| salvage(connecting, store.clone());
-    let salvaged = session::run(world, &backup_request, config.clone(), phases).await?;
-    if salvaged.report.ending == Ending::Interrupted {
-        runs.push(salvaged);
-        return Ok(());
-    }
-    let newest = newest_backup(world, &config, options, hosts).await;
-    runs.push(salvaged);
-    let Some(backup) = newest? else {
-        let restore = config.command_line(Suggest::Restore {
-            backup: "BACKUP",
-            msr: false,
-        });
-        return Err(CliError::Prepare(format!(
-            "there is no usable backup of MKE {}, so MKE is left as it is. Swarm services, configs and \
-             secrets work; MKE's API, its users and Kubernetes do not",
-            config.mke.version
-)).hint(format!("if you have a backup elsewhere, run `{restore}`")));
-    };
-    let request = Request {
-        notify: None,
-        ..request(world, "restore", options)?
-    };
-    runs.push(restore::run_verified(world, request, options, config, backup, None).await?);
-    Ok(())
-}
-
-/// Returns the newest backup of this swarm and release that passes verification. The backup of an
-/// unfinished restore comes first.
-async fn newest_backup(
-    world: &mut World,
-    config: &Config,
-    options: &RecoveryOptions,
-    hosts: &Hosts,
-) -> Result<Option<VerifiedBackup>, CliError> {
-    let swarm = hosts.cluster.swarm_id.as_ref().and_then(Known::get);
-    let mut all = backups::list(world, config, &options.backup);
-    if let Some(file) = unfinished_restore(hosts) {
-        all.sort_by_key(|listed| !listed.path.ends_with(file));
-    }
-    for listed in all {
-        if Some(&listed.cluster) != swarm || listed.version != config.mke.version.as_str() {
-            continue;
-        }
-        match backups::verify(world, &listed.path, &options.backup).await {
-            Ok(backup) => return Ok(Some(backup)),
-            Err(interrupted @ CliError::Interrupted(_)) => return Err(interrupted),
-            Err(error) => world.say(&error.text_as("warning")),
-        }
-    }
-    Ok(None)
 }
 
 /// Returns the request of a command that always needs confirmation.

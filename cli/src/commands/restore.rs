@@ -2,65 +2,58 @@
 
 use config::{Config, Reads, Suggest};
 use phase::{Ending, Known};
-use product::backup::store::{Backups, VerifiedBackup};
-use product::commands::restore::{RestoreScope, restore};
+use product::commands::restore::restore;
 use product::commands::supported::Purpose;
+use product::run::Job;
 
-use crate::arguments::{RecoveryOptions, RestoreArguments};
+use crate::arguments::RestoreArguments;
 use crate::backups::{self, Prompt};
 use crate::commands::{bundle, recover};
 use crate::configuration;
 use crate::error::CliError;
 use crate::outcome;
 use crate::output;
-use crate::session::{self, Finished, Request};
+use crate::session::{self};
 use crate::world::World;
 
 pub(crate) async fn run(world: &mut World, arguments: &RestoreArguments) -> Result<u8, CliError> {
     let options = &arguments.options;
     let config = configuration::load(world, &options.cluster, Reads::Everything).await?;
     let mut request = recover::request(world, "restore", options)?;
-    request.inputs.restores_swarm = arguments.swarm;
-    request.inputs.restores_msr = arguments.msr;
+    request.inputs.job = Job::Restore {
+        swarm: arguments.swarm,
+        msr: arguments.msr,
+    };
     let file = backups::locate(world, &config, &options.backup, &arguments.file);
     let backup = backups::verify(world, &file, &options.backup).await?;
     let current = backups::prepare(world, &config, &options.backup, Prompt::Never).await?;
-    let finished = run_verified(world, request, options, config, backup, Some(&current)).await?;
-    outcome::conclude(world, &finished, &options.print)
-}
-
-/// Restores a backup. If `current` is given, first tries to back up the current MKE there.
-pub(super) async fn run_verified<'a>(
-    world: &mut World,
-    mut request: Request<'a>,
-    options: &RecoveryOptions,
-    config: Config,
-    backup: VerifiedBackup,
-    current: Option<&'a Backups>,
-) -> Result<Finished, CliError> {
     request.purpose = Some(Purpose::Install);
-    request.backups = current;
-    request.inputs.restores = true;
+    request.backups = Some(&current);
     request.inputs.bundle = bundle::open(world, &config, options.bundle.as_deref()).await?;
-    let scope = match request.inputs.restores_msr {
-        true => RestoreScope::WithMsr,
-        false => RestoreScope::WithoutMsr,
+    let phases = |connecting| {
+        restore(
+            connecting,
+            backup.clone(),
+            Some(current.clone()),
+            &request.inputs.job,
+        )
     };
-    let phases = |connecting| restore(connecting, backup.clone(), current.cloned(), scope);
     let finished = session::run(world, &request, config, phases).await?;
     match finished.report.ending {
         Ending::Planned => output::print_plan(world, &finished, &options.print)?,
-        Ending::Done | Ending::Partial => print_client_bundles(world, &finished, &backup),
+        Ending::Done | Ending::Partial => {
+            let swarm = finished.report.hosts.cluster.swarm_id.as_ref();
+            let is_same_swarm = swarm.and_then(Known::get) == backup.cluster.as_ref();
+            print_client_bundles(world, &finished.run.config, is_same_swarm);
+        }
         Ending::Failed | Ending::Interrupted | Ending::Panicked => {}
     }
-    Ok(finished)
+    outcome::conclude(world, &finished, &options.print)
 }
 
 /// Says which client bundles have become invalid. In another swarm, MKE gets a new cluster CA.
-fn print_client_bundles(world: &mut World, finished: &Finished, backup: &VerifiedBackup) {
-    let config = &finished.run.config;
-    let swarm = finished.report.hosts.cluster.swarm_id.as_ref();
-    let invalid = match swarm.and_then(Known::get) == backup.cluster.as_ref() {
+pub(super) fn print_client_bundles(world: &mut World, config: &Config, is_same_swarm: bool) {
+    let invalid = match is_same_swarm {
         true => "Client bundles that were made after the backup are invalid",
         false => {
             "This is a new swarm: all client bundles of administrators are invalid, and those of other \

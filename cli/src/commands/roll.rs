@@ -8,7 +8,7 @@ use phase::event::NextCommand;
 use phase::{Ending, HostId, Mode};
 use product::commands::roll::roll;
 use product::maintenance::roll::Remaining;
-use product::run::{RollJob, Run, RunInputs};
+use product::run::{Job, RollJob, Run, RunInputs};
 
 use crate::arguments::{RollArguments, RollWork, RunOptions};
 use crate::error::CliError;
@@ -75,13 +75,13 @@ pub(crate) async fn run(world: &mut World, arguments: &RollArguments) -> Result<
         inputs: RunInputs {
             optional: optional.collect(),
             only: only.clone(),
-            roll: RollJob {
+            job: Job::Roll(RollJob {
                 command: work.program.clone(),
                 is_elevated: work.sudo,
                 timeout: work.command_timeout.unwrap_or(COMMAND_TIMEOUT),
                 reboots: work.reboot,
                 own_boot_id: world.boot_id.clone(),
-            },
+            }),
             ..RunInputs::default()
         },
         ..Request::observing("roll", &arguments.common, &arguments.cluster)

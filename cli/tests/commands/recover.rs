@@ -359,13 +359,17 @@ async fn json_covers_the_recovery_the_backup_and_the_restore() {
     let ran = site.expect(&format!("{RECOVER} --output json"), 0).await;
 
     let result: Value = serde_json::from_str(&ran.stdout).unwrap();
-    let earlier = result["earlier_runs"].as_array().unwrap();
-    let commands = earlier.iter().map(|run| run["command"].as_str().unwrap());
-    assert_eq!(Vec::from_iter(commands), ["recover", "backup"]);
+    let earlier = result["earlier_plans"].as_array().unwrap();
+    let phases = earlier.iter().map(|plan| &plan["steps"][0]["phase"]);
+    assert_eq!(
+        Vec::from_iter(phases),
+        ["force-new-swarm", "back-up-current-mke"]
+    );
+    assert_eq!(result["earlier_runs"], serde_json::json!([]));
     assert_eq!(result["command"], "recover");
     assert_eq!(result["result"], "done");
     assert_eq!(result["backups"].as_array().unwrap().len(), 1);
-    let plans = earlier.iter().chain([&result]).map(|run| &run["plan"]);
+    let plans = earlier.iter().chain([&result["plan"]]);
     let steps = plans.map(|plan| plan["steps"].as_array().unwrap().len());
     assert_eq!(result["steps_done"], steps.sum::<usize>());
 }
@@ -389,4 +393,26 @@ async fn an_interrupted_wait_is_not_reported_as_done() {
     assert_has(&ran.stderr, "the wait for MKE was interrupted");
     assert!(!ran.stderr.contains("Wait for MKE: done"), "{}", ran.stderr);
     site.expect(RECOVER, 0).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_timeout_covers_the_recovery_and_the_restore() {
+    let site = with_one_survivor().await;
+    let whole = with_one_survivor()
+        .await
+        .expect(&format!("{RECOVER} --output json"), 0)
+        .await;
+    let whole: Value = serde_json::from_str(&whole.stdout).unwrap();
+    // Each stage alone would end within this limit.
+    let limit = whole["duration_ms"].as_u64().unwrap() / 1000 - 60;
+
+    let directory = tempfile::tempdir().unwrap();
+    let recover = format!("{RECOVER} --backup-dir {}", directory.path().display());
+
+    let ran = site
+        .expect(&format!("{recover} --timeout {limit}s"), 1)
+        .await;
+
+    assert_has(&ran.stderr, "Wait for MKE: done");
+    site.expect(&recover, 0).await;
 }

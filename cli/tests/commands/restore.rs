@@ -453,3 +453,34 @@ async fn removes_the_remains_of_mke_from_a_worker_that_moves_to_the_new_swarm() 
     assert_has(&ran.stderr, "remove the remains of MKE");
     site.assert_nodes("m1 w1").await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn configures_and_licenses_new_hosts_but_reconfigures_no_running_node() {
+    let mut site = Site::installed(&["m1"], &["w1"]).await;
+    let backup = Backup::of(&site, "backup").await;
+    site.hosts = ["m1", "w1"]
+        .map(|name| (name, "mcrConfig: {debug: true}"))
+        .into();
+    site.edits
+        .push(("mcr: {", "mcr: {license: text-of-the-license, "));
+
+    let ran = site.expect(&backup.restore("--yes"), 0).await;
+
+    assert_has(&ran.stderr, "`mcrConfig` differs on m1,");
+    site.hosts.insert("m1", "");
+    site.expect("plan", 0).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn prunes_the_old_node_of_a_reinstalled_manager_before_it_joins() {
+    let mut site = Site::installed(&["m1", "m2", "m3"], &[]).await;
+    let backup = Backup::of(&site, "backup").await;
+    site.wipe("m3").await;
+    site.expect_refusal(&backup.restore("--yes"), "its old manager node")
+        .await;
+    site.cluster = "prune: true";
+
+    site.expect(&backup.restore("--yes"), 0).await;
+
+    site.assert_nodes("m1 m2 m3").await;
+}

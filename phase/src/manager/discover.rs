@@ -31,29 +31,34 @@ pub(super) enum Source<'a, D: Domain> {
 
 impl<D: Domain> Manager<D> {
     /// Gathers and validates the facts of all hosts that have not been excluded. If the run has
-    /// hops, the facts are validated for the first one.
+    /// hops, `hop` is the index of the next one.
     pub(super) async fn discover(
         &self,
         cx: &Context<D>,
         options: &Options,
+        hop: usize,
         outcome: &mut Outcome<D>,
     ) {
-        let has_route = D::has_route(&cx.run);
-        let source = if has_route {
-            Source::Hosts
-        } else {
-            Source::All
+        let (run, source) = match hop {
+            0 if D::has_route(&cx.run) => (&cx.run, Source::Hosts),
+            0 => (&cx.run, Source::All),
+            _ => (&outcome.route[hop].run, Source::All),
         };
+        let cx = &cx.with_run(run);
         let facts = self.observe_all(cx, options, &source, outcome).await;
         outcome.report.hosts = Hosts::new(Arc::clone(&cx.run), facts);
-        if has_route && outcome.may_continue(cx) {
+        if matches!(source, Source::Hosts) && outcome.may_continue(cx) {
             self.enter_route(cx, options, outcome).await;
         }
-        if options.mode == Mode::Observe || !outcome.may_continue(cx) {
+        let has_hops = outcome.route.len() > 1;
+        if options.mode == Mode::Observe
+            || !outcome.may_continue(cx)
+            || has_hops && !self.has_all_hosts(cx, outcome)
+        {
             return;
         }
         let hosts = outcome.report.hosts.clone();
-        let hop = (outcome.route.len() > 1).then(|| route::name(&outcome.route, 0));
+        let hop = has_hops.then(|| route::name(&outcome.route, hop));
         self.check(cx, &hosts, hop.as_deref(), outcome);
     }
 
@@ -65,8 +70,7 @@ impl<D: Domain> Manager<D> {
             }
             Vec::new()
         });
-        if !outcome.may_continue(cx) || outcome.route.len() > 1 && !self.has_all_hosts(cx, outcome)
-        {
+        if !outcome.may_continue(cx) {
             return;
         }
         let cx = cx.with_run(outcome.route.first().map_or(&cx.run, |hop| &hop.run));

@@ -11,7 +11,6 @@ use super::{Manager, Options, Outcome};
 use crate::context::Context;
 use crate::course::Course;
 use crate::domain::{Domain, Hop};
-use crate::event::Event;
 use crate::failure::Failure;
 use crate::fold::{Folded, some};
 use crate::hosts::Hosts;
@@ -66,56 +65,25 @@ impl<D: Domain> Manager<D> {
         Some(Folded { plan, ..folded })
     }
 
-    /// Executes the confirmed plan, hop by hop. `course` is that of the first hop.
-    pub(super) async fn walk_route(
+    /// Plans a later hop with observed facts. Returns the plan if it stays within the confirmed one.
+    pub(super) async fn approve_hop(
         &self,
         cx: &Context<D>,
         options: &Options,
         course: &Course<'_, D>,
+        index: usize,
         outcome: &mut Outcome<D>,
-    ) {
-        let confirmed = outcome.report.plan.clone();
-        if confirmed.hops.is_empty() {
-            return self
-                .walk_once(cx, options, course, &confirmed, outcome)
-                .await;
+    ) -> Option<PlanReport> {
+        let mut hosts = outcome.report.hosts.clone();
+        let (Folded { plan, blocked }, _) =
+            self.plan(cx, options, course, &mut hosts, outcome).await?;
+        outcome.report.hosts = hosts;
+        let confirmed = outcome.report.plan.of_hop(index + 1);
+        let deviation = deviation(&name(&outcome.route, index), &confirmed, &plan);
+        if let Some(failure) = deviation.or_else(|| blocked.into_iter().next()) {
+            self.refuse(cx, outcome, failure);
         }
-        let route = outcome.route.clone();
-        let first = confirmed.of_hop(1);
-        announce(cx, &route, 0, &first);
-        self.walk_once(cx, options, course, &first, outcome).await;
-        for (index, hop) in route.iter().enumerate().skip(1) {
-            if !self.has_all_hosts(cx, outcome) {
-                return;
-            }
-            // The notes of a hop, such as its logins, do not survive the next discovery.
-            self.close(cx, outcome).await;
-            let cx = &cx.with_run(&hop.run);
-            let before = outcome.report.hosts.clone();
-            let facts = self.observe_all(cx, options, &Source::All, outcome).await;
-            let mut hosts = Hosts::new(Arc::clone(&hop.run), facts);
-            outcome.report.hosts = hosts.clone();
-            if self.has_all_hosts(cx, outcome) {
-                self.check(cx, &hosts, Some(&name(&route, index)), outcome);
-            }
-            if !outcome.may_continue(cx) {
-                return;
-            }
-            let course = self.course(&hosts);
-            let planned = self.plan(cx, options, &course, &mut hosts, outcome).await;
-            let Some((Folded { plan, blocked }, _)) = planned else {
-                return;
-            };
-            outcome.report.hosts = hosts.clone();
-            let refusal = super::damage(cx, &before, &hosts)
-                .or_else(|| deviation(&name(&route, index), &confirmed.of_hop(index + 1), &plan))
-                .or_else(|| blocked.into_iter().next());
-            if let Some(failure) = refusal {
-                return self.refuse(cx, outcome, failure);
-            }
-            announce(cx, &route, index, &plan);
-            self.walk_once(cx, options, &course, &plan, outcome).await;
-        }
+        self.has_all_hosts(cx, outcome).then_some(plan)
     }
 
     /// Returns whether the run may go on to another hop. A host that misses a hop cannot catch up,
@@ -135,15 +103,6 @@ impl<D: Domain> Manager<D> {
 /// Names a hop in messages.
 pub(super) fn name<D: Domain>(route: &[Hop<D>], index: usize) -> String {
     format!("hop {} ({})", index + 1, route[index].title)
-}
-
-fn announce<D: Domain>(cx: &Context<D>, route: &[Hop<D>], index: usize, plan: &PlanReport) {
-    cx.emit(Event::HopStarted {
-        hop: index + 1,
-        hops: route.len(),
-        title: route[index].title.clone(),
-        plan: plan.clone(),
-    });
 }
 
 /// Returns a failure if the plan of a hop goes beyond what was confirmed for it.

@@ -109,7 +109,7 @@ impl VerifiedBackup {
         let origin = self.cluster.as_deref().unwrap_or_default();
         let file = self.file_name();
         let mut labels = vec![(RESTORING, file), (RESTORED_FROM, origin)];
-        labels.extend(run.inputs.restores_msr.then_some((MSR_PENDING, file)));
+        labels.extend(run.replaces_msr().then_some((MSR_PENDING, file)));
         labels
     }
 }

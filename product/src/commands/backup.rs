@@ -5,7 +5,7 @@ use phase::{AnyPhase, Manager};
 use crate::backup::back_up_mke::{BackUpMke, BackupReason};
 use crate::backup::store::Backups;
 use crate::backup::swarm::BackUpSwarm;
-use crate::commands::apply::{closing, observe};
+use crate::commands::lists::command;
 use crate::discovery::gather_facts::Use;
 use crate::mke::restore_marker;
 use crate::msr::back_up_msr::BackUpMsr;
@@ -27,11 +27,9 @@ pub fn backup(connecting: Connecting, backups: Backups, with_swarm: bool) -> Man
         list.push(Box::new(swarm));
     }
     Manager {
-        observe: observe(connecting, Use::Run),
         checks: vec![Box::new(back_up)],
         list,
-        repair: Box::new(|_| None),
-        closing: closing(),
+        ..command(connecting, Use::Run)
     }
 }
 

@@ -6,7 +6,7 @@ use phase::Manager;
 use tokio::sync::Mutex;
 
 use crate::archive::offline_bundle::BundleWriter;
-use crate::commands::apply::{closing, observe};
+use crate::commands::lists::command;
 use crate::discovery::gather_facts::Use;
 use crate::offline_bundle::collect_images::CollectImages;
 use crate::offline_bundle::collect_packages::CollectPackages;
@@ -17,10 +17,8 @@ pub fn collect(connecting: Connecting, draft: &Arc<Mutex<BundleWriter>>) -> Mana
     let packages = || Box::new(CollectPackages(Arc::clone(draft)));
     let images = || Box::new(CollectImages(Arc::clone(draft)));
     Manager {
-        observe: observe(connecting, Use::Report),
         checks: vec![packages(), images()],
         list: vec![packages(), images()],
-        repair: Box::new(|_| None),
-        closing: closing(),
+        ..command(connecting, Use::Report)
     }
 }

@@ -22,9 +22,6 @@ pub fn client_config(connecting: Connecting, download: Arc<Download>) -> Manager
             connecting,
             download,
         })],
-        checks: Vec::new(),
-        list: Vec::new(),
-        repair: Box::new(|_| None),
-        closing: Vec::new(),
+        ..Manager::default()
     }
 }

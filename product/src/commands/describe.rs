@@ -4,7 +4,7 @@ use config::Version;
 use phase::{Failure, Finding, Manager};
 use serde::Serialize;
 
-use crate::commands::apply::{closing, observe};
+use crate::commands::lists::command;
 use crate::discovery::gather_facts::Use;
 use crate::facts::{EngineState, Health, NodeState};
 use crate::host::checks::privilege;
@@ -16,23 +16,13 @@ use crate::swarm;
 
 /// Returns the phases of `describe`, which are read-only.
 pub fn describe(connecting: Connecting) -> Manager<MkeDomain> {
-    phases(connecting, Use::Report)
+    command(connecting, Use::Report)
 }
 
 /// Returns the phases of `describe hosts`. Their facts suffice for [`host_rows`] and [`gaps`], and to
 /// find unlisted nodes.
 pub fn describe_hosts(connecting: Connecting) -> Manager<MkeDomain> {
-    phases(connecting, Use::HostTable)
-}
-
-fn phases(connecting: Connecting, facts_for: Use) -> Manager<MkeDomain> {
-    Manager {
-        observe: observe(connecting, facts_for),
-        checks: Vec::new(),
-        list: Vec::new(),
-        repair: Box::new(|_| None),
-        closing: closing(),
-    }
+    command(connecting, Use::HostTable)
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

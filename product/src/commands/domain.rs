@@ -106,7 +106,7 @@ impl Domain for MkeDomain {
     }
 
     fn has_route(run: &Run) -> bool {
-        run.inputs.is_multi_hop
+        run.apply_options().is_multi_hop
     }
 
     fn route(hosts: &Hosts) -> Result<Vec<Hop<Self>>, Vec<Finding>> {

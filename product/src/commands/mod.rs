@@ -9,6 +9,7 @@ pub mod bundle;
 pub mod client_config;
 pub mod describe;
 pub(crate) mod domain;
+pub mod lists;
 pub mod recover;
 pub mod report_leftovers;
 pub mod reset;

@@ -6,7 +6,7 @@
 use config::Role;
 use phase::{Check, Finding, Manager};
 
-use crate::commands::apply::{closing, observe};
+use crate::commands::lists::command;
 use crate::commands::report_leftovers::{self, ReportLeftovers};
 use crate::discovery::gather_facts::Use;
 use crate::engine::uninstall_mcr::{UninstallMcr, held_packages};
@@ -23,7 +23,6 @@ use crate::swarm::leave_swarm::LeaveSwarm;
 
 pub fn reset(connecting: Connecting) -> Manager<MkeDomain> {
     Manager {
-        observe: observe(connecting, Use::Run),
         checks: vec![Box::new(ValidateReset)],
         list: vec![
             Box::new(RunHooks(HookStage::BeforeReset)),
@@ -36,8 +35,7 @@ pub fn reset(connecting: Connecting) -> Manager<MkeDomain> {
             Box::new(RunHooks(HookStage::AfterReset)),
             Box::new(ReportLeftovers),
         ],
-        repair: Box::new(|_| None),
-        closing: closing(),
+        ..command(connecting, Use::Run)
     }
 }
 

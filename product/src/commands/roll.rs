@@ -3,7 +3,7 @@
 use config::Role;
 use phase::{Check, Finding, Manager};
 
-use crate::commands::apply::{closing, observe};
+use crate::commands::lists::command;
 use crate::discovery::gather_facts::Use;
 use crate::drain::return_nodes::ReturnNodes;
 use crate::maintenance::roll::Roll;
@@ -14,13 +14,12 @@ use crate::run::connect::Connecting;
 use crate::run::{Hosts, MkeDomain};
 
 pub fn roll(connecting: Connecting) -> Manager<MkeDomain> {
-    let mut observe = observe(connecting, Use::Run);
-    observe.push(Box::new(InspectMsr {
+    let mut base = command(connecting, Use::Run);
+    base.observe.push(Box::new(InspectMsr {
         members: true,
         volumes: false,
     }));
     Manager {
-        observe,
         checks: vec![Box::new(ValidateRoll)],
         list: vec![
             Box::new(ReturnNodes),
@@ -28,8 +27,7 @@ pub fn roll(connecting: Connecting) -> Manager<MkeDomain> {
             Box::new(Rolling(Roll, Role::Worker)),
             Box::new(Rolling(Roll, Role::Msr)),
         ],
-        repair: Box::new(|_| None),
-        closing: closing(),
+        ..base
     }
 }
 

@@ -7,11 +7,11 @@ use std::sync::Arc;
 use config::{Config, Role, Version, Versions};
 use phase::{Finding, Hop, Known};
 
-use crate::commands::apply::first_plan;
+use crate::commands::lists::first_plan;
 use crate::engine::versions::is_upgraded;
 use crate::facts::Facts;
 use crate::mke::upgrade_mke;
-use crate::run::{Hosts, MkeDomain, Run, RunInputs};
+use crate::run::{ApplyJob, Hosts, Job, MkeDomain, Run};
 use crate::swarm::label_nodes;
 use crate::swarm::node_changes::{LABEL_DRAINED, LABEL_HELD, chosen_availability};
 use crate::swarm::unlisted_nodes::orphans;
@@ -161,10 +161,14 @@ fn hops(
 /// Returns the hop to `stop`. The last hop has none, because it applies the configuration itself.
 fn hop(run: &Run, stop: Option<&Stop>, title: String, place: Place) -> Hop<MkeDomain> {
     let mut config = run.config.clone();
-    let mut inputs = RunInputs {
+    let mut inputs = run.inputs.clone();
+    let options = run.apply_options();
+    inputs.job = Job::Apply(ApplyJob {
         requires_health: place.is_steady,
-        ..run.inputs.clone()
-    };
+        // The next release may require a newer patch of the installed line.
+        forces_upgrade: stop.map_or(options.forces_upgrade, |stop| stop.has_new_engines),
+        ..options
+    });
     for host in &mut config.hosts {
         if !place.is_first {
             host.hooks.apply.before.clear();
@@ -181,8 +185,6 @@ fn hop(run: &Run, stop: Option<&Stop>, title: String, place: Place) -> Hop<MkeDo
             msr.image_repo = msr.repo_of(version.as_str());
             msr.version = version.clone();
         }
-        // The next release may require a newer patch of the installed line.
-        inputs.forces_upgrade = stop.has_new_engines;
         inputs.compatibility.forget_end_of_life();
     }
     let run = Arc::new(run.for_hop(config, inputs));

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use phase::Manager;
 
-use crate::commands::apply::{closing, observe};
+use crate::commands::lists::command;
 use crate::discovery::gather_facts::Use;
 use crate::run::MkeDomain;
 use crate::run::connect::Connecting;
@@ -13,13 +13,7 @@ use crate::support_bundle::collect_logs::CollectLogs;
 
 /// Returns the phases of `support-bundle`, which are read-only.
 pub fn support(connecting: Connecting, bundle: Arc<SupportBundle>) -> Manager<MkeDomain> {
-    let mut phases = observe(connecting, Use::Report);
-    phases.push(Box::new(CollectLogs(bundle)));
-    Manager {
-        observe: phases,
-        checks: Vec::new(),
-        list: Vec::new(),
-        repair: Box::new(|_| None),
-        closing: closing(),
-    }
+    let mut base = command(connecting, Use::Report);
+    base.observe.push(Box::new(CollectLogs(bundle)));
+    base
 }

@@ -87,7 +87,7 @@ fn unknown_offer(hosts: &Hosts) -> Option<Finding> {
         let is_explained =
             probed.missing_channel.is_some() || !probed.unreachable_sources.is_empty();
         let is_unknown = probed.newest_engine.is_none() && !is_explained;
-        run.inputs.is_multi_hop && is_unknown && outdated(run, *id, facts).is_some()
+        run.apply_options().is_multi_hop && is_unknown && outdated(run, *id, facts).is_some()
     })?;
     let channel = &run.config.mcr.channel;
     Some(Finding::error(

@@ -78,7 +78,15 @@ fn plan_edit(
 
 /// Returns the edit that a host needs, or `None` if there is none or the file is invalid.
 pub(crate) fn change(run: &Run, id: HostId, facts: &Facts) -> Option<WriteDaemonJson> {
-    plan_edit(run, id, facts).ok().flatten()
+    plan_edit(run, id, facts)
+        .ok()
+        .flatten()
+        .filter(|_| !run.keeps_settings(facts))
+}
+
+/// Returns whether a host needs an edit that this run does not make.
+pub(crate) fn is_deferred(run: &Run, id: HostId, facts: &Facts) -> bool {
+    run.keeps_settings(facts) && matches!(plan_edit(run, id, facts), Ok(Some(_)))
 }
 
 /// Returns a message and a hint if `daemon.json` needs editing but cannot be parsed, or if the

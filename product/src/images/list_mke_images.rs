@@ -53,7 +53,7 @@ impl Phase<MkeDomain> for ListMkeImages {
         let join = matches!(cluster.mke, Mke::Installed(_)) && cluster.hosts_to_join;
         let upgrade = cluster.outdated_mke(&hosts.run).is_some();
         let why = match (install, upgrade, join) {
-            _ if hosts.run.inputs.restores => "MKE will be restored",
+            _ if hosts.run.replaces_mke() => "MKE will be restored",
             (true, _, _) => "MKE is not installed",
             (false, true, _) => "MKE will be upgraded",
             (false, false, true) => "hosts will join",

@@ -43,7 +43,7 @@ pub fn needed<'i>(run: &Run, id: HostId, facts: &Facts, images: &'i [String]) ->
 pub fn needs_images(hosts: &Hosts, id: HostId) -> bool {
     let (run, cluster, host) = (&hosts.run, &hosts.cluster, &hosts[id]);
     let is_due = match &cluster.mke {
-        _ if run.inputs.restores => true,
+        _ if run.replaces_mke() => true,
         Mke::Absent => cluster.install_under_way.is_none(),
         Mke::Installed(_) => !host.facts.swarm.is_member() || cluster.outdated_mke(run).is_some(),
         Mke::Unknown | Mke::Partial => false,
@@ -61,7 +61,7 @@ pub fn needs_new_images(run: &Run, id: HostId, facts: &Facts) -> bool {
 /// Returns whether MSR will be installed or upgraded on a host.
 pub fn needs_msr_images(run: &Run, id: HostId, facts: &Facts) -> bool {
     let is_msr_host = run.role(id) == Role::Msr && run.msr().is_some();
-    let is_new = !facts.has_replica() || run.inputs.restores_msr;
+    let is_new = !facts.has_replica() || run.replaces_msr();
     is_msr_host && (is_new || run.is_msr_outdated(facts.msr.as_ref()))
 }
 

@@ -70,6 +70,7 @@ impl Phase<MkeDomain> for RestartMcr {
     fn plan(&self, hosts: &Hosts) -> Plan<RestartEngine> {
         let mut steps: Vec<Step<RestartEngine>> = hosts
             .facts()
+            .filter(|(_, facts)| !hosts.run.keeps_settings(facts))
             .filter_map(|(host, facts)| Some((host, why_restart(facts)?)))
             .map(|(host, why)| Step::new(host, RestartEngine, why, Disruption::Restart))
             .collect();

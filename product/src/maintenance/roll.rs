@@ -107,7 +107,7 @@ impl Upgrade for Roll {
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
         // A patched host may need its reboot to work again.
-        if matches!(task, Task::Run { .. }) && cx.run.inputs.roll.reboots {
+        if matches!(task, Task::Run { .. }) && cx.run.roll().reboots {
             return Ok(());
         }
         let ready = wait_until_ready(cx, id, task, hosts).await;
@@ -118,7 +118,7 @@ impl Upgrade for Roll {
 }
 
 fn steps(run: &Run, id: HostId, facts: &Facts) -> Vec<Step<NodeStep<Task>>> {
-    let job = &run.inputs.roll;
+    let job = run.roll();
     let why = "the host is selected";
     let step = |task, disruption| Step::new(id, NodeStep::Change(task), why, disruption);
     let mut steps = Vec::new();
@@ -141,7 +141,7 @@ fn steps(run: &Run, id: HostId, facts: &Facts) -> Vec<Step<NodeStep<Task>>> {
 }
 
 async fn run_command(cx: &Context<MkeDomain>, id: HostId) -> Result<(), Failure> {
-    let (host, job) = (cx.run.host(id)?, &cx.run.inputs.roll);
+    let (host, job) = (cx.run.host(id)?, cx.run.roll());
     let command = Command::words(job.command.iter().cloned(), Effect::Change).timeout(job.timeout);
     // Pass the variables explicitly: the session may predate changes to /etc/environment.
     let environment = cx.run.environment(id).into_iter();
@@ -267,7 +267,7 @@ impl Remaining {
             match Progress::of(run, id) {
                 Stage::Untouched => remaining.untouched.push(id),
                 Stage::CommandStarted => remaining.failed.push(id),
-                Stage::CommandDone if run.inputs.roll.reboots => remaining.unrebooted.push(id),
+                Stage::CommandDone if run.roll().reboots => remaining.unrebooted.push(id),
                 Stage::CommandDone | Stage::Rebooted => remaining.unready.push(id),
                 Stage::Ready => {}
             }

@@ -48,7 +48,7 @@ impl Phase<MkeDomain> for ValidateClusterHealth {
 
     fn plan(&self, hosts: &Hosts) -> Plan<WaitForCluster> {
         let leader = hosts.cluster.leader;
-        let Some(leader) = leader.filter(|_| hosts.run.inputs.requires_health) else {
+        let Some(leader) = leader.filter(|_| hosts.run.apply_options().requires_health) else {
             return Plan::skip("no new hop begins");
         };
         let why = "a hop begins only on a healthy cluster";

@@ -77,7 +77,7 @@ fn running_installer(hosts: &Hosts, id: HostId, facts: &Facts) -> Option<Finding
 fn autolock(hosts: &Hosts) -> Option<Finding> {
     let has_manager = selected(hosts).any(|(id, _)| hosts.run.is_manager(id));
     let has_autolock = hosts.facts().any(|(_, facts)| facts.swarm.has_autolock);
-    (has_manager && has_autolock && !hosts.run.inputs.roll.reboots).then(|| {
+    (has_manager && has_autolock && !hosts.run.roll().reboots).then(|| {
         Finding::warning(
             None,
             "the swarm has autolock enabled: if the command restarts the engine of a manager, that manager stays \
@@ -103,7 +103,7 @@ fn pods(hosts: &Hosts) -> Option<Finding> {
 fn mixed_systems(hosts: &Hosts) -> Option<Finding> {
     let platforms = selected(hosts).map(|(_, facts)| facts.paths().data_root);
     let is_mixed = platforms.collect::<BTreeSet<_>>().len() > 1;
-    (is_mixed && !hosts.run.inputs.roll.command.is_empty()).then(|| {
+    (is_mixed && !hosts.run.roll().command.is_empty()).then(|| {
         Finding::warning(
             None,
             "the same command runs on Linux and on Windows hosts",
@@ -115,7 +115,7 @@ fn mixed_systems(hosts: &Hosts) -> Option<Finding> {
 /// Reports a host that must not be rebooted, or whose reboot could not be confirmed.
 fn reboot(hosts: &Hosts, id: HostId, facts: &Facts) -> Option<Finding> {
     let (run, boot_id) = (&hosts.run, &facts.system.boot_id);
-    let job = Some(&run.inputs.roll).filter(|job| job.reboots)?;
+    let job = Some(run.roll()).filter(|job| job.reboots)?;
     // A host that is reached over SSH may be this machine, too, or the host of this container.
     let is_own = matches!(run.host_config(id).connection, Endpoint::Local)
         || job.own_boot_id.as_ref() == Some(boot_id);

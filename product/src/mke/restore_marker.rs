@@ -44,7 +44,7 @@ pub(crate) fn is_marked(cluster: &Cluster, label: &str) -> bool {
 
 /// Returns whether this run repeats a restore that has begun to replace MSR.
 pub(crate) fn repeats_msr_restore(hosts: &Hosts) -> bool {
-    hosts.run.inputs.restores_msr && is_marked(&hosts.cluster, RESTORING_MSR)
+    hosts.run.replaces_msr() && is_marked(&hosts.cluster, RESTORING_MSR)
 }
 
 /// Reports a restore that has not finished. The command for MSR restores MKE, too.

@@ -147,7 +147,7 @@ fn health(hosts: &Hosts) -> Vec<Finding> {
         return Vec::new();
     }
     let has_lost_most = msr::has_lost_most(hosts);
-    if has_lost_most && hosts.run.inputs.repairs_msr {
+    if has_lost_most && hosts.run.apply_options().repairs_msr {
         return Vec::new();
     }
     let is_without_quorum = msr::is_without_quorum(hosts);

@@ -42,7 +42,7 @@ impl Phase<MkeDomain> for RepairMsr {
     }
 
     fn scope(&self, run: &Run, cluster: &Cluster) -> Scope {
-        Scope::Together(match run.inputs.repairs_msr {
+        Scope::Together(match run.apply_options().repairs_msr {
             true => msr::participants(run, cluster),
             false => Vec::new(),
         })

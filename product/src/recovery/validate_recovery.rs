@@ -120,7 +120,7 @@ fn resolve<'h>(
 ) -> Result<(BTreeSet<&'h str>, Option<Finding>), Finding> {
     let run = &hosts.run;
     let (mut lost, mut unknown) = (BTreeSet::new(), Vec::new());
-    for name in &run.inputs.lost {
+    for name in run.lost_managers() {
         let mut managers = swarm.managers.iter();
         let manager = managers.find(|(node, address)| *node == name || *address == name);
         let host = run.ids().find(|id| {
@@ -180,7 +180,7 @@ fn nothing_to_force(hosts: &Hosts) -> Option<Finding> {
         let node = facts.node_id().and_then(|own| facts.nodes.get(own));
         let names = [run.name(*id), run.host_config(*id).address()];
         node.is_some_and(|node| node.labels.contains_key(LABEL_REMOVED_MANAGERS))
-            && names.iter().any(|name| run.inputs.lost.contains(*name))
+            && names.iter().any(|name| run.lost_managers().contains(*name))
     });
     if let Some((id, _)) = recovered {
         let message = "`--lost` names the manager that the swarm was recovered from";
@@ -200,7 +200,7 @@ fn nothing_to_force(hosts: &Hosts) -> Option<Finding> {
 
 /// Returns whether `--lost` names an unreachable manager that is still a member of the swarm.
 fn names_a_later_loss(hosts: &Hosts) -> bool {
-    let (lost, nodes) = (&hosts.run.inputs.lost, &hosts.cluster.nodes);
+    let (lost, nodes) = (hosts.run.lost_managers(), &hosts.cluster.nodes);
     let down: BTreeMap<String, String> = nodes
         .iter()
         .filter(|(_, node)| node.is_manager() && node.is_down() && !node.is_expelled())

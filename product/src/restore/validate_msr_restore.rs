@@ -8,7 +8,7 @@ use crate::facts::NodeState;
 use crate::mke::restore_marker::{RESTORING_MSR, is_marked};
 use crate::msr;
 use crate::restore::restore_msr::original_host;
-use crate::restore::validate_restore::{OTHER_ENGINE_HINT, running_installer, stopped_engines};
+use crate::restore::validate_restore::{OTHER_ENGINE_HINT, running_installer};
 use crate::run::{Hosts, MkeDomain};
 use crate::swarm::LABEL_MSR;
 use crate::tool::MSR;
@@ -26,8 +26,8 @@ impl Check<MkeDomain> for ValidateMsrRestore {
 
     fn check(&self, hosts: &Hosts) -> Vec<Finding> {
         // The second plan is checked once the engines report their nodes and replicas.
-        let has_stopped = !stopped_engines(hosts).is_empty();
-        if !hosts.run.inputs.restores_msr {
+        let has_stopped = hosts.facts().any(|(_, facts)| facts.is_unresponsive());
+        if !hosts.run.replaces_msr() {
             return Vec::from_iter(left_out(hosts, &self.0).filter(|_| !has_stopped));
         }
         if let Some(error) = mismatch(hosts, &self.0) {

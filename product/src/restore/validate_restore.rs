@@ -1,10 +1,8 @@
 //! Checks that a backup belongs to this cluster, and that the hosts are ready for its restore.
 
-use std::collections::BTreeSet;
-
 use config::{Fit, Suggest, Version};
 use phase::phases::Severity;
-use phase::{Check, Finding, HostId, Known};
+use phase::{Check, Finding, Known};
 
 use crate::backup::store::{Part, VerifiedBackup};
 use crate::mke::restore_marker::{RESTORED_FROM, RESTORING, is_marked, marked};
@@ -44,6 +42,7 @@ impl Check<MkeDomain> for ValidateRestore {
         found.extend(swarm::checks::swarm_state(hosts));
         found.extend(swarm::checks::leader(hosts));
         found.extend(silent_engines(hosts));
+        found.extend(deferred_settings(hosts));
         found.extend(running_installer(hosts, &MKE).filter(|_| !is_under_way(hosts, &self.0)));
         found.extend(engine::checks::missing_channel(hosts));
         found.extend(engine::checks::foreign_engine(hosts));
@@ -60,7 +59,7 @@ impl Check<MkeDomain> for ValidateRestore {
 
 /// Returns whether the run begins by restoring the swarm.
 pub(crate) fn restores_swarm(hosts: &Hosts) -> bool {
-    hosts.run.inputs.restores_swarm && !hosts.cluster.has_swarm()
+    hosts.run.restores_swarm() && !hosts.cluster.has_swarm()
 }
 
 fn release(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
@@ -144,7 +143,7 @@ fn origin(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
 fn unused_swarm(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
     let is_unused = !hosts.cluster.has_swarm() && backup.parts.contains_key(&Part::Swarm);
     // A stopped engine may be in a swarm.
-    (is_unused && stopped_engines(hosts).is_empty()).then(|| {
+    (is_unused && !hosts.facts().any(|(_, facts)| facts.is_unresponsive())).then(|| {
         let message = "MKE is restored in a new swarm, without services, configs and secrets";
         Finding::warning(None, message, "the backup includes them: pass `--swarm`")
     })
@@ -155,7 +154,7 @@ fn existing_swarm(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
     let cluster = &hosts.cluster;
     let here = cluster.swarm_id.as_ref()?.get();
     let is_other = here.is_some() && here != backup.cluster.as_ref();
-    if !hosts.run.inputs.restores_swarm || !is_other && is_marked(cluster, RESTORING) {
+    if !hosts.run.restores_swarm() || !is_other && is_marked(cluster, RESTORING) {
         return None;
     }
     let is_in_use = hosts
@@ -178,20 +177,30 @@ fn existing_swarm(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
     )
 }
 
-/// Returns the hosts whose engines a first plan starts. With `--swarm`, the first plan is needed for
-/// the swarm.
-pub(crate) fn stopped_engines(hosts: &Hosts) -> BTreeSet<HostId> {
-    let stopped = hosts.facts().filter(|(_, facts)| {
-        facts.is_unresponsive() && !facts.is_hanging() && !hosts.run.inputs.restores_swarm
-    });
-    stopped.map(|(id, _)| id).collect()
+fn deferred_settings(hosts: &Hosts) -> Option<Finding> {
+    let run = &hosts.run;
+    let deferred = hosts
+        .facts()
+        .filter(|(id, facts)| engine::configure_mcr::is_deferred(run, *id, facts));
+    let names: Vec<&str> = deferred.map(|(id, _)| run.name(id)).collect();
+    let message = format!(
+        "`mcrConfig` differs on {}, and a restore does not reconfigure running nodes",
+        phase::fold::some(&names)
+    );
+    let hint = format!(
+        "after the restore, run `{}`",
+        run.config.command_line(Suggest::Plan)
+    );
+    (!names.is_empty()).then(|| Finding::warning(None, message, hint))
 }
 
 /// Reports engines that do not respond, and are not started. Their part of MKE could not be removed.
 fn silent_engines(hosts: &Hosts) -> Vec<Finding> {
-    let started = stopped_engines(hosts);
-    let stopped = hosts.facts();
-    let stopped = stopped.filter(|(id, facts)| facts.is_unresponsive() && !started.contains(id));
+    // The stopped engine of a manager may have a swarm, which `--swarm` must not replace.
+    let may_have_swarm = |id| hosts.run.restores_swarm() && hosts.run.is_manager(id);
+    let stopped = hosts
+        .facts()
+        .filter(|(id, facts)| facts.is_hanging() || facts.is_unresponsive() && may_have_swarm(*id));
     let findings = stopped.map(|(id, facts)| {
         let hint = format!("run `{}` on the host", facts.engine_command("restart"));
         Finding::error(id, "the engine does not answer", hint)

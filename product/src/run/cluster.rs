@@ -179,7 +179,7 @@ where
             .filter(|(id, host)| run.role(**id) == Role::Worker && host.facts.has_replica())
             .map(|(id, _)| *id)
             .collect(),
-        collectors: match run.inputs.collects_bundle {
+        collectors: match run.collects_packages() {
             true => collectors(hosts.iter().map(|(id, host)| (*id, &host.facts))),
             false => BTreeSet::new(),
         },

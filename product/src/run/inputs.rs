@@ -11,38 +11,23 @@ use phase::{Bound, HostId};
 use serde::{Deserialize, Serialize};
 
 use crate::archive::offline_bundle::OfflineBundle;
-use crate::run::Run;
+use crate::run::{Job, Run};
 
 /// The options from the command line and the environment.
 #[derive(Debug, Clone)]
 pub struct RunInputs {
+    pub job: Job,
     /// `--concurrency`: the maximum number of unavailable workers.
     pub max_unavailable: Option<Bound>,
     pub drain_timeout: Option<Duration>,
     /// `--force-drain`: continue after the drain timeout, even if workloads are still running.
     pub forces_drain: bool,
-    /// `--force-upgrade`: upgrade every engine to the newest version in its channel.
-    pub forces_upgrade: bool,
-    /// `--repair-msr`: rebuild MSR from the surviving replica if the majority is lost.
-    pub repairs_msr: bool,
-    /// `--rename`: replace the recorded cluster name with the configured one.
-    pub renames: bool,
     /// Whether to report newer engine versions even if no upgrade is requested.
     pub reports_newer_engines: bool,
     /// `--only`: the hosts that may be changed. `None` means all hosts.
     pub only: Option<BTreeSet<HostId>>,
     /// The hosts that the run is complete without, if they cannot be reached.
     pub optional: BTreeSet<HostId>,
-    /// `--lost`: the managers that are lost for good.
-    pub lost: BTreeSet<String>,
-    /// Whether the run restores MKE, and so needs its images whatever is installed.
-    pub restores: bool,
-    /// `restore --swarm`.
-    pub restores_swarm: bool,
-    /// `restore --msr`.
-    pub restores_msr: bool,
-    /// The work of `roll`. Empty for other commands.
-    pub roll: RollJob,
     /// `--debug`: pass `--debug` to the installer.
     pub debug: bool,
     pub logins: Vec<RegistryLogin>,
@@ -52,55 +37,25 @@ pub struct RunInputs {
     pub stores_backups: bool,
     /// `--bundle`: the source of packages and images.
     pub bundle: Option<Arc<OfflineBundle>>,
-    pub collects_bundle: bool,
-    /// `--multi-hop`: upgrade through the intermediate releases.
-    pub is_multi_hop: bool,
-    /// Whether the run is a hop that must not begin until the cluster is healthy.
-    pub requires_health: bool,
 }
 
 impl Default for RunInputs {
     fn default() -> Self {
         Self {
+            job: Job::Plain,
             max_unavailable: None,
             drain_timeout: None,
             forces_drain: false,
-            forces_upgrade: false,
-            repairs_msr: false,
-            renames: false,
             reports_newer_engines: false,
             only: None,
             optional: BTreeSet::new(),
-            lost: BTreeSet::new(),
-            restores: false,
-            restores_swarm: false,
-            restores_msr: false,
-            roll: RollJob::default(),
             debug: false,
             logins: Vec::new(),
             compatibility: Compatibility::shipped().clone(),
             stores_backups: false,
             bundle: None,
-            collects_bundle: false,
-            is_multi_hop: false,
-            requires_health: false,
         }
     }
-}
-
-/// What `roll` does on each selected host.
-#[derive(Debug, Clone, Default)]
-pub struct RollJob {
-    /// The program and its arguments. Empty if the hosts are only rebooted.
-    pub command: Vec<String>,
-    /// `--sudo`: run the command as root.
-    pub is_elevated: bool,
-    /// `--command-timeout`.
-    pub timeout: Duration,
-    /// `--reboot`.
-    pub reboots: bool,
-    /// The boot id of the machine that runs launchpad, if it has one.
-    pub own_boot_id: Option<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

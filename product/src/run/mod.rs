@@ -10,6 +10,7 @@ pub(crate) mod edits;
 pub mod failure;
 mod hop;
 mod inputs;
+mod job;
 pub mod linux_host;
 pub mod lock;
 pub(crate) mod receive;
@@ -32,7 +33,8 @@ pub use configurer::docker::RegistryLogin;
 
 pub use self::cluster::Cluster;
 pub use self::domain::{Aspect, Hosts, MkeDomain};
-pub use self::inputs::{Clock, DrainSettings, RollJob, RunInputs};
+pub use self::inputs::{Clock, DrainSettings, RunInputs};
+pub use self::job::{ApplyJob, Job, RollJob};
 
 pub struct Run {
     pub config: Config,

@@ -195,7 +195,7 @@ impl Run {
 
     /// Returns whether every engine is upgraded to the newest version in its channel.
     pub fn wants_newest_engines(&self) -> bool {
-        self.inputs.forces_upgrade || self.config.update.mcr == Engines::Newest
+        self.apply_options().forces_upgrade || self.config.update.mcr == Engines::Newest
     }
 
     /// Returns the published HTTPS port of MSR replicas.

@@ -25,7 +25,7 @@ fn other(hosts: &Hosts) -> Option<&str> {
 
 /// Returns the name to record. A different recorded name is kept, unless `--rename` is given.
 pub(crate) fn wanted(hosts: &Hosts) -> &str {
-    let kept = other(hosts).filter(|_| !hosts.run.inputs.renames);
+    let kept = other(hosts).filter(|_| !hosts.run.apply_options().renames);
     kept.unwrap_or(&hosts.run.config.name)
 }
 
@@ -46,6 +46,6 @@ pub(crate) fn mismatch(hosts: &Hosts) -> Option<(String, String)> {
 
 /// Warns about a name mismatch, unless the run renames the cluster.
 pub(crate) fn finding(hosts: &Hosts) -> Option<Finding> {
-    let (message, hint) = mismatch(hosts).filter(|_| !hosts.run.inputs.renames)?;
+    let (message, hint) = mismatch(hosts).filter(|_| !hosts.run.apply_options().renames)?;
     Some(Finding::warning(None, message, hint))
 }

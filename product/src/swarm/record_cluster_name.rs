@@ -48,7 +48,7 @@ impl Phase<MkeDomain> for RecordClusterName {
 
     fn plan(&self, hosts: &Hosts) -> Plan<RecordName> {
         let name = cluster_name::wanted(hosts);
-        let renames = hosts.run.inputs.renames;
+        let renames = hosts.run.apply_options().renames;
         let lacks_name = |facts: &Facts| {
             let node = facts.node_id().and_then(|id| hosts.cluster.nodes.get(id));
             let recorded = node.and_then(|node| node.labels.get(LABEL));

@@ -4,9 +4,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use fleet::{Fleet, HostId};
-use phase::{Disruption, Emitter, Ending, Limits, Mode, Options, PlannedStep, Roster, Stage, Stop};
+use phase::{
+    Disruption, Emitter, Ending, Environment, Limits, Mode, Options, PlannedStep, Roster, Stop,
+};
 use product::run::connect::Connecting;
-use product::run::{Run, RunInputs};
+use product::run::{ApplyJob, Job, Run, RunInputs};
 
 use super::layout::Layout;
 use super::{Invariant, Violations};
@@ -17,7 +19,10 @@ impl NextPlan {
     /// Returns `None` if `run` is limited to some hosts.
     pub(super) fn after(run: &Run) -> Option<Self> {
         let inputs = RunInputs {
-            forces_upgrade: run.inputs.forces_upgrade,
+            job: Job::Apply(ApplyJob {
+                forces_upgrade: run.apply_options().forces_upgrade,
+                ..ApplyJob::default()
+            }),
             bundle: run.inputs.bundle.clone(),
             logins: run.inputs.logins.clone(),
             compatibility: run.inputs.compatibility.clone(),
@@ -81,14 +86,14 @@ impl NextPlan {
             break_lock: false,
             consent: None,
         };
-        let stage = Stage {
+        let environment = Environment {
             run: Arc::clone(&run),
             roster: Roster::new(run.names().iter().cloned()),
             emitter,
             store: None,
             stop: Stop::new(),
         };
-        let report = manager.run(stage, &options).await;
+        let report = manager.run(environment, &options).await;
         for host in run.connected_hosts().values() {
             host.close().await;
         }

@@ -124,8 +124,7 @@ fn next(history: &History, circumstances: RunStatus) -> String {
         .collect();
     match history.fold.ended.as_ref().map(|ended| ended.ending) {
         Some(Ending::Done) if history.has_done(Effect::ForcesSwarm) => {
-            "The swarm is recovered. If MKE stayed unhealthy, its restore is a separate run: see \
-             `launchpad runs`."
+            "The swarm is recovered. Replace the lost managers in the configuration, and apply it."
                 .to_owned()
         }
         Some(Ending::Done) => "Nothing is left to do.".to_owned(),

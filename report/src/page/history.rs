@@ -194,6 +194,7 @@ impl History {
                 hint,
             } => self.warn(host.as_deref(), message, hint.as_deref()),
             Event::RunStarted { .. }
+            | Event::StageStarted { .. }
             | Event::PhaseStarted { .. }
             | Event::PhaseSkipped { .. }
             | Event::PhaseFinished { .. }

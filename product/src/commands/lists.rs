@@ -1,0 +1,152 @@
+//! The lists of phases that several commands share.
+
+use crate::discovery::gather_facts::{GatherFacts, Use};
+use crate::engine::configure_mcr::ConfigureMcr;
+use crate::engine::install_mcr::InstallMcr;
+use crate::engine::install_mcr_license::InstallMcrLicense;
+use crate::engine::probe_sources::ProbeSources;
+use crate::facts::Facts;
+use crate::host::prepare_hosts::PrepareHosts;
+use crate::host::run_hooks::{HookStage, RunHooks};
+use crate::images::authenticate_docker::AuthenticateDocker;
+use crate::images::list_mke_images::ListMkeImages;
+use crate::images::pull_mke_images::PullMkeImages;
+use crate::images::read_images::ReadImages;
+use crate::images::upload_images::UploadImages;
+use crate::maintenance::prove_settings::ProveSettings;
+use crate::maintenance::restart_mcr::RestartMcr;
+use crate::mke::api::session::LogOut;
+use crate::mke::configure_cloud_provider::ConfigureCloudProvider;
+use crate::mke::validate_mke_health::ValidateMkeHealth;
+use crate::msr::inspect_msr::InspectMsr;
+use crate::msr::pull_msr_images::PullMsrImages;
+use crate::ports::check_ports::CheckPorts;
+use crate::run::close_connection::CloseConnection;
+use crate::run::connect::Connecting;
+use crate::run::connect_hosts::Connect;
+use crate::run::{Hosts, MkeDomain};
+use crate::swarm::init_swarm::InitSwarm;
+use crate::swarm::join_swarm::JoinSwarm;
+use crate::swarm::label_nodes::LabelNodes;
+use crate::swarm::record_cluster_name::RecordClusterName;
+use crate::swarm::unlisted_nodes::presumed_node;
+use config::Role;
+use phase::{AnyPhase, FirstPlan, HostId, Manager, Repair};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+pub(super) type List = Vec<Box<dyn AnyPhase<MkeDomain>>>;
+
+/// Returns a command that connects to the hosts, gathers their facts, and cleans up.
+pub fn command(connecting: Connecting, facts_for: Use) -> Manager<MkeDomain> {
+    Manager {
+        observe: vec![
+            Box::new(Connect(Arc::new(connecting))),
+            Box::new(GatherFacts(facts_for)),
+        ],
+        closing: vec![Box::new(CloseConnection), Box::new(LogOut)],
+        ..Manager::default()
+    }
+}
+
+/// Returns a command that also looks up what an installation needs.
+pub(super) fn installing(connecting: Connecting, msr: InspectMsr) -> Manager<MkeDomain> {
+    let mut manager = command(connecting, Use::Run);
+    manager.observe.push(Box::new(msr));
+    manager.observe.push(Box::new(ReadImages));
+    manager.observe.push(Box::new(ProbeSources));
+    manager
+}
+
+/// Gives every host an engine and its settings.
+pub(super) fn engines() -> List {
+    vec![
+        Box::new(PrepareHosts),
+        Box::new(CheckPorts),
+        Box::new(ProveSettings),
+        Box::new(ConfigureMcr),
+        Box::new(InstallMcr),
+    ]
+}
+
+/// Puts the settings and the license into effect.
+pub(super) fn restarts() -> List {
+    let mut list: List = vec![Box::new(InstallMcrLicense)];
+    list.extend(restart_engines());
+    list
+}
+
+fn restart_engines() -> [Box<dyn AnyPhase<MkeDomain>>; 3] {
+    [Role::Manager, Role::Worker, Role::Msr].map(|role| Box::new(RestartMcr(role)) as _)
+}
+
+/// Provides what MKE needs before its installer runs: images, the cloud provider and a swarm.
+pub(super) fn images_and_swarm(with_msr: bool) -> List {
+    let mut list: List = vec![
+        Box::new(UploadImages),
+        Box::new(AuthenticateDocker),
+        Box::new(ListMkeImages),
+        Box::new(PullMkeImages),
+    ];
+    if with_msr {
+        list.push(Box::new(PullMsrImages));
+    }
+    list.push(Box::new(ConfigureCloudProvider));
+    list.push(Box::new(InitSwarm));
+    list
+}
+
+pub(super) fn joins() -> List {
+    vec![
+        Box::new(JoinSwarm(Role::Manager)),
+        Box::new(JoinSwarm(Role::Worker)),
+        Box::new(ValidateMkeHealth),
+    ]
+}
+
+/// Labels the nodes, and runs `last` and then the hooks.
+pub(super) fn finish(last: List) -> List {
+    let mut list: List = vec![Box::new(LabelNodes), Box::new(RecordClusterName)];
+    list.extend(last);
+    list.push(Box::new(RunHooks(HookStage::AfterApply)));
+    list
+}
+
+/// Returns a preliminary plan that gives its hosts a running engine.
+pub(super) fn start_engines(first: FirstPlan) -> Repair<MkeDomain> {
+    let mut list: List = vec![
+        Box::new(RunHooks(HookStage::BeforeApply)),
+        Box::new(PrepareHosts),
+        Box::new(ConfigureMcr),
+        Box::new(InstallMcr),
+    ];
+    list.extend(restart_engines());
+    Repair {
+        list,
+        first: Some(first),
+    }
+}
+
+/// Returns the hosts whose engines must be started before the rest of the run can be planned. Their
+/// engine version and swarm membership are unknown until then.
+pub(super) fn first_plan(hosts: &Hosts) -> Option<FirstPlan> {
+    let run = &hosts.run;
+    let is_unknown =
+        |facts: &Facts| facts.is_unresponsive() || presumed_node(hosts, facts).is_some();
+    let unknown = hosts
+        .facts()
+        .filter(|(id, facts)| run.may_change(*id) && is_unknown(facts));
+    let (hanging, stopped): (Vec<_>, Vec<_>) = unknown.partition(|(_, facts)| facts.is_hanging());
+    // Do not restart a hung member until the stopped members are back: the quorum may depend on it.
+    let is_needed = |id: HostId| {
+        let role = run.role(id);
+        role != Role::Worker && stopped.iter().any(|(other, _)| run.role(*other) == role)
+    };
+    let restarted = hanging.iter().filter(|(id, _)| !is_needed(*id));
+    let stopped: BTreeSet<HostId> = restarted.chain(&stopped).map(|(id, _)| *id).collect();
+    let names: Vec<&str> = stopped.iter().map(|id| run.name(*id)).collect();
+    (!stopped.is_empty()).then(|| FirstPlan {
+        reason: format!("the engine does not run on {}", phase::fold::some(&names)),
+        hosts: stopped,
+    })
+}
