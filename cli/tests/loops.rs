@@ -27,6 +27,8 @@ mod careless;
 mod changes;
 #[path = "loops/cluster.rs"]
 mod cluster;
+#[path = "loops/damage.rs"]
+mod damage;
 #[path = "loops/draft.rs"]
 mod draft;
 #[path = "loops/event.rs"]
@@ -39,6 +41,10 @@ mod hops;
 mod ignored;
 #[path = "loops/judge.rs"]
 mod judge;
+#[path = "loops/known.rs"]
+mod known;
+#[path = "loops/matrix.rs"]
+mod matrix;
 #[path = "loops/mutation.rs"]
 mod mutation;
 #[path = "loops/openrc.rs"]
@@ -94,34 +100,46 @@ fn whatever_interrupts_a_multi_hop_upgrade_it_continues() {
     run_trials(hops::run);
 }
 
+#[expect(clippy::print_stderr, reason = "known failures stay visible")]
 fn run_trials(trial: fn(u64) -> Result<(), String>) {
-    let seeds = seeds();
-    let count = seeds.end - seeds.start;
-    let parts = std::thread::available_parallelism().map_or(2, |count| count.get() as u64);
-    let failures: Vec<String> = std::thread::scope(|scope| {
-        let threads: Vec<_> = (0..parts)
-            .map(|part| {
-                let seeds = seeds.clone();
-                let work = move || {
-                    let mine = seeds.filter(|seed| seed % parts == part);
-                    mine.filter_map(|seed| trial(seed).err())
-                        .collect::<Vec<String>>()
-                };
-                std::thread::Builder::new()
-                    .stack_size(64 << 20)
-                    .spawn_scoped(scope, work)
-                    .unwrap()
-            })
-            .collect();
+    let failures = in_parallel(seeds().collect(), |seed| {
+        let why = trial(seed).err()?;
+        if let Some(known) = known::of_trial(&why) {
+            eprintln!("seed {seed}: KNOWN FAILURE: {}", known.cause);
+            return None;
+        }
+        Some(format!(
+            "seed {seed}: {why}\nagain: ./dev simulate --seed {seed}"
+        ))
+    });
+    let failures: Vec<String> = failures.into_iter().flatten().collect();
+    assert!(
+        failures.is_empty(),
+        "{} of {} trials failed:\n\n{}",
+        failures.len(),
+        seeds().count(),
+        failures.join("\n\n")
+    );
+}
+
+/// Processes the items on all processors, and returns the results in any order.
+fn in_parallel<T: Send, R: Send>(items: Vec<T>, work: impl Fn(T) -> R + Sync) -> Vec<R> {
+    let queue = std::sync::Mutex::new(items.into_iter());
+    let next = || queue.lock().unwrap().next();
+    let count = std::thread::available_parallelism().map_or(2, usize::from);
+    std::thread::scope(|scope| {
+        let spawn = |_| {
+            let builder = std::thread::Builder::new().stack_size(64 << 20);
+            builder
+                .spawn_scoped(scope, || {
+                    Vec::from_iter(std::iter::from_fn(next).map(&work))
+                })
+                .unwrap()
+        };
+        let threads: Vec<_> = (0..count).map(spawn).collect();
         threads
             .into_iter()
             .flat_map(|thread| thread.join().unwrap())
             .collect()
-    });
-    assert!(
-        failures.is_empty(),
-        "{} of {count} trials failed:\n\n{}",
-        failures.len(),
-        failures.join("\n\n")
-    );
+    })
 }

@@ -23,6 +23,7 @@ use serde_json::Value;
 
 use crate::careless::{Careless, PHASES};
 use crate::cluster::{self, EPOCH, Ran, block_on_simulated, settle};
+use crate::damage::{HISTORIES, Harm, STOPPED};
 use crate::draft::{BALANCER, Draft, Machine};
 use crate::event::{self, Event};
 use crate::mutation::{self, MIRROR, NEWER_CHANNEL, PROXY, REGISTRY};
@@ -44,27 +45,7 @@ enum Start {
     Wiped,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum History {
-    Paused,
-    Drained,
-    HeldPackages,
-    /// The engine's repository is also configured in another file, with another keyring.
-    SecondSource,
-    /// apt is configured with a proxy that does not exist.
-    DeadProxy,
-}
-
-const HISTORIES: [History; 5] = [
-    History::Paused,
-    History::Drained,
-    History::HeldPackages,
-    History::SecondSource,
-    History::DeadProxy,
-];
-
 struct Trial {
-    seed: u64,
     /// The initial configuration.
     before: String,
     /// Number of machines in the initial configuration.
@@ -73,7 +54,7 @@ struct Trial {
     start: Start,
     damaged: HostId,
     /// What an administrator has done to a worker by hand.
-    history: Option<(History, HostId)>,
+    history: Option<(Harm, HostId)>,
     draft: Draft,
     changes: Vec<String>,
     event: Event,
@@ -87,7 +68,7 @@ pub(crate) fn run(seed: u64) -> Result<(), String> {
     block_on_simulated(async {
         let (trial, fleet) = Trial::draw(seed);
         let result = trial.run(&fleet).await;
-        result.map_err(|why| format!("{trial}\n{why}\nagain: ./dev simulate --seed {seed}"))
+        result.map_err(|why| format!("{trial}\n{why}"))
     })
 }
 
@@ -133,14 +114,15 @@ impl Trial {
         let history = HISTORIES
             .choose(&mut state)
             .filter(|_| state.random_bool(0.3));
-        let history = history.map(|history| (*history, worker));
+        let history = history.map(|(_, harm)| (harm.clone(), worker));
         // Only a change of packages can be refused because of packages.
         let changes_packages = draft.document["spec"]["mcr"] != initial_mcr;
-        let is_about_packages = |history| !matches!(history, History::Paused | History::Drained);
-        draft.may_be_refused |=
-            changes_packages && history.is_some_and(|one| is_about_packages(one.0));
+        let is_about_packages = |harm: &Harm| !matches!(harm, Harm::Availability(_));
+        draft.may_be_refused |= changes_packages
+            && history
+                .as_ref()
+                .is_some_and(|one| is_about_packages(&one.0));
         let trial = Self {
-            seed,
             before,
             installed,
             leader,
@@ -211,47 +193,13 @@ impl Trial {
         check_run(fleet, &ran).map(|()| ran)
     }
 
-    async fn add_history(&self, fleet: &Fleet) {
-        let Some((history, worker)) = self.history else {
-            return;
-        };
-        let name = &self.draft.machines[worker.0].name;
-        let set = |availability| format!("docker node update --availability {availability} {name}");
-        let (host, script) = match history {
-            History::Paused => (self.leader, set("pause")),
-            History::Drained => (self.leader, set("drain")),
-            History::HeldPackages => (worker, "apt-mark hold docker-ee docker-ee-cli".to_owned()),
-            History::SecondSource => {
-                let source = format!(
-                    "deb [signed-by=/etc/apt/own.gpg] {}/ubuntu jammy stable-25.0",
-                    config::REPO_URL
-                );
-                (
-                    worker,
-                    format!("echo '{source}' >/etc/apt/sources.list.d/docker.list"),
-                )
-            }
-            History::DeadProxy => {
-                let proxy = r#"Acquire::https::Proxy "http://gone.example.com:3128";"#;
-                (
-                    worker,
-                    format!(
-                        "mkdir -p /etc/apt/apt.conf.d; echo '{proxy}' >/etc/apt/apt.conf.d/95proxy"
-                    ),
-                )
-            }
-        };
-        assert_eq!(fleet.run_script(host, &script).await, 0, "{script}");
-    }
-
     /// Installs the cluster, and brings it into its start state.
     async fn prepare(&self, fleet: &Fleet) -> Result<(), String> {
-        let run = async |words: &[&str]| {
-            must_succeed(&cluster::run(fleet, self.before.clone(), words, None).await?)
-        };
-        run(&["apply"]).await?;
+        must_succeed(&cluster::run(fleet, self.before.clone(), &["apply"], None).await?)?;
         settle().await;
-        self.add_history(fleet).await;
+        if let Some((harm, worker)) = &self.history {
+            harm.inflict(fleet, *worker).await;
+        }
         // Use one pod if a worker was wiped: a second pod might have no node to move to, which
         // would legitimately block the drain.
         let workload = Workload {
@@ -267,30 +215,11 @@ impl Trial {
             let node = world.engine(self.leader).membership.clone().unwrap().node;
             world.swarm_mut(0).leader = Some(node);
         });
-        let machine = &self.draft.machines[self.damaged.0];
         match self.start {
             Start::Healthy => {}
-            Start::Dead => fleet.power_off(self.damaged),
-            Start::Stopped => {
-                let stop = "systemctl stop docker.socket docker.service";
-                run(&[
-                    "exec",
-                    "--target",
-                    &machine.address,
-                    "--sudo",
-                    "sh",
-                    "-c",
-                    stop,
-                ])
-                .await?;
-            }
-            Start::Wiped => {
-                fleet.power_off(self.damaged);
-                let spare = hosts::fleet(self.seed + 1, EPOCH);
-                spare.add_host(&spec_of(machine)).unwrap();
-                let fresh = spare.world(|world| world.hosts.remove(0));
-                fleet.world(|world| world.hosts[self.damaged.0] = fresh);
-            }
+            Start::Dead => Harm::PowerOff.inflict(fleet, self.damaged).await,
+            Start::Stopped => STOPPED.inflict(fleet, self.damaged).await,
+            Start::Wiped => Harm::Reinstall.inflict(fleet, self.damaged).await,
         }
         // The load balancer prefers managers that stay available throughout the trial.
         let machines = self.draft.machines.iter().enumerate();
@@ -374,17 +303,12 @@ impl fmt::Display for Trial {
             .map(|one| one.name.as_str());
         let names = names.collect::<Vec<_>>().join(" ");
         let name = |host: HostId| &machines[host.0].name;
-        write!(
-            f,
-            "seed {}: {names}, led by {}",
-            self.seed,
-            name(self.leader)
-        )?;
+        write!(f, "{names}, led by {}", name(self.leader))?;
         if self.start != Start::Healthy {
             write!(f, "; {:?}: {}", self.start, name(self.damaged))?;
         }
-        if let Some((history, host)) = self.history {
-            write!(f, "; {history:?}: {}", name(host))?;
+        if let Some((history, host)) = &self.history {
+            write!(f, "; {history:?}: {}", name(*host))?;
         }
         writeln!(f, "\nchanges: {}", self.changes.join("; "))?;
         f.write_str(

@@ -33,7 +33,7 @@ pub(crate) fn block_on_simulated<T>(work: impl Future<Output = T>) -> T {
 }
 
 /// The operating system of a host.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Machine {
     /// Ubuntu 22.04.
     Plain,
@@ -67,6 +67,33 @@ pub(crate) struct Ran {
     pub(crate) event_log: String,
 }
 
+impl Ran {
+    /// Returns the titles of the commands that a host of [`HOSTS`] has received.
+    pub(crate) fn titles(&self, host: HostId) -> Vec<String> {
+        let address = format!("10.0.0.{}", HOSTS[host.0].1);
+        let events = self
+            .event_log
+            .lines()
+            .map(|line| serde_json::from_str(line).unwrap());
+        // The port check uses one session on each host, but emits no command event.
+        let is_host_command = |event: &serde_json::Value| {
+            event["event"] == "command-started" && event["host"] == address.as_str()
+                || event["event"] == "step-started" && event["step"]["phase"] == "check-ports"
+        };
+        events
+            .filter(is_host_command)
+            .map(|event| event["command"].as_str().unwrap_or("test ports").to_owned())
+            .collect()
+    }
+
+    /// Returns the number, from 1, of the first command on `host` that starts with `title`.
+    pub(crate) fn number_of(&self, host: HostId, title: &str) -> u64 {
+        let titles = self.titles(host);
+        let at = titles.iter().position(|one| one.starts_with(title));
+        at.unwrap_or_else(|| panic!("no command `{title}` among {titles:#?}")) as u64 + 1
+    }
+}
+
 /// The cluster under test, and the settings for its configuration.
 pub(crate) struct Cluster {
     pub(crate) fleet: Fleet,
@@ -92,10 +119,31 @@ pub(crate) struct Cluster {
     pub(crate) uses_win_rm: bool,
 }
 
-impl Cluster {
-    /// Returns four bare hosts. Five out of eight seeds select a special setup: OpenRC, Ubuntu
-    /// 26.04 on all hosts, Ubuntu 26.04 on some hosts, an MSR host, or a Windows worker.
-    pub(crate) fn new(seed: u64, order: &[usize]) -> Self {
+/// The hosts of a trial.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Site {
+    /// The seed of the fleet, which selects only ids and delays.
+    pub(crate) seed: u64,
+    pub(crate) order: [usize; 4],
+    pub(crate) machines: [Machine; 4],
+    pub(crate) has_registry: bool,
+    pub(crate) uses_win_rm: bool,
+    pub(crate) has_bastion: bool,
+}
+
+impl Site {
+    pub(crate) const PLAIN: Self = Self {
+        seed: 1,
+        order: ORDER,
+        machines: [Machine::Plain; 4],
+        has_registry: false,
+        uses_win_rm: false,
+        has_bastion: false,
+    };
+
+    /// Five out of eight seeds select a special setup: OpenRC, Ubuntu 26.04 on all hosts,
+    /// Ubuntu 26.04 on some hosts, an MSR host, or a Windows worker.
+    pub(crate) fn of(seed: u64, order: [usize; 4]) -> Self {
         let machines = match seed % 8 {
             2 => [Machine::Rust; 4],
             5 => [Machine::Rust, Machine::Plain, Machine::Plain, Machine::Rust],
@@ -104,12 +152,30 @@ impl Cluster {
             _ => [Machine::Plain; 4],
         };
         Self {
+            seed,
+            order,
+            machines,
             has_registry: seed % 8 == 3,
             uses_win_rm: seed % 16 == 14,
-            ..Self::with(seed, order, machines)
+            has_bastion: seed % 4 == 1,
         }
     }
 
+    /// Returns the bare hosts.
+    pub(crate) fn build(&self) -> Cluster {
+        let cluster = Cluster {
+            has_registry: self.has_registry,
+            uses_win_rm: self.uses_win_rm,
+            ..Cluster::with(self.seed, &self.order, self.machines)
+        };
+        match self.has_bastion {
+            true => cluster.behind_a_bastion(),
+            false => cluster,
+        }
+    }
+}
+
+impl Cluster {
     /// Returns four bare hosts with the given operating systems.
     pub(crate) fn with(seed: u64, order: &[usize], machines: [Machine; 4]) -> Self {
         let fleet = hosts::fleet(seed, EPOCH);

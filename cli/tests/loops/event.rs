@@ -1,17 +1,20 @@
 //! Selects and schedules the fault of a trial.
 
 use std::fmt;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use fleet::access::Trouble;
 use fleet::scenario::{self, EventSpec, Place, Scenario, Time, What};
+use fleet::world::World;
 use fleet::{Fleet, HostId};
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom as _;
 use rand::{Rng as _, SeedableRng as _};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
-use crate::cluster::{BASTION, Cluster, HOSTS};
+use crate::cluster::{BASTION, HOSTS, Ran, Site};
 
 /// The operation into which a fault is injected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -51,30 +54,25 @@ pub(crate) enum Event {
     Abort(u8),
 }
 
-/// The parameters of a trial: the operation, the fault and its injection point.
+/// How a trial gets its fault.
+pub(crate) enum Fault {
+    Drawn(SmallRng),
+    /// An event at the first command of the host that starts with this title.
+    At(HostId, &'static str, Event),
+    /// An event as soon as the hosts are in some state.
+    When(fn(&World) -> bool, Event),
+}
+
+/// The fault of a trial, and its injection point.
 #[derive(Debug, Clone)]
 pub(crate) struct Plan {
-    pub(crate) seed: u64,
-    pub(crate) order: Vec<usize>,
-    pub(crate) has_bastion: bool,
-    pub(crate) work: Work,
     pub(crate) event: Event,
     pub(crate) host: HostId,
     pub(crate) number: u64,
-}
-
-/// Returns whether a seed puts the hosts behind a bastion.
-fn has_bastion(seed: u64) -> bool {
-    seed % 4 == 1
-}
-
-/// Returns the bare hosts for a seed.
-pub(crate) fn cluster(seed: u64, order: &[usize]) -> Cluster {
-    let cluster = Cluster::new(seed, order);
-    match has_bastion(seed) {
-        true => cluster.behind_a_bastion(),
-        false => cluster,
-    }
+    /// The title of that command in the fault-free run.
+    title: String,
+    condition: Option<fn(&World) -> bool>,
+    has_struck: Arc<AtomicBool>,
 }
 
 /// The possible bastion faults, each with its maximum duration in seconds.
@@ -110,10 +108,10 @@ fn strike(rng: &mut SmallRng, length: Duration) -> EventSpec {
     }
 }
 
-/// Picks the host order and the operation for a seed.
-pub(crate) fn draw(seed: u64) -> (SmallRng, Vec<usize>, Work) {
+/// Picks the hosts and the operation for a seed.
+pub(crate) fn draw(seed: u64) -> (SmallRng, Site, Work) {
     let mut rng = SmallRng::seed_from_u64(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15));
-    let mut order: Vec<usize> = (0..HOSTS.len()).collect();
+    let mut order = Site::PLAIN.order;
     for at in (1..order.len()).rev() {
         order.swap(at, rng.random_range(0..=at));
     }
@@ -129,26 +127,84 @@ pub(crate) fn draw(seed: u64) -> (SmallRng, Vec<usize>, Work) {
     ];
     let drawn = *works.choose(&mut rng).unwrap();
     let work = if seed % 10 == 9 { Work::Release } else { drawn };
-    (rng, order, work)
+    (rng, Site::of(seed, order), work)
 }
 
 /// Statistics of a fault-free run.
 pub(crate) struct Undisturbed {
     /// Number of commands sent to each host.
     pub(crate) counts: Vec<(HostId, u64)>,
+    pub(crate) ran: Ran,
     /// Duration of the run.
     pub(crate) length: Duration,
 }
 
-/// Picks a fault and its injection point, based on the statistics of a fault-free run.
-pub(crate) fn plan(
-    seed: u64,
+impl Fault {
+    /// Places the fault, based on a fault-free run.
+    pub(crate) fn plan(self, site: &Site, fleet: &Fleet, run: &Undisturbed) -> Plan {
+        let mut condition = None;
+        let (event, (host, number)) = match self {
+            Self::When(holds, event) => {
+                condition = Some(holds);
+                (event, (HostId(0), 1))
+            }
+            Self::Drawn(rng) => pick(rng, site, fleet, run),
+            Self::At(host, title, mut event) => {
+                let number = run.ran.number_of(host, title);
+                if let Event::Strike(spec) = &mut event {
+                    (spec.host, spec.command) = (Some(HOSTS[host.0].0.to_owned()), Some(number));
+                }
+                (event, (host, number))
+            }
+        };
+        let title = run
+            .ran
+            .titles(host)
+            .into_iter()
+            .nth(number as usize - 1)
+            .unwrap_or_default();
+        Plan {
+            event,
+            host,
+            number,
+            title,
+            condition,
+            has_struck: Arc::default(),
+        }
+    }
+}
+
+impl Plan {
+    /// Schedules the fault.
+    pub(crate) fn prepare(&self, fleet: &Fleet) -> Signals {
+        let Some(condition) = self.condition else {
+            return self.event.prepare(fleet, (self.host, self.number));
+        };
+        let (plan, fleet) = (self.clone(), fleet.clone());
+        tokio::spawn(async move {
+            while !fleet.world(|world| condition(world)) {
+                tokio::time::sleep(Duration::from_millis(10)).await;
+            }
+            plan.event.prepare(&fleet, (plan.host, plan.number));
+            plan.has_struck.store(true, Ordering::Relaxed);
+        });
+        None
+    }
+
+    /// Ends the fault. A scenario whose condition never held has tested nothing.
+    pub(crate) async fn end(&self, fleet: &Fleet) {
+        let is_missed = self.condition.is_some() && !self.has_struck.load(Ordering::Relaxed);
+        assert!(!is_missed, "the condition never held: {self}");
+        end_faults(fleet).await;
+    }
+}
+
+fn pick(
     mut rng: SmallRng,
-    order: Vec<usize>,
-    work: Work,
+    site: &Site,
     fleet: &Fleet,
     run: &Undisturbed,
-) -> Plan {
+) -> (Event, (HostId, u64)) {
     let counts = &run.counts;
     let total: u64 = counts.iter().map(|(_, count)| count).sum();
     let mut at = rng.random_range(0..total.max(1));
@@ -160,21 +216,12 @@ pub(crate) fn plan(
         }
         at -= count;
     }
-    let has_bastion = has_bastion(seed);
-    let event = if has_bastion && rng.random_bool(0.7) {
+    let event = if site.has_bastion && rng.random_bool(0.7) {
         Event::Strike(Box::new(strike(&mut rng, run.length)))
     } else {
         event(&mut rng, fleet, place.0, place.1)
     };
-    Plan {
-        seed,
-        order,
-        has_bastion,
-        work,
-        event,
-        host: place.0,
-        number: place.1,
-    }
+    (event, place)
 }
 
 fn event(rng: &mut SmallRng, fleet: &Fleet, host: HostId, number: u64) -> Event {
@@ -209,6 +256,12 @@ pub(crate) async fn end_faults(fleet: &Fleet) {
 }
 
 impl Event {
+    /// Parses one event of a scenario.
+    pub(crate) fn parse(keys: &str) -> Self {
+        let mut scenario = Scenario::parse(&format!("events: [{{{keys}}}]")).unwrap();
+        Self::Strike(Box::new(scenario.events.remove(0)))
+    }
+
     /// Returns a scenario that reproduces the event with `launchpad rehearse`. Ctrl-C is written as
     /// a comment, because scenarios cannot express it.
     pub(crate) fn scenario(&self, host: &str, number: u64) -> String {
@@ -251,25 +304,14 @@ impl Event {
     }
 }
 
+/// Writes the scenario of the event; see [`Event::scenario`].
 impl fmt::Display for Plan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let names: Vec<&str> = self.order.iter().map(|index| HOSTS[*index].0).collect();
-        write!(
-            f,
-            "seed {}: {:?} with the hosts {}{}",
-            self.seed,
-            self.work,
-            names.join(" "),
-            if self.has_bastion { " behind b1" } else { "" }
-        )?;
-        write!(f, "\n{}", self.scenario())
-    }
-}
-
-impl Plan {
-    /// Returns the scenario of the trial's event; see [`Event::scenario`].
-    pub(crate) fn scenario(&self) -> String {
-        self.event.scenario(HOSTS[self.host.0].0, self.number)
+        let (host, number) = (HOSTS[self.host.0].0, self.number);
+        if self.condition.is_none() {
+            writeln!(f, "# command {number} of {host} is {:?}", self.title)?;
+        }
+        f.write_str(&self.event.scenario(host, number))
     }
 }
 
@@ -282,13 +324,17 @@ mod tests {
         let counts = [50, 30, 30, 20].into_iter().enumerate();
         let run = Undisturbed {
             counts: counts.map(|(at, count)| (HostId(at), count)).collect(),
+            ran: Ran {
+                status: 0,
+                printed: String::new(),
+                event_log: String::new(),
+            },
             length: Duration::from_secs(300),
         };
         for seed in 0..400 {
-            let (rng, order, work) = draw(seed);
-            let cluster = cluster(seed, &order);
-            let plan = plan(seed, rng, order, work, &cluster.fleet, &run);
-            let text = plan.scenario();
+            let (rng, site, _) = draw(seed);
+            let plan = Fault::Drawn(rng).plan(&site, &site.build().fleet, &run);
+            let text = plan.to_string();
 
             let scenario = Scenario::parse(&text);
 

@@ -10,47 +10,42 @@ use fleet::build::HostSpec;
 use phase::{Envelope, Event, Sink};
 use tokio::sync::Notify;
 
-use crate::cluster::{self, Cluster, EPOCH, SECRET, block_on_simulated, settle};
-use crate::event::{self, Undisturbed, Work};
+use crate::cluster::{self, Cluster, EPOCH, SECRET, Site, block_on_simulated, settle};
+use crate::event::{self, Fault, Undisturbed};
 use crate::trial::{TRIES, check_run, must_succeed};
 
 const APPLY: [&str; 2] = ["apply", "--multi-hop"];
 
 /// Runs the trial for every eleventh seed, because it takes several times as long as the others.
 pub(crate) fn run(seed: u64) -> Result<(), String> {
+    let (rng, site, _) = event::draw(seed);
     // Old channels have no packages for Ubuntu 26.04.
-    match seed.is_multiple_of(11) && ![2, 5].contains(&(seed % 8)) {
-        true => trial(seed),
+    match seed.is_multiple_of(11) && !site.machines.contains(&cluster::Machine::Rust) {
+        true => trial(&site, Fault::Drawn(rng)),
         false => Ok(()),
     }
 }
 
-fn trial(seed: u64) -> Result<(), String> {
-    let (rng, order, _) = event::draw(seed);
+pub(crate) fn trial(site: &Site, fault: Fault) -> Result<(), String> {
     let counted = block_on_simulated(async {
-        let cluster = outdated(seed, &order).await?;
+        let cluster = outdated(site).await?;
         let started = cluster.fleet.elapsed();
-        must_succeed(&apply(&cluster, None).await?)?;
+        let ran = apply(&cluster, None).await?;
+        must_succeed(&ran)?;
         let run = Undisturbed {
+            ran,
             counts: cluster.counts(),
             length: cluster.fleet.elapsed() - started,
         };
         Ok::<_, String>((cluster, run))
     });
-    let (cluster, run) = counted.map_err(|why| format!("seed {seed}: without a fault: {why}"))?;
-    let plan = event::plan(
-        seed,
-        rng,
-        order.clone(),
-        Work::Release,
-        &cluster.fleet,
-        &run,
-    );
+    let (cluster, run) = counted.map_err(|why| format!("without a fault: {why}"))?;
+    let plan = fault.plan(site, &cluster.fleet, &run);
     let disturbed = block_on_simulated(async {
-        let cluster = outdated(seed, &order).await?;
-        let signals = plan.event.prepare(&cluster.fleet, (plan.host, plan.number));
+        let cluster = outdated(site).await?;
+        let signals = plan.prepare(&cluster.fleet);
         apply(&cluster, signals).await?;
-        event::end_faults(&cluster.fleet).await;
+        plan.end(&cluster.fleet).await;
         let mut last = apply(&cluster, None).await?;
         for _ in 1..TRIES {
             if last.status != 0 {
@@ -58,23 +53,15 @@ fn trial(seed: u64) -> Result<(), String> {
                 last = apply(&cluster, None).await?;
             }
         }
-        // An installer that is killed while it replaces the agents refuses to start again, with or
-        // without hops. Only an administrator can decide which agents to keep.
-        if last.printed.contains("several services ucp-worker-agent") {
-            return Ok(());
-        }
         must_succeed(&last)?;
         must_succeed(&cluster.run(&["plan"], None).await?)
     });
-    let scenario = plan.scenario();
-    disturbed.map_err(|why| {
-        format!("seed {seed}: {APPLY:?}\n{scenario}\n{why}\nagain: ./dev simulate --seed {seed}")
-    })
+    disturbed.map_err(|why| format!("Hops on {site:?}\n{plan}\n{why}"))
 }
 
 /// Returns a cluster whose configuration is two hops ahead of it.
-async fn outdated(seed: u64, order: &[usize]) -> Result<Cluster, String> {
-    let mut cluster = event::cluster(seed, order);
+async fn outdated(site: &Site) -> Result<Cluster, String> {
+    let mut cluster = site.build();
     cluster.fleet.add_engine_channels(config::REPO_URL);
     (cluster.channel, cluster.mke) = ("stable-20.10", "3.7.25");
     must_succeed(&cluster.run(&["apply"], None).await?)?;
@@ -140,12 +127,6 @@ fn config(channel: &str, mke: &str, msr: &str) -> String {
          mke: {{version: {mke}, adminUsername: admin, adminPassword: {SECRET}}}\n",
         hosts.join(", ")
     )
-}
-
-/// With this seed, the installer of MKE is killed after it has given the workers a second agent.
-#[test]
-fn health_check_accepts_an_upgrade_that_did_not_begin() {
-    assert_eq!(trial(35), Ok(()));
 }
 
 #[test]

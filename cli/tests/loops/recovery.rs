@@ -5,25 +5,47 @@ use std::time::Duration;
 
 use fleet::HostId;
 use rand::Rng as _;
+use rand::seq::IndexedRandom as _;
 
-use crate::cluster::{Cluster, HOSTS, settle};
-use crate::event::{self, Event, Undisturbed, Work};
+use crate::cluster::{Cluster, HOSTS, Site, block_on_simulated, settle};
+use crate::damage::reinstall;
+use crate::event::{self, Fault, Undisturbed};
 use crate::trial::{TRIES, check_run, must_succeed};
 
-const PLANT: &str = "echo a | docker config create kept - && echo b | docker secret create kept - && \
-    docker info --format '{{.Swarm.Cluster.ID}}' >/root/swarm";
+const PLANT: &str = "echo a | docker config create kept - && echo b | docker secret create kept -";
 const CHECK: &str = "docker config inspect kept && docker secret inspect kept && \
-    test \"$(docker info --format '{{.Swarm.Cluster.ID}}')\" = \"$(cat /root/swarm)\"";
+    docker info --format '{{.Swarm.Cluster.ID}}' | grep";
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Command {
+    BackUpSwarm,
+    Restore,
+    /// `restore`, after all hosts were reinstalled.
+    RestoreOnNewHosts,
+    /// `restore --swarm`, after all managers were reinstalled.
+    RestoreSwarm,
+    Recover,
+}
+
+const COMMANDS: [Command; 7] = [
+    Command::BackUpSwarm,
+    Command::Restore,
+    Command::Restore,
+    Command::RestoreOnNewHosts,
+    Command::RestoreSwarm,
+    Command::Recover,
+    Command::Recover,
+];
 
 /// A cluster with a backup, and the command to run on it.
 struct Trial {
     cluster: Cluster,
-    /// A manager that survives.
+    /// A manager that `recover` keeps.
     survivor: HostId,
     lost: Vec<HostId>,
     words: Vec<String>,
-    /// The command line that restores the backup.
-    restore: Vec<String>,
+    /// A script that succeeds if the swarm has its id and its data. `None` for a new swarm.
+    check: Option<String>,
     _backups: tempfile::TempDir,
 }
 
@@ -32,88 +54,87 @@ pub(crate) fn run(seed: u64) -> Result<(), String> {
     if !seed.is_multiple_of(3) {
         return Ok(());
     }
-    let (mut rng, order, _) = event::draw(seed);
-    let (command, survivor) = (rng.random_range(0..5), rng.random_range(0..3));
-    let prepare = || Trial::new(seed, &order, command, HostId(survivor));
-    let runtime = rehearsal::runtime().unwrap();
-    let counted = runtime.block_on(async {
-        let trial = prepare().await?;
+    let (mut rng, site, _) = event::draw(seed);
+    let command = *COMMANDS.choose(&mut rng).unwrap();
+    let survivor = rng.random_range(0..3);
+    trial(&site, command, HostId(survivor), Fault::Drawn(rng))
+}
+
+pub(crate) fn trial(
+    site: &Site,
+    command: Command,
+    survivor: HostId,
+    fault: Fault,
+) -> Result<(), String> {
+    let counted = block_on_simulated(async {
+        let trial = Trial::new(site, command, survivor).await?;
         let started = trial.cluster.fleet.elapsed();
-        must_succeed(&trial.run(None).await?)?;
+        let ran = trial.run(None).await?;
+        must_succeed(&ran)?;
         let run = Undisturbed {
+            ran,
             counts: trial.cluster.counts(),
             length: trial.cluster.fleet.elapsed() - started,
         };
         Ok::<_, String>((trial, run))
     });
-    let (trial, run) = counted.map_err(|why| format!("seed {seed}: without a fault: {why}"))?;
-    drop(runtime);
-    let plan = event::plan(
-        seed,
-        rng,
-        order.clone(),
-        Work::Again,
-        &trial.cluster.fleet,
-        &run,
-    );
-    let runtime = rehearsal::runtime().unwrap();
-    let disturbed = runtime.block_on(async {
-        let trial = prepare().await?;
+    let (trial, run) =
+        counted.map_err(|why| format!("{command:?} on {site:?} without a fault: {why}"))?;
+    let plan = fault.plan(site, &trial.cluster.fleet, &run);
+    let disturbed = block_on_simulated(async {
+        let trial = Trial::new(site, command, survivor).await?;
         let fleet = &trial.cluster.fleet;
-        trial
-            .run(plan.event.prepare(fleet, (plan.host, plan.number)))
-            .await?;
-        event::end_faults(fleet).await;
-        trial.finish(&plan.event).await
+        trial.run(plan.prepare(fleet)).await?;
+        plan.end(fleet).await;
+        trial.finish().await
     });
-    let (words, scenario) = (&trial.words, plan.scenario());
-    disturbed.map_err(|why| {
-        format!("seed {seed}: {words:?}\n{scenario}\n{why}\nagain: ./dev simulate --seed {seed}")
-    })
+    disturbed.map_err(|why| format!("{command:?} on {site:?}: {:?}\n{plan}\n{why}", trial.words))
 }
 
 impl Trial {
-    async fn new(
-        seed: u64,
-        order: &[usize],
-        command: u8,
-        survivor: HostId,
-    ) -> Result<Self, String> {
-        let cluster = event::cluster(seed, order);
+    async fn new(site: &Site, command: Command, survivor: HostId) -> Result<Self, String> {
+        let cluster = site.build();
         let backups = tempfile::tempdir().unwrap();
         let directory = format!("--backup-dir={}", backups.path().display());
         must_succeed(&cluster.run(&["apply"], None).await?)?;
         settle().await;
         assert_eq!(cluster.fleet.run_script(survivor, PLANT).await, 0);
-        let backup = cluster.run(&["backup", &directory], None).await?;
+        let id = cluster.fleet.world(|world| world.swarm(0).id.clone());
+        let swarm = (command == Command::RestoreSwarm).then_some("--swarm");
+        let words = Vec::from_iter(["backup", "--yes", &directory].into_iter().chain(swarm));
+        let backup = cluster.run(&words, None).await?;
         must_succeed(&backup)?;
         let mut lines = backup.printed.lines();
         let file = lines.find(|line| line.starts_with('/')).unwrap();
-        let restore = vec!["restore".to_owned(), file.to_owned()];
-        let mut lost = Vec::new();
-        let words = match command {
-            0 => vec!["backup".to_owned(), "--swarm".to_owned()],
-            1 | 2 => restore.clone(),
-            _ => {
-                lost.extend((0..3).map(HostId).filter(|id| *id != survivor));
-                let address = |id: &HostId| format!("10.0.0.{}", HOSTS[id.0].1);
-                let addresses: Vec<String> = lost.iter().map(address).collect();
-                vec![
-                    "recover".to_owned(),
-                    format!("--lost={}", addresses.join(",")),
-                ]
-            }
+        let is_lost = |id: &HostId| command == Command::Recover && *id != survivor;
+        let lost: Vec<HostId> = (0..3).map(HostId).filter(is_lost).collect();
+        let address = |id: &HostId| format!("10.0.0.{}", HOSTS[id.0].1);
+        let addresses = Vec::from_iter(lost.iter().map(address)).join(",");
+        let (mut words, reinstalled) = match command {
+            Command::BackUpSwarm => (vec!["backup", "--swarm"], 0),
+            Command::Restore => (vec!["restore", file], 0),
+            Command::RestoreOnNewHosts => (vec!["restore", file], HOSTS.len()),
+            Command::RestoreSwarm => (vec!["restore", file, "--swarm"], 3),
+            Command::Recover => (vec!["recover", "--lost", &addresses], 0),
         };
+        words.extend((site.has_registry && words[0] == "restore").then_some("--msr"));
+        words.extend(["--yes", &directory]);
+        let spare = Site {
+            seed: site.seed + 1,
+            ..*site
+        };
+        for id in (0..reinstalled).map(HostId) {
+            reinstall(&cluster.fleet, id, &spare.build().fleet, id);
+        }
         lost.iter().for_each(|id| cluster.fleet.power_off(*id));
         settle().await;
         cluster.fleet.forget_counts();
-        let flags = vec!["--yes".to_owned(), directory];
         Ok(Self {
             cluster,
             survivor,
             lost,
-            words: [words, flags.clone()].concat(),
-            restore: [restore, flags].concat(),
+            words: words.into_iter().map(str::to_owned).collect(),
+            check: (command != Command::RestoreOnNewHosts).then(|| format!("{CHECK} {id}")),
             _backups: backups,
         })
     }
@@ -136,7 +157,7 @@ impl Trial {
     }
 
     /// Finishes the command, lets the lost managers return with their old state, and checks the result.
-    async fn finish(&self, event: &Event) -> Result<(), String> {
+    async fn finish(&self) -> Result<(), String> {
         let fleet = &self.cluster.fleet;
         self.repeat_until_done().await?;
         for id in &self.lost {
@@ -146,33 +167,13 @@ impl Trial {
         if !self.lost.is_empty() {
             self.repeat_until_done().await?;
         }
-        // `recover` ends when MKE reports that it is healthy. If that was false, only `restore` helps.
-        if !self.lost.is_empty() && feigns_health(event) {
-            let words: Vec<&str> = self.restore.iter().map(String::as_str).collect();
-            must_succeed(&self.cluster.run(&words, None).await?)?;
-        }
         must_succeed(&self.cluster.run(&["apply"], None).await?)?;
-        match fleet.run_script(self.survivor, CHECK).await {
+        let Some(check) = &self.check else {
+            return Ok(());
+        };
+        match fleet.run_script(self.survivor, check).await {
             0 => Ok(()),
             _ => Err("the swarm has lost its id, its config or its secret".to_owned()),
         }
     }
-}
-
-/// Returns whether a fault makes MKE answer its health check with success, whatever its state.
-fn feigns_health(event: &Event) -> bool {
-    matches!(event, Event::Strike(fault)
-        if fault.status == Some(200) && fault.path.as_deref() == Some("/_ping"))
-}
-
-/// With this seed, Ctrl-C arrives while `recover` restores MKE, and MKE then becomes healthy.
-#[test]
-fn recover_finishes_its_interrupted_restore() {
-    assert_eq!(run(36), Ok(()));
-}
-
-/// With this seed, the engine of a host with OpenRC is killed, and nothing else starts it again.
-#[test]
-fn restore_starts_a_killed_engine() {
-    assert_eq!(run(423), Ok(()));
 }

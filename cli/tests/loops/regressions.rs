@@ -4,34 +4,23 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use fleet::HostId;
+use fleet::engine::swarm::objects::Kind;
 use fleet::fault::{Blow, Verdict, When};
 use fleet::snapshot::{Snapshot, differences};
+use fleet::world::World;
 
-use crate::cluster::{Cluster, HOSTS, ORDER, Ran, block_on_simulated};
+use crate::cluster::{Cluster, Machine, Ran, Site, block_on_simulated};
+use crate::event::{Event, Fault, Work};
+use crate::recovery::{self, Command};
+use crate::trial;
 
-/// Returns the 1-based index of the first command on `host` that starts with `title`, based on the
-/// events of a fault-free run.
-fn number_of(ran: &Ran, host: HostId, title: &str) -> u64 {
-    let address = format!("10.0.0.{}", HOSTS[host.0].1);
-    let events = ran
-        .event_log
-        .lines()
-        .map(|line| serde_json::from_str::<serde_json::Value>(line).unwrap());
-    // The port check uses one session on each host, but emits no command event.
-    let is_host_command = |event: &serde_json::Value| {
-        event["event"] == "command-started" && event["host"] == address.as_str()
-            || event["event"] == "step-started" && event["step"]["phase"] == "check-ports"
-    };
-    let titles: Vec<String> = events
-        .filter(is_host_command)
-        .map(|event| event["command"].as_str().unwrap_or("test ports").to_owned())
-        .collect();
-    let at = titles.iter().position(|one| one.starts_with(title));
-    at.unwrap_or_else(|| panic!("no command `{title}` among {titles:#?}")) as u64 + 1
-}
+const OPEN_RC: Site = Site {
+    machines: [Machine::OpenRc; 4],
+    ..Site::PLAIN
+};
 
 async fn installed() -> (Cluster, Ran) {
-    let cluster = Cluster::new(1, &ORDER);
+    let cluster = Site::PLAIN.build();
     let ran = cluster.run(&["apply"], None).await.unwrap();
     assert_eq!(ran.status, 0, "{}", ran.printed);
     (cluster, ran)
@@ -42,7 +31,7 @@ async fn reference(words: &[&str], from_installed: bool) -> (Ran, Snapshot) {
     let cluster = if from_installed {
         installed().await.0
     } else {
-        Cluster::new(1, &ORDER)
+        Site::PLAIN.build()
     };
     cluster.fleet.forget_counts();
     let ran = cluster.run(words, None).await.unwrap();
@@ -60,7 +49,7 @@ fn partial_install_does_not_block_the_next_install() {
         ]);
 
         let (first, second) = block_on_simulated(async {
-            let cluster = Cluster::new(1, &ORDER);
+            let cluster = Site::PLAIN.build();
             cluster.fleet.set_bootstrapper_faults(faults);
             let first = cluster.run(&["apply"], None).await.unwrap();
             cluster.fleet.set_bootstrapper_faults(BTreeMap::new());
@@ -77,7 +66,7 @@ fn partial_install_does_not_block_the_next_install() {
 fn assert_reset_recovers(host: HostId, title: &str, trouble: &Verdict, status: u8) {
     let reset = ["reset", "--force"];
     let (ran, expected) = block_on_simulated(reference(&reset, true));
-    let number = number_of(&ran, host, title);
+    let number = ran.number_of(host, title);
 
     let (first, second, found) = block_on_simulated(async {
         let (cluster, _) = installed().await;
@@ -135,7 +124,7 @@ fn reset_survives_an_engine_restart_while_a_node_leaves() {
     ] {
         let reset = ["reset", "--force"];
         let (ran, _) = block_on_simulated(reference(&reset, true));
-        let number = number_of(&ran, HostId(host), title);
+        let number = ran.number_of(HostId(host), title);
 
         let ran = block_on_simulated(async {
             let (cluster, _) = installed().await;
@@ -163,10 +152,10 @@ fn install_survives_a_dropped_connection() {
         (3, "install packages"),
         (3, "write /var/lib/launchpad/owned.json"),
     ] {
-        let number = number_of(&ran, HostId(host), title);
+        let number = ran.number_of(HostId(host), title);
         for trouble in [Verdict::LoseBefore, Verdict::LoseAfter] {
             let ran = block_on_simulated(async {
-                let cluster = Cluster::new(1, &ORDER);
+                let cluster = Site::PLAIN.build();
                 cluster
                     .fleet
                     .plan_verdict(HostId(host), number, trouble.clone());
@@ -186,10 +175,10 @@ fn install_survives_a_dropped_connection() {
 #[test]
 fn query_is_retried_if_its_response_is_lost() {
     let (ran, _) = block_on_simulated(reference(&["apply"], false));
-    let number = number_of(&ran, HostId(0), "read the swarm membership");
+    let number = ran.number_of(HostId(0), "read the swarm membership");
 
     let ran = block_on_simulated(async {
-        let cluster = Cluster::new(1, &ORDER);
+        let cluster = Site::PLAIN.build();
         cluster
             .fleet
             .plan_verdict(HostId(0), number, Verdict::LoseAfter);
@@ -203,10 +192,10 @@ fn query_is_retried_if_its_response_is_lost() {
 #[test]
 fn lock_survives_a_short_network_outage() {
     let (ran, _) = block_on_simulated(reference(&["apply"], false));
-    let number = number_of(&ran, HostId(0), "renew the run lock");
+    let number = ran.number_of(HostId(0), "renew the run lock");
 
     let ran = block_on_simulated(async {
-        let cluster = Cluster::new(1, &ORDER);
+        let cluster = Site::PLAIN.build();
         let gap = Blow::Unplug(Some(Duration::from_secs(1)));
         let when = When::Command(HostId(0), number);
         cluster.fleet.plan_blow(HostId(0), when, gap);
@@ -219,10 +208,10 @@ fn lock_survives_a_short_network_outage() {
 #[test]
 fn ownership_record_survives_a_temporarily_full_disk() {
     let (ran, expected) = block_on_simulated(reference(&["apply"], false));
-    let number = number_of(&ran, HostId(0), "start the MKE installer");
+    let number = ran.number_of(HostId(0), "start the MKE installer");
 
     let found = block_on_simulated(async {
-        let cluster = Cluster::new(1, &ORDER);
+        let cluster = Site::PLAIN.build();
         let full = Blow::FillDisk(Some(Duration::from_secs(400)));
         cluster
             .fleet
@@ -245,7 +234,7 @@ fn ownership_record_survives_a_temporarily_full_disk() {
 #[test]
 fn lock_lost_in_a_reboot_is_reported() {
     let ran = block_on_simulated(async {
-        let cluster = Cluster::new(1, &ORDER);
+        let cluster = Site::PLAIN.build();
         cluster
             .fleet
             .plan_blow(HostId(0), When::At(Duration::from_secs(60)), Blow::Reboot);
@@ -259,7 +248,64 @@ fn lock_lost_in_a_reboot_is_reported() {
 
 #[test]
 fn reattaching_to_a_killed_installer_does_not_block_the_next_install() {
-    for seed in [275, 295] {
-        crate::trial::run(seed).unwrap();
+    let has_stored_state = |world: &World| {
+        let swarm = world.engines.swarms.first();
+        swarm.is_some_and(|swarm| swarm.find_object(Kind::Config, "ucp-cluster-state").is_ok())
+    };
+    for (site, event) in [
+        (OPEN_RC, "host: m1, do: kill-engine"),
+        (Site::PLAIN, "host: m1, do: freeze, for: 55s"),
+    ] {
+        let fault = Fault::When(has_stored_state, Event::parse(event));
+
+        assert_passes(trial::trial(&site, Work::Install, fault));
     }
+}
+
+#[test]
+fn reset_removes_dependencies_after_an_interrupted_removal_of_packages() {
+    let is_half_removed = |world: &World| {
+        let has = |name| world.hosts[3].packages.get(name).is_some();
+        !has("docker-ee") && has("cri-dockerd-ee")
+    };
+    let fault = Fault::When(is_half_removed, Event::parse("host: w1, do: cut"));
+
+    assert_passes(trial::trial(&Site::PLAIN, Work::Reset, fault));
+}
+
+#[test]
+fn recover_finishes_its_interrupted_restore() {
+    let fault = Fault::At(
+        HostId(1),
+        "remove the containers and volumes of MKE",
+        Event::Abort(1),
+    );
+
+    assert_passes(recovery::trial(
+        &Site::PLAIN,
+        Command::Recover,
+        HostId(1),
+        fault,
+    ));
+}
+
+/// OpenRC does not start a killed engine again.
+#[test]
+fn restore_starts_a_killed_engine() {
+    let fault = Fault::At(
+        HostId(0),
+        "remove the services of MKE",
+        Event::parse("do: kill-engine"),
+    );
+
+    assert_passes(recovery::trial(
+        &OPEN_RC,
+        Command::Restore,
+        HostId(0),
+        fault,
+    ));
+}
+
+fn assert_passes(result: Result<(), String>) {
+    result.unwrap_or_else(|why| panic!("{why}"));
 }

@@ -6,8 +6,8 @@ use std::time::Duration;
 use fleet::HostId;
 use fleet::host::Power;
 
-use crate::cluster::{Cluster, HOSTS, settle};
-use crate::event::{self, Undisturbed, Work};
+use crate::cluster::{Cluster, HOSTS, Ran, Site, block_on_simulated, settle};
+use crate::event::{self, Fault, Undisturbed};
 use crate::trial::{TRIES, check_run, must_succeed};
 
 /// Counts its runs. Clusters with a Windows worker are only rebooted.
@@ -20,39 +20,34 @@ pub(crate) fn run(seed: u64) -> Result<(), String> {
     if seed % 3 != 1 {
         return Ok(());
     }
-    let (rng, order, _) = event::draw(seed);
-    let runtime = rehearsal::runtime().unwrap();
-    let counted = runtime.block_on(async {
-        let cluster = installed(seed, &order).await?;
+    let (rng, ref site, _) = event::draw(seed);
+    let counted = block_on_simulated(async {
+        let cluster = installed(site).await?;
         let started = cluster.fleet.elapsed();
-        roll(&cluster, None, true).await?;
+        let ran = roll(&cluster, None, true).await?;
         let run = Undisturbed {
+            ran,
             counts: cluster.counts(),
             length: cluster.fleet.elapsed() - started,
         };
         Ok::<_, String>((cluster, run))
     });
-    let (cluster, run) = counted.map_err(|why| format!("seed {seed}: without a fault: {why}"))?;
-    drop(runtime);
-    let plan = event::plan(seed, rng, order.clone(), Work::Again, &cluster.fleet, &run);
-    let runtime = rehearsal::runtime().unwrap();
-    let disturbed = runtime.block_on(async {
-        let cluster = installed(seed, &order).await?;
-        let signals = plan.event.prepare(&cluster.fleet, (plan.host, plan.number));
+    let (cluster, run) = counted.map_err(|why| format!("without a fault: {why}"))?;
+    let plan = Fault::Drawn(rng).plan(site, &cluster.fleet, &run);
+    let disturbed = block_on_simulated(async {
+        let cluster = installed(site).await?;
+        let signals = plan.prepare(&cluster.fleet);
         roll(&cluster, signals, false).await?;
-        event::end_faults(&cluster.fleet).await;
+        plan.end(&cluster.fleet).await;
         // `apply` starts an engine that a fault has stopped.
         repeat_until_done(&cluster, &["apply"]).await?;
         repeat_until_done(&cluster, &ROLL).await
     });
-    let scenario = plan.scenario();
-    disturbed.map_err(|why| {
-        format!("seed {seed}: roll\n{scenario}\n{why}\nagain: ./dev simulate --seed {seed}")
-    })
+    disturbed.map_err(|why| format!("roll on {site:?}\n{plan}\n{why}"))
 }
 
-async fn installed(seed: u64, order: &[usize]) -> Result<Cluster, String> {
-    let cluster = event::cluster(seed, order);
+async fn installed(site: &Site) -> Result<Cluster, String> {
+    let cluster = site.build();
     must_succeed(&cluster.run(&["apply"], None).await?)?;
     settle().await;
     cluster.fleet.forget_counts();
@@ -60,7 +55,7 @@ async fn installed(seed: u64, order: &[usize]) -> Result<Cluster, String> {
 }
 
 /// Rolls all hosts, and checks how often each has run the command and whether it has rebooted.
-async fn roll(cluster: &Cluster, signals: event::Signals, must_end: bool) -> Result<(), String> {
+async fn roll(cluster: &Cluster, signals: event::Signals, must_end: bool) -> Result<Ran, String> {
     let fleet = &cluster.fleet;
     let boot_id = |index| fleet.host(HostId(index), |host| host.boot_id.clone());
     let before: Vec<String> = (0..HOSTS.len()).map(boot_id).collect();
@@ -88,7 +83,7 @@ async fn roll(cluster: &Cluster, signals: event::Signals, must_end: bool) -> Res
             ));
         }
     }
-    Ok(())
+    Ok(ran)
 }
 
 async fn repeat_until_done(cluster: &Cluster, words: &[&str]) -> Result<(), String> {

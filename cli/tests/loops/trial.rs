@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use fleet::Fleet;
-use fleet::scenario::{EventSpec, What};
+use fleet::scenario::What;
 use fleet::snapshot::{Snapshot, differences};
 use fleet::traffic::Kind;
 use rehearsal::Watch;
 
-use crate::cluster::{Cluster, Ran, SECRET, settle};
-use crate::event::{self, Event, Plan, Undisturbed, Work};
+use crate::cluster::{Cluster, Ran, SECRET, Site, block_on_simulated, settle};
+use crate::event::{self, Event, Fault, Plan, Undisturbed, Work};
 
 /// Maximum number of reruns allowed for the command to succeed.
 pub(crate) const TRIES: usize = 3;
@@ -19,22 +19,21 @@ const ELECTION: Duration = Duration::from_secs(21);
 
 /// Runs the trial for a seed.
 pub(crate) fn run(seed: u64) -> Result<(), String> {
-    let runtime = rehearsal::runtime().unwrap();
-    let (rng, order, work) = event::draw(seed);
-    let (cluster, undisturbed, expected) = runtime
-        .block_on(undisturbed(seed, &order, work))
-        .map_err(|why| format!("seed {seed}: undisturbed {work:?}: {why}"))?;
-    drop(runtime);
-    let plan = event::plan(seed, rng, order, work, &cluster.fleet, &undisturbed);
-    let runtime = rehearsal::runtime().unwrap();
-    runtime
-        .block_on(disturbed(&plan, &expected))
-        .map_err(|why| format!("{plan}\n{why}\nagain: ./dev simulate --seed {seed}"))
+    let (rng, site, work) = event::draw(seed);
+    trial(&site, work, Fault::Drawn(rng))
+}
+
+pub(crate) fn trial(site: &Site, work: Work, fault: Fault) -> Result<(), String> {
+    let (cluster, undisturbed, expected) = block_on_simulated(undisturbed(site, work))
+        .map_err(|why| format!("{work:?} without a fault: {why}"))?;
+    let plan = fault.plan(site, &cluster.fleet, &undisturbed);
+    block_on_simulated(disturbed(site, work, &plan, &expected))
+        .map_err(|why| format!("{work:?} on {site:?}\n{plan}\n{why}"))
 }
 
 /// Returns a cluster in the start state for `work`.
-async fn prepared(seed: u64, order: &[usize], work: Work) -> Result<Cluster, String> {
-    let mut cluster = event::cluster(seed, order);
+async fn prepared(site: &Site, work: Work) -> Result<Cluster, String> {
+    let mut cluster = site.build();
     if work != Work::Install {
         let ran = cluster.run(&["apply"], None).await?;
         must_succeed(&ran)?;
@@ -52,22 +51,19 @@ async fn prepared(seed: u64, order: &[usize], work: Work) -> Result<Cluster, Str
     Ok(cluster)
 }
 
-async fn undisturbed(
-    seed: u64,
-    order: &[usize],
-    work: Work,
-) -> Result<(Cluster, Undisturbed, Snapshot), String> {
-    let cluster = prepared(seed, order, work).await?;
+async fn undisturbed(site: &Site, work: Work) -> Result<(Cluster, Undisturbed, Snapshot), String> {
+    let cluster = prepared(site, work).await?;
     dry_run(&cluster, work).await?;
     let started = cluster.fleet.elapsed();
     let ran = cluster.run(work.words(), None).await?;
     must_succeed(&ran)?;
     let run = Undisturbed {
+        ran,
         counts: cluster.counts(),
         length: cluster.fleet.elapsed() - started,
     };
     settle().await;
-    check_run(&cluster.fleet, &ran)?;
+    check_run(&cluster.fleet, &run.ran)?;
     let snapshots = cluster.fleet.snapshots();
     Ok((cluster, run, snapshots))
 }
@@ -101,20 +97,25 @@ async fn dry_run(cluster: &Cluster, work: Work) -> Result<(), String> {
     ))
 }
 
-async fn disturbed(plan: &Plan, expected: &Snapshot) -> Result<(), String> {
-    let cluster = prepared(plan.seed, &plan.order, plan.work).await?;
-    let signals = plan.event.prepare(&cluster.fleet, (plan.host, plan.number));
+async fn disturbed(
+    site: &Site,
+    work: Work,
+    plan: &Plan,
+    expected: &Snapshot,
+) -> Result<(), String> {
+    let cluster = prepared(site, work).await?;
+    let signals = plan.prepare(&cluster.fleet);
     let watch = Watch::start(&cluster.fleet, 443);
-    let first = cluster.run(plan.work.words(), signals).await?;
+    let first = cluster.run(work.words(), signals).await?;
     check_run(&cluster.fleet, &first)?;
     if plan.event == Event::Nothing || must_survive(plan, &first) {
         must_succeed(&first)?;
     }
-    check_api(&cluster, plan, &watch, &first)?;
-    event::end_faults(&cluster.fleet).await;
+    check_api(&cluster, work, plan, &watch, &first)?;
+    plan.end(&cluster.fleet).await;
     let mut last = first;
     for _ in 0..TRIES {
-        last = cluster.run(plan.work.words(), None).await?;
+        last = cluster.run(work.words(), None).await?;
         check_run(&cluster.fleet, &last)?;
         if last.status == 0 {
             break;
@@ -142,7 +143,7 @@ async fn disturbed(plan: &Plan, expected: &Snapshot) -> Result<(), String> {
             last.printed
         ));
     }
-    nothing_to_do(&cluster, plan).await
+    nothing_to_do(&cluster, work).await
 }
 
 /// Returns whether the run must survive its fault. A single dropped connection must not fail a run,
@@ -181,9 +182,9 @@ fn has_another_salt(line: &str) -> bool {
 }
 
 /// Checks that another run changes nothing.
-async fn nothing_to_do(cluster: &Cluster, plan: &Plan) -> Result<(), String> {
+async fn nothing_to_do(cluster: &Cluster, work: Work) -> Result<(), String> {
     cluster.fleet.forget_counts();
-    let ran = cluster.run(plan.work.words(), None).await?;
+    let ran = cluster.run(work.words(), None).await?;
     must_succeed(&ran)?;
     let sent = cluster.fleet.sent();
     let changes = sent.iter().filter(|one| one.kind == Kind::Change).count();
@@ -234,9 +235,15 @@ pub(crate) fn check_run(fleet: &Fleet, ran: &Ran) -> Result<(), String> {
 
 /// Checks that launchpad never takes down the MKE API or more than one manager at a time. Outages
 /// caused by injected host faults or by `reset` are exempt.
-fn check_api(cluster: &Cluster, plan: &Plan, watch: &Watch, ran: &Ran) -> Result<(), String> {
+fn check_api(
+    cluster: &Cluster,
+    work: Work,
+    plan: &Plan,
+    watch: &Watch,
+    ran: &Ran,
+) -> Result<(), String> {
     let is_blow = matches!(&plan.event, Event::Strike(event) if !event.is_of_command());
-    let is_ours = !is_blow && plan.work != Work::Reset;
+    let is_ours = !is_blow && work != Work::Reset;
     let most = cluster.fleet.quorum().most_managers_down;
     if is_ours && most > 1 {
         return Err(format!(
@@ -250,7 +257,7 @@ fn check_api(cluster: &Cluster, plan: &Plan, watch: &Watch, ran: &Ran) -> Result
         .find(|outage| outage.host.is_none() && outage.lasted > ELECTION);
     // Installs are exempt because the API is not up yet. MKE upgrades are exempt because the
     // vendor's tool controls the order.
-    let keeps_api = !matches!(plan.work, Work::Install | Work::Release);
+    let keeps_api = !matches!(work, Work::Install | Work::Release);
     match whole.filter(|_| is_ours && keeps_api) {
         Some(outage) => Err(format!(
             "no manager answered for {outage:?}:\n{}",
@@ -263,28 +270,13 @@ fn check_api(cluster: &Cluster, plan: &Plan, watch: &Watch, ran: &Ran) -> Result
 /// A fixed fault that is always tested, whereas most seeds pick a random command to disrupt.
 #[test]
 fn install_converges_after_a_lost_response() {
-    let plan = Plan {
-        seed: 0,
-        order: vec![0, 1, 2, 3],
-        has_bastion: false,
-        work: Work::Install,
-        event: Event::Strike(Box::new(EventSpec {
-            what: What::LoseAnswer,
-            host: Some("m1".to_owned()),
-            command: Some(5),
-            ..EventSpec::default()
-        })),
-        host: fleet::HostId(0),
-        number: 5,
-    };
-    let runtime = rehearsal::runtime().unwrap();
-    let (_, _, expected) = runtime
-        .block_on(undisturbed(0, &plan.order, plan.work))
-        .unwrap();
-    drop(runtime);
-    let runtime = rehearsal::runtime().unwrap();
+    let fault = Fault::At(
+        fleet::HostId(0),
+        "install packages",
+        Event::parse("do: lose-answer"),
+    );
 
-    let result = runtime.block_on(disturbed(&plan, &expected));
+    let result = trial(&Site::PLAIN, Work::Install, fault);
 
     assert_eq!(result, Ok(()));
 }

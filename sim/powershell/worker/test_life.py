@@ -1,6 +1,6 @@
 """The life of a Windows worker, once over each transport.
 
-The tests of a transport share one cluster. Each of them also runs alone, because `cluster` installs it if necessary.
+The tests of a transport share one cluster. They depend on their order: run the whole file.
 """
 
 import base64

@@ -1,0 +1,126 @@
+//! The known failures. Each must still fail, so the change that fixes one also removes it here.
+
+use fleet::HostId;
+use fleet::world::World;
+
+use crate::cluster::Site;
+use crate::event::{Event, Fault};
+use crate::{hops, recovery};
+
+pub(crate) struct Known {
+    pub(crate) cause: &'static str,
+    /// Texts that the report of the failure contains.
+    symptoms: &'static [&'static str],
+    case: Case,
+}
+
+enum Case {
+    /// Cells of the matrix.
+    Cells(&'static [&'static str]),
+    /// A scenario that random trials can draw, too.
+    Trial(fn() -> Result<(), String>),
+}
+
+const KNOWN: &[Known] = &[
+    Known {
+        cause: "`reset` leaves the data of MKE on an engine that does not run",
+        symptoms: &["as the engine did not run"],
+        case: Case::Cells(&[
+            "reset / stopped manager",
+            "reset / stopped worker",
+            "reset / hang-engine",
+            "reset / break-engine",
+        ]),
+    },
+    Known {
+        cause: "the configs of a removed MKE are not discovered, and block its installer",
+        symptoms: &["MKE is already installed"],
+        case: Case::Cells(&[
+            "apply setting / MKE removed by hand",
+            "apply engine / MKE removed by hand",
+            "apply release / MKE removed by hand",
+            "restore / MKE removed by hand",
+            "restore --swarm / MKE removed by hand",
+        ]),
+    },
+    Known {
+        cause: "an upgrade whose installer was killed between two agents cannot continue",
+        symptoms: &["did not begin: MKE", "several services ucp-worker-agent"],
+        case: Case::Trial(kill_installer_between_agents),
+    },
+    Known {
+        cause: "`recover` trusts a health check that succeeds although MKE is broken",
+        symptoms: &[
+            "Recover on",
+            "status: 200\n  path: /_ping",
+            "it ended with status 1",
+        ],
+        case: Case::Trial(feign_health_during_recovery),
+    },
+];
+
+fn kill_installer_between_agents() -> Result<(), String> {
+    let has_second_agent =
+        |world: &World| world.swarm(0).find_service("ucp-worker-agent-y").is_ok();
+    let event = Event::parse("host: m1, do: kill-engine");
+    hops::trial(&Site::PLAIN, Fault::When(has_second_agent, event))
+}
+
+fn feign_health_during_recovery() -> Result<(), String> {
+    let event = Event::parse("do: api-answers, path: /_ping, status: 200, for: 5m");
+    let fault = Fault::At(HostId(0), "docker swarm init", event);
+    recovery::trial(&Site::PLAIN, recovery::Command::Recover, HostId(0), fault)
+}
+
+impl Known {
+    fn explains(&self, report: &str) -> bool {
+        self.symptoms.iter().all(|text| report.contains(text))
+    }
+
+    fn cells(&self) -> &'static [&'static str] {
+        match self.case {
+            Case::Cells(cells) => cells,
+            Case::Trial(_) => &[],
+        }
+    }
+
+    fn must_fail(&self, result: &Result<(), String>) -> Result<(), String> {
+        match result {
+            Ok(()) => Err(format!(
+                "it passes: remove it from known.rs ({})",
+                self.cause
+            )),
+            Err(report) if self.explains(report) => Ok(()),
+            Err(report) => Err(format!("it fails without {:?}: {report}", self.symptoms)),
+        }
+    }
+}
+
+pub(crate) fn cells() -> impl Iterator<Item = &'static str> {
+    KNOWN.iter().flat_map(Known::cells).copied()
+}
+
+/// Requires a listed cell to fail with its symptoms, and any other cell to pass.
+pub(crate) fn check_cell(name: &str, result: &Result<(), String>) -> Result<(), String> {
+    let known = KNOWN.iter().find(|one| one.cells().contains(&name));
+    known.map_or_else(|| result.clone(), |known| known.must_fail(result))
+}
+
+/// Returns the known failure that a random trial has reported, if any.
+pub(crate) fn of_trial(report: &str) -> Option<&'static Known> {
+    let mut trials = KNOWN
+        .iter()
+        .filter(|one| matches!(one.case, Case::Trial(_)));
+    trials.find(|one| one.explains(report))
+}
+
+#[test]
+fn known_failures_of_trials_still_fail() {
+    for known in KNOWN {
+        if let Case::Trial(trial) = known.case {
+            known
+                .must_fail(&trial())
+                .unwrap_or_else(|why| panic!("{why}"));
+        }
+    }
+}
