@@ -43,7 +43,11 @@ impl Phase<MkeDomain> for RecordClusterName {
     }
 
     fn scope(&self, run: &Run, _: &Cluster) -> Scope {
-        Scope::Together(run.managers())
+        // After a lost member is pruned, managers restart next. Workers need them to join and get labels.
+        Scope::Together(match run.prunes() {
+            true => run.ids().collect(),
+            false => run.managers(),
+        })
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<RecordName> {
