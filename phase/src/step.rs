@@ -264,7 +264,7 @@ pub enum Resource {
     Mke,
     /// The images in the registry.
     RegistryImages,
-    /// The nodes of managers whose hosts no longer have their state.
+    /// The nodes of managers that are down, or no longer have their state.
     FormerManagers,
     /// The node with this id.
     Node(String),

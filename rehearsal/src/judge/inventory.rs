@@ -72,7 +72,7 @@ struct Node {
     host: HostId,
     /// The data in the node's engine. `None` if the host has lost its state or left the swarm.
     data: Option<BTreeSet<Data>>,
-    is_manager: bool,
+    is_former_manager: bool,
     could_restart: bool,
 }
 
@@ -107,6 +107,11 @@ impl Inventory {
             swarms: world.engines.swarms.len(),
             clusters,
         }
+    }
+
+    /// Returns whether no configured host was in a swarm.
+    pub(super) fn is_empty(&self) -> bool {
+        self.clusters.is_empty()
     }
 
     /// Returns whether the node's engine was a member of the swarm.
@@ -195,7 +200,8 @@ impl Cluster {
             });
             let could_restart = restart::check(world, host).is_ok();
             let node = Node {
-                is_manager: world.swarm(swarm).nodes[&id].is_manager,
+                is_former_manager: world.swarm(swarm).nodes[&id].is_manager
+                    && (data.is_none() || !world.engine(host).is_running),
                 host,
                 data,
                 could_restart,
@@ -268,9 +274,8 @@ impl Node {
         };
         let name = &world.hosts[self.host.0].name;
         let kinds = [LossKind::Manager, LossKind::Worker, LossKind::Membership];
-        let is_former = self.is_manager && self.data.is_none();
         if kinds.into_iter().any(declares)
-            || is_former && steps.covers(&Resource::FormerManagers)
+            || self.is_former_manager && steps.covers(&Resource::FormerManagers)
             || steps.covers(&Resource::Node(id.to_owned()))
         {
             return;

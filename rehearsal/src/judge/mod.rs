@@ -18,7 +18,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use fleet::Fleet;
 use fleet::daemon::clock::enter;
 use phase::{Ending, Envelope, Event, Sink};
-use product::run::Run;
+use product::run::{Job, Run};
 
 use self::availability::Availability;
 use self::convergence::NextPlan;
@@ -41,7 +41,7 @@ pub enum Invariant {
     Restart,
     /// Every executed step was in a displayed plan.
     Plan,
-    /// After a successful `apply`, the next plan contains only hooks.
+    /// After a successful `apply`, or a `restore` on new hosts, the next plan contains only hooks.
     Convergence,
 }
 
@@ -63,8 +63,7 @@ pub struct Judge {
 struct State {
     layout: Layout,
     next_plan: Option<NextPlan>,
-    /// Whether the command promises a cluster that matches the configuration.
-    converges: bool,
+    job: Job,
     steps: Steps,
     /// Captured at the first step, so that a run without steps has no overhead.
     cluster: Option<(Inventory, Availability)>,
@@ -88,7 +87,7 @@ impl Judge {
         self.state().get_or_insert_with(|| State {
             layout: Layout::of(&self.fleet, run),
             next_plan: NextPlan::after(run),
-            converges: false,
+            job: run.inputs.job.clone(),
             steps: Steps::default(),
             cluster: None,
             ending: None,
@@ -113,7 +112,13 @@ impl Judge {
             inventory.check(world, steps, violations);
             inventory.remove_canaries(world, now);
         });
-        if let Some(next_plan) = state.next_plan.filter(|_| is_done && state.converges) {
+        let converges = match state.job {
+            Job::Apply(_) => true,
+            // A restore does not reconfigure running engines.
+            Job::Restore { .. } => inventory.is_empty(),
+            _ => false,
+        };
+        if let Some(next_plan) = state.next_plan.filter(|_| is_done && converges) {
             // This future holds a whole run. Unboxed, it overflows the stack of a test with many commands.
             Box::pin(next_plan.check(&self.fleet, layout, violations)).await;
         }
@@ -145,7 +150,6 @@ impl Sink for Judge {
             return;
         };
         match &envelope.event {
-            Event::RunStarted { command, .. } => state.converges = command == "apply",
             Event::Planned { plan } => {
                 if plan
                     .steps
