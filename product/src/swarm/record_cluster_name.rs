@@ -43,8 +43,8 @@ impl Phase<MkeDomain> for RecordClusterName {
     }
 
     fn scope(&self, run: &Run, _: &Cluster) -> Scope {
-        // After a lost member is pruned, managers restart next. Workers need them to join and get labels.
-        Scope::Together(match run.prunes() {
+        // After a lost member is removed, managers restart next. Workers need them to join and get labels.
+        Scope::Together(match run.prunes() || run.config.msr.is_some() {
             true => run.ids().collect(),
             false => run.managers(),
         })
