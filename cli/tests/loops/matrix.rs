@@ -33,7 +33,13 @@ const USES: &[&str] = &[
 ];
 
 /// The commands that refuse a healthy cluster, with the words of the manual.
-const DOCUMENTED: &[(&str, &str)] = &[("recover", "refuses if the reachable hosts")];
+const DOCUMENTED: &[(&str, &str)] = &[
+    ("recover", "refuses if the reachable hosts"),
+    (
+        "restore --swarm",
+        "`--swarm` never replaces an existing swarm",
+    ),
+];
 
 const MANUAL: &str = include_str!("../../../docs/guides/recovery.md");
 
