@@ -1151,20 +1151,22 @@ fn rehearse_tutorial(command: &str) -> (TempDir, String) {
 
 #[test]
 fn report_of_a_restore_shows_the_outage_and_the_restored_mke() {
-    for (command, hosts) in [("restore", 5), ("recover", 3)] {
+    for (command, hosts, shown) in [("restore", 5, "5"), ("recover", 3, "3 of 5")] {
         let (home, out) = rehearse_tutorial(command);
 
-        let page = report_of(&home, "restore");
+        let page = report_of(&home, command);
 
         assert!(!page.contains(">removed<"), "{page}");
         assert!(page.contains(">3.8.8, restored<"), "{page}");
-        assert!(page.contains(&format!(": {hosts} hosts changed")), "{page}");
+        assert!(page.contains(&format!(": {shown} hosts changed")), "{page}");
         let (_, seen) = page.split_once("API seen down</dt><dd>").unwrap();
         let (seen, _) = seen.split_once('<').unwrap();
         assert!(seen.starts_with("1m ") || seen.starts_with("2m "), "{seen}");
         assert!(out.contains(&format!("seen down for {seen} by")), "{out}");
         let mut runs = report::runs::kept(home.path()).into_iter();
-        let run = runs.find(|run| run.kind == "rehearse-restore").unwrap();
+        let run = runs
+            .find(|run| run.kind == format!("rehearse-{command}"))
+            .unwrap();
         assert_eq!(run.glance().unwrap().changed.len(), hosts);
     }
 }
@@ -1189,8 +1191,10 @@ fn reports_of_recover_and_reset_do_not_imply_that_mke_is_up() {
     let recover = report_of(&rehearse_tutorial("recover").0, "recover");
     let reset = report_of(&rehearse_tutorial("reset").0, "reset");
 
-    assert!(recover.contains("API may have been down"), "{recover}");
-    assert!(recover.contains("restore is a separate run"), "{recover}");
+    assert!(
+        recover.contains("outage may have begun before"),
+        "{recover}"
+    );
     assert!(reset.contains(">removed<"), "{reset}");
     assert!(reset.contains("API went down for good"), "{reset}");
 }

@@ -12,7 +12,6 @@ use report::elapsed::Elapsed;
 use report::errors;
 use report::fold::Titles;
 use report::line::wrap;
-use report::page::History;
 use report::periods::Periods;
 use report::phrases::count;
 use report::printable::fit;
@@ -99,9 +98,9 @@ pub struct HostCounts {
 /// Builds the summary from the recorded events and the state of the fleet.
 pub fn summarise(fleet: &Fleet, tape: &Tape, watch: &Watch, real: Duration) -> Summary {
     let state = tape.recorded();
-    let runs = || state.runs.iter().filter_map(|run| run.fold.run.as_ref());
-    let names: BTreeSet<&String> = runs().flat_map(|run| &run.hosts).collect();
-    let busy = state.busy();
+    let fold = &state.run.fold;
+    let names: BTreeSet<&String> = fold.run.iter().flat_map(|run| &run.hosts).collect();
+    let busy = state.run.busy();
     let hosts: Vec<HostCounts> = fleet.world(|world| {
         let counts = |(index, host): (usize, &fleet::host::Host)| {
             let known = |name: &&String| names.contains(name);
@@ -127,7 +126,7 @@ pub fn summarise(fleet: &Fleet, tape: &Tape, watch: &Watch, real: Duration) -> S
     let disturbs = |step: &&PlannedStep| step.disruption > Disruption::Live;
     let (rebooted, engines) = watch.restarts();
     let name = |host: HostId| hosts.get(host.0).map(|host| host.address.clone());
-    let work = state.runs.iter().flat_map(|run| &run.work);
+    let work = state.run.work.iter();
     let steps = work.clone().map(|work| &work.step).filter(disturbs);
     let is_planned = |host: &String| steps.clone().any(|step| step.host == *host);
     let reboots = |host: &String| {
@@ -138,13 +137,12 @@ pub fn summarise(fleet: &Fleet, tape: &Tape, watch: &Watch, real: Duration) -> S
     let rebooted = rebooted.filter(|host| !reboots(host)).collect();
     let engines = engines.into_iter().filter_map(name);
     let engines = engines.filter(|host| !is_planned(host)).collect();
-    let last = state.runs.last().map(|run| &run.fold);
-    let ended = last.and_then(|fold| fold.ended.as_ref());
-    let duration = Duration::from_millis(state.runs.iter().map(History::duration_ms).sum());
-    let command = runs().next().map(|run| run.command.clone());
+    let ended = fold.ended.as_ref();
+    let duration = Duration::from_millis(state.run.duration_ms());
+    let command = fold.run.as_ref().map(|run| run.command.clone());
     Summary {
         command: command.unwrap_or_default(),
-        titles: last.map(|fold| fold.titles.clone()).unwrap_or_default(),
+        titles: fold.titles.clone(),
         failures: state.failures.clone(),
         violations: Vec::new(),
         warnings: state.warnings.clone(),
@@ -158,7 +156,7 @@ pub fn summarise(fleet: &Fleet, tape: &Tape, watch: &Watch, real: Duration) -> S
         disruptive: steps.cloned().collect(),
         first_answer: watch.first_answer(),
         outages: watch.outages(),
-        seen_outage_ms: state.runs.iter().map(History::outage_ms).sum(),
+        seen_outage_ms: state.run.outage_ms(),
         quorum: watch.quorum(),
         hosts,
         not_simulated: fleet.not_simulated(),

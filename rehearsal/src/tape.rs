@@ -16,8 +16,7 @@ pub struct Tape(Arc<Mutex<Recorded>>);
 
 #[derive(Debug, Default)]
 pub(super) struct Recorded {
-    /// The runs of the command. `recover` makes up to three.
-    pub(super) runs: Vec<History>,
+    pub(super) run: History,
     /// All failures, including those of excluded hosts.
     pub(super) failures: Vec<Failure>,
     pub(super) warnings: Vec<Failure>,
@@ -44,7 +43,6 @@ impl Sink for Tape {
     fn receive(&self, envelope: &Envelope) {
         let mut recorded = self.recorded();
         match &envelope.event {
-            Event::RunStarted { .. } => recorded.runs.push(History::default()),
             Event::CommandStarted {
                 host,
                 reads_only: false,
@@ -67,57 +65,24 @@ impl Sink for Tape {
             Event::OutputLine { .. } => return,
             _ => {}
         }
-        if let Some(run) = recorded.runs.last_mut() {
-            run.apply(envelope);
-        }
+        recorded.run.apply(envelope);
     }
 }
 
 impl Recorded {
-    /// Returns the phases with steps, of all runs. Each hop has its own.
+    /// Returns the phases with steps. Each hop has its own.
     pub(super) fn phases(&self) -> Vec<PhaseTime> {
-        let mut phases = Vec::new();
-        for (start_ms, run) in self.runs_with_start() {
-            for one in run.phases() {
-                let title = run.fold.titles.of(one.phase);
-                let mut periods = Periods::default();
-                periods.extend(shifted(&one.periods, start_ms));
-                phases.push(PhaseTime {
-                    title: match one.hop {
-                        0 => title.to_owned(),
-                        hop => format!("Hop {hop}: {title}"),
-                    },
-                    hosts: one.hosts.len(),
-                    periods,
-                });
+        let phases = self.run.phases().into_iter().map(|one| {
+            let title = self.run.fold.titles.of(one.phase);
+            PhaseTime {
+                title: match one.hop {
+                    0 => title.to_owned(),
+                    hop => format!("Hop {hop}: {title}"),
+                },
+                hosts: one.hosts.len(),
+                periods: one.periods,
             }
-        }
-        phases
+        });
+        phases.collect()
     }
-
-    /// Returns the periods in which each host has executed steps, in all runs.
-    pub(super) fn busy(&self) -> BTreeMap<&str, Periods> {
-        let mut busy: BTreeMap<&str, Periods> = BTreeMap::new();
-        for (start_ms, run) in self.runs_with_start() {
-            for (host, periods) in run.busy() {
-                let all = busy.entry(host).or_default();
-                all.extend(shifted(&periods, start_ms));
-            }
-        }
-        busy
-    }
-
-    /// Returns each run with the total duration of those before it.
-    fn runs_with_start(&self) -> impl Iterator<Item = (u64, &History)> {
-        self.runs.iter().scan(0, |end_ms, run| {
-            let start_ms = *end_ms;
-            *end_ms += run.duration_ms();
-            Some((start_ms, run))
-        })
-    }
-}
-
-fn shifted(periods: &Periods, by_ms: u64) -> impl Iterator<Item = (u64, u64)> {
-    let spans = periods.spans().iter();
-    spans.map(move |(from, to)| (from + by_ms, to + by_ms))
 }
