@@ -11,4 +11,3 @@ docker ps --filter nosuch=1; echo "status $?"
 docker ps --nosuch; echo "status $?"
 docker ps -n 1 --format '{{.Command}} {{.Ports}} {{.Networks}} {{.Mounts}}'
 docker container ls --format '{{json .Names}}'
-docker top ucp-proxy -o comm; docker port ucp-proxy; docker stats --no-stream --format '{{.Name}}' | sort

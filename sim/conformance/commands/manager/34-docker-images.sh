@@ -9,4 +9,3 @@ docker images --no-trunc -q | sort -u | wc -l; docker images -f dangling=true -q
 docker image inspect mirantis/ucp:3.8.8 --format '{{.Id}} {{json .RepoDigests}} {{json .Config.Labels}} {{.Size}}'
 docker rmi nosuch; echo "status $?"; docker tag nosuch x; echo "status $?"
 docker rmi mirantis/ucp-agent:3.8.8; echo "status $?"
-docker history mirantis/ucp:3.8.8 | head -n 1

@@ -14,7 +14,6 @@ use fake_mke::engine::Refusal;
 use serde_json::{Value as Json, json};
 
 use super::disk::keep_layers;
-use super::events;
 use crate::engine::build::major;
 use crate::engine::image::{self, Image, Layer, Local, Reference, familiar, is_repository};
 use crate::files::{Archive, Content, Member};
@@ -230,7 +229,6 @@ pub fn load(
             let failed = problem.iter();
             lines.extend(failed.map(|problem| format!("Error unpacking image {tag}: {problem}")));
         }
-        events::image(world, host, (&image.id, &image.id), "load", now);
     }
     // The engine looks whether the last image has names (`load.go` of moby, `imageRefCount`).
     if !has_tags {

@@ -9,7 +9,7 @@ use super::container::{change, find};
 use super::disk::{cannot, disk};
 use super::mke::{actors, serve};
 use super::swarm::service;
-use super::{events, process, volume};
+use super::{process, volume};
 use crate::engine::container::{Container, MountKind, Restart, Spec, State, Status, Stream};
 use crate::engine::image::{Behaviour, Reference};
 use crate::engine::queue::Event;
@@ -75,7 +75,6 @@ pub fn create(
         task: None,
         inside: None,
     };
-    events::container(world, host, &container, "create", now);
     world
         .engine_mut(host)
         .containers
@@ -118,18 +117,11 @@ fn free_name(world: &mut World, host: HostId) -> String {
 }
 
 /// Gives a container another name.
-pub fn rename(
-    world: &mut World,
-    host: HostId,
-    text: &str,
-    name: &str,
-    now: Duration,
-) -> Result<(), Refusal> {
+pub fn rename(world: &mut World, host: HostId, text: &str, name: &str) -> Result<(), Refusal> {
     let found = find(world, host, text)?;
-    let (id, old) = (found.id.clone(), format!("/{}", found.name));
+    let id = found.id.clone();
     let name = check_name(world, host, name)?;
     change(world, host, &id, |container| container.name = name);
-    events::container_by_id(world, host, &id, "rename", vec![("oldName", old)], now);
     Ok(())
 }
 
@@ -165,7 +157,6 @@ pub fn start(world: &mut World, host: HostId, text: &str, now: Duration) -> Resu
         state.error.clear();
         state.run += 1;
     });
-    events::container_by_id(world, host, &id, "start", Vec::new(), now);
     let behaviour = world
         .engine(host)
         .images
@@ -294,14 +285,6 @@ pub(crate) fn ended(
     }
     actors::drop_actor(world, host, id);
     let task = container_task(world, host, id);
-    let started = world.engine(host).containers.get(id);
-    let started = started.and_then(|one| one.state.started);
-    let lasted = now.saturating_sub(started.unwrap_or(now)).as_secs();
-    let more = vec![
-        ("execDuration", lasted.to_string()),
-        ("exitCode", status.to_string()),
-    ];
-    events::container_by_id(world, host, id, "die", more, now);
     let again = change(world, host, id, |container| {
         let state = &mut container.state;
         state.status = Status::Exited;
@@ -406,8 +389,6 @@ pub fn kill(
         return Err(Refusal::new(409, message));
     }
     let id = container.id.clone();
-    let more = vec![("signal", signal.to_string())];
-    events::container_by_id(world, host, &id, "kill", more, now);
     if signal != 9 && process::is_program(world, host, &id) {
         process::signal(world, host, &id, signal);
         return Ok(());
@@ -443,13 +424,11 @@ pub fn pause(
         (Status::Running, true) => {
             change(world, host, &id, |one| one.state.status = Status::Paused);
             process::signal_all(world, host, &id, Signal::STOP);
-            events::container_by_id(world, host, &id, "pause", Vec::new(), now);
             Ok(())
         }
         (Status::Paused, false) => {
             change(world, host, &id, |one| one.state.status = Status::Running);
             process::signal_all(world, host, &id, Signal::CONT);
-            events::container_by_id(world, host, &id, "unpause", Vec::new(), now);
             actors::resume(world, host, &id, now);
             Ok(())
         }
@@ -526,7 +505,6 @@ fn forget(world: &mut World, host: HostId, id: &str, with_volumes: bool, now: Du
         world.insides.remove(inside);
     }
     disk(world, host, now).forget_container(id);
-    events::container(world, host, &container, "destroy", now);
     world.touch(host);
     if with_volumes {
         for mount in container.spec.mounts {

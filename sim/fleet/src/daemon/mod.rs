@@ -9,10 +9,9 @@
 //! |---|---|
 //! | [`around`] | what engines ask of their hosts and of the network |
 //! | [`disk`] | the files of an engine on its host |
-//! | [`events`] | telling what happens to objects |
 //! | [`container`], [`volume`] | finding and changing them |
 //! | `firewall`, `links` | the rules and the interfaces that engines make |
-//! | [`pull`], [`push`], [`archive`] | images: from and to registries, from and to files |
+//! | [`pull`], [`archive`] | images: from registries, from and to files |
 //! | [`show`] | documents: what `inspect` and the API show |
 //! | [`process`] | processes of containers |
 //! | [`lifecycle`] | what can be done with containers |
@@ -32,7 +31,6 @@ pub mod around;
 pub mod clock;
 pub mod container;
 pub mod disk;
-pub mod events;
 pub(crate) mod firewall;
 pub mod lifecycle;
 pub(crate) mod links;
@@ -41,7 +39,6 @@ pub mod msr;
 pub mod power;
 pub mod process;
 pub mod pull;
-pub mod push;
 pub(super) mod registry;
 pub mod seam;
 pub mod show;

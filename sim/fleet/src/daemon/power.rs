@@ -9,7 +9,7 @@ use super::{container, lifecycle, links, process};
 use crate::engine::container::{Restart, Status};
 use crate::engine::settings::{Flags, Settings};
 use crate::engine::swarm::history::Happening;
-use crate::engine::{Volume, events, names, network};
+use crate::engine::{Volume, names, network};
 use crate::files::Credentials;
 use crate::ids::HostId;
 use crate::windows;
@@ -79,7 +79,6 @@ pub fn start(
     let engine = world.engine_mut(host);
     engine.is_running = true;
     engine.hangs = false;
-    engine.told = events::Told::default();
     // A node that has no certificate yet has nothing on disk to come back to.
     engine.attempt = None;
     engine.started = now;

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use fake_mke::engine::Refusal;
 
+use super::around;
 use super::disk::keep_layers;
-use super::{around, events};
 use crate::engine::image::{Image, Layer, Reference};
 use crate::engine::registry::{Login, Trouble};
 use crate::ids::HostId;
@@ -115,8 +115,6 @@ pub fn keep(
     keep_layers(world, host, image, "tmp/GetImageBlob3084256391", now)
         .map_err(|problem| Refusal::new(500, problem))?;
     world.engine_mut(host).images.pulled(image, reference);
-    let names = (reference.to_string(), reference.familiar_repository());
-    events::image(world, host, (&names.0, &names.1), "pull", now);
     world.touch(host);
     Ok(())
 }

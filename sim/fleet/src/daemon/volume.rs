@@ -5,7 +5,6 @@ use std::time::Duration;
 use fake_mke::engine::Refusal;
 
 use super::disk::{cannot, disk};
-use super::events;
 use crate::engine::Volume;
 use crate::files::Kind;
 use crate::ids::HostId;
@@ -48,8 +47,6 @@ pub fn create(
         );
         Refusal::new(500, format!("create {name}: {}", cannot(&path, errno)))
     })?;
-    let driver = [("driver", "local")];
-    events::other(world, host, ("volume", &name), "create", &driver, now);
     world.engine_mut(host).volumes.insert(name, volume);
     world.touch(host);
     Ok(())
@@ -88,8 +85,6 @@ pub fn remove(
     }
     world.engine_mut(host).volumes.remove(name);
     disk(world, host, now).remove_volume(name);
-    let driver = [("driver", "local")];
-    events::other(world, host, ("volume", name), "destroy", &driver, now);
     world.touch(host);
     Ok(())
 }

@@ -375,12 +375,6 @@ impl Images {
         entry.repositories.insert(reference.repository());
     }
 
-    /// Takes note that an image was pushed.
-    pub(crate) fn pushed(&mut self, image: &Arc<Image>, reference: &Reference) {
-        let entry = self.entry(image);
-        entry.repositories.insert(reference.repository());
-    }
-
     fn entry(&mut self, image: &Arc<Image>) -> &mut Local {
         self.all.entry(image.id.clone()).or_insert_with(|| Local {
             image: Arc::clone(image),

@@ -6,7 +6,6 @@
 //! | [`build`] | versions, and what engines say of themselves |
 //! | [`certificate`] | authorities and certificates |
 //! | [`container`] | containers, their states and logs |
-//! | [`events`] | what an engine has told of its objects |
 //! | [`image`] | images and their names |
 //! | `json` | what Go says about JSON |
 //! | [`mke`] | the processes of MKE, and the Kubernetes of each cluster |
@@ -24,7 +23,6 @@
 pub mod build;
 pub mod certificate;
 pub mod container;
-pub mod events;
 pub mod image;
 pub(crate) mod json;
 pub mod mke;
@@ -110,8 +108,6 @@ pub struct Engine {
     pub networks: BTreeMap<String, Network>,
     /// The swarm that it is in.
     pub membership: Option<Membership>,
-    /// What it tells of its objects.
-    pub told: events::Told,
     /// The join that goes on in the background.
     pub(crate) attempt: Option<swarm::Attempt>,
 }

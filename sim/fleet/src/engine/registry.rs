@@ -290,48 +290,6 @@ impl Registries {
         found.map(|image| (image, took)).map_err(trouble)
     }
 
-    /// Returns whether somebody may push to a repository: on Docker Hub to those under their own
-    /// name, elsewhere to all.
-    ///
-    /// # Errors
-    ///
-    /// Returns what the engine says otherwise.
-    pub(crate) fn may_push(
-        &self,
-        reference: &Reference,
-        caller: &Caller<'_>,
-    ) -> Result<(), Trouble> {
-        let registry = self.connect(&reference.domain, caller)?;
-        let is_hub = reference.domain == "docker.io";
-        let is_user = |login: &Login| registry.users.get(&login.username) == Some(&login.password);
-        let message = match caller.login {
-            None if registry.users.is_empty() && !is_hub => return Ok(()),
-            Some(_) if registry.users.is_empty() && !is_hub => return Ok(()),
-            None if is_hub => "denied: requested access to the resource is denied",
-            None => "no basic auth credentials",
-            Some(login) if !is_user(login) => "unauthorized: authentication required",
-            Some(login)
-                if is_hub && !reference.path.starts_with(&format!("{}/", login.username)) =>
-            {
-                "denied: requested access to the resource is denied"
-            }
-            Some(_) => return Ok(()),
-        };
-        Err(Trouble {
-            message: message.to_owned(),
-            took: registry.round_trip * 3,
-        })
-    }
-
-    /// Keeps an image that was pushed.
-    pub(crate) fn keep(&mut self, reference: &Reference, image: &Arc<Image>) {
-        let registry = self.registry(&reference.domain);
-        let path = reference.path.clone();
-        let repository = registry.repositories.entry(path).or_default();
-        let tag = reference.tag.clone().unwrap_or_else(|| "latest".to_owned());
-        repository.tags.insert(tag, Arc::clone(image));
-    }
-
     /// Connects to a registry.
     fn connect(&self, domain: &str, caller: &Caller<'_>) -> Result<&Registry, Trouble> {
         let endpoint = endpoint(domain);
@@ -490,20 +448,6 @@ impl Registry {
         has_version.then(|| own.image(image, reference))
     }
 
-    /// Returns where a layer of a repository is.
-    pub(crate) fn place_of(&self, layer: &Layer, path: &str) -> Place {
-        let has = |repository: &Repository| {
-            let mut images = repository.tags.values();
-            images.any(|image| image.layers.contains(layer))
-        };
-        if self.repositories.get(path).is_some_and(has) {
-            return Place::Here;
-        }
-        let mut others = self.repositories.iter();
-        let other = others.find(|(_, repository)| has(repository));
-        other.map_or(Place::Nowhere, |(path, _)| Place::In(path.clone()))
-    }
-
     /// Returns how long layers take to come, with some of them at the same time.
     pub fn transfer(&self, layers: &[Layer], at_once: usize) -> Duration {
         let bytes: u64 = layers.iter().map(|layer| layer.compressed).sum();
@@ -513,15 +457,4 @@ impl Registry {
             + Duration::from_millis(bytes % self.bandwidth.max(1) * 1000 / self.bandwidth.max(1))
             + self.round_trip * (2 * rounds + 2)
     }
-}
-
-/// Where a registry has a layer.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Place {
-    /// In the repository that it belongs to.
-    Here,
-    /// In another repository.
-    In(String),
-    /// Nowhere: it has to be sent.
-    Nowhere,
 }

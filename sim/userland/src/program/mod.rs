@@ -22,7 +22,6 @@ mod dnf;
 mod docker;
 mod dockerd;
 mod dpkg;
-mod dump;
 mod expr;
 mod file;
 mod find;
@@ -116,7 +115,6 @@ const TABLES: &[&[Program]] = &[
     awk::PROGRAMS,
     busybox::PROGRAMS,
     digest::PROGRAMS,
-    dump::PROGRAMS,
     expr::PROGRAMS,
     file::PROGRAMS,
     find::PROGRAMS,

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::flags::{Flag, Flags};
 use super::{Docker, Failure, Outcome, only, said, some, unknown, usage};
 use fleet::daemon::lifecycle::{self, Removal};
-use fleet::daemon::{container, events, process};
+use fleet::daemon::{container, process};
 use fleet::engine::build;
 use fleet::engine::container::Restart;
 use fleet::process::Signal;
@@ -20,13 +20,20 @@ const UNKNOWN: &[&str] = &[
     "commit",
     "compose",
     "context",
+    "cp",
     "diff",
+    "events",
     "export",
+    "history",
     "import",
     "manifest",
     "plugin",
+    "port",
+    "push",
     "search",
     "stack",
+    "stats",
+    "top",
     "trust",
 ];
 
@@ -46,14 +53,10 @@ impl Docker<'_> {
             "rename" => self.rename(rest).await,
             "wait" => self.wait_for(rest).await,
             "logs" => self.logs(rest).await,
-            "port" => self.port(rest).await,
-            "stats" => self.stats(rest).await,
-            "top" => self.top(rest).await,
             "update" => self.update_containers(rest).await,
             "inspect" => self.inspect(rest, Some("container")).await,
             "prune" => self.prune_containers(rest).await,
             "exec" => self.exec(rest).await,
-            "cp" => self.copy(rest).await,
             word if UNKNOWN.contains(&word) => Err(unknown(format!("the command {word}"))),
             word => Err(said(format!(
                 "docker: '{word}' is not a docker command.\nSee 'docker --help'"
@@ -104,13 +107,8 @@ impl Docker<'_> {
         for name in &flags.rest {
             let stopped = match self.stop_one(name, grace).await {
                 Ok(()) if word == "restart" => {
-                    self.engine(|world, host, now| {
-                        lifecycle::start(world, host, name, now)?;
-                        let id = container::find(world, host, name)?.id.clone();
-                        events::container_by_id(world, host, &id, "restart", Vec::new(), now);
-                        Ok(())
-                    })
-                    .await
+                    self.engine(|world, host, now| lifecycle::start(world, host, name, now))
+                        .await
                 }
                 stopped => stopped,
             };
@@ -124,14 +122,10 @@ impl Docker<'_> {
 
     /// Asks a container to end, and ends it where it does not within a time.
     async fn stop_one(&mut self, name: &str, grace: Duration) -> Result<(), Failure> {
-        let (id, is_alive, is_program, took, code) = self
-            .engine(|world, host, now| {
+        let (id, is_program, took, code) = self
+            .engine(|world, host, _| {
                 let container = container::find(world, host, name)?;
-                let (id, is_alive) = (container.id.clone(), container.state.status.is_alive());
-                if is_alive {
-                    let more = vec![("signal", Signal::TERM.0.to_string())];
-                    events::container_by_id(world, host, &id, "kill", more, now);
-                }
+                let id = container.id.clone();
                 let is_program = process::is_program(world, host, &id);
                 let took = lifecycle::time_to_end(world, host, &id, grace);
                 let code = lifecycle::exit_by_term(world, host, &id);
@@ -139,7 +133,7 @@ impl Docker<'_> {
                     container::change(world, host, &id, |one| one.state.was_stopped = true);
                     process::signal(world, host, &id, Signal::TERM.0);
                 }
-                Ok((id, is_alive, is_program, took, code))
+                Ok((id, is_program, took, code))
             })
             .await?;
         let code = match is_program {
@@ -153,14 +147,8 @@ impl Docker<'_> {
                 if ended.is_ok() { 0 } else { 137 }
             }
         };
-        self.engine(|world, host, now| {
-            lifecycle::end(world, host, &id, code, now)?;
-            if is_alive {
-                events::container_by_id(world, host, &id, "stop", Vec::new(), now);
-            }
-            Ok(())
-        })
-        .await
+        self.engine(|world, host, now| lifecycle::end(world, host, &id, code, now))
+            .await
     }
 
     /// Says why something failed, and returns the exit status.
@@ -244,7 +232,7 @@ impl Docker<'_> {
         let [old, new] = flags.rest.as_slice() else {
             return Err(usage("rename", "requires exactly 2 arguments"));
         };
-        self.engine(|world, host, now| lifecycle::rename(world, host, old, new, now))
+        self.engine(|world, host, _| lifecycle::rename(world, host, old, new))
             .await?;
         Ok(0)
     }

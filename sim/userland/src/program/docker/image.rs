@@ -12,7 +12,7 @@ use super::{Docker, Failure, Outcome, only, said, some, unknown, usage};
 use fake_mke::engine::Refusal;
 use fleet::HostId;
 use fleet::daemon::disk::{cannot, disk};
-use fleet::daemon::{events, pull, show};
+use fleet::daemon::{pull, show};
 use fleet::engine::image::{Local, Reference, familiar, is_repository};
 use fleet::engine::registry::Login;
 use fleet::engine::value::{Value, map};
@@ -45,9 +45,7 @@ impl Docker<'_> {
             ["inspect", rest @ ..] => self.inspect(rest, Some("image")).await,
             ["rm" | "remove", rest @ ..] => self.remove_images(rest).await,
             ["tag", rest @ ..] => self.tag(rest).await,
-            ["push", rest @ ..] => self.push(rest).await,
             ["prune", rest @ ..] => self.prune_images(rest).await,
-            ["history", rest @ ..] => self.history(rest).await,
             ["load", rest @ ..] => self.load(rest).await,
             ["save", rest @ ..] => self.save(rest).await,
             [word, ..] => Err(unknown(format!("the command image {word}"))),
@@ -187,12 +185,11 @@ impl Docker<'_> {
                 "Error parsing reference: \"{new}\" is not a valid repository/tag: {text}"
             ))
         })?;
-        self.engine(|world, host, now| {
+        self.engine(|world, host, _| {
             let local = find(world, host, old)?;
             let image = std::sync::Arc::clone(&local.image);
             if let Some(name) = reference.tagged() {
                 world.engine_mut(host).images.tag(&image, &name);
-                events::image(world, host, (&image.id, &name), "tag", now);
             }
             Ok(())
         })
@@ -491,7 +488,6 @@ fn remove(
     }
     let mut lines = Vec::new();
     for name in &goes {
-        events::image(world, host, (&id, &id), "untag", now);
         world.engine_mut(host).images.untag(&id, name);
         lines.push(format!("Untagged: {}", familiar(name)));
     }
@@ -499,7 +495,6 @@ fn remove(
         for digest in show::local::digests(&local) {
             lines.push(format!("Untagged: {digest}"));
         }
-        events::image(world, host, (&id, &id), "delete", now);
         let images = &mut world.engine_mut(host).images;
         images.remove(&id);
         let unused: Vec<_> = images.missing_layers(&local.image);

@@ -4,22 +4,17 @@
 //! |---|---|
 //! | [`archive`] | `save`, `load` |
 //! | [`container`] | `rm`, `stop`, `wait`, … |
-//! | [`copy`] | `cp` |
-//! | [`events`] | `events` |
 //! | [`exec`] | `exec` |
 //! | [`flags`] | the reader of its command line |
-//! | [`history`] | `history` |
 //! | [`image`] | `pull`, `images`, `login`, … |
 //! | [`info`] | `info` as lines |
 //! | [`inspect`] | `inspect`, of everything |
 //! | [`listing`] | tables, and the templates of `--format` |
 //! | [`logs`] | `logs`, and what those see who are attached |
-//! | [`look`] | `top`, `stats`, `port` |
 //! | [`network`], [`volume`] | networks and volumes |
 //! | [`node`] | `node` |
 //! | [`object`] | `config`, `secret` |
 //! | [`ps`] | `ps` |
-//! | [`push`] | `push` |
 //! | [`mod@run`] | `run`, `create` |
 //! | [`service`] | `service` |
 //! | [`swarm`] | `swarm` |
@@ -27,22 +22,17 @@
 
 mod archive;
 mod container;
-mod copy;
-mod events;
 mod exec;
 mod flags;
-mod history;
 mod image;
 mod info;
 mod inspect;
 mod listing;
 mod logs;
-mod look;
 mod network;
 mod node;
 mod object;
 mod ps;
-mod push;
 mod run;
 mod service;
 mod swarm;
@@ -204,7 +194,6 @@ impl Docker<'_> {
         match (*command, rest) {
             ("info", rest) | ("system", ["info", rest @ ..]) => self.info(rest).await,
             ("version", rest) => self.version(rest).await,
-            ("events", rest) | ("system", ["events", rest @ ..]) => self.events(rest).await,
             ("system", rest) => self.system(rest).await,
             ("inspect", rest) => self.inspect(rest, None).await,
             ("container", rest) => match rest.split_first() {
@@ -214,7 +203,7 @@ impl Docker<'_> {
             ("image", rest) => self.image(rest).await,
             ("images", rest) => self.images(rest).await,
             ("rmi", rest) => self.remove_images(rest).await,
-            ("pull" | "push" | "tag" | "load" | "save" | "history", rest) => {
+            ("pull" | "tag" | "load" | "save", rest) => {
                 self.image(&[&[*command], rest].concat()).await
             }
             ("login", rest) => self.log_in(rest).await,

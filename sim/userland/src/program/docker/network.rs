@@ -4,7 +4,7 @@ use super::flags::{Flag, Flags};
 use super::listing::{Listing, labels};
 use super::{Docker, Outcome, only, some, unknown};
 use fake_mke::engine::Refusal;
-use fleet::daemon::{events, show};
+use fleet::daemon::show;
 use fleet::engine::names;
 use fleet::engine::network::{Network, PREDEFINED};
 use fleet::engine::value::map;
@@ -66,8 +66,6 @@ impl Docker<'_> {
                 network.is_attachable = flags.has("attachable");
                 network.is_internal = flags.has("internal");
                 let id = network.id.clone();
-                let known = [("name", name.as_str()), ("type", driver.as_str())];
-                events::other(world, host, ("network", &id), "create", &known, now);
                 world
                     .engine_mut(host)
                     .networks
@@ -126,7 +124,7 @@ impl Docker<'_> {
     async fn remove_networks(&mut self, words: &[&str]) -> Outcome {
         let flags = Flags::parse(&[Flag::switch("force").short('f')], words)?;
         some(&flags, "network rm")?;
-        self.each(&flags.rest, |world, host, now, name| {
+        self.each(&flags.rest, |world, host, _, name| {
             let engine = world.engine(host);
             let mut networks = engine.networks.values();
             let found = networks.find(|one| one.name == name || one.id.starts_with(name));
@@ -143,10 +141,7 @@ impl Docker<'_> {
                     format!("error while removing network: network {found} has active endpoints");
                 return Err(Refusal::new(403, message));
             }
-            if let Some(gone) = world.engine_mut(host).networks.remove(&found) {
-                let known = [("name", gone.name.as_str()), ("type", gone.driver.as_str())];
-                events::other(world, host, ("network", &gone.id), "destroy", &known, now);
-            }
+            world.engine_mut(host).networks.remove(&found);
             Ok(name.to_owned())
         })
         .await

@@ -1,4 +1,4 @@
-//! Images: archives, registries, history.
+//! Images: archives.
 
 use super::*;
 
@@ -101,80 +101,4 @@ async fn what_is_no_archive_is_refused_as_the_engine_does() {
         let (status, said) = cluster.bad(0, script).await;
         assert_eq!((status, said), (1, format!("{wanted}\n")), "{script}");
     }
-}
-
-#[tokio::test(start_paused = true)]
-async fn an_image_is_pushed_to_those_who_let_one_in() {
-    let cluster = Cluster::new(54, 2);
-    enter(&cluster.fleet, |world, _| {
-        let registry = world.engines.registries.registry("registry.lab");
-        registry.users.insert("u".to_owned(), "p".to_owned());
-    });
-    cluster
-        .good(0, "docker pull -q alpine; docker tag alpine registry.lab/a/mine:1; docker tag alpine nobody/mine")
-        .await;
-
-    let (_, said) = cluster.bad(0, "docker push registry.lab/a/mine:1").await;
-    assert_eq!(said, "no basic auth credentials\n");
-    let (_, said) = cluster.bad(0, "docker push nobody/mine").await;
-    assert_eq!(said, "denied: requested access to the resource is denied\n");
-    let (_, said) = cluster
-        .bad(
-            0,
-            "docker tag alpine registry.nowhere/x; docker push registry.nowhere/x",
-        )
-        .await;
-    assert!(
-        said.ends_with("lookup registry.nowhere: no such host\n"),
-        "{said}"
-    );
-    let (_, said) = cluster.bad(0, "docker push registry.lab/a/other").await;
-    assert_eq!(
-        said,
-        "An image does not exist locally with the tag: registry.lab/a/other\n"
-    );
-    let (_, said) = cluster.bad(0, "docker push registry.lab/a/mine:2").await;
-    assert_eq!(said, "tag does not exist: registry.lab/a/mine:2\n");
-
-    cluster
-        .good(
-            0,
-            "echo p | docker login -u u --password-stdin registry.lab",
-        )
-        .await;
-    let push = "docker push registry.lab/a/mine:1 | sed 's/[0-9a-f]\\{12,\\}/ID/'";
-    let said = cluster.good(0, push).await;
-    assert_eq!(
-        said,
-        "The push refers to repository [registry.lab/a/mine]\nID: Preparing\nID: Pushed\n\
-         1: digest: sha256:ID size: 528\n"
-    );
-    let said = cluster.good(0, push).await;
-    assert!(said.contains("ID: Layer already exists\n"), "{said}");
-    let script = "docker image inspect registry.lab/a/mine:1 --format '{{len .RepoDigests}}'";
-    assert_eq!(cluster.good(0, script).await, "2\n");
-    cluster
-        .good(
-            1,
-            "echo p | docker login -u u --password-stdin registry.lab",
-        )
-        .await;
-    cluster
-        .good(1, "docker run --rm registry.lab/a/mine:1 true")
-        .await;
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_history_has_a_step_for_each_layer() {
-    let cluster = Cluster::new(55, 1);
-    cluster.good(0, "docker pull -q alpine").await;
-
-    let script =
-        "docker history alpine --format '{{.CreatedBy}} {{.Size}}'; docker history -q alpine";
-    let said = cluster.good(0, script).await;
-
-    let lines: Vec<&str> = said.lines().collect();
-    assert_eq!(lines[0], "/bin/sh -c #(nop)  CMD [\"/bin/sh\"] 0B");
-    assert!(lines[1].ends_with("… 8MB"), "{said}");
-    assert_eq!((lines.len(), lines[3]), (4, "<missing>"));
 }

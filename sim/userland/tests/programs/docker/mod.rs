@@ -2,7 +2,6 @@
 
 mod autolock;
 mod daemon;
-mod events;
 mod images;
 mod msr;
 mod programs;

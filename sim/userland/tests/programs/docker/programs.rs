@@ -32,8 +32,7 @@ async fn commands_run_in_a_container_that_runs() {
         docker exec cc cat /data/g; echo in | docker exec -i cc cat; echo in | docker exec cc cat
         docker exec cc env; docker exec -d cc touch /made; docker exec cc ls /made
         docker exec -u nobody cc whoami; docker exec -w /tmp cc pwd
-        docker top cc -o pid,args | tail -n 1 | awk '{ print $2, $3 }'
-        docker stats --no-stream --format '{{.Name}} {{.PIDs}}'; docker exec cc nosuch; echo $?
+        docker exec cc nosuch; echo $?
         docker exec cc kill -TERM 1; docker inspect cc --format '{{.State.Running}}'";
 
     let said = cluster.good(0, script).await;
@@ -41,7 +40,7 @@ async fn commands_run_in_a_container_that_runs() {
     let host = cluster.good(0, "docker ps -q").await;
     let wanted = format!(
         "5\nb\nnew\nin\nPATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin\n\
-         HOSTNAME={}\nA=b\nHOME=/root\n/made\nnobody\n/tmp\nsleep 1000\ncc 1\nOCI runtime exec failed: \
+         HOSTNAME={}\nA=b\nHOME=/root\n/made\nnobody\n/tmp\nOCI runtime exec failed: \
          exec failed: unable to start container process: exec: \"nosuch\": executable file not \
          found in $PATH: unknown\n126\ntrue\n",
         host.trim()
@@ -130,38 +129,6 @@ async fn what_is_not_in_an_image_cannot_be_run() {
         "{}",
         ran.stderr
     );
-}
-
-#[tokio::test(start_paused = true)]
-async fn files_are_copied_in_and_out() {
-    let cluster = Cluster::new(65, 1);
-    cluster.good(0, "docker pull -q alpine").await;
-    let script = "docker create --name cc -v vv:/v alpine >/dev/null; mkdir d; echo x > d/f; ln -s f d/l
-        docker cp d cc:/tmp; docker cp d/. cc:/v; docker cp d/f cc:/root/g; docker start cc >/dev/null
-        docker cp cc:/tmp/d out; cat out/f; readlink out/l; docker cp cc:/root/g .; cat g
-        ls /var/lib/docker/volumes/vv/_data; docker cp cc:/bin/busybox b && test -s b && echo copied
-        docker cp cc:/tmp/d - | tar tf - ; tar cf - d/f | docker cp - cc:/root; docker cp cc:/root/d/f h; cat h
-        docker cp cc:/etc/hostname - | tar tf -";
-
-    let ran = cluster.sh(0, script).await;
-
-    assert_eq!(ran.stderr, "");
-    assert_eq!(
-        ran.stdout,
-        "x\nf\nx\nf\nl\ncopied\nd/\nd/f\nd/l\nx\nhostname\n"
-    );
-    let (_, said) = cluster.bad(0, "docker cp cc:/nosuch .").await;
-    assert_eq!(
-        said,
-        "Error response from daemon: Could not find the file /nosuch in container cc\n"
-    );
-    let (_, said) = cluster.bad(0, "docker cp nosuch:/x .").await;
-    assert_eq!(
-        said,
-        "Error response from daemon: No such container: nosuch\n"
-    );
-    let (_, said) = cluster.bad(0, "docker cp nosuch cc:/").await;
-    assert_eq!(said, "lstat /work/nosuch: no such file or directory\n");
 }
 
 #[tokio::test(start_paused = true)]
