@@ -370,6 +370,16 @@ fn hints_have_no_hand_written_commands() {
 }
 
 #[test]
+fn only_sys_modules_depend_on_the_local_system() {
+    let pattern =
+        r"std::os::|\b(rustix|nix|unix)::|net::\{?Unix|cfg.*(unix|target_os)|process_group";
+
+    let found = product_lines(pattern, &["/src/sys", "cli/src/real/"]);
+
+    assert!(found.is_empty(), "move it to `sys`: {found:#?}");
+}
+
+#[test]
 fn messages_have_no_embedded_hints() {
     let renderers = [
         "cli/src/error.rs",

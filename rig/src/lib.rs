@@ -22,6 +22,7 @@
 //! | [`transfer`] | verified uploads and downloads of any size |
 //! | [`packages`] | scripts for apt, dnf and yum, zypper |
 //! | [`os`] | os-release |
+//! | `sys` | code that depends on the operating system of this machine |
 //! | [`shell`] | quoting |
 //! | [`windows`] | scripts for Windows hosts |
 //! | [`redact`] | redaction of known secrets |
@@ -53,6 +54,7 @@ pub(crate) mod remedy;
 pub mod retry;
 pub mod sessions;
 pub mod shell;
+mod sys;
 pub mod tls;
 pub mod transfer;
 pub mod windows;

@@ -1,6 +1,5 @@
 //! Runs commands on the local machine.
 
-use std::os::unix::process::ExitStatusExt as _;
 use std::process::Stdio;
 use std::sync::Arc;
 
@@ -12,6 +11,7 @@ use super::closing::Closing;
 use crate::connection::{
     ByteStream, Connection, ConnectionError, ExitStatus, Interactive, Process, Terminal,
 };
+use crate::sys::{self, OwnGroup as _};
 
 /// A "connection" to the machine that launchpad runs on.
 #[derive(Debug, Clone, Copy, Default)]
@@ -26,7 +26,7 @@ impl Connection for Local {
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
             // Use a separate process group, so that Ctrl-C reaches only launchpad.
-            .process_group(0)
+            .in_own_group()
             .kill_on_drop(true)
             .spawn()
             .map_err(|error| ConnectionError::Spawn(Arc::new(error)))?;
@@ -41,7 +41,7 @@ impl Connection for Local {
                 .wait()
                 .await
                 .map_err(|error| ConnectionError::Io(Arc::new(error)))?;
-            match (status.code(), status.signal()) {
+            match (status.code(), sys::signal_of(status)) {
                 (Some(code), _) => Ok(ExitStatus::Code(code.unsigned_abs())),
                 (None, Some(signal)) => Ok(ExitStatus::Signal(signal.to_string())),
                 (None, None) => Err(ConnectionError::Lost {

@@ -1,7 +1,6 @@
 //! A local file to upload to hosts.
 
 use std::io;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -12,6 +11,7 @@ use tokio::fs::File;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::Fingerprint;
+use crate::sys;
 
 /// A local file to upload. Its checksum is computed only once, regardless of the number of hosts.
 #[derive(Debug)]
@@ -44,7 +44,7 @@ impl LocalFile {
         Ok(Self {
             path,
             size,
-            mode: metadata.permissions().mode() & 0o7777,
+            mode: sys::mode(&metadata),
             sent: AtomicU64::new(0),
             sha256: sha256.boxed().shared(),
         })

@@ -5,16 +5,16 @@
 //! the answer. Only one process uses the terminal, and secrets never appear in arguments or files.
 
 use std::io::{self, Read as _, Write as _};
-use std::os::unix::net::UnixStream as BlockingStream;
 use std::path::Path;
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use secrecy::{ExposeSecret as _, SecretString};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::{UnixListener, UnixStream};
 use tokio::task::JoinHandle;
 use zeroize::Zeroizing;
+
+use crate::sys::{BlockingStream, UnixListener, UnixStream};
 
 /// Environment variable that passes the socket path to the askpass program.
 pub const VARIABLE: &str = "LAUNCHPAD_ASKPASS";

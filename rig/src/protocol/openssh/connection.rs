@@ -9,15 +9,12 @@ use std::task::{Context, Poll, ready};
 use async_trait::async_trait;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use rustix::process::{Pid, Signal, kill_process};
 use tokio::io::{AsyncRead, ReadBuf};
-use tokio::net::unix::pipe;
 use tokio::sync::{Mutex, watch};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::master::{Master, MasterGuard};
 use super::mux::{self, ControlConnection, Forward, MuxError, Session, TerminalSession};
-use super::pty::Resize;
 use super::{Inner, ResolvedHost, classify};
 use crate::connection::{
     ByteStream, ConnectError, Connection, ConnectionDetails, ConnectionError, ExitStatus,
@@ -26,6 +23,8 @@ use crate::connection::{
 use crate::protocol::closing::Closing;
 use crate::protocol::held::Held;
 use crate::protocol::target;
+use crate::sys::pty::Resize;
+use crate::sys::{self, pipe};
 
 /// Logged when the host reports that a signal killed a process. The log omits the signal name.
 const SIGNALLED: &str = "rtype exit-signal";
@@ -234,14 +233,12 @@ async fn forward_resizes(
     resize: Resize,
     process: Option<u32>,
 ) {
-    let process = process.and_then(|id| i32::try_from(id).ok());
-    let process = process.and_then(Pid::from_raw);
     while sizes.changed().await.is_ok() {
         let size = *sizes.borrow_and_update();
         let is_resized = resize.to(size).is_ok();
         if let Some(process) = process.filter(|_| is_resized) {
             // The master queries the new size on SIGWINCH. Ignore errors: it may have exited.
-            let _ = kill_process(process, Signal::WINCH);
+            let _ = sys::report_resize(process);
         }
     }
 }

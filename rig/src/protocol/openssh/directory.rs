@@ -3,14 +3,14 @@
 //! A master outlives its parent unless it is terminated, and a killed parent cannot clean up. The
 //! watchdog therefore waits for its stdin pipe to close, then terminates any remaining masters.
 
-use std::fs::{DirBuilder, File};
+use std::fs::File;
 use std::io::{self, Write as _};
-use std::os::unix::ffi::OsStrExt as _;
-use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
+
+use crate::sys::{self, OwnGroup as _};
 
 /// Maximum length of the directory path. Socket paths are limited to 104 bytes on the most
 /// restrictive platforms, and `ssh` temporarily appends 17 bytes.
@@ -48,10 +48,10 @@ impl Directory {
         let mut last = io::Error::other("there is no place with a name that is short enough");
         for place in places {
             let path = place.join(format!("launchpad-{:08x}", rand::random::<u32>()));
-            if path.as_os_str().as_bytes().len() > MAX_PATH_LEN {
+            if path.as_os_str().len() > MAX_PATH_LEN {
                 continue;
             }
-            match DirBuilder::new().mode(0o700).create(&path) {
+            match sys::private_directory().create(&path) {
                 Ok(()) => {
                     let watchdog = start_watchdog(&path).inspect_err(|_| {
                         // Best effort: the directory is empty, and the spawn error is more
@@ -114,7 +114,7 @@ fn start_watchdog(path: &Path) -> io::Result<File> {
         .stdout(Stdio::null())
         .stderr(Stdio::null())
         // Use a separate process group so that Ctrl-C does not reach the watchdog.
-        .process_group(0)
+        .in_own_group()
         .spawn()?;
     let stdin = child
         .stdin

@@ -8,7 +8,6 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use rustix::process::{Pid, Signal, kill_process};
 use tokio::io::AsyncReadExt as _;
 use tokio::process::{Child, ChildStderr};
 use tokio::sync::{mpsc, watch};
@@ -18,6 +17,7 @@ use super::classify::{self, SshOutput};
 use super::directory::Directory;
 use super::mux;
 use crate::retry::Backoff;
+use crate::sys::{self, OwnGroup as _};
 
 /// Maximum number of bytes read from the end of a log.
 const MAX_LOG_READ: u64 = 256 << 10;
@@ -245,7 +245,7 @@ impl Running {
             .stdout(Stdio::null())
             .stderr(Stdio::piped())
             // Use a separate process group so that only launchpad receives Ctrl-C.
-            .process_group(0)
+            .in_own_group()
             .kill_on_drop(true)
             .spawn()?;
         let process = child.id();
@@ -299,10 +299,9 @@ impl Running {
         if tokio::time::timeout(SHUTDOWN_TIMEOUT, left).await.is_ok() {
             return;
         }
-        let process = self.child.id().and_then(|id| i32::try_from(id).ok());
-        if let Some(process) = process.and_then(Pid::from_raw) {
+        if let Some(process) = self.child.id() {
             // SIGTERM lets `ssh` terminate its child processes; SIGKILL does not.
-            let _ = kill_process(process, Signal::TERM);
+            let _ = sys::terminate(process);
         }
         if tokio::time::timeout(SHUTDOWN_TIMEOUT, self.child.wait())
             .await

@@ -11,7 +11,6 @@
 //! | `master` | the control master process |
 //! | `mux` | the control socket protocol |
 //! | `connection` | processes and streams |
-//! | `pty` | the pseudo-terminal passed to a master |
 //! | `classify` | conversion of `ssh` diagnostics to errors |
 //! | `directory` | the socket directory and cleanup after a crash |
 //! | `askpass` | forwarding of prompts to the user |
@@ -23,7 +22,6 @@ mod connection;
 mod directory;
 mod master;
 mod mux;
-mod pty;
 
 use std::collections::HashMap;
 use std::ffi::{OsStr, OsString};
@@ -49,6 +47,7 @@ use super::handshakes::Handshakes;
 use crate::connection::{
     ConnectError, Connection, Connector, Endpoint, OpenSshEndpoint, Unprepared,
 };
+use crate::sys::OwnGroup as _;
 
 /// Timeout for `ssh -G`, which may run user commands through `Match exec`.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(30);
@@ -353,7 +352,7 @@ impl Inner {
             .env_clear()
             .envs(self.environment(&[]))
             .stdin(Stdio::null())
-            .process_group(0)
+            .in_own_group()
             .kill_on_drop(true)
             .output();
         let output = tokio::time::timeout(QUERY_TIMEOUT, asked)

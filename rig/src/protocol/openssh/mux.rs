@@ -5,20 +5,16 @@
 //! connection if the master refused a session, report a lost connection as exit status 255, and mix
 //! its diagnostics with the output of the remote command.
 
-use std::io::{self, IoSlice};
-use std::mem::MaybeUninit;
-use std::os::fd::{AsFd as _, BorrowedFd, OwnedFd};
+use std::io::{self};
 use std::path::Path;
 use std::time::Duration;
 
-use rustix::net::{SendAncillaryBuffer, SendAncillaryMessage, SendFlags};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, Interest};
-use tokio::net::UnixStream;
-use tokio::net::unix::pipe;
 
-use super::pty::{self, Pty, Resize};
 use crate::connection::Terminal;
 use crate::retry::Backoff;
+use crate::sys::pty::{self, Pty, Resize};
+use crate::sys::{self, AsFd as _, BorrowedFd, OwnedFd, UnixStream, pipe};
 
 const VERSION: u32 = 4;
 /// Disables the escape character, so that all bytes pass through unchanged.
@@ -152,16 +148,7 @@ impl ControlConnection {
 
     /// Sends a file descriptor, with the one data byte that must accompany it.
     async fn send_fd(&self, file: BorrowedFd<'_>) -> Result<(), MuxError> {
-        let send = || {
-            let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];
-            let mut control = SendAncillaryBuffer::new(&mut space);
-            let files = [file];
-            // The buffer has room for exactly one descriptor.
-            control.push(SendAncillaryMessage::ScmRights(&files));
-            let byte = [IoSlice::new(&[0])];
-            let sent = rustix::net::sendmsg(&self.stream, &byte, &mut control, SendFlags::empty());
-            sent.map(drop).map_err(io::Error::from)
-        };
+        let send = || sys::send_fd(&self.stream, file);
         self.stream
             .async_io(Interest::WRITABLE, send)
             .await

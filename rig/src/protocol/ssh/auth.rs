@@ -8,7 +8,6 @@ use russh::keys::agent::client::AgentClient;
 use russh::keys::{HashAlg, PrivateKeyWithHashAlg};
 use russh::{MethodKind, MethodSet};
 use secrecy::ExposeSecret as _;
-use tokio::net::UnixStream;
 
 use super::algorithms::Algorithms;
 use super::channel::Shared;
@@ -19,6 +18,7 @@ use super::passwords::{AskPassword, PasswordQuestion, Passwords};
 use super::signing::SigningKey;
 use crate::connection::ConnectError;
 use crate::observer::printable;
+use crate::sys::UnixStream;
 
 /// The supported methods, in OpenSSH's order.
 const KNOWN: [MethodKind; 3] = [

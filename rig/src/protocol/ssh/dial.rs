@@ -10,6 +10,7 @@ use tokio::time::Instant;
 use super::config::{AddressFamily, HostConfig};
 use crate::connection::ConnectError;
 use crate::protocol::target;
+use crate::sys::bind_device;
 
 /// The delay between attempts, as in OpenSSH.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -109,16 +110,6 @@ async fn connect(address: SocketAddr, config: &HostConfig) -> io::Result<TcpStre
         socket.bind(SocketAddr::new(from, 0))?;
     }
     socket.connect(address).await
-}
-
-#[cfg(any(target_os = "linux", target_os = "android"))]
-fn bind_device(socket: &TcpSocket, name: &str) -> io::Result<()> {
-    socket.bind_device(Some(name.as_bytes()))
-}
-
-#[cfg(not(any(target_os = "linux", target_os = "android")))]
-fn bind_device(_: &TcpSocket, _: &str) -> io::Result<()> {
-    Err(io::Error::other("this system has no way to do that"))
 }
 
 fn classify(error: io::Error, target: &str, limit: Duration) -> ConnectError {

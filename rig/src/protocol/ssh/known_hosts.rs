@@ -2,9 +2,7 @@
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry as Slot;
-use std::fs::OpenOptions;
 use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 use std::time::SystemTime;
@@ -17,6 +15,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::pattern;
 use crate::connection::ConnectError;
+use crate::sys;
 
 /// The role of the key in an entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -123,16 +122,12 @@ impl KnownHosts {
     /// Appends a line for `name`.
     pub(super) fn append(path: &Path, name: &str, hashed: bool, key: &str) -> io::Result<()> {
         if let Some(directory) = path.parent().filter(|directory| !directory.exists()) {
-            std::fs::DirBuilder::new()
-                .recursive(true)
-                .mode(0o700)
-                .create(directory)?;
+            sys::private_directory().recursive(true).create(directory)?;
         }
-        let mut file = OpenOptions::new()
+        let mut file = sys::private_file()
             .read(true)
             .append(true)
             .create(true)
-            .mode(0o600)
             .open(path)?;
         let is_file = file.metadata()?.is_file();
         if is_file && textfile::is_utf16(&textfile::read_start(&file, 1)?) {
@@ -164,7 +159,7 @@ fn load<'r>(
     let stamp = Stamp {
         modified: metadata.modified().ok(),
         length: metadata.len(),
-        inode: metadata.ino(),
+        inode: sys::inode(&metadata),
     };
     let read = match files.entry(path.to_owned()) {
         Slot::Occupied(slot) => slot.into_mut(),
@@ -366,7 +361,7 @@ mod tests {
 
         let text = std::fs::read_to_string(&path).unwrap();
         assert_eq!(text, "web ssh-ed25519 AAAA\n[db]:22022 ssh-ed25519 AAAB\n");
-        let mode = |path: &Path| std::fs::metadata(path).unwrap().mode() & 0o777;
+        let mode = |path: &Path| sys::mode(&path.metadata().unwrap()) & 0o777;
         assert_eq!((mode(&path), mode(path.parent().unwrap())), (0o600, 0o700));
     }
 

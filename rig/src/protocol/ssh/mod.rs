@@ -43,7 +43,6 @@ mod wire;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::net::IpAddr;
-use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, SystemTime};
@@ -76,6 +75,7 @@ use crate::connection::{
     ByteStream, ConnectError, Connection, ConnectionDetails, Connector, Endpoint, SshEndpoint,
     Unprepared,
 };
+use crate::sys;
 
 /// Timeouts for SSH connections.
 #[derive(Debug, Clone, Copy)]
@@ -160,7 +160,7 @@ impl SshOptions {
             agent: None,
             home: home.to_owned(),
             local_user: String::new(),
-            local_uid: std::fs::metadata(home).map_or(0, |home| home.uid()),
+            local_uid: std::fs::metadata(home).map_or(0, |home| sys::owner(&home)),
             local_host: "localhost".to_owned(),
             environment: BTreeMap::new(),
             match_exec: false,

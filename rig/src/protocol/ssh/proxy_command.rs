@@ -10,6 +10,7 @@ use tokio::sync::watch;
 
 use crate::connection::{ByteStream, ConnectError};
 use crate::protocol::held::Held;
+use crate::sys::OwnGroup as _;
 
 /// Number of trailing stderr bytes to keep.
 const MAX_STDERR_LEN: usize = 4 << 10;
@@ -70,7 +71,7 @@ pub(super) fn start(
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         // Use a separate process group so that only launchpad receives Ctrl-C.
-        .process_group(0)
+        .in_own_group()
         .kill_on_drop(true)
         .spawn()
         .map_err(|error| failed(error.to_string()))?;

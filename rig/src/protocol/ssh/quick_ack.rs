@@ -12,6 +12,8 @@ use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 
+use crate::sys::acknowledge;
+
 /// A TCP stream that acknowledges received data immediately.
 pub(super) struct QuickAck(pub(super) TcpStream);
 
@@ -48,16 +50,6 @@ impl AsyncWrite for QuickAck {
         Pin::new(&mut self.get_mut().0).poll_shutdown(context)
     }
 }
-
-/// Sends any pending ACK and enables quick ACKs. Linux reverts to delayed ACKs automatically
-/// (tcp(7)). If this call fails, the socket still works, but more slowly.
-#[cfg(any(target_os = "linux", target_os = "android"))]
-fn acknowledge(stream: &TcpStream) {
-    let _ = stream.set_quickack(true);
-}
-
-#[cfg(not(any(target_os = "linux", target_os = "android")))]
-fn acknowledge(_: &TcpStream) {}
 
 #[cfg(test)]
 #[cfg(target_os = "linux")]

@@ -7,9 +7,9 @@ use russh::keys::ssh_encoding::Encode as _;
 use russh::keys::ssh_key::private::KeypairData;
 use russh::keys::ssh_key::{self, Signature};
 use russh::keys::{HashAlg, PrivateKey, PublicKey};
-use tokio::net::UnixStream;
 
 use super::offers::Signer;
+use crate::sys::UnixStream;
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum SignError {

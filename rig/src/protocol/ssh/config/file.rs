@@ -1,7 +1,6 @@
 //! Parses ssh_config files into lines, blocks and includes.
 
 use std::io;
-use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -11,6 +10,7 @@ use super::tokens;
 use super::words::{criteria_words, split_keyword, words};
 use super::world::World;
 use crate::connection::ConnectError;
+use crate::sys;
 
 const MAX_FILE_SIZE: usize = 16 << 20;
 
@@ -180,13 +180,15 @@ impl Reader<'_> {
 
     fn write_fault(&self, path: &Path) -> Option<String> {
         let metadata = std::fs::metadata(path).ok().filter(|it| it.is_file())?;
-        let us = std::fs::metadata(self.home).ok().map(|home| home.uid());
-        if metadata.uid() != 0 && us != Some(metadata.uid()) {
+        let us = std::fs::metadata(self.home)
+            .ok()
+            .map(|home| sys::owner(&home));
+        if sys::owner(&metadata) != 0 && us != Some(sys::owner(&metadata)) {
             return Some("this file belongs to another user".to_owned());
         }
         // With per-user groups and umask 002, as on Debian, all of a user's files are
         // group-writable.
-        let (mode, group) = (metadata.mode(), metadata.gid());
+        let (mode, group) = (sys::mode(&metadata), sys::group(&metadata));
         let is_own_group = || us.is_some_and(|us| self.world.is_group_of_one(group, us));
         let is_safe = mode & 0o002 == 0 && (mode & 0o020 == 0 || is_own_group());
         (!is_safe).then(|| {

@@ -16,16 +16,16 @@ use tokio::net::unix::pipe;
 use crate::connection::TerminalSize;
 
 /// Both ends of a pseudo-terminal.
-pub(super) struct Pty {
+pub(crate) struct Pty {
     ours: OwnedFd,
     theirs: OwnedFd,
 }
 
 /// A handle for resizing the terminal.
-pub(super) struct Resize(OwnedFd);
+pub(crate) struct Resize(OwnedFd);
 
 impl Pty {
-    pub(super) fn open(size: TerminalSize) -> io::Result<Self> {
+    pub(crate) fn open(size: TerminalSize) -> io::Result<Self> {
         let flags = OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC;
         let ours = rustix::pty::openpt(flags)?;
         rustix::pty::grantpt(&ours)?;
@@ -36,13 +36,13 @@ impl Pty {
     }
 
     /// Returns the end to pass to the control master.
-    pub(super) fn theirs(&self) -> &OwnedFd {
+    pub(crate) fn theirs(&self) -> &OwnedFd {
         &self.theirs
     }
 
     /// Switches to raw mode, since the remote terminal handles echo and line editing, and returns
     /// the local end. Call this after the control master has received the other end.
-    pub(super) fn into_streams(self) -> io::Result<(pipe::Sender, Output, Resize)> {
+    pub(crate) fn into_streams(self) -> io::Result<(pipe::Sender, Output, Resize)> {
         let mut modes = rustix::termios::tcgetattr(&self.theirs)?;
         modes.make_raw();
         rustix::termios::tcsetattr(&self.theirs, OptionalActions::Now, &modes)?;
@@ -54,7 +54,7 @@ impl Pty {
 }
 
 impl Resize {
-    pub(super) fn to(&self, size: TerminalSize) -> io::Result<()> {
+    pub(crate) fn to(&self, size: TerminalSize) -> io::Result<()> {
         let size = Winsize {
             ws_row: size.rows,
             ws_col: size.columns,
@@ -66,7 +66,7 @@ impl Resize {
 }
 
 /// Terminal output. Reports EOF once all handles to the other end are closed.
-pub(super) struct Output(pipe::Receiver);
+pub(crate) struct Output(pipe::Receiver);
 
 impl AsyncRead for Output {
     fn poll_read(
