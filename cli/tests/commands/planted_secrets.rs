@@ -122,7 +122,7 @@ fn support_bundle(directory: &Path) -> String {
 async fn variables_are_shown_as_written_when_added_and_rotated_and_never_when_removed() {
     let mut site = Site::installed(&["m1"], &[]).await;
     let keys = "environment: {SITE: '${A}'}, labels: {agent: 'x-${B}', db-pass: own-planted, zone: east}, \
-        mcrConfig: {labels: [rack=7, 'site=${C}'], log-opts: {tag: $D}}, \
+        mcrConfig: {labels: [rack=7, 'site=${C}'], log-opts: {tag: $D}, dns-search: [$D]}, \
         hooks: {apply: {before: ['true ${E}', 'echo --from ${F}']}}";
     let added = [
         "+ SITE: ${A}",

@@ -108,9 +108,16 @@ fn host(hosts: &Hosts, id: HostId, facts: &Facts) -> HostSnapshot {
     let text = facts.files.texts.daemon_json.as_deref().unwrap_or_default();
     let settings: Map<String, Value> = serde_json::from_str(text).unwrap_or_default();
     let mask = hosts.run.mask(id, Section::McrConfig);
+    // A variable may have supplied a text that the configuration no longer has.
+    let wanted = hosts.run.daemon_json(id, facts);
+    let is_removed_text = |key: &String, value: &Value| {
+        facts.files.owned.daemon_json.contains_key(key)
+            && !wanted.contains_key(key)
+            && !value.is_boolean()
+    };
     let (withheld, settings): (Vec<_>, Vec<_>) = settings
         .into_iter()
-        .partition(|(key, value)| mask.hides(key, value));
+        .partition(|(key, value)| is_removed_text(key, value) || mask.hides(key, value));
     let channel = facts.files.texts.repository.as_deref();
     let channel = channel.and_then(configurer::repository::channel_of);
     HostSnapshot {
