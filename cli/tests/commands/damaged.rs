@@ -75,10 +75,9 @@ async fn stopped_manager_is_started_before_a_hung_manager_is_restarted() {
     site.on("m2", STOP).await;
     site.hang_engine("m1").await;
 
-    let first = site.expect("apply", 1).await;
-    site.expect("apply", 0).await;
+    let ran = site.expect("apply", 0).await;
 
-    assert_snapshot!(first.transcript());
+    assert_snapshot!(ran.transcript());
 }
 
 #[tokio::test(start_paused = true)]

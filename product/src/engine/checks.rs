@@ -375,7 +375,7 @@ pub(crate) fn hanging(hosts: &Hosts) -> Vec<Finding> {
         Finding::warning(
             id,
             "the engine accepts queries, but does not answer them",
-            "`apply` restarts it if a majority remains. If it first starts a stopped engine, run it a second time",
+            "`apply` restarts it if a majority remains",
         )
     };
     hanging.map(warning).collect()

@@ -101,7 +101,9 @@ impl Phase<MkeDomain> for RestartMcr {
     ) -> Result<(), Failure> {
         // Quorum may be impossible while other managers are down, so wait only after the last one.
         let is_down = |(id, facts): (HostId, &Facts)| {
-            id != step.host && cx.run.is_manager(id) && facts.is_unresponsive()
+            // A hung engine does not prevent the quorum if the swarm has a leader.
+            let is_harmless = facts.is_hanging() && !hosts.cluster.nodes.is_empty();
+            id != step.host && cx.run.is_manager(id) && facts.is_unresponsive() && !is_harmless
         };
         let is_last = !hosts.facts().any(is_down);
         let swarm = restart(cx, step.host, hosts, is_last).await?;
