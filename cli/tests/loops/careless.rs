@@ -47,6 +47,24 @@ pub(crate) const PHASES: [Careless; 4] = [
     },
 ];
 
+/// Replaces a command with one that has no checks, and only restarts all engines.
+pub(crate) fn toy_command(manager: &mut Manager<MkeDomain>) {
+    let restart = |role| {
+        Box::new(Careless {
+            rule: "",
+            role,
+            script: "systemctl restart docker",
+            predict: |_| {},
+        }) as _
+    };
+    *manager = Manager {
+        // These connect and gather the facts.
+        observe: manager.observe.drain(..2).collect(),
+        list: [Role::Manager, Role::Worker, Role::Msr].map(restart).into(),
+        ..Manager::default()
+    };
+}
+
 fn predict_stop(facts: &mut Facts) {
     facts.engine.state = EngineState::Silent("nothing listens on its socket".to_owned());
     facts.msr = None;

@@ -8,6 +8,7 @@ use fleet::snapshot::differences;
 use fleet::{Fleet, HostId};
 use serde_json::{Value, json};
 
+use crate::careless::toy_command;
 use crate::changes::fleet_of;
 use crate::cluster::{self, Ran, SECRET, block_on_simulated, settle};
 use crate::damage::{self, Damage, Harm};
@@ -16,9 +17,12 @@ use crate::mutation::NEWER_CHANNEL;
 use crate::trial::{check_run, must_succeed};
 use crate::{in_parallel, known};
 
+const TOY: &str = "toy";
+
 /// The uses of commands that have several. A word without dashes is a change of the configuration.
 /// Any other command with `--dry-run` runs with its required arguments.
 const USES: &[&str] = &[
+    TOY,
     "apply",
     "apply setting",
     "apply engine",
@@ -161,7 +165,22 @@ impl<'a> Scene<'a> {
         scene
     }
 
+    /// Requires that a command without checks is refused if `apply` refuses to restart the engines.
+    async fn compare_toy(&self) -> Result<Ran, String> {
+        let apply = self.run("plan setting").await?;
+        let (config, amend) = (self.document.to_string(), Box::new(toy_command));
+        let toy = cluster::run_amended(&self.fleet, config, &["plan"], None, Some(amend)).await?;
+        let is_healthy = self.damage.victims.is_empty();
+        match (apply.status == 1 || is_healthy) && toy.status != apply.status {
+            true => Err(format!("apply:\n{}\ntoy:\n{}", apply.printed, toy.printed)),
+            false => Ok(toy),
+        }
+    }
+
     async fn run_cell(&self, command: &str) -> Result<Ran, String> {
+        if command == TOY {
+            return self.compare_toy().await;
+        }
         let (before, starts) = (self.fleet.snapshots(), self.fleet.starts());
         let ran = self.run(command).await?;
         if ran.status == 0 {

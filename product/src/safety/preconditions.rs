@@ -5,15 +5,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use config::Role;
+use phase::phases::Severity;
 use phase::{AnyStep, Effect, Finding, Hazard, HostId, Observe, PlanReport, PlannedStep};
 
 use crate::engine::inspect_engine_storage::InspectEngineStorage;
 use crate::engine::next_start;
-use crate::facts::Facts;
+use crate::facts::{Facts, MsrProblem};
+use crate::host::checks::file_systems;
 use crate::host::inspect_routes::{InspectRoutes, hosts_behind};
 use crate::maintenance::prove_settings::untested_settings;
 use crate::mke::inspect_mke::{InspectMke, unasked_managers};
 use crate::mke::{self, restore_marker};
+use crate::msr;
 use crate::msr::inspect_msr::InspectMsr;
 use crate::run::{Hosts, MkeDomain};
 use crate::safety::may_run_manager;
@@ -29,6 +32,8 @@ enum Precondition {
     /// The majorities remain. `super::hazard` checks them with fresh facts.
     Majorities,
     NoAutolock,
+    /// The data directory is writable, and the host has no replica that waits for a majority.
+    HostIsSound,
     StartsAtBoot,
     /// No other step runs if other hosts are reached through this one.
     NotInUseAsBastion,
@@ -45,7 +50,13 @@ use Precondition::*;
 fn required(effects: &[Effect]) -> impl Iterator<Item = Precondition> {
     let of = |effect: &Effect| -> &'static [Precondition] {
         match effect {
-            Effect::StopsEngine => &[EngineReturns, ClusterIsSteady, Majorities, NoAutolock],
+            Effect::StopsEngine => &[
+                EngineReturns,
+                ClusterIsSteady,
+                Majorities,
+                NoAutolock,
+                HostIsSound,
+            ],
             // Most commands restart nothing, so `roll` only warns of autolock.
             Effect::RunsCommand => &[EngineReturns, ClusterIsSteady, Majorities],
             Effect::Reboots => &[StartsAtBoot, NotInUseAsBastion],
@@ -86,6 +97,7 @@ pub(crate) fn check_host(step: &AnyStep, before: &Hosts, after: &Facts) -> Resul
 pub(crate) fn check_plan(start: &Hosts, plan: &PlanReport) -> Vec<Finding> {
     let check = |(precondition, hosts): (_, BTreeSet<HostId>)| match precondition {
         ClusterIsSteady => unsteady(start, plan, &hosts),
+        HostIsSound => unsound(start, plan, &hosts),
         NoAutolock => Vec::from_iter(autolock(start, &hosts)),
         SettingsProved => Vec::from_iter(unproved(start, plan)),
         FollowedBy(effect) if !plan.has(effect) => {
@@ -162,6 +174,31 @@ fn unsteady(start: &Hosts, plan: &PlanReport, stopped: &BTreeSet<HostId>) -> Vec
     if !plan.has(Effect::UpgradesMke) && !plan.has(Effect::InstallsMke) {
         found.extend(mke::checks::installer_other_than(start, &[]));
     }
+    found
+}
+
+/// Reports running nodes that a restart would leave worse off. A reboot may repair a read-only
+/// file system or a replica, but not a full disk.
+fn unsound(start: &Hosts, plan: &PlanReport, stopped: &BTreeSet<HostId>) -> Vec<Finding> {
+    let (reboots, mut found) = (plan.has(Effect::Reboots), Vec::new());
+    for (id, facts) in start
+        .facts()
+        .filter(|(id, facts)| stopped.contains(id) && facts.has_swarm_state())
+    {
+        let data = facts.system.places.first();
+        found.extend(file_systems(
+            id,
+            data.filter(|place| !(reboots && place.is_read_only())),
+        ));
+        if !reboots && matches!(facts.msr_problem, Some(MsrProblem::CannotServe(_))) {
+            found.extend(
+                msr::checks::findings(start)
+                    .into_iter()
+                    .filter(|finding| finding.host == Some(id)),
+            );
+        }
+    }
+    found.retain(|finding| finding.severity == Severity::Error);
     found
 }
 
