@@ -1,5 +1,6 @@
 //! Tests that the preconditions of a restart hold for every command, and that `status` reports them.
 
+use fleet::scenario::Scenario;
 use serde_json::{Value, json};
 
 use crate::restore::fail_pings;
@@ -80,6 +81,8 @@ async fn only_the_unhealthy_manager_may_stop_if_mke_has_no_margin() {
     site.hosts.insert("m2", DEBUG);
 
     assert_has(&backup.stderr, "m3: stop the engine");
+    assert_has(&backup.stderr, "MKE does not serve on m3");
+    assert_has(&backup.stderr, "m3: MKE was unhealthy before this step");
     site.expect_refusal("apply", "MKE is not healthy: m3").await;
 }
 
@@ -152,5 +155,37 @@ async fn a_bastion_reboots_while_no_other_step_runs() {
     assert_has(&ran.stderr, "other hosts are reached through w1");
     // Without the wait for the command of w2, w1 would have been up for over four minutes.
     site.on("w1", "test $(cut -d. -f1 /proc/uptime) -lt 200")
+        .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_pending_flag_of_the_service_is_named_and_cannot_be_overridden_in_the_file() {
+    let mut site = Site::installed(&["m1"], &[]).await;
+    let script = "cd /etc/systemd/system; mkdir -p docker.service.d; printf '[Service]\\nExecStart=\\n\
+                  ExecStart=/usr/bin/dockerd -H fd:// --data-root /srv/d\\n' >docker.service.d/x.conf";
+    site.on("m1", script).await;
+
+    site.expect_refusal("roll --yes --reboot", "`--data-root` in docker.service")
+        .await;
+    site.hosts
+        .insert("m1", "mcrConfig: {data-root: /var/lib/docker}");
+    site.expect_refusal("plan", "also passes as a flag").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_start_does_not_revert_to_a_file_with_another_data_root() {
+    let mut site = Site::installed(&["m1"], &[]).await;
+    site.on("m1", &write_settings(r#"{"data-root": "/srv/docker"}"#))
+        .await;
+    let events = "events: [{do: break-engine, host: m1}]";
+    Scenario::parse(events).unwrap().apply(&site.fleet).unwrap();
+    settle().await;
+    site.hosts
+        .insert("m1", "mcrConfig: {data-root: /var/lib/docker}");
+
+    let ran = site.expect("apply", 1).await;
+
+    assert_has(&ran.stderr, "the engine does not start");
+    site.on("m1", "grep /var/lib/docker /etc/docker/daemon.json")
         .await;
 }

@@ -23,16 +23,6 @@ enum Case {
 
 const KNOWN: &[Known] = &[
     Known {
-        cause: "a replica of MSR is rebooted although it cannot become healthy without its majority",
-        symptoms: &["no quorum of the database"],
-        case: Case::Cells(&["roll --reboot / lost MSR majority"]),
-    },
-    Known {
-        cause: "new settings stay on a failed engine that they did not repair",
-        symptoms: &["m3: the engine does not start"],
-        case: Case::Cells(&["apply setting / break-engine"]),
-    },
-    Known {
         cause: "`reset` leaves the data of MKE on an engine that does not run",
         symptoms: &["as the engine did not run"],
         case: Case::Cells(&[

@@ -15,8 +15,8 @@ pub struct Settings {
     pub driver: Option<String>,
     /// `features.containerd-snapshotter`.
     pub containerd_store: Option<bool>,
-    /// The keys of the sockets that a service sets with flags. They must not be in the file, too.
-    pub sockets: Vec<&'static str>,
+    /// The keys whose flags are in `ExecStart`. They must not be in the file, too.
+    pub flag_keys: Vec<&'static str>,
 }
 
 impl Settings {
@@ -36,7 +36,7 @@ impl Settings {
             userns_remap: text("userns-remap"),
             driver: text("storage-driver"),
             containerd_store: file["features"]["containerd-snapshotter"].as_bool(),
-            sockets: Vec::new(),
+            flag_keys: Vec::new(),
         })
     }
 
@@ -49,6 +49,16 @@ impl Settings {
         if let Some(reset) = lines.iter().rposition(|line| *line == "ExecStart=") {
             lines.drain(..reset);
         }
+        let start = lines.iter().filter(|line| line.starts_with("ExecStart="));
+        let flag_keys = start
+            .flat_map(|line| line.split([' ', '=']))
+            .filter_map(|word| match word {
+                "-H" | "--host" => Some("hosts"),
+                _ => ["containerd", "data-root", "storage-driver", "userns-remap"]
+                    .into_iter()
+                    .find(|key| word.strip_prefix("--") == Some(key)),
+            })
+            .collect();
         let is_other_command =
             |line: &str| line.starts_with("Exec") && !line.starts_with("ExecStart=");
         let words: Vec<&str> = lines
@@ -66,13 +76,7 @@ impl Settings {
             userns_remap: flag(&["--userns-remap"]),
             driver: flag(&["--storage-driver", "-s"]),
             containerd_store: flag(&["containerd-snapshotter"]).map(|value| value != "false"),
-            sockets: [
-                ("hosts", &["-H", "--host"][..]),
-                ("containerd", &["--containerd"]),
-            ]
-            .into_iter()
-            .filter_map(|(key, names)| flag(names).map(|_| key))
-            .collect(),
+            flag_keys,
         }
     }
 
@@ -84,7 +88,7 @@ impl Settings {
             userns_remap: self.userns_remap.or_else(|| other.userns_remap.clone()),
             driver: self.driver.or_else(|| other.driver.clone()),
             containerd_store: self.containerd_store.or(other.containerd_store),
-            sockets: self.sockets,
+            flag_keys: self.flag_keys,
         }
     }
 }

@@ -12,7 +12,7 @@ use secrecy::{ExposeSecret, SecretString};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::engine::refused_setting;
+use crate::engine::{next_start, refused_setting};
 use crate::facts::{EngineState, Facts, FormerSettings, Init, text_hash};
 use crate::host::actions::execute;
 use crate::run::edits;
@@ -220,9 +220,13 @@ impl Phase<MkeDomain> for ConfigureMcr {
 
     fn predict(&self, step: &Step<&WriteDaemonJson>, hosts: &mut Hosts) {
         let text = step.change.text.expose_secret();
+        let facts = &hosts[step.host].facts;
+        // The previous file may have an edit that the engine has never started with.
+        let may_revert = facts.engine.state != EngineState::Absent
+            && next_start::hazard(hosts, facts, facts.files.texts.daemon_json.as_deref()).is_none();
         let host = &mut hosts[step.host];
         let facts = &mut host.facts;
-        if facts.engine.state == EngineState::Running && host.notes.former_settings.is_none() {
+        if may_revert && host.notes.former_settings.is_none() {
             host.notes.former_settings = Some(FormerSettings {
                 text: facts
                     .files

@@ -83,7 +83,7 @@ fn defect(run: &Run, facts: &Facts, text: &str) -> Option<String> {
             return Some(format!("has `{key}`, which is incompatible with a swarm"));
         }
         flags?
-            .sockets
+            .flag_keys
             .contains(&key.as_str())
             .then(|| format!("has `{key}`, which the engine's service also passes as a flag"))
     });

@@ -206,6 +206,19 @@ impl Change {
     /// Returns a hint on how to keep the current value, or change it safely.
     pub(crate) fn hint(&self, facts: &Facts) -> String {
         let Self { key, from, to } = self;
+        let flags = facts.probed.layout.as_ref().map(|layout| &layout.flags);
+        if flags.is_some_and(|flags| flags.flag_keys.contains(key)) {
+            return format!(
+                "remove or correct `--{key}` in docker.service or its drop-ins (see `systemctl cat docker`), and run `systemctl daemon-reload`"
+            );
+        }
+        let undo = match facts.engine.has_edited_settings {
+            true => format!(
+                " and apply it, or undo the edit of {}",
+                facts.paths().daemon_json
+            ),
+            false => String::new(),
+        };
         let setting = match key.split_once('.') {
             Some((outer, inner)) => format!("{outer}: {{{inner}: {from}}}"),
             None => format!("{key}: {from}"),
@@ -226,7 +239,7 @@ impl Change {
             _ => switch_image_store(facts, key, to),
         };
         format!(
-            "to keep the data in use, set `{setting}` in `mcrConfig`. To change the setting, {way}"
+            "to keep the data in use, set `{setting}` in `mcrConfig`{undo}. To change the setting, {way}"
         )
     }
 }

@@ -26,7 +26,7 @@ pub struct Notes {
     /// Whether the MKE upgrade covers only the managers, deferring the workers.
     #[serde(skip)]
     pub holds_workers: bool,
-    /// The previous engine settings, if they were in effect when this run changed them.
+    /// The previous engine settings, if this run changed them and it is safe to go back.
     #[serde(skip)]
     pub former_settings: Option<FormerSettings>,
     #[serde(skip)]

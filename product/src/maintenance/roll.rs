@@ -8,7 +8,7 @@ use std::fmt;
 use std::sync::{Mutex, PoisonError};
 
 use async_trait::async_trait;
-use config::Role;
+use config::{Role, Suggest};
 use configurer::Boot;
 use phase::failure::FailedCommand;
 use phase::{Context, Disruption, Failure, HostId, Known, Plan, Step};
@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 
 use crate::drain::DrainScope;
 use crate::engine::restart;
-use crate::facts::{EngineState, Facts, SwarmState, UnitState};
+use crate::facts::{EngineState, Facts, Health, SwarmState, UnitState};
 use crate::host::reboot::reboot;
 use crate::maintenance::rolling_upgrade::{NodeStep, Upgrade};
 use crate::msr;
@@ -216,7 +216,22 @@ async fn wait_until_ready(
     if let Some((node, leader)) = node.zip(hosts.cluster.leader) {
         nodes::wait_until_ready(cx, id, node, leader).await?;
     }
-    msr::gate_after_restart(cx, id, hosts).await
+    // Without its majority, a replica may serve only after the others were rolled or repaired.
+    let had_no_majority = facts.msr_health() == Health::Unhealthy
+        && msr::can_ask(&cx.run, id, facts)
+        && msr::members(hosts).is_empty();
+    match msr::gate_after_restart(cx, id, hosts).await {
+        Err(failure) if had_no_majority && !failure.unreachable => {
+            let hint = format!("see `{}`", cx.run.config.command_line(Suggest::Status));
+            cx.warn(
+                Some(id),
+                format!("the MSR replica still does not serve: {failure}"),
+                Some(&hint),
+            );
+            Ok(())
+        }
+        result => result,
+    }
 }
 
 /// How far the work on one host has come.

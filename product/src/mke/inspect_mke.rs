@@ -72,6 +72,11 @@ impl Observe<MkeDomain> for InspectMke {
         facts: &mut Facts,
     ) -> Result<(), Failure> {
         if is_starting(facts) {
+            cx.warn(
+                Some(id),
+                "MKE may be starting: waiting up to 2 minutes",
+                None,
+            );
             let started = cx.wait_until(
                 id,
                 "MKE to start",

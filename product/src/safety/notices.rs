@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use config::Role;
 use phase::{Effect, HostId, PlannedStep, StepKind};
 
-use crate::facts::Facts;
+use crate::facts::{Facts, Health};
 use crate::mke::upgrade_mke::releases_workers;
 use crate::run::{DrainSettings, Hosts};
 use crate::safety::preconditions::runs_alone;
@@ -43,6 +43,11 @@ pub(crate) fn announce(start: &Hosts, steps: &mut [PlannedStep]) {
         false => settings.to_string(),
     };
     let unlisted = unlisted_workers(start);
+    let has_mke = start.cluster.mke_version().is_some() && !start.cluster.has_upgrade_under_way;
+    let unhealthy = nodes
+        .iter()
+        .filter(|(_, (_, facts))| has_mke && facts.mke_health() == Health::Unhealthy);
+    let unhealthy: Vec<&str> = unhealthy.map(|(name, _)| *name).collect();
     for step in steps {
         if step.has(Effect::UpgradesMke) && step.kind != StepKind::Recovery {
             step.notices.extend(unlisted.clone());
@@ -63,6 +68,12 @@ pub(crate) fn announce(start: &Hosts, steps: &mut [PlannedStep]) {
             step.notices.push(format!(
                 "Bastion: other hosts are reached through {}, so they wait while it reboots.",
                 step.host
+            ));
+        }
+        if node.is_some_and(|(_, facts)| facts.swarm.is_manager) && !unhealthy.is_empty() {
+            step.notices.push(format!(
+                "Unhealthy: MKE does not serve on {}.",
+                unhealthy.join(", ")
             ));
         }
         if lacks_drain(step) {

@@ -44,7 +44,8 @@ const SWARM: Kind = Kind {
 
 const MKE: Kind = Kind {
     state: "MKE is not healthy",
-    repair: "repair MKE on that manager first (see `docker ps -a` and `docker logs ucp-controller` there)",
+    repair: "repair MKE on that manager first (see `docker logs ucp-controller` there; with `--only`, it may be \
+             restarted alone)",
     ..SWARM
 };
 

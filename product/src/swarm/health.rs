@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use config::Suggest;
 use phase::{Context, Event, Failure, HostId, Polled, Polling};
 use rig::command::{Command, Effect};
 
@@ -139,6 +140,11 @@ async fn pass(
     let is_early = managers.iter().any(is_pending);
     let with_port = |id: HostId| (id, mke_port.filter(|_| !(is_early && was_unhealthy(id))));
     let managers: Vec<_> = managers.into_iter().map(with_port).collect();
+    let hint = format!("see `{}`", cx.run.config.command_line(Suggest::Status));
+    for (id, _) in managers.iter().filter(|(_, port)| *port != mke_port) {
+        let message = "MKE was unhealthy before this step, so the step does not wait for it";
+        cx.warn(Some(*id), message, Some(&hint));
+    }
     cx.progress(disturbed, "waiting until all managers are healthy");
     let (good, wanted) = (AtomicU32::new(0), AtomicU32::new(healthy_rounds));
     let polling = Polling {
@@ -166,6 +172,7 @@ async fn pass(
         }
     })
     .await
+    .map_err(|failure| failure.hint(hint))
 }
 
 /// Probes every manager once, each with its port of MKE. Returns the first problem.
