@@ -43,7 +43,8 @@ impl Phase<MkeDomain> for ValidateClusterHealth {
     }
 
     fn scope(&self, run: &Run, _: &Cluster) -> Scope {
-        Scope::Together(run.ids().collect())
+        let is_due = run.apply_options().requires_health;
+        Scope::Together(run.ids().filter(|_| is_due).collect())
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<WaitForCluster> {
