@@ -341,6 +341,10 @@ async fn run_words(fleet: &Fleet, config: &str, words: &[&str], given: Given) ->
     let line = format!("launchpad {}", words.join(" "));
     let words = std::iter::once("launchpad").chain(words.iter().copied());
     let words: Vec<OsString> = words.map(Into::into).collect();
+    // Help texts and completion scripts name commands, but suggest none.
+    let is_help = words
+        .iter()
+        .any(|word| word == "help" || word == "completion");
     let judge = simulate::judge(fleet, &mut world);
     let status = cli::run(world, words).await;
     let violations = judge.verdict().await;
@@ -353,7 +357,9 @@ async fn run_words(fleet: &Fleet, config: &str, words: &[&str], given: Given) ->
         asked: asked.text(),
         home,
     };
-    hints::assert_valid(&ran);
+    if !is_help {
+        hints::assert_valid(&ran);
+    }
     ran
 }
 

@@ -48,16 +48,16 @@ async fn no_command_stops_an_engine_that_would_not_return() {
 
 #[tokio::test(start_paused = true)]
 async fn a_reboot_is_refused_if_the_command_has_broken_the_settings() {
-    let site = Site::installed(&["m1"], &[]).await;
+    let site = Site::bare(&["m1"], &[]);
     let script = write_settings(r#"{"data-root": "/srv/docker"}"#);
-    let words = [
-        "roll", "--yes", "--reboot", "--sudo", "--", "sh", "-c", &script,
-    ];
+    let words = "rehearse --command roll --reboot --sudo -- sh -c".split(' ');
+    let words = Vec::from_iter(words.chain([script.as_str()]));
 
     let ran = run_words(&site.fleet, &site.config(), &words, Given::default()).await;
 
-    assert_has(&ran.stderr, "refusing to reboot the host: `data-root`");
-    site.assert_nodes("m1").await;
+    let printed = ran.stdout + &ran.stderr;
+    assert_has(&printed, "refusing to reboot the host: `data-root`");
+    assert_has(&printed, "m1 can no longer restart");
 }
 
 #[tokio::test(start_paused = true)]

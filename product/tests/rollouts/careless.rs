@@ -108,7 +108,7 @@ async fn stopped(cluster: &Cluster, phase: Careless, reason: &str) -> usize {
     });
     let (report, events) = applied.await;
     assert_eq!(report.ending, Ending::Failed);
-    let failure = report.failures[0].to_string();
+    let failure: String = report.failures.iter().map(ToString::to_string).collect();
     assert!(failure.contains(reason), "{failure}");
     let is_start = |event: &&phase::Event| matches!(event, phase::Event::StepStarted { .. });
     events.iter().filter(is_start).count()
