@@ -47,7 +47,7 @@ pub(super) async fn reboot_with_pending_data_root(scene: &mut Scene, words: &[&s
     let run = scene.launchpad()?.run(words).await?;
     host.sh("rm /etc/docker/daemon.json && cp -a /root/docker /etc/")
         .await?;
-    let is_refused = ["`data-root` would change", "Nothing was changed"]
+    let is_refused = ["`data-root` would change", "nothing was changed"]
         .iter()
         .all(|part| run.text().contains(part));
     scene.check(run.code == 1 && is_refused, || {
