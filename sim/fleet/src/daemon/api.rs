@@ -322,6 +322,7 @@ fn parsed(body: &[u8]) -> Result<(Json, Join), Refusal> {
     let request = Join {
         advertise: text(&body, "AdvertiseAddr"),
         listen: text(&body, "ListenAddr"),
+        data_path: text(&body, "DataPathAddr"),
         remotes: remotes
             .filter_map(|one| one.as_str().map(str::to_owned))
             .collect(),

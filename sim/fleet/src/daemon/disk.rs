@@ -1,9 +1,12 @@
 //! The files of an engine on its host: what is not there at its next start is forgotten.
 
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use crate::engine::image::{Image, Layer};
 use crate::engine::names;
+use crate::engine::swarm::Request;
+use crate::engine::swarm::node::Node;
 use crate::files::{Content, Credentials, Errno, Files};
 use crate::ids::HostId;
 use crate::world::World;
@@ -165,17 +168,29 @@ impl Disk<'_> {
     }
 
     /// Keeps that the engine is in a swarm.
-    pub(crate) fn keep_membership(&mut self, node: &str, is_manager: bool) -> Result<(), Errno> {
+    pub(crate) fn keep_membership(&mut self, node: &Node, request: &Request) -> Result<(), Errno> {
         let directory = self.path("swarm");
         self.files
             .make_dirs(&directory, 0o700, &self.who, self.now)?;
-        let raft = is_manager.then_some("raft");
+        let raft = node.is_manager.then_some("raft");
         for part in ["certificates", "worker"].into_iter().chain(raft) {
             let path = format!("{directory}/{part}");
             self.files.make_dirs(&path, 0o700, &self.who, self.now)?;
         }
         self.write(&format!("{directory}/state.json"), b"[]\n")?;
-        let state = format!("{{\"NodeID\":\"{node}\"}}\n");
+        let with_port = |address: &str| match address.parse::<IpAddr>() {
+            Ok(address) => SocketAddr::new(address, node.port).to_string(),
+            Err(_) => address.to_owned(),
+        };
+        let listen = Some(&*request.listen).filter(|address| !address.is_empty());
+        // The real file has no node id. Here it links the files with the state of the swarm.
+        let state = format!(
+            "{{\"NodeID\":\"{}\",\"ListenAddr\":\"{}\",\"AdvertiseAddr\":\"{}\",\"DataPathAddr\":\"{}\"}}\n",
+            node.id,
+            with_port(listen.unwrap_or("0.0.0.0")),
+            with_port(&node.address),
+            request.data_path
+        );
         self.write(&format!("{directory}/docker-state.json"), state.as_bytes())
     }
 

@@ -8,6 +8,7 @@ use fake_mke::engine::Refusal;
 use rand::Rng as _;
 
 use super::raft;
+use crate::daemon::disk::disk;
 use crate::ids::HostId;
 use crate::world::World;
 
@@ -20,6 +21,22 @@ pub fn rotate_key(world: &mut World, swarm: usize) -> String {
     let key = format!("{PREFIX}{}", BASE64_STANDARD_NO_PAD.encode(secret));
     world.swarm_mut(swarm).settings.unlock_key = Some(key.clone());
     key
+}
+
+/// Writes the TLS key of each manager, which is encrypted if and only if autolock is on.
+pub fn store_node_keys(world: &mut World, swarm: usize, now: Duration) {
+    let state = world.swarm(swarm);
+    let header = match state.settings.unlock_key {
+        Some(_) => "Proc-Type: 4,ENCRYPTED\n",
+        None => "",
+    };
+    let key = format!("-----BEGIN EC PRIVATE KEY-----\n{header}\n-----END EC PRIVATE KEY-----\n");
+    for host in Vec::from_iter(state.managers().map(|node| node.host)) {
+        let mut disk = disk(world, host, now);
+        let path = disk.path("swarm/certificates/swarm-node.key");
+        // A manager that has lost its files keeps none.
+        let _ = disk.write(&path, key.as_bytes());
+    }
 }
 
 /// Unlocks a manager.

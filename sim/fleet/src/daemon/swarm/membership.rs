@@ -6,7 +6,7 @@ use std::time::Duration;
 use fake_mke::engine::Refusal;
 use rand::Rng as _;
 
-use super::{at, raft, soon, tasks};
+use super::{at, autolock, raft, soon, tasks};
 use crate::daemon::around::{self, is_connected, own_address};
 use crate::daemon::disk::{cannot, disk};
 use crate::engine::build::major;
@@ -71,7 +71,7 @@ pub fn init(
     let tokens = Tokens::new(&mut world.rng);
     let node = new_node(world, host, (address, port), true, request, now);
     let node_id = node.id.clone();
-    enter(world, host, swarm, &node, &created, now)?;
+    enter(world, swarm, &node, request, &created, now)?;
     let mut state = Swarm {
         id,
         created: now,
@@ -133,15 +133,16 @@ fn new_node(
 /// Makes an engine a member.
 fn enter(
     world: &mut World,
-    host: HostId,
     swarm: usize,
     node: &Node,
+    request: &Request,
     ingress: &Network,
     now: Duration,
 ) -> Result<(), Refusal> {
+    let host = node.host;
     let fits = world.engine(host).settings.fit_swarm();
     fits.map_err(|said| Refusal::new(500, said))?;
-    let kept = disk(world, host, now).keep_membership(&node.id, node.is_manager);
+    let kept = disk(world, host, now).keep_membership(node, request);
     kept.map_err(|errno| {
         let root = &world.engine(host).settings.data_root;
         Refusal::new(500, cannot(&format!("mkdir {root}/swarm"), errno))
@@ -287,7 +288,7 @@ fn admit(
     };
     let node = new_node(world, host, address, is_manager, request, now);
     let ingress = world.swarm(swarm).ingress.clone();
-    if let Err(refusal) = enter(world, host, swarm, &node, &ingress, now) {
+    if let Err(refusal) = enter(world, swarm, &node, request, &ingress, now) {
         return (quick, Err(refusal));
     }
     let milliseconds = if is_manager { 2_000..4_500 } else { 700..1_800 };
@@ -300,6 +301,9 @@ fn admit(
         ..node
     };
     swarm::add(state, node, now);
+    if is_manager && state.settings.unlock_key.is_some() {
+        autolock::store_node_keys(world, swarm, now);
+    }
     world.touch_swarm(swarm);
     at(world, swarm, now + took);
     (took, Ok(()))

@@ -14,10 +14,10 @@ use fake_mke::state::STATE;
 use rand::Rng;
 
 use super::{at, raft, soon, tasks};
-use crate::daemon::disk::disk;
+use crate::daemon::disk::{cannot, disk};
 use crate::engine::Membership;
-use crate::engine::swarm::Swarm;
 use crate::engine::swarm::node::Search;
+use crate::engine::swarm::{Request, Swarm};
 use crate::ids::HostId;
 use crate::systemd::Entry;
 use crate::world::World;
@@ -36,6 +36,7 @@ const ATTEMPT_MILLISECONDS: Range<u64> = 5_000..13_000;
 pub fn force_new_cluster(
     world: &mut World,
     host: HostId,
+    request: &Request,
     now: Duration,
 ) -> Result<(String, Duration), Refusal> {
     if raft::is_locked(world, host) {
@@ -45,6 +46,18 @@ pub fn force_new_cluster(
     let is_manager = |swarm: &Swarm, id: &str| swarm.managers().any(|node| node.id == id);
     let own = own.filter(|own| is_manager(world.swarm(own.swarm), &own.node));
     let own = own.ok_or_else(|| Refusal::new(503, NOT_A_MANAGER))?;
+    if world.swarm(own.swarm).settings.unlock_key.is_some() {
+        // The engine stops its manager, and cannot start it without the key (moby/moby#36852). It
+        // reports `inactive` until a restart loads the files again.
+        world.engine_mut(host).membership = None;
+        raft::look(world, now);
+        world.touch(host);
+        return Err(Refusal::new(503, raft::LOCKED));
+    }
+    // Addresses that the request omits are reset.
+    let node = world.swarm(own.swarm).nodes[&own.node].clone();
+    let kept = disk(world, host, now).keep_membership(&node, request);
+    kept.map_err(|errno| Refusal::new(500, cannot("write docker-state.json", errno)))?;
     let old = Swarm {
         is_reconciling: false,
         history: Vec::new(),

@@ -256,6 +256,8 @@ pub struct Request {
     pub advertise: String,
     /// The address to listen on.
     pub listen: String,
+    /// The address for the traffic of overlay networks.
+    pub data_path: String,
     /// The managers to join.
     pub remotes: Vec<String>,
     /// What lets it join.

@@ -63,7 +63,7 @@ impl Docker<'_> {
         let (node, took) = self
             .engine(
                 |world, host, now| match is_forced && world.engine(host).membership.is_some() {
-                    true => recovery::force_new_cluster(world, host, now),
+                    true => recovery::force_new_cluster(world, host, &request, now),
                     false => membership::init(world, host, &request, settings, now),
                 },
             )
@@ -183,14 +183,16 @@ impl Docker<'_> {
             return Ok(None);
         }
         let is_on = flags.has("autolock");
-        self.engine(|world, host, _| {
+        self.engine(|world, host, now| {
             let swarm = managed(world, host)?;
             let key = &mut world.swarm_mut(swarm).settings.unlock_key;
             if !is_on {
                 *key = None;
             }
             let needs_key = is_on && key.is_none();
-            Ok(needs_key.then(|| autolock::rotate_key(world, swarm)))
+            let key = needs_key.then(|| autolock::rotate_key(world, swarm));
+            autolock::store_node_keys(world, swarm, now);
+            Ok(key)
         })
         .await
     }
@@ -318,6 +320,7 @@ fn request(flags: &Flags) -> Result<Request, Failure> {
     Ok(Request {
         advertise: flags.value("advertise-addr").unwrap_or_default().to_owned(),
         listen: flags.value("listen-addr").unwrap_or_default().to_owned(),
+        data_path: flags.value("data-path-addr").unwrap_or_default().to_owned(),
         remotes: Vec::new(),
         token: String::new(),
         availability: Some(found.ok_or_else(bad)?.1),
