@@ -33,17 +33,6 @@ const KNOWN: &[Known] = &[
         ]),
     },
     Known {
-        cause: "the configs of a removed MKE are not discovered, and block its installer",
-        symptoms: &["MKE is already installed"],
-        case: Case::Cells(&[
-            "apply setting / MKE removed by hand",
-            "apply engine / MKE removed by hand",
-            "apply release / MKE removed by hand",
-            "restore / MKE removed by hand",
-            "restore --swarm / MKE removed by hand",
-        ]),
-    },
-    Known {
         cause: "an upgrade whose installer was killed between two agents cannot continue",
         symptoms: &["did not begin: MKE", "several services ucp-worker-agent"],
         case: Case::Trial(kill_installer_between_agents),

@@ -37,7 +37,8 @@ const MSR_VOLUMES: &str = "dtr-";
 const MSR_IMAGES: &str = "dtr-registry-";
 
 /// Name prefixes of the objects that the vendor's tools create and replace as they work.
-const TRANSIENT: [&str; 5] = [
+const TRANSIENT: [&str; 6] = [
+    MKE_STATE,
     "ucp-backup-",
     "ucp-kubernetes-",
     "ucp-worker-agent",

@@ -199,11 +199,12 @@ const BACKUP: &[Flag] = &[
     Flag::one("passphrase"),
 ];
 
-/// Flags of `restore`, without `--passphrase`.
+/// Flags of `restore`.
 const RESTORE: &[Flag] = &[
     Flag::one("data-path-addr"),
     Flag::switch("force-minimums"),
     Flag::one("host-address").variable("UCP_HOST_ADDRESS"),
+    Flag::one("passphrase"),
     Flag::many("san").variable("UCP_HOSTNAMES"),
     Flag::one("swarm-grpc-port"),
     Flag::switch("swarm-only"),

@@ -46,6 +46,8 @@ pub(crate) struct Faults {
     pub(crate) is_held: bool,
     pub(crate) slow: Option<Duration>,
     pub(crate) has_long_line: bool,
+    pub(crate) has_private_cipher: bool,
+    pub(crate) padding: Option<usize>,
 }
 
 impl Faults {
@@ -66,6 +68,8 @@ impl Faults {
             is_held: flags.has("sim-hold"),
             slow: number(flags, "sim-slow")?.map(Duration::from_secs),
             has_long_line: flags.has("sim-long-line"),
+            has_private_cipher: flags.has("sim-private-cipher"),
+            padding: number(flags, "sim-padding")?,
         })
     }
 }

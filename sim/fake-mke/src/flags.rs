@@ -246,4 +246,6 @@ pub(crate) const FAULTS: &[Flag] = &[
     Flag::switch("sim-hold").variable("UCP_SIM_HOLD"),
     Flag::one("sim-slow").variable("UCP_SIM_SLOW"),
     Flag::switch("sim-long-line").variable("UCP_SIM_LONG_LINE"),
+    Flag::switch("sim-private-cipher").variable("UCP_SIM_PRIVATE_CIPHER"),
+    Flag::one("sim-padding").variable("UCP_SIM_PADDING"),
 ];

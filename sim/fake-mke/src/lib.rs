@@ -56,6 +56,8 @@
 //! | `--sim-hold` | waits until the volume [`fault::RELEASE`] exists on the node |
 //! | `--sim-slow=SECONDS` | sleeps for this duration at *every* point |
 //! | `--sim-long-line` | logs a 100 KiB line, which exceeds the buffer of typical line readers |
+//! | `--sim-private-cipher` | `backup` names a cipher that only `restore --passphrase` knows |
+//! | `--sim-padding=BYTES` | `backup` adds a file of this size to the archive |
 //!
 //! `docker pause` on the container can suspend an operation at any point, because timeouts are
 //! evaluated only after the engine has been polled again.

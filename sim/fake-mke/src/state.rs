@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::engine::{Config, Identity, Payload, View};
 use crate::password::PasswordHash;
 
-/// The config that holds the state. Its presence is what makes a swarm a cluster of MKE.
+/// The config that holds the state.
 pub const STATE: &str = "ucp-cluster-state";
 
 /// The config by which a configuration reaches `install --existing-config`.

@@ -5,6 +5,7 @@
 use super::restore::Origin;
 use super::serving;
 use crate::backup::{self, Progress, Record};
+use crate::bundle::Entry;
 use crate::engine::{Action, Part, Payload, View};
 use crate::fault::Point;
 use crate::log::{Level, Line, timestamp};
@@ -102,10 +103,15 @@ async fn make(stage: &Stage, state: &ClusterState, view: &View) -> Result<(), St
         swarm: view.swarm.cluster_id.clone(),
     };
     entries.push(origin.entry());
+    entries.extend(stage.faults.padding.map(|size| Entry {
+        path: "./ucp-kv/padding".to_owned(),
+        content: "x".repeat(size),
+    }));
     let archive = backup::tar(&entries, view.time)
         .map_err(|error| Stop::Fatal(format!("cannot write the archive: {error}")))?;
+    let is_private = stage.faults.has_private_cipher;
     let archive = match stage.flags.value("passphrase") {
-        Some(passphrase) => seal(archive.as_bytes(), passphrase, stage.seed()),
+        Some(passphrase) => seal(archive.as_bytes(), passphrase, stage.seed(), is_private),
         None => archive,
     };
     let Some(file) = stage.flags.value("file") else {

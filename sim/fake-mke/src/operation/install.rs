@@ -1,6 +1,7 @@
 //! `install`: makes a cluster of a swarm that has none.
 
 use super::deploy;
+use super::uninstall::is_state;
 use super::upgrade::check_engine;
 use crate::engine::{Action, Config, Part, View};
 use crate::fault::Point;
@@ -41,6 +42,12 @@ pub(super) async fn prepare(stage: &Stage) -> Result<View, Stop> {
     stage.pass(Point::Checked).await?;
     deploy::provide_images(stage, &view).await?;
     stage.pass(Point::Pulled).await?;
+    // The real MKE keeps this state in volumes. Its documented removal by hand touches no config
+    // (`ee/ucp/admin/install/uninstall.md` of docker/docs), so none may block the next install.
+    for config in view.configs.iter().filter(|one| is_state(&one.name)) {
+        let remove = Action::RemoveConfig(config.name.clone());
+        stage.act("remove the earlier state", remove).await?;
+    }
     Ok(view)
 }
 
@@ -77,8 +84,7 @@ fn check(stage: &Stage, view: &View) -> Result<(), Stop> {
     let has_parts = ["ucp-proxy", "ucp-controller"]
         .iter()
         .any(|name| view.container(name).is_some());
-    let is_installed = view.config(STATE).is_some() || view.service(AGENT_SERVICE).is_some();
-    if is_installed || has_parts {
+    if view.service(AGENT_SERVICE).is_some() || has_parts {
         return Err(Stop::Fatal(
             "MKE is already installed on this cluster: uninstall it first (uninstall-ucp)"
                 .to_owned(),

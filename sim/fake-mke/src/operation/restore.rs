@@ -2,7 +2,7 @@
 //! (<https://docs.mirantis.com/mke/3.8/cli-ref/mke-cli-restore.html>).
 //!
 //! The messages of the real one, and the file in which it records the release and the swarm, are not
-//! documented. Only unencrypted archives are read, and Kubernetes objects are not restored.
+//! documented. Kubernetes objects are not restored.
 
 use std::io::Read as _;
 
@@ -13,6 +13,7 @@ use super::install;
 use crate::bundle::Entry;
 use crate::engine::{Action, Reply};
 use crate::log::Level;
+use crate::openpgp;
 use crate::stage::{Stage, Stop, identity_of};
 use crate::state::ClusterState;
 
@@ -41,8 +42,13 @@ pub(super) async fn run(stage: &Stage) -> Result<(), Stop> {
     let Reply::File(archive) = stage.act("read the backup", read).await? else {
         return Err(Stop::Fatal("there is no backup on stdin".to_owned()));
     };
-    let origin: Origin = member(&archive.0, ORIGIN)?;
-    let mut state: ClusterState = member(&archive.0, STATE)?;
+    let archive = match stage.flags.value("passphrase") {
+        Some(passphrase) => openpgp::open(&archive.0, passphrase)
+            .ok_or_else(|| Stop::Fatal("cannot decrypt the backup".to_owned()))?,
+        None => archive.0,
+    };
+    let origin: Origin = member(&archive, ORIGIN)?;
+    let mut state: ClusterState = member(&archive, STATE)?;
     if origin.release != stage.release.tag {
         let Origin { release, .. } = origin;
         return Err(Stop::Fatal(format!("the backup is of MKE {release}")));

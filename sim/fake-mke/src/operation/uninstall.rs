@@ -94,14 +94,15 @@ fn waiting(view: &View) -> usize {
     view.nodes.iter().filter(is_waiting).count()
 }
 
+/// Returns whether a config holds state of an installation.
+pub(super) fn is_state(name: &str) -> bool {
+    name == STATE || name.starts_with(RECORDS) || name.starts_with(STORE)
+}
+
 async fn remove_configs(stage: &Stage, view: &View) -> Result<(), Stop> {
     let is_purged = stage.flags.has("purge-config");
     for config in &view.configs {
-        let is_own = config.name == STATE
-            || [RECORDS, STORE]
-                .iter()
-                .any(|name| config.name.starts_with(name));
-        if is_own || is_purged && config.name.starts_with(USER_CONFIG) {
+        if is_state(&config.name) || is_purged && config.name.starts_with(USER_CONFIG) {
             let what = format!("remove the config {}", config.name);
             let remove = Action::RemoveConfig(config.name.clone());
             stage.act(&what, remove).await?;
